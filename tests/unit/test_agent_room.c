@@ -136,6 +136,20 @@ static void an_alarm_alone_keeps_no_work_away(void **state) {
     assert_true(room_judge(&r, &f) && r.lacks[ROOM_KILL] && !r.lacks[ROOM_SANDBOX] && !room_full(&r));
 }
 
+static void sandboxes_that_pile_up_keep_work_away_until_half_are_gone(void **state) {
+    (void)state;
+    struct room r = {0};
+    struct room_facts f = facts();
+    f.unremoved = ROOM_UNREMOVED;
+    assert_false(room_judge(&r, &f));
+    f.unremoved++;
+    assert_true(room_judge(&r, &f) && room_full(&r));
+    f.unremoved = ROOM_UNREMOVED / 2 + 1;
+    assert_false(room_judge(&r, &f));
+    f.unremoved--;
+    assert_true(room_judge(&r, &f) && !room_full(&r));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_full_disk_ends_at_twice_the_room_that_it_began_at),
@@ -144,6 +158,7 @@ int main(void) {
         cmocka_unit_test(tasks_max_leaves_room_for_launches_under_way),
         cmocka_unit_test(starts_that_fail_are_held_off_ever_longer),
         cmocka_unit_test(what_cannot_be_made_is_lacking),
+        cmocka_unit_test(sandboxes_that_pile_up_keep_work_away_until_half_are_gone),
         cmocka_unit_test(an_alarm_alone_keeps_no_work_away),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

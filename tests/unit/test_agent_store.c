@@ -540,7 +540,7 @@ static void the_newest_launch_of_a_task_is_found_among_live_and_kept(void **stat
     assert_non_null(task_table_add(t, &first, "p5"));
     assert_non_null(task_table_add(t, &other, "p99"));
     assert_string_equal(task_table_path(t, "fw", "t", NULL), "p5");
-    assert_int_equal(kept_add(t, &second, "p9", 1), 0);
+    assert_int_equal(kept_add(t, &second, "p9", 1, false), 0);
     assert_string_equal(task_table_path(t, "fw", "t", NULL), "p9");
     assert_null(task_table_path(t, "fw", "v", NULL));
     assert_non_null(task_table_find(t, &first));

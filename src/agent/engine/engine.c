@@ -142,7 +142,8 @@ static void forget(struct engine *e, struct instance *task) {
     if (journal_settle(e->store->journal, &task->key, last->state, last->uuid) != 0)
         log_event(LOG_WARN, "journal_full", "task=%s", task->key.task_id);
     e->flush_wanted = true;
-    if (task->path) retention_keep(e->retention, &task->key, task->path, clock_wall_ms());
+    bool spare = task->workload.batch && last->state == TASK_FINISHED;
+    if (task->path) retention_keep(e->retention, &task->key, task->path, clock_wall_ms(), spare);
     task_table_remove(e->tasks, task);
 }
 
@@ -435,8 +436,8 @@ static int on_resumed(void *ctx, const char *path, const struct launch_task *lau
     return 0;
 }
 
-static void on_kept(void *ctx, const struct launch_key *key, const char *path, uint64_t ended_wall_ms) {
-    retention_keep(((struct engine *)ctx)->retention, key, path, ended_wall_ms);
+static void on_kept(void *ctx, const struct launch_key *key, const char *path, uint64_t ended_wall_ms, bool spare) {
+    retention_keep(((struct engine *)ctx)->retention, key, path, ended_wall_ms, spare);
 }
 
 static void on_noted(void *ctx, const struct launch_key *key) {
@@ -487,6 +488,7 @@ static int parts_open(struct engine *e, struct err *err) {
                                             .halt = &e->halt,
                                             .tasks_max = o->tasks_max,
                                             .few_files = o->few_files,
+.kept_max = o->kept_max,
                                             .on_changed = on_host_changed,
                                             .ctx = e};
     const struct retention_options retention = {.loop = o->loop,

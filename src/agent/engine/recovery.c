@@ -15,6 +15,7 @@ struct kept_directory {
     struct launch_key key;
     char *path;
     uint64_t ended_wall_ms;
+    bool spare;
 };
 
 struct recovery {
@@ -26,7 +27,7 @@ struct recovery {
     size_t kept_cap;
 };
 
-static int kept_add_found(struct recovery *r, const struct launch_key *key, const char *path) {
+static int kept_add_found(struct recovery *r, const struct launch_key *key, const char *path, bool spare) {
     if (r->counts.kept == r->kept_cap) {
         size_t cap = r->kept_cap ? r->kept_cap * 2 : 256;
         struct kept_directory *more = realloc(r->kept, cap * sizeof *more);
@@ -37,6 +38,7 @@ static int kept_add_found(struct recovery *r, const struct launch_key *key, cons
     struct stat st;
     struct kept_directory *f = &r->kept[r->counts.kept];
     f->ended_wall_ms = 0;
+    f->spare = spare;
     if (fstatat(r->store->work_fd, path, &st, AT_SYMLINK_NOFOLLOW) == 0)
         f->ended_wall_ms = (uint64_t)st.st_mtim.tv_sec * 1000u + (uint64_t)st.st_mtim.tv_nsec / 1000000u;
     f->path = strdup(path);
@@ -77,7 +79,7 @@ static int task_judge(struct recovery *r, const char *path, const struct launch_
     if (updates_settled(updates) || (entry && entry->settled)) {
         int rc = 0;
         if (!entry || !entry->settled) rc = journal_settle(journal, key, updates->acked.state, updates->acked.uuid);
-        return rc ? rc : kept_add_found(r, key, path);
+        return rc ? rc : kept_add_found(r, key, path, launched->batch && updates->latest == TASK_FINISHED);
     }
     /* A task with an update has started, whatever else a power cut has left of its directory. */
     bool unreported = !updates_head(updates) && !updates->has_acked;
@@ -147,7 +149,7 @@ static int kept_order(const void *a, const void *b) {
 static void kept_hand_over(struct recovery *r) {
     if (r->counts.kept) qsort(r->kept, r->counts.kept, sizeof *r->kept, kept_order);
     for (size_t i = 0; i < r->counts.kept; i++) {
-        r->callbacks->on_kept(r->ctx, &r->kept[i].key, r->kept[i].path, r->kept[i].ended_wall_ms);
+        r->callbacks->on_kept(r->ctx, &r->kept[i].key, r->kept[i].path, r->kept[i].ended_wall_ms, r->kept[i].spare);
         launch_key_done(&r->kept[i].key);
         free(r->kept[i].path);
     }

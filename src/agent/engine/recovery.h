@@ -15,8 +15,8 @@
 struct recovery_callbacks {
     /* The callback may take over the updates, but must then reinitialise `updates`. It may return ERR_NOMEM. */
     int (*on_resumed)(void *ctx, const char *path, const struct launch_task *launched, struct updates *updates);
-    /* The oldest first. */
-    void (*on_kept)(void *ctx, const struct launch_key *key, const char *path, uint64_t ended_wall_ms);
+    /* The oldest first. `spare` is as for kept_add. */
+    void (*on_kept)(void *ctx, const struct launch_key *key, const char *path, uint64_t ended_wall_ms, bool spare);
     /* This is called last, for each task that the journal lists as started and unsettled, even a resumed one. */
     void (*on_noted)(void *ctx, const struct launch_key *key);
 };

@@ -46,8 +46,8 @@ void retention_free(struct retention *r) {
     free(r);
 }
 
-void retention_keep(struct retention *r, const struct launch_key *key, const char *path, uint64_t ended_wall_ms) {
-    if (kept_add(r->options.tasks, key, path, ended_wall_ms) != 0)
+void retention_keep(struct retention *r, const struct launch_key *key, const char *path, uint64_t ended_wall_ms, bool spare) {
+    if (kept_add(r->options.tasks, key, path, ended_wall_ms, spare) != 0)
         log_event(LOG_WARN, "kept_directory_unlisted", "path=%s", path); /* found again at the next start */
 }
 
@@ -108,6 +108,7 @@ void retention_sweep(struct retention *r, const struct room *room) {
     uint64_t now = clock_wall_ms();
     if (r->working) return;
     while (r->n < BATCH && (k = kept_oldest(tasks)) != NULL && over(r, k, room, now)) {
+        if (kept_count(tasks) > r->options.kept_max) k = kept_least_wanted(tasks);
         r->paths[r->n] = strdup(k->path);
         if (r->paths[r->n]) r->n++;
         kept_drop(tasks, k);

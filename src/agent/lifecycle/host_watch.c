@@ -117,6 +117,8 @@ static void kills_look(struct host_watch *h) {
 void host_watch_judge(struct host_watch *h) {
     h->facts.now_ms = clock_mono_ms();
     h->facts.tasks = task_table_count(h->options.tasks);
+    size_t kept = kept_count(h->options.tasks);
+    h->facts.unremoved = kept > h->options.kept_max ? kept - h->options.kept_max : 0;
     h->facts.halt = h->options.halt ? *h->options.halt : HALT_NONE;
     h->facts.holder = NULL;
     h->facts.held = 0;

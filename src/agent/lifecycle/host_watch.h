@@ -13,6 +13,7 @@ struct host_watch_options {
     const struct store *store; /* borrowed, as all pointers here */
     const struct task_table *tasks;
     const enum halt *halt;
+    size_t kept_max;
     size_t tasks_max;
     bool few_files; /* the limit of open files set tasks_max, not the operator */
     /* What host_watch_room gives has changed. */

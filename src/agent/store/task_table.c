@@ -12,8 +12,8 @@
 
 struct task_table {
     struct queue buckets[BUCKETS], kept_buckets[BUCKETS];
-    struct queue all, kept;
-    size_t count, kept_n;
+    struct queue all, kept, spare;
+    size_t count, kept_n, spare_n;
 };
 
 struct task_table *task_table_new(void) {
@@ -25,6 +25,7 @@ struct task_table *task_table_new(void) {
     }
     queue_init(&t->all);
     queue_init(&t->kept);
+    queue_init(&t->spare);
     return t;
 }
 
@@ -130,7 +131,7 @@ static struct kept *kept_find(const struct task_table *t, const struct launch_ke
     return NULL;
 }
 
-int kept_add(struct task_table *t, const struct launch_key *key, const char *path, uint64_t ended_wall_ms) {
+int kept_add(struct task_table *t, const struct launch_key *key, const char *path, uint64_t ended_wall_ms, bool spare) {
     struct kept *old = kept_find(t, key);
     if (old) kept_drop(t, old);
     struct kept *k = calloc(1, sizeof *k);
@@ -145,6 +146,9 @@ int kept_add(struct task_table *t, const struct launch_key *key, const char *pat
     queue_push(&t->kept, &k->in_age);
     queue_push(&t->kept_buckets[launch_key_hash(key) % BUCKETS], &k->in_bucket);
     t->kept_n++;
+    queue_init(&k->in_spare);
+    if (spare) queue_push(&t->spare, &k->in_spare);
+    t->spare_n += spare;
     return 0;
 }
 
@@ -152,7 +156,13 @@ struct kept *kept_oldest(const struct task_table *t) {
     return queue_empty(&t->kept) ? NULL : QUEUE_ENTRY(t->kept.next, struct kept, in_age);
 }
 
+struct kept *kept_least_wanted(const struct task_table *t) {
+    return t->spare_n > t->kept_n / 2 ? QUEUE_ENTRY(t->spare.next, struct kept, in_spare) : kept_oldest(t);
+}
+
 void kept_drop(struct task_table *t, struct kept *k) {
+    t->spare_n -= !queue_empty(&k->in_spare);
+    queue_remove(&k->in_spare);
     queue_remove(&k->in_age);
     queue_remove(&k->in_bucket);
     launch_key_done(&k->key);

@@ -103,7 +103,7 @@ struct instance {
 };
 
 struct kept { /* the directory of an ended, forgotten task */
-    struct queue in_bucket, in_age;
+    struct queue in_bucket, in_age, in_spare;
     struct launch_key key;
     char *path;
     uint64_t ended_wall_ms;
@@ -127,9 +127,13 @@ struct resources task_table_used(const struct task_table *t);
 /* Returns the cards that those tasks hold. */
 uint64_t task_table_gpus(const struct task_table *t);
 
-/* Appends the newest entry. Callers evict with kept_oldest and kept_drop. Replaces an entry of the same key. */
-int kept_add(struct task_table *t, const struct launch_key *key, const char *path, uint64_t ended_wall_ms);
+/* Appends the newest entry. Callers evict with kept_oldest and kept_drop. Replaces an entry of the same key.
+ * `spare`: it is a batch's task that has succeeded. */
+int kept_add(struct task_table *t, const struct launch_key *key, const char *path, uint64_t ended_wall_ms, bool spare);
 struct kept *kept_oldest(const struct task_table *t);
+/* Returns the one to go when there are too many: the oldest spare one while most are spare, or else the oldest. So a
+ * large batch does not push out the output of what has failed. */
+struct kept *kept_least_wanted(const struct task_table *t);
 void kept_drop(struct task_table *t, struct kept *kept);
 size_t kept_count(const struct task_table *t);
 /* The next in order of age; `after` NULL begins, NULL ends. */

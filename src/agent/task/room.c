@@ -25,6 +25,7 @@ static const struct {
     [ROOM_READ_ONLY] = {"AGENT_WORK_DIR_READ_ONLY", "look into that host's kernel log for errors of the disk, mend "
                                                     "them and mount it writable"},
     [ROOM_STARTS] = {"AGENT_STARTS_FAIL", "read the agent's log; it tries again by itself"},
+    [ROOM_REMOVALS] = {"AGENT_REMOVALS_LAG", "nothing; it takes tasks again when half of them are gone"},
     [ROOM_SANDBOX] = {"AGENT_SANDBOX_STAYS", "end what keeps it there; the agent tries again by itself"},
     [ROOM_KILL] = {"AGENT_TASK_STAYS", "look at its processes on that host: a frozen control group must be thawed, a "
                                        "disk or mount that they wait for must answer"},
@@ -112,6 +113,7 @@ bool room_judge(struct room *r, const struct room_facts *f) {
     changed |= set(r, ROOM_HALT, f->halt == HALT_TASKS, "somebody on its host stops all tasks");
     changed |= memory_judge(r, f);
     changed |= tasks_judge(r, f);
+    changed |= set(r, ROOM_REMOVALS, f->unremoved > (r->lacks[ROOM_REMOVALS] ? ROOM_UNREMOVED / 2 : ROOM_UNREMOVED), "%zu sandboxes wait for their removal", f->unremoved);
     changed |=
         set(r, ROOM_PROCESSES, f->process_errno != 0, "it cannot make a process: %s", strerror(f->process_errno));
     changed |=
