@@ -6,3 +6,4 @@ foreach(name test_agent_process test_agent_masters test_agent_health test_agent_
   add_dependencies(${name} agent_program)
 endforeach()
 set_tests_properties(test_agent_volumes PROPERTIES SKIP_RETURN_CODE 77)
+conclave_pytest(test_batch_tasks test_batch_tasks.py 600)

@@ -356,6 +356,46 @@ static void an_exit_record_torn_at_any_byte_is_refused(void **state) {
     assert_true(out.oom && out.code == 7 && out.at_ms == 12345);
 }
 
+/* Returns the state of the one update that the event makes for the task of a batch. */
+static uint32_t batch_end(struct workload w, enum workload_event event, const struct workload_outcome *outcome) {
+    struct workload_change change;
+    w.batch = w.knows_gone = true;
+    assert_true(workload_step(&w, event, outcome, &change));
+    assert_int_equal(change.update_n, 1);
+    return change.updates[0].state;
+}
+
+static void the_task_of_a_batch_is_reported_as_running_after_a_second(void **state) {
+    (void)state;
+    const struct workload_outcome success = {.exit.kind = EXIT_STATUS};
+    struct workload w = {.state = WORKLOAD_STARTING, .batch = true};
+    struct workload_change change;
+    uint64_t wake;
+    assert_int_equal(batch_end(w, WORKLOAD_EXITED, &success), TASK_FINISHED);
+    assert_true(workload_step(&w, WORKLOAD_UP, &(struct workload_outcome){.at_ms = 50}, &change));
+    assert_int_equal(change.update_n, 0);
+    assert_int_equal(batch_end(w, WORKLOAD_EXITED, &success), TASK_FINISHED);
+    assert_true(supervisor_decide(&w, 300, 60, &wake) == SUPERVISOR_WAIT && wake == 350);
+    assert_true(supervisor_decide(&w, 0, 1049, &wake) == SUPERVISOR_WAIT && wake == 1050);
+    assert_int_equal(supervisor_decide(&w, 0, 1050, &wake), SUPERVISOR_ANNOUNCE);
+    workload_announce(&w, &change);
+    assert_true(change.update_n == 1 && change.updates[0].state == TASK_RUNNING);
+    assert_true(supervisor_decide(&w, 0, 1050, &wake) == SUPERVISOR_WAIT && wake == UINT64_MAX);
+}
+
+static void the_task_of_a_batch_is_dropped_only_if_its_host_kept_it_from_starting(void **state) {
+    (void)state;
+    const struct workload accepted = {.state = WORKLOAD_ACCEPTED}, starting = {.state = WORKLOAD_STARTING};
+    struct workload_outcome o = {.cause = KILL_HALT, .exit.kind = EXIT_NOT_RUN};
+    assert_int_equal(batch_end(accepted, WORKLOAD_KILL, &o), TASK_DROPPED);
+    assert_int_equal(batch_end(starting, WORKLOAD_REBOOTED, &o), TASK_LOST);
+    assert_int_equal(batch_end(starting, WORKLOAD_EXITED, &o), TASK_FAILED);
+    o.exit.code = 1;
+    assert_int_equal(batch_end(starting, WORKLOAD_EXITED, &o), TASK_DROPPED);
+    o.exit = (struct exit_record){.kind = EXIT_STATUS, .stopped = true, .unprompted = true};
+    assert_int_equal(batch_end(starting, WORKLOAD_EXITED, &o), TASK_GONE);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_fence_below_the_highest_is_refused),
@@ -374,6 +414,8 @@ int main(void) {
         cmocka_unit_test(a_run_over_its_completion_time_is_ended),
         cmocka_unit_test(the_grace_is_the_orders_then_the_tasks_then_the_default),
         cmocka_unit_test(updates_go_out_in_order_and_only_the_head_is_acknowledged),
+        cmocka_unit_test(the_task_of_a_batch_is_reported_as_running_after_a_second),
+        cmocka_unit_test(the_task_of_a_batch_is_dropped_only_if_its_host_kept_it_from_starting),
         cmocka_unit_test(a_full_update_queue_refuses),
         cmocka_unit_test(hostile_ids_become_one_harmless_name),
         cmocka_unit_test(a_spec_survives_the_round_trip),
