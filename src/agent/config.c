@@ -148,12 +148,15 @@ void agent_host_look(const char *work_dir, struct resources_host *ret) {
 static int resources_read(const struct texts *t, struct agent_config *c, struct err *err) {
     struct resources_host host = {0};
     agent_host_look(c->work_dir, &host);
-    if (*t->gpu_root != '/') return err_set(err, ERR_INVALID, "--gpu-root: '%.100s' must be an absolute path", t->gpu_root);
-    if (*t->gpu_devices && gpu_host_find(t->gpu_root, t->gpu_devices, &c->gpus, err)) return err_wrap(err, "--gpu-devices");
+    if (*t->gpu_root != '/')
+        return err_set(err, ERR_INVALID, "--gpu-root: '%.100s' must be an absolute path", t->gpu_root);
+    if (*t->gpu_devices && gpu_host_find(t->gpu_root, t->gpu_devices, &c->gpus, err))
+        return err_wrap(err, "--gpu-devices");
     host.devices = (uint64_t)__builtin_popcountll(c->gpus.offered);
     if (resources_parse_agent(t->resources, &host, &c->resources, err)) return err_wrap(err, "--resources");
     if (!host.devices || resources_devices(&c->resources) <= host.devices) return 0;
-    return err_set(err, ERR_INVALID, "--resources has more GPUs than the %u of --gpu-devices: leave them out there", (unsigned)host.devices);
+    return err_set(err, ERR_INVALID, "--resources has more GPUs than the %u of --gpu-devices: leave them out there",
+                   (unsigned)host.devices);
 }
 
 #define MB_MAX (1u << 30)
@@ -178,8 +181,10 @@ static void cloud_flags_add(struct texts *t, struct agent_config *c, struct flag
 
 static void gpu_flags_add(struct texts *t, struct flag *table) {
     const struct flag rows[] = {
-        {"gpu-devices", FLAG_STRING, &t->gpu_devices, 0, 0, false, "all|N,..", "NVIDIA cards to give to tasks; without it GPUs are only counted"},
-        {"gpu-root", FLAG_STRING, &t->gpu_root, 0, GPU_ROOT_MAX, false, "DIR", "has dev, proc and usr of their driver; /"},
+        {"gpu-devices", FLAG_STRING, &t->gpu_devices, 0, 0, false, "all|N,..",
+         "NVIDIA cards to give to tasks; without it GPUs are only counted"},
+        {"gpu-root", FLAG_STRING, &t->gpu_root, 0, GPU_ROOT_MAX, false, "DIR",
+         "has dev, proc and usr of their driver; /"},
     };
     t->gpu_devices = "";
     t->gpu_root = "/";

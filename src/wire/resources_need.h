@@ -22,7 +22,7 @@ struct resources_asked { /* by flags; NULL and 0: not given */
 #define RESOURCES_FLAGS(asked)                                                                                         \
     {"cpus,c", FLAG_STRING, &(asked).cpus, 0, 40, false, "N", "processors, or a part of one (0.1)"},                   \
         {"mem,m", FLAG_STRING, &(asked).mem, 0, 40, false, "SIZE", "memory in MB, or as 64M or 1.5G (32M)"},           \
-        {"gpus", FLAG_STRING, &(asked).gpus, 0, 40, false, "N", "whole GPUs of its own (0)"},                    \
+        {"gpus", FLAG_STRING, &(asked).gpus, 0, 40, false, "N", "whole GPUs of its own (0)"},                          \
         {"disk", FLAG_STRING, &(asked).disk, 0, 40, false, "SIZE", "that its directory may take (no limit)"},          \
         {"ports", FLAG_U64, &(asked).ports, 1, 1000, false, "N", "ports of its own: $PORT0, $PORT1, ..."}, {           \
         "resources", FLAG_STRING, &(asked).all, 0, 0, false, "LIST",                                                   \

@@ -187,7 +187,8 @@ size_t exit_record_encode(const struct exit_record *r, uint8_t ret[EXIT_RECORD_M
     size_t len = HEAD + (size_t)n + 1; /* the text is bounded, so nothing was cut */
     if (r->stopped) memcpy(ret + len, stopped, sizeof stopped), len += sizeof stopped;
     if (r->measured)
-        len += 1 + (size_t)snprintf((char *)ret + len, EXIT_RECORD_MAX - len, "ran %" PRIu64 " %" PRIu64 " %d", r->run_ms, r->peak_bytes, r->unprompted);
+        len += 1 + (size_t)snprintf((char *)ret + len, EXIT_RECORD_MAX - len, "ran %" PRIu64 " %" PRIu64 " %d",
+                                    r->run_ms, r->peak_bytes, r->unprompted);
     sealed_close(ret, len, EXIT_MAGIC);
     return len;
 }
@@ -206,7 +207,8 @@ int exit_record_decode(char *data, size_t len, struct exit_record *ret, struct e
     const char *more = data + HEAD + strlen(data + HEAD) + 1;
     r.stopped = more < data + len && strcmp(more, stopped) == 0;
     if (r.stopped) more += sizeof stopped;
-    r.measured = more < data + len && sscanf(more, "ran %" SCNu64 " %" SCNu64 " %d", &r.run_ms, &r.peak_bytes, &unprompted) == 3;
+    r.measured =
+        more < data + len && sscanf(more, "ran %" SCNu64 " %" SCNu64 " %d", &r.run_ms, &r.peak_bytes, &unprompted) == 3;
     r.unprompted = unprompted != 0;
     r.at_ms = at;
     (void)snprintf(r.text, sizeof r.text, "%s", text_at ? data + HEAD + text_at : "");

@@ -106,10 +106,10 @@ enum workload_exit {
 struct exit_record {
     enum workload_exit kind;
     int code;
-    bool oom;       /* a process of the task was killed for more memory than the task may count on */
-    bool stopped;   /* the shim was told to stop the task before that had ended */
-    uint64_t at_ms; /* the host's monotonic clock */
-    bool measured; /* The next three are known. Released shims do not tell them. */
+    bool oom;        /* a process of the task was killed for more memory than the task may count on */
+    bool stopped;    /* the shim was told to stop the task before that had ended */
+    uint64_t at_ms;  /* the host's monotonic clock */
+    bool measured;   /* The next three are known. Released shims do not tell them. */
     bool unprompted; /* the command had ended before the shim passed any signal to it */
     uint64_t run_ms, peak_bytes;
     char text[EXIT_TEXT_MAX];

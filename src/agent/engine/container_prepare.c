@@ -130,7 +130,7 @@ static int order_make(struct preparation *p, const struct launch *launch, struct
                                           .work = p->on->store->work,
                                           .directory = directory,
                                           .role = launch->role,
-.gpus = p->on->gpus,
+                                          .gpus = p->on->gpus,
                                           .parent_sandbox = p->on->executor_sandbox,
                                           .runtime = request.image ? p->runtime : NULL,
                                           .volumes = p->task->volumes,

@@ -40,8 +40,8 @@ struct engine {
     uv_timer_t second_timer;
     enum halt halt;
     uint64_t stray_gpus; /* recovery.h */
-    bool flush_wanted; /* at the end of this turn of the loop */
-    bool failed;       /* options.on_fatal was called */
+    bool flush_wanted;   /* at the end of this turn of the loop */
+    bool failed;         /* options.on_fatal was called */
     bool closing;
 };
 
@@ -221,14 +221,18 @@ static int container_add(struct engine *e, const char *path, const struct launch
 }
 
 /* Fails as container_prepare does. Cards are short if the masters have given up a task that still runs here. */
-static int gpus_take(const struct engine *e, const struct launch *launch, uint64_t *ret, struct workload_outcome *refusal) {
+static int gpus_take(const struct engine *e, const struct launch *launch, uint64_t *ret,
+                     struct workload_outcome *refusal) {
     const struct gpus *all = e->options.containment->gpus;
     uint64_t wanted = resources_devices(&launch->resources);
     if (!all || !wanted) return 0;
     if (executor_is_custom(launch->tasks[0].info->executor))
-        return refuse(refusal, TASK_ERROR, REASON_TASK_INVALID, "A custom executor gets its GPUs when it starts: move them from the task's resources to the executor's");
+        return refuse(
+            refusal, TASK_ERROR, REASON_TASK_INVALID,
+            "A custom executor gets its GPUs when it starts: move them from the task's resources to the executor's");
     if (gpus_choose(all, task_table_gpus(e->tasks) | e->stray_gpus, wanted, ret)) return 0;
-    (void)refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED, "Too few of the agent's GPUs are free, because earlier tasks still hold them");
+    (void)refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED,
+                 "Too few of the agent's GPUs are free, because earlier tasks still hold them");
     return ERR_IO;
 }
 
@@ -245,7 +249,8 @@ static int container_launch(struct engine *e, const struct launch *launch, struc
     bool batch = launch->tasks[0].batch;
     if (e->halt) {
         (void)snprintf(why, sizeof why, "It was not started: %s", halt_why(e->halt));
-        return refuse(refusal, batch ? TASK_DROPPED : workload_halted_state(launch->tasks[0].knows_gone), REASON_HALT, why);
+        return refuse(refusal, batch ? TASK_DROPPED : workload_halted_state(launch->tasks[0].knows_gone), REASON_HALT,
+                      why);
     }
     if (task_table_count(e->tasks) >= e->options.tasks_max)
         return refuse(refusal, workload_unstarted_state(batch), REASON_LAUNCH_FAILED,
@@ -488,7 +493,7 @@ static int parts_open(struct engine *e, struct err *err) {
                                             .halt = &e->halt,
                                             .tasks_max = o->tasks_max,
                                             .few_files = o->few_files,
-.kept_max = o->kept_max,
+                                            .kept_max = o->kept_max,
                                             .on_changed = on_host_changed,
                                             .ctx = e};
     const struct retention_options retention = {.loop = o->loop,

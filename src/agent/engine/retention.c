@@ -46,7 +46,8 @@ void retention_free(struct retention *r) {
     free(r);
 }
 
-void retention_keep(struct retention *r, const struct launch_key *key, const char *path, uint64_t ended_wall_ms, bool spare) {
+void retention_keep(struct retention *r, const struct launch_key *key, const char *path, uint64_t ended_wall_ms,
+                    bool spare) {
     if (kept_add(r->options.tasks, key, path, ended_wall_ms, spare) != 0)
         log_event(LOG_WARN, "kept_directory_unlisted", "path=%s", path); /* found again at the next start */
 }

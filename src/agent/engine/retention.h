@@ -28,7 +28,8 @@ void retention_close(struct retention *r);
 void retention_free(struct retention *r);
 
 /* `spare` is as for kept_add. */
-void retention_keep(struct retention *r, const struct launch_key *key, const char *path, uint64_t ended_wall_ms, bool spare);
+void retention_keep(struct retention *r, const struct launch_key *key, const char *path, uint64_t ended_wall_ms,
+                    bool spare);
 /* Removes the oldest ones that are over the bounds, or that the disk has no room for. */
 void retention_sweep(struct retention *r, const struct room *room);
 /* What could not be removed, and why; NULL: nothing is left. */

@@ -58,10 +58,13 @@ int gpu_host_find(const char *root, const char *list, struct gpus *ret, struct e
     *ret = (struct gpus){.root = strcmp(root, "/") ? root : ""};
     int rc = cards_find(ret, err);
     if (rc == 0 && ret->count == 0)
-        return err_set(err, ERR_INVALID, "%.100s/dev has no GPU: load NVIDIA's driver, or leave the flag out", ret->root);
+        return err_set(err, ERR_INVALID, "%.100s/dev has no GPU: load NVIDIA's driver, or leave the flag out",
+                       ret->root);
     if (rc == 0) rc = gpus_offer(ret, list, err);
     for (unsigned i = 0; rc == 0 && i < ret->count; i++)
         if (ret->offered & gpu_bit(&ret->cards[i]) && !has_device(ret, &ret->cards[i]))
-            rc = err_set(err, ERR_INVALID, "GPU %u lacks its device %.100s/dev/nvidia%u: run nvidia-smi as root before the agent starts", i, ret->root, ret->cards[i].minor);
+            rc = err_set(err, ERR_INVALID,
+                         "GPU %u lacks its device %.100s/dev/nvidia%u: run nvidia-smi as root before the agent starts",
+                         i, ret->root, ret->cards[i].minor);
     return rc;
 }

@@ -55,7 +55,8 @@ static int gpus_bar(const struct gpus *all, uint64_t own) {
         if (own & gpu_bit(&all->cards[i])) continue;
         gpu_host_device(all, &all->cards[i], device);
         int rc = mount(device, device, NULL, MS_BIND, NULL);
-        if (rc == 0) rc = mount(NULL, device, NULL, MS_REMOUNT | MS_BIND | MS_RDONLY | MS_NODEV | MS_NOSUID | MS_NOEXEC, NULL);
+        if (rc == 0)
+            rc = mount(NULL, device, NULL, MS_REMOUNT | MS_BIND | MS_RDONLY | MS_NODEV | MS_NOSUID | MS_NOEXEC, NULL);
         if (rc && errno != ENOENT) return -1;
     }
     return 0;

@@ -264,7 +264,8 @@ static void spawn(struct lifecycle *l, struct instance *task) {
         return;
     }
     if (hosted) host_watch_start_failed(l->options.host, err.text);
-    struct workload_outcome outcome = {.state = workload_unstarted_state(task->workload.batch), .reason = REASON_LAUNCH_FAILED};
+    struct workload_outcome outcome = {.state = workload_unstarted_state(task->workload.batch),
+                                       .reason = REASON_LAUNCH_FAILED};
     (void)snprintf(outcome.text, sizeof outcome.text, "The agent could not start it: %s", err.text);
     on_event(l, task, WORKLOAD_REFUSED, &outcome);
 }
@@ -333,7 +334,8 @@ static void end_take(void *ctx, struct instance *task) {
     if (rc == 0 && record->stopped && task->workload.kill == KILL_NONE) kill_load(l, task);
     if (rc || record->kind == EXIT_SHIM_LOST) lost_shim_settle(work_fd, task, task->supervising.shim_signal, record);
     if (rc && task->workload.batch && ended_unstarted(l->options.store, task))
-        *record = (struct exit_record){.kind = EXIT_NOT_RUN, .code = ESRCH, .text = "Its shim ended before it could start the task"};
+        *record = (struct exit_record){
+            .kind = EXIT_NOT_RUN, .code = ESRCH, .text = "Its shim ended before it could start the task"};
     if (record->kind == EXIT_NOT_RUN && record->code) host_watch_start_failed(l->options.host, record->text);
     on_event(l, task, record->kind == EXIT_SHIM_LOST ? WORKLOAD_SHIM_LOST : WORKLOAD_EXITED, &outcome);
     CHECK(task->workload.state == WORKLOAD_ENDED);

@@ -127,7 +127,7 @@ static int status_of(const struct reporter *r, const struct instance *task, cons
                                        .executor_id = parent ? parent->executor_id : NULL,
                                        .container = parent && parent->custom ? &parent->launch : NULL,
                                        .given = given,
-.data = has_end ? &end : NULL,
+                                       .data = has_end ? &end : NULL,
                                        .wait_status = exited ? &wait_status : NULL};
     int rc = status_make(&task->key, update, uuid, &facts, ret);
     buf_done(&end);

@@ -58,11 +58,11 @@ struct shim {
     struct shim_check check, info_check;
     struct switchboard board;
     struct shim_nested nested;
-    int console_fd; /* the socket to which the runtime sends the terminal */
-    bool ended;     /* the child was reaped */
-    bool stopping;  /* the task has had its stop signal, and no SIGKILL yet */
-    bool others;    /* some process of the task was left after the last reaping */
-    bool prompted; /* an order to end has come while the command ran */
+    int console_fd;       /* the socket to which the runtime sends the terminal */
+    bool ended;           /* the child was reaped */
+    bool stopping;        /* the task has had its stop signal, and no SIGKILL yet */
+    bool others;          /* some process of the task was left after the last reaping */
+    bool prompted;        /* an order to end has come while the command ran */
     uint64_t released_ms; /* when the child was let go */
     int wait_status;
     struct exit_record record;

@@ -20,8 +20,8 @@ struct gpu {
     char uuid[GPU_UUID_TEXT]; /* "": the driver has not said it */
 };
 
-struct gpus { /* all zero: the agent gives out no cards */
-    const char *root; /* of the driver's files; borrowed; "" for the host's root */
+struct gpus {                   /* all zero: the agent gives out no cards */
+    const char *root;           /* of the driver's files; borrowed; "" for the host's root */
     struct gpu cards[GPUS_MAX]; /* all of the host, by index */
     unsigned count;
     uint64_t offered;

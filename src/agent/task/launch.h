@@ -21,7 +21,7 @@ struct launch_task {
     size_t volume_n;
     const Conclave__Networks__Attachment *attachment; /* NULL: it is on no network of a stack */
     bool copy;                                        /* of a service or job */
-    bool batch; /* it has LABEL_BATCH, and no executor */
+    bool batch;                                       /* it has LABEL_BATCH, and no executor */
     bool knows_gone;                                  /* whoever gets its updates understands TASK_GONE */
     uint64_t drain_ms; /* of a copy: how long its clients need to notice that it has left discovery */
     struct task_group group;

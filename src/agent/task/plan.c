@@ -171,7 +171,9 @@ static bool executor_set(const Mesos__V1__TaskInfo *task, const struct plan_host
 
 /* These prevail over the task's own, which cannot know its cards. */
 static bool gpus_set(const struct gpu_variables *gpus, struct arena *arena, struct spec_command *ret) {
-    return env_set(ret, arena, "CUDA_VISIBLE_DEVICES", gpus->visible) && env_set(ret, arena, "CUDA_DEVICE_ORDER", "PCI_BUS_ID") && env_set(ret, arena, "CONCLAVE_GPUS", gpus->indices);
+    return env_set(ret, arena, "CUDA_VISIBLE_DEVICES", gpus->visible) &&
+           env_set(ret, arena, "CUDA_DEVICE_ORDER", "PCI_BUS_ID") &&
+           env_set(ret, arena, "CONCLAVE_GPUS", gpus->indices);
 }
 
 static int env_plan(const Mesos__V1__TaskInfo *task, const struct launch_key *key, const struct plan_host *host,

@@ -113,7 +113,8 @@ bool room_judge(struct room *r, const struct room_facts *f) {
     changed |= set(r, ROOM_HALT, f->halt == HALT_TASKS, "somebody on its host stops all tasks");
     changed |= memory_judge(r, f);
     changed |= tasks_judge(r, f);
-    changed |= set(r, ROOM_REMOVALS, f->unremoved > (r->lacks[ROOM_REMOVALS] ? ROOM_UNREMOVED / 2 : ROOM_UNREMOVED), "%zu sandboxes wait for their removal", f->unremoved);
+    changed |= set(r, ROOM_REMOVALS, f->unremoved > (r->lacks[ROOM_REMOVALS] ? ROOM_UNREMOVED / 2 : ROOM_UNREMOVED),
+                   "%zu sandboxes wait for their removal", f->unremoved);
     changed |=
         set(r, ROOM_PROCESSES, f->process_errno != 0, "it cannot make a process: %s", strerror(f->process_errno));
     changed |=

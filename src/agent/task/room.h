@@ -16,7 +16,7 @@
 #define ROOM_DISK_SHORT  (1ull << 30)  /* below which old sandboxes go; a tenth if that is less */
 #define ROOM_INODES_FULL 1000          /* a twentieth if that is less */
 #define ROOM_MEMORY_MB   256           /* available, below which nothing is offered; a twentieth if that is less */
-#define ROOM_UNREMOVED 10000 /* sandboxes beyond --keep, above which nothing is offered */
+#define ROOM_UNREMOVED   10000         /* sandboxes beyond --keep, above which nothing is offered */
 #define ROOM_HOLD_MIN_MS 5000          /* without starts after one that failed; doubles each time */
 #define ROOM_HOLD_MAX_MS 300000
 #define ROOM_TEXT_MAX    256
@@ -34,7 +34,7 @@ enum room_lack {
     ROOM_GONE,        /* the work directory is not where it was */
     ROOM_READ_ONLY,   /* the work directory cannot be written */
     ROOM_STARTS,      /* a start has failed for a reason of the host */
-    ROOM_REMOVALS, /* tasks end faster than their sandboxes are removed */
+    ROOM_REMOVALS,    /* tasks end faster than their sandboxes are removed */
     ROOM_SANDBOX,     /* Sandboxes cannot be removed. This and the following raise an alarm, but stop no offers. */
     ROOM_KILL,        /* a task that was killed does not end */
     ROOM_LACKS
@@ -46,7 +46,7 @@ struct room_facts {
     uint64_t disk_total, disk_free, inodes_total, inodes_free; /* a total of 0: not known */
     uint64_t memory_mb, memory_free_mb;                        /* likewise */
     size_t tasks, tasks_max;
-    size_t unremoved; /* sandboxes that wait for their removal */
+    size_t unremoved;   /* sandboxes that wait for their removal */
     bool few_files;     /* engine.h */
     const char *holder; /* the framework with most ended tasks that it has not acknowledged; NULL: none */
     size_t held;        /* how many */

@@ -27,7 +27,7 @@ struct status_facts {
     const char *executor_id;           /* NULL: it is a command task */
     const struct launch_id *container; /* NULL: its own */
     const Mesos__V1__TaskStatus *given; /* by a custom executor; NULL: none */
-    const struct buf *data; /* or NULL */
+    const struct buf *data;             /* or NULL */
     const int *wait_status;             /* of an executor that has ended; NULL: none */
 };
 

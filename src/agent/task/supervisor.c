@@ -17,7 +17,7 @@ static enum supervisor_action kill_decide(const struct workload *w, uint64_t now
 }
 
 static enum supervisor_action course_decide(const struct workload *w, uint64_t completion_ms, uint64_t now_ms,
-                                         uint64_t *ret_wake_ms) {
+                                            uint64_t *ret_wake_ms) {
     *ret_wake_ms = UINT64_MAX;
     switch (w->state) {
     case WORKLOAD_ACCEPTED:

@@ -13,12 +13,12 @@
 #define SUPERVISOR_GRACE_MAX_MS     (86400u * 1000u) /* a longer grace is cut to a day */
 #define SUPERVISOR_OBEY_MS          2000             /* how long a shim has to SIGKILL its task */
 #define SUPERVISOR_LATE_MS          30000            /* after the grace of a kill there is an alarm */
-#define SUPERVISOR_ANNOUNCE_MS 1000 /* the task of a batch runs so long before that is reported */
+#define SUPERVISOR_ANNOUNCE_MS      1000             /* the task of a batch runs so long before that is reported */
 
 enum supervisor_action {
     SUPERVISOR_WAIT,      /* nothing to do before *ret_wake_ms */
     SUPERVISOR_START,     /* spawn the shim */
-    SUPERVISOR_ANNOUNCE, /* call workload_announce */
+    SUPERVISOR_ANNOUNCE,  /* call workload_announce */
     SUPERVISOR_TERMINATE, /* send SIGTERM to the tree, set term_sent_ms */
     SUPERVISOR_FORCE,     /* send SIGKILL to the tree, set force_sent_ms */
     SUPERVISOR_END_SHIM,  /* it is stopped or stuck: kill it, and with it the tree; set force_sent_ms */

@@ -126,14 +126,15 @@ static void exit_update(struct workload *w, const struct exit_record *end, struc
     if (end->kind == EXIT_NOT_RUN) {
         bool killed = w->kill == KILL_ORDER;
         uint32_t failed = end->code ? workload_unstarted_state(w->batch) : TASK_FAILED;
-        struct workload_update *u = update_add(ret, killed ? TASK_KILLED : failed,
-                                               killed ? REASON_KILLED_DURING_LAUNCH : REASON_LAUNCH_FAILED);
+        struct workload_update *u =
+            update_add(ret, killed ? TASK_KILLED : failed, killed ? REASON_KILLED_DURING_LAUNCH : REASON_LAUNCH_FAILED);
         (void)snprintf(u->text, sizeof u->text, "%s", end->text);
         if (!killed && end->code == 0) u->exit_status = 127;
         return;
     }
     bool success = end->kind == EXIT_STATUS && end->code == 0;
-    if (w->state != WORKLOAD_RUNNING && !w->batch) (void)update_add(ret, TASK_RUNNING, REASON_NONE); /* it was up, unseen */
+    if (w->state != WORKLOAD_RUNNING && !w->batch)
+        (void)update_add(ret, TASK_RUNNING, REASON_NONE); /* it was up, unseen */
     struct workload_update *u;
     bool wanted = w->kill != KILL_NONE && !kill_came_late(w, end);
     const char *why = wanted ? w->kill_why : "";

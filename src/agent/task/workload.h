@@ -98,8 +98,8 @@ struct workload {
     enum workload_state state;
     enum workload_kill_cause kill;   /* the first cause stays */
     bool knows_gone;                 /* a halt ends it as TASK_GONE, and not as TASK_LOST */
-    bool batch; /* it has LABEL_BATCH */
-    bool unannounced; /* it runs, and no update says so yet */
+    bool batch;                      /* it has LABEL_BATCH */
+    bool unannounced;                /* it runs, and no update says so yet */
     uint64_t kill_since_ms;          /* when the stop signal is due; that of a halt may lie ahead */
     uint64_t kill_grace_ms;          /* repeated kills may only shorten it */
     char kill_why[WORKLOAD_WHY_MAX]; /* of the first cause */

@@ -196,7 +196,8 @@ static void agent_finish(struct translation *t) {
     addresses_finish(t);
     resources_finish(t);
     limits_finish(t);
-    if (list_has(t, "isolation", "gpu/nvidia") && !given_value(t, "nvidia_gpu_devices")) setting_put(t, "gpu-devices", "all");
+    if (list_has(t, "isolation", "gpu/nvidia") && !given_value(t, "nvidia_gpu_devices"))
+        setting_put(t, "gpu-devices", "all");
 }
 
 static const struct mesos_flag flags[] = {
@@ -215,7 +216,8 @@ static const struct mesos_flag flags[] = {
     {"hadoop_home", HONOURED, "where the client for hdfs:// is", .take = take_hadoop},
     {"docker_config", HONOURED, "credentials of registries; it must name a file", .kind = VALUE_PATH,
      .take = take_logins, .setting = "registry-auth"},
-    {"nvidia_gpu_devices", HONOURED, "the cards that tasks get; without it, gpu/nvidia gives out all", .setting = "gpu-devices"},
+    {"nvidia_gpu_devices", HONOURED, "the cards that tasks get; without it, gpu/nvidia gives out all",
+     .setting = "gpu-devices"},
     {"network_cni_config_dir", HONOURED, "named networks", .setting = "cni-config"},
     {"network_cni_plugins_dir", HONOURED, "their plugins", .setting = "cni-plugins"},
 

@@ -142,7 +142,8 @@ bool resources_asked_memory(const struct resources_asked *asked) {
 
 int resources_compose_flags(char **resources, const struct resources_asked *asked, struct arena *arena,
                             uint64_t *ret_ports, struct err *err) {
-    const char *const flags[][3] = {{"cpus", asked->cpus, ""}, {"mem", asked->mem, "M"}, {"disk", asked->disk, "M"}, {"gpus", asked->gpus, ""}};
+    const char *const flags[][3] = {
+        {"cpus", asked->cpus, ""}, {"mem", asked->mem, "M"}, {"disk", asked->disk, "M"}, {"gpus", asked->gpus, ""}};
     if (asked->all && !(*resources = arena_strndup(arena, asked->all, strlen(asked->all))))
         return err_set(err, ERR_LIMIT, "the resources are too long");
     for (size_t i = 0; i < sizeof flags / sizeof *flags; i++) {

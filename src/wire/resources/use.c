@@ -178,7 +178,8 @@ int resources_parse_agent(const char *text, const struct resources_host *host, s
     const struct {
         const char *name;
         uint64_t whole;
-    } found[] = {{"cpus", host->processors}, {"mem", host->memory_mb}, {"disk", host->disk_mb}, {"gpus", host->devices}};
+    } found[] = {
+        {"cpus", host->processors}, {"mem", host->memory_mb}, {"disk", host->disk_mb}, {"gpus", host->devices}};
     const struct range ports = {31000, 32000};
     struct resources_named named;
     struct resources made;
