@@ -147,5 +147,4 @@ def test_successes_do_not_push_out_the_sandbox_of_a_failure(world):
     for name in "bad", "a", "b", "c", "d":
         world.launch(**{name: f"test {name} != bad"})
         world.end(name)
-    wait_until("the removal", WAIT_S, lambda: len(kept()) == 3)
-    assert kept() == {"bad", "c", "d"}
+    wait_until("the removal", WAIT_S, lambda: kept() == {"bad", "c", "d"})

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "agent/common/mount_calls.h"
@@ -17,12 +18,19 @@
 #include "base/check.h"
 #include "wire/uri.h"
 
+/* That is how the GPU of another task is mounted. crun would lift "nodev" unless it is told it again. */
+static bool is_barred(int fd) {
+    struct statvfs st;
+    return fstatvfs(fd, &st) == 0 && st.f_flag & ST_NODEV && st.f_flag & ST_RDONLY;
+}
+
 static int mount_keep(struct mounts *mounts, int fd, const char *target, uint64_t attributes, struct err *err) {
     struct mount_attr attr = {.attr_set = attributes};
     struct stat st;
     CHECK(mounts->n < sizeof mounts->items / sizeof *mounts->items);
     if (fd < 0 || fstat(fd, &st) != 0 || sys_mount_setattr(fd, "", AT_EMPTY_PATH | AT_RECURSIVE, &attr) != 0)
         return err_sys(err, errno, "making the mount");
+    if (S_ISCHR(st.st_mode) && is_barred(fd)) attributes |= MOUNT_ATTR_NODEV;
     mounts->items[mounts->n++] = (struct mounted){fd, target, S_ISDIR(st.st_mode), attributes};
     return 0;
 }
