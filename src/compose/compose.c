@@ -31,6 +31,7 @@ struct reader {
     char path[128];    /* of that key */
     bool of_stack;     /* the service has x-stack */
     bool of_app;       /* or x-marathon */
+    bool of_batch;     /* it is the task of a batch */
     bool trial, unset; /* compose_file_is_plain reads; the last text has used a variable that is not set */
 };
 
@@ -71,7 +72,8 @@ static size_t enter(struct reader *r, const char *key, unsigned line) {
 }
 
 static bool key_allowed(const struct reader *r, const struct compose_key *key) {
-    return !key->of_stack || r->of_stack || (key->of_app && r->of_app);
+    return !key->of_stack || r->of_stack || (key->of_app && r->of_app) ||
+           (r->of_batch && !strcmp(key->name, "secrets"));
 }
 
 /* Returns NULL, with the error set, for a key that is unknown or refused. */
@@ -512,6 +514,13 @@ int compose_body_read(const void *text, size_t len, struct arena *arena, struct 
     if (rc == 0) rc = locate(&r, service_read(&r, &top));
     if (rc == 0) *ret = service;
     return rc;
+}
+
+int compose_task_read(const struct tree_item *item, struct arena *arena, struct compose_service *ret, struct err *err) {
+    struct reader r = {.arena = arena, .err = err, .service = ret, .of_batch = true};
+    *ret = (struct compose_service){.line = item->line};
+    (void)enter(&r, item->key, item->line);
+    return locate(&r, service_read(&r, item));
 }
 
 /* Reads a key beside `services`, which has a number for some of them. */

@@ -61,6 +61,10 @@ int compose_file_names(const void *text, size_t len, struct arena *arena, struct
  * is refused. Its size, depth and number of values are bounded, so that the state thread may call it. */
 int compose_body_read(const void *text, size_t len, struct arena *arena, struct compose_service *ret, struct err *err);
 
+/* Reads such a body from a part of a larger document, as the task of a batch. That may have the key `secrets`. */
+struct tree_item;
+int compose_task_read(const struct tree_item *item, struct arena *arena, struct compose_service *ret, struct err *err);
+
 /* Reads several such bodies: {"services": {NAME: BODY}, "if_revision": {NAME: N}, "pull": {NAME: 1}}. Only the first
  * key is required. */
 int compose_bodies_read(const void *text, size_t len, struct arena *arena, struct compose_file *ret, struct err *err);

@@ -98,4 +98,7 @@ void admin_archive(struct call *call); /* api_archive.c */
 /* Proposes the request's body as a command of this type, and answers with its outcome. In api_operate.c. */
 void command_serve(struct call *call, enum command_type type);
 
+/* batches/routes.c */
+void admin_batches(struct call *call);
+
 #endif

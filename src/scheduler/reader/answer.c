@@ -9,6 +9,7 @@
 
 #include "scheduler/frameworks/events.h"
 #include "scheduler/reader/app_rows.h"
+#include "scheduler/reader/batches/answers.h"
 #include "scheduler/reader/demand.h"
 #include "scheduler/reader/legacy.h"
 #include "scheduler/reader/machines.h"
@@ -149,6 +150,11 @@ static const struct {
     [QUESTION_ROLE_SHARES] = {role_shares_write, SOFT_AGENTS | SOFT_FRAMEWORKS, NULL},
     [QUESTION_FRAMEWORK_WHY] = {framework_why_write, SOFT_AGENTS | SOFT_FRAMEWORKS, NULL},
     [QUESTION_DEMAND] = {demand_write, SOFT_AGENTS, NULL},
+    [QUESTION_BATCHES] = {batches_write, 0, NULL},
+    [QUESTION_BATCH] = {batch_write, 0, NULL},
+    [QUESTION_BATCH_TASKS] = {batch_tasks_write, 0, NULL},
+    [QUESTION_BATCH_TASK] = {batch_task_write, 0, NULL},
+    [QUESTION_BATCH_WHY] = {batch_why_write, SOFT_AGENTS, NULL},
 };
 
 unsigned answer_parts(const struct question *q) {

@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/reader/demand.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
+#include "scheduler/reader/batches/answers.h"
+#include "scheduler/reader/batches/waits.h"
 #include "scheduler/reader/diagnosis.h"
 #include "scheduler/reader/quota_reasons.h"
 #include "scheduler/state/drain.h"
@@ -13,9 +16,10 @@
 
 #define TEXT_BYTES (64u << 10)
 
-struct waiting { /* copies of one version */
+struct waiting { /* copies of one version, or else tasks of one batch */
     const struct service *service;
     const struct version *version;
+    const struct batch *batch;
     uint32_t copies;
     const struct agent *like; /* an empty machine like this one would take a copy; NULL: the cluster has none */
 };
@@ -37,15 +41,19 @@ static bool slot_lacks_machine(const struct view *view, const struct service *se
            !slot_fits_in_old_place(state, slot);
 }
 
-/* No new machine helps a copy that names its machine, or one for which the state has no room. */
-static bool new_machine_helps(const struct state *state, const struct waiting *w) {
-    const Conclave__Services__Spec *spec = w->version->parsed;
+static bool names_its_machine(const Conclave__Services__Spec *spec) {
     for (size_t i = 0; i < spec->n_constraints; i++) {
         struct constraint c;
         if (constraint_read(spec->constraints[i], &c, NULL) == 0 && c.equal && c.subject != CONSTRAINT_ATTRIBUTE)
-            return false;
+            return true;
     }
-    return !launch_growth_refusal(state, w->version) && !volumes_quota_say(state, w->version, NULL);
+    return false;
+}
+
+/* No new machine helps a copy that names its machine, or one for which the state has no room. */
+static bool new_machine_helps(const struct state *state, const struct waiting *w) {
+    return !names_its_machine(w->version->parsed) && !launch_growth_refusal(state, w->version) &&
+           !volumes_quota_say(state, w->version, NULL);
 }
 
 static const struct role *role_of(const struct state *state, const struct waiting *w) {
@@ -66,9 +74,9 @@ static bool has_room(const struct view *view, struct waiting *w, int64_t *budget
     return false;
 }
 
-/* Goes on to the next version whose copies wait. *w begins as all zeros. Beyond the budget, a copy that is due counts
+/* Goes on to the next version whose copies wait. Beyond the budget, a copy that is due counts
  * as waiting without a verdict on each machine. */
-static bool waiting_next(const struct question *q, const struct view *view, int64_t *budget, struct waiting *w) {
+static bool version_next(const struct question *q, const struct view *view, int64_t *budget, struct waiting *w) {
     for (;;) {
         w->version = w->service ? service_version_after(w->service, w->version) : NULL;
         if (!w->version) {
@@ -88,10 +96,33 @@ static bool waiting_next(const struct question *q, const struct view *view, int6
     }
 }
 
+/* Walks the versions that wait, and then the batches. *w begins as all zeros. */
+static bool waiting_next(const struct question *q, const struct view *view, int64_t *budget, struct waiting *w) {
+    if (!w->batch && version_next(q, view, budget, w)) return true;
+    while ((w->batch = state_batch_next(view->state, w->batch ? w->batch->number : 0))) {
+        if (batch_has_ended(w->batch) || !batch_in_sight(view->state, view->caller, w->batch->number)) continue;
+        w->copies = names_its_machine(w->batch->parsed->spec) ? 0 : batch_demand(view, w->batch, budget, &w->like);
+        if (w->copies) return true;
+    }
+    return false;
+}
+
+static const struct policy *policy_of(const struct waiting *w) {
+    return w->batch ? &w->batch->policy : &w->version->policy;
+}
+
+/* It multiplies by doubling, because millions of tasks may wait. */
 static void sum_add(struct sum *sum, const struct waiting *w) {
+    struct resources power = {0}, same = {0};
     sum->copies += w->copies;
-    for (uint32_t i = 0; i < w->copies; i++)
-        resources_sum_add(&sum->amounts, &w->version->policy.need.amounts);
+    resources_sum_add(&power, &policy_of(w)->need.amounts);
+    for (uint32_t left = w->copies; left; left >>= 1) {
+        if (left & 1) resources_sum_add(&sum->amounts, &power);
+        resources_copy(&same, &power);
+        resources_sum_add(&power, &same);
+        resources_done(&same);
+    }
+    resources_done(&power);
 }
 
 static bool is_empty(const struct state *state, const struct agent *agent) {
@@ -118,14 +149,17 @@ static void amounts_write(struct json_writer *w, const char *key, const struct r
 }
 
 static void waiting_write(struct json_writer *w, const struct waiting *waiting) {
-    const struct policy *policy = &waiting->version->policy;
-    const Conclave__Services__Spec *spec = waiting->version->parsed;
+    const struct policy *policy = policy_of(waiting);
+    const struct batch *batch = waiting->batch;
+    const Conclave__Services__Spec *spec = batch ? batch->parsed->spec : waiting->version->parsed;
+    char name[32];
     struct buf text;
+    if (batch) (void)snprintf(name, sizeof name, "batch %" PRIu64, batch->number);
     buf_init(&text, TEXT_BYTES);
     if (resources_print_text(&policy->need.amounts, &text)) view_fail(w);
     json_begin_object(w);
-    member_string(w, "service", waiting->service->name);
-    member_u64(w, "version", waiting->version->ordinal);
+    member_string(w, "service", batch ? name : waiting->service->name);
+    member_u64(w, "version", batch ? 1 : waiting->version->ordinal);
     member_u64(w, "copies", waiting->copies);
     amounts_write(w, "each", &policy->need.amounts);
     member_text(w, "resources", &text);

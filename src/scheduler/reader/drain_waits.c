@@ -93,6 +93,8 @@ void drain_wait_say(const struct view *view, const struct task *task, bool searc
         SAY("%s", away ? "is to be killed when its agent answers again" : "is being stopped, and has its grace period");
     else if (slot && (task->number == slot->task || task->number == slot->old_task))
         copy_say(view, task, slot, search, ret);
+    else if (framework->of_batches)
+        SAY("is a task of a batch, and runs until it ends; --within sets a limit");
     else
         SAY("belongs to the framework %.100s, and runs until it ends; --within sets a limit",
             *framework->name ? framework->name : framework->id);

@@ -62,27 +62,64 @@ static struct home home_of(const struct state *state, const struct version *vers
                                                                                : (struct home){.kind = HOME_ANY};
 }
 
-enum misfit misfit_promised(const struct view *view, const struct version *version, const struct agent *agent) {
-    const struct soft_agent *soft = soft_agent(view->soft, agent->number);
+static enum misfit kept_judge(const struct soft_agent *soft, const struct agent *agent, const char *role,
+                              const struct resources_need *need) {
     struct resources free_now = {0};
-    if (soft->held_for && soft->held_for != state_service(view->state, version->service)->framework) return MISFIT_HELD;
-    if (!soft->kept_for || soft->kept_for >> version->service % 64 & 1) return MISFIT_NONE;
     agent_free_resources(agent, &free_now);
-    resources_keep_for(&free_now, service_role(view->state, state_service(view->state, version->service)));
+    resources_keep_for(&free_now, role);
     resources_remain(&free_now, &soft->kept);
-    bool lacks = resources_need_short(&version->policy.need, &free_now) != NULL;
+    bool lacks = resources_need_short(need, &free_now) != NULL;
     resources_done(&free_now);
     return lacks ? MISFIT_KEPT : MISFIT_NONE;
+}
+
+enum misfit misfit_promised(const struct view *view, const struct version *version, const struct agent *agent) {
+    const struct soft_agent *soft = soft_agent(view->soft, agent->number);
+    if (soft->held_for && soft->held_for != state_service(view->state, version->service)->framework) return MISFIT_HELD;
+    if (!soft->kept_for || soft->kept_for >> version->service % 64 & 1) return MISFIT_NONE;
+    return kept_judge(soft, agent, service_role(view->state, state_service(view->state, version->service)),
+                      &version->policy.need);
+}
+
+static struct placement refine(struct placement why, const struct agent *agent) {
+    if (agent->shutdown_wall_ms && (why.misfit == MISFIT_UNREACHABLE || why.misfit == MISFIT_NOT_READY))
+        why.misfit = MISFIT_SHUT_DOWN;
+    if (!why.what) why.what = "";
+    return why;
 }
 
 struct placement misfit_of(const struct view *view, const struct version *version, const struct agent *agent) {
     bool ready = !view->soft->current || soft_agent(view->soft, agent->number)->offerable;
     struct placement why = placement_judge(view->state, version, agent, ready, NULL);
-    if (agent->shutdown_wall_ms && (why.misfit == MISFIT_UNREACHABLE || why.misfit == MISFIT_NOT_READY))
-        why.misfit = MISFIT_SHUT_DOWN;
     if (why.misfit == MISFIT_NONE) why.misfit = misfit_promised(view, version, agent);
-    if (!why.what) why.what = "";
-    return why;
+    return refine(why, agent);
+}
+
+static struct placement batch_judge(const struct state *state, const struct batch *batch, const struct agent *agent,
+                                    bool ready) {
+    const struct resources_need *need = &batch->policy.need;
+    struct resources free_now = {0};
+    const char *what;
+    if (agent->down) return (struct placement){MISFIT_DOWN, NULL};
+    if (agent->status != AGENT_ACTIVE) return (struct placement){MISFIT_UNREACHABLE, NULL};
+    if ((what = placement_unmet(&(struct version){.parsed = batch->parsed->spec}, agent)))
+        return (struct placement){MISFIT_CONSTRAINT, what};
+    if ((what = resources_need_short(need, &agent->total))) return (struct placement){MISFIT_TOO_SMALL, what};
+    if (agent_drains(agent)) return (struct placement){MISFIT_DRAINED, NULL};
+    agent_free_resources(agent, &free_now);
+    resources_keep_for(&free_now, batch_role(state, batch));
+    what = resources_need_short(need, &free_now);
+    resources_done(&free_now);
+    return (struct placement){what ? MISFIT_FULL : ready ? MISFIT_NONE : MISFIT_NOT_READY, what};
+}
+
+struct placement misfit_of_batch(const struct view *view, const struct batch *batch, const struct agent *agent) {
+    const struct soft_agent *soft = soft_agent(view->soft, agent->number);
+    struct placement why = batch_judge(view->state, batch, agent, !view->soft->current || soft->offerable);
+    if (why.misfit == MISFIT_NONE && soft->held_for && soft->held_for != batch->framework) why.misfit = MISFIT_HELD;
+    if (why.misfit == MISFIT_NONE && soft->kept_for)
+        why.misfit = kept_judge(soft, agent, batch_role(view->state, batch), &batch->policy.need);
+    return refine(why, agent);
 }
 
 static struct placement judge(const struct view *view, const struct misfits *m, struct groups *groups,
@@ -96,8 +133,12 @@ static struct placement judge(const struct view *view, const struct misfits *m, 
     return rule ? (struct placement){MISFIT_GROUP, rule} : why;
 }
 
-static void kind_count(struct misfits *m, struct placement why, const struct agent *agent) {
+static void machine_count(struct misfits *m, struct placement why, const struct agent *agent) {
     unsigned i = 0;
+    m->machines++;
+    resources_most_see(m->need, &agent->total, &m->most);
+    m->fit += why.misfit == MISFIT_NONE;
+    if (why.misfit == MISFIT_NONE) return;
     while (i < m->count && (m->kinds[i].why.misfit != why.misfit || strcmp(m->kinds[i].why.what, why.what) != 0))
         i++;
     if (i == MISFIT_KINDS) return;
@@ -106,21 +147,24 @@ static void kind_count(struct misfits *m, struct placement why, const struct age
 }
 
 void misfits_count(const struct view *view, const struct version *version, bool until_fit, struct misfits *ret) {
-    *ret = (struct misfits){.state = view->state, .version = version, .home = home_of(view->state, version)};
+    *ret = (struct misfits){
+        .state = view->state, .version = version, .need = &version->policy.need, .home = home_of(view->state, version)};
     struct groups groups;
     groups_count(view->state, version, &groups);
     for (const struct agent *a = NULL;
          !(until_fit && ret->fit) && (a = state_agent_next(view->state, a ? a->number : 0));) {
-        if (agent_given_up(a)) continue;
-        const struct placement why = judge(view, ret, &groups, a);
-        ret->machines++;
-        resources_most_see(&version->policy.need, &a->total, &ret->most);
-        if (why.misfit == MISFIT_NONE)
-            ret->fit++;
-        else
-            kind_count(ret, why, a);
+        if (!agent_given_up(a)) machine_count(ret, judge(view, ret, &groups, a), a);
     }
     groups_done(&groups);
+}
+
+void misfits_count_batch(const struct view *view, const struct batch *batch, struct misfits *ret) {
+    *ret = (struct misfits){.state = view->state, .need = &batch->policy.need};
+    for (const struct agent *a = NULL; (a = state_agent_next(view->state, a ? a->number : 0));) {
+        if (agent_given_up(a)) continue;
+        const struct placement why = misfit_of_batch(view, batch, a);
+        machine_count(ret, (struct placement){drain_refine(why.misfit, a), why.what}, a);
+    }
 }
 
 static void slip_say(const struct state *state, const char *constraint, struct buf *ret) {
@@ -135,7 +179,7 @@ void misfits_say(const struct misfits *m, struct buf *ret) {
         (void)buf_append_str(ret, "the cluster has no machine; start an agent");
         return;
     }
-    if (resources_most_lacks(&m->version->policy.need, &m->most, ret)) return;
+    if (resources_most_lacks(m->need, &m->most, ret)) return;
     for (unsigned i = 0; i < m->count; i++) {
         const struct misfit_kind *k = &m->kinds[i];
         if (i) (void)buf_append_str(ret, "; ");
@@ -148,9 +192,9 @@ void misfits_say(const struct misfits *m, struct buf *ret) {
     }
 }
 
-static void verdict_write(struct json_writer *w, const struct version *version, const struct agent *agent,
+static void verdict_write(struct json_writer *w, const struct misfits *m, const struct agent *agent,
                           struct placement why, bool held) {
-    int64_t wanted = why.misfit < MISFIT_VOLUME ? resources_amount(&version->policy.need.amounts, why.what) : 0,
+    int64_t wanted = why.misfit < MISFIT_VOLUME ? resources_amount(&m->need->amounts, why.what) : 0,
             has = resources_amount(&agent->total, why.what);
     const char *unit = resources_base_units(why.what) > 1 ? " MB" : "";
     struct buf text;
@@ -161,7 +205,7 @@ static void verdict_write(struct json_writer *w, const struct version *version, 
     if (wanted > 0) {
         (void)buf_append_str(&text, ": it has ");
         resources_print_milli(&text, has > 0 ? has : 0);
-        (void)buf_printf(&text, "%s, and a copy needs ", unit);
+        (void)buf_printf(&text, "%s, and a %s needs ", unit, m->version ? "copy" : "task");
         resources_print_milli(&text, wanted);
         (void)buf_append_str(&text, unit);
     }
@@ -177,7 +221,7 @@ void misfits_write(struct json_writer *w, const struct misfits *m) {
     for (unsigned i = 0; i < m->count; i++) {
         const struct misfit_kind *k = &m->kinds[i];
         json_begin_object(w);
-        verdict_write(w, m->version, k->example, k->why, false);
+        verdict_write(w, m, k->example, k->why, false);
         if (*k->why.what) member_string(w, "what", k->why.what);
         member_u64(w, "machines", k->machines);
         member_string(w, "example", k->example->hostname);
@@ -194,8 +238,7 @@ void misfit_machine_write(struct json_writer *w, const struct view *view, const 
     json_begin_object(w);
     member_string(w, "agent", agent->id);
     member_string(w, "host", agent->hostname);
-    verdict_write(w, version, agent, judge(view, m, &groups, agent),
-                  soft_agent(view->soft, agent->number)->held_for != 0);
+    verdict_write(w, m, agent, judge(view, m, &groups, agent), soft_agent(view->soft, agent->number)->held_for != 0);
     if (avoided) member_bool(w, "avoided", true);
     member_u64(w, "copies", service_copies_on(state_service(view->state, version->service), agent->number));
     json_end_object(w);

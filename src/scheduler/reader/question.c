@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "scheduler/frameworks/events.h"
+#include "scheduler/state/batches/batches.h"
 
 #define SHORT_ROWS   100   /* written; a row of an agent or task has some 650 bytes */
 #define SHORT_PASSED 20000 /* looked at, and mostly left out */
@@ -24,9 +25,14 @@ static bool caller_same(const struct caller *a, const struct caller *b) {
     return !strcmp(a->name, b->name) && !strcmp(a->rights, b->rights);
 }
 
+static bool batch_same(const struct batch_question *a, const struct batch_question *b) {
+    return a->number == b->number && a->place == b->place && a->state == b->state && a->brief == b->brief &&
+           !strcmp(a->name, b->name);
+}
+
 bool question_same(const struct question *a, const struct question *b) {
     if (!caller_same(question_caller(a), question_caller(b))) return false;
-    if (a->form != b->form || a->encoding != b->encoding) return false;
+    if (a->form != b->form || a->encoding != b->encoding || !batch_same(&a->batch, &b->batch)) return false;
     return a->kind == b->kind && a->by_agent == b->by_agent && a->by_framework == b->by_framework &&
            a->by_task == b->by_task && a->find == b->find && a->ascending == b->ascending && a->live == b->live &&
            a->offset == b->offset && a->limit == b->limit && !strcmp(a->agent, b->agent) &&
@@ -165,10 +171,19 @@ static uint64_t reserved_count(const struct state *state) {
     return n;
 }
 
+/* Batches that have not ended, as far as SHORT_ROWS. */
+static uint64_t open_batches_count(const struct state *state) {
+    uint64_t n = 0;
+    for (const struct batch *b = NULL; n <= SHORT_ROWS && (b = state_batch_next(state, b ? b->number : 0));)
+        n += !batch_has_ended(b);
+    return n;
+}
+
 /* Any service may have a copy that waits, and then its reason needs a verdict on every machine. */
 static bool services_are_short(const struct question *q, const struct state *state, uint64_t agents) {
     const struct service *one = *q->service ? state_service_by_name(state, q->service) : NULL;
     uint64_t services = one ? 1 : state_service_count(state), slots = one ? one->slot_count : state_slot_count(state);
+    if (q->kind == QUESTION_DEMAND || q->kind == QUESTION_SERVICE_METRICS) services += open_batches_count(state);
     uint64_t paged = slots < q->limit ? slots : q->limit, written = services;
     if (q->kind == QUESTION_ENDPOINTS) return paged <= SHORT_ROWS && slots <= SHORT_PASSED;
     if (q->kind == QUESTION_TARGETS) return services + slots <= SHORT_ROWS;
@@ -182,6 +197,19 @@ static bool services_are_short(const struct question *q, const struct state *sta
             written += 1 + v->spec.len / 256; /* it is written twice */
     }
     return written <= SHORT_ROWS && 4 * slots + COMPARED * agents * (services + 1) <= SHORT_PASSED;
+}
+
+/* Whoever waits for a batch asks for its counts many times a second. That must never start the reader's copy. */
+static bool batches_are_short(const struct question *q, const struct state *state, uint64_t agents) {
+    const struct batch *batch = state_batch(state, q->batch.number);
+    uint64_t batches = state_batch_count(state);
+    if (q->kind == QUESTION_BATCHES)
+        return (batches <= SHORT_ROWS || q->limit <= SHORT_ROWS) &&
+               batches * (q->restricted || *q->search ? COMPARED : 1) <= SHORT_PASSED;
+    if (!batch || q->batch.brief || q->kind == QUESTION_BATCH_TASK) return true;
+    if (q->kind == QUESTION_BATCH_WHY) return COMPARED * agents + batches <= SHORT_PASSED;
+    if (q->kind == QUESTION_BATCH_TASKS) return batch->count <= SHORT_ROWS || q->limit <= SHORT_ROWS;
+    return batch->loss_notes <= 4 * SHORT_ROWS && batch->failed <= SHORT_PASSED;
 }
 
 bool question_is_short(const struct question *q, const struct state *state) {
@@ -226,6 +254,12 @@ bool question_is_short(const struct question *q, const struct state *state) {
     case QUESTION_APPS:
     case QUESTION_DEMAND:
         return services_are_short(q, state, agents);
+    case QUESTION_BATCHES:
+    case QUESTION_BATCH:
+    case QUESTION_BATCH_TASKS:
+    case QUESTION_BATCH_TASK:
+    case QUESTION_BATCH_WHY:
+        return batches_are_short(q, state, agents);
     case QUESTION_VOLUMES: /* each row looks at the tasks of its machine */
         written = state_volume_count(state);
         passed = written * (COMPARED + counts.tasks_live);

@@ -41,6 +41,11 @@ enum question_kind {                           /* Mesos' first: their plain form
                      QUESTION_ROLE_SHARES,     /* GET /conclave/v1/roles */
                      QUESTION_FRAMEWORK_WHY,   /* GET /conclave/v1/frameworks/why */
                      QUESTION_DEMAND,          /* GET /conclave/v1/demand */
+                     QUESTION_BATCHES,         /* GET /conclave/v1/batches */
+                     QUESTION_BATCH,           /* GET /conclave/v1/batches/N */
+                     QUESTION_BATCH_TASKS,     /* GET /conclave/v1/batches/N/tasks */
+                     QUESTION_BATCH_TASK,      /* GET /conclave/v1/batches/N/tasks/INDEX */
+                     QUESTION_BATCH_WHY,       /* GET /conclave/v1/batches/N/why */
 };
 
 enum question_form {
@@ -50,6 +55,15 @@ enum question_form {
 };
 enum question_order { ORDER_USUAL, ORDER_NAME, ORDER_CPUS, ORDER_MEM, ORDER_NEWEST };
 enum question_sort { SORT_ALL, SORT_SERVICES, SORT_JOBS };
+
+struct batch_question {
+    uint64_t number;
+    uint32_t place; /* of the task, or of the first one of a page */
+    unsigned state; /* 0: all. Of batches: enum batches_asked. Of tasks: 1 + enum place_state */
+    bool brief;
+    char name[STATE_ID_MAX + 1]; /* "": all */
+};
+enum batches_asked { BATCHES_ALL, BATCHES_ACTIVE, BATCHES_ENDED };
 
 struct question {
     enum question_kind kind;
@@ -70,6 +84,7 @@ struct question {
     bool stale;                          /* the answer says that this master may have missed changes */
     uint64_t offset, limit;
     struct app_question apps;
+    struct batch_question batch;
     bool restricted; /* question_restrict */
     struct caller caller;
 };

@@ -23,7 +23,7 @@
 
 /* ---- the row of a service ---- */
 
-static void command_write(struct json_writer *w, const Conclave__Services__Spec *spec) {
+void spec_command_write(struct json_writer *w, const Conclave__Services__Spec *spec) {
     char text[COMMAND_BYTES];
     size_t len = (size_t)snprintf(text, sizeof text, "%s%s%s", spec->image ? spec->image : "",
                                   spec->image && spec->command ? " " : "", spec->command ? spec->command : "");
@@ -111,7 +111,7 @@ static void row_write(struct json_writer *w, const struct state *state, const st
     member_string(w, "phase", service_phase_name(s->phase));
     member_bool(w, "stopped", s->stopped);
     member_bool(w, "job", s->job);
-    command_write(w, wanted->parsed);
+    spec_command_write(w, wanted->parsed);
     if (*wanted->digest) member_string(w, "digest", wanted->digest);
     if (*s->source) member_string(w, "source", s->source);
     if (wanted->parsed->stack) stack_write(w, wanted);

@@ -104,7 +104,7 @@ static const char *leaf_state(const struct view *view, const struct leaf *leaf) 
                                         [MOOD_SILENT] = "silent",
                                         [MOOD_SUPPRESSED] = "suppressed",
                                         [MOOD_BEHIND] = "behind"};
-    if (leaf->framework->status == FRAMEWORK_INNER) return "services";
+    if (leaf->framework->status == FRAMEWORK_INNER) return leaf->framework->of_batches ? "batches" : "services";
     if (leaf->bidder) return moods[leaf->bidder->mood];
     return view->soft->current || leaf->framework->status != FRAMEWORK_CONNECTED ? "disconnected" : "unknown";
 }
@@ -166,7 +166,9 @@ static bool least_write(struct json_writer *w, const struct view *view, const st
 }
 
 static void offers_say(const struct view *view, const struct leaf *leaf, const struct cluster *c, struct buf *ret) {
-    if (leaf->framework->status == FRAMEWORK_INNER)
+    if (leaf->framework->of_batches)
+        (void)buf_append_str(ret, "It holds the tasks of batches, and needs no offers: conclave batch ls lists them.");
+    else if (leaf->framework->status == FRAMEWORK_INNER)
         (void)buf_append_str(ret, "It holds the copies of services, and needs no offers: conclave ps lists them.");
     else if (leaf->bidder)
         mood_say(leaf->bidder->mood, ret);

@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The paths below /conclave/v1/batches, and the questions that their reads ask. */
+#include <inttypes.h>
+
+#include "base/number.h"
+#include "scheduler/api/answer.h"
+#include "scheduler/api/batches/writes.h"
+#include "scheduler/api/handlers.h"
+#include "scheduler/reader/batches/answers.h"
+
+#define PAGE_DEFAULT 100
+#define TASKS_MAX    1000 /* of a page; each may have 10 KiB of line and output */
+
+static bool is_method(const struct call *call, const char *method) {
+    return !strcmp(call->request->method, method);
+}
+
+static void list_serve(struct call *call) {
+    struct question q = {.kind = QUESTION_BATCHES, .limit = PAGE_DEFAULT};
+    if (call_query_page(call, &q) && call_query_choice(call, "state", "all|active|ended", &q.batch.state) &&
+        call_query_text(call, "role", q.role, sizeof q.role) &&
+        call_query_text(call, "name", q.batch.name, sizeof q.batch.name))
+        call_answer(call, &q);
+}
+
+/* These two return false when they have answered the call. */
+
+static bool place_read(const struct call *call, const struct batch *batch, const char *text, uint32_t *ret) {
+    uint64_t index;
+    *ret = number_parse(text, strlen(text), UINT32_MAX, &index) ? batch_place(batch, (uint32_t)index) : BATCH_NO_PLACE;
+    if (*ret != BATCH_NO_PLACE) return true;
+    call_reply_format(call, 404,
+                      "Batch %" PRIu64 " has no index '%.24s': its first is %" PRIu32 ", and its last %" PRIu32,
+                      batch->number, text, batch_index(batch, 0), batch_index(batch, batch->count - 1));
+    return false;
+}
+
+static bool tasks_query_read(const struct call *call, const struct batch *batch, struct question *q) {
+    char from[24] = "";
+    q->limit = PAGE_DEFAULT;
+    if (!call_query_u64(call, "limit", &q->limit) || !call_query_text(call, "from", from, sizeof from) ||
+        !call_query_choice(call, "state", "all|waiting|running|succeeded|failed", &q->batch.state))
+        return false;
+    if (q->limit > TASKS_MAX) q->limit = TASKS_MAX;
+    return !*from || place_read(call, batch, from, &q->batch.place);
+}
+
+static void read_serve(struct call *call, const struct batch *batch, const char *verb) {
+    struct question q = {.batch.number = batch->number};
+    uint64_t brief = 0;
+    if (!*verb) {
+        q.kind = QUESTION_BATCH;
+        if (!call_query_u64(call, "brief", &brief)) return;
+        q.batch.brief = brief != 0;
+    } else if (!strcmp(verb, "why")) {
+        q.kind = QUESTION_BATCH_WHY;
+    } else if (!strcmp(verb, "tasks")) {
+        q.kind = QUESTION_BATCH_TASKS;
+        if (!tasks_query_read(call, batch, &q)) return;
+    } else if (!strncmp(verb, "tasks/", strlen("tasks/"))) {
+        q.kind = QUESTION_BATCH_TASK;
+        if (!place_read(call, batch, verb + strlen("tasks/"), &q.batch.place)) return;
+    } else {
+        call_reply_text(call, 404, "A batch has why, tasks and tasks/INDEX to read; its changes need POST");
+        return;
+    }
+    call_answer(call, &q);
+}
+
+static void change_serve(const struct call *call, const struct batch *batch, const char *verb) {
+    if (!is_method(call, *verb ? "POST" : "DELETE"))
+        call_reply_text(call, 405, "DELETE batches/NUMBER, or POST to batches/NUMBER/VERB");
+    else if (!*verb)
+        batch_change_serve(call, batch, "remove");
+    else if (!strcmp(verb, "lines"))
+        batch_lines_serve(call, batch);
+    else if (!strcmp(verb, "hold") || !strcmp(verb, "release") || !strcmp(verb, "cancel") || !strcmp(verb, "retry"))
+        batch_change_serve(call, batch, verb);
+    else
+        call_reply_text(call, 404, "There is no such change: POST to lines, hold, release, cancel or retry");
+}
+
+/* `path` is NUMBER or NUMBER/VERB. */
+static void one_serve(struct call *call, const char *path, bool reads) {
+    size_t len = strcspn(path, "/");
+    const char *verb = path + len + (path[len] == '/');
+    uint64_t number;
+    if (!number_parse(path, len, UINT64_MAX, &number)) {
+        call_reply_text(call, 400, "A path names a batch by its number: GET batches?name=NAME finds that");
+        return;
+    }
+    const struct batch *batch = batch_in_sight(call->lead->state, call->caller, number);
+    if (!batch)
+        call_reply_format(call, 404, "There is no batch %" PRIu64 ": conclave batch ls lists them", number);
+    else if (reads)
+        read_serve(call, batch, verb);
+    else
+        change_serve(call, batch, verb);
+}
+
+void admin_batches(struct call *call) {
+    const char *path = strstr(call->request->path, "/batches") + strlen("/batches"), *query = call->request->query;
+    bool reads = is_method(call, "GET") || is_method(call, "HEAD");
+    path += *path == '/';
+    if (!reads && query && *query) /* or a dry_run=1, which services have, would make the change */
+        call_reply_text(call, 400, "A change of batches takes no query: all that it says stands in its body");
+    else if (*path)
+        one_serve(call, path, reads);
+    else if (reads)
+        list_serve(call);
+    else if (is_method(call, "POST"))
+        batch_put_serve(call);
+    else
+        call_reply_text(call, 405, "POST makes a batch; any other change needs its number: batches/NUMBER");
+}

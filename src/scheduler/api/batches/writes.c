@@ -1,0 +1,186 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/api/batches/writes.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/hash.h"
+#include "compose/batch.h"
+#include "conclave/batch_api.pb-c.h"
+#include "scheduler/api/confinement.h"
+#include "scheduler/reader/batches/answers.h"
+#include "wire/json.h"
+
+#define CHANGE_BYTES 1024 /* of the body of a verb */
+
+struct change {
+    const struct leader *lead;
+    struct http_exchange *x;
+    uint64_t number;      /* 0: it is a put, */
+    struct hash128 terms; /* of these */
+};
+
+static struct hash128 terms_hash(const Conclave__Batches__Terms *terms) {
+    uint8_t *packed = malloc(conclave__batches__terms__get_packed_size(terms));
+    CHECK(packed);
+    const struct hash128 hash = hash128_of(packed, conclave__batches__terms__pack(terms, packed));
+    free(packed);
+    return hash;
+}
+
+static void changed_reply(const struct change *c, uint64_t number, bool changed) {
+    const struct call call = {.x = c->x};
+    const struct batch *batch = batch_in_sight(c->lead->state, &caller_unchecked, number);
+    struct json_writer w;
+    struct buf body;
+    if (batch && !c->number && !changed && !hash128_equal(c->terms, terms_hash(batch->parsed))) {
+        call_reply_format(&call, 409, "Batch %" PRIu64 " has this key, and runs something else: choose another key",
+                          number);
+        return;
+    }
+    buf_init(&body, CALL_ANSWER_MAX);
+    json_writer_init(&w, &body);
+    json_begin_object(&w);
+    member_u64(&w, "number", number);
+    member_bool(&w, "changed", changed);
+    if (batch) {
+        member_object(&w, "batch");
+        batch_brief_write(&w, c->lead->state, batch, clock_wall_ms());
+        json_end_object(&w);
+    }
+    json_end_object(&w);
+    call_reply_json(&call, &body);
+    buf_done(&body);
+}
+
+static void on_applied(void *ctx, int status, const struct outcome *outcome) {
+    struct change *c = ctx;
+    if (status)
+        reply_outcome_unknown(c->x);
+    else if (outcome->code == OUTCOME_OK || outcome->code == OUTCOME_NO_CHANGE)
+        changed_reply(c, c->number ? c->number : outcome->batch, outcome->code == OUTCOME_OK);
+    else
+        http_reply_text(c->x,
+                        outcome->code == OUTCOME_NOT_FOUND  ? 404
+                        : outcome->code == OUTCOME_CONFLICT ? 412
+                                                            : 409,
+                        outcome->reason);
+    free(c);
+}
+
+static void propose(const struct call *call, uint64_t number, const struct command *command) {
+    struct change *c = malloc(sizeof *c);
+    if (c) *c = (struct change){.lead = call->lead, .x = call->x, .number = number};
+    if (c && !number) c->terms = terms_hash(command->message->batch_put->terms);
+    int rc = c ? leader_propose(call->lead, call->principal, command, on_applied, c) : ERR_NOMEM;
+    if (rc == 0) return;
+    free(c);
+    call_reply_not_proposed(call, rc);
+}
+
+static int rights_check(const struct call *call, const char *role, const Conclave__Services__Spec *spec,
+                        struct err *err) {
+    return caller_may(call->caller, RIGHT_ADMIN) ? 0 : run_rights_spec(call->caller, role, spec, err);
+}
+
+/* ---- a new batch ---- */
+
+static int put_check(const struct call *call, const struct compose_batch *b, struct err *err) {
+    struct policy policy;
+    int rc = confinement_of_spec(call->caller, b->role, NULL, b->terms.spec, err);
+    if (rc == 0) rc = rights_check(call, b->role, b->terms.spec, err);
+    if (rc == 0) rc = batch_terms_read(&b->terms, &policy, err);
+    if (rc) return rc;
+    policy_done(&policy);
+    for (size_t i = 0; i < b->terms.n_after; i++)
+        if (!batch_in_sight(call->lead->state, call->caller, b->terms.after[i]->batch))
+            return err_set(err, ERR_NOT_FOUND,
+                           "There is no batch %" PRIu64 " to wait for: conclave batch ls lists them",
+                           b->terms.after[i]->batch);
+    return 0;
+}
+
+void batch_put_serve(const struct call *call) {
+    struct compose_batch b = {0};
+    struct arena arena;
+    struct err err = {0};
+    arena_init(&arena, COMPOSE_BODY_ARENA);
+    int rc = compose_batch_read(call->request->body, call->request->body_len, &arena, &b, &err);
+    if (!b.role) b.role = "*";
+    if (rc == 0) rc = put_check(call, &b, &err);
+    if (rc) {
+        call_reply_text(call, err_http_status(rc), err.text);
+    } else {
+        bool root = b.terms.spec->image && b.terms.spec->user && caller_runs(call->caller, b.role, "root");
+        propose(call, 0,
+                COMMAND(batch_put, .terms = &b.terms, .role = (char *)b.role, .name = (char *)b.name,
+                        .key = (char *)b.key, .has_held = b.held, .held = b.held, .has_root_right = root,
+                        .root_right = root, .owner = *call->principal ? (char *)call->principal : NULL));
+    }
+    arena_done(&arena);
+}
+
+/* ---- changes ---- */
+
+/* Only a caller that could have made the batch may change it. Returns NULL if the call is answered. */
+static const void *change_read(const struct call *call, const struct batch *batch,
+                               const ProtobufCMessageDescriptor *type, size_t bytes_max) {
+    const struct http_request *r = call->request;
+    ProtobufCMessage *body = NULL;
+    struct err err = {0};
+    int rc = rights_check(call, batch_role(call->lead->state, batch), batch->parsed->spec, &err);
+    if (rc == 0 && r->body_len > bytes_max)
+        rc = err_set(&err, ERR_LIMIT, "The body has more than %zu bytes", bytes_max);
+    if (rc == 0)
+        rc = json_parse_exact(type, r->body_len ? r->body : (const uint8_t *)"{}", r->body_len ? r->body_len : 2,
+                              call->arena, &body, &err);
+    if (rc) call_reply_text(call, err_http_status(rc), err.text);
+    return rc ? NULL : body;
+}
+
+/* A client that goes on with an upload must have the lines with which that began. */
+static int line_check(const struct batch *batch, uint64_t place, const char *line, struct err *err) {
+    size_t len = strlen(line);
+    if (len > BATCH_LINE_MAX || strchr(line, '\n'))
+        return err_set(err, ERR_INVALID, "Line %" PRIu64 " has a line feed, or more than %d bytes", place + 1,
+                       BATCH_LINE_MAX);
+    const struct bytes known = place < batch->received ? batch_line(batch, (uint32_t)place) : (struct bytes){0};
+    if (!known.data || (known.len == len && !memcmp(known.data, line, len))) return 0;
+    return err_set(err, ERR_EXISTS,
+                   "Batch %" PRIu64 " has another line %" PRIu64 " already: make a new batch for other input",
+                   batch->number, place + 1);
+}
+
+void batch_lines_serve(const struct call *call, const struct batch *batch) {
+    const Conclave__BatchApi__Lines *body =
+        change_read(call, batch, &conclave__batch_api__lines__descriptor, BATCH_INPUT_MAX);
+    struct err err = {0};
+    struct buf text;
+    if (!body) return;
+    int rc = body->n_lines && body->n_lines <= CONCLAVE__BATCH_API__LINES__LIMIT__MOST
+                 ? 0
+                 : err_set(&err, ERR_INVALID, "lines: a request has 1 to %d", CONCLAVE__BATCH_API__LINES__LIMIT__MOST);
+    buf_init(&text, BATCH_INPUT_MAX);
+    for (size_t i = 0; i < body->n_lines && rc == 0; i++) {
+        rc = line_check(batch, body->first + i, body->lines[i], &err);
+        (void)buf_append_str(&text, body->lines[i]);
+        if (buf_append_byte(&text, '\n')) rc = err_set(&err, ERR_NOMEM, "Out of memory");
+    }
+    if (rc)
+        call_reply_text(call, err_http_status(rc), err.text);
+    else
+        propose(call, batch->number,
+                COMMAND(batch_input, .batch = batch->number, .first = body->first, .lines = {text.len, text.data}));
+    buf_done(&text);
+}
+
+void batch_change_serve(const struct call *call, const struct batch *batch, const char *what) {
+    const Conclave__BatchApi__Change *body =
+        change_read(call, batch, &conclave__batch_api__change__descriptor, CHANGE_BYTES);
+    if (body)
+        propose(call, batch->number,
+                COMMAND(batch_change, .batch = batch->number, .what = (char *)what,
+                        .has_if_revision = body->has_if_revision, .if_revision = body->if_revision));
+}

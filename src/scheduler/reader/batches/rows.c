@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The list of batches, and one batch. */
+#include <stdlib.h>
+
+#include "compose/batch.h"
+#include "scheduler/reader/batches/tasks.h"
+#include "scheduler/reader/service_rows.h"
+
+#define RESOURCES_BYTES (64u << 10)
+
+static bool is_in_sight(const struct state *state, const struct caller *caller, const struct batch *batch) {
+    return !batch->removed && caller_sees_framework(caller, state_framework(state, batch->framework));
+}
+
+const struct batch *batch_in_sight(const struct state *state, const struct caller *caller, uint64_t number) {
+    const struct batch *batch = state_batch(state, number);
+    return batch && is_in_sight(state, caller, batch) ? batch : NULL;
+}
+
+static void times_write(struct json_writer *w, const struct batch *b, uint64_t wall_ms) {
+    uint64_t until_ms = b->ended_wall_ms ? b->ended_wall_ms : wall_ms;
+    uint64_t elapsed_ms = until_ms > b->started_wall_ms ? until_ms - b->started_wall_ms : 0;
+    member_u64(w, "created_wall_ms", b->created_wall_ms);
+    if (b->ended_wall_ms) member_u64(w, "ended_wall_ms", b->ended_wall_ms);
+    if (!b->started_wall_ms) return;
+    member_u64(w, "started_wall_ms", b->started_wall_ms);
+    member_u64(w, "elapsed_ms", elapsed_ms);
+    if (elapsed_ms) json_key(w, "rate"), json_double(w, (b->succeeded + b->failed) * 1000.0 / (double)elapsed_ms);
+}
+
+static void attempts_write(struct json_writer *w, const struct batch *b) {
+    member_object(w, "attempts");
+    member_u64(w, "started", b->launches);
+    member_u64(w, "failed", b->failures);
+    member_u64(w, "evicted", b->evictions);
+    member_u64(w, "lost", b->losses);
+    json_end_object(w);
+    if (!b->measured) return;
+    member_object(w, "usage");
+    member_u64(w, "measured", b->measured);
+    member_u64(w, "mean_ms", b->run_ms_sum / b->measured);
+    member_u64(w, "longest_ms", b->run_ms_most);
+    member_u64(w, "mean_peak_bytes", b->peak_kib_sum / b->measured * 1024);
+    member_u64(w, "highest_peak_bytes", b->peak_kib_most * 1024);
+    json_end_object(w);
+}
+
+void batch_brief_write(struct json_writer *w, const struct state *state, const struct batch *batch, uint64_t wall_ms) {
+    const Conclave__Batches__Terms *terms = batch->parsed;
+    member_u64(w, "number", batch->number);
+    member_string(w, "name", batch->name);
+    member_string(w, "owner", batch->owner);
+    member_string(w, "role", batch_role(state, batch));
+    member_string(w, "state", batch_phase_name(batch_phase(batch)));
+    member_bool(w, "ended", batch_has_ended(batch));
+    member_string(w, "kind", terms->n_array ? "array" : terms->lines ? "lines" : terms->gang ? "gang" : "single");
+    member_u64(w, "count", batch->count);
+    member_u64(w, "waiting", batch_waiting(batch));
+    member_u64(w, "running", batch->running);
+    member_u64(w, "succeeded", batch->succeeded);
+    member_u64(w, "failed", batch->failed);
+    spec_command_write(w, terms->spec);
+    json_key(w, "priority"), json_i64(w, terms->priority);
+    member_u64(w, "revision", batch->revision);
+    if (batch_phase(batch) == BATCH_RECEIVING) member_u64(w, "received", batch->received);
+    if (batch->broken_by) member_u64(w, "broken_by", batch->broken_by);
+    times_write(w, batch, wall_ms);
+    attempts_write(w, batch);
+}
+
+static bool is_asked(const struct question *q, const struct view *view, const struct batch *b) {
+    if (q->batch.state != BATCHES_ALL && batch_has_ended(b) != (q->batch.state == BATCHES_ENDED)) return false;
+    if (*q->batch.name && strcmp(q->batch.name, b->name) != 0) return false;
+    if (*q->role && strcmp(q->role, batch_role(view->state, b)) != 0) return false;
+    return (question_finds(q, b->name) || question_finds(q, b->owner)) && is_in_sight(view->state, view->caller, b);
+}
+
+void batches_write(struct json_writer *w, const struct question *q, const struct view *view) {
+    const struct batch **asked = malloc((state_batch_count(view->state) + 1) * sizeof *asked);
+    struct page page = question_page(q);
+    size_t count = 0;
+    if (!asked) view_fail(w);
+    for (const struct batch *b = NULL; asked && (b = state_batch_next(view->state, b ? b->number : 0));)
+        if (is_asked(q, view, b)) asked[count++] = b;
+    member_array(w, "batches");
+    for (; count > 0 && view_goes_on(view, w); count--) {
+        if (!page_takes(&page)) continue;
+        json_begin_object(w);
+        batch_brief_write(w, view->state, asked[count - 1], view->soft->wall_ms);
+        json_end_object(w);
+    }
+    json_end_array(w);
+    member_u64(w, "left_out", page.left_out);
+    free(asked);
+}
+
+static void terms_write(struct json_writer *w, const struct view *view, const struct batch *batch) {
+    Conclave__Services__Spec spec = *batch->parsed->spec;
+    struct buf text;
+    compose_terms_print(w, batch->parsed);
+    buf_init(&text, RESOURCES_BYTES);
+    if (resources_print_text(&batch->policy.need.amounts, &text)) view_fail(w);
+    member_text(w, "resources", &text);
+    buf_done(&text);
+    if (!caller_owns_framework(view->caller, state_framework(view->state, batch->framework))) spec.n_environment = 0;
+    member_message(w, "spec", &spec.base);
+}
+
+void batch_write(struct json_writer *w, const struct question *q, const struct view *view) {
+    const struct batch *batch = batch_in_sight(view->state, view->caller, q->batch.number);
+    if (!batch) return;
+    batch_brief_write(w, view->state, batch, view->soft->wall_ms);
+    if (q->batch.brief) return;
+    terms_write(w, view, batch);
+    if (*batch->peers) member_string(w, "peers", batch->peers);
+    batch_failures_write(w, view, batch);
+    batch_losses_write(w, view, batch);
+}

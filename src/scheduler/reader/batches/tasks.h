@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What the answer about one batch says of single tasks. */
+#ifndef CONCLAVE_SCHEDULER_READER_BATCHES_TASKS_H
+#define CONCLAVE_SCHEDULER_READER_BATCHES_TASKS_H
+
+#include "scheduler/reader/batches/answers.h"
+
+/* Each writes one member of a Batch: `failures` and `lost`. */
+void batch_failures_write(struct json_writer *w, const struct view *view, const struct batch *batch);
+void batch_losses_write(struct json_writer *w, const struct view *view, const struct batch *batch);
+
+#endif

@@ -1,0 +1,225 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/reader/batches/waits.h"
+
+#include <inttypes.h>
+
+#include "scheduler/reader/batches/answers.h"
+#include "scheduler/reader/diagnosis.h"
+#include "scheduler/reader/quota_reasons.h"
+#include "scheduler/state/bounds.h"
+#include "scheduler/state/holdings.h"
+
+/* Appends to the reason, and is the kind. */
+#define SAY(kind, ...) ((void)buf_printf(ret, __VA_ARGS__), BATCH_WAIT_##kind)
+
+/* ---- what the batch itself says ---- */
+
+static enum batch_wait end_say(const struct batch *b, struct buf *ret) {
+    if (batch_phase(b) == BATCH_SUCCEEDED) return SAY(NONE, "All its tasks have succeeded.");
+    if (b->cancelled) return SAY(NONE, "It was cancelled; conclave batch retry %" PRIu64 " runs the rest.", b->number);
+    if (b->broken_by)
+        return SAY(NONE,
+                   "It waited for batch %" PRIu64 ", which has not succeeded; conclave batch retry %" PRIu64 " %" PRIu64
+                   " runs the rest of both.",
+                   b->broken_by, b->broken_by, b->number);
+    return SAY(NONE, "It has ended with failures; conclave batch show %" PRIu64 " has their causes.", b->number);
+}
+
+static enum batch_wait indices_say(const struct batch *b, struct buf *ret) {
+    const char *joint = "Each task that is left waits for the success of its index in";
+    for (size_t i = 0; i < b->parsed->n_after; i++) {
+        if (b->parsed->after[i]->condition != AFTER(SAME_INDEX)) continue;
+        (void)buf_printf(ret, "%s batch %" PRIu64, joint, b->parsed->after[i]->batch);
+        joint = " and in";
+    }
+    return SAY(DEPENDENCY, ".");
+}
+
+/* Says nothing, and returns BATCH_WAIT_STARTING, if the batch would let a task start. */
+static enum batch_wait terms_say(const struct view *view, const struct batch *b, struct buf *ret) {
+    const enum batch_phase phase = batch_phase(b);
+    if (phase >= BATCH_CANCELLING) return end_say(b, ret);
+    if (phase == BATCH_RECEIVING)
+        return SAY(INPUT,
+                   "It has %" PRIu32 " of its %" PRIu32
+                   " lines, and starts with the last. It is removed if none comes for %d minutes.",
+                   b->received, b->count, BATCH_INPUT_WAIT_MS / 60000);
+    if (phase == BATCH_HELD)
+        return SAY(HELD, "It is held; conclave batch release %" PRIu64 " lets it go on.", b->number);
+    if (b->breaking) return SAY(NONE, "A member of the gang has not succeeded, so the others are being ended.");
+    if (batch_waiting(b) == 0) return SAY(NONE, "None of its tasks waits.");
+    const struct batch *awaited = batch_awaited(view->state, b);
+    if (awaited && batch_in_sight(view->state, view->caller, awaited->number))
+        return SAY(DEPENDENCY, "It waits for batch %" PRIu64 " (%s).", awaited->number,
+                   batch_phase_name(batch_phase(awaited)));
+    if (awaited) return SAY(DEPENDENCY, "It waits for batch %" PRIu64 ".", awaited->number);
+    if (batch_startable(view->state, b) == 0)
+        return b->parsed->gang ? SAY(NONE, "The gang starts again when all its members have ended.")
+                               : SAY(MAX_RUNNING, "It runs as many tasks at once as it may: %" PRIu32 ".", b->running);
+    return batch_ready_next(view->state, b, 0) == BATCH_NO_PLACE ? indices_say(b, ret) : BATCH_WAIT_STARTING;
+}
+
+/* ---- room ---- */
+
+static const struct role *role_of(const struct state *state, const struct batch *b) {
+    return state_role_by_name(state, batch_role(state, b));
+}
+
+static uint32_t together(const struct batch *b) {
+    return b->parsed->gang ? b->parsed->gang : 1;
+}
+
+/* Returns how many tasks, up to `most`, the machine has room for: now, or if it were `empty`. */
+static uint32_t tasks_fitting(const struct state *state, const struct batch *b, const struct agent *agent, bool empty,
+                              uint32_t most) {
+    struct resources left = {0}, taken = {0};
+    uint32_t count = 0;
+    if (most <= 1) return most; /* the caller has judged the first */
+    if (empty)
+        resources_copy(&left, resources_empty(&agent->stock) ? &agent->total : &agent->stock);
+    else
+        agent_free_resources(agent, &left);
+    resources_keep_for(&left, batch_role(state, b));
+    for (; count < most && resources_need_take(&b->policy.need, &left, &taken); count++) {
+        resources_remain(&left, &taken);
+        resources_done(&taken);
+    }
+    resources_done(&left);
+    return count;
+}
+
+struct room { /* for tasks, counted up to those that must start together */
+    uint32_t now, ever;
+    uint32_t held; /* machines, for the batches of its role */
+    const struct agent *like;
+};
+
+/* An agent without a link counts as ready until it is unreachable, or each failover would look like a lack of room. */
+static struct room room_count(const struct view *view, const struct batch *b, int64_t *budget) {
+    struct room room = {0};
+    for (const struct agent *a = NULL;
+         room.now < together(b) && *budget > 0 && (a = state_agent_next(view->state, a ? a->number : 0)); --*budget) {
+        const struct soft_agent *soft = soft_agent(view->soft, a->number);
+        enum misfit misfit = misfit_of_batch(view, b, a).misfit;
+        bool fits = misfit == MISFIT_NONE || (misfit == MISFIT_NOT_READY && !soft->here);
+        bool busy = misfit == MISFIT_FULL || misfit == MISFIT_HELD || misfit == MISFIT_KEPT;
+        if (fits) room.now += tasks_fitting(view->state, b, a, false, together(b) - room.now);
+        if (fits || busy) room.ever += tasks_fitting(view->state, b, a, true, together(b) - room.ever);
+        if (!room.like && (fits || busy || misfit == MISFIT_DRAINED)) room.like = a;
+        room.held += soft->held_for == b->framework;
+    }
+    return room;
+}
+
+/* Returns the first in the queue of its role, of those batches before it that run tasks and want more; or NULL. */
+static const struct batch *batch_ahead(const struct state *state, const struct batch *b, int64_t *budget) {
+    const struct batch *first = b;
+    for (const struct batch *o = NULL; (o = state_batch_next(state, o ? o->number : 0)); --*budget) {
+        int32_t own = o->parsed->priority, best = first->parsed->priority;
+        bool before = own > best || (own == best && o->number < first->number);
+        if (o->framework == b->framework && before && o->running && batch_startable(state, o)) first = o;
+    }
+    return first == b ? NULL : first;
+}
+
+static enum batch_wait bounds_say(const struct state *state, const struct batch *b, struct buf *ret) {
+    const struct role *role = role_of(state, b);
+    const struct resources *need = &b->policy.need.amounts;
+    const char *full = growth_refusal(state, state_framework(state, b->framework), 1);
+    uint32_t allowed = limit_room_for(state, role, need, together(b));
+    if (full) return SAY(LIMIT, "%s.", full);
+    if (allowed == together(b)) return BATCH_WAIT_STARTING;
+    (void)buf_append_str(ret, "A limit has no room: ");
+    if (limit_say(state, role, need, ret)) return SAY(LIMIT, ".");
+    return SAY(LIMIT,
+               "the role %s may start %" PRIu32 " of the %" PRIu32
+               " tasks that it needs at once; conclave role set raises that.",
+               role->name, allowed, together(b));
+}
+
+static enum batch_wait no_machine_say(const struct view *view, const struct batch *b, struct buf *ret) {
+    struct misfits misfits;
+    misfits_count_batch(view, b, &misfits);
+    (void)buf_append_str(ret, "Its tasks fit nowhere: ");
+    misfits_say(&misfits, ret);
+    return SAY(NO_MACHINE, ".");
+}
+
+enum batch_wait batch_wait_say(const struct view *view, const struct batch *b, int64_t *budget, struct buf *ret) {
+    enum batch_wait wait = terms_say(view, b, ret);
+    if (wait == BATCH_WAIT_STARTING) wait = bounds_say(view->state, b, ret);
+    if (wait != BATCH_WAIT_STARTING) return wait;
+    const struct room room = room_count(view, b, budget);
+    if (room.now == together(b)) return SAY(STARTING, "There is room, and the leader starts its tasks in their turn.");
+    if (*budget <= 0) return SAY(FULL, "Its tasks wait; conclave batch why %" PRIu64 " says for what.", b->number);
+    if (room.ever == 0) return no_machine_say(view, b, ret);
+    if (room.ever < together(b))
+        return SAY(NO_MACHINE,
+                   "Even empty, the machines have room for only %" PRIu32 " of the %" PRIu32 " members of the gang.",
+                   room.ever, together(b));
+    const struct batch *ahead = batch_ahead(view->state, b, budget);
+    if (b->parsed->gang && (room.held || !ahead))
+        return SAY(GATHERING,
+                   "The gang starts whole, and there is room for %" PRIu32 " of its %" PRIu32
+                   " members. Machines held for the batches of its role: %" PRIu32 ".",
+                   room.now, together(b), room.held);
+    if (ahead)
+        return SAY(BEHIND, "No machine has room, and batch %" PRIu64 " comes first, because it %s.", ahead->number,
+                   ahead->parsed->priority > b->parsed->priority ? "has a higher priority" : "is older");
+    return SAY(FULL, "No machine has room for another task. The next starts when others have ended.");
+}
+
+/* ---- answers ---- */
+
+static uint32_t ready_count(const struct state *state, const struct batch *b, int64_t *budget) {
+    uint32_t most = batch_startable(state, b), count = 0;
+    bool by_index = false;
+    for (size_t i = 0; i < b->parsed->n_after; i++)
+        by_index |= b->parsed->after[i]->condition == AFTER(SAME_INDEX);
+    if (!by_index) return most;
+    for (uint32_t at = 0; count < most && count<BATCH_PART_PLACES && * budget> 0 &&
+                          (at = batch_ready_next(state, b, at)) != BATCH_NO_PLACE;
+         at++, --*budget)
+        count++;
+    return count;
+}
+
+uint32_t batch_demand(const struct view *view, const struct batch *b, int64_t *budget, const struct agent **ret_like) {
+    uint32_t tasks = ready_count(view->state, b, budget);
+    if (tasks) tasks = limit_room_for(view->state, role_of(view->state, b), &b->policy.need.amounts, tasks);
+    if (tasks < together(b)) return 0;
+    const struct room room = room_count(view, b, budget);
+    *ret_like = room.like;
+    return room.now == together(b) ? 0 : tasks - room.now;
+}
+
+void batch_why_write(struct json_writer *w, const struct question *q, const struct view *view) {
+    static const char *const kinds[] = {[BATCH_WAIT_NONE] = "none",
+                                        [BATCH_WAIT_INPUT] = "input",
+                                        [BATCH_WAIT_HELD] = "held",
+                                        [BATCH_WAIT_DEPENDENCY] = "dependency",
+                                        [BATCH_WAIT_MAX_RUNNING] = "max-running",
+                                        [BATCH_WAIT_STARTING] = "starting",
+                                        [BATCH_WAIT_LIMIT] = "limit",
+                                        [BATCH_WAIT_NO_MACHINE] = "no-machine",
+                                        [BATCH_WAIT_BEHIND] = "behind",
+                                        [BATCH_WAIT_GATHERING] = "gathering",
+                                        [BATCH_WAIT_FULL] = "full"};
+    const struct batch *batch = batch_in_sight(view->state, view->caller, q->batch.number);
+    int64_t budget = DIAGNOSIS_BUDGET;
+    struct misfits misfits;
+    struct buf reason;
+    if (!batch) return;
+    member_object(w, "batch");
+    batch_brief_write(w, view->state, batch, view->soft->wall_ms);
+    json_end_object(w);
+    buf_init(&reason, BATCH_REASON_BYTES);
+    enum batch_wait wait = batch_wait_say(view, batch, &budget, &reason);
+    member_string(w, "kind", kinds[wait]);
+    member_text(w, "reason", &reason);
+    buf_done(&reason);
+    if (wait < BATCH_WAIT_STARTING) return;
+    misfits_count_batch(view, batch, &misfits);
+    member_u64(w, "fit", misfits.fit);
+    misfits_write(w, &misfits);
+}
