@@ -12,6 +12,7 @@
 #include "base/version.h"
 #include "cli/access/commands.h"
 #include "cli/backup/commands.h"
+#include "cli/batch/commands.h"
 #include "cli/cluster/commands.h"
 #include "cli/completion.h"
 #include "cli/convert/commands.h"
@@ -33,6 +34,7 @@
 #define RIGHTS                                                                                                         \
     "A RIGHT is admin, operate, host, view, 'view ROLE', 'run ROLE in images' or 'run ROLE as USER,...'."              \
     "\nThe default role is *."
+#define A_BATCH  "A BATCH is a number, or a name, which stands for the newest batch that has it."
 #define DEV_NODE "NODE is leader, m1 to m3, or a1 to a3."
 
 /* By the noun of OPERATOR_COMMANDS: what they are about. */
@@ -47,6 +49,10 @@
 static int complete_main(int argc, char **argv);
 static int manual_main(int argc, char **argv);
 
+static int why_main(int argc, char **argv) {
+    return why_run(argc, argv, batch_explain);
+}
+
 /* To add a command, add a row. Help, errors, completion and manual follow from it and from its table of flags. */
 static const struct verb commands[] = {
     {"run", NULL, run_main, "[COMMAND [ARG...]]",
@@ -60,7 +66,7 @@ static const struct verb commands[] = {
          "With --name it returns when the copies are up, or with 1 and the reason why they are not. Each copy finds "
          "its\n"
          "port in $PORT, so put the command in single quotes. -d without a name runs it once, in the background.",
-     .like = "srun sbatch start submit service-create"},
+     .like = "srun start submit service-create"},
     {"ps", NULL, ps_main, "[SERVICE]", .help = "list the services and jobs, or the copies of one",
      .like = "service services apps"},
     {"logs", NULL, logs_main, "[SERVICE...]", .help = "show what the copies of a service wrote, or a job's last run",
@@ -69,7 +75,8 @@ static const struct verb commands[] = {
     {"inspect", NULL, inspect_main, "SERVICE",
      .help = "print the settings of a service as a file that conclave up takes"},
     {"why", NULL, why_main, "SERVICE", .help = "explain why copies fail, or find no machine",
-     .about = "The name or id of a framework in place of SERVICE explains why that gets offers or none.",
+     .about = "The name or id of a framework in place of SERVICE explains why that gets offers or none.\n"
+              "The number or name of a batch explains why its tasks wait.",
      .like = "describe explain"},
     {"scale", NULL, scale_main, "SERVICE [COUNT]", .help = "change the number of copies",
      .about = "SERVICE=COUNT means the same."},
@@ -114,6 +121,36 @@ static const struct verb commands[] = {
      .like = "cron schedule"},
     {"job", "ls", job_ls_main, .help = "list the jobs, with their last and next runs", .like = "jobs"},
     {"job", "history", job_history_main, "JOB", .help = "list the runs of a job, also missed ones"},
+    {"batch", "run", batch_run_main, "[COMMAND [ARG...]]",
+     .help = "run a command for many indices or lines, or as a gang",
+     .about =
+         "A single word is a line for the shell; several are a program and its arguments. Flags stand before them.\n"
+         "A task finds its index in $CONCLAVE_INDEX and its line in $CONCLAVE_LINE, so use single quotes:\n"
+         "conclave batch run --lines files.txt 'gzip \"$CONCLAVE_LINE\"'\n"
+         "Exits with 0 if all tasks have succeeded, and otherwise with 1. Ctrl-C cancels the batch.",
+     .like = "sbatch qsub xargs parallel batch-submit"},
+    {"batch", "ls", batch_ls_main, .help = "list the batches, the newest first", .like = "batches squeue qstat"},
+    {"batch", "show", batch_show_main, "BATCH [BATCH...]",
+     .help = "show the progress of a batch, its failures, time and memory", .about = A_BATCH,
+     .like = "sacct seff batch-status"},
+    {"batch", "tasks", batch_tasks_main, "BATCH", .help = "list the tasks of a batch, with their lines and causes",
+     .about = A_BATCH},
+    {"batch", "why", batch_why_main, "BATCH [BATCH...]", .help = "explain why tasks of a batch wait", .about = A_BATCH},
+    {"batch", "wait", batch_wait_main, "BATCH [BATCH...]", .help = "wait until batches have ended",
+     .about = A_BATCH "\nExits with 0 if all have succeeded, with 124 after --timeout, and otherwise with 1. Ctrl-C "
+                      "ends only the wait."},
+    {"batch", "logs", batch_logs_main, "BATCH [INDEX]", .help = "show what the tasks of a batch wrote, in their order",
+     .about = A_BATCH
+     "\nTheir stdout goes to stdout, and their stderr to stderr. Exits with 1 if some output is no longer kept."},
+    {"batch", "hold", batch_hold_main, "BATCH [BATCH...]", .help = "start no further tasks, and let the others finish",
+     .about = A_BATCH, .like = "batch-pause"},
+    {"batch", "release", batch_release_main, "BATCH [BATCH...]", .help = "let a batch that is held go on",
+     .about = A_BATCH, .like = "batch-resume"},
+    {"batch", "cancel", batch_cancel_main, "BATCH [BATCH...]", .help = "end the tasks of a batch, and start no others",
+     .about = A_BATCH, .like = "scancel qdel batch-stop batch-kill"},
+    {"batch", "retry", batch_retry_main, "BATCH [BATCH...]", .help = "run the tasks that have failed or were left out",
+     .about = A_BATCH},
+    {"batch", "rm", batch_rm_main, "BATCH [BATCH...]", .help = "forget a batch that has ended", .about = A_BATCH},
     {"secret", "ls", secret_ls_main, .help = "list the secrets and configs, and who uses them",
      .like = "secrets configs"},
     {"secret", "set", secret_set_main, "NAME [FILE]", .help = "store a secret, and update the services that mount it",

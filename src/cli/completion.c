@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "cli/cluster/config.h"
+#include "cli/batch/commands.h"
 #include "cli/client/lookup.h"
 #include "cli/service/client.h"
 #include "cli/service/volume_find.h"
@@ -108,6 +109,7 @@ static void ids_offer(struct line *l, const char *noun) {
         lookup_each(&o, "task", l->typed, offer, l);
     if (known && !strcmp(noun, "VERSION") && l->operand) versions_offer(l, &o);
     if (known && !strcmp(noun, "VOLUME")) volumes_offer(l, &o);
+    if (known && !strncmp(noun, "BATCH", strlen("BATCH"))) batch_names_each(&o, offer, l);
     (void)alarm(0);
 }
 

@@ -70,7 +70,8 @@ static void waiters_print(const Conclave__Roles__Roles *list) {
             (void)printf("%s%s: %s\n", gap, role->waiters[k]->service, role->waiters[k]->reason);
         }
         if (role->waiting > role->n_waiters)
-            (void)printf("%zu more wait in %s; conclave ps lists them\n", role->waiting - role->n_waiters, role->name);
+            (void)printf("%zu more wait in %s; conclave ps and conclave batch ls list them\n",
+                         role->waiting - role->n_waiters, role->name);
     }
 }
 

@@ -4,6 +4,8 @@
 #ifndef CONCLAVE_CLI_SERVICE_COMMANDS_H
 #define CONCLAVE_CLI_SERVICE_COMMANDS_H
 
+#include "cli/client/options.h"
+
 int up_main(int argc, char **argv);
 int down_main(int argc, char **argv);
 int import_marathon_main(int argc, char **argv);
@@ -11,7 +13,8 @@ int stack_ls_main(int argc, char **argv);
 int stack_show_main(int argc, char **argv);
 int ps_main(int argc, char **argv);
 int inspect_main(int argc, char **argv);
-int why_main(int argc, char **argv);
+/* `other` explains a name that no service has, or returns false and prints nothing. */
+int why_run(int argc, char **argv, bool (*other)(const struct options *o, const char *name));
 int logs_main(int argc, char **argv);
 int scale_main(int argc, char **argv);
 int update_main(int argc, char **argv);

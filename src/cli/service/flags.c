@@ -11,7 +11,7 @@
 #include "wire/utf8.h"
 
 #define FOR_BOTH (FOR_SERVICE | FOR_JOB)
-#define FOR_ALL  (FOR_BOTH | FOR_TASK)
+#define FOR_ALL  (FOR_BOTH | FOR_TASK | FOR_BATCH)
 
 struct setting {
     struct compose_service *service;
@@ -113,7 +113,7 @@ static const struct row {
 } rows[] = {
     {"unset", "NAME", FOR_UPDATE, any_unset, "", "remove a key of the file format: healthcheck, environment.LANG"},
     {"image", "IMAGE", FOR_ALL, last_set, "image", "run in this image, as in debian:12; the command may be left out"},
-    {"volume,v", "FROM:TO[:ro]", FOR_ALL, list_set, "volumes",
+    {"volume,v", "FROM:TO[:ro]", FOR_BOTH | FOR_TASK, list_set, "volumes",
      "mount a path of the machine, or a named volume, which stays on its machine, as its copy does"},
     {"count", "N", FOR_SERVICE, last_set, "deploy.replicas", "copies (1)"},
     {"cron", "ENTRY", FOR_JOB, last_set, "x-schedule.cron", "when the job runs, as in '0 3 * * *' (once, now)"},
@@ -126,11 +126,11 @@ static const struct row {
     {"restart", "[WHEN]", FOR_BOTH, restart_set, "deploy.restart_policy.condition",
      "any (as services do), on-failure, on-failure:TIMES, or none (as jobs do)"},
     {"env,e", "KEY=VALUE", FOR_ALL, variables_set, "environment", "a variable; may be repeated"},
-    {"label", "KEY=VALUE", FOR_BOTH, list_set, "labels", "a label; may be repeated"},
+    {"label", "KEY=VALUE", FOR_BOTH | FOR_BATCH, list_set, "labels", "a label; may be repeated"},
     {"user,u", "USER", FOR_ALL, last_set, "user", "who runs the command (you)"},
     {"workdir,w", "PATH", FOR_ALL, last_set, "working_dir", "where it runs (an empty directory of its own)"},
     {"role", "ROLE", FOR_ALL, last_set, "x-role", "whose share of the cluster it uses (*)"},
-    {"constraint", "RULE", FOR_BOTH, list_set, "deploy.placement.constraints",
+    {"constraint", "RULE", FOR_BOTH | FOR_BATCH, list_set, "deploy.placement.constraints",
      "as in 'node.attributes.rack != r9'; may be repeated"},
     {"max-per-machine", "N", FOR_SERVICE, last_set, "deploy.placement.max_replicas_per_node", "copies on one machine"},
     {"health-cmd", "LINE", FOR_SERVICE, health_set, "healthcheck.test",
@@ -139,6 +139,9 @@ static const struct row {
     {"health-interval", "DURATION", FOR_SERVICE, last_set, "healthcheck.interval", "between two checks"},
     {"drain", "DURATION", FOR_SERVICE, last_set, "x-drain", "for clients to leave a copy before it is stopped (10s)"},
     {"set", "KEY=VALUE", FOR_BOTH, any_set, "", "any key of the file format: deploy.update_config.parallelism=2"},
+    {"volume,v", "FROM:TO[:ro]", FOR_BATCH, list_set, "volumes", "mount a path of the machine; may be repeated"},
+    {"grace", "DURATION", FOR_BATCH, seconds_set, "stop_grace_period", "from SIGTERM to SIGKILL, when a task must end"},
+    {"set", "KEY=VALUE", FOR_BATCH, any_set, "", "any key of the file format: stop_signal=SIGUSR1"},
 };
 #define ROW_COUNT (sizeof rows / sizeof *rows)
 _Static_assert(ROW_COUNT <= SERVICE_FLAGS_MAX, "each row needs a list of values");
@@ -185,7 +188,7 @@ const char *service_flags_foreign(const struct service_flags *flags) {
 struct flag_list service_flags_take(struct service_flags *flags, const char *flag) {
     struct flag_list taken = {.count = 0};
     for (size_t i = 0; i < ROW_COUNT; i++) {
-        if (strcmp(rows[i].flag, flag) != 0) continue;
+        if (!flags->values[i].count || strcmp(rows[i].flag, flag) != 0) continue;
         taken = flags->values[i];
         flags->values[i].count = 0;
     }

@@ -9,7 +9,7 @@
 
 #define SERVICE_FLAGS_MAX 32
 
-enum flag_use { FOR_SERVICE = 1, FOR_JOB = 2, FOR_UPDATE = 4, FOR_TASK = 8 };
+enum flag_use { FOR_SERVICE = 1, FOR_JOB = 2, FOR_UPDATE = 4, FOR_TASK = 8, FOR_BATCH = 16 };
 
 struct service_flags {
     struct resources_asked resources;

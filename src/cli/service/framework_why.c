@@ -14,7 +14,8 @@
 const char *framework_state_words(const char *state) {
     static const char *const words[][2] = {{"hungry", "wants offers"},      {"sated", "declines offers"},
                                            {"silent", "answers no offers"}, {"suppressed", "wants no offers"},
-                                           {"behind", "reads no events"},   {"services", "runs the services"}};
+                                           {"behind", "reads no events"},   {"services", "runs the services"},
+                                           {"batches", "runs the batches"}};
     for (size_t i = 0; i < sizeof words / sizeof *words; i++)
         if (!strcmp(state, words[i][0])) return words[i][1];
     return state;

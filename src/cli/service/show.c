@@ -526,7 +526,7 @@ static int role_point_to(struct service_client *c, const char *name, int rc) {
                    name);
 }
 
-int why_main(int argc, char **argv) {
+int why_run(int argc, char **argv, bool (*other)(const struct options *o, const char *name)) {
     struct service_client c = {.shows_only = true};
     const char *machine = NULL;
     uint64_t limit = 20, offset = 0;
@@ -544,7 +544,8 @@ int why_main(int argc, char **argv) {
     int rest, code;
     if (service_client_begin(&c, table, argc, argv, &rest, &code)) return code;
     int rc = service_need_of(&c, argv[rest], &view);
-    if ((rc == ERR_NOT_FOUND || rc == ERR_INVALID) && framework_why(&c, argv[rest])) return service_client_end(&c, 0);
+    if ((rc == ERR_NOT_FOUND || rc == ERR_INVALID) && (other(&c.o, argv[rest]) || framework_why(&c, argv[rest])))
+        return service_client_end(&c, 0);
     if (rc == ERR_NOT_FOUND || rc == ERR_INVALID) rc = role_point_to(&c, argv[rest], rc);
     if (rc) return service_client_end(&c, rc);
     buf_init(&path, 4096);

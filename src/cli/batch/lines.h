@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The input of a batch: a task for each line that is not blank. */
+#ifndef CONCLAVE_CLI_BATCH_LINES_H
+#define CONCLAVE_CLI_BATCH_LINES_H
+
+#include "base/buf.h"
+#include "base/err.h"
+
+#define LINES_BYTES_MAX (1u << 30)
+
+struct lines {
+    struct buf text; /* when it is clean, each line ends with a line feed */
+    uint32_t count;
+    uint32_t blank; /* lines that were dropped before the last one, so that indices differ from line numbers */
+};
+
+/* Reads a file, or standard input for "-", and cleans it. The caller frees `text`, also after an error. */
+int lines_read(const char *path, struct lines *ret, struct err *err);
+/* Takes `text` as any editor may have saved it. ERR_PARSE or ERR_LIMIT with the number of the line. */
+int lines_clean(struct lines *lines, struct err *err);
+
+struct lines_cursor {
+    size_t offset;
+    uint32_t line;
+};
+/* Appends the body of the next POST batches/N/lines and a NUL, and moves the cursor. False: there is no further line. */
+bool lines_part_next(const struct lines *lines, struct lines_cursor *at, struct buf *ret);
+
+#endif

@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave batch logs. The whole output of a task is on its agent, and the masters have the end of a failed one's. */
+#include <inttypes.h>
+
+#include "base/number.h"
+#include "cli/batch/client.h"
+#include "cli/batch/commands.h"
+#include "cli/client/connection.h"
+#include "cli/task/logs.h"
+#include "cli/term/interrupt.h"
+
+#define FOLLOW_MS 200
+
+struct logs {
+    struct batch_client c; /* for single tasks, beside the one that has the page of them */
+    uint64_t number;
+    bool follows, heads;
+    uint32_t shown, missing;
+    struct err why; /* of the last one that is missing */
+};
+
+struct copied { /* of one attempt */
+    uint32_t attempt;
+    struct output_copy out, err;
+};
+
+static const BatchTask *task_get(struct batch_client *c, uint64_t number, uint64_t index) {
+    return batch_ask(c, &conclave__batch_api__task__descriptor, "/%" PRIu64 "/tasks/%" PRIu64, number, index);
+}
+
+static bool has_ended(const BatchTask *task) {
+    return task->cause || !strcmp(task->state, "succeeded");
+}
+
+static void head_print(const BatchTask *task) {
+    char text[256];
+    (void)snprintf(text, sizeof text, "index %" PRIu32 ", %s%s%.150s", task->index,
+                   task->cause ? task->cause : task->state, task->line ? ": " : "", task->line ? task->line : "");
+    text_plain(text);
+    fprintf(stderr, "==> %s <==\n", text);
+}
+
+static int files_copy(const struct logs *l, const BatchTask *task, struct copied *at, struct err *err) {
+    const char *master = l->c.o.masters[0];
+    int rc = task_logs_copy(master, task->agent_http, task->framework, task->task, "stdout", &at->out, stdout, err);
+    return rc ? rc
+              : task_logs_copy(master, task->agent_http, task->framework, task->task, "stderr", &at->err, stderr, err);
+}
+
+/* Copies what is new. */
+static int attempt_copy(struct logs *l, const BatchTask *task, struct copied *at, struct err *err) {
+    if (task->attempt != at->attempt && (task->agent_http || task->output)) {
+        if (l->heads || at->attempt) head_print(task);
+        *at = (struct copied){.attempt = task->attempt};
+    }
+    if (!task->agent_http)
+        return has_ended(task)
+                   ? err_set(err, ERR_NOT_FOUND, "the masters remember the machines of the newest tasks only")
+                   : 0;
+    int rc = files_copy(l, task, at, err);
+    /* With credentials the files come through a master, which may have died. This read waits for its successor. */
+    if (rc && rc != ERR_FORBIDDEN && !connection_is_plain() && batch_get(&l->c, l->number, true) &&
+        client_leader_first(&l->c.o))
+        rc = files_copy(l, task, at, err);
+    return rc || !at->out.missing || !has_ended(task) ? rc : err_set(err, ERR_NOT_FOUND, "the agent has deleted it");
+}
+
+static int task_copy(const BatchTask *task, void *ctx) {
+    struct logs *l = ctx;
+    struct copied at = {0};
+    struct err err = {0};
+    int rc = attempt_copy(l, task, &at, &err);
+    for (uint32_t index = task->index, looks = 0; l->follows && !has_ended(task) && rc != ERR_FORBIDDEN; looks++) {
+        if (looks) interrupt_sleep_ms(FOLLOW_MS); /* the first look is at once, because the page may be old */
+        arena_done(&l->c.arena);
+        const Batch *batch = batch_get(&l->c, l->number, true);
+        task = batch ? task_get(&l->c, l->number, index) : NULL;
+        if (interrupted()) return EXIT_INTERRUPTED;
+        if (!task) return fail(&l->c.err);
+        rc = attempt_copy(l, task, &at, &err);
+        if (batch->ended) break;
+    }
+    if (rc == ERR_FORBIDDEN) return fail(&err);
+    if (rc && task->output) {
+        fprintf(stderr, "conclave: note: of index %" PRIu32 " only the end of the output is left\n", task->index);
+        fputs(task->output, stdout);
+        (void)fflush(stdout);
+    } else if (rc) {
+        l->missing++;
+        l->why = err;
+    }
+    l->shown += at.attempt != 0;
+    return interrupted() ? EXIT_INTERRUPTED : ferror(stdout) != 0;
+}
+
+static int logs_copy(struct batch_client *c, struct logs *l, const char *index_text, bool failed) {
+    uint64_t index;
+    if (!index_text) return batch_tasks_each(c, l->number, failed ? "failed" : "all", task_copy, l);
+    if (!number_parse(index_text, strlen(index_text), UINT32_MAX, &index))
+        return err_set(&c->err, ERR_INVALID, "'%.40s' is no index; give one number, or none for all tasks", index_text);
+    const BatchTask *task = task_get(c, l->number, index);
+    return !task ? c->err.code : failed && !task->cause ? 0 : task_copy(task, l);
+}
+
+int batch_logs_main(int argc, char **argv) {
+    struct batch_client c = {0};
+    struct logs l = {0};
+    bool failed = false, quiet = false;
+    const struct flag table[] = {
+        OPTION_FLAGS(c.o),
+        {"failed", FLAG_BOOL, &failed, 0, 0, false, "", "only of the tasks that have failed"},
+        {"follow,f", FLAG_BOOL, &l.follows, 0, 0, false, "", "wait for each task, and go on until it has ended"},
+        {"quiet,q", FLAG_BOOL, &quiet, 0, 0, false, "", "do not name each task on stderr"},
+        {0}};
+    int rest, code;
+    if (batch_client_begin(&c, table, argc, argv, &rest, &code)) return code;
+    const char *index = rest + 1 < argc ? argv[rest + 1] : NULL;
+    const Batch *batch = batch_find(&c, argv[rest]);
+    if (!batch) return batch_client_end(&c, c.err.code);
+    l.c = c;
+    arena_init(&l.c.arena, CLIENT_ANSWER_MAX);
+    l.follows = l.follows && !batch->ended;
+    if (l.follows) c.patience = l.c.patience = PATIENCE_LONG;
+    l.number = batch->number;
+    l.heads = !quiet && !index && batch->count > 1;
+    interrupt_catch();
+    int rc = logs_copy(&c, &l, index, failed);
+    arena_done(&l.c.arena);
+    if (rc == 0 && l.missing)
+        rc = err_set(&c.err, ERR_NOT_FOUND, "the output of %" PRIu32 " task%s is missing: %.200s", l.missing,
+                     l.missing == 1 ? "" : "s", l.why.text);
+    if (rc == 0 && !l.shown) fprintf(stderr, "conclave: note: no such task has %s\n", failed ? "failed" : "started");
+    return batch_client_end(&c, rc);
+}

@@ -1,0 +1,290 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave batch run. All that can be checked here is checked before the masters hear of the batch. */
+#include <inttypes.h>
+
+#include "base/check.h"
+#include "base/number.h"
+#include "base/rng.h"
+#include "cli/batch/commands.h"
+#include "cli/batch/lines.h"
+#include "cli/batch/wait.h"
+#include "cli/service/flags.h"
+#include "cli/service/role_hints.h"
+#include "cli/term/interrupt.h"
+#include "compose/batch.h"
+#include "compose/batch_array.h"
+#include "compose/duration.h"
+#include "scheduler/state/batches/batches.h"
+
+#define ARRAY_BYTES 100000
+
+struct run {
+    struct batch_client client;
+    struct service_flags flags;
+    struct batch_waiting waiting;
+    bool detach;
+    const char *array, *lines_path, *time, *priority;
+    uint64_t gang, retries, max_running;
+    struct flag_list secrets, after[AFTER(SAME_INDEX) + 1]; /* the second by their condition */
+    /* what is made of these */
+    struct compose_batch batch;
+    Conclave__Services__Spec spec;
+    struct lines lines;
+    char key[33];
+};
+
+/* *r must be all zeros. False: help or an error was printed. */
+static bool run_read(struct run *r, int argc, char **argv, int *ret_exit) {
+    struct flag table[FLAGS_MAX] = {
+        OPTION_FLAGS(r->client.o),
+        {"array,a", FLAG_STRING, &r->array, 1, ARRAY_BYTES, false, "INDICES",
+         "a task for each: 1-1000, or 1,3,10-90:10; 1-1000%20 runs 20 at once"},
+        {"lines", FLAG_STRING, &r->lines_path, 1, 0, false, "FILE", "a task for each line; - is standard input"},
+        {"gang", FLAG_U64, &r->gang, 1, BATCH_GANG_MAX, false, "N", "N tasks that start together, and know each other"},
+        {"name", FLAG_STRING, &r->batch.name, 1, BATCH_TEXT_MAX, false, "NAME", "to use instead of its number"},
+        {"detach,d", FLAG_BOOL, &r->detach, 0, 0, false, "", "print its number, and return at once"},
+        QUIET_FLAG(r->waiting),
+        {"time,t", FLAG_STRING, &r->time, 1, 40, false, "DURATION",
+         "an attempt that takes longer fails: 90s, 1h30m (no limit)"},
+        {"retries", FLAG_U64, &r->retries, 0, BATCH_RETRIES_MAX, false, "N",
+         "further attempts of a task that fails (0)"},
+        {"max-running", FLAG_U64, &r->max_running, 1, BATCH_TASKS_MAX, false, "N", "tasks at once (as many as fit)"},
+        {"priority", FLAG_STRING, &r->priority, 1, 40, false, "N",
+         "among the batches of its role; the highest is first (0)"},
+        {"after", FLAG_LIST, &r->after[AFTER(SUCCEEDED)], 1, 0, false, "BATCH,...", "start when these have succeeded"},
+        {"after-ended", FLAG_LIST, &r->after[AFTER(ENDED)], 1, 0, false, "BATCH,...", "or have ended in any way"},
+        {"after-index", FLAG_LIST, &r->after[AFTER(SAME_INDEX)], 1, 0, false, "BATCH,...",
+         "start each task when its index has succeeded there"},
+        {"hold", FLAG_BOOL, &r->batch.held, 0, 0, false, "", "start nothing before conclave batch release"},
+        {"key", FLAG_STRING, &r->batch.key, 1, BATCH_TEXT_MAX, false, "TEXT",
+         "the same command with the same key makes no second batch"},
+        {"secret", FLAG_LIST, &r->secrets, 1, 0, false, "NAME[:TO]",
+         "a secret as a file; TO is its path, or a variable for its value"},
+        {"timeout", FLAG_ABSENT, .help = "--time limits each task, and conclave batch wait has --timeout"},
+        {"count", FLAG_ABSENT, .help = "--array 1-N makes N tasks"},
+        {"dependency", FLAG_ABSENT, .help = "the flags are --after, --after-ended and --after-index"},
+    };
+    int rest;
+    service_flags_add(&r->flags, FOR_BATCH, table);
+    if (batch_client_begin(&r->client, table, argc, argv, &rest, ret_exit)) return false;
+    r->flags.words = argv + rest;
+    r->flags.word_count = (size_t)(argc - rest);
+    return true;
+}
+
+/* ---- from flags to terms ---- */
+
+static void secrets_add(struct run *r, struct arena *arena) {
+    r->spec.secrets = arena_alloc(arena, r->secrets.count * sizeof *r->spec.secrets);
+    for (size_t i = 0; i < r->secrets.count; i++) {
+        Conclave__Services__SecretUse *use =
+            ARENA_MESSAGE(arena, Conclave__Services__SecretUse, CONCLAVE__SERVICES__SECRET_USE__INIT);
+        char *to = arena_strndup(arena, r->secrets.items[i], strlen(r->secrets.items[i]));
+        CHECK(r->spec.secrets && use && to);
+        use->name = strsep(&to, ":");
+        if (to && strchr(to, '/'))
+            use->target = to;
+        else
+            use->variable = to;
+        r->spec.secrets[r->spec.n_secrets++] = use;
+    }
+}
+
+/* Who comes from xargs expects the line among the arguments. */
+static void arguments_tell(const struct run *r) {
+    for (size_t i = 1; i < r->flags.word_count; i++) {
+        const char *word = r->flags.words[i];
+        if (strcmp(word, "{}") != 0 && strncmp(word, "$CONCLAVE_", strlen("$CONCLAVE_")) != 0) continue;
+        fputs("conclave: note: nothing is replaced in arguments; write one word for the shell: 'PROGRAM "
+              "\"$CONCLAVE_LINE\"'\n",
+              stderr);
+        return;
+    }
+}
+
+static int spec_make(struct run *r, struct arena *arena, struct err *err) {
+    struct compose_service task = {.spec = &r->spec};
+    conclave__services__spec__init(&r->spec);
+    if (!r->flags.word_count && !service_flags_last(&r->flags, "image"))
+        return err_set(err, ERR_INVALID, "COMMAND is missing: give one, or an --image");
+    secrets_add(r, arena);
+    if (service_flags_apply(&r->flags, &task, arena, err)) return ERR_INVALID;
+    if (task.has_count) return err_set(err, ERR_INVALID, "deploy.replicas: --array 1-N makes N tasks");
+    if (!r->spec.user && !r->spec.image) r->spec.user = (char *)options_user();
+    r->batch.role = task.role;
+    r->batch.terms.spec = &r->spec;
+    arguments_tell(r);
+    return 0;
+}
+
+/* A number alone is refused as a time, because it means minutes to Slurm and seconds to conclave run. */
+static int numbers_read(const struct run *r, Conclave__Batches__Terms *t, struct err *err) {
+    uint64_t size;
+    t->has_gang = (t->gang = (uint32_t)r->gang) != 0;
+    t->has_retries = (t->retries = (uint32_t)r->retries) != 0;
+    t->has_max_running = (t->max_running = (uint32_t)r->max_running) != 0;
+    t->has_time_limit_ms = r->time != NULL;
+    if (r->time && !duration_parse(r->time, &t->time_limit_ms) && !compose_time_read(r->time, &t->time_limit_ms))
+        return err_set(err, ERR_INVALID, "--time: '%s' is not a duration with units, such as 90s, 1h30m or 2d",
+                       r->time);
+    if (!r->priority) return 0;
+    const char *digits = r->priority + (*r->priority == '-');
+    if (!number_parse(digits, strlen(digits), BATCH_PRIORITY_MAX, &size))
+        return err_set(err, ERR_INVALID, "--priority: '%s' is not a whole number from -%d to %d", r->priority,
+                       BATCH_PRIORITY_MAX, BATCH_PRIORITY_MAX);
+    t->has_priority = true;
+    t->priority = digits == r->priority ? (int32_t)size : -(int32_t)size;
+    return 0;
+}
+
+static int terms_make(struct run *r, struct arena *arena, struct err *err) {
+    Conclave__Batches__Terms *terms = &r->batch.terms;
+    struct policy policy;
+    conclave__batches__terms__init(terms);
+    if (!!r->array + !!r->lines_path + !!r->gang > 1)
+        return err_set(err, ERR_INVALID, "give only one of --array, --lines and --gang");
+    if (numbers_read(r, terms, err) || spec_make(r, arena, err)) return ERR_INVALID;
+    if (r->array && batch_array_read(r->array, arena, terms, err)) return err_wrap(err, "--array");
+    if (compose_batch_finish(&r->batch, arena, err) || batch_terms_read(terms, &policy, err)) return ERR_INVALID;
+    policy_done(&policy);
+    if (r->array && !r->array[strspn(r->array, "0123456789")] && terms->array[0]->first > 1)
+        fprintf(stderr, "conclave: note: this is one task with the index %s; --array 1-%s makes that many\n", r->array,
+                r->array);
+    return 0;
+}
+
+static int awaited_add(struct run *r, const char *list, Conclave__Batches__After__Condition condition) {
+    struct batch_client *c = &r->client;
+    Conclave__Batches__Terms *terms = &r->batch.terms;
+    char *rest = arena_strndup(&c->arena, list, strlen(list));
+    if (!terms->after) terms->after = arena_alloc(&c->arena, BATCH_AFTER_MAX * sizeof *terms->after);
+    CHECK(rest && terms->after);
+    for (const char *word; (word = strsep(&rest, ","));) {
+        if (terms->n_after == BATCH_AFTER_MAX)
+            return err_set(&c->err, ERR_INVALID, "a batch waits for at most %d others", BATCH_AFTER_MAX);
+        const Batch *earlier = batch_find(c, word);
+        if (!earlier) return c->err.code;
+        Conclave__Batches__After *after =
+            ARENA_MESSAGE(&c->arena, Conclave__Batches__After, CONCLAVE__BATCHES__AFTER__INIT);
+        CHECK(after);
+        after->batch = earlier->number;
+        after->condition = condition;
+        terms->after[terms->n_after++] = after;
+    }
+    return 0;
+}
+
+/* Adds what takes a file or the masters. */
+static int terms_complete(struct run *r) {
+    int rc = 0;
+    for (Conclave__Batches__After__Condition k = AFTER(SUCCEEDED); k <= AFTER(SAME_INDEX); k++)
+        for (size_t i = 0; i < r->after[k].count && rc == 0; i++)
+            rc = awaited_add(r, r->after[k].items[i], k);
+    if (rc || !r->lines_path) return rc;
+    rc = lines_read(r->lines_path, &r->lines, &r->client.err);
+    r->batch.terms.has_lines = true;
+    r->batch.terms.lines = r->lines.count;
+    if (rc == 0 && r->lines.blank)
+        fprintf(stderr, "conclave: note: blank lines get no task and no index; the input has %" PRIu32 "\n",
+                r->lines.blank);
+    return rc;
+}
+
+/* ---- the batch ---- */
+
+static const BatchChanged *put_send(struct run *r) {
+    struct json_writer w;
+    struct buf body;
+    uint64_t random[2];
+    random_bytes(random, sizeof random);
+    (void)snprintf(r->key, sizeof r->key, "%016" PRIx64 "%016" PRIx64, random[0], random[1]);
+    if (!r->batch.key) r->batch.key = r->key;
+    buf_init(&body, COMPOSE_FILE_MAX);
+    json_writer_init(&w, &body);
+    compose_batch_print(&w, &r->batch);
+    CHECK(buf_append_byte(&body, '\0') == 0);
+    const BatchChanged *made = batch_send(&r->client, 0, "", (const char *)body.data);
+    buf_done(&body);
+    if (!made && r->client.unsure)
+        fprintf(stderr,
+                "conclave: note: the batch may have been made; with --key %s the same command makes no second one\n",
+                r->batch.key);
+    return made;
+}
+
+/* Returns the last answer. A batch that its key has found gets all lines again, and the masters compare them. */
+static const BatchChanged *lines_send(struct run *r, const BatchChanged *answer) {
+    struct batch_client *c = &r->client;
+    struct lines_cursor at = {0};
+    struct buf body;
+    buf_init(&body, BATCH_INPUT_MAX);
+    while (answer && lines_part_next(&r->lines, &at, &body)) {
+        CHECK(!body.failed);
+        if (interrupted()) (void)err_set(&c->err, ERR_CLOSED, "interrupted before all lines were sent");
+        answer = interrupted() ? NULL : batch_send(c, answer->number, "lines", (const char *)body.data);
+        buf_clear(&body);
+    }
+    buf_done(&body);
+    return answer;
+}
+
+/* The masters would remove it too, but its lines would take room until then. */
+static int upload_abandon(struct batch_client *c, uint64_t number, bool own) {
+    int status = batch_client_end(c, c->err.code);
+    if (c->unsure)
+        fprintf(stderr, "conclave: batch %" PRIu64 " runs only if all its lines have come; conclave batch show tells\n",
+                number);
+    else if (own && status != EXIT_NO_QUORUM && batch_send(c, number, "", "{}"))
+        fputs("conclave: nothing has run\n", stderr);
+    return interrupted() ? EXIT_INTERRUPTED : status;
+}
+
+static int run_cancel(struct batch_client *c, uint64_t number) {
+    if (batch_send(c, number, "cancel", "{}"))
+        fprintf(stderr, "conclave: batch %" PRIu64 " is cancelled; conclave batch retry %" PRIu64 " runs the rest\n",
+                number, number);
+    else
+        fprintf(stderr, "conclave: batch %" PRIu64 " may go on (%s); conclave batch cancel %" PRIu64 " ends it\n",
+                number, c->err.text, number);
+    return EXIT_INTERRUPTED;
+}
+
+static int run_submit(struct run *r) {
+    struct batch_client *c = &r->client;
+    role_news_tell(&c->o, r->batch.role, true);
+    interrupt_catch();
+    const BatchChanged *made = put_send(r);
+    if (!made) return c->err.code;
+    const uint64_t number = made->number;
+    bool own = made->changed || r->batch.key == r->key;
+    if (!own) fprintf(stderr, "conclave: note: batch %" PRIu64 " has this key, so no other is made\n", number);
+    made = lines_send(r, made);
+    buf_done(&r->lines.text);
+    if (!made) return upload_abandon(c, number, own);
+    if (r->detach) {
+        if (c->o.output != OUTPUT_TABLE && made->batch)
+            print_row(&made->batch->base);
+        else
+            printf("%" PRIu64 "\n", number);
+        return 0;
+    }
+    uint32_t count = batch_terms_count(&r->batch.terms);
+    if (!r->waiting.quiet)
+        fprintf(stderr,
+                "batch %" PRIu64 ": %" PRIu32 " task%s; conclave batch logs %" PRIu64
+                " shows the output, and Ctrl-C cancels it\n",
+                number, count, count == 1 ? "" : "s", number);
+    int rc = batch_wait(c, number, &r->waiting);
+    return rc == EXIT_INTERRUPTED ? run_cancel(c, number) : rc;
+}
+
+int batch_run_main(int argc, char **argv) {
+    static struct run r;
+    struct batch_client *c = &r.client;
+    int rc;
+    if (!run_read(&r, argc, argv, &rc)) return rc;
+    rc = terms_make(&r, &c->arena, &c->err) ? usage_error(&c->err) : terms_complete(&r);
+    if (rc == 0) rc = run_submit(&r);
+    buf_done(&r.lines.text);
+    return batch_client_end(c, rc);
+}

@@ -1,0 +1,2 @@
+# Batches as their users meet them.
+conclave_pytest(batch_api test_batch_api.py 600)
