@@ -21,7 +21,7 @@ static struct account *highest_of(struct account *account) {
     return account;
 }
 
-static void account_eased(struct pool *pool, struct account *account) {
+void account_eased(struct pool *pool, struct account *account) {
     if (account) all_release(pool, &highest_of(account)->watchers);
 }
 
@@ -62,8 +62,24 @@ void accounts_follow(struct pool *pool, uint32_t role) {
     if (account && ledger_follow(&pool->ledger, pool->view.state, account)) account_eased(pool, account);
 }
 
+static void offer_charge(struct ledger *ledger, struct account *account, const struct offer *offer, int sign) {
+    ledger_lend(ledger, account, &offer->resources, sign);
+    if (!offer->revocable) return;
+    ledger_evictable(ledger, account, &offer->resources, sign);
+    ledger_free(ledger, &offer->resources, sign);
+}
+
+/* The victims of firm work count as free until they have gone, so its berth is taken out of that. */
+void berth_charge(struct ledger *ledger, struct account *account, const struct berth *berth, int sign) {
+    ledger_keep(ledger, account, &berth->need.amounts, sign);
+    if (leaf_is_batches(berth->wish->leaf))
+        ledger_evictable(ledger, account, &berth->need.amounts, sign);
+    else
+        ledger_free(ledger, &berth->need.amounts, -sign);
+}
+
 void loan_charge(struct pool *pool, const struct loan *loan, int sign) {
-    ledger_lend(&pool->ledger, loan->account, &loan->offer.resources, sign);
+    offer_charge(&pool->ledger, loan->account, &loan->offer, sign);
     if (sign < 0) account_eased(pool, loan->account);
 }
 
@@ -73,7 +89,7 @@ void room_charge(struct pool *pool, const struct room *room, int sign) {
 }
 
 void loan_suppose(struct pool *pool, const struct loan *loan, bool ended) {
-    ledger_lend(&pool->ledger, loan->account, &loan->offer.resources, ended ? -1 : 1);
+    offer_charge(&pool->ledger, loan->account, &loan->offer, ended ? -1 : 1);
     ledger_free(&pool->ledger, &loan->offer.resources, ended ? 1 : -1);
 }
 
@@ -96,11 +112,18 @@ void accounts_derive(const struct pool *pool, struct ledger *ret) {
     const struct state *state = pool->view.state;
     const struct room *room;
     ledger_open(ret, state);
-    for (uint64_t number = 0; ret->guarantees && (number = bits_next(&pool->open, number));)
-        ledger_free(ret, &machine_get(pool, number)->free, 1);
+    for (uint64_t number = 0; ret->guarantees && (number = bits_next(&pool->linked, number));) {
+        const struct machine *m = machine_get(pool, number);
+        if (m->in_ledger) ledger_free(ret, &m->free, 1);
+    }
+    borrowers_charge(pool, ret, 1);
+    for (const struct queue *q = pool->berths.next; q != &pool->berths; q = q->next) {
+        const struct berth *berth = QUEUE_ENTRY(q, struct berth, in_all);
+        berth_charge(ret, ledger_account(ret, state, berth->wish->leaf->role), berth, 1);
+    }
     for (const struct ranked *at = ranking_from(&pool->loans, 0); at && ret->count; at = ranked_next(at)) {
         const struct loan *loan = RANKED_ENTRY(at, struct loan, by_number);
-        ledger_lend(ret, ledger_account(ret, state, loan->role), &loan->offer.resources, 1);
+        offer_charge(ret, ledger_account(ret, state, loan->role), &loan->offer, 1);
     }
     for (uint64_t number = 0; ret->count && (room = slab_next(&pool->rooms, number, &number)); number++)
         ledger_keep(ret, ledger_account(ret, state, room->role), &room->need.amounts, 1);
@@ -147,7 +170,7 @@ bool wish_is_allowed(struct pool *pool, struct wish *wish, enum asking asking) {
 bool loan_is_allowed(struct pool *pool, const struct loan *loan) {
     struct allowance allowance;
     loan_suppose(pool, loan, true);
-    ledger_allowance(&pool->ledger, loan->account, ASKING_NEW, &allowance);
+    ledger_allowance(&pool->ledger, loan->account, loan->offer.revocable ? ASKING_BORROW : ASKING_NEW, &allowance);
     loan_suppose(pool, loan, false);
     return allowance_passed(&pool->ledger, &allowance, &loan->offer.resources) == 0;
 }

@@ -55,6 +55,9 @@ static void mood_follow(struct pool *pool, struct bidder *b) {
     if (b->mood == MOOD_SATED) queue_push(&pool->sated, &b->in_line);
     if (b->mood == MOOD_SILENT) queue_push(&pool->silent, &b->in_line);
     leaf_want(&b->node, b->mood == MOOD_HUNGRY);
+    queue_remove(&b->wish.in_wishing);
+    if (b->mood == MOOD_HUNGRY) queue_push(&pool->wishing, &b->wish.in_wishing);
+    berths_trim(pool, &b->wish, 0);
     wish_follow(pool, b);
     if (b->mood == MOOD_HUNGRY && !queue_empty(&b->in_sweepers)) { /* its sweep need not wait for tokens any more */
         queue_remove(&b->in_sweepers);
@@ -77,6 +80,9 @@ void bidder_launched(struct pool *pool, struct bidder *bidder, const struct task
     bidder->last_task = resources_size(&taken);
     resources_done(&taken);
     bidder->launched_ms = pool->now_ms;
+    bidder->used_up += bidder->recalled;
+    if (bidder->recalled) bidder->wish.calm_ms = bidder->spurned = 0;
+    bidder->recalled = false;
     bidder->sated = false;
     mood_follow(pool, bidder);
 }
@@ -87,6 +93,8 @@ void bidder_declined(struct pool *pool, struct bidder *bidder, const struct loan
     bool too_small = (busy && !resources_size_within(&bidder->last_task, &size)) ||
                      !resources_contains(&loan->offer.resources, &bidder->requested.amounts);
     bidder->uncut |= loan->cut;
+    bidder->spurns_firm = loan->capped && !loan->offer.revocable;
+    if (loan->recalled) bidder->used_up = 0;
     bidder->sated |= !too_small && !loan->cut;
     if (bidder->hindered.lines) {
         queue_remove(&bidder->wish.on_account);
@@ -124,6 +132,11 @@ static void bidder_hindered(struct pool *pool, struct bidder *bidder, const stru
     for (uint32_t i = 0; lines >> i; i++)
         if (lines >> i & 1) mark_lower(&bidder->hindered, i, allowance->milli[i]);
     wish_watch(pool, &bidder->wish, allowance, lines);
+}
+
+enum asking bidder_asking(const struct pool *pool, const struct bidder *bidder) {
+    (void)pool, (void)bidder;
+    return ASKING_NEW;
 }
 
 /* Also computes the allowance. */

@@ -46,11 +46,12 @@ static struct resources_size offer_weight(const struct pool *pool, const struct 
 }
 
 static struct loan *loan_new(struct pool *pool, struct node *leaf, struct machine *m, const struct resources *resources,
-                             struct resources_size counted) {
+                             struct resources_size counted, bool revocable) {
     struct loan *loan = pool_alloc(sizeof *loan);
     loan->offer = (struct offer){
         .number = pool->next_offer++, .framework = leaf->framework, .agent = m->number, .made_ms = pool->now_ms};
     resources_copy(&loan->offer.resources, resources);
+    loan->offer.revocable = revocable;
     loan->machine = m;
     loan->leaf = leaf;
     loan->counted = counted;
@@ -79,16 +80,18 @@ void book_lend(struct pool *pool, struct bidder *bidder, struct machine *m, cons
     uint32_t capped = 0;
     resources = leaf_view(pool, &bidder->node, m, resources, &room);
     bool bound = leaf_is_bound(pool, &bidder->node), reserved = m->reserved_for & bidder->node.lineage;
+    enum asking asking = bidder_asking(pool, bidder);
     if (bound || reserved) {
         resources_copy(&part, resources);
         resources = &part;
     }
     if (bound) {
-        ledger_allowance(&pool->ledger, bidder->node.account, ASKING_NEW, &allowance);
+        ledger_allowance(&pool->ledger, bidder->node.account, asking, &allowance);
         capped = allowance_cap(pool, &allowance, &part);
     }
     if (reserved) shared_volumes_add(pool, &bidder->node, m, &part);
-    struct loan *loan = loan_new(pool, &bidder->node, m, resources, offer_weight(pool, resources));
+    struct loan *loan =
+        loan_new(pool, &bidder->node, m, resources, offer_weight(pool, resources), asking == ASKING_BORROW);
     resources_done(&part);
     loan->capped = capped;
     loan->offer.role = bidder->index;
@@ -104,7 +107,8 @@ void book_lend(struct pool *pool, struct bidder *bidder, struct machine *m, cons
 struct offer *pool_reserve(struct demand *demand, uint64_t service, uint32_t agent, const struct resources *taken) {
     struct machine *m = machine_get(demand->pool, agent);
     struct services_leaf *leaf = demand->shape->leaf;
-    struct loan *loan = loan_new(demand->pool, &leaf->node, m, taken, resources_size(taken));
+    struct loan *loan = loan_new(demand->pool, &leaf->node, m, taken, resources_size(taken), leaf->of_batches);
+    loan->tasks = 1;
     loan->offer.accepting = true;
     loan->service = service;
     leaf->uses++;
@@ -113,12 +117,32 @@ struct offer *pool_reserve(struct demand *demand, uint64_t service, uint32_t age
     return &loan->offer;
 }
 
+bool pool_reserve_more(struct demand *demand, uint64_t service, uint32_t agent, const struct resources *taken,
+                       uint64_t first) {
+    struct pool *pool = demand->pool;
+    struct machine *m = machine_get(pool, agent);
+    struct loan *loan = queue_empty(&m->loans) ? NULL : QUEUE_ENTRY(m->loans.prev, struct loan, on_machine);
+    if (!loan || loan->service != service || loan->offer.number < first) return false;
+    if (resources_add(&loan->offer.resources, taken)) return false;
+    const struct resources_size size = resources_size(taken);
+    const struct loan more = {.offer = {.resources = *taken, .revocable = loan->offer.revocable},
+                              .account = loan->account};
+    loan_charge(pool, &more, 1);
+    leaf_lend(pool, loan->leaf, &size, 1);
+    loan->counted = resources_size(&loan->offer.resources);
+    loan->tasks++;
+    m->reservations++;
+    machine_touch(pool, m);
+    spare_follow(pool, m);
+    return true;
+}
+
 void loan_end(struct pool *pool, struct loan *loan) {
     if (loan->leaf) leaf_lend(pool, loan->leaf, &loan->counted, -1);
     loan_charge(pool, loan, -1);
     if (loan->service) {
         CHECK(loan->leaf); /* a reservation keeps its leaf alive */
-        loan->machine->reservations--;
+        loan->machine->reservations -= loan->tasks;
         services_release(pool, services_of(loan->leaf));
     }
     ranking_remove(&pool->loans, &loan->by_number);

@@ -32,7 +32,7 @@ static const char *loans_fault(const struct pool *pool, const struct machine *m)
     bool apart = true, own = true;
     for (const struct queue *q = m->loans.next; q != &m->loans; q = q->next) {
         const struct loan *loan = QUEUE_ENTRY(q, struct loan, on_machine);
-        reservations += loan->service != 0;
+        reservations += loan->tasks;
         apart = apart && resources_add(&lent, &loan->offer.resources) != ERR_INVALID;
         if (!loan->offer.accepting) offered_add(&offered, &loan->offer.resources);
         const struct role *role = loan->leaf ? state_role(pool->view.state, loan->leaf->role) : NULL;
@@ -74,6 +74,20 @@ static const char *free_fault(const struct pool *pool, const struct machine *m) 
     return bits_has(&pool->open, m->number) == open ? NULL : "whether it is open";
 }
 
+static const char *berths_fault(const struct pool *pool, const struct machine *m) {
+    uint32_t tasks = 0;
+    for (const struct queue *q = m->berths.next; q != &m->berths; q = q->next) {
+        const struct berth *berth = QUEUE_ENTRY(q, struct berth, on_machine);
+        const struct demand *d = demand_of(berth->wish);
+        tasks += berth->tasks;
+        if (d && d->batch.gang && d != pool->gangs.collector) return "a gang has a berth out of its turn";
+        if (d ? d->wish.berthed > (d->batch.gang ? d->batch.gang : d->wish.count)
+              : bidder_of(berth->wish->leaf)->mood != MOOD_HUNGRY)
+            return "it has a berth that nobody wants";
+    }
+    return tasks == m->berthed ? NULL : "its number of berths";
+}
+
 static int machines_check(const struct pool *pool, struct err *err) {
     struct resources total = {0};
     uint64_t held = 0, loans = 0, indexed = 0;
@@ -87,6 +101,7 @@ static int machines_check(const struct pool *pool, struct err *err) {
         for (const struct queue *q = m->loans.next; q != &m->loans; q = q->next)
             loans++;
         fault = loans_fault(pool, m);
+        if (!fault) fault = berths_fault(pool, m);
         if (!fault && queue_empty(&m->in_stale)) fault = free_fault(pool, m);
     }
     bool summed = resources_equal(&total, &pool->total);
@@ -147,7 +162,8 @@ static const char *node_fault(const struct pool *pool, const struct node *node) 
 
 static bool lines_equal(const struct ledger_line *a, const struct ledger_line *b) {
     return a->guarantee == b->guarantee && a->limit == b->limit && a->consumed == b->consumed && a->lent == b->lent &&
-           a->kept == b->kept && a->below == b->below && a->unmet == b->unmet;
+           a->kept == b->kept && a->below == b->below && a->unmet == b->unmet && a->evictable == b->evictable &&
+           a->leaving == b->leaving && a->firm_below == b->firm_below && a->firm_unmet == b->firm_unmet;
 }
 
 static int ledger_check(const struct pool *pool, struct err *err) {
@@ -178,6 +194,8 @@ int pool_check(const struct pool *pool, struct err *err) {
         const char *fault = node_fault(pool, node);
         if (fault) return broken(err, "role", node->role, fault);
     }
+    const char *wrong = borrowers_fault(pool);
+    if (wrong) return broken(err, "borrowers", 0, wrong);
     int rc = accounts_are_stale(pool) ? 0 : ledger_check(pool, err);
     return rc ? rc : machines_check(pool, err);
 }

@@ -20,6 +20,13 @@ static void await_end(struct demand *d) {
 
 static void seek_set(struct demand *d, bool seeks) {
     struct services_leaf *leaf = d->shape->leaf;
+    if (d->batch.gang) {
+        if (!seeks) queue_remove(&d->in_surveys);
+        if (seeks && queue_empty(&d->in_surveys)) queue_push(&d->pool->gangs.surveys, &d->in_surveys);
+        return;
+    }
+    if (!seeks) ranking_remove(&leaf->seeking, &d->in_seeking);
+    if (seeks && leaf->of_batches) ranking_put(&leaf->seeking, &d->in_seeking, d->key);
     queue_remove(&d->in_seekers);
     if (seeks) queue_push(&leaf->seekers, &d->in_seekers);
     if (queue_empty(&leaf->seekers))
@@ -33,7 +40,8 @@ static void turn_set(struct demand *d, bool waits) {
     struct shape *shape = d->shape;
     queue_remove(&d->on_machine);
     if (waits && d->claim) queue_push(&d->claim->claimants, &d->on_machine);
-    if (d->pinned) return;
+    if (d->pinned || d->batch.gang) return;
+    if (shape->leaf->of_batches) precedence_set(d, waits);
     queue_remove(&d->in_turn);
     if (waits) queue_push(&shape->demands, &d->in_turn);
     if (waits || queue_empty(&shape->demands)) queue_remove(&shape->in_turn);
@@ -51,12 +59,17 @@ struct demand *demand_new(struct pool *pool, const struct demand_terms *terms, c
                          .ctx = ctx,
                          .claim = terms->claim ? machine_make(pool, terms->claim) : NULL,
                          .room = terms->room,
+                         .service = terms->service,
+                         .batch = terms->batch,
                          .packed = terms->packed,
                          .pinned = terms->pinned,
                          .asking = !terms->claim  ? ASKING_NEW
                                    : terms->grows ? ASKING_GROWN
                                                   : ASKING_AGAIN};
     if (d->claim) d->claim->claims++;
+    if (d->shape->leaf->of_batches) d->asking = ASKING_BORROW;
+    queue_init(&d->in_surveys);
+    queue_init(&d->in_contenders);
     wish_init(&d->wish, &d->shape->leaf->node);
     d->wish.need = &d->shape->need;
     d->wish.size = d->shape->size;
@@ -76,17 +89,44 @@ void demand_free(struct demand *demand) {
     free(demand);
 }
 
+void gang_withdraw(struct pool *pool, struct demand *gang) {
+    struct gangs *all = &pool->gangs;
+    bool first = all->collector == gang || all->contenders.next == &gang->in_contenders;
+    berths_trim(pool, &gang->wish, 0);
+    queue_remove(&gang->in_contenders);
+    if (all->surveyed == gang) all->surveyed = NULL;
+    if (all->collector == gang) all->collector = NULL;
+    if (first && !all->collector && !queue_empty(&all->contenders))
+        seek_set(QUEUE_ENTRY(all->contenders.next, struct demand, in_contenders), true);
+}
+
 void demand_count(struct demand *demand, uint32_t count) {
     struct pool *pool = demand->pool;
     bool waited = demand->wish.count > 0;
-    pool->waiting += (uint64_t)count - demand->wish.count;
+    bool of_batches = demand->shape->leaf->of_batches;
+    if (!of_batches) pool->waiting += (uint64_t)count - demand->wish.count;
     wish_count(pool, &demand->wish, count);
+    if (!demand->batch.gang) berths_trim(pool, &demand->wish, count);
     if (waited == (count > 0)) return;
+    if (of_batches) pool->batch_demands += (uint64_t)(count > 0) - waited;
+    queue_remove(&demand->wish.in_wishing);
+    if (demand->batch.gang)
+        gang_withdraw(pool, demand);
+    else if (count > 0)
+        queue_push(&pool->wishing, &demand->wish.in_wishing);
     await_end(demand);
     wish_unwatch(&demand->wish);
     demand->seen_unfit = false;
     turn_set(demand, count > 0);
     seek_set(demand, count > 0);
+}
+
+void demand_waited(struct demand *demand, uint64_t ms) {
+    demand->wish.since_ms = demand->pool->now_ms > ms ? demand->pool->now_ms - ms : 0;
+}
+
+uint32_t demand_berths(const struct demand *demand) {
+    return demand->wish.berthed;
 }
 
 void demand_retry(struct demand *demand) {
@@ -96,7 +136,8 @@ void demand_retry(struct demand *demand) {
 }
 
 bool demand_parked(const struct demand *demand) {
-    return demand->wish.count > 0 && queue_empty(&demand->in_seekers) && !ranked_is_in(&demand->awaits.due);
+    return demand->wish.count > demand->wish.berthed && queue_empty(&demand->in_seekers) &&
+           !ranked_is_in(&demand->awaits.due);
 }
 
 /* ---- placing ---- */
@@ -125,22 +166,30 @@ static bool offers_yield(struct pool *pool, struct demand *demand, struct machin
     return true;
 }
 
-static enum answer grant(struct pool *pool, struct demand *demand, struct machine *m) {
-    struct resources free_now = {0};
-    bool held = m->holder == &demand->wish;
-    machine_available(pool, m, demand, false, &free_now);
+/* A batch keeps its place in the order. If it was parked it stays so, because no other machine has changed. */
+enum answer demand_grant(struct pool *pool, struct demand *demand, struct machine *m,
+                         const struct resources *free_now) {
+    bool held = m->holder == &demand->wish, of_batches = demand->shape->leaf->of_batches;
+    if (!of_batches || ranked_is_in(&demand->awaits.due)) seek_set(demand, true);
     if (held) hold_release(pool, m);
     if (!held) demand->wish.since_ms = pool->now_ms;
     await_end(demand);
-    turn_set(demand, true);
-    seek_set(demand, true);
-    pool->work -= WORK_GRANT;
-    bool taken = demand->owner->grant(demand->ctx, machine_agent(pool, m), &free_now); /* it may free the demand */
-    resources_done(&free_now);
+    if (!of_batches) turn_set(demand, true);
+    pool->work -= of_batches ? WORK_START : WORK_GRANT;
+    bool taken = demand->owner->grant(demand->ctx, machine_agent(pool, m), free_now); /* it may free the demand */
     if (!taken) return ANSWER_LATER;
     m->young = pool->now_ms < m->young_ms ? m->young + 1 : 1;
     m->young_ms = pool->now_ms + YOUNG_MS;
     return ANSWER_YES;
+}
+
+static enum answer grant(struct pool *pool, struct demand *demand, struct machine *m) {
+    struct resources free_now = {0};
+    if (demand->shape->leaf->of_batches && !m->reserved_for) return demand_grant(pool, demand, m, &m->free);
+    machine_available(pool, m, demand, false, &free_now);
+    enum answer answer = demand_grant(pool, demand, m, &free_now);
+    resources_done(&free_now);
+    return answer;
 }
 
 /* Returns how much the demand lacks, in thousandths of all resources together. */
@@ -243,7 +292,9 @@ void demands_seek(struct pool *pool) {
             if (!poorest || leaf_poorer(&leaf->node, &poorest->node)) poorest = leaf;
         }
         CHECK(poorest);
-        struct demand *demand = QUEUE_ENTRY(poorest->seekers.next, struct demand, in_seekers);
+        struct demand *demand = poorest->of_batches
+                                    ? RANKED_ENTRY(ranking_from(&poorest->seeking, 0), struct demand, in_seeking)
+                                    : QUEUE_ENTRY(poorest->seekers.next, struct demand, in_seekers);
         if (demand_place(pool, demand, NULL, false) != ANSWER_LATER) continue;
         seek_set(demand, true); /* a long search does not hold up the others of its leaf */
         return;

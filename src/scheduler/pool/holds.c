@@ -18,6 +18,8 @@
 void wish_init(struct wish *wish, struct node *leaf) {
     *wish = (struct wish){.leaf = leaf};
     queue_init(&wish->holds);
+    queue_init(&wish->berths);
+    queue_init(&wish->in_wishing);
     queue_init(&wish->on_account);
     queue_init(&wish->on_spare);
 }
@@ -45,12 +47,15 @@ static void hold_lapse(struct pool *pool, struct timer *timer) {
     hold_release(pool, QUEUE_ENTRY(timer, struct machine, lapse));
 }
 
+uint64_t hold_patience_ms(const struct pool *pool, const struct wish *wish) {
+    uint64_t wait_ms = pool->now_ms - wish->since_ms;
+    return wait_ms < LAPSE_LEAST_MS ? LAPSE_LEAST_MS : wait_ms > LAPSE_MOST_MS ? LAPSE_MOST_MS : wait_ms;
+}
+
 void hold_progress(struct pool *pool, struct machine *m) {
-    uint64_t wait_ms = pool->now_ms - m->holder->since_ms;
-    wait_ms = wait_ms < LAPSE_LEAST_MS ? LAPSE_LEAST_MS : wait_ms > LAPSE_MOST_MS ? LAPSE_MOST_MS : wait_ms;
     queue_remove(&m->in_holds);
     queue_push(&m->holder->holds, &m->in_holds);
-    timer_set(pool, &m->lapse, pool->now_ms + wait_ms, hold_lapse);
+    timer_set(pool, &m->lapse, pool->now_ms + hold_patience_ms(pool, m->holder), hold_lapse);
 }
 
 static bool may_hold_more(const struct pool *pool) {
@@ -65,7 +70,7 @@ static bool last_gives_way(const struct pool *pool, const struct wish *wish) {
 }
 
 bool hold_is_due(const struct pool *pool, const struct wish *wish, const struct machine *m) {
-    if (!m->freed || m->holder || wish->held >= wish->count) return false;
+    if (!m->freed || m->holder || m->berthed || wish->held + wish->berthed >= wish->count) return false;
     return pool->now_ms >= wish->since_ms + POOL_STARVING_MS && resources_size_within(&wish->size, &m->total) &&
            (may_hold_more(pool) || last_gives_way(pool, wish));
 }

@@ -80,8 +80,11 @@ void ledger_done(struct ledger *l) {
 /* Derives the line's unmet guarantee, and hands the difference to the account above, which has to be next. */
 static void line_settle(struct ledger *l, struct account *account, uint32_t i) {
     struct ledger_line *line = &account->lines[i];
-    ledger_sum unmet = larger(line->guarantee - (line->consumed + line->lent + line->kept), line->below);
-    *(account->above ? &account->above->lines[i].below : &l->unmet[i]) += unmet - line->unmet;
+    ledger_sum lacks = line->guarantee - (line->consumed + line->lent + line->kept);
+    ledger_sum unmet = larger(lacks, line->below), firm = larger(lacks + line->evictable, line->firm_below);
+    if (account->above) account->above->lines[i].below += unmet - line->unmet;
+    *(account->above ? &account->above->lines[i].firm_below : &l->unmet[i]) += firm - line->firm_unmet;
+    line->firm_unmet = firm;
     line->unmet = unmet;
 }
 
@@ -129,6 +132,24 @@ void ledger_free(struct ledger *l, const struct resources *resources, int sign) 
         l->free[i] += (ledger_sum)sign * resources_unreserved(resources, l->names[i]);
 }
 
+void ledger_evictable(struct ledger *l, struct account *account, const struct resources *resources, int sign) {
+    for (uint32_t i = 0; account && i < l->count; i++) {
+        int64_t milli = sign * resources_unreserved(resources, l->names[i]);
+        for (struct account *a = account; a; a = a->above) {
+            a->lines[i].evictable += milli;
+            line_settle(l, a, i);
+        }
+    }
+}
+
+void ledger_leaving(const struct ledger *l, struct account *account, const struct resources *resources, int sign) {
+    for (uint32_t i = 0; account && i < l->count; i++) {
+        int64_t milli = sign * resources_unreserved(resources, l->names[i]);
+        for (struct account *a = account; a; a = a->above)
+            a->lines[i].leaving += milli;
+    }
+}
+
 int64_t ledger_spare(const struct ledger *l, uint32_t line) {
     return amount_of(l->free[line] - l->unmet[line]);
 }
@@ -142,6 +163,8 @@ static ledger_sum limit_room(const struct ledger_line *line, ledger_sum slack, e
     ledger_sum room = line->limit - line->consumed;
     if (asking != ASKING_LATER) room -= line->lent;
     if (asking == ASKING_AGAIN) return room;
+    if (asking == ASKING_SOON) room += line->leaving;
+    if (asking == ASKING_ALONE) room += line->evictable;
     if (asking != ASKING_GROWN) room -= line->kept;
     ledger_sum unclaimed = slack + larger(room - line->below, 0);
     return unclaimed < room ? unclaimed : room;
@@ -149,6 +172,7 @@ static ledger_sum limit_room(const struct ledger_line *line, ledger_sum slack, e
 
 static ledger_sum free_room(const struct ledger *l, uint32_t i, ledger_sum slack, enum asking asking) {
     if (l->unmet[i] == slack || asking == ASKING_AGAIN) return UNLIMITED;
+    if (asking == ASKING_BORROW || asking == ASKING_SOON || asking == ASKING_ALONE) return UNLIMITED;
     ledger_sum spare = l->free[i] - l->unmet[i] + (asking == ASKING_LATER ? l->lent[i] : 0);
     if (asking == ASKING_GROWN) return spare + slack >= 0 ? UNLIMITED : 0;
     return slack + larger(spare, 0);
@@ -158,13 +182,14 @@ void ledger_allowance(const struct ledger *l, const struct account *account, enu
                       struct allowance *ret) {
     ret->by_others = 0;
     for (uint32_t i = 0; i < l->count; i++) {
-        ledger_sum slack = 0, most = UNLIMITED;
+        ledger_sum slack = 0, firm_slack = 0, most = UNLIMITED;
         for (const struct account *a = account; a; a = a->above) {
             ledger_sum room = limit_room(&a->lines[i], slack, asking);
             if (room < most) most = room;
             slack += a->lines[i].unmet - a->lines[i].below;
+            firm_slack += a->lines[i].firm_unmet - a->lines[i].firm_below;
         }
-        ledger_sum room = free_room(l, i, slack, asking);
+        ledger_sum room = free_room(l, i, firm_slack, asking);
         ret->by_others |= (uint32_t)(room < most) << i;
         ret->milli[i] = amount_of(room < most ? room : most);
     }
@@ -177,4 +202,59 @@ uint32_t allowance_passed(const struct ledger *l, const struct allowance *allowa
         if (allowance->milli[i] < UNLIMITED && resources_unreserved(resources, l->names[i]) > allowance->milli[i])
             lines |= UINT32_C(1) << i;
     return lines;
+}
+
+/* ---- what a role may take back ---- */
+
+const struct account *ledger_title(const struct ledger *l, const struct account *account, bool firm,
+                                   const struct resources *resources) {
+    ledger_sum slack[QUOTA_NAMES_MAX] = {0};
+    for (; account; account = account->above) {
+        bool named = false, covered = true;
+        for (uint32_t i = 0; i < l->count; i++) {
+            const struct ledger_line *line = &account->lines[i];
+            int64_t needs = line->guarantee ? resources_unreserved(resources, l->names[i]) : 0;
+            slack[i] += firm ? line->firm_unmet - line->firm_below : line->unmet - line->below;
+            named |= needs > 0;
+            covered &= needs <= slack[i];
+        }
+        if (named && covered) return account;
+    }
+    return NULL;
+}
+
+bool ledger_owed(const struct ledger *l, const struct account *account, struct allowance *ret) {
+    bool any = false, enough = true;
+    ret->by_others = 0;
+    for (uint32_t i = 0; i < l->count; i++) {
+        ledger_sum slack = 0;
+        bool named = false;
+        for (const struct account *a = account; a; a = a->above) {
+            named |= a->lines[i].guarantee > 0;
+            slack += a->lines[i].firm_unmet - a->lines[i].firm_below;
+        }
+        ret->milli[i] = named ? amount_of(slack) : UNLIMITED;
+        any |= slack > 0;
+        enough &= ret->milli[i] >= l->least[i];
+    }
+    return any && enough;
+}
+
+bool account_within(const struct account *account, const struct account *above) {
+    while (account && account != above)
+        account = account->above;
+    return account != NULL;
+}
+
+bool ledger_shelters(const struct ledger *l, const struct account *account, const struct account *rival) {
+    for (; account && !account_within(rival, account); account = account->above) {
+        bool used = false, within = true;
+        for (const struct ledger_line *line = account->lines; line < account->lines + l->count; line++) {
+            if (line->guarantee == 0) continue;
+            used |= line->evictable > 0;
+            within &= line->consumed - line->leaving <= line->guarantee;
+        }
+        if (used && within) return true;
+    }
+    return false;
 }

@@ -7,7 +7,10 @@
  *
  * A role may take the slack of itself and of the roles above it. Beyond that it may take only what is free after all
  * unmet guarantees (invariant guarantees_stay_free). A limit is divided in the same way, so a role cannot take what its
- * sibling is guaranteed of their parent's limit. */
+ * sibling is guaranteed of their parent's limit.
+ *
+ * Work that can be evicted counts against limits like any other. For guarantees it counts as free: it may take what
+ * others are guaranteed, and all other work, which is called firm, is judged as if it were not there. */
 #ifndef CONCLAVE_SCHEDULER_POOL_LEDGER_H
 #define CONCLAVE_SCHEDULER_POOL_LEDGER_H
 
@@ -22,6 +25,8 @@ struct ledger_line {
     int64_t guarantee, limit, consumed;
     ledger_sum lent, kept;
     ledger_sum below, unmet;
+    ledger_sum evictable, leaving;     /* of what it holds; and of that, the tasks that are being ended */
+    ledger_sum firm_below, firm_unmet; /* without what is evictable */
 };
 
 struct account {
@@ -52,6 +57,9 @@ bool ledger_follow(struct ledger *ledger, const struct state *state, struct acco
 void ledger_lend(struct ledger *ledger, struct account *account, const struct resources *resources, int sign);
 void ledger_keep(struct ledger *ledger, struct account *account, const struct resources *resources, int sign);
 void ledger_free(struct ledger *ledger, const struct resources *resources, int sign);
+/* These two say of something that the account holds already that it is evictable, and that it is being ended. */
+void ledger_evictable(struct ledger *ledger, struct account *account, const struct resources *resources, int sign);
+void ledger_leaving(const struct ledger *ledger, struct account *account, const struct resources *resources, int sign);
 /* Returns what is free of one resource after all unmet guarantees. */
 int64_t ledger_spare(const struct ledger *ledger, uint32_t line);
 
@@ -60,6 +68,9 @@ enum asking {
     ASKING_LATER,  /* the same, once all that is lent has come back */
     ASKING_AGAIN,  /* a copy starts in the room of the one before, and needs no more: only the limits count */
     ASKING_GROWN,  /* it needs more, which its room has taken already: that must have left the guarantees whole */
+    ASKING_BORROW, /* for evictable work: only the limits count */
+    ASKING_SOON,   /* the same, once the tasks have ended that are leaving */
+    ASKING_ALONE,  /* the same, once all evictable work has ended */
     ASKING_INSTEAD /* a copy would start elsewhere after the one before has ended: only the guarantees count */
 };
 
@@ -72,5 +83,15 @@ void ledger_allowance(const struct ledger *ledger, const struct account *account
 /* Returns the lines, as bits, of which the resources have more than is allowed. */
 uint32_t allowance_passed(const struct ledger *ledger, const struct allowance *allowance,
                           const struct resources *resources);
+
+/* Returns the lowest account, from this one up, whose guarantee has room for the resources; or NULL. */
+const struct account *ledger_title(const struct ledger *ledger, const struct account *account, bool firm,
+                                   const struct resources *resources);
+/* Computes the slack that firm work has from this account up; UNLIMITED where nothing is guaranteed. Returns whether
+ * anything is guaranteed, and enough for an offer is left of it. */
+bool ledger_owed(const struct ledger *ledger, const struct account *account, struct allowance *ret);
+/* Whether a guarantee that `rival` has no part in covers all that the account holds, apart from what is leaving. */
+bool ledger_shelters(const struct ledger *ledger, const struct account *account, const struct account *rival);
+bool account_within(const struct account *account, const struct account *above);
 
 #endif

@@ -66,14 +66,15 @@ static void room_subtract(const struct room *room, struct resources *from) {
     resources_done(&kept);
 }
 
-/* Takes loans and rooms out of `ret`, which has what is free by the state. */
-static void promises_subtract(const struct pool *pool, const struct machine *m, const struct demand *demand,
-                              bool with_offers, struct resources *ret) {
+void promises_subtract(const struct pool *pool, const struct machine *m, const struct outlook *outlook,
+                       struct resources *ret) {
+    const struct demand *demand = outlook->demand;
+    bool in_room = false;
     const struct agent *agent = machine_agent(pool, m);
     const struct demand *claimant = demand && demand->claim == m ? demand : NULL;
     for (const struct queue *q = m->loans.next; q != &m->loans; q = q->next) {
         const struct offer *offer = &QUEUE_ENTRY(q, struct loan, on_machine)->offer;
-        if (offer->accepting || !with_offers) resources_remain(ret, &offer->resources);
+        if (offer->accepting || !outlook->with_offers) resources_remain(ret, &offer->resources);
     }
     struct resources reserved = {0};
     if (!resources_empty(&agent->stock)) resources_split(ret, &reserved); /* room is kept of what is free for all */
@@ -81,20 +82,43 @@ static void promises_subtract(const struct pool *pool, const struct machine *m, 
     if (!claimant || !claimant->pinned) homes_keep_room(pool->view.state, agent, ret);
     for (const struct queue *q = m->rooms.next; q != &m->rooms; q = q->next) {
         const struct room *room = QUEUE_ENTRY(q, struct room, on_machine);
-        if (claimant && room->number == claimant->room) break; /* likewise with rooms: the older one comes first */
+        in_room = claimant && room->number == claimant->room;
+        if (in_room) break; /* likewise with rooms: the older one comes first */
         room_subtract(room, ret);
     }
-    if (resources_empty(&reserved)) return;
-    const struct role *role = demand ? state_role(pool->view.state, demand->shape->leaf->node.role) : NULL;
-    if (demand) resources_keep_for(&reserved, role ? role->name : "*");
-    (void)resources_add(ret, &reserved);
+    bool plain = resources_empty(&reserved);
+    if (!plain) (void)resources_add(ret, &reserved);
+    if (m->berthed && !in_room) berths_subtract(pool, m, outlook, ret);
+    if (plain) return;
+    if (demand) resources_keep_for(ret, leaf_role(pool, demand->wish.leaf));
     resources_done(&reserved);
 }
 
 void machine_available(const struct pool *pool, const struct machine *m, const struct demand *demand, bool with_offers,
                        struct resources *ret) {
     agent_free_resources(machine_agent(pool, m), ret);
-    promises_subtract(pool, m, demand, with_offers, ret);
+    promises_subtract(pool, m, &(struct outlook){.demand = demand, .with_offers = with_offers}, ret);
+}
+
+int64_t machine_places(const struct pool *pool, const struct machine *m) {
+    return (int64_t)pool->view.places(pool->view.ctx, m->number) - machine_agent(pool, m)->task_count - m->reservations;
+}
+
+/* An offer has all that is free, so a framework waits until the younger berths have their room too. */
+bool berth_is_ready(struct pool *pool, const struct berth *berth, struct resources *ret) {
+    struct machine *m = berth->machine;
+    const struct demand *demand = demand_of(berth->wish);
+    const struct outlook outlook = {.demand = demand, .berths = demand ? BERTHS_BEFORE : BERTHS_BESIDE, .berth = berth};
+    pool->work -= WORK_REFRESH;
+    if (machine_places(pool, m) < berth->tasks) {
+        m->passed_over = true;
+        return false;
+    }
+    agent_free_resources(machine_agent(pool, m), ret);
+    if (resources_need_short(&berth->need, ret)) return false;
+    promises_subtract(pool, m, &outlook, ret);
+    resources_keep_for(ret, leaf_role(pool, berth->wish->leaf));
+    return !resources_need_short(&berth->need, ret);
 }
 
 static void total_follow(struct pool *pool, struct machine *m, const struct agent *agent) {
@@ -125,10 +149,10 @@ static bool free_derive(const struct pool *pool, struct machine *m, const struct
     bool offered = has_offers(m);
     agent_free_resources(agent, &m->free);
     if (offered) resources_copy(&spare, &m->free);
-    promises_subtract(pool, m, NULL, false, &m->free);
+    promises_subtract(pool, m, &(struct outlook){0}, &m->free);
     m->spare = m->size = resources_size(&m->free);
     if (!offered) return !resources_empty(&m->free);
-    promises_subtract(pool, m, NULL, true, &spare);
+    promises_subtract(pool, m, &(struct outlook){.with_offers = true}, &spare);
     bool anything = !resources_empty(&spare) || !resources_empty(&m->free);
     resources_raise(&spare, &m->free); /* homes_keep_room keeps nothing of what an offer has made too small */
     m->spare = resources_size(&spare);
@@ -144,6 +168,17 @@ static void reserved_set_aside(struct machine *m, const struct agent *agent) {
     m->size = resources_size(&m->free);
 }
 
+static void lending_follow(struct pool *pool, struct machine *m) {
+    while (!m->takes && m->berthed)
+        berth_release(pool, QUEUE_ENTRY(m->berths.next, struct berth, on_machine));
+    if (m->listed != m->takes) borrowers_list(pool, m);
+    if (m->holder || m->berthed) return;
+    for (uint32_t i = 0; m->backfilled && i < m->borrower_count; i++)
+        m->borrowers[i].filler = false;
+    m->backfilled = false;
+    m->fill_until_ms = 0;
+}
+
 void machine_refresh(struct pool *pool, struct machine *m) {
     if (queue_empty(&m->in_stale)) return;
     const struct agent *agent = machine_agent(pool, m);
@@ -156,7 +191,8 @@ void machine_refresh(struct pool *pool, struct machine *m) {
     m->linked = linked;
     m->takes = takes;
     if (!linked) hold_release(pool, m);
-    if (m->open) ledger_free(&pool->ledger, &m->free, -1);
+    lending_follow(pool, m);
+    if (m->in_ledger) ledger_free(&pool->ledger, &m->free, -1);
     if (takes) {
         anything = free_derive(pool, m, agent);
     } else {
@@ -168,7 +204,8 @@ void machine_refresh(struct pool *pool, struct machine *m) {
     bool open = m->open_to_all || resources_reserved_worth_offering(&m->reserved);
     member_set(&pool->open, m->number, m->open, open);
     m->open = open;
-    if (open) ledger_free(&pool->ledger, &m->free, 1);
+    m->in_ledger = open || m->borrower_count > 0; /* an eviction makes the rest useful */
+    if (m->in_ledger) ledger_free(&pool->ledger, &m->free, 1);
     m->devices = m->size.milli[AXIS_DEVICES] > 0;
     bucket_set(pool, m, anything ? bucket_of(&m->spare) : 0);
     filters_refresh(pool, m);
@@ -204,6 +241,7 @@ void machines_settle(struct pool *pool) {
 
 void machines_forget(struct pool *pool) {
     struct machine *m;
+    borrowers_forget(pool);
     for (uint64_t number = 0; (m = slab_next(&pool->machines, number, &number));) {
         bucket_set(pool, m, 0);
         machine_drop(pool, m);
@@ -240,6 +278,7 @@ void pool_agent_read(const struct pool *pool, uint32_t agent, struct pool_agent 
     const struct machine *m = machine_get(pool, agent);
     *ret = (struct pool_agent){.held_for = m && m->holder ? m->holder->leaf->framework : 0};
     if (!m) return;
+    if (m->berthed) ret->held_for = QUEUE_ENTRY(m->berths.next, struct berth, on_machine)->wish->leaf->framework;
     for (const struct queue *q = m->loans.next; q != &m->loans; q = q->next)
         (void)resources_add(&ret->offered, &QUEUE_ENTRY(q, struct loan, on_machine)->offer.resources);
     for (const struct queue *q = m->rooms.next; q != &m->rooms; q = q->next) {
@@ -299,8 +338,14 @@ uint32_t pool_promised(const struct pool *pool, uint64_t service, uint32_t agent
     const struct machine *m = machine_get(pool, agent);
     uint32_t count = 0;
     if (!m) return 0;
-    for (const struct queue *q = m->loans.next; m->reservations && q != &m->loans; q = q->next)
-        count += QUEUE_ENTRY(q, struct loan, on_machine)->service == service;
+    for (const struct queue *q = m->loans.next; m->reservations && q != &m->loans; q = q->next) {
+        const struct loan *loan = QUEUE_ENTRY(q, struct loan, on_machine);
+        if (loan->service == service) count += loan->tasks;
+    }
+    for (const struct queue *q = m->berths.next; q != &m->berths; q = q->next) {
+        const struct demand *demand = demand_of(QUEUE_ENTRY(q, struct berth, on_machine)->wish);
+        count += demand && demand->service == service;
+    }
     for (const struct queue *q = m->rooms.next; q != &m->rooms; q = q->next) {
         const struct room *room = QUEUE_ENTRY(q, struct room, on_machine);
         if (room->number == except) break; /* a younger room does not stand in the way of an older one */

@@ -21,7 +21,7 @@ struct machine *machine_make(struct pool *pool, uint32_t agent) {
     if (m) return m;
     m = slab_put(&pool->machines, agent);
     m->number = agent;
-    struct queue *lists[] = {&m->in_stale, &m->loans, &m->rooms, &m->claimants, &m->failures, &m->in_holds};
+    struct queue *lists[] = {&m->in_stale, &m->loans, &m->rooms, &m->claimants, &m->failures, &m->in_holds, &m->berths};
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
         queue_init(lists[i]);
     machine_touch(pool, m);
@@ -30,6 +30,11 @@ struct machine *machine_make(struct pool *pool, uint32_t agent) {
 
 const struct agent *machine_agent(const struct pool *pool, const struct machine *m) {
     return state_agent(pool->view.state, m->number);
+}
+
+const char *leaf_role(const struct pool *pool, const struct node *leaf) {
+    const struct role *role = state_role(pool->view.state, leaf->role);
+    return role ? role->name : "*";
 }
 
 void machine_touch(struct pool *pool, struct machine *m) {

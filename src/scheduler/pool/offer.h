@@ -10,6 +10,7 @@ struct offer {
     uint32_t framework, agent;
     uint32_t role;  /* index into the framework's roles */
     bool accepting; /* an ACCEPT that uses it is in the log; it cannot be used again */
+    bool revocable; /* what is launched on it can be evicted */
     uint64_t made_ms;
     struct resources resources;
 };

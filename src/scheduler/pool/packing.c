@@ -7,7 +7,9 @@
  * use, because its reservation says nothing.
  *
  * The search sweeps the index from the tightest bucket up, and ends after CANDIDATES machines that are ideal. A demand
- * remembers the others, so the next search goes on behind them. It is parked when a whole sweep has found nothing. */
+ * remembers the others, so the next search goes on behind them. It is parked when a whole sweep has found nothing.
+ *
+ * The tasks of batches are many and short, so they compare fewer machines, and none where nothing could be gained. */
 #include "scheduler/pool/private.h"
 
 #define CANDIDATES  32
@@ -16,6 +18,9 @@
 #define LOOKS_LONG  4096 /* for a first ideal machine: the fullest ones are those that have the service's copies */
 #define LOAD_YOUNG  100  /* thousandths of a machine that a copy is taken to use until it is measured */
 #define LOAD_TASK   10   /* and that each task adds, so that idle machines take turns */
+
+#define BATCH_CANDIDATES 4
+#define BATCH_LOOKS      32 /* once there is a choice */
 
 #define RANK_SLIGHT 3 /* the bits of a score's rank that do not come from the spread */
 
@@ -29,7 +34,9 @@ struct search {
     struct choice best;
     struct score score;
     unsigned ideal, fitting, looks;
+    unsigned candidates; /* ideal ones that are enough */
     bool at_once, postponed;
+    bool out_of_turn; /* of a batch: it leaves what was just freed to the fair order */
 };
 
 /* ---- whether it fits ---- */
@@ -118,6 +125,7 @@ static enum verdict consider(struct search *s, struct machine *m) {
     s->looks++;
     machine_refresh(s->pool, m);
     if (m->holder && m->holder != &s->demand->wish && s->demand->claim != m) return VERDICT_UNFIT;
+    if (s->out_of_turn && m->freed && bits_has(&s->pool->changed, m->number)) return VERDICT_UNFIT;
     bool offered = !demand_fits(s->pool, s->demand, m);
     if (offered && (s->at_once || !fits_in_offers(s->pool, s->demand, m))) return VERDICT_UNFIT;
     if (s->demand->beyond_quota && !demand_lives_on_reserved(s->pool, s->demand, m, offered)) return VERDICT_UNFIT;
@@ -142,8 +150,9 @@ static enum verdict consider(struct search *s, struct machine *m) {
 }
 
 static bool has_enough(const struct search *s) {
-    if (s->postponed || s->ideal >= CANDIDATES) return true;
+    if (s->postponed || s->ideal >= s->candidates) return true;
     if (!s->best.machine) return s->looks >= LOOKS_MAX && s->pool->work <= 0;
+    if (s->demand->shape->leaf->of_batches) return s->looks >= (s->best.offered ? LOOKS_MAX : BATCH_LOOKS);
     if (s->score.rank > RANK_SLIGHT && !s->demand->crowded) return s->looks >= LOOKS_LONG;
     return s->fitting >= FITTING_MAX || s->looks >= LOOKS_MAX;
 }
@@ -185,12 +194,29 @@ static void sweep_begin(struct demand *demand) {
     demand->outbid = false;
 }
 
+/* With more tasks than machines, no choice for one of them changes how the cluster ends up. */
+static unsigned candidates_of(const struct pool *pool, const struct demand *demand) {
+    if (!demand->shape->leaf->of_batches || demand->wish.count <= pool->indexed.count) return CANDIDATES;
+    return demand->packed ? 1 : BATCH_CANDIDATES;
+}
+
+/* A batch that is parked has found all other machines full. */
+static bool seed_is_enough(const struct search *s, const struct machine *seed, enum verdict verdict) {
+    if (!s->demand->shape->leaf->of_batches || verdict == VERDICT_UNFIT) return false;
+    if (verdict == VERDICT_IDEAL && s->candidates == 1) return true;
+    return seed->freed && s->score.rank == 0 && queue_empty(&s->demand->in_seekers);
+}
+
 bool packing_choose(struct pool *pool, struct demand *demand, struct machine *seed, bool at_once, struct choice *ret) {
-    struct search s = {.pool = pool, .demand = demand, .at_once = at_once};
+    struct search s = {.pool = pool,
+                       .demand = demand,
+                       .candidates = candidates_of(pool, demand),
+                       .at_once = at_once,
+                       .out_of_turn = !seed && demand->shape->leaf->of_batches};
     bool over = true;
-    if (seed) (void)consider(&s, seed);
+    bool settled = seed && seed_is_enough(&s, seed, consider(&s, seed));
     if (demand->claim && demand->claim != seed) (void)consider(&s, demand->claim);
-    if (!demand->pinned) {
+    if (!demand->pinned && !settled) {
         if (pool->indexed.count <= FITTING_MAX && (seed || !demand->seen_unfit)) sweep_begin(demand);
         bool whole = demand->seen_unfit;
         s.fitting = 0;

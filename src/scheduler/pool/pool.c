@@ -16,12 +16,14 @@ struct pool *pool_new(const struct pool_view *view) {
     struct pool *pool = pool_alloc(sizeof *pool);
     struct queue *lists[] = {&pool->stale_machines, &pool->sated,    &pool->silent,         &pool->void_loans,
                              &pool->constrained,    &pool->seeking,  &pool->spare_watchers, &pool->released,
-                             &pool->decliners,      &pool->sweepers, &pool->sated_sweepers};
+                             &pool->decliners,      &pool->sweepers, &pool->sated_sweepers, &pool->berths,
+                             &pool->wishing,        &pool->wished,   &pool->gangs.surveys,  &pool->gangs.contenders};
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
         queue_init(lists[i]);
     pool->view = *view;
     pool->loading = true;
     tree_init(pool);
+    borrowers_init(pool);
     ledger_open(&pool->ledger, view->state);
     pool->quota_changes = state_quota_changes(view->state);
     slab_init(&pool->subscribers, sizeof(struct subscriber *));
@@ -32,7 +34,8 @@ struct pool *pool_new(const struct pool_view *view) {
 }
 
 void pool_term_ended(struct pool *pool) {
-    CHECK(pool->waiting == 0);
+    CHECK(!demands_wait(pool));
+    borrowers_forget(pool);
     for (uint64_t number = 0; slab_next(&pool->subscribers, number, &number);)
         pool_unsubscribed(pool, (uint32_t)number);
     for (struct ranked *first; (first = ranking_from(&pool->loans, 0));)
@@ -85,6 +88,8 @@ static void use_follow(struct pool *pool, const struct task *task, bool launched
         machine_touch(pool, m);
     } else {
         m->freed = true;
+        m->progressed |= !m->backfilled || !task_is_evictable(pool->view.state, task); /* else borrowers.c knows */
+        if (m->progressed) m->freed_ms = pool->now_ms;
         m->freed_by = task->framework;
         machine_wake(pool, m);
     }
@@ -114,8 +119,11 @@ static void effect_follow(struct pool *pool, const struct effect *e) {
 
 /* The end of a task's record frees a place on its agent, and a lost copy no longer counts as one of its service. */
 static void task_follow(struct pool *pool, const struct task *task) {
-    struct machine *m = task_state_terminal(task->state) ? machine_get(pool, task->agent) : NULL;
-    if (!m || !m->passed_over) return;
+    bool evictable = pool->linked.count > 0 && task_is_evictable(pool->view.state, task);
+    bool ended = task_state_terminal(task->state);
+    struct machine *m = ended || evictable ? machine_get(pool, task->agent) : NULL;
+    if (m && m->listed && evictable) borrowers_follow(pool, m, task);
+    if (!m || !ended || !m->passed_over) return;
     m->passed_over = false;
     machine_wake(pool, m);
 }
@@ -185,7 +193,8 @@ static bool idle_may_go(const struct pool *pool, int64_t tokens) {
 bool pool_busy(const struct pool *pool) {
     return pool->loading || !queue_empty(&pool->stale_machines) || pool->changed.count || pool->woken.count ||
            idle_may_go(pool, TOKENS_LEAST) || !queue_empty(&pool->seeking) || !queue_empty(&pool->void_loans) ||
-           timer_due(pool) || unanswered_due(pool) || capped_due(pool);
+           timer_due(pool) || unanswered_due(pool) || capped_due(pool) || reclaim_due(pool) ||
+           !queue_empty(&pool->gangs.surveys);
 }
 
 /* A set that is served to its end begins one agent later the next time. In a fixed order two frameworks would each get
@@ -234,7 +243,11 @@ void pool_run(struct pool *pool) {
     woken_pass_on(pool);
     line_serve(pool, &pool->woken, &pool->woken_at, LINE_WOKEN);
     pool->work = 2 * PART_WORK;
+    gangs_run(pool);
+    pool->work = 2 * PART_WORK;
     demands_seek(pool);
+    pool->work = 4 * PART_WORK;
+    reclaim_run(pool);
     line_serve(pool, &pool->idle, &pool->idle_at, LINE_IDLE);
 }
 
@@ -261,5 +274,6 @@ struct pool_figures pool_figures(const struct pool *pool) {
                                  .waiting = pool->waiting,
                                  .held = pool->held,
                                  .rooms = slab_count(&pool->rooms),
+                                 .berths = pool->berth_count,
                                  .repairs = pool->repairs};
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The directory scheduler/pool is the one allocator: it says who gets which resources, for frameworks and services
- * alike. Pure: it reads the state, is told of each change, and runs for a counted amount of work.
+ * The directory scheduler/pool is the one allocator: it says who gets which resources, for frameworks, services and
+ * batches. Pure: it reads the state, is told of each change, and runs for a counted amount of work.
  *
  * The log holds promises, and the pool holds opinions. `apply` refuses what would overcommit an agent, whatever happens
  * here. Offers, filters and holds end with the leader's term, so this policy can change in any release.
@@ -24,6 +24,13 @@
  *   shapes.c      what equal demands share
  *   packing.c     which machine a copy gets
  *   holds.c       keeps an agent for a large task
+ *   precedence.c  the order among the batches of one role
+ *   borrowers.c   the tasks that can be evicted
+ *   berths.c      room that is promised before it is free
+ *   victims.c     who has to go on one machine
+ *   reclaim.c     evicts for a guarantee or a higher priority
+ *   gangs.c       tasks that start together
+ *   backfill.c    lends what a hold or a gang has collected
  *   ledger.c      how much a role may still take by limits and guarantees (ledger.h)
  *   accounts.c    keeps that in step, and notes who waits for it
  *   capped.c      tries those again
@@ -126,11 +133,19 @@ void pool_accepted(struct pool *pool, struct offer *offer, bool launched);
 /* Ends an offer that says nothing about its framework: it could not be sent, or it reserved the room of a copy. */
 void pool_return(struct pool *pool, struct offer *offer);
 
+/* ---- evictions ---- */
+
+/* Whether anything runs that a guarantee could evict. */
+bool pool_lends(const struct pool *pool);
+/* Takes out the next task that the pool wants evicted, or returns 0. The pool counts on its end for the whole term. */
+uint64_t pool_victim_take(struct pool *pool);
+
 /* ---- reading ---- */
 
 struct pool_figures {
     uint64_t offers, hungry, sated, silent; /* the last three count roles of frameworks that take offers */
     uint64_t waiting, held, rooms;          /* copies that wait, agents that are held, rooms that slots keep */
+    uint64_t berths;                        /* promises of room that is not free yet */
     uint64_t repairs;                       /* the audit has given out what no event had woken */
 };
 struct pool_figures pool_figures(const struct pool *pool);

@@ -9,6 +9,7 @@
 #include "base/slab.h"
 #include "scheduler/pool/demand.h"
 #include "scheduler/pool/ledger.h"
+#include "scheduler/state/batches/terms.h"
 #include "wire/resources_use.h"
 
 /* Work is counted and not timed, so that it is the same in the simulator. One unit is some 50 ns. */
@@ -17,6 +18,8 @@
 #define WORK_JUDGE   40 /* an agent by constraints */
 #define WORK_OFFER   40
 #define WORK_GRANT   300
+#define WORK_START   10 /* the same for a task of a batch */
+#define WORK_SUM     4  /* of two sets of resources */
 
 #define SHARE_ONE (UINT64_C(1) << 40) /* the whole cluster */
 
@@ -42,7 +45,7 @@ enum node_kind {
     NODE_ROLE,    /* a role with the roles below it; the root is role 0 */
     NODE_OWN,     /* the leaves of that very role. As a/. in Mesos, they compete with a/b as one */
     NODE_BIDDER,  /* a framework in one role */
-    NODE_SERVICES /* the services and jobs of a role */
+    NODE_SERVICES /* the services and jobs of a role, or its batches */
 };
 
 struct node {
@@ -73,6 +76,37 @@ struct wish {
     uint32_t count, held;              /* tasks, and the machines that are held for them */
     struct queue holds;                /* struct machine.in_holds, the one with the oldest progress first */
     struct queue on_account, on_spare; /* accounts.c */
+
+    struct queue berths; /* struct berth.of_wish, the oldest first */
+    uint32_t berthed;    /* tasks that those are for */
+    /* reclaim.c */
+    struct queue in_wishing;
+    uint64_t calm_ms;  /* it evicts nothing before then */
+    uint32_t setbacks; /* in a row */
+    uint32_t searched; /* machines since it last found victims */
+    uint64_t cursor;   /* the last of them */
+};
+
+struct berth { /* berths.c */
+    struct wish *wish;
+    struct machine *machine;
+    struct resources_need need; /* of all its tasks */
+    uint32_t tasks;
+    bool evicts; /* false: a gang waits until tasks end by themselves */
+    struct timer review;
+    struct queue on_machine, of_wish, in_all;
+};
+
+struct borrower {         /* a task that can be evicted */
+    uint64_t task, batch; /* 0: it is a revocable one of a framework */
+    uint64_t ends_ms;     /* by its time limit; UINT64_MAX: it has none */
+    struct resources_size size;
+    uint32_t role;
+    int32_t priority;
+    bool in_gang;
+    bool filler;  /* backfill.c */
+    bool chosen;  /* by the plan that is being tried */
+    bool leaving; /* its kill is wanted, or will be */
 };
 
 /* ---- agents ---- */
@@ -108,7 +142,7 @@ struct machine {
     struct queue rooms;     /* struct room.on_machine */
     struct queue claimants; /* struct demand.on_machine */
     uint32_t claims;        /* demands that point to it, waiting or not */
-    uint32_t reservations;  /* among the loans */
+    uint32_t reservations;  /* tasks that its loans reserve for */
     uint32_t freed_by;      /* the framework of the last task that has ended here */
     bool freed;             /* a task has ended here since it was last served */
     bool sated_asked;       /* since then */
@@ -123,6 +157,18 @@ struct machine {
     bool reserved_only; /* for the moment: it is held, so only its reservations are given out */
     struct queue in_holds;
     struct timer lapse;
+
+    struct borrower *borrowers; /* the last is the first to go */
+    uint32_t borrower_count, borrower_room;
+    bool listed;            /* they are kept, because it takes tasks */
+    bool in_ledger;         /* `free` counts there */
+    bool recalled;          /* for the moment: it serves a guarantee, whatever the shares are */
+    bool backfilled;        /* the tasks of batches that start now are fillers */
+    uint64_t fill_until_ms; /* a filler must end by then; 0: it takes none */
+    bool progressed;        /* as `freed`, for a task that is no filler */
+    uint64_t freed_ms;      /* when a task that is no filler has last ended */
+    struct queue berths;    /* struct berth.on_machine, the oldest first */
+    uint32_t berthed;       /* tasks that those are for */
 
     uint32_t busy_milli, memory_milli; /* measured, of 1,000; the first is smoothed */
     uint32_t young;                    /* copies that the measurement hardly knows yet */
@@ -147,6 +193,7 @@ struct subscriber {
     bool answers;                   /* it has answered an offer, and has let none run out since */
     bool silent;                    /* it has let one run out, and has not answered since */
     bool devices;                   /* GPU_RESOURCES */
+    bool borrows;                   /* REVOCABLE_RESOURCES */
     bool regions;                   /* REGION_AWARE */
     uint64_t answered, answered_ms; /* the number of the offer that it answered last, and when */
     uint32_t role_count;
@@ -170,6 +217,14 @@ struct bidder {
     struct resources_need least, requested;
     struct wish wish;
 
+    bool
+        spurns_firm; /* it has declined the little that the guarantees of others leave, so the next offer is revocable */
+
+    /* reclaim.c */
+    bool recalled;    /* tasks were evicted for an offer, and it has not answered yet */
+    uint32_t used_up; /* such answers in a row that launched something */
+    uint32_t spurned; /* and that did not */
+
     /* capped.c */
     struct mark hindered, refused; /* its allowance when it went without an agent, and when it refused a capped offer */
     struct bits refused_capped;    /* the agents of those refusals */
@@ -187,6 +242,8 @@ struct loan {
     uint32_t role;
     struct account *account;
     uint32_t capped; /* lines of the ledger, as bits, to which it was cut */
+    uint32_t tasks;  /* of a reservation */
+    bool recalled;   /* tasks were evicted for it */
     bool cut;
     struct ranked by_number;
     struct queue on_machine, of_bidder;
@@ -194,12 +251,24 @@ struct loan {
 
 /* ---- services ---- */
 
+#define SHORTCUTS 8
+
+struct shortcut { /* no demand before this key fits into this size */
+    struct resources_size size;
+    uint64_t key;
+};
+
 struct services_leaf {
     struct node node;
     uint32_t uses;        /* shapes and reservations */
     struct queue shapes;  /* struct shape.in_turn: those with a demand that waits, the next one first */
     struct queue seekers; /* struct demand.in_seekers */
     struct queue in_seeking;
+
+    bool of_batches;                 /* precedence.c has the rest */
+    struct ranking waiting, seeking; /* struct demand.in_waiting and in_seeking; no gangs */
+    struct shortcut shortcuts[SHORTCUTS];
+    uint32_t shortcut_next;
 };
 
 struct shape {
@@ -231,6 +300,32 @@ struct demand {
     struct timer awaits; /* the end of an offer */
     uint64_t awaited_ms; /* since when */
     struct queue in_turn, in_seekers, on_machine;
+    uint64_t service;
+
+    struct batch_demand batch;
+    uint64_t key; /* precedence.c */
+    struct ranked in_waiting, in_seeking;
+    struct queue in_surveys, in_contenders; /* gangs.c */
+    bool rich; /* its leaf had more than its fair share when its turn began, so it waits only for tasks of its own */
+};
+
+struct seat { /* for one member of a gang */
+    uint32_t agent;
+    uint64_t cost;
+};
+
+struct gangs {
+    struct queue surveys;          /* struct demand.in_surveys; the first is being surveyed */
+    struct queue contenders;       /* struct demand.in_contenders: they wait for the turn to collect */
+    struct demand *collector;      /* the one that may have berths */
+    uint64_t least_lack, lapse_ms; /* of the collector */
+    /* the survey */
+    struct demand *surveyed;
+    uint64_t cursor, last, rover; /* agents: the last that it has seen, where it ends, and where the next begins */
+    uint64_t weighed;
+    bool wrapped;
+    uint32_t seat_count;
+    struct seat seats[BATCH_GANG_MAX]; /* the cheapest first */
 };
 
 /* ---- all of it ---- */
@@ -296,6 +391,16 @@ struct pool {
     uint64_t wishes; /* whose count is not 0 */
     uint64_t waiting, held, repairs;
     bool auditing;
+
+    struct slab_table borrowings; /* borrowers.c, by role */
+    struct bits borrowed;         /* agents with borrowers */
+    struct bits vacated;          /* of those, where more may be leaving than is promised */
+    struct bits victims;          /* tasks, for pool_victim_take */
+    struct queue berths;          /* struct berth.in_all */
+    uint64_t berth_count, batch_demands;
+    struct queue wishing, wished; /* struct wish.in_wishing: for the next pass of reclaim.c, and left of this one */
+    uint64_t pass_ms;
+    struct gangs gangs;
 };
 
 static inline struct bidder *bidder_of(const struct node *leaf) {
@@ -304,6 +409,18 @@ static inline struct bidder *bidder_of(const struct node *leaf) {
 
 static inline struct services_leaf *services_of(const struct node *leaf) {
     return leaf->kind == NODE_SERVICES ? QUEUE_ENTRY(leaf, struct services_leaf, node) : NULL;
+}
+
+static inline bool leaf_is_batches(const struct node *leaf) {
+    return leaf->kind == NODE_SERVICES && services_of(leaf)->of_batches;
+}
+
+static inline struct demand *demand_of(const struct wish *wish) {
+    return wish->leaf->kind == NODE_SERVICES ? QUEUE_ENTRY(wish, struct demand, wish) : NULL;
+}
+
+static inline bool demands_wait(const struct pool *pool) {
+    return pool->waiting > 0 || pool->batch_demands > 0;
 }
 
 /* Whether a limit or a guarantee could keep anything from the leaf. */
@@ -316,6 +433,7 @@ void *pool_alloc(size_t size); /* zeroed; never NULL */
 struct machine *machine_get(const struct pool *pool, uint64_t agent);
 struct machine *machine_make(struct pool *pool, uint32_t agent);
 const struct agent *machine_agent(const struct pool *pool, const struct machine *m);
+const char *leaf_role(const struct pool *pool, const struct node *leaf);
 void machine_touch(struct pool *pool, struct machine *m);
 /* The same, and it has to be served. */
 void machine_wake(struct pool *pool, struct machine *m);
@@ -360,6 +478,19 @@ void machines_forget(struct pool *pool);
  * included. `ret` is initialised. */
 void machine_available(const struct pool *pool, const struct machine *m, const struct demand *demand, bool with_offers,
                        struct resources *ret);
+struct outlook { /* which promises count */
+    const struct demand *demand;
+    bool with_offers;
+    enum { BERTHS_ALL, BERTHS_NONE, BERTHS_EVICTING, BERTHS_BEFORE, BERTHS_BESIDE } berths;
+    const struct berth *berth; /* for the last two */
+};
+/* Takes loans, rooms and berths out of `ret`, which has what is free by the state. */
+void promises_subtract(const struct pool *pool, const struct machine *m, const struct outlook *outlook,
+                       struct resources *ret);
+/* Returns how many more tasks the agent can hold, without regard to berths. */
+int64_t machine_places(const struct pool *pool, const struct machine *m);
+/* Whether the berth's tasks could start now. `ret`, which is initialised, gets what they may take from. */
+bool berth_is_ready(struct pool *pool, const struct berth *berth, struct resources *ret);
 uint32_t bucket_of(const struct resources_size *size);
 /* Whether a machine of that bucket may have as much as one of the bucket `least`. */
 bool bucket_reaches(uint32_t bucket, uint32_t least);
@@ -418,6 +549,8 @@ void subscriber_lapsed(struct pool *pool, struct subscriber *s);
 void bidder_launched(struct pool *pool, struct bidder *bidder, const struct task *task);
 void bidder_declined(struct pool *pool, struct bidder *bidder, const struct loan *loan);
 void bidder_asked(struct pool *pool, struct bidder *bidder, const struct resources *offered);
+/* ASKING_BORROW if its next offer would be revocable, and else ASKING_NEW. */
+enum asking bidder_asking(const struct pool *pool, const struct bidder *bidder);
 /* `free_now` is m->free, or what it would be without an offer. */
 enum answer bidder_takes(struct pool *pool, struct bidder *bidder, struct machine *m, const struct resources *free_now);
 /* Whether its role may take too little for any offer. It then watches for more. */
@@ -446,6 +579,8 @@ bool offer_cut(const struct pool *pool, const struct bidder *bidder, const struc
 void accounts_follow(struct pool *pool, uint32_t role);
 void loan_charge(struct pool *pool, const struct loan *loan, int sign);
 void room_charge(struct pool *pool, const struct room *room, int sign);
+void berth_charge(struct ledger *ledger, struct account *account, const struct berth *berth, int sign);
+void account_eased(struct pool *pool, struct account *account); /* releases those who watch it */
 /* Makes the ledger as it would be if the loan had ended, or takes that back. */
 void loan_suppose(struct pool *pool, const struct loan *loan, bool ended);
 bool accounts_are_stale(const struct pool *pool);
@@ -482,11 +617,17 @@ struct shape *shape_use(struct pool *pool, const struct demand_terms *terms);
 void shape_release(struct pool *pool, struct shape *shape);
 /* Whether the machine would take a copy if it had the resources. */
 enum answer demand_admitted(struct pool *pool, const struct demand *demand, struct machine *m, uint64_t *ret_rank);
+/* The same, if it also had a place. */
+enum answer demand_suited(struct pool *pool, const struct demand *demand, struct machine *m, uint64_t *ret_rank);
 
 /* demands.c */
 /* Places one copy, on the best machine. `seed` is one that takes it, or NULL. With `at_once` it does not wait for a
  * better one that is on offer. NO: the demand waits. */
 enum answer demand_place(struct pool *pool, struct demand *demand, struct machine *seed, bool at_once);
+/* Gives one copy its part of `free_now`. */
+enum answer demand_grant(struct pool *pool, struct demand *demand, struct machine *m, const struct resources *free_now);
+/* Ends the gang's turn to collect, or its wait for that. */
+void gang_withdraw(struct pool *pool, struct demand *gang);
 void demands_seek(struct pool *pool);
 
 /* packing.c */
@@ -511,5 +652,89 @@ bool hold_is_due(const struct pool *pool, const struct wish *wish, const struct 
 bool hold_take(struct pool *pool, struct wish *wish, struct machine *m);
 void hold_progress(struct pool *pool, struct machine *m);
 void hold_release(struct pool *pool, struct machine *m);
+/* Returns how long a hold of the wish may go without progress. */
+uint64_t hold_patience_ms(const struct pool *pool, const struct wish *wish);
+
+/* precedence.c */
+void precedence_set(struct demand *demand, bool waits);
+/* Walks the waiting demands whose size is within `size`, in their order. NULL begins, and NULL is the end. */
+struct demand *precedence_next(struct pool *pool, struct services_leaf *leaf, const struct demand *after,
+                               const struct resources_size *size);
+/* Returns the first that the machine could take if it were empty, as far as its constraints were judged; or NULL. */
+struct demand *precedence_first(struct pool *pool, struct services_leaf *leaf, const struct machine *m);
+
+/* borrowers.c */
+void borrowers_init(struct pool *pool);
+bool task_is_evictable(const struct state *state, const struct task *task);
+/* Lists the machine's borrowers if it takes tasks, and else forgets them. */
+void borrowers_list(struct pool *pool, struct machine *m);
+void borrowers_follow(struct pool *pool, struct machine *m, const struct task *task);
+void borrowers_forget(struct pool *pool);
+void borrowers_charge(const struct pool *pool, struct ledger *ledger, int sign);
+void borrower_evict(struct pool *pool, struct borrower *borrower);
+/* Whether a task of a batch of the role has a lower priority, and is not leaving. */
+bool borrowers_below(const struct pool *pool, uint32_t role, int32_t priority);
+bool borrowers_leaving(const struct pool *pool, uint32_t role);
+const char *borrowers_fault(const struct pool *pool);
+
+/* berths.c */
+struct berth *berth_make(struct pool *pool, struct wish *wish, struct machine *m, const struct resources_need *each,
+                         uint32_t tasks);
+void berth_release(struct pool *pool, struct berth *berth);
+/* Releases the youngest, until they are for so many tasks at most. */
+void berths_trim(struct pool *pool, struct wish *wish, uint32_t tasks);
+/* Makes the ledger as it would be without the berths of the wish, or takes that back. */
+void berths_suppose(struct pool *pool, const struct wish *wish, bool ended);
+void berths_subtract(const struct pool *pool, const struct machine *m, const struct outlook *outlook,
+                     struct resources *from);
+
+/* victims.c */
+struct warrant { /* whom a wish may evict */
+    const struct wish *wish;
+    const struct account *title; /* by this guarantee: those that have borrowed; NULL: it has none */
+    bool outranks;               /* the batches of its role that have a lower priority */
+    bool fillers;
+};
+/* `amounts` is what it wants to start. */
+struct warrant warrant_of(const struct pool *pool, const struct wish *wish, const struct resources *amounts);
+struct plan {
+    const struct warrant *warrant;
+    struct outlook outlook;
+    const struct resources_need *need;
+    uint32_t tasks;
+    bool limited; /* the role's limits must have room for the need too */
+    /* results */
+    uint32_t victims;
+    uint64_t harm;   /* of the victim that is the last to go by rights; 0: there is none */
+    uint64_t oldest; /* number of a victim */
+};
+/* Chooses victims so that the need fits when they have gone, and none of them could stay. If it returns true,
+ * victims_settle must follow. */
+bool victims_choose(struct pool *pool, struct machine *m, struct plan *plan);
+void victims_settle(struct pool *pool, struct machine *m, bool evict);
+/* Computes what the wish could take when those have gone that are leaving or chosen, and with `all` each one that the
+ * warrant covers. Returns how many tasks those are. `ret` is initialised. */
+uint32_t victims_room(struct pool *pool, const struct machine *m, const struct plan *plan, bool all,
+                      struct resources *ret);
+
+/* reclaim.c */
+bool reclaim_due(const struct pool *pool);
+void reclaim_run(struct pool *pool);
+/* Gives a berth of the machine to its wish, if one is ready. */
+enum answer reclaim_serve(struct pool *pool, struct machine *m);
+
+/* gangs.c */
+void gangs_run(struct pool *pool);
+/* Starts the gang if all its berths are ready. */
+bool gang_start(struct pool *pool, struct demand *gang);
+
+/* backfill.c */
+/* Returns when time limits will have made room for `size`, or UINT64_MAX. */
+uint64_t backfill_due_ms(struct pool *pool, const struct machine *m, const struct resources_size *size);
+/* Lets fillers onto a machine that the wish will not need before then. */
+void backfill_open(struct pool *pool, struct machine *m, const struct wish *wish, uint64_t due_ms);
+/* Opens a held machine, or evicts its fillers. */
+void backfill_review(struct pool *pool, struct machine *m);
+enum answer backfill_serve(struct pool *pool, struct machine *m);
 
 #endif

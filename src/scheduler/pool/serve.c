@@ -2,16 +2,19 @@
  * Says who gets what is free on one machine. They come in this order:
  *
  *   1. copies with a claim on it: it has their volume, or the room that their slot has kept
- *   2. whoever holds it; all others then get only what is reserved for them
+ *   2. whoever has a berth on it, and whoever holds it; all others then get only what is reserved for them
  *   3. after a task has ended, one sated framework, if it is poorer than the next in this list
- *   4. hungry frameworks and waiting copies, in the order of the tree
+ *   4. hungry frameworks and waiting copies, in the order of the tree; but a role that lacks some of its
+ *      guarantee comes before a borrower, which it would only evict
  *   5. sated frameworks in turns, POOL_SATED_PER_SECOND for all of them together
- *   6. silent frameworks in turns */
+ *   6. silent frameworks in turns
+ *   7. batches that fill what a hold or a gang has collected */
 #include "base/check.h"
 #include "scheduler/pool/private.h"
 
 #define SATED_LOOKS 64 /* for number 3 */
 #define RIVAL_LOOKS 64
+#define OWED_LOOKS  256
 
 enum turn {
     TURN_NOBODY, /* of those who were asked */
@@ -43,10 +46,17 @@ static enum answer shape_admitted(struct pool *pool, const struct shape *shape, 
 
 static enum answer leaf_takes(struct pool *pool, const struct node *leaf, struct machine *m,
                               const struct resources *free_now) {
-    const struct services_leaf *services = services_of(leaf);
+    struct services_leaf *services = services_of(leaf);
     if (!services) return bidder_takes(pool, bidder_of(leaf), m, free_now);
     const struct resources_size size = resources_size(free_now);
     enum answer answer = ANSWER_NO;
+    if (services->of_batches) {
+        const struct resources_size *most = m->reserved_for ? &m->total : &size;
+        for (struct demand *d = NULL; answer == ANSWER_NO && (d = precedence_next(pool, services, d, most));)
+            if (shape_fits(pool, d->shape, m, free_now, &size) && demand_is_allowed(pool, d, m))
+                answer = demand_admitted(pool, d, m, &(uint64_t){0});
+        return answer;
+    }
     for (const struct queue *q = services->shapes.next; q != &services->shapes && answer == ANSWER_NO; q = q->next) {
         const struct shape *shape = QUEUE_ENTRY(q, struct shape, in_turn);
         pool->work -= WORK_LOOK;
@@ -122,7 +132,7 @@ static enum turn line_turn(struct pool *pool, struct machine *m, enum mood mood)
 static bool sated_overtakes(struct pool *pool, struct machine *m, const struct node *next) {
     struct bidder *bidder = NULL;
     uint64_t looks = pool->moods[MOOD_SATED] < SATED_LOOKS ? pool->moods[MOOD_SATED] : SATED_LOOKS;
-    if (!m->freed || m->sated_asked || pool->tokens <= -POOL_PIECE_OFFERS) return false;
+    if (!m->freed || m->sated_asked || m->recalled || pool->tokens <= -POOL_PIECE_OFFERS) return false;
     m->sated_asked = true;
     if (line_next(pool, &pool->sated, m, looks, &bidder) != ANSWER_YES || !leaf_poorer(&bidder->node, next))
         return false;
@@ -162,7 +172,9 @@ static enum turn demand_turn(struct pool *pool, struct demand *demand, struct ma
     if (!fits) return hold_take(pool, &demand->wish, m) ? TURN_OVER : TURN_NOBODY;
     if (demand->claim != m && sated_overtakes(pool, m, demand->wish.leaf)) return TURN_AGAIN;
     /* While it waited for a better machine, a rival would take this one, and the copy would lose its turn. */
-    return turn_of(demand_place(pool, demand, m, !demand->pinned && has_rival(pool, demand->wish.leaf, m)));
+    bool at_once =
+        demand->shape->leaf->of_batches || m->recalled || (!demand->pinned && has_rival(pool, demand->wish.leaf, m));
+    return turn_of(demand_place(pool, demand, m, at_once));
 }
 
 static enum turn services_turn(struct pool *pool, struct services_leaf *leaf, struct machine *m) {
@@ -180,16 +192,55 @@ static enum turn services_turn(struct pool *pool, struct services_leaf *leaf, st
     return TURN_NOBODY;
 }
 
+/* Only the first in the order may hold the machine. */
+static enum turn batches_turn(struct pool *pool, struct services_leaf *leaf, struct machine *m) {
+    struct demand *d = m->freed ? precedence_first(pool, leaf, m) : NULL;
+    bool starves = d && hold_is_due(pool, &d->wish, m) && !demand_fits(pool, d, m);
+    enum turn turn = starves ? demand_turn(pool, d, m, false) : TURN_NOBODY;
+    for (d = NULL; turn == TURN_NOBODY && (d = precedence_next(pool, leaf, d, m->reserved_for ? &m->spare : &m->size));)
+        if (demand_fits(pool, d, m)) turn = demand_turn(pool, d, m, true);
+    return turn;
+}
+
+static enum turn leaf_turn(struct pool *pool, struct node *leaf, struct machine *m) {
+    if (bidder_of(leaf)) return bidder_turn(pool, bidder_of(leaf), m);
+    return leaf_is_batches(leaf) ? batches_turn(pool, services_of(leaf), m) : services_turn(pool, services_of(leaf), m);
+}
+
+static bool leaf_is_owed(struct pool *pool, const struct node *leaf, const struct machine *m) {
+    struct allowance slack;
+    if (!leaf->account) return false;
+    if (!leaf_is_batches(leaf)) return ledger_owed(&pool->ledger, leaf->account, &slack);
+    const struct demand *first = precedence_next(pool, services_of(leaf), NULL, &m->size);
+    return first && ledger_title(&pool->ledger, leaf->account, false, &first->shape->need.amounts);
+}
+
+/* Asks those behind a borrower that could evict it. */
+static enum turn owed_turn(struct pool *pool, struct node *leaf, struct machine *m) {
+    enum turn turn = TURN_NOBODY;
+    if (leaf_is_owed(pool, leaf, m) || leaf_takes(pool, leaf, m, &m->free) != ANSWER_YES) return turn;
+    m->recalled = true;
+    for (unsigned looks = 0; turn == TURN_NOBODY && looks < OWED_LOOKS && (leaf = tree_next(pool, leaf)); looks++) {
+        pool->work -= WORK_LOOK;
+        if (leaf_is_owed(pool, leaf, m)) turn = leaf_turn(pool, leaf, m);
+    }
+    m->recalled = false;
+    return turn;
+}
+
 static enum turn tree_turn(struct pool *pool, struct machine *m, bool answering_only) {
     /* Most launches leave only disk and ports. No framework is offered those, or holds an agent where nothing ended. */
-    if (!m->open && !m->freed && pool->waiting == 0) return TURN_NOBODY;
+    if (!m->open && !m->freed && !demands_wait(pool)) return TURN_NOBODY;
     const struct sieve sieve = sieve_of(pool, m);
     if (!m->takes || (sieve.passes == SIEVE_OWNERS_ONLY && sieve.owner_count == 0)) return TURN_NOBODY;
     for (struct node *leaf = NULL;
          (leaf = sieve.passes == SIEVE_ALL ? tree_next(pool, leaf) : tree_next_sifted(pool, leaf, &sieve));) {
         struct bidder *bidder = bidder_of(leaf);
         if (bidder && answering_only && !bidder->subscriber->answers) continue;
-        enum turn turn = bidder ? bidder_turn(pool, bidder, m) : services_turn(pool, services_of(leaf), m);
+        bool borrows =
+            pool->ledger.guarantees && (bidder ? bidder_asking(pool, bidder) == ASKING_BORROW : leaf_is_batches(leaf));
+        enum turn turn = borrows ? owed_turn(pool, leaf, m) : TURN_NOBODY;
+        if (turn == TURN_NOBODY) turn = leaf_turn(pool, leaf, m);
         if (turn != TURN_NOBODY) return turn;
     }
     return TURN_NOBODY;
@@ -213,7 +264,7 @@ static enum turn holder_turn(struct pool *pool, struct machine *m) {
     struct bidder *bidder = bidder_of(m->holder->leaf);
     struct demand *demand = bidder ? NULL : QUEUE_ENTRY(m->holder, struct demand, wish);
     enum answer answer;
-    if (m->freed) hold_progress(pool, m);
+    if (m->progressed) hold_progress(pool, m);
     if (bidder ? resources_need_short(bidder->wish.need, &m->free) != NULL : !demand_fits(pool, demand, m))
         return TURN_OVER;
     if (bidder) {
@@ -248,6 +299,7 @@ static enum turn others_turn(struct pool *pool, struct machine *m, enum line lin
 
 static enum turn one_turn(struct pool *pool, struct machine *m, enum line line) {
     enum turn turn = claimants_turn(pool, m);
+    if (turn == TURN_NOBODY && m->berthed) turn = turn_of(reclaim_serve(pool, m));
     if (turn != TURN_NOBODY) return turn;
     if (!m->holder) return m->bucket ? others_turn(pool, m, line) : TURN_NOBODY;
     turn = holder_turn(pool, m);
@@ -266,12 +318,13 @@ bool machine_serve(struct pool *pool, struct machine *m, enum line line) {
         if (pool->ledger.guarantees && m->linked) machines_settle(pool); /* what is spare depends on all of them */
         tree_settle(pool);
         pool->work -= WORK_LOOK;
-        bool all_lent =
-            resources_empty(&m->free) && resources_empty(&m->reserved) && queue_empty(&m->claimants) && !m->holder;
+        bool all_lent = resources_empty(&m->free) && resources_empty(&m->reserved) && queue_empty(&m->claimants) &&
+                        !m->holder && !m->berthed;
         turn = m->linked && !all_lent ? one_turn(pool, m, line) : TURN_NOBODY;
+        if (m->fill_until_ms && (turn == TURN_NOBODY || turn == TURN_OVER)) turn = turn_of(backfill_serve(pool, m));
     }
     if (turn == TURN_LATER) return false;
     (void)bits_drop(&pool->changed, m->number); /* what has woken it meanwhile was seen */
-    m->freed = m->sated_asked = false;
+    m->freed = m->progressed = m->sated_asked = false;
     return true;
 }

@@ -20,6 +20,7 @@ static struct services_leaf *services_use(struct pool *pool, uint32_t framework)
         const char *role = state_framework(pool->view.state, framework)->roles[0];
         leaf = pool_alloc(sizeof *leaf);
         leaf_join(pool, &leaf->node, NODE_SERVICES, framework, state_role_by_name(pool->view.state, role)->number);
+        leaf->of_batches = state_framework(pool->view.state, framework)->of_batches;
         queue_init(&leaf->shapes);
         queue_init(&leaf->seekers);
         queue_init(&leaf->in_seeking);
@@ -101,13 +102,18 @@ static enum answer shape_meets(struct pool *pool, const struct demand *demand, c
     return met ? ANSWER_YES : ANSWER_NO;
 }
 
-enum answer demand_admitted(struct pool *pool, const struct demand *demand, struct machine *m, uint64_t *ret_rank) {
+enum answer demand_suited(struct pool *pool, const struct demand *demand, struct machine *m, uint64_t *ret_rank) {
     enum answer met = shape_meets(pool, demand, m);
     if (met != ANSWER_YES) return met;
-    const struct agent *agent = machine_agent(pool, m);
-    bool has_place = agent->task_count + m->reservations < pool->view.places(pool->view.ctx, m->number);
-    *ret_rank = has_place ? demand->owner->rank(demand->ctx, agent) : RANK_NEVER;
+    *ret_rank = demand->owner->rank(demand->ctx, machine_agent(pool, m));
     pool->work -= 3 * WORK_LOOK;
     m->passed_over |= *ret_rank == RANK_NEVER;
     return *ret_rank == RANK_NEVER ? ANSWER_NO : ANSWER_YES;
+}
+
+enum answer demand_admitted(struct pool *pool, const struct demand *demand, struct machine *m, uint64_t *ret_rank) {
+    if (machine_places(pool, m) > m->berthed) return demand_suited(pool, demand, m, ret_rank);
+    pool->work -= WORK_LOOK;
+    m->passed_over = true;
+    return ANSWER_NO;
 }

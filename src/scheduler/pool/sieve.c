@@ -36,7 +36,7 @@ static bool owners_find(const struct machine *m, struct sieve *sieve) {
 struct sieve sieve_of(const struct pool *pool, const struct machine *m) {
     struct sieve sieve = {.passes = SIEVE_ALL, .line = dry_line(&pool->ledger)};
     bool may_be_held = m->freed && pool->wishes > 0;
-    if (m->reserved_only || (!m->open_to_all && pool->waiting == 0 && !may_be_held))
+    if (m->reserved_only || (!m->open_to_all && !demands_wait(pool) && !may_be_held))
         sieve.passes = SIEVE_OWNERS_ONLY;
     else if (sieve.line < pool->ledger.count && !may_be_held)
         sieve.passes = SIEVE_OWNERS_AND_WET;
@@ -49,7 +49,7 @@ static bool may_lack(const struct node *node, uint32_t line) {
     const struct account *account = node->account;
     while (account && account->above)
         account = account->above;
-    return account ? account->lines[line].unmet > 0 : node->kind == NODE_ROLE;
+    return account ? account->lines[line].firm_unmet > 0 : node->kind == NODE_ROLE;
 }
 
 /* A reservation serves the roles below its own, and the way to it leads through those above. */

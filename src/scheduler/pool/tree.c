@@ -249,7 +249,13 @@ bool leaf_poorer(const struct node *a, const struct node *b) {
 }
 
 bool loan_outbids(const struct loan *loan, const struct demand *demand) {
-    return loan->leaf && bidder_of(loan->leaf)->mood == MOOD_HUNGRY && !leaf_poorer(demand->wish.leaf, loan->leaf);
+    bool borrows = demand->shape->leaf->of_batches;
+    if (!loan->leaf || bidder_of(loan->leaf)->mood != MOOD_HUNGRY || (loan->offer.revocable && !borrows)) return false;
+    for (const struct account *a = loan->account; a && borrows && !loan->offer.revocable; a = a->above)
+        for (const struct ledger_line *line = a->lines; line < a->lines + demand->pool->ledger.count; line++)
+            if (line->guarantee && line->consumed - line->evictable < line->guarantee)
+                return true; /* it would evict the task again */
+    return !leaf_poorer(demand->wish.leaf, loan->leaf);
 }
 
 /* Those below a limit divide that, and not the cluster. */
