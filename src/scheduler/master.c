@@ -206,6 +206,7 @@ static void master_apply(void *ctx, uint64_t term, struct position at, const uin
     if (m->api) api_applied(m->api);
     pool_follow(m->pool, &m->effects);
     planner_follow(planning_planner(m->parts.planning));
+    batch_queue_follow(offers_queue(m->parts.offers));
     if (state_leader(m->lead.state)->index != leader_before) master_leader_applied(m, command);
     master_follow_effects(m, command);
     if (ticket) leader_proposed(&m->lead, ticket, 0, &m->outcome);

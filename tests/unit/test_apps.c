@@ -156,7 +156,7 @@ static void a_reader_names_the_rule_that_the_planner_follows(void **unused) {
     for (uint32_t agent = 1; agent < AGENTS; agent++)
         assert_string_equal(groups_refuse(&groups, version, state_agent(rig.w.state, agent), &(uint32_t){0}),
                             "node.attributes.rack unique");
-    assert_non_null(rules_unmet(version, state_agent(rig.w.state, AGENTS)));
+    assert_non_null(rules_unmet(version->parsed, state_agent(rig.w.state, AGENTS)));
     groups_done(&groups);
 }
 

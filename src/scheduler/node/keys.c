@@ -50,6 +50,17 @@ const struct secret *version_secret_lost(const struct state *state, const struct
     return pull && !keys_find(keys, pull->key_id) ? pull : NULL;
 }
 
+const struct secret *spec_secret_lost(const struct state *state, const char *role, const Conclave__Services__Spec *spec,
+                                      const struct keys *keys) {
+    const Conclave__Services__SecretUse *use;
+    for (size_t i = 0; (use = spec_secret(spec, i)); i++) {
+        const struct secret *secret = state_secret(state, role, use->name, 0);
+        if (secret && !keys_find(keys, secret->key_id)) return secret;
+    }
+    const struct secret *pull = spec->pull_secret ? state_secret(state, role, spec->pull_secret, 0) : NULL;
+    return pull && !keys_find(keys, pull->key_id) ? pull : NULL;
+}
+
 /* ---- the file ---- */
 
 static bool key_parse(const char *line, size_t len, uint8_t ret[SEAL_KEY_BYTES]) {

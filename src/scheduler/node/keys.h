@@ -36,6 +36,9 @@ int keys_save(const struct keys *keys, const char *path, struct err *err);
 /* Returns a secret of the version whose key is missing, or NULL. */
 const struct secret *version_secret_lost(const struct state *state, const struct version *version,
                                          const struct keys *keys);
+/* The same for the newest versions of the secrets that a specification names. */
+const struct secret *spec_secret_lost(const struct state *state, const char *role, const Conclave__Services__Spec *spec,
+                                      const struct keys *keys);
 
 /* A value opens only under the role, name, version and kind that it was sealed with. */
 struct seal_label {

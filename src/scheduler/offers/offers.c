@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/slab.h"
+#include "scheduler/offers/queueing.h"
 
 #define GAP_MS           2   /* between two pieces of work, so that an event carries several offers */
 #define BUSY_PAUSE       2   /* times the last piece: the pool takes a third of the thread at most */
@@ -24,6 +25,7 @@ struct offers {
     struct sessions *sessions;
     struct agents *agents;
     struct pool *pool;
+    struct queueing queueing;
     uv_timer_t timer;
     bool planned, closed;
     uint64_t next_ms; /* the next piece does not begin earlier */
@@ -38,6 +40,10 @@ struct offers {
 struct pool *offers_pool(struct offers *o) {
     pool_time(o->pool, leader_awake_ms(o->lead, clock_mono_ms()));
     return o->pool;
+}
+
+struct batch_queue *offers_queue(const struct offers *o) {
+    return o->queueing.queue;
 }
 
 /* ---- what the pool asks ---- */
@@ -95,10 +101,10 @@ static int offer_order(const void *a, const void *b) {
     return (x->number > y->number) - (x->number < y->number);
 }
 
-/* Sends the offers from this number on, those of a framework together. */
-static void offers_send(struct offers *o, uint64_t first) {
+/* Sends the offers from this number on, those of a framework together. Returns whether there were any. */
+static bool offers_send(struct offers *o, uint64_t first) {
     size_t count = 0;
-    if (first == pool_next_offer(o->pool)) return;
+    if (first == pool_next_offer(o->pool)) return false;
     struct offer **made = calloc(pool_next_offer(o->pool) - first, sizeof(struct offer *));
     CHECK(made);
     for (struct offer *offer; (offer = pool_offer_from(o->pool, first)); first = offer->number + 1)
@@ -114,24 +120,37 @@ static void offers_send(struct offers *o, uint64_t first) {
         batch_send(o, made + i, n);
     }
     free(made);
+    return count > 0;
 }
 
 /* ---- pieces of work ---- */
+
+static bool is_busy(const struct offers *o) {
+    return pool_busy(o->pool) || queueing_busy(&o->queueing);
+}
+
+/* Batches gain nothing by a gap. But a timer of 0 that its own callback starts would run before the loop polls. */
+static uint64_t gap_ms(const struct offers *o, bool offered, bool placed) {
+    if (offered || batch_queue_count(o->queueing.queue) == 0) return GAP_MS;
+    return !is_busy(o) ? 0 : placed ? 1 : GAP_MS;
+}
 
 static void on_timer(uv_timer_t *timer) {
     struct offers *o = timer->data;
     uint64_t begun_us = clock_mono_us(), first = pool_next_offer(o->pool);
     o->planned = false;
     o->budget.steps = RULES_STEPS;
-    pool_run(offers_pool(o));
+    (void)offers_pool(o);
+    bool placed = queueing_run(&o->queueing);
     if (o->lead->current) latency_add(&o->rounds, clock_mono_us() - begun_us);
-    offers_send(o, first);
-    o->next_ms = clock_mono_ms() + GAP_MS + BUSY_PAUSE * (clock_mono_us() - begun_us) / 1000;
+    uint64_t pause_ms = gap_ms(o, offers_send(o, first), placed);
+    pause_ms += BUSY_PAUSE * (clock_mono_us() - begun_us) / 1000;
+    o->next_ms = clock_mono_ms() + pause_ms;
     offers_wake(o);
 }
 
 void offers_wake(struct offers *o) {
-    if (o->planned || o->closed || !pool_busy(o->pool)) return;
+    if (o->planned || o->closed || !is_busy(o)) return;
     uint64_t now_ms = clock_mono_ms();
     o->planned = true;
     (void)uv_timer_start(&o->timer, on_timer, o->next_ms > now_ms ? o->next_ms - now_ms : 0, 0);
@@ -150,11 +169,14 @@ static void audit(struct offers *o) {
         if (sessions_take_offers(o->sessions, (uint32_t)framework)) on_framework_ready(o, (uint32_t)framework);
     o->budget.steps = RULES_STEPS;
     pool_audit(o->pool, AUDIT_AGENTS);
-    offers_send(o, first);
+    batch_queue_flush(o->queueing.queue);
+    batch_queue_audit(o->queueing.queue);
+    (void)offers_send(o, first);
 }
 
 void offers_tick(struct offers *o, uint64_t now_ms) {
     pool_time(o->pool, leader_awake_ms(o->lead, now_ms));
+    queueing_tick(&o->queueing);
     if (o->lead->current && now_ms >= o->audit_ms) {
         o->audit_ms = now_ms + AUDIT_MS;
         audit(o);
@@ -199,7 +221,7 @@ static void rules_drop_all(struct offers *o) {
         rules_drop(o, framework);
 }
 
-int offers_new(const struct leader *lead, uv_loop_t *loop, struct sessions *sessions, struct agents *agents,
+int offers_new(struct leader *lead, uv_loop_t *loop, struct sessions *sessions, struct agents *agents,
                struct offers **ret) {
     struct offers *o = calloc(1, sizeof *o);
     if (!o) return ERR_NOMEM;
@@ -209,6 +231,7 @@ int offers_new(const struct leader *lead, uv_loop_t *loop, struct sessions *sess
     o->first_ms = -1;
     o->pool = pool_new(&(struct pool_view){
         .state = lead->state, .ctx = o, .places = view_places, .wanted = view_wanted, .rescinded = view_rescinded});
+    queueing_init(&o->queueing, lead, agents, o->pool);
     slab_init(&o->rules, sizeof(struct offer_rules *));
     o->budget.bytes = lead->stream_bytes ? (int64_t)lead->stream_bytes / 2 : INT64_MAX;
     CHECK(uv_timer_init(loop, &o->timer) == 0);
@@ -225,6 +248,7 @@ void offers_close(struct offers *o) {
 
 void offers_free(struct offers *o) {
     if (!o) return;
+    batch_queue_free(o->queueing.queue);
     pool_free(o->pool);
     rules_drop_all(o);
     slab_done(&o->rules);
@@ -233,6 +257,7 @@ void offers_free(struct offers *o) {
 }
 
 void offers_reset(struct offers *o) {
+    batch_queue_lead(o->queueing.queue, o->lead->current);
     pool_term_ended(o->pool);
     rules_drop_all(o);
     bits_clear(&o->behind);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The directory scheduler/offers runs the pool and the planner, which are pure, on a master.
+ * The directory scheduler/offers runs the pool, the planner and the queue, which are pure, on a master.
  *
  * This is the shell of the pool (pool/pool.h): it has the clock and the timer, asks links and streams, and sends the
  * events to frameworks. Offers belong to the leader's term and end with it. What an ACCEPT uses stays reserved until
@@ -14,12 +14,13 @@
 #include "scheduler/node/leader.h"
 #include "scheduler/offers/offer_rules.h"
 #include "scheduler/pool/pool.h"
+#include "scheduler/queue/queue.h"
 #include "scheduler/frameworks/sessions.h"
 
 struct offers; /* opaque */
 
 /* Offers are the layer above sessions, through which they send, and agents, which they ask. */
-int offers_new(const struct leader *lead, uv_loop_t *loop, struct sessions *sessions, struct agents *agents,
+int offers_new(struct leader *lead, uv_loop_t *loop, struct sessions *sessions, struct agents *agents,
                struct offers **ret);
 /* Returns the functions by which those two report changes: for leader->listener. */
 struct leader_listener offers_listener(struct offers *o);
@@ -35,6 +36,7 @@ void offers_wake(struct offers *o);
 void offers_tick(struct offers *o, uint64_t now_ms);
 /* Returns the pool, with its clock set. Whoever changes it calls offers_wake. */
 struct pool *offers_pool(struct offers *o);
+struct batch_queue *offers_queue(const struct offers *o);
 
 /* Returns the framework's outstanding offer with this id ("<master id>-O<n>"), or NULL. */
 struct offer *offers_find(struct offers *o, const char *id, uint32_t framework);

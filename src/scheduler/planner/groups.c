@@ -73,9 +73,9 @@ static const char *value_of(struct machine_values *m, const struct constraint *o
     return NULL;
 }
 
-static struct placement_rule rule_of(const struct version *version, size_t i) {
+static struct placement_rule rule_of(const Conclave__Services__Spec *spec, size_t i) {
     struct placement_rule rule;
-    CHECK(placement_rule_read(version->parsed->rules[i], &rule, NULL) == 0); /* spec_read has seen it */
+    CHECK(placement_rule_read(spec->rules[i], &rule, NULL) == 0); /* spec_read has seen it */
     return rule;
 }
 
@@ -89,13 +89,13 @@ static bool rule_met(const struct placement_rule *rule, const char *value) {
     return matches == (rule->kind == RULE_LIKE);
 }
 
-const char *rules_unmet(const struct version *version, const struct agent *agent) {
+const char *rules_unmet(const Conclave__Services__Spec *spec, const struct agent *agent) {
     struct machine_values m;
     const char *broken = NULL;
     values_init(&m, agent);
-    for (size_t i = 0; i < version->parsed->n_rules && !broken; i++) {
-        const struct placement_rule rule = rule_of(version, i);
-        if (!rule_met(&rule, value_of(&m, &rule.of))) broken = version->parsed->rules[i];
+    for (size_t i = 0; i < spec->n_rules && !broken; i++) {
+        const struct placement_rule rule = rule_of(spec, i);
+        if (!rule_met(&rule, value_of(&m, &rule.of))) broken = spec->rules[i];
     }
     values_done(&m);
     return broken;
@@ -108,7 +108,7 @@ struct group_keys group_keys_of(const struct version *version, const struct agen
     struct machine_values m;
     values_init(&m, agent);
     for (size_t i = 0; i < version->parsed->n_rules; i++) {
-        const struct placement_rule rule = rule_of(version, i);
+        const struct placement_rule rule = rule_of(version->parsed, i);
         const char *value = placement_rule_counts(&rule) ? value_of(&m, &rule.of) : NULL;
         if (value) ret.of_rule[i] = hash64_of(value, strlen(value)) | 1;
     }
@@ -163,7 +163,7 @@ const char *groups_refuse(struct groups *groups, const struct version *version, 
     const struct group_keys keys = group_keys_of(version, agent);
     for (size_t i = 0; i < version->parsed->n_rules; i++) {
         if (!keys.of_rule[i]) continue;
-        const struct placement_rule rule = rule_of(version, i);
+        const struct placement_rule rule = rule_of(version->parsed, i);
         uint32_t copies = headcount_get(&groups->of_rule[i], keys.of_rule[i]);
         if (!group_takes(&rule, &groups->of_rule[i], copies)) return version->parsed->rules[i];
         if (rule.kind == RULE_SPREAD) *ret_crowding += copies;

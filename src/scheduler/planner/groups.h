@@ -19,7 +19,7 @@ struct groups { /* the copies of one version; all zeros is empty */
 };
 
 /* Returns the first rule that keeps every copy from the agent, or NULL. */
-const char *rules_unmet(const struct version *version, const struct agent *agent);
+const char *rules_unmet(const Conclave__Services__Spec *spec, const struct agent *agent);
 
 struct group_keys group_keys_of(const struct version *version, const struct agent *agent);
 void groups_add(struct groups *groups, const struct group_keys *keys);

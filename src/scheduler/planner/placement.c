@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "mesos/v1/mesos.pb-c.h"
 #include "scheduler/planner/groups.h"
+#include "scheduler/state/batches/batches.h"
 #include "scheduler/state/builds.h"
 #include "scheduler/state/domains.h"
 #include "scheduler/state/drain.h"
@@ -16,6 +17,7 @@
 #include "scheduler/state/stock.h"
 #include "wire/container_values.h"
 #include "wire/protobuf.h"
+#include "wire/resources_use.h"
 #include "wire/task_labels.h"
 
 #define INFO_ARENA_BYTES (4u << 20)
@@ -32,8 +34,7 @@ static bool attribute_is(const Mesos__V1__AgentInfo *info, const char *key, cons
     return false;
 }
 
-const char *placement_unmet(const struct version *version, const struct agent *agent) {
-    const Conclave__Services__Spec *spec = version->parsed;
+const char *placement_spec_unmet(const Conclave__Services__Spec *spec, const struct agent *agent) {
     struct arena arena;
     ProtobufCMessage *info = NULL;
     const char *broken = NULL;
@@ -50,7 +51,29 @@ const char *placement_unmet(const struct version *version, const struct agent *a
         if (equal != c.equal) broken = spec->constraints[i];
     }
     arena_done(&arena);
-    return broken || !spec->n_rules ? broken : rules_unmet(version, agent);
+    return broken || !spec->n_rules ? broken : rules_unmet(spec, agent);
+}
+
+const char *placement_unmet(const struct version *version, const struct agent *agent) {
+    return placement_spec_unmet(version->parsed, agent);
+}
+
+bool placement_states_size(const struct policy *policy) {
+    struct resources_need usual;
+    CHECK(resources_need_of(NULL, 0, &usual, NULL) == 0);
+    const struct resources_size a = resources_size(&usual.amounts), b = resources_size(&policy->need.amounts);
+    resources_need_done(&usual);
+    return memcmp(&a, &b, sizeof a) != 0;
+}
+
+uint64_t placement_constraints_hash(const Conclave__Services__Spec *spec) {
+    uint64_t hash = 0;
+    for (size_t i = 0; i < spec->n_constraints + spec->n_rules; i++) {
+        const char *text = i < spec->n_constraints ? spec->constraints[i] : spec->rules[i - spec->n_constraints];
+        const uint64_t words[] = {hash, hash64_of(text, strlen(text))};
+        hash = hash64_of(words, sizeof words) | 1;
+    }
+    return hash;
 }
 
 /* Copies that have their home on one machine do not keep room from each other, or two could wait for ever. */
@@ -83,22 +106,19 @@ static const char *reserved_short(const struct state *state, const struct versio
 }
 
 /* Returns what the version needs and the agent cannot do, or NULL. Any agent can pull a digest from a registry. */
-static const char *ability_missing(const struct version *version, const struct agent *agent) {
-    const char *signal = version->parsed->stop_signal, *scope = version->parsed->stop_scope;
-    if (version->parsed->confined && !(agent->capabilities & CAPABILITY_CONFINES)) return "confine an image";
-    if ((version->parsed->n_networks || version->parsed->network_of) &&
-        !(agent->capabilities & CAPABILITY_JOINS_NETWORKS))
+static const char *ability_missing(const Conclave__Services__Spec *spec, bool pinned, const struct agent *agent) {
+    const char *signal = spec->stop_signal, *scope = spec->stop_scope;
+    if (spec->confined && !(agent->capabilities & CAPABILITY_CONFINES)) return "confine an image";
+    if ((spec->n_networks || spec->network_of) && !(agent->capabilities & CAPABILITY_JOINS_NETWORKS))
         return "join the network of a stack";
-    if (*version->digest && image_disk_path(version->parsed->image) && !agent_pins_images(agent))
+    if (pinned && image_disk_path(spec->image) && !agent_pins_images(agent))
         return "check the digest of an image on its disk";
-    const Conclave__Services__Health *health = version->parsed->health;
-    bool of_stack = version->parsed->n_options || version->parsed->n_no_copy || (health && health->of_image);
+    const Conclave__Services__Health *health = spec->health;
+    bool of_stack = spec->n_options || spec->n_no_copy || (health && health->of_image);
     if (of_stack && !(agent->capabilities & CAPABILITY_RUNS_STACKS)) return "run the services of a stack";
-    if (!(agent->capabilities & CAPABILITY_RUNS_STACKS) &&
-        (version->parsed->n_parameters || (health && health->n_also)))
-        return version->parsed->n_parameters ? "take all options of Docker" : "run several health checks";
-    if ((spec_secret(version->parsed, 0) || version->parsed->pull_secret) &&
-        !(agent->capabilities & CAPABILITY_HOLDS_SECRETS))
+    if (!(agent->capabilities & CAPABILITY_RUNS_STACKS) && (spec->n_parameters || (health && health->n_also)))
+        return spec->n_parameters ? "take all options of Docker" : "run several health checks";
+    if ((spec_secret(spec, 0) || spec->pull_secret) && !(agent->capabilities & CAPABILITY_HOLDS_SECRETS))
         return "hold secrets";
     if (agent->capabilities & CAPABILITY_ANY_STOP_SIGNAL) return NULL;
     if (scope && label_scope(scope) == SCOPE_FIRST) return "signal the first process alone";
@@ -109,7 +129,7 @@ struct placement placement_beside(const struct state *state, const struct versio
                                   int more) {
     uint32_t most = version->policy.max_per_machine;
     const struct obstacle obstacle = volumes_obstacle(state, version, agent);
-    const char *missing = ability_missing(version, agent);
+    const char *missing = ability_missing(version->parsed, *version->digest, agent);
     if (agent_is_remote(state, agent) && !version->policy.roams && !agent_has_volume_of(state, agent, version))
         return (struct placement){MISFIT_REMOTE, NULL};
     if (missing) return (struct placement){MISFIT_TOO_OLD, missing};
@@ -145,6 +165,59 @@ static struct placement judge(const struct state *state, const struct version *v
 struct placement placement_judge(const struct state *state, const struct version *version, const struct agent *agent,
                                  bool ready, const struct task *leaving) {
     return judge(state, version, agent, agent_drains(agent), ready, leaving);
+}
+
+/* ---- batches ---- */
+
+struct placement placement_batch_beside(const struct state *state, const struct batch *batch,
+                                        const struct agent *agent) {
+    const char *missing = ability_missing(batch->parsed->spec, false, agent);
+    if (!batch->policy.roams && agent_is_remote(state, agent)) return (struct placement){MISFIT_REMOTE, NULL};
+    return (struct placement){missing ? MISFIT_TOO_OLD : MISFIT_NONE, missing};
+}
+
+uint64_t placement_batch_traits(const struct batch *batch) {
+    uint64_t traits = batch->policy.roams;
+    for (unsigned bit = 0; bit < 32; bit++) {
+        const struct agent lacking = {.capabilities = ~(UINT32_C(1) << bit)};
+        traits = traits << 1 | (ability_missing(batch->parsed->spec, false, &lacking) != NULL);
+    }
+    return traits;
+}
+
+static struct placement batch_room_judge(const struct state *state, const struct batch *batch,
+                                         const struct agent *agent) {
+    struct resources room = {0};
+    uint32_t most = batch->policy.max_per_machine, count = 0;
+    for (const struct task *task = agent_task_first(agent); most && task; task = agent_task_after(agent, task))
+        count += bits_has(&batch->tasks, task->number);
+    if (most && count >= most) return (struct placement){MISFIT_PER_MACHINE, NULL};
+    resources_copy(&room, agent_stock(agent));
+    resources_keep_for(&room, batch_role(state, batch));
+    struct placement why = {MISFIT_RESERVED, resources_need_short(&batch->policy.need, &room)};
+    if (!why.what) {
+        agent_free_resources(agent, &room);
+        resources_keep_for(&room, batch_role(state, batch));
+        homes_keep_room(state, agent, &room);
+        why.what = resources_need_short(&batch->policy.need, &room);
+        why.misfit = why.what ? MISFIT_FULL : MISFIT_NONE;
+    }
+    resources_done(&room);
+    return why;
+}
+
+struct placement placement_of_batch(const struct state *state, const struct batch *batch, const struct agent *agent,
+                                    bool ready) {
+    const char *what;
+    if (agent->down) return (struct placement){MISFIT_DOWN, NULL};
+    if (agent->status != AGENT_ACTIVE) return (struct placement){MISFIT_UNREACHABLE, NULL};
+    if ((what = placement_spec_unmet(batch->parsed->spec, agent))) return (struct placement){MISFIT_CONSTRAINT, what};
+    if ((what = resources_need_short(&batch->policy.need, &agent->total)))
+        return (struct placement){MISFIT_TOO_SMALL, what};
+    if (agent_drains(agent)) return (struct placement){MISFIT_DRAINED, NULL};
+    struct placement why = placement_batch_beside(state, batch, agent);
+    if (why.misfit == MISFIT_NONE) why = batch_room_judge(state, batch, agent);
+    return why.misfit == MISFIT_NONE && !ready ? (struct placement){MISFIT_NOT_READY, NULL} : why;
 }
 
 /* ---- homes ---- */

@@ -49,9 +49,23 @@ struct placement placement_of_slot(const struct state *state, const struct slot 
 /* Two parts of that judgement, for the pool, which judges resources itself. Returns the first constraint that the agent
  * does not meet, or NULL. */
 const char *placement_unmet(const struct version *version, const struct agent *agent);
+const char *placement_spec_unmet(const Conclave__Services__Spec *spec, const struct agent *agent);
 /* Judges what the service has on the agent: its volumes, and its copies with `more` besides. */
 struct placement placement_beside(const struct state *state, const struct version *version, const struct agent *agent,
                                   int more);
+
+/* For struct demand_terms. What spec_read gives a task that states neither processors nor memory is only a guess. */
+bool placement_states_size(const struct policy *policy);
+uint64_t placement_constraints_hash(const Conclave__Services__Spec *spec);
+
+struct batch;
+/* As placement_judge, for one task of a batch. */
+struct placement placement_of_batch(const struct state *state, const struct batch *batch, const struct agent *agent,
+                                    bool ready);
+/* The part of it that judges the agent's region and capabilities. It is the same for batches with equal traits. */
+struct placement placement_batch_beside(const struct state *state, const struct batch *batch,
+                                        const struct agent *agent);
+uint64_t placement_batch_traits(const struct batch *batch);
 
 /* Returns the slot's home. Below feature level 2 the state has none, so this is the machine of the slot's last task, as
  * long as that could ever take the version. `volume` is NULL then. */

@@ -377,8 +377,9 @@ static void slots_visit(struct visit *v, bool grows) {
     uint64_t next_ms = sooner(surplus_ms, mono_of(p, service_next_ms(v->state, v->service, p->now.cluster_ms)));
     next_ms = sooner(next_ms, global_plan(v));
     if (v->service->job) next_ms = sooner(next_ms, job_plan(v));
-    /* It waits for agents that return, or for room in the state. */
-    bool lacks = !v->service->stopped && v->service->slot_count < v->service->count && (!grows || p->now.agents_return);
+    /* It waits for agents that return, for room in the state, or until tasks are evicted for the slots that it has. */
+    bool waits = !grows || p->now.agents_return || pool_lends(p->view.pool);
+    bool lacks = !v->service->stopped && v->service->slot_count < v->service->count && waits;
     lacks |= !v->service->stopped && version_held(state_version(v->state, v->service->version)); /* or for others */
     if (wants_tidy(p, note, grows || more || v->probed) || lacks) next_ms = sooner(next_ms, p->now.mono_ms + POLL_MS);
     service_remind(p, note, next_ms);

@@ -8,7 +8,6 @@
  * come only machines on which the copy would write the volume of another file. The pool decides what that leaves open.
  */
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/check.h"
 #include "scheduler/planner/copy_launch.h"
@@ -188,25 +187,6 @@ static bool want_grant(void *ctx, const struct agent *agent, const struct resour
 
 /* ---- coming and going ---- */
 
-/* What spec_read gives a copy that states neither processors nor memory is only a guess. */
-static bool states_size(const struct version *version) {
-    struct resources_need usual;
-    CHECK(resources_need_of(NULL, 0, &usual, NULL) == 0);
-    const struct resources_size a = resources_size(&usual.amounts), b = resources_size(&version->policy.need.amounts);
-    resources_need_done(&usual);
-    return memcmp(&a, &b, sizeof a) != 0;
-}
-
-static uint64_t constraints_hash(const Conclave__Services__Spec *spec) {
-    uint64_t hash = 0;
-    for (size_t i = 0; i < spec->n_constraints + spec->n_rules; i++) {
-        const char *text = i < spec->n_constraints ? spec->constraints[i] : spec->rules[i - spec->n_constraints];
-        const uint64_t words[] = {hash, hash64_of(text, strlen(text))};
-        hash = hash64_of(words, sizeof words) | 1;
-    }
-    return hash;
-}
-
 static struct want *want_new(struct planner *p, struct service_note *note, const struct want *like) {
     static const struct demand_owner owner = {want_meets, want_rank, want_grant};
     struct want *w = malloc(sizeof *w);
@@ -216,12 +196,13 @@ static struct want *want_new(struct planner *p, struct service_note *note, const
     w->note = note;
     const struct demand_terms terms = {.framework = state_service(p->view.state, note->number)->framework,
                                        .need = &w->version->policy.need,
-                                       .constraints = constraints_hash(w->version->parsed),
-                                       .packed = states_size(w->version),
+                                       .constraints = placement_constraints_hash(w->version->parsed),
+                                       .packed = placement_states_size(&w->version->policy),
                                        .claim = w->claim,
                                        .room = w->own,
                                        .pinned = w->pinned,
-                                       .grows = w->grows};
+                                       .grows = w->grows,
+                                       .service = note->number};
     w->demand = demand_new(p->view.pool, &terms, &owner, w);
     queue_push(w->own ? &note->singles : &note->groups, &w->in_service);
     p->work -= WORK_MACHINE;
@@ -319,7 +300,7 @@ uint64_t wants_plain(const struct service_note *note) {
     uint64_t count = 0;
     for (const struct queue *q = note->groups.next; q != &note->groups; q = q->next) {
         const struct want *w = QUEUE_ENTRY(q, struct want, in_service);
-        if (w->kind == WANT_PLAIN) count += w->slots.count;
+        if (w->kind == WANT_PLAIN) count += w->slots.count - demand_berths(w->demand);
     }
     return count;
 }

@@ -1,0 +1,128 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The grants of one piece of the pool's work become one BatchLaunch for each batch. Their resources stay reserved until
+ * it is applied (invariant no_overcommit), and their places are not granted again meanwhile. */
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "scheduler/queue/private.h"
+
+#define LAUNCH_STARTS  BATCH_GANG_MAX /* in one command, so that applying it does not hold the thread */
+#define PAUSE_FIRST_MS 50
+#define DOUBLINGS_MAX  7
+
+struct errand *errand_new(struct batch_queue *q, struct errand like) {
+    struct errand *errand = malloc(sizeof *errand);
+    CHECK(errand);
+    *errand = like;
+    queue_init(&errand->in_gathered);
+    ranking_put(&q->errands, &errand->by_ticket, ++q->last_ticket);
+    return errand;
+}
+
+void errand_free(struct batch_queue *q, struct errand *errand) {
+    for (uint32_t i = 0; i < errand->count; i++)
+        resources_done(&errand->starts[i].taken);
+    q->starts -= errand->count;
+    ranking_remove(&q->errands, &errand->by_ticket);
+    queue_remove(&errand->in_gathered);
+    bits_clear(&errand->victims);
+    free(errand->starts);
+    free(errand);
+}
+
+void entry_answered(struct batch_queue *q, struct entry *e, bool effective) {
+    (void)bits_add(&q->due, e->number);
+    if (effective) e->refusals = 0;
+    if (effective || q->now_ms < e->pause_ms) return;
+    e->pause_ms = q->now_ms + ((uint64_t)PAUSE_FIRST_MS << e->refusals);
+    e->refusals += e->refusals < DOUBLINGS_MAX;
+}
+
+uint32_t place_next(const struct batch_queue *q, const struct entry *e, const struct batch *batch, uint32_t from) {
+    for (; from < batch->count; from++) {
+        from = batch_ready_next(q->view.state, batch, from);
+        if (from == BATCH_NO_PLACE || !bits_has(&e->granted, (uint64_t)from + 1)) return from;
+    }
+    return BATCH_NO_PLACE;
+}
+
+static struct start *start_append(struct batch_queue *q, struct entry *e) {
+    if (!e->open || e->open->count == LAUNCH_STARTS) {
+        e->open = errand_new(q, (struct errand){.type = ERRAND_LAUNCH, .batch = e->number});
+        queue_push(&q->gathered, &e->open->in_gathered);
+    }
+    struct errand *launch = e->open;
+    if (launch->count == launch->room) {
+        launch->room = launch->room ? 4 * launch->room : 4;
+        struct start *grown = realloc(launch->starts, launch->room * sizeof *grown);
+        CHECK(grown);
+        launch->starts = grown;
+    }
+    q->starts++;
+    q->grants++;
+    return &launch->starts[launch->count++];
+}
+
+/* Each attempt gets other ports, so a port that a foreign process holds does not fail all of them. */
+bool launch_add(struct batch_queue *q, struct entry *e, struct demand *demand, const struct agent *agent,
+                const struct resources *free_now) {
+    const struct batch *batch = state_batch(q->view.state, e->number);
+    const struct resources_need *need = &batch->policy.need;
+    struct start start = {.place = place_next(q, e, batch, e->cursor), .agent = agent->number};
+    if (start.place == BATCH_NO_PLACE) start.place = place_next(q, e, batch, 0);
+    if (start.place == BATCH_NO_PLACE) return false;
+    start.attempt = batch_cell(batch, start.place).attempts + 1;
+    const uint64_t seed[] = {e->number, start.place, start.attempt};
+    bool plain = need->ports == 0 && resources_empty(&agent->stock) && resources_range_count(&need->amounts) == 0;
+    if (!plain && !resources_need_take_from(need, free_now, hash64_of(seed, sizeof seed), &start.taken)) return false;
+    const struct resources *taken = plain ? &need->amounts : &start.taken;
+    struct start *added = start_append(q, e);
+    start.reserves = added == e->open->starts ||
+                     !pool_reserve_more(demand, BATCH_TAG(e->number), agent->number, taken, e->open->starts->offer);
+    if (start.reserves) start.offer = pool_reserve(demand, BATCH_TAG(e->number), agent->number, taken)->number;
+    *added = start;
+    e->cursor = start.place + 1;
+    (void)bits_add(&e->granted, e->cursor);
+    return true;
+}
+
+int launch_propose(struct batch_queue *q, struct errand *launch) {
+    Conclave__Log__BatchStart starts[LAUNCH_STARTS], *list[LAUNCH_STARTS];
+    const uint32_t count = launch->count;
+    ((struct entry *)slab_get(&q->entries, launch->batch))->open = NULL;
+    queue_remove(&launch->in_gathered);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct start *start = &launch->starts[i];
+        conclave__log__batch_start__init(list[i] = &starts[i]);
+        starts[i].place = start->place;
+        starts[i].attempt = start->attempt;
+        starts[i].agent = start->agent;
+        if (resources_empty(&start->taken)) continue;
+        starts[i].resources = resources_to_log(&start->taken, NULL);
+        CHECK(starts[i].resources);
+    }
+    int rc =
+        q->view.propose(q->view.ctx, COMMAND(batch_launch, .batch = launch->batch, .n_starts = count, .starts = list),
+                        launch->by_ticket.key);
+    for (uint32_t i = 0; i < count; i++)
+        if (starts[i].resources) conclave__log__resources__free_unpacked(starts[i].resources, NULL);
+    return rc;
+}
+
+/* A refusal may lie with the machine, so it counts as a failure there. */
+bool launch_settle(struct batch_queue *q, struct entry *e, const struct errand *launch, const struct outcome *outcome) {
+    const struct batch *batch = state_batch(q->view.state, e->number);
+    bool any = false;
+    for (uint32_t i = 0; i < launch->count; i++) {
+        const struct start *start = &launch->starts[i];
+        bool judged = outcome && i < outcome->task_count, launched = judged && outcome->tasks[i].launched;
+        if (start->reserves) pool_return(q->view.pool, pool_offer(q->view.pool, start->offer));
+        (void)bits_drop(&e->granted, (uint64_t)start->place + 1);
+        any |= launched;
+        if (launched) continue;
+        e->cursor = 0;
+        if (judged && start->reserves && batch && batch_startable(q->view.state, batch))
+            blame_note(q, e, start->agent, true);
+    }
+    return any;
+}

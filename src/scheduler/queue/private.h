@@ -1,0 +1,109 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The tables of the queue, for the files of this directory. */
+#ifndef CONCLAVE_SCHEDULER_QUEUE_PRIVATE_H
+#define CONCLAVE_SCHEDULER_QUEUE_PRIVATE_H
+
+#include "base/map.h"
+#include "base/ranking.h"
+#include "base/slab.h"
+#include "scheduler/pool/demand.h"
+#include "scheduler/queue/queue.h"
+#include "scheduler/state/batches/batches.h"
+#include "scheduler/state/command.h"
+
+/* What the pool knows a batch by, where it asks for the number of a service. */
+#define BATCH_TAG(number) (UINT64_C(1) << 63 | (number))
+
+struct entry { /* for a batch that has not ended, or for which something is due */
+    uint64_t number;
+    struct kind *kind;     /* NULL: nothing of it could start yet */
+    struct ranked in_kind; /* while `wanted` is not 0 */
+    uint32_t wanted;       /* tasks, or 1 for a gang */
+    struct bits granted;   /* places plus 1, whose launch is not applied yet */
+    uint32_t cursor;       /* the search for a place begins here */
+    uint64_t returns;      /* changes when places may wait again */
+    struct errand *open;   /* the launch that takes its next grant */
+    bool sweeping;
+    uint32_t refusals; /* commands in a row that did nothing */
+    uint64_t pause_ms; /* nothing is proposed for it before then */
+    struct ranked reminder;
+    struct bits followers; /* batches that wait for single indices of it */
+    uint32_t succeeded;    /* when those were last told */
+
+    /* blame.c */
+    struct ranking blamed;
+    bool works_elsewhere;
+    uint32_t good_agent; /* of its last success */
+    uint64_t good_ms, unbar_ms;
+};
+
+struct start {
+    uint32_t place, attempt, agent;
+    struct resources taken; /* empty: the amounts of the specification */
+    bool reserves;          /* false: an earlier start's reservation has it too */
+    uint64_t offer;
+};
+
+struct errand { /* a command that is being gathered, or is in the log */
+    struct ranked by_ticket;
+    enum { ERRAND_LAUNCH, ERRAND_SWEEP, ERRAND_EVICT } type;
+    uint64_t batch;
+    struct start *starts;
+    uint32_t count, room;
+    struct bits victims;
+    struct queue in_gathered;
+};
+
+struct batch_queue {
+    struct batch_queue_view view;
+    bool leads;
+    uint64_t now_ms;
+    bool loading; /* the batches behind `loaded` have not been visited in this term */
+    uint64_t loaded, audited;
+    struct slab_table entries; /* by number */
+    struct bits due;           /* batches that have to be visited */
+    uint64_t due_at;
+    struct ranking reminders;
+    struct map kinds;
+
+    struct ranking errands;
+    struct queue gathered; /* struct errand.in_gathered: not proposed yet */
+    uint64_t last_ticket, grants;
+    uint32_t starts, sweeps; /* under way */
+    struct bits unswept;     /* batches that wait until fewer sweeps are */
+    struct bits victims;     /* whose TaskEvict has to be proposed */
+    uint64_t evict_ms;       /* but not before then */
+    uint32_t blames;
+};
+
+/* kinds.c */
+/* Returns how many tasks of the batch the pool should place. */
+uint32_t entry_wants(const struct batch_queue *q, const struct entry *e, const struct batch *batch);
+/* Tells the pool. `batch` may be NULL if nothing is wanted. */
+void kind_follow(struct batch_queue *q, struct entry *e, const struct batch *batch, uint32_t wanted);
+void kind_leave(struct batch_queue *q, struct entry *e);
+void kind_retry(const struct entry *e);
+
+/* launches.c */
+struct errand *errand_new(struct batch_queue *q, struct errand like);
+void errand_free(struct batch_queue *q, struct errand *errand);
+/* Returns the first place from `from` on that could start and was not granted, or BATCH_NO_PLACE. */
+uint32_t place_next(const struct batch_queue *q, const struct entry *e, const struct batch *batch, uint32_t from);
+/* Adds the next place to the entry's launch. False: there is none, or `free_now` is too little. */
+bool launch_add(struct batch_queue *q, struct entry *e, struct demand *demand, const struct agent *agent,
+                const struct resources *free_now);
+int launch_propose(struct batch_queue *q, struct errand *launch);
+/* Gives back what it has reserved. Returns whether it has launched anything. */
+bool launch_settle(struct batch_queue *q, struct entry *e, const struct errand *launch, const struct outcome *outcome);
+/* Notes whether a command for the batch has done something. If not, the next one waits, longer each time. */
+void entry_answered(struct batch_queue *q, struct entry *e, bool effective);
+
+/* blame.c */
+void blame_note(struct batch_queue *q, struct entry *e, uint32_t agent, bool failed);
+/* Returns whether a machine that was barred may take tasks again. */
+bool blame_review(const struct batch_queue *q, struct entry *e, const struct batch *batch);
+enum standing { STANDING_GOOD, STANDING_DOUBTED, STANDING_ON_TRIAL /* one task at a time */, STANDING_BARRED };
+enum standing blame_standing(const struct entry *e, const struct agent *agent);
+void blame_forget(struct batch_queue *q, struct entry *e);
+
+#endif
