@@ -13,6 +13,7 @@
 struct proposal {
     struct planner_ticket ticket;
     struct made command;
+    uint64_t queue_ticket; /* 0: it is the planner's */
 };
 
 static void longest_note(uint64_t *longest_us, uint64_t begun_us) {
@@ -29,7 +30,7 @@ enum outcome_code rig_apply(struct rig *rig, struct made command) {
         const struct effect *e = &rig->w.effects.items[i];
         const struct task *task =
             e->type == EFFECT_LAUNCH || e->type == EFFECT_KILL ? state_task(rig->w.state, e->task) : NULL;
-        if (task && state_framework(rig->w.state, task->framework)->status != FRAMEWORK_CONNECTED)
+        if (task && !task->in_batch && state_framework(rig->w.state, task->framework)->status != FRAMEWORK_CONNECTED)
             assert_int_equal(buf_append_u64(&rig->orders, e->task), 0);
     }
     if (rig->watch) rig->watch(rig);
@@ -114,6 +115,7 @@ static void applied(struct world *w) {
     struct rig *rig = QUEUE_ENTRY(w, struct rig, w);
     pool_follow(rig->pool, &w->effects);
     planner_follow(rig->planner);
+    batch_queue_follow(rig->queue);
 }
 
 static bool opens(void *ctx, const struct version *version) {
@@ -127,11 +129,24 @@ static bool utc(void *ctx, const char *name, const struct zone **ret) {
     return true;
 }
 
-static int propose(void *ctx, const struct command *command, struct planner_ticket ticket) {
+static int proposal_keep(struct rig *rig, const struct command *command, struct proposal proposal) {
     struct made made = make_packed(command->message);
-    struct proposal proposal = {ticket, {malloc(made.len), made.len}};
+    proposal.command = (struct made){malloc(made.len), made.len};
     memcpy(proposal.command.data, made.data, made.len);
-    return buf_append(&((struct rig *)ctx)->proposed, &proposal, sizeof proposal);
+    return buf_append(&rig->proposed, &proposal, sizeof proposal);
+}
+
+static int propose(void *ctx, const struct command *command, struct planner_ticket ticket) {
+    return proposal_keep(ctx, command, (struct proposal){.ticket = ticket});
+}
+
+static int queue_propose(void *ctx, const struct command *command, uint64_t ticket) {
+    return proposal_keep(ctx, command, (struct proposal){.queue_ticket = ticket});
+}
+
+static bool batch_opens(void *ctx, const struct batch *batch) {
+    (void)batch;
+    return !((const struct rig *)ctx)->keyless;
 }
 
 static void proposals_commit(struct rig *rig) {
@@ -139,7 +154,10 @@ static void proposals_commit(struct rig *rig) {
     size_t count = rig->proposed.len / sizeof *all;
     for (size_t i = 0; i < count; i++) {
         (void)rig_apply(rig, all[i].command);
-        planner_settle(rig->planner, all[i].ticket, rig->w.outcome);
+        if (all[i].queue_ticket)
+            batch_queue_settle(rig->queue, all[i].queue_ticket, rig->w.outcome);
+        else
+            planner_settle(rig->planner, all[i].ticket, rig->w.outcome);
     }
     for (size_t i = 0; i < count; i++) {
         if (rig->forgetful) (void)rig_apply(rig, all[i].command);
@@ -148,6 +166,7 @@ static void proposals_commit(struct rig *rig) {
     buf_clear(&rig->proposed);
     if (!rig->forgetful || count == 0) return;
     planner_lead(rig->planner, false);
+    batch_queue_lead(rig->queue, true);
     pool_term_ended(rig->pool);
     planner_lead(rig->planner, true);
 }
@@ -167,7 +186,7 @@ void pool_offer_wrong(const char *invariant, const char *why) {
 
 static void all_check(struct rig *rig) {
     struct err *err = &rig->w.err;
-    if (pool_check(rig->pool, err) || planner_check(rig->planner, err))
+    if (pool_check(rig->pool, err) || planner_check(rig->planner, err) || batch_queue_check(rig->queue, err))
         fail_msg("at %llu ms: %s", (unsigned long long)rig->now_ms, err->text);
     if (!pool_oracle_rests(rig->pool, err))
         rig->restless_ms = rig->now_ms;
@@ -183,18 +202,27 @@ void rig_tick(struct rig *rig) {
     make_time(rig->now_ms, now.wall_s * 1000);
     pool_time(rig->pool, rig->now_ms);
     planner_time(rig->planner, &now);
+    batch_queue_time(rig->queue, rig->now_ms);
     links_follow(rig);
     for (size_t at = 0; at < rig->orders.len; at += sizeof(uint64_t))
         order_obey(rig, state_task(rig->w.state, load_u64(rig->orders.data + at)));
     buf_clear(&rig->orders);
-    while (planner_busy(rig->planner) || pool_busy(rig->pool)) {
+    uint64_t grants = batch_queue_grants(rig->queue);
+    while (planner_busy(rig->planner) || batch_queue_busy(rig->queue) || pool_busy(rig->pool)) {
         uint64_t begun_us = clock_cpu_us();
         if (planner_busy(rig->planner))
             planner_run(rig->planner);
+        else if (batch_queue_busy(rig->queue))
+            batch_queue_run(rig->queue);
         else
             pool_run(rig->pool);
+        batch_queue_flush(rig->queue);
         longest_note(&rig->piece_us_max, begun_us);
-        if (rig->proposed.len / sizeof(struct proposal) >= PLANNER_UNDER_WAY_MAX) proposals_commit(rig);
+        if (rig->proposed.len / sizeof(struct proposal) < PLANNER_UNDER_WAY_MAX &&
+            batch_queue_grants(rig->queue) < grants + QUEUE_STARTS_MAX)
+            continue;
+        proposals_commit(rig);
+        grants = batch_queue_grants(rig->queue);
     }
     if (rig->w.checked) all_check(rig);
     proposals_commit(rig);
@@ -227,6 +255,9 @@ void rig_open_with(struct rig *rig, struct made leader, uint32_t agents, struct 
                                                       .zone = utc,
                                                       .opens = opens,
                                                       .propose = propose});
+    rig->queue = batch_queue_new(&(struct batch_queue_view){
+        .state = rig->w.state, .pool = rig->pool, .ctx = rig, .opens = batch_opens, .propose = queue_propose});
+    batch_queue_lead(rig->queue, true);
     rig->w.applied = applied;
     pool_time(rig->pool, rig->now_ms);
     planner_lead(rig->planner, true);
@@ -242,6 +273,7 @@ void rig_open_with(struct rig *rig, struct made leader, uint32_t agents, struct 
 
 void rig_close(struct rig *rig) {
     planner_free(rig->planner);
+    batch_queue_free(rig->queue);
     pool_free(rig->pool);
     buf_done(&rig->proposed);
     buf_done(&rig->orders);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * A pool and a planner over a real state, with a clock of its own and agents that answer at the next tick.
+ * A pool, a planner and a queue over a real state, with a clock of its own and agents that answer at the next tick.
  *
  * A copy does what its command says: "exit" fails at once, "true" finishes at once, and any other runs until it is
  * killed. No copy ever passes a health check. Include cmocka_all.h first. */
@@ -7,6 +7,7 @@
 #define CONCLAVE_TESTS_PLANNER_RIG_H
 
 #include "scheduler/planner/planner.h"
+#include "scheduler/queue/queue.h"
 #include "state_world.h"
 
 #define RIG_TICK_MS 50
@@ -16,6 +17,7 @@ struct rig {
     struct world w;
     struct planner *planner;
     struct pool *pool;
+    struct batch_queue *queue; /* batch_rig.h runs its tasks */
     uint64_t now_ms;
     bool clock_wrong;
     uint32_t silent;                /* an agent that has no link; 0: none. The pool hears of it at the next tick */

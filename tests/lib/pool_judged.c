@@ -18,6 +18,7 @@ void __wrap_book_lend(struct pool *pool, struct bidder *bidder, struct machine *
     __real_book_lend(pool, bidder, m, resources, cut);
     if (!judged) return;
     const struct offer *made = pool_offer(pool, pool_next_offer(pool) - 1);
+    before.model.borrows = made->revocable;
     enum model_verdict verdict = pool_oracle_takes(pool, &before, bidder->node.role, &made->resources);
     if (verdict == MODEL_OVER_LIMIT) pool_offer_wrong("offers_respect_limits", "an offer passes a limit of its role");
     if (verdict == MODEL_GUARANTEED)

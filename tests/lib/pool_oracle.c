@@ -32,6 +32,7 @@ static struct resources plain_free(const struct pool *pool, const struct agent *
         resources_remain(&free_now, resources_need_take(&room->need, &free_now, &kept) ? &kept : &room->need.amounts);
         resources_done(&kept);
     }
+    berths_subtract(pool, m, &(struct outlook){0}, &free_now);
     return free_now;
 }
 
@@ -72,6 +73,36 @@ static void held_add(const struct state *state, struct quota_view *v, uint32_t r
     if (place != MODEL_NONE) amount_add(&v->model.roles[place].own, r);
 }
 
+static void evictable_add(const struct state *state, struct quota_view *v, uint32_t role, const struct resources *r) {
+    int place = place_of(state, v, role);
+    if (place != MODEL_NONE) amount_add(&v->model.roles[place].evictable, r);
+}
+
+/* Returns whether the agent has any. */
+static bool borrowers_add(const struct state *state, struct quota_view *v, const struct agent *agent) {
+    bool any = false;
+    for (const struct task *task = agent_task_first(agent); task; task = agent_task_after(agent, task)) {
+        if (!task->holds || !(task->revocable || state_framework(state, task->framework)->of_batches)) continue;
+        struct resources taken = task_resources(task);
+        evictable_add(state, v, task_role(task), &taken);
+        amount_add(&v->model.free, &taken);
+        resources_done(&taken);
+        any = true;
+    }
+    return any;
+}
+
+static void berths_add(const struct pool *pool, struct quota_view *v) {
+    for (const struct queue *q = pool->berths.next; q != &pool->berths; q = q->next) {
+        const struct berth *berth = QUEUE_ENTRY(q, struct berth, in_all);
+        const struct node *leaf = berth->wish->leaf;
+        held_add(pool->view.state, v, leaf->role, &berth->need.amounts);
+        if (leaf_is_batches(leaf)) evictable_add(pool->view.state, v, leaf->role, &berth->need.amounts);
+        for (int kind = 0; !leaf_is_batches(leaf) && kind < MODEL_KINDS; kind++)
+            v->model.free.of[kind] -= amount_of(&berth->need.amounts).of[kind];
+    }
+}
+
 static void reservations_add(const struct state *state, struct quota_view *v, const struct resources *stock) {
     for (uint32_t i = 0; i < resources_count(stock); i++) {
         const struct resources_part part = resources_part(stock, i);
@@ -85,6 +116,7 @@ static void reservations_add(const struct state *state, struct quota_view *v, co
 
 static void view_of_state(const struct state *state, struct quota_view *ret) {
     ret->model.count = 0;
+    ret->model.borrows = false;
     ret->model.free = (struct model_amount){{0}};
     for (const struct role *role = NULL; (role = state_role_next(state, role ? role->number : 0));)
         (void)place_of(state, ret, role->number);
@@ -106,13 +138,18 @@ bool pool_oracle_quotas(const struct pool *pool, struct quota_view *ret) {
     for (const struct ranked *at = ranking_from(&pool->loans, 0); at; at = ranked_next(at)) {
         const struct loan *loan = RANKED_ENTRY(at, struct loan, by_number);
         held_add(state, ret, loan->role, &loan->offer.resources);
+        if (!loan->offer.revocable) continue;
+        evictable_add(state, ret, loan->role, &loan->offer.resources);
+        amount_add(&ret->model.free, &loan->offer.resources);
     }
+    berths_add(pool, ret);
     for (uint64_t number = 0; (room = slab_next(&pool->rooms, number, &number)); number++)
         held_add(state, ret, room->role, &room->need.amounts);
     for (const struct agent *a = NULL; (a = state_agent_next(state, a ? a->number : 0));) {
         if (!machine_get(pool, a->number) || !takes_tasks(pool, a)) continue;
         struct resources free_now = plain_free(pool, a);
-        if (resources_worth_offering(&free_now)) amount_add(&ret->model.free, &free_now);
+        if (borrowers_add(state, ret, a) || resources_worth_offering(&free_now))
+            amount_add(&ret->model.free, &free_now);
         resources_done(&free_now);
     }
     return true;
@@ -140,11 +177,13 @@ int pool_oracle_launch(const struct pool *pool, uint64_t number, struct err *err
 }
 
 /* Returns the part that the role may be offered. */
-static struct resources allowed_part(const struct pool *pool, uint32_t role, const struct resources *free_now) {
+static struct resources allowed_part(const struct pool *pool, uint32_t role, bool borrows,
+                                     const struct resources *free_now) {
     struct resources part = {0};
     struct quota_view v;
     resources_copy(&part, free_now);
     if (!pool_oracle_quotas(pool, &v)) return part;
+    v.model.borrows = borrows;
     const struct model_amount most = model_most(&v.model, place_of(pool->view.state, &v, role), amount_of(free_now));
     for (int kind = 0; kind < MODEL_KINDS; kind++)
         resources_cap(&part, model_kinds[kind], most.of[kind]);
@@ -154,8 +193,9 @@ static struct resources allowed_part(const struct pool *pool, uint32_t role, con
 /* The model does not know the rules for a copy that returns to its room. */
 static bool demand_allowed(const struct pool *pool, const struct demand *d) {
     struct quota_view v;
-    return !pool_oracle_quotas(pool, &v) ||
-           (!d->claim && pool_oracle_takes(pool, &v, d->wish.leaf->role, &d->shape->need.amounts) == MODEL_ALLOWED);
+    if (!pool_oracle_quotas(pool, &v)) return true;
+    v.model.borrows = leaf_is_batches(d->wish.leaf);
+    return !d->claim && pool_oracle_takes(pool, &v, d->wish.leaf->role, &d->shape->need.amounts) == MODEL_ALLOWED;
 }
 
 /* ---- who could use it ---- */
@@ -178,7 +218,7 @@ static bool bidder_could(const struct pool *pool, const struct bidder *b, const 
     if (agent_is_remote(pool->view.state, agent) && !framework_can(f, CAP_REGION_AWARE)) return false;
     if (ended && (ended >= OFFER_ENDED_MAX || ended >= places / 10)) return false;
     if (filter_holds(pool, b, machine_get(pool, agent->number), free_now)) return false;
-    struct resources part = allowed_part(pool, b->node.role, free_now);
+    struct resources part = allowed_part(pool, b->node.role, bidder_asking(pool, b) == ASKING_BORROW, free_now);
     bool could =
         resources_worth_offering(&part) &&
         (!pool->view.wanted || pool->view.wanted(pool->view.ctx, f->number, b->index, agent, &part) == ANSWER_YES);
@@ -189,7 +229,8 @@ static bool bidder_could(const struct pool *pool, const struct bidder *b, const 
 /* With `patient`, a demand that awaits the offer of a better machine passes this one over. */
 static bool services_could(const struct pool *pool, const struct services_leaf *leaf, const struct agent *agent,
                            const struct resources *free_now, bool patient) {
-    uint32_t tasks = agent->task_count + machine_get(pool, agent->number)->reservations;
+    const struct machine *m = machine_get(pool, agent->number);
+    uint32_t tasks = agent->task_count + m->reservations + m->berthed;
     if (tasks >= pool->view.places(pool->view.ctx, agent->number)) return false;
     for (const struct queue *s = leaf->shapes.next; s != &leaf->shapes; s = s->next) {
         const struct shape *shape = QUEUE_ENTRY(s, struct shape, in_turn);
@@ -267,11 +308,28 @@ static bool comes_before(const struct pool *pool, const struct node *other, cons
 
 /* ---- the verdicts ---- */
 
+static bool lacks_guarantee(const struct pool *pool, uint32_t role) {
+    struct quota_view v;
+    struct model_sums sums;
+    if (!pool_oracle_quotas(pool, &v)) return false;
+    int place = place_of(pool->view.state, &v, role);
+    for (int kind = 0; kind < MODEL_KINDS; kind++) {
+        for (int r = 0; r < v.model.count; r++)
+            v.model.roles[r].own.of[kind] -= v.model.roles[r].evictable.of[kind];
+        model_sum(&v.model, kind, &sums);
+        for (int r = place; r != MODEL_NONE; r = v.model.roles[r].parent)
+            if (sums.unmet[r] > 0) return true;
+    }
+    return false;
+}
+
 static const char *offer_fault(const struct pool *pool, const struct bidder *bidder, const struct machine *m,
                                const struct resources *offered, const struct resources *free_now) {
     const struct agent *agent = machine_agent(pool, m);
     if (!takes_tasks(pool, agent) || !resources_contains(free_now, offered)) return "that is not free";
     if (!leaf_could(pool, &bidder->node, agent, free_now, false)) return "it does not want that";
+    if (m->recalled)
+        return lacks_guarantee(pool, bidder->node.role) ? NULL : "it is not its turn, and it is owed nothing";
     if (m->holder) return m->holder == &bidder->wish ? NULL : "the agent is held for another";
     for (const struct queue *q = pool->nodes.next; !m->owed && q != &pool->nodes; q = q->next) {
         const struct node *other = QUEUE_ENTRY(q, struct node, in_all);

@@ -3,10 +3,11 @@
 
 const char *const model_kinds[MODEL_KINDS] = {"cpus", "mem", "gpus"};
 
-static void sum_with(const struct model *model, int kind, int role, int64_t more, struct model_sums *ret) {
+static void sum_with(const struct model *model, int kind, int role, int64_t more, bool firm, struct model_sums *ret) {
     ret->unmet_all = 0;
     for (int r = 0; r < model->count; r++) {
-        ret->held[r] = model->roles[r].own.of[kind] + (r == role ? more : 0);
+        ret->held[r] =
+            model->roles[r].own.of[kind] + (r == role ? more : 0) - (firm ? model->roles[r].evictable.of[kind] : 0);
         ret->unmet_below[r] = 0;
     }
     for (int r = model->count - 1; r >= 0; r--) {
@@ -19,25 +20,36 @@ static void sum_with(const struct model *model, int kind, int role, int64_t more
 }
 
 void model_sum(const struct model *model, int kind, struct model_sums *ret) {
-    sum_with(model, kind, MODEL_NONE, 0, ret);
+    sum_with(model, kind, MODEL_NONE, 0, false, ret);
 }
 
 static int64_t shortfall(int64_t needed, int64_t there) {
     return needed > there ? needed - there : 0;
 }
 
+static bool any_evictable(const struct model *model, int kind) {
+    for (int r = 0; r < model->count; r++)
+        if (model->roles[r].evictable.of[kind]) return true;
+    return false;
+}
+
 static enum model_verdict kind_judge(const struct model *model, int role, int kind, int64_t taken) {
     struct model_sums before, after;
     bool guaranteed = false;
     if (taken == 0) return MODEL_ALLOWED;
-    sum_with(model, kind, role, 0, &before);
-    sum_with(model, kind, role, taken, &after);
+    sum_with(model, kind, role, 0, false, &before);
+    sum_with(model, kind, role, taken, false, &after);
     for (int r = role; r != MODEL_NONE; r = model->roles[r].parent) {
         int64_t limit = model->roles[r].limit.of[kind];
         if (limit == MODEL_NONE) continue;
         if (after.held[r] > limit) return MODEL_OVER_LIMIT;
         guaranteed |= shortfall(after.unmet_below[r], limit - after.held[r]) >
                       shortfall(before.unmet_below[r], limit - before.held[r]);
+    }
+    if (model->borrows) return guaranteed ? MODEL_GUARANTEED : MODEL_ALLOWED;
+    if (any_evictable(model, kind)) {
+        sum_with(model, kind, role, 0, true, &before);
+        sum_with(model, kind, role, taken, true, &after);
     }
     int64_t free_now = model->free.of[kind] > taken ? model->free.of[kind] : taken; /* it may be a crumb */
     guaranteed |= shortfall(after.unmet_all, free_now - taken) > shortfall(before.unmet_all, free_now);

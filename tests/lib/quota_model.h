@@ -22,9 +22,11 @@ struct model {
     struct model_role {
         int parent; /* stands before it */
         struct model_amount guarantee, limit;
-        struct model_amount own; /* what it holds without the roles below it */
+        struct model_amount own;       /* what it holds without the roles below it */
+        struct model_amount evictable; /* the part of that which counts for limits, but not for guarantees */
     } roles[MODEL_ROLES];
-    struct model_amount free; /* on the machines that have enough for an offer */
+    struct model_amount free; /* on the machines that have enough for an offer; with all that is evictable */
+    bool borrows;             /* what is judged can be evicted */
 };
 
 struct model_sums { /* of one kind, with the roles below */

@@ -4,7 +4,7 @@ add_library(conclave_command_make STATIC ../lib/command_make.c ../lib/command_ra
 target_link_libraries(conclave_command_make PUBLIC conclave_core)
 target_include_directories(conclave_command_make PUBLIC ../lib)
 add_library(conclave_state_world STATIC ../lib/state_world.c ../lib/planner_rig.c ../lib/pool_oracle.c ../lib/pool_players.c
-  ../lib/quota_model.c)
+  ../lib/quota_model.c ../lib/batch_rig.c)
 target_link_libraries(conclave_state_world PUBLIC conclave_command_make PkgConfig::CMOCKA)
 
 conclave_test(test_tables SOURCES test_tables.c LIBS conclave_base)
@@ -19,7 +19,7 @@ conclave_test(test_levels SOURCES test_levels.c ../../src/scheduler/state/level.
 target_compile_definitions(test_levels PRIVATE CONCLAVE_LEVEL_MAX=3)
 conclave_test(test_obligations SOURCES test_obligations.c LIBS conclave_state_world)
 conclave_test(test_obligations_world SOURCES test_obligations_world.c LIBS conclave_state_world)
-foreach(name IN ITEMS shares offers copies quota reserved)
+foreach(name IN ITEMS shares offers copies quota reserved batches gangs lending)
   # The oracle judges each offer, from between serve.c and the book.
   conclave_test(test_pool_${name} SOURCES test_pool_${name}.c ../lib/pool_judged.c LIBS conclave_state_world)
   target_link_options(test_pool_${name} PRIVATE "LINKER:--wrap=book_lend")

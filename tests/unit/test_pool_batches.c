@@ -1,0 +1,238 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The queue and the pool place the tasks of batches. The oracle judges each tick besides. */
+#include "../lib/cmocka_all.h"
+
+#include <stdio.h>
+
+#include "batch_rig.h"
+#include "scheduler/pool/private.h"
+
+static struct batch_rig b;
+
+static int end(void **unused) {
+    (void)unused;
+    batch_rig_close(&b);
+    return 0;
+}
+
+static void an_array_fills_the_cluster_in_one_command_and_runs_each_index_once(void **unused) {
+    (void)unused;
+    batch_rig_open(&b, 3, 4);
+    const struct batch *batch = batch_rig_put(&b, "*", RUNS(100, 1) TIMES(100));
+    uint64_t commands = b.rig.commands;
+    batch_rig_run(&b, RIG_TICK_MS);
+    assert_int_equal(b.rig.commands, commands + 1);
+    for (; batch_waiting(batch) > 0; batch_rig_run(&b, RIG_TICK_MS))
+        assert_int_equal(batch->running, 12);
+    batch_rig_run(&b, SECOND);
+    assert_int_equal(batch_phase(batch), BATCH_SUCCEEDED);
+    assert_int_equal(batch_queue_grants(b.rig.queue), 100);
+    assert_int_equal(batch_queue_count(b.rig.queue), 0);
+}
+
+static void a_new_leader_after_each_command_starts_nothing_twice(void **unused) {
+    (void)unused;
+    batch_rig_open(&b, 2, 4);
+    b.rig.forgetful = true;
+    const struct batch *batch = batch_rig_put(&b, "*", RUNS(100, 1) TIMES(40));
+    batch_rig_run(&b, 3 * SECOND);
+    assert_int_equal(batch->succeeded, 40);
+    assert_int_equal(batch->launches, 40);
+}
+
+static void priority_comes_first_and_then_age(void **unused) {
+    (void)unused;
+    batch_rig_open(&b, 1, 8);
+    const struct batch *old = batch_rig_put(&b, "*", RUNS(ever, 2) TIMES(2));
+    const struct batch *young = batch_rig_put(&b, "*", RUNS(ever, 1) TIMES(9));
+    const struct batch *youngest = batch_rig_put(&b, "*", RUNS(ever, 1) TIMES(9));
+    const struct batch *urgent = batch_rig_put(&b, "*", RUNS(ever, 1) TIMES(3) ",'priority':1");
+    batch_rig_run(&b, RIG_TICK_MS);
+    assert_int_equal(urgent->running, 3);
+    assert_int_equal(old->running, 2);
+    assert_int_equal(young->running, 1);
+    assert_int_equal(youngest->running, 0);
+}
+
+static void roles_share_whatever_their_priorities_are(void **unused) {
+    (void)unused;
+    batch_rig_open(&b, 3, 4);
+    const struct batch *first = batch_rig_put(&b, "a", RUNS(200, 1) TIMES(1000000) ",'priority':9");
+    batch_rig_run(&b, SECOND);
+    const struct batch *second = batch_rig_put(&b, "b", RUNS(200, 1) TIMES(1000000));
+    const struct player *third =
+        players_add(&b.players, (struct player){.role = "c", .task = {.cpus = 1, .mem = 128}, .run_ms = 300});
+    batch_rig_run(&b, 2 * SECOND);
+    assert_in_range(first->running, 3, 5);
+    assert_in_range(second->running, 3, 5);
+    assert_in_range(third->launched, 12, 40);
+    assert_int_equal(second->evictions, 0);
+}
+
+static void tasks_without_a_size_spread_and_others_are_packed(void **unused) {
+    (void)unused;
+    batch_rig_open(&b, 3, 8);
+    const struct batch *sized = batch_rig_put(&b, "*", RUNS(ever, 1) TIMES(3));
+    batch_rig_run(&b, RIG_TICK_MS);
+    assert_int_equal(batch_rig_tasks_on(&b, sized, 1), 3);
+    const struct batch *unsized = batch_rig_put(&b, "*", "'spec':{'command':'ever'}" TIMES(30));
+    batch_rig_run(&b, RIG_TICK_MS);
+    for (uint32_t agent = 1; agent <= 3; agent++)
+        assert_in_range(batch_rig_tasks_on(&b, unsized, agent), 8, 11);
+}
+
+static void each_bound_on_the_number_holds(void **unused) {
+    (void)unused;
+    batch_rig_open(&b, 2, 16);
+    b.rig.tasks_max = 8;
+    batch_rig_quota(&b, "limited", NULL, "cpus:2");
+    const struct batch *few = batch_rig_put(&b, "*", RUNS(ever, 1) TIMES(99) ",'max_running':3");
+    const struct batch *apart = batch_rig_put(&b, "*", "'spec':{'command':'ever','max_per_machine':2}" TIMES(99));
+    const struct batch *limited = batch_rig_put(&b, "limited", RUNS(ever, 1) TIMES(99));
+    batch_rig_run(&b, SECOND);
+    const struct batch *rest = batch_rig_put(&b, "*", RUNS(ever, 1) TIMES(99));
+    batch_rig_run(&b, SECOND);
+    assert_int_equal(few->running, 3);
+    assert_int_equal(apart->running, 4);
+    assert_int_equal(limited->running, 2);
+    assert_int_equal(rest->running, 7);
+    assert_int_equal(batch_queue_grants(b.rig.queue), 16);
+}
+
+static void a_batch_that_no_machine_takes_holds_up_no_other(void **unused) {
+    (void)unused;
+    char members[256];
+    batch_rig_open(&b, 2, 4);
+    (void)snprintf(members, sizeof members, "'spec':{'command':'ever','constraints':['node.id==%s']}" TIMES(5),
+                   state_agent(b.rig.w.state, 2)->id);
+    const struct batch *confined =
+        batch_rig_put(&b, "*", "'spec':{'command':'ever','image':'busybox','confined':true}");
+    const struct batch *bound = batch_rig_put(&b, "*", members);
+    const struct batch *plain = batch_rig_put(&b, "*", "'spec':{'command':'ever'}");
+    batch_rig_run(&b, SECOND);
+    assert_int_equal(confined->launches, 0);
+    assert_int_equal(batch_rig_tasks_on(&b, bound, 2), 5);
+    assert_int_equal(plain->running, 1);
+}
+
+static void a_batch_waits_for_the_key_of_its_secrets(void **unused) {
+    (void)unused;
+    batch_rig_open(&b, 1, 4);
+    b.rig.keyless = true;
+    const struct batch *batch = batch_rig_put(&b, "*", RUNS(ever, 1));
+    batch_rig_run(&b, 2 * SECOND);
+    assert_int_equal(batch->launches, 0);
+    b.rig.keyless = false;
+    batch_rig_await(&b, batch, 2 * SECOND);
+}
+
+static void dependents_follow_without_any_poll(void **unused) {
+    (void)unused;
+    batch_rig_open(&b, 2, 8);
+    const struct batch *first = batch_rig_put(&b, "*", RUNS(200, 1) TIMES(8) ",'max_running':2");
+    const struct batch *by_index =
+        batch_rig_put(&b, "*", RUNS(ever, 1) TIMES(8) ",'after':[{'batch':1,'condition':'SAME_INDEX'}]");
+    const struct batch *failing =
+        batch_rig_put(&b, "*", RUNS(exit, 1) ",'after':[{'batch':1,'condition':'SUCCEEDED'}]");
+    const struct batch *in_vain =
+        batch_rig_put(&b, "*", RUNS(ever, 1) ",'after':[{'batch':3,'condition':'SUCCEEDED'}]");
+    for (unsigned tick = 0; tick < 60; tick++, batch_rig_run(&b, RIG_TICK_MS)) {
+        assert_int_equal(by_index->running, first->succeeded);
+        assert_int_equal(failing->launches, first->succeeded == 8);
+    }
+    assert_int_equal(in_vain->broken_by, failing->number);
+}
+
+static void a_large_batch_is_cancelled_and_removed_in_sweeps(void **unused) {
+    (void)unused;
+    batch_rig_open(&b, 20, 100);
+    const struct batch *batch = batch_rig_put(&b, "*", RUNS(ever, 1) TIMES(1000000));
+    batch_rig_run(&b, RIG_TICK_MS);
+    assert_int_equal(batch->running, 2000);
+    batch_rig_change(&b, batch, "cancel");
+    batch_rig_run(&b, 2 * SECOND);
+    assert_int_equal(batch_phase(batch), BATCH_CANCELLED);
+    batch_rig_change(&b, batch, "remove");
+    batch_rig_run(&b, SECOND);
+    assert_int_equal(state_batch_count(b.rig.w.state), 0);
+    assert_int_equal(batch_queue_count(b.rig.queue), 0);
+}
+
+static void refused_launches_are_repeated_ever_more_slowly(void **unused) {
+    (void)unused;
+    Conclave__Log__Config config = CONCLAVE__LOG__CONFIG__INIT;
+    batch_rig_open(&b, 10, 1000);
+    config.has_framework_bytes = true;
+    config.framework_bytes = 1u << 20;
+    assert_int_equal(rig_apply(&b.rig, make_config(&config)), OUTCOME_OK);
+    const struct batch *batch =
+        batch_rig_put(&b, "*", "'spec':{'command':'ever','resources':'cpus:0.5;mem:1'}" TIMES(20000));
+    batch_rig_run(&b, 8 * SECOND);
+    assert_in_range(batch->running, 1, 19999);
+    uint64_t commands = b.rig.commands;
+    batch_rig_run(&b, 13 * SECOND);
+    assert_in_range(b.rig.commands - commands, 1, 3);
+}
+
+static void a_broken_machine_does_not_eat_the_array(void **unused) {
+    (void)unused;
+    batch_rig_open(&b, 3, 2);
+    b.broken = 1;
+    const struct batch *batch = batch_rig_put(&b, "*", RUNS(20000, 1) TIMES(1000));
+    batch_rig_run(&b, 60 * SECOND);
+    assert_in_range(batch->failed, 5, 12);
+    assert_int_equal(batch_queue_shunned(b.rig.queue, batch->number, 0), 1);
+    const struct batch *other = batch_rig_put(&b, "*", RUNS(20000, 1));
+    batch_rig_await(&b, other, RIG_TICK_MS);
+    b.broken = 0;
+    batch_rig_run(&b, 110 * SECOND);
+    assert_int_equal(batch_rig_tasks_on(&b, batch, 1), 2);
+}
+
+static void a_batch_that_fails_everywhere_is_not_slowed(void **unused) {
+    (void)unused;
+    batch_rig_open(&b, 3, 2);
+    const struct batch *batch = batch_rig_put(&b, "*", RUNS(exit, 1) TIMES(120));
+    batch_rig_run(&b, 21 * RIG_TICK_MS);
+    assert_int_equal(batch->failed, 120);
+}
+
+static void thousands_of_waiting_batches_add_no_work(void **unused) {
+    (void)unused;
+    char members[128];
+    batch_rig_open(&b, 10, 1);
+    for (unsigned i = 0; i < 2000; i++) {
+        (void)snprintf(members, sizeof members, "'spec':{'command':'ever','resources':'cpus:2;mem:%u'}", 100 + i);
+        (void)batch_rig_put(&b, "*", members);
+    }
+    for (unsigned i = 0; i < 2000; i++)
+        (void)batch_rig_put(&b, "*", RUNS(50, 1));
+    batch_rig_run(&b, SECOND);
+    struct pool *pool = b.rig.pool;
+    struct services_leaf *leaf = services_get(pool, state_batch(b.rig.w.state, 1)->framework);
+    assert_int_equal(leaf->waiting.count, 2001);
+    assert_int_equal(state_batch(b.rig.w.state, 2050)->succeeded, 1);
+    pool->work = 0;
+    assert_non_null(precedence_next(pool, leaf, NULL, &(struct resources_size){{1500, 777000, 0}}));
+    assert_int_equal(-pool->work, WORK_LOOK);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(an_array_fills_the_cluster_in_one_command_and_runs_each_index_once, end),
+        cmocka_unit_test_teardown(a_new_leader_after_each_command_starts_nothing_twice, end),
+        cmocka_unit_test_teardown(priority_comes_first_and_then_age, end),
+        cmocka_unit_test_teardown(roles_share_whatever_their_priorities_are, end),
+        cmocka_unit_test_teardown(tasks_without_a_size_spread_and_others_are_packed, end),
+        cmocka_unit_test_teardown(each_bound_on_the_number_holds, end),
+        cmocka_unit_test_teardown(a_batch_that_no_machine_takes_holds_up_no_other, end),
+        cmocka_unit_test_teardown(a_batch_waits_for_the_key_of_its_secrets, end),
+        cmocka_unit_test_teardown(dependents_follow_without_any_poll, end),
+        cmocka_unit_test_teardown(a_large_batch_is_cancelled_and_removed_in_sweeps, end),
+        cmocka_unit_test_teardown(refused_launches_are_repeated_ever_more_slowly, end),
+        cmocka_unit_test_teardown(a_broken_machine_does_not_eat_the_array, end),
+        cmocka_unit_test_teardown(a_batch_that_fails_everywhere_is_not_slowed, end),
+        cmocka_unit_test_teardown(thousands_of_waiting_batches_add_no_work, end),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
