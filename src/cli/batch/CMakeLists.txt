@@ -1,1 +1,1 @@
-conclave_directory(conclave_cli_batch LIBS conclave_cli_task conclave_core)
+conclave_directory(conclave_cli_batch LIBS conclave_cli_slurm conclave_cli_task conclave_core)

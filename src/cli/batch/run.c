@@ -10,13 +10,15 @@
 #include "cli/batch/wait.h"
 #include "cli/service/flags.h"
 #include "cli/service/role_hints.h"
+#include "cli/slurm/script.h"
 #include "cli/term/interrupt.h"
 #include "compose/batch.h"
 #include "compose/batch_array.h"
 #include "compose/duration.h"
 #include "scheduler/state/batches/batches.h"
 
-#define ARRAY_BYTES 100000
+#define ARRAY_BYTES        100000
+#define SCRIPT_WORDS_BYTES (64u << 20)
 
 struct run {
     struct batch_client client;
@@ -70,6 +72,31 @@ static bool run_read(struct run *r, int argc, char **argv, int *ret_exit) {
     r->flags.words = argv + rest;
     r->flags.word_count = (size_t)(argc - rest);
     return true;
+}
+
+/* If the command is a script for Slurm, this reads the command line again, behind the flags that the script has. */
+static bool script_read(struct run *r, int argc, char **argv, int *ret_exit) {
+    static struct arena words; /* they live as long as those of main */
+    const struct service_flags *f = &r->flags;
+    const struct slurm_given given = {.name = r->batch.name,
+                                      .array = r->array,
+                                      .cpus = f->resources.cpus,
+                                      .gang = r->gang,
+                                      .lines = r->lines_path,
+                                      .mem = f->resources.mem,
+                                      .resources = f->resources.all,
+                                      .after = r->after[AFTER(SUCCEEDED)].count || r->after[AFTER(ENDED)].count ||
+                                               r->after[AFTER(SAME_INDEX)].count,
+                                      .workdir = service_flags_last(f, "workdir,w"),
+                                      .image = service_flags_last(f, "image"),
+                                      .user = service_flags_last(f, "user,u")};
+    struct slurm_command line = {argc, argv};
+    arena_init(&words, SCRIPT_WORDS_BYTES);
+    int rc = slurm_command_rewrite(&line, argc - (int)f->word_count, &given, &words, &r->client.err);
+    if (rc == 0 && line.argv == argv) return true;
+    *ret_exit = batch_client_end(&r->client, rc);
+    memset(r, 0, sizeof *r);
+    return rc == 0 && run_read(r, line.argc, line.argv, ret_exit);
 }
 
 /* ---- from flags to terms ---- */
@@ -282,7 +309,7 @@ int batch_run_main(int argc, char **argv) {
     static struct run r;
     struct batch_client *c = &r.client;
     int rc;
-    if (!run_read(&r, argc, argv, &rc)) return rc;
+    if (!run_read(&r, argc, argv, &rc) || !script_read(&r, argc, argv, &rc)) return rc;
     rc = terms_make(&r, &c->arena, &c->err) ? usage_error(&c->err) : terms_complete(&r);
     if (rc == 0) rc = run_submit(&r);
     buf_done(&r.lines.text);

@@ -1,0 +1,313 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/slurm/job.h"
+
+#include <inttypes.h>
+#include <strings.h>
+
+#include "base/check.h"
+#include "base/number.h"
+#include "cli/slurm/directives.h"
+#include "cli/slurm/values.h"
+#include "compose/batch_array.h"
+#include "scheduler/state/batches/terms.h"
+
+#define ARENA_BYTES      (16u << 20)
+#define USUAL_MB_PER_CPU 1024
+
+struct job {
+    struct directive of[SBATCH_OPTIONS];
+    const struct slurm_caller *caller;
+    struct arena arena;
+    struct buf *flags, *notes;
+    struct err *err;
+    int rc; /* of the first error */
+};
+
+/* Of the nodes that the script asks for, and of their tasks, so many fall to one task of the batch. */
+struct shape {
+    uint64_t members, nodes, tasks;
+};
+
+__attribute__((format(printf, 2, 3))) static void flag(const struct job *j, const char *fmt, ...) {
+    va_list ap;
+    va_start(ap, fmt);
+    (void)buf_vprintf(j->flags, fmt, ap);
+    va_end(ap);
+    (void)buf_append_byte(j->flags, '\0');
+}
+
+static void number_export(const struct job *j, const char *name, uint64_t value) {
+    flag(j, "--env=SLURM_%s=%" PRIu64, name, value);
+}
+
+static void note(const struct job *j, enum sbatch_option option, const char *text) {
+    const struct directive *d = &j->of[option];
+    (void)buf_printf(j->notes, "%u: --%s=%.60s: %s\n", d->line, d->name, d->value, text);
+}
+
+static void refuse(struct job *j, enum sbatch_option option, const char *text) {
+    const struct directive *d = &j->of[option];
+    if (j->rc == 0) j->rc = err_set(j->err, ERR_INVALID, "%u: --%s=%.40s: %s", d->line, d->name, d->value, text);
+}
+
+/* Returns a copy of the value for strsep, or NULL. */
+static char *list_of(struct job *j, enum sbatch_option option) {
+    const char *value = j->of[option].value;
+    char *copy = value ? arena_strndup(&j->arena, value, strlen(value)) : NULL;
+    CHECK(copy || !value);
+    return copy;
+}
+
+/* ---- resources ---- */
+
+static uint64_t share(uint64_t whole, uint64_t parts) {
+    return (whole + parts - 1) / parts;
+}
+
+/* Of a range of nodes, the least is taken. */
+static uint64_t count_of(struct job *j, enum sbatch_option option, uint64_t usual) {
+    const char *value = j->of[option].value;
+    uint64_t count = 0;
+    if (!value) return usual;
+    size_t len = strcspn(value, option == SBATCH_NODES ? "-" : "");
+    if (number_parse(value, len, SLURM_COUNT_MAX, &count) && count) return count;
+    refuse(j, option, "give a whole number from 1 to 10000");
+    return 1;
+}
+
+/* Slurm runs a script once, however many nodes it has. A gang would run it on each, so the user must ask for that. */
+static struct shape shape_of(struct job *j) {
+    const uint64_t gang = j->caller->given.gang, members = gang ? gang : 1;
+    const uint64_t nodes = count_of(j, SBATCH_NODES, members), each = count_of(j, SBATCH_NTASKS_PER_NODE, 1);
+    const uint64_t tasks = count_of(j, SBATCH_NTASKS, (gang ? gang : nodes) * each);
+    if (nodes > 1 && !gang)
+        note(j, SBATCH_NODES,
+             "one machine must have room for all of it; --gang N runs the whole script N times instead");
+    number_export(j, "JOB_NUM_NODES", members);
+    number_export(j, "NNODES", members);
+    number_export(j, "NTASKS", tasks);
+    number_export(j, "NPROCS", tasks);
+    number_export(j, "TASKS_PER_NODE", share(tasks, members));
+    if (j->of[SBATCH_NTASKS_PER_NODE].value) number_export(j, "NTASKS_PER_NODE", share(tasks, members));
+    return (struct shape){members, gang ? 1 : nodes, share(tasks, members)};
+}
+
+/* The items are [TYPE:]COUNT, and those of --gres NAME[:TYPE][:COUNT]. */
+static uint64_t gpus_in(struct job *j, enum sbatch_option option) {
+    uint64_t sum = 0;
+    for (char *rest = list_of(j, option), *item; (item = strsep(&rest, ","));) {
+        if (option == SBATCH_GRES && strcmp(strsep(&item, ":"), "gpu") != 0) {
+            note(j, option, "only gpu has a meaning here; --resources asks for whatever agents declare");
+            continue;
+        }
+        const char *colon = item ? strrchr(item, ':') : NULL, *last = colon ? colon + 1 : item ? item : "1";
+        uint64_t count = 1;
+        bool counted = number_parse(last, strlen(last), UINT32_MAX, &count);
+        sum += count;
+        if (sum > SLURM_COUNT_MAX || (!counted && (colon || option != SBATCH_GRES)))
+            refuse(j, option, "it must end with a number of GPUs");
+        else if (colon || !counted)
+            note(j, option, "the type of GPU has no meaning here; --constraint chooses machines");
+    }
+    return j->rc ? 0 : sum;
+}
+
+static uint64_t gpus_of(struct job *j, struct shape shape) {
+    const uint64_t asked[] = {gpus_in(j, SBATCH_GRES) * shape.nodes, gpus_in(j, SBATCH_GPUS_PER_NODE) * shape.nodes,
+                              gpus_in(j, SBATCH_GPUS_PER_TASK) * shape.tasks,
+                              share(gpus_in(j, SBATCH_GPUS), shape.members)};
+    uint64_t most = 0;
+    for (size_t i = 0; i < sizeof asked / sizeof *asked; i++)
+        if (asked[i] > most) most = asked[i];
+    return most;
+}
+
+/* Scripts start as many threads as these variables say, so they follow the command line too. */
+static uint64_t cpus_of(struct job *j, struct shape shape, uint64_t gpus) {
+    const char *given = j->caller->given.cpus;
+    uint64_t cpus = count_of(j, SBATCH_CPUS_PER_GPU, 0) * gpus;
+    if (!cpus) cpus = count_of(j, SBATCH_CPUS_PER_TASK, 1) * shape.tasks;
+    if (given && (!number_parse(given, strcspn(given, "."), SLURM_COUNT_MAX, &cpus) || !cpus)) cpus = 1;
+    number_export(j, "CPUS_PER_TASK", share(cpus, shape.tasks));
+    number_export(j, "CPUS_ON_NODE", cpus);
+    number_export(j, "JOB_CPUS_PER_NODE", cpus);
+    return cpus;
+}
+
+static uint64_t megabytes_of(struct job *j, struct shape shape, uint64_t cpus, uint64_t gpus) {
+    const struct {
+        enum sbatch_option option;
+        const char *variable;
+        uint64_t times;
+    } ways[] = {{SBATCH_MEM, "MEM_PER_NODE", shape.nodes},
+                {SBATCH_MEM_PER_CPU, "MEM_PER_CPU", cpus},
+                {SBATCH_MEM_PER_GPU, "MEM_PER_GPU", gpus}};
+    uint64_t all = 0;
+    for (size_t i = 0; i < sizeof ways / sizeof *ways; i++) {
+        enum sbatch_option option = ways[i].option;
+        uint64_t each = 0;
+        if (!j->of[option].value) continue;
+        if (all) refuse(j, option, "give only one of --mem, --mem-per-cpu and --mem-per-gpu");
+        if (!slurm_megabytes(j->of[option].value, &each) || __builtin_mul_overflow(each, ways[i].times, &all))
+            refuse(j, option, "give a whole number of MB, or one with K, M, G or T, up to 16T");
+        else if (!all)
+            note(j, option, "this names no amount, so it gets 1 GB for each processor; --mem gives another");
+        else
+            number_export(j, ways[i].variable, each);
+    }
+    return all ? all : cpus * USUAL_MB_PER_CPU;
+}
+
+static void resources_flags(struct job *j) {
+    const struct shape shape = shape_of(j);
+    const uint64_t gpus = gpus_of(j, shape), cpus = cpus_of(j, shape, gpus);
+    if (j->caller->given.resources) return;
+    flag(j, "--cpus=%" PRIu64, cpus);
+    if (!j->caller->given.mem) flag(j, "--mem=%" PRIu64, megabytes_of(j, shape, cpus, gpus));
+    if (gpus) flag(j, "--gpus=%" PRIu64, gpus);
+}
+
+/* ---- which tasks, when and where ---- */
+
+/* Returns whether the script is to see an array. Lines of input are one, whose end only the wrapper knows. */
+static bool array_flags(struct job *j) {
+    const struct slurm_given *given = &j->caller->given;
+    const char *array = given->lines ? "1" : given->array ? given->array : j->of[SBATCH_ARRAY].value;
+    const bool own = !given->lines && !given->array;
+    Conclave__Batches__Terms terms = CONCLAVE__BATCHES__TERMS__INIT;
+    struct err why;
+    if (!array) return false;
+    if (own && given->gang) refuse(j, SBATCH_ARRAY, "an array cannot be a gang: leave out this line, or --gang");
+    if (batch_array_read(array, &j->arena, &terms, &why)) {
+        if (own) refuse(j, SBATCH_ARRAY, why.text);
+        return false;
+    }
+    const Conclave__Batches__Indices *end = terms.array[terms.n_array - 1];
+    const uint32_t step = end->step ? end->step : 1;
+    if (own) flag(j, "--array=%.*s", (int)strcspn(array, "%"), array);
+    if (own && terms.max_running) flag(j, "--max-running=%" PRIu32, terms.max_running);
+    number_export(j, "ARRAY_TASK_MIN", terms.array[0]->first);
+    if (!given->lines) number_export(j, "ARRAY_TASK_MAX", end->last - (end->last - end->first) % step);
+    number_export(j, "ARRAY_TASK_STEP", terms.n_array == 1 ? step : 1);
+    return true;
+}
+
+/* What cannot be kept is an error and no note, because the script would run too early. */
+static void dependency_flags(struct job *j) {
+    const char *name = "after-ended"; /* of a number alone */
+    for (char *rest = list_of(j, SBATCH_DEPENDENCY), *word; (word = strsep(&rest, ",:"));) {
+        uint64_t batch;
+        if (rest && strcmp(word, "afterok") == 0)
+            name = "after";
+        else if (rest && strcmp(word, "afterany") == 0)
+            name = "after-ended";
+        else if (rest && strcmp(word, "aftercorr") == 0)
+            name = "after-index";
+        else if (number_parse(word, strlen(word), UINT64_MAX, &batch))
+            flag(j, "--%s=%" PRIu64, name, batch);
+        else
+            refuse(j, SBATCH_DEPENDENCY,
+                   "give afterok, afterany or aftercorr with numbers of batches, as in afterok:7:8");
+    }
+}
+
+static void order_flags(struct job *j) {
+    const char *time = j->of[SBATCH_TIME].value, *nice = j->of[SBATCH_NICE].value;
+    uint64_t minutes = 0, size = 100;
+    if (time && (!slurm_minutes(time, &minutes) || minutes > BATCH_TIME_MAX_MS / 60000))
+        refuse(j, SBATCH_TIME, "give MINUTES, HOURS:MINUTES:SECONDS or DAYS-HOURS:MINUTES, up to 365 days");
+    if (minutes) flag(j, "--time=%" PRIu64 "m", minutes);
+    if (j->of[SBATCH_HOLD].value) flag(j, "--hold");
+    if (!j->caller->given.after) dependency_flags(j);
+    if (!nice) return;
+    const char *digits = nice + (*nice == '-');
+    if (*nice && !number_parse(digits, strlen(digits), INT32_MAX, &size)) refuse(j, SBATCH_NICE, "give a whole number");
+    flag(j, "--priority=%s%" PRIu64, digits == nice ? "-" : "", size < BATCH_PRIORITY_MAX ? size : BATCH_PRIORITY_MAX);
+}
+
+static void host_flags(struct job *j, enum sbatch_option option, const char *relation, unsigned max,
+                       const char *otherwise) {
+    struct buf names;
+    if (!j->of[option].value) return;
+    buf_init(&names, SLURM_SCRIPT_MAX);
+    bool known = slurm_hosts(j->of[option].value, max, &names);
+    if (!known) note(j, option, otherwise);
+    for (size_t at = 0; known && at < names.len; at += strlen((const char *)names.data + at) + 1)
+        flag(j, "--constraint=node.hostname %s %s", relation, (const char *)names.data + at);
+    buf_done(&names);
+}
+
+/* ---- what the script finds ---- */
+
+static void variable_pass(const struct job *j, const char *name) {
+    const char *value = j->caller->variable(name);
+    if (value) flag(j, "--env=%s=%s", name, value);
+}
+
+/* Slurm passes all variables on. Here they would stay in the log, with every token among them. */
+static void export_flags(struct job *j) {
+    static const char *const usual[] = {"PATH",       "HOME",        "LANG",         "LD_LIBRARY_PATH",
+                                        "PYTHONPATH", "VIRTUAL_ENV", "CONDA_PREFIX", "MODULEPATH"};
+    char *rest = list_of(j, SBATCH_EXPORT);
+    bool all = !rest || strcasecmp(rest, "ALL") == 0 || strncasecmp(rest, "ALL,", 4) == 0;
+    bool at_home = !j->caller->given.image && !j->caller->given.user;
+    for (size_t i = 0; all && at_home && i < sizeof usual / sizeof *usual; i++)
+        variable_pass(j, usual[i]);
+    for (const char *item; (item = strsep(&rest, ","));) {
+        if (strcasecmp(item, "ALL") == 0)
+            note(j, SBATCH_EXPORT, "ALL means only HOME, LANG and search paths here; -e NAME passes another variable");
+        else if (*item == '=')
+            refuse(j, SBATCH_EXPORT, "a variable has no name");
+        else if (strchr(item, '='))
+            flag(j, "--env=%s", item);
+        else if (strcasecmp(item, "NONE") != 0 && strcasecmp(item, "NIL") != 0)
+            variable_pass(j, item);
+    }
+}
+
+/* A directory that was asked for must exist. The caller's own need not, so the wrapper enters that one. */
+static void file_flags(struct job *j, bool array) {
+    const char *here = j->caller->directory, *dir = j->of[SBATCH_CHDIR].value, *mode = j->of[SBATCH_OPEN_MODE].value;
+    const char *output = j->of[SBATCH_OUTPUT].value, *usual = array ? "slurm-%A_%a.out" : "slurm-%j.out";
+    flag(j, "--env=SLURM_SUBMIT_DIR=%s", here);
+    if (dir && *dir == '/')
+        flag(j, "--workdir=%s", dir);
+    else if (dir)
+        flag(j, "--workdir=%s/%s", here, dir);
+    else if (!j->caller->given.workdir)
+        flag(j, "--env=SLURM_WRAP_DIR=%s", here);
+    /* A file in a container would end with it. */
+    if (output || !j->caller->given.image) flag(j, "--env=SLURM_WRAP_OUTPUT=%s", output ? output : usual);
+    if (j->of[SBATCH_ERROR].value) flag(j, "--env=SLURM_WRAP_ERROR=%s", j->of[SBATCH_ERROR].value);
+    if (j->of[SBATCH_INPUT].value) flag(j, "--env=SLURM_WRAP_INPUT=%s", j->of[SBATCH_INPUT].value);
+    if (mode && strcasecmp(mode, "append") == 0)
+        flag(j, "--env=SLURM_WRAP_APPEND=1");
+    else if (mode && strcasecmp(mode, "truncate") != 0)
+        refuse(j, SBATCH_OPEN_MODE, "give append or truncate");
+}
+
+static void name_flags(const struct job *j) {
+    const char *name = j->of[SBATCH_JOB_NAME].value ? j->of[SBATCH_JOB_NAME].value : j->caller->file;
+    if (!j->caller->given.name) flag(j, "--name=%s", name);
+    flag(j, "--env=SLURM_JOB_NAME=%s", j->caller->given.name ? j->caller->given.name : name);
+}
+
+int slurm_job_flags(const char *text, const struct slurm_caller *caller, struct buf *flags, struct buf *notes,
+                    struct err *err) {
+    struct job j = {.caller = caller, .flags = flags, .notes = notes, .err = err};
+    arena_init(&j.arena, ARENA_BYTES);
+    j.rc = directives_read(text, &j.arena, j.of, notes, err);
+    if (j.rc == 0) {
+        name_flags(&j);
+        export_flags(&j);
+        resources_flags(&j);
+        order_flags(&j);
+        host_flags(&j, SBATCH_NODELIST, "==", 1,
+                   "only a single name has a meaning here; --constraint chooses machines");
+        host_flags(&j, SBATCH_EXCLUDE, "!=", SPEC_CONSTRAINTS_MAX,
+                   "only up to 16 names have a meaning here; --constraint chooses machines");
+        file_flags(&j, array_flags(&j));
+    }
+    arena_done(&j.arena);
+    return j.rc;
+}

@@ -1,0 +1,137 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/slurm/script.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/saved_text.h"
+#include "cli/slurm/directives.h"
+#include "cli/term/plain.h"
+#include "wire/utf8.h"
+
+#define HEAD_BYTES (1u << 17) /* of a file, in which #SBATCH is looked for */
+#define TEXT_BYTES (1u << 20)
+
+#define SHELL_TEXT(name, file)                                                                                         \
+    __asm__(".pushsection .rodata\n.global " #name "\n" #name ":\n.incbin \"" SLURM_DIR "/" file                       \
+            "\"\n.byte 0\n.popsection");                                                                               \
+    extern const char name[]
+SHELL_TEXT(slurm_wrapper_text, "wrapper.sh");
+SHELL_TEXT(slurm_srun_text, "srun.sh");
+
+/* False: it is no script for Slurm, and so a command as any other. */
+static bool script_read(const char *path, struct buf *ret) {
+    struct stat about;
+    struct err ignored;
+    FILE *file = stat(path, &about) == 0 && S_ISREG(about.st_mode) ? fopen(path, "re") : NULL;
+    if (!file) return false;
+    uint8_t *room = buf_reserve(ret, HEAD_BYTES);
+    CHECK(room);
+    ret->len = fread(room, 1, HEAD_BYTES, file);
+    bool failed = ferror(file);
+    (void)fclose(file);
+    if (failed || saved_text_clean(ret, &ignored) || buf_append_byte(ret, '\0')) return false;
+    return directives_present((const char *)ret->data, ret->len);
+}
+
+static int script_check(const char *text, struct err *err) {
+    unsigned line = 1;
+    for (const char *at = text; *at; line++) {
+        size_t len = strcspn(at, "\n");
+        const char *next = at + len + (at[len] != '\0');
+        if (next - text > SLURM_SCRIPT_MAX)
+            return err_set(err, ERR_INVALID, "%u: a script has at most 16 KiB: move the rest to a file that it calls",
+                           line);
+        if (!utf8_text_valid((const uint8_t *)at, len))
+            return err_set(err, ERR_INVALID, "%u: this is no UTF-8: save the script in that encoding", line);
+        at = next;
+    }
+    return 0;
+}
+
+/* Comments and indentation would be sent with every task. */
+static void shell_add(struct buf *flags, const char *variable, const char *text) {
+    (void)buf_printf(flags, "--env=%s=", variable);
+    while (*(text += strspn(text, " \n"))) {
+        int len = (int)strcspn(text, "\n");
+        if (*text != '#') (void)buf_printf(flags, "%.*s\n", len, text);
+        text += len;
+    }
+    (void)buf_append_byte(flags, '\0');
+}
+
+static void notes_print(const char *path, const struct buf *notes) {
+    for (size_t at = 0; at < notes->len;) {
+        char *note = (char *)notes->data + at, *end = memchr(note, '\n', notes->len - at);
+        if (!end) return;
+        *end = '\0';
+        text_plain(note);
+        fprintf(stderr, "conclave: note: %s:%s\n", path, note);
+        at += (size_t)(end - note) + 1;
+    }
+}
+
+static int flags_make(const char *path, const char *text, const struct slurm_given *given, struct buf *flags,
+                      struct err *err) {
+    char directory[PATH_MAX], host[HOST_NAME_MAX + 1] = "";
+    const char *slash = strrchr(path, '/');
+    const struct slurm_caller caller = {slash ? slash + 1 : path, directory, *given, getenv};
+    struct buf notes;
+    struct err why;
+    if (!getcwd(directory, sizeof directory))
+        return err_set(err, ERR_INVALID,
+                       "the current directory is gone, and the script would run in it: enter another");
+    buf_init(&notes, TEXT_BYTES);
+    bool wrong = script_check(text, &why) || slurm_job_flags(text, &caller, flags, &notes, &why);
+    if (!wrong) notes_print(path, &notes);
+    buf_done(&notes);
+    if (wrong) return err_set(err, ERR_INVALID, "%.60s:%s", caller.file, why.text);
+    (void)gethostname(host, sizeof host - 1);
+    (void)buf_printf(flags, "--env=SLURM_SUBMIT_HOST=%s%c--set=x-stop-scope=all%c", host, '\0', '\0');
+    (void)buf_printf(flags, "--env=SLURM_WRAP_SCRIPT=%s%c", text + strspn(text, " \t\n"), '\0'); /* #! must be first */
+    shell_add(flags, "SLURM_WRAP", slurm_wrapper_text);
+    shell_add(flags, "SLURM_WRAP_SRUN", slurm_srun_text);
+    return flags->failed ? err_set(err, ERR_INVALID, "%.60s: its variables are too large: export fewer", caller.file)
+                         : 0;
+}
+
+/* The script's path stays as $0 of the shell, so that lists show it. */
+static void line_replace(struct slurm_command *line, int first, const struct buf *flags, struct arena *arena) {
+    static const char *const shell[] = {"/bin/sh", "-c", "eval \"$SLURM_WRAP\""};
+    size_t most = (size_t)line->argc + sizeof shell / sizeof *shell + 1;
+    for (size_t at = 0; at < flags->len; at++)
+        most += flags->data[at] == '\0';
+    char **argv = arena_alloc(arena, most * sizeof *argv), *texts = arena_alloc(arena, flags->len);
+    int argc = 0;
+    CHECK(argv && texts);
+    memcpy(texts, flags->data, flags->len);
+    argv[argc++] = line->argv[0];
+    for (char *at = texts; at < texts + flags->len; at += strlen(at) + 1)
+        argv[argc++] = at;
+    for (int i = 1; i < line->argc; i++) {
+        for (size_t k = 0; i == first && k < sizeof shell / sizeof *shell; k++)
+            argv[argc++] = (char *)shell[k];
+        argv[argc++] = line->argv[i];
+    }
+    argv[argc] = NULL;
+    *line = (struct slurm_command){argc, argv};
+}
+
+int slurm_command_rewrite(struct slurm_command *line, int first, const struct slurm_given *given, struct arena *arena,
+                          struct err *err) {
+    struct buf text, flags;
+    int rc = 0;
+    buf_init(&text, TEXT_BYTES);
+    buf_init(&flags, TEXT_BYTES);
+    if (first < line->argc && script_read(line->argv[first], &text)) {
+        rc = flags_make(line->argv[first], (const char *)text.data, given, &flags, err);
+        if (rc == 0) line_replace(line, first, &flags, arena);
+    }
+    buf_done(&text);
+    buf_done(&flags);
+    return rc;
+}

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The directory cli/slurm lets `conclave batch run` take a script that was written for sbatch (docs/FROM-SLURM.md).
+ * It only rewrites the command line, so masters and agents know nothing of Slurm.
+ *
+ *   directives.c  finds the options in the #SBATCH lines, and values.c reads their values
+ *   job.c         turns them into flags and variables
+ *   script.c      reads the file, and adds it and the two shell scripts as variables
+ *   wrapper.sh    is the task's command, and srun.sh is the script's srun */
+#ifndef CONCLAVE_CLI_SLURM_SCRIPT_H
+#define CONCLAVE_CLI_SLURM_SCRIPT_H
+
+#include "cli/slurm/job.h"
+#include "wire/arena.h"
+
+struct slurm_command {
+    int argc;
+    char **argv;
+};
+
+/* line->argv[first] is the first word behind the flags. If that is a file with #SBATCH lines, this prints the notes on
+ * them, and replaces *line by one from the arena. Otherwise it leaves *line alone. ERR_INVALID names file and line. */
+int slurm_command_rewrite(struct slurm_command *line, int first, const struct slurm_given *given, struct arena *arena,
+                          struct err *err);
+
+#endif

@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/slurm/values.h"
+
+#include <inttypes.h>
+#include <strings.h>
+
+#include "base/number.h"
+
+static bool number_take(const char **at, uint64_t *ret) {
+    size_t len = strspn(*at, "0123456789");
+    *at += len;
+    return number_parse(*at - len, len, UINT32_MAX, ret);
+}
+
+static bool mark_take(const char **at, char mark) {
+    if (**at != mark) return false;
+    ++*at;
+    return true;
+}
+
+bool slurm_minutes(const char *text, uint64_t *ret) {
+    uint64_t days = 0, parts[3] = {0};
+    unsigned count = 0;
+    if (!strcasecmp(text, "unlimited") || !strcasecmp(text, "infinite") || !strcmp(text, "-1")) text = "0";
+    bool has_days = strchr(text, '-');
+    if (has_days && !(number_take(&text, &days) && mark_take(&text, '-'))) return false;
+    do {
+        if (count == 3 || !number_take(&text, &parts[count++])) return false;
+    } while (mark_take(&text, ':'));
+    uint64_t seconds = parts[0] * 60 + parts[1];
+    if (has_days || count == 3) seconds = days * 86400 + seconds * 60 + parts[2];
+    *ret = (seconds + 59) / 60;
+    return !*text;
+}
+
+bool slurm_megabytes(const char *text, uint64_t *ret) {
+    static const char units[] = "kKmMgGtT";
+    uint64_t amount;
+    if (!number_take(&text, &amount)) return false;
+    const char *unit = strchr(units, *text ? *text++ : 'M');
+    if (!unit || (*text && strcasecmp(text, "b") != 0)) return false;
+    *ret = ((amount << ((unit - units) / 2 * 10)) + 1023) / 1024;
+    return *ret <= UINT64_C(16) << 20;
+}
+
+bool slurm_hosts(const char *text, unsigned max, struct buf *ret) {
+    unsigned count = 0;
+    do {
+        const char *stem = text;
+        int len = (int)strcspn(text, ",[] /");
+        text += len;
+        if (!mark_take(&text, '[')) {
+            if (!len || ++count > max) return false;
+            (void)buf_printf(ret, "%.*s%c", len, stem, '\0');
+            continue;
+        }
+        do {
+            int width = (int)strspn(text, "0123456789");
+            uint64_t first, last;
+            if (!number_take(&text, &first)) return false;
+            last = first;
+            if (mark_take(&text, '-') && (!number_take(&text, &last) || last < first)) return false;
+            for (; first <= last; first++) {
+                if (++count > max) return false;
+                (void)buf_printf(ret, "%.*s%0*" PRIu64 "%c", len, stem, width, first, '\0');
+            }
+        } while (mark_take(&text, ','));
+        if (!mark_take(&text, ']')) return false;
+    } while (mark_take(&text, ','));
+    return !*text && !ret->failed;
+}

@@ -1,0 +1,1 @@
+conclave_pytest(test_sbatch test_sbatch.py 900)

@@ -1,0 +1,1 @@
+conclave_test(test_cli_slurm SOURCES test_cli_slurm.c LIBS conclave_cli_slurm)

@@ -1,0 +1,172 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * From #SBATCH lines to flags, notes and errors. The meanings are those of sbatch(1) of Slurm 22.05. */
+#include "../lib/cmocka_all.h"
+
+#include <stdio.h>
+
+#include "cli/slurm/job.h"
+
+static char *variable(const char *name) {
+    return strcmp(name, "PATH") == 0 || strcmp(name, "TOKEN") == 0 ? (char *)"mine" : NULL;
+}
+
+/* Returns "|FLAG|FLAG|NOTES" or "error TEXT". The options begin on line 2. */
+static const char *result_of(const char *options, struct slurm_given given) {
+    static char result[4096];
+    char text[512];
+    struct buf flags, notes;
+    struct err err;
+    (void)snprintf(text, sizeof text, "#!/bin/sh\n#SBATCH %s", options);
+    buf_init(&flags, 2000);
+    buf_init(&notes, 2000);
+    int rc = slurm_job_flags(text, &(struct slurm_caller){"job.sh", "/data", given, variable}, &flags, &notes, &err);
+    for (size_t i = 0; i < flags.len; i++)
+        if (!flags.data[i]) flags.data[i] = '|';
+    assert_false(buf_append_byte(&flags, 0) || buf_append_byte(&notes, 0));
+    if (rc)
+        (void)snprintf(result, sizeof result, "error %s", err.text);
+    else
+        (void)snprintf(result, sizeof result, "|%s%s", (char *)flags.data, (char *)notes.data);
+    buf_done(&flags);
+    buf_done(&notes);
+    return result;
+}
+
+/* A part that begins with ! must be missing. */
+static void gives(const char *options, struct slurm_given given, const char *part) {
+    const char *result = result_of(options, given);
+    bool right = *part == '!' ? *result == '|' && !strstr(result, part + 1) : strstr(result, part) != NULL;
+    if (!right) fail_msg("%s: wanted %s in %s", options, part, result);
+}
+
+#define EACH_GIVES(rows)                                                                                               \
+    for (size_t i = 0; i < sizeof(rows) / sizeof *(rows); i++)                                                         \
+    gives((rows)[i][0], (struct slurm_given){0}, (rows)[i][1])
+
+static void options_are_found_in_every_spelling(void **unused) {
+    (void)unused;
+    static const char *const rows[][2] = {
+        {"", "|--name=job.sh|"},
+        {"-Ja", "|--name=a|"},
+        {"\t-J  a  # it's -J b", "|--name=a|"},
+        {"-J a#b", "|--name=a|"},
+        {"--job-name 'a #b'", "|--name=a #b|"},
+        {"--job=\"it's\"\\#", "|--name=it's#|"},
+        {"-H -J a", "|--hold|"},
+        {"-J a\n\n# text\n#SBATCH -J b\n##SBATCH -J c\n# SBATCH -J d", "|--name=b|"},
+        {"--reboot -J a", "|--name=a|"},
+        {"--wckey x -J a", "|--name=a|"},
+        {"--workdir=run", "|--workdir=/data/run|"},
+        {"-D /run", "!WRAP_DIR"},
+    };
+    EACH_GIVES(rows);
+}
+
+static void values_mean_what_they_mean_to_slurm(void **unused) {
+    (void)unused;
+    static const char *const rows[][2] = {
+        {"-t 90", "|--time=90m|"},
+        {"-t 10:01", "|--time=11m|"},
+        {"-t 02:08:00", "|--time=128m|"},
+        {"-t 1-2", "|--time=1560m|"},
+        {"-t 0-4:30", "|--time=270m|"},
+        {"-t 1-0:0:1", "|--time=1441m|"},
+        {"-t 0", "!--time"},
+        {"-t UNLIMITED", "!--time"},
+        {"", "|--cpus=1|--mem=1024|"},
+        {"--mem=64gb", "|--mem=65536|"},
+        {"--mem 1025K", "|--mem=2|"},
+        {"-n 3 -c 2 --mem-per-cpu=100", "|--mem=600|"},
+        {"-N 2-4 --ntasks-per-node=4", "|--cpus=8|"},
+        {"-N2 --mem=5", "|--mem=10|"},
+        {"--gres=gpu", "|--gpus=1|"},
+        {"--gres=gpu:3090:2,scratch:9", "|--gpus=2|"},
+        {"--gres=gpu:0", "!--gpus"},
+        {"-n2 --gpus-per-task=2 --cpus-per-gpu=3", "|--cpus=12|"},
+        {"-G2 --mem-per-gpu=1G", "|--mem=2048|"},
+        {"-a 0-15:4%2", "|--array=0-15:4|--max-running=2|"},
+        {"-a 0-15:4", "TASK_MAX=12|"},
+        {"-a 9,3", "TASK_MIN=3|"},
+        {"-a 1-2", "OUTPUT=slurm-%A_%a.out|"},
+        {"--nice", "|--priority=-100|"},
+        {"--nice=-5", "|--priority=5|"},
+        {"-d afterok:1:2,aftercorr:3,afterany:4", "|--after=1|--after=2|--after-index=3|--after-ended=4|"},
+        {"-w n1", "|--constraint=node.hostname == n1|"},
+        {"-x a,n[09-10]", " != a|"},
+        {"-x n[09-10]", " != n09|--constraint=node.hostname != n10|"},
+        {"", "|--env=PATH=mine|"},
+        {"--export=ALL", "!TOKEN"},
+        {"--export=NONE", "!PATH"},
+        {"--export=TOKEN,UNSET,A=b", "|--env=TOKEN=mine|--env=A=b|"},
+    };
+    EACH_GIVES(rows);
+}
+
+static void what_is_left_out_is_named_with_its_line(void **unused) {
+    (void)unused;
+    static const char *const rows[][2] = {
+        {"-p short", "|2: --partition has no meaning"},
+        {"--time-min=5", "|2: --time-min has no meaning"},
+        {"--arary=1-5", "did you mean --array?"},
+        {"\ndate\n#SBATCH -c 2", "|4: this line is left out"},
+        {"\ndate\n#SBATCH -c 2", "|--cpus=1|"},
+        {"\n #SBATCH -c 2", "is indented"},
+        {"--gres=gpu:a100", "the type of GPU"},
+        {"--mem=0", "|2: --mem=0: "},
+        {"-N 2", "|2: --nodes=2: one machine"},
+        {"-x n[1-17]", "|2: --exclude"},
+        {"-w a,b", "!hostname"},
+        {"--requeue -N1", "!2: "},
+    };
+    EACH_GIVES(rows);
+}
+
+static void a_wrong_value_is_refused_with_its_line(void **unused) {
+    (void)unused;
+    static const char *const wrong[] = {"-t 1h",
+                                        "-t 1:2:3:4",
+                                        "-t 400-0",
+                                        "--mem=1.5G",
+                                        "--mem=17T",
+                                        "--mem=1 --mem-per-cpu=1",
+                                        "-c 0",
+                                        "-c $N",
+                                        "-a 5-1",
+                                        "-J",
+                                        "-J 'a",
+                                        "--mem = 4G",
+                                        "-c 2 cores",
+                                        "hetjob",
+                                        "-d singleton",
+                                        "-d afternotok:3",
+                                        "-d afterok:1?afterok:2",
+                                        "-d afterok",
+                                        "-G many",
+                                        "--open-mode=x"};
+    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
+        gives(wrong[i], (struct slurm_given){0}, "error 2: ");
+}
+
+static void the_command_line_also_changes_what_follows_from_a_line(void **unused) {
+    (void)unused;
+    gives("-c 8 --mem-per-cpu=10", (struct slurm_given){.cpus = "2"}, "|--mem=20|");
+    gives("-c 8", (struct slurm_given){.cpus = "0.5"}, "CPUS_PER_TASK=1|");
+    gives("-c 8", (struct slurm_given){.resources = true}, "!--cpus");
+    gives("-a 1-9", (struct slurm_given){.array = "4-5"}, "TASK_MAX=5|");
+    gives("-a 1-9", (struct slurm_given){.lines = true}, "!--array");
+    gives("-J a", (struct slurm_given){.name = "b"}, "JOB_NAME=b|");
+    gives("-d singleton", (struct slurm_given){.after = true}, "!--after");
+    gives("-N 2 -n 8", (struct slurm_given){.gang = 2}, "|--cpus=4|");
+    gives("", (struct slurm_given){.image = true}, "!PATH");
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(options_are_found_in_every_spelling),
+        cmocka_unit_test(values_mean_what_they_mean_to_slurm),
+        cmocka_unit_test(what_is_left_out_is_named_with_its_line),
+        cmocka_unit_test(a_wrong_value_is_refused_with_its_line),
+        cmocka_unit_test(the_command_line_also_changes_what_follows_from_a_line),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
