@@ -2,10 +2,11 @@
 add_executable(campaign_task task.c)
 target_link_libraries(campaign_task PRIVATE conclave_options)
 set_target_properties(campaign_task PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
-foreach(name services jobs updates volumes moves)
+foreach(name services jobs updates volumes moves batches)
   add_test(NAME campaign_${name} COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/campaign.py" ${name} --short)
   set_tests_properties(campaign_${name} PROPERTIES LABELS integration TIMEOUT 480 SKIP_RETURN_CODE 77
     ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>")
 endforeach()
+conclave_pytest(test_batch_judge test_batch_judge.py 60)
 add_test(NAME campaign_judges COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/test_judges.py")
 set_tests_properties(campaign_judges PROPERTIES LABELS integration TIMEOUT 60)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Runs services, jobs, updates or a database on real processes under faults (docs/CAMPAIGNS.md). Needs root.
+"""Runs services, jobs, batches, updates or a database on real processes under faults (docs/CAMPAIGNS.md). Needs root.
 
 A campaign has parts, each with a cluster in namespaces of its own. build/campaigns/NAME.jsonl gets a line for each.
 A part that has passed with the same programs is not run again, so a campaign goes on where it was stopped."""
@@ -22,6 +22,7 @@ import time
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(1, str(HERE.parent / "lib"))
+import batches  # noqa: E402
 import convert  # noqa: E402
 import jobs  # noqa: E402
 import moves  # noqa: E402
@@ -33,7 +34,8 @@ from claims import need_root  # noqa: E402
 from cluster import BINARY, TOP  # noqa: E402
 from enclosed import enclose, groups  # noqa: E402
 
-CAMPAIGNS = {"services": services, "jobs": jobs, "updates": updates, "volumes": volumes, "moves": moves, "convert": convert}
+CAMPAIGNS = {"services": services, "jobs": jobs, "updates": updates, "volumes": volumes, "moves": moves, "convert": convert,
+             "batches": batches}
 OF_A_DATABASE = ("volumes", "moves")
 RUNS = TOP / "build" / "campaigns"
 

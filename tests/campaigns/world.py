@@ -10,6 +10,7 @@ import pathlib
 import signal
 import subprocess
 import time
+import uuid
 
 from claims import check, equal
 from cluster import BINARY, USUAL_ELECTIONS, Cluster, Node, SetUpFailed, Timeout, request, wait_until
@@ -51,6 +52,7 @@ class Machine(Node):
         super().__init__(agent.name, agent.host, agent.dir.parent, [])
         self._command = [*agent.arguments, "--shared-tmp", "--dns-listen", agent.host]
         self._namespace = self._init = None
+        self.boots = False      # each new namespace has a boot id of its own
 
     def start(self) -> None:
         if not self._namespace:
@@ -59,6 +61,11 @@ class Machine(Node):
                                                stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
             check(self._namespace.stdout.readline(), f"{self.name} got no PID namespace")
             self._init = child_of(self._namespace)
+            if self.boots:
+                boot_id = self.dir.with_suffix(".boot_id")
+                boot_id.write_text(f"{uuid.uuid4()}\n")
+                subprocess.run(["nsenter", "--target", str(self._init), "--pid", "--mount", "mount", "--bind", boot_id,
+                                "/proc/sys/kernel/random/boot_id"], check=True)
         self.arguments = ["nsenter", "--target", str(self._init), "--net", "--pid", "--mount", *self._command]
         super().start()
 
@@ -74,8 +81,9 @@ class Machine(Node):
 
 
 class World(Cluster):
-    def __init__(self, where: pathlib.Path, agents: int, master_flags: tuple = ()):
-        super().__init__(where, agents=agents, resources="cpus:100;mem:100000;disk:100000;ports:[31000-31999]", net=NET,
+    def __init__(self, where: pathlib.Path, agents: int, master_flags: tuple = (),
+                 resources: str = "cpus:100;mem:100000;disk:100000;ports:[31000-31999]"):
+        super().__init__(where, agents=agents, resources=resources, net=NET,
                          master_flags=(*USUAL_ELECTIONS, "--segment-mb", "1", "--snapshot-mb", "1", *master_flags))
         self.ledger = Ledger(where / "ledger")
         with setting_up():
