@@ -167,8 +167,13 @@ static void due_at(struct lifecycle *l, uint64_t at_ms) {
         (void)uv_timer_start(&l->due_timer, on_due, wait, 0);
 }
 
+/* The command's pid takes several reads of /proc, which a shorter task is spared. */
 static void announce(struct lifecycle *l, struct instance *task) {
     struct workload_change change;
+    uint32_t inner;
+    uint64_t at_ms;
+    if (container_dir_started(l->options.store->work_fd, task->path, &inner, &at_ms))
+        task->workload.pid = runner_command_pid(task, inner);
     workload_announce(&task->workload, &change);
     change_report(l, task, &change);
 }
@@ -292,7 +297,7 @@ static void on_up(void *ctx, struct instance *task) {
     struct workload_outcome outcome = {0};
     CHECK(task->path);
     if (!container_dir_started(l->options.store->work_fd, task->path, &outcome.pid, &outcome.at_ms)) return;
-    outcome.pid = runner_command_pid(task, outcome.pid);
+    outcome.pid = task->workload.batch ? 0 : runner_command_pid(task, outcome.pid); /* see announce */
     if (task->ordered_us) latency_add(&l->stats.starts, clock_mono_us() - task->ordered_us);
     host_watch_start_done(l->options.host);
     on_event(l, task, WORKLOAD_UP, &outcome);

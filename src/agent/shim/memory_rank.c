@@ -4,7 +4,7 @@
 #include "base/oom_score.h"
 
 void memory_rank_open(struct memory_rank *r, const struct cgroup *group, uint64_t reserved) {
-    uint64_t all = cgroup_memory_of_all(group);
+    uint64_t all = reserved ? cgroup_memory_of_all(group) : 0;
     *r = (struct memory_rank){.reserved = all ? reserved : 0};
     if (r->reserved && reserved < all) r->within = OOM_SCORE_MAX - 1 - (int)(reserved * OOM_SCORE_MAX / all);
 }

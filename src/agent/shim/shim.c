@@ -233,6 +233,21 @@ static bool group_make(struct shim *s) {
     return false;
 }
 
+/* As fork(2), and closes go[0] in the parent. The child enters its groups itself and says how that went: to move
+ * another process, the kernel holds up every fork and exit of the host. */
+static pid_t child_fork(const struct shim *s, const int go[2]) {
+    int sys;
+    pid_t pid = cgroup_clone(&s->group, 0, &sys);
+    if (pid == 0 && (send(go[0], &sys, sizeof sys, 0) < 0 || sys)) _exit(127);
+    if (pid <= 0) return pid;
+    (void)close(go[0]);
+    if (read(go[1], &sys, sizeof sys) != sizeof sys) sys = ESRCH;
+    if (sys == 0) return pid;
+    (void)kill(pid, SIGKILL);
+    (void)waitpid(pid, NULL, 0);
+    return errno = sys, -1;
+}
+
 /* Forks the child into its group, makes the marker and lets it go. Returns -1 to go on. */
 static int child_start(struct shim *s) {
     int go[2], status[2], host_network;
@@ -251,12 +266,12 @@ static int child_start(struct shim *s) {
     }
     if (!terminal_make(s) || !group_make(s)) return record_write(s);
     s->oom_fd = cgroup_oom_watch(&s->group);
-    memory_rank_open(&s->rank, &s->group, descendants_known() ? (uint64_t)spec.reserved_mb << 20 : 0);
+    memory_rank_open(&s->rank, &s->group, spec.reserved_mb && descendants_known() ? (uint64_t)spec.reserved_mb << 20 : 0);
     spec.oom_adjustment = s->rank.within;
     output_trim_open(&s->output, spec.sandbox, spec.output_bytes, clock_mono_ms());
     for (int i = 0; i < OUTPUT_FILES; i++)
         s->board.logs[i] = s->output.files[i].fd;
-    s->child = s->group.ops->fork(&s->group);
+    s->child = child_fork(s, go);
     if (s->child == 0) {
         s->files.go_fd = go[0];
         s->files.status_fd = status[1];
@@ -269,7 +284,6 @@ static int child_start(struct shim *s) {
         s->group.ops->remove(&s->group);
         return record_write(s);
     }
-    (void)close(go[0]);
     (void)close(status[1]);
     int rc = record_reserve();
     if (rc == 0) rc = marker_make("started", s);
