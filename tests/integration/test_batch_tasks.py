@@ -2,6 +2,8 @@
 """What an agent reports of a task with the label conclave/batch. A framework sets it, and so sees each update."""
 
 import base64
+import contextlib
+import itertools
 import os
 import pathlib
 import shutil
@@ -148,3 +150,33 @@ def test_successes_do_not_push_out_the_sandbox_of_a_failure(world):
         world.launch(**{name: f"test {name} != bad"})
         world.end(name)
     wait_until("the removal", WAIT_S, lambda: kept() == {"bad", "c", "d"})
+
+
+@pytest.mark.parametrize("world", [["--keep=1"]], indirect=True)
+def test_a_directory_that_is_used_again_has_nothing_of_the_task_before(world):
+    numbers = itertools.count()
+    with contextlib.ExitStack() as held:  # An open file keeps its inode number from going to a new one.
+        inodes = set()
+
+        def runs_in_an_old_directory():
+            name = f"t{next(numbers)}"
+            world.launch(**{name: f"ls; ls .tmp; touch left .tmp/left; {WAITS}; test ! -e fail"})
+            sandbox = world.sandbox(name)
+            inode = os.fstat(held.enter_context(open(sandbox.parents[2] / "launch")).fileno()).st_ino
+            if inode in inodes:
+                return sandbox
+            inodes.add(inode)
+            (sandbox / "go").touch()
+            assert world.end(name)["state"] == "TASK_FINISHED"
+            return None
+
+        sandbox = wait_until("an old directory", WAIT_S, runs_in_an_old_directory, 0.3)
+    assert not (sandbox.parents[2] / "exit").exists()
+    world.agent.kill()
+    world.agent.reap()
+    world.agent.start()
+    wait_until("the end of the blanks", WAIT_S, lambda: not os.listdir(world.agent.dir / "removing"))
+    for name in "fail", "go":
+        (sandbox / name).touch()
+    end = task_end(world.end(sandbox.parent.name))
+    assert (end["exit_status"], end["output"]) == (1, b"stderr\nstdout\n")

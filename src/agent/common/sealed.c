@@ -38,7 +38,10 @@ static int write_all(const char *name, int fd, const uint8_t *data, size_t len) 
 int file_replace(int dir_fd, const char *name, const void *data, size_t len, bool sync, struct err *err) {
     char tmp[64];
     (void)snprintf(tmp, sizeof tmp, "%s.tmp", name);
-    int fd = openat(dir_fd, tmp, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
+    struct stat st;
+    /* ext4 writes a file out at once if it was truncated, even an empty one. */
+    bool empty = fstatat(dir_fd, tmp, &st, AT_SYMLINK_NOFOLLOW) == 0 && st.st_size == 0;
+    int fd = openat(dir_fd, tmp, O_WRONLY | O_CREAT | (empty ? 0 : O_TRUNC) | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (fd < 0) return err_sys(err, errno, "creating %s", tmp);
     int sys = write_all(name, fd, data, len);
     if (sys == 0 && sync && CRASH_POINT(name, fsync(fd)) != 0) sys = errno;

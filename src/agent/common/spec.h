@@ -84,6 +84,7 @@ struct spec { /* strings are borrowed from the decoded buffer, or from the calle
 
 #define SPEC_RESERVED   "reserved-mb"
 #define SPEC_STOP_SCOPE "stop-scope-turned"
+#define SPEC_UNSTARTED  "unstarted" /* an empty file that becomes the start marker, if it is there */
 
 /* Appends the file's bytes. Returns ERR_LIMIT if they are too many. */
 int spec_encode(const struct spec *spec, struct buf *ret, struct err *err);

@@ -12,6 +12,7 @@
 #include "agent/task/plan.h"
 #include "agent/common/preparer.h"
 #include "agent/task/status.h"
+#include "agent/store/blank.h"
 #include "agent/store/task_dir.h"
 #include "base/check.h"
 #include "base/hex.h"
@@ -180,6 +181,14 @@ static int number_write(const struct preparation *p, const char *file, int numbe
     return number ? container_dir_text_write(p->on->store->work_fd, p->path, file, text, err) : 0;
 }
 
+static int directory_get(const struct preparation *p, const struct launch *launch, struct err *err) {
+    int fd = p->on->store->work_fd;
+    uint64_t blank = p->task->batch ? retention_blank(p->on->retention) : 0;
+    if (blank && blank_take(fd, blank, p->path, p->task->key.task_id))
+        return container_dir_fill(fd, p->path, launch->message, launch->message_len, err);
+    return container_dir_create(fd, p->path, launch->message, launch->message_len, err);
+}
+
 static int directory_make(struct preparation *p, const struct launch *launch) {
     struct err err = {0};
     struct buf spec, order;
@@ -190,7 +199,7 @@ static int directory_make(struct preparation *p, const struct launch *launch) {
     int rc = order_make(p, launch, &order, &err);
     if (rc == 0) rc = spec_encode(&p->spec, &spec, &err);
     int code = rc ? ERR_INVALID : ERR_IO; /* what fails from here on is no fault of the task */
-    if (rc == 0) rc = container_dir_create(fd, p->path, launch->message, launch->message_len, &err);
+    if (rc == 0) rc = directory_get(p, launch, &err);
     if (rc == 0) rc = task_dir_create(fd, p->path, p->task->key.task_id, p->host.switch_user ? &owner : NULL, &err);
     if (rc == 0 && order.len) rc = container_dir_write(fd, p->path, PREPARER_ORDER, &order, &err);
     if (rc == 0 && is_writer(p->task)) rc = container_dir_text_write(fd, p->path, PREPARER_WAIT, "", &err);

@@ -5,6 +5,7 @@
 #define CONCLAVE_AGENT_ENGINE_CONTAINER_PREPARE_H
 
 #include "agent/common/cgroup.h"
+#include "agent/engine/retention.h"
 #include "agent/host/container_host.h"
 #include "agent/task/launch.h"
 #include "agent/store/store.h"
@@ -12,6 +13,7 @@
 
 struct prepare_host { /* borrowed */
     const struct store *store;
+    struct retention *retention; /* has blanks for the tasks of batches */
     const struct container_options *options;
     const struct containment *containment;
     const struct cgroup_host *groups; /* where the groups of containers are made */

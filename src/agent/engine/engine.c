@@ -239,6 +239,7 @@ static int gpus_take(const struct engine *e, const struct launch *launch, uint64
 static int container_launch(struct engine *e, const struct launch *launch, struct workload_outcome *refusal) {
     char sandbox[TASK_PATH_MAX];
     struct prepare_host host = {.store = e->store,
+                                .retention = e->retention,
                                 .executor_sandbox = executors_sandbox(e->executors, &launch->tasks[0], sandbox),
                                 .options = e->options.containers,
                                 .containment = e->options.containment,

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/store/blank.h"
 #include "agent/store/removal.h"
 #include "base/check.h"
 #include "base/clock.h"
@@ -12,19 +13,24 @@
 
 #define BATCH         32
 #define KEPT_SHORT_MS 60000 /* how long a directory is kept while the disk is short */
-#define AGAIN_MIN_MS  1000  /* after a removal that failed; doubles each time */
+#define BLANKS_MAX    1024
+#define BLANKS_MS     5000 /* how long they stay after the last one was asked for */
+#define AGAIN_MIN_MS  1000 /* after a removal that failed; doubles each time */
 #define AGAIN_MAX_MS  3600000
 
 struct retention {
     struct retention_options options;
     bool closing;
+    uint64_t blanks[BLANKS_MAX], last_blank, blanks_until_ms;
+    size_t blank_n;
     uv_work_t work;
     bool working; /* while true, the worker thread owns the fields below, except `stays` */
     size_t n;
     char *paths[BATCH];
-    bool again;        /* this batch tries what failed before */
-    bool failed;       /* something is left for a later one */
-    uint64_t again_ms; /* when to try; UINT64_MAX: nothing is left */
+    uint64_t becomes[BATCH]; /* the number of its blank; 0: it is removed */
+    bool again;              /* this batch tries what failed before */
+    bool failed;             /* something is left for a later one */
+    uint64_t again_ms;       /* when to try; UINT64_MAX: nothing is left */
     uint64_t wait_ms;
     char left[ROOM_TEXT_MAX];  /* what this batch could not remove either; "": nothing */
     char stays[ROOM_TEXT_MAX]; /* the same, of the last batch that tried */
@@ -56,6 +62,19 @@ const char *retention_stays(const struct retention *r) {
     return r->stays[0] ? r->stays : NULL;
 }
 
+uint64_t retention_blank(struct retention *r) {
+    r->blanks_until_ms = clock_mono_ms() + BLANKS_MS;
+    return r->blank_n ? r->blanks[--r->blank_n] : 0;
+}
+
+static int dispose(struct retention *r, size_t i, struct err *err) {
+    bool made;
+    if (!r->becomes[i]) return container_dir_remove(r->options.work_fd, r->paths[i], err);
+    int rc = blank_make(r->options.work_fd, r->paths[i], r->becomes[i], &made, err);
+    if (!made) r->becomes[i] = 0;
+    return rc;
+}
+
 static void on_work(uv_work_t *work) {
     struct retention *r = work->data;
     struct err err = {0};
@@ -66,7 +85,7 @@ static void on_work(uv_work_t *work) {
                        left == 1 ? " is" : "es are", err.text);
     r->failed = left > 0;
     for (size_t i = 0; i < r->n; i++) {
-        if (container_dir_remove(r->options.work_fd, r->paths[i], &err) == 0) continue;
+        if (dispose(r, i, &err) == 0) continue;
         log_event(LOG_WARN, "sandbox_not_removed", "%s; it is tried again", err.text);
         r->failed = true;
     }
@@ -88,8 +107,10 @@ static void on_work_done(uv_work_t *work, int status) {
     (void)status;
     struct retention *r = work->data;
     CHECK(r->working && r->n <= BATCH);
-    for (size_t i = 0; i < r->n; i++)
+    for (size_t i = 0; i < r->n; i++) {
         free(r->paths[i]);
+        if (r->becomes[i]) r->blanks[r->blank_n++] = r->becomes[i];
+    }
     r->n = 0;
     r->working = false;
     again_plan(r);
@@ -108,13 +129,16 @@ void retention_sweep(struct retention *r, const struct room *room) {
     struct task_table *tasks = r->options.tasks;
     uint64_t now = clock_wall_ms();
     if (r->working) return;
+    bool blanks_wanted = clock_mono_ms() < r->blanks_until_ms && !room->disk_short;
     while (r->n < BATCH && (k = kept_oldest(tasks)) != NULL && over(r, k, room, now)) {
         if (kept_count(tasks) > r->options.kept_max) k = kept_least_wanted(tasks);
         r->paths[r->n] = strdup(k->path);
+        r->becomes[r->n] = blanks_wanted && k->spare && r->blank_n + r->n < BLANKS_MAX ? ++r->last_blank : 0;
         if (r->paths[r->n]) r->n++;
         kept_drop(tasks, k);
     }
-    r->again = clock_mono_ms() >= r->again_ms;
+    r->again = clock_mono_ms() >= r->again_ms || (r->blank_n && !blanks_wanted);
+    if (r->again) r->blank_n = 0;
     if (r->n == 0 && !r->again) return;
     r->work.data = r;
     r->working = uv_queue_work(r->options.loop, &r->work, on_work, on_work_done) == 0;

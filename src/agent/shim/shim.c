@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -14,6 +15,7 @@
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/times.h>
 #include <sys/utsname.h>
 #include <sys/wait.h>
@@ -130,11 +132,16 @@ static int signals_open(void) {
     return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 
-/* Allocates the exit record before the command starts, so that the task's end can be recorded on a full disk. */
+/* Allocates the exit record before the command starts, so that the task's end can be recorded on a full disk.
+ * On ext4 a write reserves the room too, and takes no block if the file is gone before it is written out. */
 static int record_reserve(void) {
+    static const char zeros[EXIT_RECORD_MAX];
+    struct statfs disk;
     int fd = open("exit.tmp", O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     if (fd < 0) return -errno;
-    int sys = CRASH_POINT("room for exit", posix_fallocate(fd, 0, EXIT_RECORD_MAX));
+    bool written = fstatfs(fd, &disk) == 0 && disk.f_type == EXT4_SUPER_MAGIC &&
+                   CRASH_POINT("room for exit", write(fd, zeros, sizeof zeros)) == sizeof zeros;
+    int sys = written ? 0 : CRASH_POINT("room for exit", posix_fallocate(fd, 0, EXIT_RECORD_MAX));
     (void)close(fd);
     return -sys;
 }
@@ -146,7 +153,9 @@ static unsigned long long inode_of(int fd) {
 
 /* The marker: from here on this launch counts as started, whatever happens. */
 static int marker_make(const char *name, const struct shim *s) {
-    int fd = open(name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    bool moved = access(SPEC_UNSTARTED, F_OK) == 0 &&
+                 CRASH_POINT(name, renameat2(AT_FDCWD, SPEC_UNSTARTED, AT_FDCWD, name, RENAME_NOREPLACE)) == 0;
+    int fd = open(name, O_WRONLY | O_CLOEXEC | (moved ? 0 : O_CREAT | O_EXCL), 0600);
     if (fd < 0) return -errno;
     char text[160];
     struct tms used = {0};
@@ -266,7 +275,8 @@ static int child_start(struct shim *s) {
     }
     if (!terminal_make(s) || !group_make(s)) return record_write(s);
     s->oom_fd = cgroup_oom_watch(&s->group);
-    memory_rank_open(&s->rank, &s->group, spec.reserved_mb && descendants_known() ? (uint64_t)spec.reserved_mb << 20 : 0);
+    memory_rank_open(&s->rank, &s->group,
+                     spec.reserved_mb && descendants_known() ? (uint64_t)spec.reserved_mb << 20 : 0);
     spec.oom_adjustment = s->rank.within;
     output_trim_open(&s->output, spec.sandbox, spec.output_bytes, clock_mono_ms());
     for (int i = 0; i < OUTPUT_FILES; i++)
@@ -313,8 +323,8 @@ static void up_tell(struct shim *s) {
     board_open(s);
     if (spec.prepare && marker_make("started.tmp", s) == 0)
         (void)CRASH_POINT("started", rename("started.tmp", "started"));
-    int fd = CRASH_POINT("up", open("up", O_WRONLY | O_CREAT | O_CLOEXEC, 0600)); /* for an agent that comes later */
-    if (fd >= 0) (void)close(fd);
+    /* This is for an agent that comes later. A link takes no inode. */
+    if (CRASH_POINT("up", link("lock", "up")) != 0) (void)mknod("up", S_IFREG | 0600, 0);
     ssize_t told = write(SHIM_FD_NOTICE, "up\n", 3);
     (void)told; /* the agent may be gone */
     (void)close(SHIM_FD_NOTICE);

@@ -59,7 +59,7 @@ static int launch_write(int dir_fd, const void *launch, size_t len, struct err *
     int rc = b.failed ? err_set(err, ERR_LIMIT, "launch of %zu bytes", len) : 0;
     if (rc == 0) {
         sealed_close(b.data, b.len, LAUNCH_MAGIC);
-        int fd = openat(dir_fd, "launch", O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+        int fd = openat(dir_fd, "launch", O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
         ssize_t n = fd < 0 ? -1 : CRASH_POINT("launch", write(fd, b.data, b.len));
         if (n != (ssize_t)b.len) rc = err_sys(err, n < 0 ? errno : ENOSPC, "writing launch");
         if (fd >= 0) (void)close(fd);
@@ -85,6 +85,14 @@ int container_dir_create(int work_fd, const char *path, const void *launch, size
     int fd = dir_open(work_fd, path, err);
     if (fd < 0) return fd;
     rc = directory_fill(fd, launch, launch_len, err);
+    (void)close(fd);
+    return rc;
+}
+
+int container_dir_fill(int work_fd, const char *path, const void *launch, size_t launch_len, struct err *err) {
+    int fd = dir_open(work_fd, path, err);
+    if (fd < 0) return fd;
+    int rc = launch_write(fd, launch, launch_len, err);
     (void)close(fd);
     return rc;
 }
@@ -125,6 +133,11 @@ int container_dir_discard(int work_fd, const char *path, struct err *err) {
 
 int container_dir_remove(int work_fd, const char *path, struct err *err) {
     int rc = removal_run(work_fd, path, err);
+    container_dir_leave(work_fd, path);
+    return rc;
+}
+
+void container_dir_leave(int work_fd, const char *path) {
     char framework[CONTAINER_PATH_MAX];
     (void)snprintf(framework, sizeof framework, "%s", path);
     char *slash = strrchr(framework, '/');
@@ -132,7 +145,6 @@ int container_dir_remove(int work_fd, const char *path, struct err *err) {
         *slash = '\0';
         (void)unlinkat(work_fd, framework, AT_REMOVEDIR); /* fails while the framework has other containers */
     }
-    return rc;
 }
 
 pid_t container_dir_shim(int work_fd, const char *path) {

@@ -35,6 +35,8 @@ void container_dir_path(const struct launch_key *key, char ret[CONTAINER_PATH_MA
 /* Makes the directory with `launch`, `lock` and an empty `tasks`. A directory that is there already and is unknown to
  * the journal never started anything, and is removed first. */
 int container_dir_create(int work_fd, const char *path, const void *launch, size_t launch_len, struct err *err);
+/* Writes `launch` into a directory that was a blank (blank.h), which is then as if it had been created. */
+int container_dir_fill(int work_fd, const char *path, const void *launch, size_t launch_len, struct err *err);
 int container_dir_write(int work_fd, const char *path, const char *file, const struct buf *bytes, struct err *err);
 int container_dir_text_write(int work_fd, const char *path, const char *file, const char *text, struct err *err);
 int container_dir_spec_write(int work_fd, const char *path, const struct buf *spec, struct err *err);
@@ -45,6 +47,8 @@ int container_dir_discard(int work_fd, const char *path, struct err *err);
 /* Removes a directory with all it holds, which may take long, and then the framework's directory if it is empty. Links
  * are removed, not followed. An error: see removal.h. */
 int container_dir_remove(int work_fd, const char *path, struct err *err);
+/* Removes the framework's directory if it is empty, now that the container has left it. */
+void container_dir_leave(int work_fd, const char *path);
 
 /* The set of its GPUs (task/gpus.h). The empty set has no file. One that cannot be read counts as all cards. */
 int container_dir_gpus_write(int work_fd, const char *path, uint64_t cards, struct err *err);

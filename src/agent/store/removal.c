@@ -11,8 +11,6 @@
 #include "agent/common/crash_point.h"
 #include "agent/common/tree.h"
 
-#define DIRECTORY "removing"
-
 /* The first of the container's tasks; "" if it has none. */
 static void task_find(int work_fd, const char *path, char *ret, size_t size) {
     char tasks[1024];
@@ -32,27 +30,27 @@ static void name_make(int work_fd, const char *path, char *ret, size_t size) {
     char task[182];
     const char *launch = strrchr(path, '/');
     task_find(work_fd, path, task, sizeof task);
-    (void)snprintf(ret, size, DIRECTORY "/%s%.60s", task, launch ? launch + 1 : path);
+    (void)snprintf(ret, size, REMOVAL_DIRECTORY "/%s%.60s", task, launch ? launch + 1 : path);
 }
 
 int removal_run(int work_fd, const char *path, struct err *err) {
-    char name[sizeof DIRECTORY + 256];
+    char name[sizeof REMOVAL_DIRECTORY + 256];
     name_make(work_fd, path, name, sizeof name);
-    (void)mkdirat(work_fd, DIRECTORY, 0700);
+    (void)mkdirat(work_fd, REMOVAL_DIRECTORY, 0700);
     /* Where it cannot move, as on a full disk without that directory, it is removed where it stands. */
     return tree_remove(work_fd, CRASH_POINT("removal", renameat(work_fd, path, work_fd, name)) == 0 ? name : path, err);
 }
 
 size_t removal_again(int work_fd, struct err *err) {
-    int fd = openat(work_fd, DIRECTORY, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    int fd = openat(work_fd, REMOVAL_DIRECTORY, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
     size_t left = 0;
     const struct dirent *e;
     if (!dir && fd >= 0) (void)close(fd);
     while (dir && (e = readdir(dir)) != NULL) {
-        char name[sizeof DIRECTORY + sizeof e->d_name];
+        char name[sizeof REMOVAL_DIRECTORY + sizeof e->d_name];
         if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0) continue;
-        (void)snprintf(name, sizeof name, DIRECTORY "/%s", e->d_name);
+        (void)snprintf(name, sizeof name, REMOVAL_DIRECTORY "/%s", e->d_name);
         if (tree_remove(work_fd, name, left ? NULL : err) != 0) left++;
     }
     if (dir) (void)closedir(dir);

@@ -9,6 +9,8 @@
 
 #include "base/err.h"
 
+#define REMOVAL_DIRECTORY "removing"
+
 /* Removes the container's directory `path` with all it holds, which may take long. What a failure leaves waits for
  * removal_again. */
 int removal_run(int work_fd, const char *path, struct err *err);

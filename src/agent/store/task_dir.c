@@ -41,7 +41,8 @@ int task_dir_create(int work_fd, const char *container, const char *task_id, con
                     struct err *err) {
     char path[TASK_PATH_MAX];
     task_dir_path(container, task_id, path);
-    if (mkdirat(work_fd, path, 0755) != 0) return err_sys(err, errno, "making %.100s", path);
+    if (mkdirat(work_fd, path, 0755) != 0 && errno != EEXIST) /* A blank has it. */
+        return err_sys(err, errno, "making %.100s", path);
     task_dir_sandbox(container, task_id, path);
     /* Closed to other users: all that keeps tasks apart where a host permits no namespaces. */
     if (mkdirat(work_fd, path, 0750) != 0) return err_sys(err, errno, "making the sandbox");

@@ -146,6 +146,7 @@ int kept_add(struct task_table *t, const struct launch_key *key, const char *pat
     queue_push(&t->kept, &k->in_age);
     queue_push(&t->kept_buckets[launch_key_hash(key) % BUCKETS], &k->in_bucket);
     t->kept_n++;
+    k->spare = spare;
     queue_init(&k->in_spare);
     if (spare) queue_push(&t->spare, &k->in_spare);
     t->spare_n += spare;
@@ -161,7 +162,7 @@ struct kept *kept_least_wanted(const struct task_table *t) {
 }
 
 void kept_drop(struct task_table *t, struct kept *k) {
-    t->spare_n -= !queue_empty(&k->in_spare);
+    t->spare_n -= k->spare;
     queue_remove(&k->in_spare);
     queue_remove(&k->in_age);
     queue_remove(&k->in_bucket);

@@ -107,6 +107,7 @@ struct kept { /* the directory of an ended, forgotten task */
     struct launch_key key;
     char *path;
     uint64_t ended_wall_ms;
+    bool spare; /* kept_add */
 };
 
 struct task_table; /* opaque */

@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * A blank is the emptied directory of a container, which the next one takes instead of a new one. For a short task,
+ * making and freeing inodes costs more than its command.
+ *
+ * Only directories and empty files of agent and shim stay. The sandbox goes, so nothing that a task could write to is
+ * used twice. Blanks lie among the directories that are being removed, so removal_again and a restart end them all. */
+#ifndef CONCLAVE_AGENT_STORE_BLANK_H
+#define CONCLAVE_AGENT_STORE_BLANK_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/err.h"
+
+/* Turns the directory of a task that has ended into the blank of this number, which may take long. If it fails, it
+ * removes the directory instead; *ret_made tells. Errors are those of container_dir_remove. */
+int blank_make(int work_fd, const char *path, uint64_t number, bool *ret_made, struct err *err);
+/* Moves the blank to `path`, with a directory for this task. Returns false if it cannot, as when `path` exists. */
+bool blank_take(int work_fd, uint64_t number, const char *path, const char *task_id);
+
+#endif
