@@ -37,7 +37,7 @@ struct engine {
     struct held_parcel parcel;
     struct engine_stats stats;
     uv_check_t turn_check;
-    uv_timer_t second_timer;
+    uv_timer_t second_timer, gather_timer;
     enum halt halt;
     uint64_t stray_gpus; /* recovery.h */
     bool flush_wanted;   /* at the end of this turn of the loop */
@@ -59,8 +59,23 @@ static int on_send(void *ctx, const struct instance *task, const struct update *
     return e->options.send(e->options.ctx, task, update);
 }
 
+static void on_gathered(uv_timer_t *timer);
+
+static void gather_plan(struct engine *e) {
+    uint64_t at = reporter_gathers_until_ms(e->reporter), now = clock_mono_ms();
+    if (at && !e->closing) (void)uv_timer_start(&e->gather_timer, on_gathered, at > now ? at - now : 1, 0);
+}
+
+static void on_gathered(uv_timer_t *timer) {
+    struct engine *e = timer->data;
+    reporter_pump(e->reporter);
+    gather_plan(e); /* The loop's clock may lag, and then the timer is early. */
+}
+
 static void on_report_due(void *ctx) {
-    ((struct engine *)ctx)->flush_wanted = true;
+    struct engine *e = ctx;
+    e->flush_wanted = true;
+    gather_plan(e);
 }
 
 static void on_host_changed(void *ctx) {
@@ -542,7 +557,8 @@ int engine_open(const struct engine_options *options, struct engine **ret, struc
     }
     (void)uv_check_init(options->loop, &e->turn_check);
     (void)uv_timer_init(options->loop, &e->second_timer);
-    e->turn_check.data = e->second_timer.data = e;
+    (void)uv_timer_init(options->loop, &e->gather_timer);
+    e->turn_check.data = e->gather_timer.data = e->second_timer.data = e;
     (void)uv_check_start(&e->turn_check, on_turn);
     (void)uv_timer_start(&e->second_timer, on_second, 1000, 1000);
     uint64_t began_us = clock_mono_us();
@@ -566,6 +582,7 @@ void engine_close(struct engine *e) {
     retention_close(e->retention);
     uv_close((uv_handle_t *)&e->turn_check, NULL);
     uv_close((uv_handle_t *)&e->second_timer, NULL);
+    uv_close((uv_handle_t *)&e->gather_timer, NULL);
 }
 
 void engine_free(struct engine *e) {

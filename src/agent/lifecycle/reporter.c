@@ -25,7 +25,9 @@
 
 struct reporter {
     struct reporter_options options;
-    struct queue due; /* instance.delivering.in_send */
+    struct queue due;      /* instance.delivering.in_send */
+    struct queue gathered; /* likewise; they become due together */
+    uint64_t gathered_until_ms;
     struct reporter_stats stats;
 };
 
@@ -35,10 +37,31 @@ struct reporter *reporter_new(const struct reporter_options *options) {
     if (!r) return NULL;
     r->options = *options;
     queue_init(&r->due);
+    queue_init(&r->gathered);
     return r;
 }
 
+static void gathered_release(struct reporter *r) {
+    while (!queue_empty(&r->gathered)) {
+        struct queue *item = r->gathered.next;
+        queue_remove(item);
+        queue_push(&r->due, item);
+    }
+}
+
+static void gather(struct reporter *r, struct instance *task) {
+    if (!task->ordered_us || !queue_empty(&task->delivering.in_send)) return;
+    uint64_t until_ms = clock_mono_ms() + reporter_gather_ms((clock_mono_us() - task->ordered_us) / 1000);
+    if (queue_empty(&r->gathered) || until_ms < r->gathered_until_ms) r->gathered_until_ms = until_ms;
+    queue_push(&r->gathered, &task->delivering.in_send);
+}
+
+uint64_t reporter_gathers_until_ms(const struct reporter *r) {
+    return queue_empty(&r->gathered) ? 0 : r->gathered_until_ms;
+}
+
 void reporter_free(struct reporter *r) {
+    if (r) gathered_release(r);
     while (r && !queue_empty(&r->due)) /* The tasks outlive the head of this queue. */
         queue_remove(r->due.next);
     free(r);
@@ -190,6 +213,7 @@ void reporter_add(struct reporter *r, struct instance *task, const struct worklo
         r->stats.shims_ended++;
         r->stats.launch_errors += update->reason == REASON_LAUNCH_FAILED;
     }
+    if (task->workload.batch && (update->state == TASK_RUNNING || update->state == TASK_FINISHED)) gather(r, task);
     reporter_due(r, task);
 }
 
@@ -249,6 +273,7 @@ void reporter_repeat(struct reporter *r, struct instance *task) {
 }
 
 void reporter_pump(struct reporter *r) {
+    if (!queue_empty(&r->due) || clock_mono_ms() >= r->gathered_until_ms) gathered_release(r);
     while (!queue_empty(&r->due)) {
         struct instance *task = QUEUE_ENTRY(r->due.next, struct instance, delivering.in_send);
         const struct update *head = updates_head(&task->updates);

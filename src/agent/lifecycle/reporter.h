@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Status updates on their way to the leader. The first unacknowledged update of a task is sent, and repeated ever less
  * often until it is acknowledged. Then the next one is due. An update is written, without a sync, before it is sent.
- * The agent's own update is sent even if that write fails. */
+ * The agent's own update is sent even if that write fails.
+ *
+ * Good news of a batch's task waits a moment for more, so that many tasks share one commit of the masters, and their
+ * successors one sync of the journal. */
 #ifndef CONCLAVE_AGENT_LIFECYCLE_REPORTER_H
 #define CONCLAVE_AGENT_LIFECYCLE_REPORTER_H
 
@@ -54,6 +57,8 @@ void reporter_repeat(struct reporter *r, struct instance *task);
 
 /* Sends the updates that are due until the link is busy. */
 void reporter_pump(struct reporter *r);
+/* Returns when reporter_pump must be called for the updates that wait for more; 0 if none do. */
+uint64_t reporter_gathers_until_ms(const struct reporter *r);
 /* There is a new leader: the first update of every task is due. */
 void reporter_all(struct reporter *r);
 /* Each second: sends again what was not acknowledged in time. */
@@ -62,6 +67,11 @@ void reporter_tick(struct reporter *r);
 /* The pause before an update is sent again, when it has been sent so often: at least once. */
 static inline uint64_t reporter_pause_ms(unsigned sends) {
     return sends < 5 ? UINT64_C(5000) << (sends - 1) : 60000;
+}
+
+/* How long such news may wait, of a task that was ordered so long ago. Its resources idle meanwhile. */
+static inline uint64_t reporter_gather_ms(uint64_t age_ms) {
+    return age_ms / 8 < 100 ? age_ms / 8 : 100;
 }
 
 const struct reporter_stats *reporter_stats(const struct reporter *r);
