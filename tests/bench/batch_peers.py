@@ -92,7 +92,7 @@ def slurm_settings(home: str, tasks: int) -> str:
         "SlurmdPidFile": f"{home}/%n.pid",
         "SlurmdSpoolDir": f"{home}/%n",
         "SlurmdParameters": "config_overrides",
-        "ProctrackType": "proctrack/pgid",
+        "ProctrackType": "proctrack/linuxproc",
         "SelectType": "select/cons_tres",
         "SelectTypeParameters": "CR_CPU",
         "SchedulerParameters": f"batch_sched_delay=0,sched_min_interval=0,default_queue_depth={tasks}",
