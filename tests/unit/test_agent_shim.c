@@ -328,7 +328,7 @@ static void a_command_whose_shim_is_killed_ends_too(void **state) {
 static pid_t shim_in_group(void) {
     char procs[sizeof group + 16];
     const char *directory = strchr(group, ':') + 1;
-    (void)snprintf(procs, sizeof procs, "%s/cgroup.procs", directory);
+    (void)snprintf(procs, sizeof procs, "%s/tasks", directory);
     assert_int_equal(mkdir(directory, 0755), 0);
     assert_int_equal(mknod(procs, S_IFREG | 0644, 0), 0);
     directory_make("/bin/sh", "echo x > ready; while [ -e ready ]; do sleep 0.01; done");

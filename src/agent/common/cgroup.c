@@ -133,6 +133,14 @@ static pid_t v2_fork(const struct cgroup *c) {
     return pid >= 0 ? pid : v1_fork(c); /* a container's system call filter may forbid clone3 */
 }
 
+/* Returns 0 or errno. Each step holds a lock of the whole host, so the one that may slow this process comes last. */
+static int groups_enter(const struct cgroup *c) {
+    const char *file = c->version == 1 ? "tasks" : "cgroup.procs", *last = part_dir(c, CGROUP_CPU);
+    for (size_t i = 0; i < c->n; i++)
+        if (c->part[i].dir != last && file_write(c->part[i].dir, file, "0") != 0) return errno;
+    return last && file_write(last, file, "0") != 0 ? errno : 0;
+}
+
 pid_t cgroup_clone(const struct cgroup *c, unsigned flags, int *ret_errno) {
     int fd = c->version == 2 && c->n ? open(c->part[0].dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
     const struct clone_args args = {.flags = flags | CLONE_INTO_CGROUP, .exit_signal = SIGCHLD, .cgroup = (uint64_t)fd};
@@ -141,8 +149,7 @@ pid_t cgroup_clone(const struct cgroup *c, unsigned flags, int *ret_errno) {
     if (fd >= 0) (void)close(fd);
     if (pid >= 0) return pid;
     pid = (pid_t)syscall(SYS_clone, flags | SIGCHLD, NULL, NULL, NULL, NULL);
-    for (size_t i = 0; pid == 0 && i < c->n; i++)
-        if (file_write(c->part[i].dir, c->version == 1 ? "tasks" : "cgroup.procs", "0") != 0) *ret_errno = errno;
+    if (pid == 0) *ret_errno = groups_enter(c);
     return pid;
 }
 
