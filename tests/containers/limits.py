@@ -105,6 +105,7 @@ class Limits(Tasks):
     def daemons_that_ignore_sigterm_end_with_their_task(self):
         task = self.launch("trap '' TERM; kill -9 1; kill -USR1 1; (setsid sleep 6007 &); exec sleep 6007", docker(self.image),
                            more={"kill_policy": {"grace_period": {"nanoseconds": 10 ** 8}}})
+        self.until(task, "TASK_RUNNING")
         wait_until("both sleep", PATIENCE, lambda: sleepers() == 2, 0.2)
         equal((self.kill(task)["message"], sleepers()), ("Command terminated with signal Killed", 0))
 
