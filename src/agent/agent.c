@@ -286,8 +286,8 @@ static void scope_open(struct agent_process *a) {
 
 static void containment_choose(struct agent_process *a) {
     containment_find(a->config.shared_tmp, a->store.work, &a->containment);
-    if (a->config.gpus.offered) a->containment.gpus = &a->config.gpus;
-    if (!a->config.gpus.offered && resources_devices(&a->config.resources))
+    if (a->config.cards.offered) a->containment.cards = &a->config.cards;
+    if (!a->config.cards.offered && resources_devices(&a->config.resources))
         log_event(LOG_INFO, "gpus_counted", "no task gets a particular card; --gpu-devices all would give them out");
     log_event(a->containment.notice[0] ? LOG_WARN : LOG_INFO, "containment", "%s tmp=%s %s",
               containment_name(&a->containment), a->containment.tmp ? "own" : "shared", a->containment.notice);

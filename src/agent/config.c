@@ -8,7 +8,6 @@
 #include <sys/sysinfo.h>
 #include <unistd.h>
 
-#include "agent/host/gpu_host.h"
 #include "agent/instance_data.h"
 #include "base/flag_values.h"
 #include "base/flags.h"
@@ -150,9 +149,9 @@ static int resources_read(const struct texts *t, struct agent_config *c, struct 
     agent_host_look(c->work_dir, &host);
     if (*t->gpu_root != '/')
         return err_set(err, ERR_INVALID, "--gpu-root: '%.100s' must be an absolute path", t->gpu_root);
-    if (*t->gpu_devices && gpu_host_find(t->gpu_root, t->gpu_devices, &c->gpus, err))
+    if (*t->gpu_devices && gpu_host_find(t->gpu_root, t->gpu_devices, &c->cards, err))
         return err_wrap(err, "--gpu-devices");
-    host.devices = (uint64_t)__builtin_popcountll(c->gpus.offered);
+    host.devices = (uint64_t)__builtin_popcountll(c->cards.offered);
     if (resources_parse_agent(t->resources, &host, &c->resources, err)) return err_wrap(err, "--resources");
     if (!host.devices || resources_devices(&c->resources) <= host.devices) return 0;
     return err_set(err, ERR_INVALID, "--resources has more GPUs than the %u of --gpu-devices: leave them out there",

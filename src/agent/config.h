@@ -7,9 +7,9 @@
 #include <stdint.h>
 
 #include "agent/host/container_host.h"
+#include "agent/host/gpu_host.h"
 #include "agent/link/hello.h"
 #include "agent/link/master_link.h"
-#include "agent/task/gpus.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "net/address.h"
@@ -26,7 +26,7 @@ struct agent_config {
     const char *work_dir; /* borrowed */
     const char *run_dir;  /* borrowed: net/host_file.h */
     struct resources resources;
-    struct gpus gpus;
+    struct gpu_list cards;
     struct attribute attributes[ATTRIBUTES_MAX];
     size_t attribute_n;
     struct fault_domain domain;

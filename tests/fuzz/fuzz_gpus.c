@@ -9,7 +9,7 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
-    struct gpus all = {.count = GPUS_MAX};
+    struct gpu_list all = {.count = GPUS_MAX};
     struct gpu card = {0};
     struct gpu_variables told;
     struct err err;

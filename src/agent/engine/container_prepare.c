@@ -37,7 +37,7 @@ struct preparation {
     char sandbox[TASK_PATH_MAX + 4096];
     char runtime[PATH_MAX];
     char token[33];
-    struct gpu_variables gpus;
+    struct gpu_variables cards;
 };
 
 static int refuse(struct preparation *p, int code, uint32_t state, int reason, const char *text) {
@@ -103,8 +103,8 @@ static void host_describe(struct preparation *p) {
     p->host.container_id = p->container_id;
     cgroups_name(p);
     const struct containment *c = p->on->containment;
-    if (c->gpus) gpus_describe(c->gpus, p->on->gpus, c->namespaces, &p->gpus);
-    p->host.gpus = c->gpus ? &p->gpus : NULL;
+    if (c->cards) gpus_describe(c->cards, p->on->cards, c->namespaces, &p->cards);
+    p->host.cards = c->cards ? &p->cards : NULL;
     if (!executor_is_custom(p->task->executor)) return;
     uint8_t secret[16];
     random_bytes(secret, sizeof secret);
@@ -131,7 +131,7 @@ static int order_make(struct preparation *p, const struct launch *launch, struct
                                           .work = p->on->store->work,
                                           .directory = directory,
                                           .role = launch->role,
-                                          .gpus = p->on->gpus,
+                                          .cards = p->on->cards,
                                           .parent_sandbox = p->on->executor_sandbox,
                                           .runtime = request.image ? p->runtime : NULL,
                                           .volumes = p->task->volumes,
@@ -206,7 +206,7 @@ static int directory_make(struct preparation *p, const struct launch *launch) {
     if (rc == 0 && p->task->executor) rc = executor_files_write(p, &err);
     if (rc == 0) rc = number_write(p, SPEC_RESERVED, p->spec.reserved_mb, &err);
     if (rc == 0) rc = number_write(p, SPEC_STOP_SCOPE, p->spec.stop_scope_turned, &err);
-    if (rc == 0) rc = container_dir_gpus_write(fd, p->path, p->on->gpus, &err);
+    if (rc == 0) rc = container_dir_gpus_write(fd, p->path, p->on->cards, &err);
     if (rc == 0) rc = container_dir_spec_write(fd, p->path, &spec, &err);
     buf_done(&spec);
     buf_done(&order);

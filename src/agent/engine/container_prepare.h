@@ -19,7 +19,7 @@ struct prepare_host { /* borrowed */
     const struct cgroup_host *groups; /* where the groups of containers are made */
     const char *endpoint;             /* HOST:PORT for the tasks' environment */
     const char *executor_sandbox;     /* relative to the work directory; NULL: the task has no executor */
-    uint64_t gpus;                    /* the cards that were chosen for it (task/gpus.h) */
+    uint64_t cards;                   /* the cards that were chosen for it (task/gpus.h) */
     bool role_pulls;                  /* the image is pulled with credentials of the role */
 };
 

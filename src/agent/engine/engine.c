@@ -208,7 +208,7 @@ static bool volumes_claimed(const struct engine *e, struct instance *task, const
 }
 
 /* Adds the task of a prepared container to the table and to the journal. */
-static int container_add(struct engine *e, const char *path, const struct launch *launch, uint64_t gpus,
+static int container_add(struct engine *e, const char *path, const struct launch *launch, uint64_t cards,
                          struct workload_outcome *refusal) {
     const struct launch_key *key = &launch->tasks[0].key;
     struct instance *task = task_table_add(e->tasks, key, path);
@@ -221,7 +221,7 @@ static int container_add(struct engine *e, const char *path, const struct launch
         rc = refuse(refusal, unstarted, REASON_LAUNCH_FAILED, "The agent's journal is full");
     if (rc == 0) {
         if (e->options.fabric) fabric_task_add(e->options.fabric, task, &launch->tasks[0]);
-        task->gpus = gpus;
+        task->cards = cards;
         task->secrets_fd = e->parcel.fd;
         e->parcel.fd = 0;
         if (!executors_has_member(task)) lifecycle_start(e->lifecycle, task);
@@ -238,7 +238,7 @@ static int container_add(struct engine *e, const char *path, const struct launch
 /* Fails as container_prepare does. Cards are short if the masters have given up a task that still runs here. */
 static int gpus_take(const struct engine *e, const struct launch *launch, uint64_t *ret,
                      struct workload_outcome *refusal) {
-    const struct gpus *all = e->options.containment->gpus;
+    const struct gpu_list *all = e->options.containment->cards;
     uint64_t wanted = resources_devices(&launch->resources);
     if (!all || !wanted) return 0;
     if (executor_is_custom(launch->tasks[0].info->executor))
@@ -277,13 +277,13 @@ static int container_launch(struct engine *e, const struct launch *launch, struc
     if (lack) return refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED, lack);
     host.role_pulls = e->parcel.pulls;
     container_dir_path(&launch->tasks[0].key, path);
-    int rc = gpus_take(e, launch, &host.gpus, refusal);
+    int rc = gpus_take(e, launch, &host.cards, refusal);
     if (rc == 0) rc = container_prepare(&host, path, launch, refusal);
     if (rc == ERR_IO) refusal->state = workload_unstarted_state(batch);
     if (rc == ERR_IO) host_watch_start_failed(e->host, refusal->text);
     if (rc) return rc;
     if (!e->options.volumes || volumes_admit(e->options.volumes, &launch->tasks[0], why) == 0)
-        return container_add(e, path, launch, host.gpus, refusal);
+        return container_add(e, path, launch, host.cards, refusal);
     (void)container_dir_discard(e->store->work_fd, path, NULL);
     return refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED, why);
 }
@@ -447,7 +447,7 @@ static int on_resumed(void *ctx, const char *path, const struct launch_task *lau
     struct engine *e = ctx;
     struct instance *task = task_table_add(e->tasks, &launched->key, path);
     if (!task) return ERR_NOMEM;
-    task->gpus = container_dir_gpus(e->store->work_fd, path);
+    task->cards = container_dir_gpus(e->store->work_fd, path);
     task->updates = *updates;
     updates_init(updates);
     (void)describe(task, launched);           /* if memory runs out, the task runs on with fewer details */

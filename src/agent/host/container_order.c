@@ -87,8 +87,8 @@ static void writers_describe(const struct container_order *o, struct arena *aren
 static void cards_describe(const struct container_order *o, uint32_t minors[GPUS_MAX], Conclave__Prepare__Order *m) {
     m->gpu_minors = minors;
     for (uint32_t minor = 0; minor < GPUS_MAX; minor++)
-        if (o->gpus >> minor & 1) minors[m->n_gpu_minors++] = minor;
-    if (o->gpus) m->gpu_root = lend(o->containment->gpus->root);
+        if (o->cards >> minor & 1) minors[m->n_gpu_minors++] = minor;
+    if (o->cards) m->gpu_root = lend(o->containment->cards->root);
 }
 
 static Conclave__Prepare__Process process_of(const struct spec_command *command, const char *file) {

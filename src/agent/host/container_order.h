@@ -22,7 +22,7 @@ struct container_order { /* all borrowed; paths are absolute */
     size_t volume_n;
     bool any_host_path, root_right;
     bool confined;
-    uint64_t gpus;                                    /* task/gpus.h */
+    uint64_t cards;                                   /* task/gpus.h */
     const char *image_scope;                          /* whose credentials the pull uses; NULL: the agent's */
     const char *image_digest;                         /* NULL: any build will do */
     const Conclave__Networks__Attachment *attachment; /* NULL: it is on no network of a stack */

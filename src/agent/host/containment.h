@@ -13,15 +13,16 @@
 
 #include "base/err.h"
 
-struct gpus;
+struct gpu_list;
 
 struct containment {
-    bool namespaces;         /* false: none of those below; the shim then finds the task's processes by their parents */
-    bool user_namespace;     /* the agent is not root, and has its rights in a user namespace only */
-    bool own_proc;           /* the task's /proc shows the task's processes alone */
-    bool tmp, var_tmp;       /* these directories are the task's own, kept in its sandbox */
-    bool shm;                /* so is /dev/shm, which goes with the task */
-    const struct gpus *gpus; /* the cards, of which a task can open only its own; borrowed; NULL: none are given out */
+    bool namespaces;     /* false: none of those below; the shim then finds the task's processes by their parents */
+    bool user_namespace; /* the agent is not root, and has its rights in a user namespace only */
+    bool own_proc;       /* the task's /proc shows the task's processes alone */
+    bool tmp, var_tmp;   /* these directories are the task's own, kept in its sandbox */
+    bool shm;            /* so is /dev/shm, which goes with the task */
+    const struct gpu_list
+        *cards; /* the cards, of which a task can open only its own; borrowed; NULL: none are given out */
     char resolv_conf[PATH_MAX]; /* the file that covers the host's resolv.conf; "": none */
     char notice[256];           /* what the host refused; "" when nothing is missing */
 };

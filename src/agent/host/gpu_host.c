@@ -13,20 +13,20 @@
 
 #define CARDS "/proc/driver/nvidia/gpus" /* has a directory for each card, named by its PCI address */
 
-void gpu_host_device(const struct gpus *g, const struct gpu *card, char ret[GPU_PATH_MAX]) {
+void gpu_host_device(const struct gpu_list *g, const struct gpu *card, char ret[GPU_PATH_MAX]) {
     char *at = stpcpy(stpcpy(ret, g->root), "/dev/nvidia");
     if (card->minor >= 10) *at++ = (char)('0' + card->minor / 10);
     *at++ = (char)('0' + card->minor % 10);
     *at = '\0';
 }
 
-static bool has_device(const struct gpus *g, const struct gpu *card) {
+static bool has_device(const struct gpu_list *g, const struct gpu *card) {
     char device[GPU_PATH_MAX];
     gpu_host_device(g, card, device);
     return access(device, F_OK) == 0;
 }
 
-static int card_add(struct gpus *g, const char *address, struct err *err) {
+static int card_add(struct gpu_list *g, const char *address, struct err *err) {
     char path[PATH_MAX], text[4096];
     struct gpu card;
     (void)snprintf(path, sizeof path, "%s" CARDS "/%s/information", g->root, address);
@@ -39,7 +39,7 @@ static int card_add(struct gpus *g, const char *address, struct err *err) {
     return 0;
 }
 
-static int cards_find(struct gpus *g, struct err *err) {
+static int cards_find(struct gpu_list *g, struct err *err) {
     char path[PATH_MAX];
     struct dirent **entries = NULL;
     (void)snprintf(path, sizeof path, "%s" CARDS, g->root);
@@ -54,8 +54,8 @@ static int cards_find(struct gpus *g, struct err *err) {
     return rc;
 }
 
-int gpu_host_find(const char *root, const char *list, struct gpus *ret, struct err *err) {
-    *ret = (struct gpus){.root = strcmp(root, "/") ? root : ""};
+int gpu_host_find(const char *root, const char *list, struct gpu_list *ret, struct err *err) {
+    *ret = (struct gpu_list){.root = strcmp(root, "/") ? root : ""};
     int rc = cards_find(ret, err);
     if (rc == 0 && ret->count == 0)
         return err_set(err, ERR_INVALID, "%.100s/dev has no GPU: load NVIDIA's driver, or leave the flag out",

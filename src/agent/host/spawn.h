@@ -34,7 +34,7 @@ struct spawn {                             /* all borrowed; paths are absolute *
     int program_fd;                        /* the shim's program */
     int preparer_fd;                       /* the preparer's program; 0: the container needs no preparation */
     bool volumes;                          /* the container has named volumes */
-    uint64_t gpus;                         /* the cards that stay open to it (task/gpus.h) */
+    uint64_t cards;                        /* the cards that stay open to it (task/gpus.h) */
     int secrets_fd;                        /* becomes SHIM_FD_SECRETS; 0: the task has none */
     int notice_fd;                         /* becomes SHIM_FD_NOTICE */
     int network_fd;                        /* pidfd of the process whose network the shim joins; 0: none */

@@ -49,7 +49,7 @@ static int work_cover(const struct spawn *s) {
 }
 
 /* Not even root can open a device on a mount with "nodev". An image's mounts of it inherit that. */
-static int gpus_bar(const struct gpus *all, uint64_t own) {
+static int gpus_bar(const struct gpu_list *all, uint64_t own) {
     char device[GPU_PATH_MAX];
     for (unsigned i = 0; all && i < all->count; i++) {
         if (own & gpu_bit(&all->cards[i])) continue;
@@ -67,7 +67,7 @@ const char *spawn_mounts_make(const struct spawn *s) {
     if (mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) != 0) return "making the mounts slaves of the host's";
     if (s->containment->own_proc && mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL) != 0)
         return "mounting /proc";
-    if (gpus_bar(s->containment->gpus, s->gpus) != 0) return "barring the GPUs of other tasks";
+    if (gpus_bar(s->containment->cards, s->cards) != 0) return "barring the GPUs of other tasks";
     const char *resolv_conf = s->resolv_conf ? s->resolv_conf : s->containment->resolv_conf;
     if (*resolv_conf && mount(resolv_conf, "/etc/resolv.conf", NULL, MS_BIND, NULL) != 0)
         return "mounting /etc/resolv.conf";

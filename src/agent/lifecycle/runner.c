@@ -240,7 +240,7 @@ static int shim_start(struct runner *r, const struct instance *task, int notice_
         .program_fd = r->program_fd,
         .preparer_fd = task->prepared ? r->preparer_fd : 0,
         .volumes = volumes_task_claims(task),
-        .gpus = task->gpus,
+        .cards = task->cards,
         .secrets_fd = task->secrets_fd,
         .notice_fd = fd,
         .network_fd = task->network_of ? runner_shim_fd(task->network_of) : 0,

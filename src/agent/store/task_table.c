@@ -118,7 +118,7 @@ struct resources task_table_used(const struct task_table *t) {
 uint64_t task_table_gpus(const struct task_table *t) {
     uint64_t held = 0;
     for (const struct instance *task = NULL; (task = task_table_next(t, task));)
-        if (task->workload.state != WORKLOAD_ENDED) held |= task->gpus;
+        if (task->workload.state != WORKLOAD_ENDED) held |= task->cards;
     return held;
 }
 

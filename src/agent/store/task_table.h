@@ -73,7 +73,7 @@ struct instance {
     uint64_t completion_ms; /* 0: no limit */
     uint64_t mem_limit;     /* bytes, from TaskInfo.limits; 0: its resources are its limit */
     uint64_t drain_ms;      /* launch.h */
-    uint64_t gpus;          /* the cards that it holds until it has ended (task/gpus.h) */
+    uint64_t cards;         /* the cards that it holds until it has ended (task/gpus.h) */
     bool copy;              /* of a service or job */
     bool prepared;          /* its container needs the preparer */
     bool has_image, own_network;

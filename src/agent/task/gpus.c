@@ -24,7 +24,7 @@ bool gpu_information_parse(const char *text, struct gpu *ret) {
     return true;
 }
 
-int gpus_offer(struct gpus *g, const char *list, struct err *err) {
+int gpus_offer(struct gpu_list *g, const char *list, struct err *err) {
     bool all = !strcmp(list, "all");
     g->offered = 0;
     for (unsigned i = 0; all && i < g->count; i++)
@@ -46,7 +46,7 @@ int gpus_offer(struct gpus *g, const char *list, struct err *err) {
     }
 }
 
-bool gpus_choose(const struct gpus *g, uint64_t held, uint64_t wanted, uint64_t *ret) {
+bool gpus_choose(const struct gpu_list *g, uint64_t held, uint64_t wanted, uint64_t *ret) {
     *ret = 0;
     for (unsigned i = 0; wanted && i < g->count; i++) {
         uint64_t bit = gpu_bit(&g->cards[i]) & g->offered & ~held;
@@ -62,7 +62,7 @@ static void item_add(char *list, size_t size, const char *item) {
 }
 
 /* A UUID means the same card however CUDA counts, so numbers are the second choice. */
-void gpus_describe(const struct gpus *g, uint64_t given, bool alone, struct gpu_variables *ret) {
+void gpus_describe(const struct gpu_list *g, uint64_t given, bool alone, struct gpu_variables *ret) {
     bool by_uuid = true;
     ret->indices[0] = ret->visible[0] = '\0';
     for (unsigned i = 0; i < g->count; i++)

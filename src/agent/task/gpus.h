@@ -20,7 +20,7 @@ struct gpu {
     char uuid[GPU_UUID_TEXT]; /* "": the driver has not said it */
 };
 
-struct gpus {                   /* all zero: the agent gives out no cards */
+struct gpu_list {               /* all zero: the agent gives out no cards */
     const char *root;           /* of the driver's files; borrowed; "" for the host's root */
     struct gpu cards[GPUS_MAX]; /* all of the host, by index */
     unsigned count;
@@ -34,15 +34,15 @@ static inline uint64_t gpu_bit(const struct gpu *card) {
 /* Reads a card's file `information` of the driver. Returns false if that has no minor below GPUS_MAX. */
 bool gpu_information_parse(const char *text, struct gpu *ret);
 /* Sets `offered` from "all", or from indices between commas. ERR_INVALID. */
-int gpus_offer(struct gpus *g, const char *list, struct err *err);
+int gpus_offer(struct gpu_list *g, const char *list, struct err *err);
 /* Chooses so many offered cards that are not `held`. Returns false if there are too few. */
-bool gpus_choose(const struct gpus *g, uint64_t held, uint64_t wanted, uint64_t *ret);
+bool gpus_choose(const struct gpu_list *g, uint64_t held, uint64_t wanted, uint64_t *ret);
 
 struct gpu_variables {
     char indices[GPUS_MAX * sizeof "63"];   /* CONCLAVE_GPUS */
     char visible[GPUS_MAX * GPU_UUID_TEXT]; /* CUDA_VISIBLE_DEVICES */
 };
 /* `alone`: the task can open no other card. CUDA then counts the given ones from 0. */
-void gpus_describe(const struct gpus *g, uint64_t given, bool alone, struct gpu_variables *ret);
+void gpus_describe(const struct gpu_list *g, uint64_t given, bool alone, struct gpu_variables *ret);
 
 #endif

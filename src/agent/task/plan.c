@@ -170,10 +170,10 @@ static bool executor_set(const Mesos__V1__TaskInfo *task, const struct plan_host
 }
 
 /* These prevail over the task's own, which cannot know its cards. */
-static bool gpus_set(const struct gpu_variables *gpus, struct arena *arena, struct spec_command *ret) {
-    return env_set(ret, arena, "CUDA_VISIBLE_DEVICES", gpus->visible) &&
+static bool gpus_set(const struct gpu_variables *cards, struct arena *arena, struct spec_command *ret) {
+    return env_set(ret, arena, "CUDA_VISIBLE_DEVICES", cards->visible) &&
            env_set(ret, arena, "CUDA_DEVICE_ORDER", "PCI_BUS_ID") &&
-           env_set(ret, arena, "CONCLAVE_GPUS", gpus->indices);
+           env_set(ret, arena, "CONCLAVE_GPUS", cards->indices);
 }
 
 static int env_plan(const Mesos__V1__TaskInfo *task, const struct launch_key *key, const struct plan_host *host,
@@ -342,7 +342,7 @@ int plan_make(const Mesos__V1__TaskInfo *task, const struct launch_key *key, con
     (void)container_request_read(task->container, &request, NULL);
     if (rc == 0 && !request.image) rc = command_plan(task->command, &ret->command, refusal);
     if (rc == 0) rc = env_plan(task, key, host, arena, &ret->command, refusal);
-    if (rc == 0 && host->gpus && !gpus_set(host->gpus, arena, &ret->command)) rc = env_full(refusal);
+    if (rc == 0 && host->cards && !gpus_set(host->cards, arena, &ret->command)) rc = env_full(refusal);
     if (rc == 0) rc = check_plan(task, arena, ret, refusal);
     if (rc == 0) rc = info_check_plan(task, arena, ret, refusal);
     if (rc == 0) rc = labels_plan(task, ret, refusal);

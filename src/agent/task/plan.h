@@ -27,9 +27,9 @@ struct plan_host {    /* facts of the agent; borrowed */
     unsigned cgroup_version;
     const char *const *cgroups; /* as in struct spec */
     size_t cgroup_n;
-    const struct gpu_variables *gpus; /* NULL: the agent gives out no cards */
-    uint64_t pids;                    /* as many processes and threads may it have */
-    const char *token;                /* of a custom executor; NULL for anything else */
+    const struct gpu_variables *cards; /* NULL: the agent gives out no cards */
+    uint64_t pids;                     /* as many processes and threads may it have */
+    const char *token;                 /* of a custom executor; NULL for anything else */
 };
 
 /* The user who shall run it: CommandInfo.user, else the framework's. Never NULL; "" when neither names one. */
