@@ -189,6 +189,19 @@ static void a_broken_machine_does_not_eat_the_array(void **unused) {
     assert_int_equal(batch_rig_tasks_on(&b, batch, 1), 2);
 }
 
+static void a_mended_machine_is_used_again_before_any_task_has_succeeded(void **unused) {
+    (void)unused;
+    batch_rig_open(&b, 2, 4);
+    b.broken = 1;
+    const struct batch *batch = batch_rig_put(&b, "*", RUNS(ever, 1) TIMES(100));
+    batch_rig_run(&b, SECOND);
+    b.broken = 0;
+    batch_rig_run(&b, 10 * SECOND);
+    assert_int_equal(batch_rig_tasks_on(&b, batch, 1), 1);
+    batch_rig_run(&b, 60 * SECOND);
+    assert_int_equal(batch_rig_tasks_on(&b, batch, 1), 4);
+}
+
 static void a_batch_that_fails_everywhere_is_not_slowed(void **unused) {
     (void)unused;
     batch_rig_open(&b, 3, 2);
@@ -231,6 +244,7 @@ int main(void) {
         cmocka_unit_test_teardown(a_large_batch_is_cancelled_and_removed_in_sweeps, end),
         cmocka_unit_test_teardown(refused_launches_are_repeated_ever_more_slowly, end),
         cmocka_unit_test_teardown(a_broken_machine_does_not_eat_the_array, end),
+        cmocka_unit_test_teardown(a_mended_machine_is_used_again_before_any_task_has_succeeded, end),
         cmocka_unit_test_teardown(a_batch_that_fails_everywhere_is_not_slowed, end),
         cmocka_unit_test_teardown(thousands_of_waiting_batches_add_no_work, end),
     };

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
- * What a hold or a gang has collected would idle until the rest is free. So it is lent to tasks of batches, the fillers.
+ * What a hold or a gang has collected would idle until the rest is free. So it is lent to batches, as fillers.
  *
- * If time limits tell when the rest will be free, a filler must have a limit that ends before then. If not, any task may
+ * If time limits tell when the rest will be free, a filler must have a limit that ends earlier. If not, any task may
  * fill, but only once the wait has proved long. Fillers are evicted when nothing else stands in the way. */
 #include "scheduler/pool/private.h"
 

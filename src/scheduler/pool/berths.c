@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * A berth promises a wish some room on a machine before that is free. What ends there is kept for it, and it counts for
- * the role's limit and guarantee from the start. So nobody takes what a victim leaves, and no guarantee is claimed twice.
+ * the role's limit and guarantee from the start. So nobody takes what a victim leaves, and nothing is claimed twice.
  *
  * Unlike a hold, it keeps no more than it needs, and a machine may have many. So all victims have their grace period at
  * the same time. */
@@ -8,14 +8,15 @@
 
 #include "base/check.h"
 #include "scheduler/pool/private.h"
+#include "wire/resources_many.h"
 #include "wire/resources_reserved.h"
 
 struct berth *berth_make(struct pool *pool, struct wish *wish, struct machine *m, const struct resources_need *each,
                          uint32_t tasks) {
     struct berth *berth = pool_alloc(sizeof *berth);
-    *berth = (struct berth){.wish = wish, .machine = m, .need.ports = each->ports * tasks, .tasks = tasks};
+    *berth = (struct berth){.wish = wish, .machine = m, .tasks = tasks};
     for (uint32_t i = 0; i < tasks; i++)
-        CHECK(resources_add(&berth->need.amounts, &each->amounts) == 0); /* the machine has that much */
+        CHECK(resources_need_add(&berth->need, each) == 0); /* the machine has that much */
     queue_push(&m->berths, &berth->on_machine);
     queue_push(&wish->berths, &berth->of_wish);
     queue_push(&pool->berths, &berth->in_all);
@@ -60,7 +61,7 @@ void berths_suppose(struct pool *pool, const struct wish *wish, bool ended) {
 static void berth_subtract(const struct pool *pool, const struct berth *berth, struct resources *from) {
     struct resources own = {0}, kept;
     bool reserved = resources_have_reserved(from);
-    if (!reserved && berth->need.ports == 0) {
+    if (!reserved && resources_need_is_plain(&berth->need)) {
         resources_remain(from, &berth->need.amounts);
         return;
     }

@@ -21,8 +21,8 @@ struct demand_owner {
     bool (*meets)(void *ctx, const struct agent *agent);
     /* How well the next copy would stand there, apart from resources: 0 is best. The highest bit must be 0. */
     uint64_t (*rank)(void *ctx, const struct agent *agent);
-    /* The next copy may take what it needs of `free_now`, by pool_reserve, after which that set is void. The owner must lower the count, and may free
-     * the demand. Or it returns false and changes nothing, because it cannot launch anything at the moment. */
+    /* The next copy may take what it needs of `free_now`, by pool_reserve, after which that set is void. The owner must
+     * lower the count, and may free the demand. Or it returns false, because it cannot launch anything now. */
     bool (*grant)(void *ctx, const struct agent *agent, const struct resources *free_now);
 };
 

@@ -2,8 +2,8 @@
  * A machine on which tasks fail at once always has room, and would use up a whole array in seconds. So after a few
  * failures in a row it gets no tasks of that batch for a time, and then one. The time doubles until one succeeds.
  *
- * That holds only while the batch works elsewhere: it has lately succeeded, or still runs, on a machine where it has not
- * failed. So a batch that fails everywhere ends as fast as any other. */
+ * That holds only while the batch works elsewhere: it has lately succeeded, or still runs, on a machine where it has
+ * not failed. So a batch that fails everywhere ends as fast as any other. */
 #include <stdlib.h>
 
 #include "base/check.h"
@@ -11,6 +11,7 @@
 
 #define FAILURES_BARRED 5
 #define BAR_MS          1000
+#define TRIAL_MS        60000 /* without another failure; long tasks would take hours to succeed */
 #define DOUBLINGS_MAX   10
 #define SUCCESS_MS      30000  /* for which a success shows that the batch works */
 #define WITNESS_LOOKS   64     /* at its oldest tasks */
@@ -78,7 +79,8 @@ enum standing blame_standing(const struct entry *e, const struct agent *agent) {
     if (!blame || blame->registered != agent->registered) return STANDING_GOOD;
     if (blame->failures < FAILURES_BARRED || !e->works_elsewhere) return STANDING_DOUBTED;
     /* A bar ends with a review, which has the pool look again. */
-    return e->unbar_ms < blame->until_ms + BAR_MS ? STANDING_BARRED : STANDING_ON_TRIAL;
+    if (e->unbar_ms < blame->until_ms + BAR_MS) return STANDING_BARRED;
+    return e->unbar_ms < blame->until_ms + TRIAL_MS ? STANDING_ON_TRIAL : STANDING_DOUBTED;
 }
 
 uint32_t batch_queue_shunned(const struct batch_queue *q, uint64_t batch, uint32_t after) {

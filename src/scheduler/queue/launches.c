@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "scheduler/queue/private.h"
+#include "wire/resources_many.h"
 
 #define LAUNCH_STARTS  BATCH_GANG_MAX /* in one command, so that applying it does not hold the thread */
 #define PAUSE_FIRST_MS 50
@@ -73,7 +74,7 @@ bool launch_add(struct batch_queue *q, struct entry *e, struct demand *demand, c
     if (start.place == BATCH_NO_PLACE) return false;
     start.attempt = batch_cell(batch, start.place).attempts + 1;
     const uint64_t seed[] = {e->number, start.place, start.attempt};
-    bool plain = need->ports == 0 && resources_empty(&agent->stock) && resources_range_count(&need->amounts) == 0;
+    bool plain = resources_need_is_plain(need) && resources_empty(&agent->stock);
     if (!plain && !resources_need_take_from(need, free_now, hash64_of(seed, sizeof seed), &start.taken)) return false;
     const struct resources *taken = plain ? &need->amounts : &start.taken;
     struct start *added = start_append(q, e);
