@@ -11,11 +11,13 @@ import subprocess
 import sys
 import time
 
+import enclosed
 import jvm
 from claims import check
 from cluster import BINARY, wait_until
 from mesos_cluster import MesosCluster
 from packages import PACKAGES
+from world import World
 
 PATIENCE_S = 900    # for each step: a dozen JVMs may start on two busy processors
 
@@ -38,14 +40,14 @@ class DevCluster:
     def say(self, text: str) -> None:
         print(f"{time.monotonic() - self._began:6.0f} s  {text}", file=sys.stderr, flush=True)
 
-    def _run(self, *arguments: str) -> str:
+    def run(self, *arguments: str) -> str:
         done = subprocess.run([BINARY, *arguments], capture_output=True, text=True, check=False,
                               timeout=PATIENCE_S, env={**self.environment, **self._operator})
         check(done.returncode == 0, f"conclave {' '.join(arguments)}: {done.stderr}{done.stdout}")
         return done.stdout
 
     def conclave(self, *arguments: str):
-        return json.loads(self._run(*arguments, "-o", "json") or "{}")
+        return json.loads(self.run(*arguments, "-o", "json") or "{}")
 
     def _dev(self, *arguments: str) -> dict:
         return self.conclave("dev", *arguments, "--dir", str(self.where / "dev"))
@@ -62,7 +64,7 @@ class DevCluster:
 
     def add_principal(self, name: str, *rights: str) -> str:
         """Returns its secret."""
-        return self._run("user", "add", name, *rights).strip()
+        return self.run("user", "add", name, *rights).strip()
 
     def spawn(self, name: str, command: list, **environment: str) -> subprocess.Popen:
         """Starts a process that ends with the cluster. Its output goes to NAME.out and NAME.log."""
@@ -104,7 +106,7 @@ class DevCluster:
         return self.conclave("task", "ls", "--all")
 
     def output(self, task: dict) -> str:
-        return self._run("task", "logs", task["id"])
+        return self.run("task", "logs", task["id"])
 
     def framework(self) -> dict:
         """The one framework of this cluster."""
@@ -134,15 +136,18 @@ class DevCluster:
         self._dev("clean")
 
 
-class StartedAsMesos(DevCluster):
-    """The same from the command lines of Mesos, in place of `conclave dev`."""
+class OfNodes(DevCluster):
+    """The same from single processes, in place of `conclave dev`."""
 
     _nodes = None
+
+    def _make_nodes(self, resources: str):
+        raise NotImplementedError
 
     def start(self, resources: str) -> None:
         shutil.rmtree(self.where, ignore_errors=True)
         self.where.mkdir(parents=True, mode=0o700)
-        self._nodes = MesosCluster(self.where / "dev", resolvable=True, resources=resources, net="127.0.0")
+        self._nodes = self._make_nodes(resources)
         self._nodes.start()
         self._nodes.ready(PATIENCE_S)
         leader = self._nodes.leading()
@@ -173,3 +178,18 @@ class StartedAsMesos(DevCluster):
     def _clean(self) -> None:
         if self._nodes:
             self._nodes.stop()
+
+
+class StartedAsMesos(OfNodes):
+    """They have the command lines of Mesos."""
+
+    def _make_nodes(self, resources: str):
+        return MesosCluster(self.where / "dev", resolvable=True, resources=resources, net="127.0.0")
+
+
+class OnHosts(OfNodes):
+    """Each has a host of its own, which is made of namespaces."""
+
+    def _make_nodes(self, resources: str):
+        check(enclosed.INSIDE in os.environ, "hosts in namespaces need root, and do not go with --keep")
+        return World(self.where / "dev", agents=3, resources=resources)

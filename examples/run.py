@@ -10,17 +10,17 @@ import sys
 import time
 import traceback
 
-sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1] / "tests" / "lib"))
+sys.path[1:1] = [str(pathlib.Path(__file__).resolve().parents[1] / "tests" / name) for name in ("lib", "campaigns")]
 
 import enclosed
-from dev_cluster import DevCluster, StartedAsMesos
+from dev_cluster import DevCluster, OnHosts, StartedAsMesos
 
 
 def run_once(example, name: str, variant: str, keep: bool) -> dict:
     began = time.monotonic()
     row = {"framework": name, "version": example.VERSION, "variant": variant, "access": variant == "access",
            "tasks": None, "lost": None, "right": False}
-    cluster = (StartedAsMesos if variant == "mesos" else DevCluster)(name, variant)
+    cluster = {"mesos": StartedAsMesos, "hosts": OnHosts}.get(variant, DevCluster)(name, variant)
     try:
         cluster.start(example.AGENT_RESOURCES)
         row["result"] = example.run(cluster)
@@ -42,7 +42,7 @@ def run_once(example, name: str, variant: str, keep: bool) -> dict:
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="./dev frameworks", description=__doc__)
-    parser.add_argument("name", choices=["spark", "singularity", "cassandra", "hadoop", "flink", "toil", "pool"])
+    parser.add_argument("name", choices=["spark", "singularity", "cassandra", "hadoop", "flink", "toil", "pool", "snakemake", "mpi"])
     parser.add_argument("--only", choices=["open", "access", "zk", "mesos"], help="run one variant; zk and mesos are for spark")
     parser.add_argument("--install", action="store_true", help="install the packages and run nothing")
     parser.add_argument("--keep", action="store_true", help="use the host's loopback, and wait for Enter after the job")

@@ -34,6 +34,7 @@ packages_of() {
     containers) echo crun runc skopeo umoci containernetworking-plugins iptables nftables iproute2 docker-registry busybox-static zstd ;;
     stacks) echo crun skopeo umoci nftables iproute2 ;;
     applications) echo python3-pytest ca-certificates ;;
+    mpi) echo mpich libmpich-dev ;;
     shop) echo python3-pytest curl ;;
     traefik) echo python3-pytest openssl ;;
     tunnel) echo python3-pytest iperf3 ;;

@@ -26,10 +26,11 @@ cat <<'TEXT'
   ./dev sim [ARG...]          the seeded simulator: --seeds A..B or --seed N, --voters V --mode a..f|all [--mutant M]; --mutants;
                               gate [--off]: the 20,000 seeds, and the core without the guard
   ./dev jepsen [ARG...]       real processes as hosts, real faults, a checked history
-  ./dev campaign NAME         services, jobs, updates, volumes or moves under faults, judged from outside (--json)
+  ./dev campaign NAME         services, jobs, batches, updates, volumes or moves under faults, judged from outside (--json)
   ./dev campaign convert      converts clusters of the real release 5b80e55, and compares every record
   ./dev hosts [SCENARIO...]   the package on Debian's own kernel with systemd and control groups v2, under QEMU (--help)
   ./dev frameworks NAME       spark, singularity, cassandra, hadoop, flink or toil: a job through two killed leaders (--help);
+                              snakemake, mpi: the same with 200 batches, and with a gang on three hosts;
                               pool: Spark, Hadoop, Cassandra and a web service at once, in three roles
   ./dev containers NAME       crash_matrix (resumable); figures: the start of images and the cost of hostile tasks;
                               applications: nginx, PostgreSQL, Redis and Celery are updated and stopped under load;
