@@ -103,6 +103,11 @@ class DevCluster:
         self._dev("up")
 
     def tasks(self) -> list:
+        """A crowded machine has elections of its own, and during one there is no list."""
+        for _ in range(20):
+            with contextlib.suppress(AssertionError):
+                return self.conclave("task", "ls", "--all")
+            time.sleep(1)
         return self.conclave("task", "ls", "--all")
 
     def output(self, task: dict) -> str:
