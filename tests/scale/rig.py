@@ -228,19 +228,20 @@ class Rig:
         """Every agent keeps `each` of these amounts, such as {"disk": 1024}, for another role. The roles take turns."""
         host = self.leader().host
 
-        def on_agent(number: int, agent: dict) -> None:
+        def on_agent(number: int, agent: str) -> None:
             resources = []
             for n, amounts in enumerate(each):
                 role = roles[(number + n * len(roles) // len(each)) % len(roles)]
                 terms = {"type": "SCALAR", "reservations": [{"type": "DYNAMIC", "role": role}]}
                 resources += [{"name": name, "scalar": {"value": size}, **terms} for name, size in amounts.items()]
-            body = {"agent_id": {"value": agent["id"]}, "resources": resources}
+            body = {"agent_id": {"value": agent}, "resources": resources}
             call = json.dumps({"type": "RESERVE_RESOURCES", "reserve_resources": body})
             status, _, text = request(host, "POST", "/api/v1", call, {"Content-Type": "application/json"}, timeout=60)
             if status != 202:
                 raise Failed(f"RESERVE_RESOURCES: {status} {text.decode()}")
 
-        agents = json.loads(request(host, "GET", "/slaves", timeout=60)[2])["slaves"]
+        # After a long read such as /slaves, the leader would feed a second copy of its state for ten minutes.
+        agents = [one for emulator in self.hosts for one in emulator.order("tasks")["agent_ids"].values()]
         with concurrent.futures.ThreadPoolExecutor(16) as threads:
             list(threads.map(on_agent, range(len(agents)), agents))
 

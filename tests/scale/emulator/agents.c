@@ -248,6 +248,10 @@ void order_tasks(const struct order *order) {
     for (uint64_t i = 0; i < agent_count; i++)
         member_u64(w, agents[i]->host, agents[i]->launches);
     json_end_object(w);
+    member_object(w, "agent_ids");
+    for (uint64_t i = 0; i < agent_count; i++)
+        member_string(w, agents[i]->host, agents[i]->store.agent_id);
+    json_end_object(w);
 }
 
 void agents_count(struct json_writer *w) {
