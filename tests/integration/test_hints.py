@@ -180,6 +180,27 @@ def test_a_reservation_shows_in_its_role_and_warns_of_a_guarantee(site):
     site.says("role", "reset", "ml")
 
 
+def test_a_reservation_for_a_mistyped_role_is_remarked(site):
+    site.says("role", "set", "search", "--weight", "2")
+    said = site.says("reservation", "add", "a1", "saerch", "cpus:1")
+    site.says("reservation", "release", "a1", "saerch")
+    site.says("role", "reset", "search")
+    assert "did you mean search?" in said
+
+
+def test_a_reservation_of_a_mistyped_resource_names_it(site):
+    assert "a1 has no resource 'cpu'" in site.says("reservation", "add", "a1", "db", "cpu:1;mem:64", status=1)
+
+
+def test_a_release_names_the_refinement_in_its_way(site):
+    site.says("reservation", "add", "a1", "db", "cpus:1")
+    site.says("reservation", "add", "a1", "db/logs", "cpus:1", "--from", "db")
+    said = site.says("reservation", "release", "a1", "db", status=1)
+    site.says("reservation", "release", "a1", "db/logs")
+    site.says("reservation", "release", "a1", "db")
+    assert "first release that of db/logs" in said
+
+
 def test_slips_in_maintenance_change_nothing(site):
     assert "lies in the past" in site.says("maintenance", "add", "a1", "--at", "2020-01-15T22:00", status=64)
     assert "is not one machine" in site.says("maintenance", "add", "a1,a2", status=64)

@@ -6,6 +6,7 @@
 #include "cli/client/client.h"
 #include "cli/cluster/commands.h"
 #include "cli/cluster/role_notes.h"
+#include "cli/service/role_hints.h"
 #include "cli/term/list.h"
 #include "cli/term/print.h"
 #include "conclave/catalog.pb-c.h"
@@ -108,6 +109,7 @@ static int change_main(bool adds, int argc, char **argv) {
     change.from = (char *)(uintptr_t)from;
     change.labels = (char **)(uintptr_t)labels.items;
     change.n_labels = labels.count;
+    role_news_tell(&o, change.role, true);
     return change_send(&o, adds, &change, &err) ? fail(&err) : 0;
 }
 

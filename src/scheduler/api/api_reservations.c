@@ -303,18 +303,46 @@ static bool source_find(const struct wanted *w, const struct agent *agent, struc
     return !resources_empty(ret);
 }
 
+/* Returns a scalar that is wanted, and of which the agent has nothing at all; or NULL. */
+static const char *name_unknown(const struct wanted *w, const struct agent *agent) {
+    for (uint32_t i = 0; i < resources_count(&w->amounts); i++) {
+        const char *name = resources_part(&w->amounts, i).name;
+        if (resources_amount(&w->amounts, name) > 0 && resources_amount(agent_stock(agent), name) == 0) return name;
+    }
+    return NULL;
+}
+
+/* Returns a role that has refined the reservation of `role`, or NULL. */
+static const char *refiner_of(const struct agent *agent, const char *role) {
+    for (uint32_t i = 0; i < resources_count(&agent->stock); i++) {
+        const struct resources_part part = resources_part(&agent->stock, i);
+        if (part.refined_from && !strcmp(part.refined_from, role)) return part.role;
+    }
+    return NULL;
+}
+
+static void shortage_tell(const struct call *call, const struct wanted *w, const struct agent *agent) {
+    const char *role = w->adds ? w->body->from : w->body->role;
+    const char *unknown = name_unknown(w, agent), *refiner = role ? refiner_of(agent, role) : NULL;
+    if (unknown) {
+        call_reply_format(call, 409, "%.64s has no resource '%s': conclave agent ls shows what it has", agent->hostname,
+                          unknown);
+        return;
+    }
+    const char *more = refiner   ? ". A part has gone on to a role below, so first release that of "
+                       : w->adds ? " and conclave agent ls"
+                                 : ". A static reservation ends only with the agent's --resources";
+    call_reply_format(call, 409,
+                      "%.64s has not that much %s%.100s that no task and no volume takes: see conclave reservation "
+                      "ls%s%.100s",
+                      agent->hostname, role ? "reserved for " : "unreserved", role ? role : "", more,
+                      refiner ? refiner : "");
+}
+
 static void wanted_serve(const struct call *call, const struct wanted *w, struct conversion_call *c) {
     struct err err = {0};
     if (!source_find(w, c->agent, &c->from)) {
-        call_reply_format(call, 409,
-                          w->adds ? "%.64s has not that much %s%.100s that no task and no volume takes: see conclave "
-                                    "reservation ls and conclave agent ls"
-                                  : "%.64s has not that much %s%.100s that no task and no volume takes: see conclave "
-                                    "reservation ls. A static reservation ends only with the agent's --resources",
-                          c->agent->hostname, w->adds && !w->body->from ? "unreserved" : "reserved for ",
-                          !w->adds        ? w->body->role
-                          : w->body->from ? w->body->from
-                                          : "");
+        shortage_tell(call, w, c->agent);
         return;
     }
     if (!w->adds) resources_map(&c->from, RESOURCES_POPPED, &c->to);
