@@ -78,6 +78,12 @@ void resources_map(const struct resources *r, enum resources_mapping mapping, st
 int resources_push_reservation(const struct resources *r, const Conclave__Log__Reservation *reservation,
                                struct resources *ret, struct err *err);
 
+/* These two change no value. They let equal reservations share their memory, so that they compare by address and stay
+ * in the processor's cache. The first takes those of the same parts of `whole`. In the second, part `i` takes that of
+ * the one part of `sample`, or else becomes the sample. */
+void resources_share_terms(struct resources *r, const struct resources *whole);
+void resources_share_sample(struct resources *r, uint32_t i, struct resources *sample);
+
 /* These two have no bit in common if nothing in the set is reserved for the role. */
 uint64_t resources_roles_mask(const struct resources *r);
 uint64_t role_lineage_mask(const char *role);

@@ -116,6 +116,20 @@ static void start_with_volume(struct world *w) {
     assert_int_equal(operate(w, CONVERSION_CREATE, "disk:500", "a/b", "v"), OUTCOME_OK);
 }
 
+static void only_equal_reservations_share_their_memory(void **unused) {
+    (void)unused;
+    struct resources stock = set_of("cpus(a):2;disk(a):5;mem(b):64"), used = set_of("cpus(a):1;mem(a):8"), sample = {0};
+    for (uint32_t i = 0; i < 3; i++)
+        resources_share_sample(&stock, i, &sample);
+    resources_share_terms(&used, &stock);
+    assert_ptr_equal(resources_part(&stock, 1).last, resources_part(&used, 0).last);
+    assert_text(&stock, "cpus(a):2;disk(a):5;mem(b):64");
+    resources_done(&sample);
+    resources_done(&stock);
+    assert_text(&used, "cpus(a):1;mem(a):8");
+    resources_done(&used);
+}
+
 static void below_level_2_everything_is_refused_as_it_was(void **unused) {
     (void)unused;
     Conclave__Log__Config seed = CONCLAVE__LOG__CONFIG__INIT;
@@ -261,6 +275,7 @@ static void random_histories_keep_the_invariants(void **unused) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_text_has_static_reservations_that_do_not_overlap),
+        cmocka_unit_test(only_equal_reservations_share_their_memory),
         cmocka_unit_test(below_level_2_everything_is_refused_as_it_was),
         cmocka_unit_test(a_reservation_counts_for_its_role_until_its_agent_is_gone),
         cmocka_unit_test(an_agent_with_less_than_is_reserved_gives_nothing_and_loses_nothing),

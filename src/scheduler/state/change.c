@@ -129,6 +129,7 @@ bool framework_fits(const struct framework *framework, const struct resources *w
 static void task_hold(struct state *state, struct task *task, uint32_t role, const struct resources *taken) {
     struct agent *agent = agent_get(state, task->agent);
     CHECK(resources_add(&agent->used, taken) == 0);
+    agent_use_follow(agent);
     resources_sum_add(&framework_get(state, task->framework)->used, taken);
     role_hold(state, role, taken);
     if (agent->status != AGENT_ACTIVE) role_away(state, role, taken, true);
@@ -143,6 +144,7 @@ bool task_release(struct state *state, struct task *task) {
     struct agent *agent = agent_get(state, task->agent);
     struct resources taken = task_resources(task);
     CHECK(resources_sub(&agent->used, &taken) == 0);
+    agent_use_follow(agent);
     resources_sum_sub(&framework_get(state, task->framework)->used, &taken);
     role_release(state, task_role(task), &taken);
     if (agent->status != AGENT_ACTIVE) role_away(state, task_role(task), &taken, false);

@@ -531,6 +531,7 @@ void role_done(struct role *r) {
     free(r->quota);
     resources_done(&r->away);
     resources_done(&r->used_reserved);
+    resources_done(&r->sample);
     resources_done(&r->reserved);
     resources_done(&r->used);
 }

@@ -101,6 +101,7 @@ struct role {
     struct resources away; /* the unreserved part of `used` whose agents are not active */
     struct resources used_reserved; /* the part of `used` that is reserved, for whatever role */
     struct resources reserved; /* sum of what is reserved for it or a role below it; if there is any, it is a use */
+    struct resources sample;   /* a part that was reserved for it, for resources_share_sample */
     struct quota *quota;       /* quota.h; NULL: nothing is set for it */
     uint32_t record_bytes;     /* that its record counts for (bounds.h) */
     /* private */
@@ -121,6 +122,7 @@ struct agent {
     /* derived from its total, its reservations and its volumes: stock.h */
     struct resources stock, wiping;
     bool uncovered, stock_counted;
+    bool overdrawn; /* it has a stock, and that lacks something of `used` */
 
     /* derived from its tasks */
     struct resources used; /* sum over those that hold resources; see agent_overcommitted */

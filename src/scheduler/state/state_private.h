@@ -256,6 +256,8 @@ const char *roles_link(struct state *state);
 void agent_restock(struct state *state, struct agent *agent);
 /* The same in less time, after a conversion whose `from` was free has changed the records. */
 void agent_convert(struct state *state, struct agent *agent, const struct resources *from, const struct resources *to);
+/* Follows each change of `used`. */
+void agent_use_follow(struct agent *agent);
 /* The agent's record ends. */
 void agent_unstock(struct state *state, struct agent *agent);
 /* Returns NULL, or why an agent cannot have this stock. Its roles count as new. */

@@ -23,8 +23,18 @@ const struct volume *agent_volume_of(const struct state *state, const struct age
 
 /* ---- what is free ---- */
 
+static bool is_overdrawn(const struct agent *agent) {
+    return !resources_empty(&agent->stock) && !resources_contains(&agent->stock, &agent->used);
+}
+
+void agent_use_follow(struct agent *agent) {
+    resources_share_terms(&agent->used, &agent->stock);
+    agent->overdrawn = is_overdrawn(agent);
+}
+
 bool agent_overcommitted(const struct agent *agent) {
-    return agent->uncovered || !resources_contains(agent_stock(agent), &agent->used);
+    return agent->uncovered || agent->overdrawn ||
+           (resources_empty(&agent->stock) && !resources_contains(&agent->total, &agent->used));
 }
 
 static bool gives_nothing(const struct agent *agent) {
@@ -145,6 +155,17 @@ static struct derived derive(const struct state *state, const struct agent *agen
     return d;
 }
 
+/* Most reservations of a role are alike on all its agents. */
+static void stock_follow(const struct state *state, struct agent *agent) {
+    for (uint32_t i = 0; i < resources_count(&agent->stock); i++) {
+        const struct resources_part part = resources_part(&agent->stock, i);
+        struct role *role = part.role && !part.volume && !part.labelled ? role_find(state, part.role) : NULL;
+        if (role) resources_share_sample(&agent->stock, i, &role->sample);
+    }
+    resources_share_terms(&agent->reserved, &agent->stock);
+    agent_use_follow(agent);
+}
+
 void agent_restock(struct state *state, struct agent *agent) {
     struct derived d = derive(state, agent);
     roles_follow(state, agent->stock_counted ? &agent->stock : NULL, agent_given_up(agent) ? NULL : &d.stock);
@@ -154,6 +175,7 @@ void agent_restock(struct state *state, struct agent *agent) {
     agent->wiping = d.wiping;
     agent->uncovered = d.uncovered;
     agent->stock_counted = !agent_given_up(agent);
+    stock_follow(state, agent);
 }
 
 void agent_convert(struct state *state, struct agent *agent, const struct resources *from, const struct resources *to) {
@@ -166,6 +188,7 @@ void agent_convert(struct state *state, struct agent *agent, const struct resour
     CHECK(resources_add(&agent->stock, to) == 0);
     roles_follow(state, from, to);
     if (destroys) (void)resources_add(&agent->wiping, to);
+    stock_follow(state, agent);
 }
 
 void agent_unstock(struct state *state, struct agent *agent) {
@@ -257,7 +280,7 @@ const char *stock_fault(const struct state *state, const struct agent *agent) {
     struct derived d = derive(state, agent);
     struct resources base = {0};
     bool same = resources_equal(&d.stock, &agent->stock) && resources_equal(&d.wiping, &agent->wiping) &&
-                d.uncovered == agent->uncovered;
+                d.uncovered == agent->uncovered && agent->overdrawn == is_overdrawn(agent);
     resources_map(agent_stock(agent), RESOURCES_BASE, &base);
     bool whole = agent->uncovered || resources_equal(&base, &agent->total); /* invariant stock_is_total */
     resources_done(&base);

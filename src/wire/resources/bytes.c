@@ -237,7 +237,7 @@ void resources_bytes_load(const uint8_t *data, size_t len, struct resources *ret
         }
         if (part.p < part.end) {
             int64_t size = made->kind == RESOURCE_SCALAR ? made->amount.milli : 0;
-            CHECK(!terms_take(part.p, (size_t)(part.end - part.p), size, &made->terms));
+            made->terms = terms_load(part.p, (size_t)(part.end - part.p), size, ret->count > 1 ? made[-1].terms : NULL);
         }
         CHECK(!part.bad && (ret->count == 1 || resource_compare(made - 1, made) < 0));
     }

@@ -56,6 +56,8 @@ int terms_compare(const struct terms *a, const struct terms *b);
 const char *terms_make(const Conclave__Log__Resource *m, int64_t size, struct terms **ret);
 /* The same from their bytes, which must be canonical. */
 const char *terms_take(const uint8_t *data, size_t len, int64_t size, struct terms **ret);
+/* The same for bytes that were kept in memory, and need no check. It shares `likely` if those are the ones. */
+struct terms *terms_load(const uint8_t *data, size_t len, int64_t size, struct terms *likely);
 /* Adds the plain set `one`, of at most one part, to `r` under these terms. It frees both. ERR_INVALID or ERR_LIMIT. */
 int resources_put_on_terms(struct resources *r, struct resources *one, struct terms *terms, struct err *err);
 
@@ -68,7 +70,7 @@ static inline bool resource_is_volume(const struct resource *part) {
 }
 
 static inline bool resource_is_shared(const struct resource *part) {
-    return part->terms && part->terms->is->shared;
+    return resource_is_volume(part) && part->terms->is->shared;
 }
 
 /* What a scalar counts for. A sum of tasks has a shared volume once for each of them. */
@@ -81,6 +83,10 @@ static inline uint64_t resource_name_head(const struct resource *r) {
     uint64_t head;
     memcpy(&head, r->name, sizeof head);
     return be64toh(head);
+}
+
+static inline bool resource_is_called(const struct resource *part, const char *name) {
+    return part->name[0] == name[0] && strcmp(part->name, name) == 0;
 }
 
 /* Whether both have one key, of fewer than eight letters. */

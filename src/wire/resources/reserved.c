@@ -90,27 +90,17 @@ bool resources_serve(const struct resources *r, const char *role) {
     return true;
 }
 
-/* Moves the reserved parts that do not serve the role into `ret`; without a role all of them. */
-static void parts_move(struct resources *r, const char *role, struct resources *ret) {
+void resources_keep_for(struct resources *r, const char *role) {
+    struct resources others = {0};
     uint32_t kept = 0;
-    resources_done(ret);
     for (uint32_t i = 0; i < r->count; i++) {
-        if (r->parts[i].terms && !(role && resources_serve(&(struct resources){&r->parts[i], 1}, role)))
-            *resources_push(ret) = r->parts[i];
-        else
+        if (resources_serve(&(struct resources){&r->parts[i], 1}, role))
             r->parts[kept++] = r->parts[i];
+        else
+            *resources_push(&others) = r->parts[i];
     }
     r->count = kept;
     if (kept == 0) resources_done(r);
-}
-
-void resources_split(struct resources *r, struct resources *ret) {
-    parts_move(r, NULL, ret);
-}
-
-void resources_keep_for(struct resources *r, const char *role) {
-    struct resources others = {0};
-    parts_move(r, role, &others);
     resources_done(&others);
 }
 

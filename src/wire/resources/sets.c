@@ -133,13 +133,16 @@ void resources_done(struct resources *r) {
     *r = (struct resources){0};
 }
 
+static struct resource *parts_new(uint32_t count) {
+    struct resource *parts = malloc((count + PARTS_STEP - 1) / PARTS_STEP * PARTS_STEP * sizeof *parts);
+    CHECK(parts);
+    return parts;
+}
+
 void resources_copy(struct resources *ret, const struct resources *r) {
     struct resources made = {.count = r->count};
     if (ret == r) return;
-    if (r->count > 0) {
-        made.parts = malloc((r->count + PARTS_STEP - 1) / PARTS_STEP * PARTS_STEP * sizeof *made.parts);
-        CHECK(made.parts);
-    }
+    if (r->count > 0) made.parts = parts_new(r->count);
     for (uint32_t i = 0; i < r->count; i++) {
         made.parts[i] = r->parts[i];
         made.parts[i].amount = amount_copy(r->parts[i].kind, &r->parts[i].amount);
@@ -147,6 +150,41 @@ void resources_copy(struct resources *ret, const struct resources *r) {
     }
     resources_done(ret);
     *ret = made;
+}
+
+void resources_split(struct resources *r, struct resources *ret) {
+    uint32_t kept = 0, reserved = 0;
+    resources_done(ret);
+    for (uint32_t i = 0; i < r->count; i++)
+        reserved += r->parts[i].terms != NULL;
+    if (reserved == 0) return;
+    ret->parts = parts_new(reserved);
+    for (uint32_t i = 0; i < r->count; i++)
+        *(r->parts[i].terms ? &ret->parts[ret->count++] : &r->parts[kept++]) = r->parts[i];
+    r->count = kept;
+    if (kept == 0) resources_done(r);
+}
+
+/* Equal volumes may differ in their mounts. */
+static bool part_share_terms(struct resource *part, const struct resource *like) {
+    if (part->terms == like->terms) return true;
+    if (resource_is_volume(part) || terms_compare(part->terms, like->terms) != 0) return false;
+    terms_drop(part->terms);
+    part->terms = terms_keep(like->terms);
+    return true;
+}
+
+void resources_share_terms(struct resources *r, const struct resources *whole) {
+    for (uint32_t i = 0, at = 0; i < r->count; i++) {
+        const struct resource *like = r->parts[i].terms ? same_key(whole, &at, &r->parts[i]) : NULL;
+        if (like) (void)part_share_terms(&r->parts[i], like);
+    }
+}
+
+void resources_share_sample(struct resources *r, uint32_t i, struct resources *sample) {
+    CHECK(i < r->count);
+    if (sample->count == 0 || !part_share_terms(&r->parts[i], sample->parts))
+        resources_copy(sample, &(struct resources){&r->parts[i], 1});
 }
 
 bool resources_empty(const struct resources *r) {
@@ -311,7 +349,7 @@ uint32_t resources_range_count(const struct resources *r) {
 int64_t resources_amount(const struct resources *r, const char *name) {
     int64_t sum = 0;
     for (uint32_t i = 0; i < r->count && r->parts[i].kind == RESOURCE_SCALAR && sum < RESOURCES_MILLI_MAX; i++) {
-        if (strcmp(r->parts[i].name, name) == 0)
+        if (resource_is_called(&r->parts[i], name))
             sum += resource_milli(&r->parts[i]);
         else if (sum > 0)
             break;

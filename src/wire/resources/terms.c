@@ -10,6 +10,7 @@
 #include "wire/resources/private.h"
 
 #define NAME_BYTES     2 /* of the empty name before the terms, which a message needs */
+#define NAME_KEY       (1 << 3 | 2)
 #define NAME_PREFIX    "mesos."
 #define NAME_PLAIN_MAX 170 /* bytes of an id that a name repeats */
 
@@ -109,7 +110,6 @@ static void reservation_draft(struct draft *d, size_t i, const Conclave__Log__Re
     }
 }
 
-/* Leaves the mount out of d->part, because that is not of the key. */
 static void draft_make(struct draft *d, const Conclave__Log__Resource *m) {
     conclave__log__resource__init(&d->part);
     d->part.name = (char *)"";
@@ -124,7 +124,27 @@ static void draft_make(struct draft *d, const Conclave__Log__Resource *m) {
     d->mount.has_read_only = d->mount.read_only = m->mount->read_only != 0;
     d->mount.principal = m->mount->principal;
     d->part.disk = &d->disk;
+    d->part.mount = &d->mount;
     d->part.has_shared = d->part.shared = m->shared != 0;
+}
+
+/* `bytes` are those of a draft, and begin with its name. */
+static struct terms *terms_new(const uint8_t *bytes, size_t len, int64_t size) {
+    struct terms *terms = malloc(sizeof *terms + len);
+    Conclave__Log__Resource *is = conclave__log__resource__unpack(NULL, NAME_BYTES + len, bytes);
+    CHECK(terms && is && is->n_reservations > 0);
+    Conclave__Log__Resource key = *is;
+    key.mount = NULL;
+    size_t key_len = is->mount ? conclave__log__resource__get_packed_size(&key) - NAME_BYTES : len;
+    const char *role = is->reservations[is->n_reservations - 1]->role;
+    *terms = (struct terms){.uses = 1,
+                            .len = (uint32_t)len,
+                            .key_len = (uint32_t)key_len,
+                            .size = is->disk ? size : 0,
+                            .role_bit = role_bit(role, strlen(role)),
+                            .is = is};
+    memcpy(terms->bytes, bytes + NAME_BYTES, len);
+    return terms;
 }
 
 const char *terms_make(const Conclave__Log__Resource *m, int64_t size, struct terms **ret) {
@@ -133,29 +153,26 @@ const char *terms_make(const Conclave__Log__Resource *m, int64_t size, struct te
     const char *fault = terms_fault(m, size);
     if (fault) return fault;
     draft_make(&d, m);
-    size_t key_len = conclave__log__resource__get_packed_size(&d.part) - NAME_BYTES;
-    if (m->disk) d.part.mount = &d.mount;
     if (conclave__log__resource__get_packed_size(&d.part) > sizeof bytes)
         return "its reservations and its volume have more than 4096 bytes: shorten the labels";
-    size_t len = conclave__log__resource__pack(&d.part, bytes) - NAME_BYTES;
-    const char *role = m->reservations[m->n_reservations - 1]->role;
-    struct terms *terms = malloc(sizeof *terms + len);
-    CHECK(terms);
-    *terms = (struct terms){.uses = 1,
-                            .len = (uint32_t)len,
-                            .key_len = (uint32_t)key_len,
-                            .size = m->disk ? size : 0,
-                            .role_bit = role_bit(role, strlen(role)),
-                            .is = conclave__log__resource__unpack(NULL, NAME_BYTES + len, bytes)};
-    CHECK(terms->is);
-    memcpy(terms->bytes, bytes + NAME_BYTES, len);
-    *ret = terms;
+    *ret = terms_new(bytes, conclave__log__resource__pack(&d.part, bytes) - NAME_BYTES, size);
     return NULL;
+}
+
+struct terms *terms_load(const uint8_t *data, size_t len, int64_t size, struct terms *likely) {
+    uint8_t bytes[NAME_BYTES + RESOURCES_TERMS_BYTES_MAX];
+    if (likely && !likely->size && likely->len == len && memcmp(likely->bytes, data, len) == 0)
+        return terms_keep(likely);
+    CHECK(len <= RESOURCES_TERMS_BYTES_MAX);
+    bytes[0] = NAME_KEY;
+    bytes[1] = 0;
+    memcpy(bytes + NAME_BYTES, data, len);
+    return terms_new(bytes, len, size);
 }
 
 const char *terms_take(const uint8_t *data, size_t len, int64_t size, struct terms **ret) {
     static const char other[] = "its terms are not in their canonical form";
-    uint8_t bytes[NAME_BYTES + RESOURCES_TERMS_BYTES_MAX] = {1 << 3 | 2, 0};
+    uint8_t bytes[NAME_BYTES + RESOURCES_TERMS_BYTES_MAX] = {NAME_KEY, 0};
     struct terms *terms = NULL;
     if (len > RESOURCES_TERMS_BYTES_MAX) return other;
     memcpy(bytes + NAME_BYTES, data, len);

@@ -151,7 +151,7 @@ int64_t resources_amounts_get(const struct resources_amounts *amounts, const cha
 
 int64_t resources_unreserved(const struct resources *r, const char *name) {
     for (uint32_t i = 0; i < r->count && r->parts[i].kind == RESOURCE_SCALAR; i++)
-        if (!r->parts[i].terms && !strcmp(r->parts[i].name, name)) return resource_milli(&r->parts[i]);
+        if (!r->parts[i].terms && resource_is_called(&r->parts[i], name)) return resource_milli(&r->parts[i]);
     return 0;
 }
 
