@@ -11,6 +11,7 @@
 #include "scheduler/state/drain.h"
 #include "scheduler/state/homes.h"
 #include "scheduler/state/stock.h"
+#include "scheduler/state/volumes.h"
 
 /* The classes of each axis: nothing or less than the unit, and then one for each doubling, or each fourfold. */
 #define DEVICE_CLASSES    5
@@ -76,6 +77,7 @@ void promises_subtract(const struct pool *pool, const struct machine *m, const s
         const struct offer *offer = &QUEUE_ENTRY(q, struct loan, on_machine)->offer;
         if (offer->accepting || !outlook->with_offers) resources_remain(ret, &offer->resources);
     }
+    if (!demand && queue_empty(&m->rooms) && !neighbour_after(state_volumes_of(pool->view.state, agent), NULL)) return;
     struct resources reserved = {0};
     if (!resources_empty(&agent->stock)) resources_split(ret, &reserved); /* room is kept of what is free for all */
     /* Copies that have their home on one machine do not keep room from each other, or two could wait for ever. */
@@ -154,8 +156,9 @@ static bool free_derive(const struct pool *pool, struct machine *m, const struct
     if (!offered) return !resources_empty(&m->free);
     promises_subtract(pool, m, &(struct outlook){.with_offers = true}, &spare);
     bool anything = !resources_empty(&spare) || !resources_empty(&m->free);
-    resources_raise(&spare, &m->free); /* homes_keep_room keeps nothing of what an offer has made too small */
     m->spare = resources_size(&spare);
+    for (unsigned axis = 0; axis < AXES; axis++) /* homes_keep_room keeps nothing of what an offer has made too small */
+        if (m->spare.milli[axis] < m->size.milli[axis]) m->spare.milli[axis] = m->size.milli[axis];
     resources_done(&spare);
     return anything;
 }

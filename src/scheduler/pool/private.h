@@ -55,7 +55,7 @@ struct node {
     uint32_t children;
     bool dry;         /* of a bidder: it was allowed less than any offer has, and sweeps when that changes (capped.c) */
     uint32_t lively;  /* the leaves here and below that want something, and are not dry */
-    uint64_t lineage; /* of a leaf: role_lineage_mask */
+    uint64_t lineage; /* role_lineage_mask */
     struct ranking wanting;     /* the children below which a leaf wants something, the poorest first */
     struct ranked in_parent;    /* its key is `weighted` */
     struct resources_size lent; /* what its offers and reservations count for */
@@ -517,6 +517,7 @@ struct sieve { /* who need be asked about one machine, for as long as nothing is
     enum { SIEVE_ALL, SIEVE_OWNERS_AND_WET, SIEVE_OWNERS_ONLY } passes;
     uint32_t line;                    /* of the ledger, in which nothing is spare */
     const char *owners[SIEVE_OWNERS]; /* roles that have free reservations on it */
+    uint64_t lineages[SIEVE_OWNERS];  /* role_lineage_mask of each */
     uint32_t owner_count;
 };
 struct sieve sieve_of(const struct pool *pool, const struct machine *m);

@@ -9,6 +9,7 @@
 
 struct taker {
     const char *role;
+    uint64_t lineage;
     bool refined, shared;
 };
 
@@ -19,6 +20,8 @@ static bool may_have(const struct taker *taker, const struct resources_part *par
 
 static void parts_add(const struct taker *taker, const struct resources *from, bool plain, struct resources *ret) {
     for (uint32_t i = 0; i < resources_count(from); i++) {
+        const struct resources alone = resources_alone(from, i);
+        if (resources_roles_mask(&alone) & ~taker->lineage) continue;
         const struct resources_part part = resources_part(from, i);
         if ((plain || part.role) && may_have(taker, &part)) (void)resources_add(ret, &part.alone);
     }
@@ -27,7 +30,7 @@ static void parts_add(const struct taker *taker, const struct resources *from, b
 static struct taker taker_of(const struct pool *pool, const struct node *leaf) {
     const struct role *role = state_role(pool->view.state, leaf->role);
     const struct framework *f = leaf->kind == NODE_BIDDER ? state_framework(pool->view.state, leaf->framework) : NULL;
-    return (struct taker){role ? role->name : "*", !f || framework_can(f, CAP_RESERVATION_REFINEMENT),
+    return (struct taker){role ? role->name : "*", leaf->lineage, !f || framework_can(f, CAP_RESERVATION_REFINEMENT),
                           f && framework_can(f, CAP_SHARED_RESOURCES)};
 }
 

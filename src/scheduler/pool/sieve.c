@@ -28,7 +28,9 @@ static bool owners_find(const struct machine *m, struct sieve *sieve) {
         while (at < sieve->owner_count && strcmp(sieve->owners[at], part.role) != 0)
             at++;
         if (at == SIEVE_OWNERS) return false;
-        if (at == sieve->owner_count) sieve->owners[sieve->owner_count++] = part.role;
+        if (at < sieve->owner_count) continue;
+        sieve->lineages[at] = role_lineage_mask(part.role);
+        sieve->owners[sieve->owner_count++] = part.role;
     }
     return true;
 }
@@ -54,11 +56,15 @@ static bool may_lack(const struct node *node, uint32_t line) {
 
 /* A reservation serves the roles below its own, and the way to it leads through those above. */
 static bool is_served(const struct pool *pool, const struct sieve *sieve, const struct node *node) {
-    const struct role *role = sieve->owner_count ? state_role(pool->view.state, node->role) : NULL;
-    for (uint32_t i = 0; role && i < sieve->owner_count; i++)
+    for (uint32_t i = 0; i < sieve->owner_count; i++) {
+        uint64_t common = node->lineage & sieve->lineages[i];
+        if (common != node->lineage && common != sieve->lineages[i]) continue;
+        const struct role *role = state_role(pool->view.state, node->role);
+        if (!role) return false;
         if (role_is_within(role->name, sieve->owners[i]) ||
             (node->kind == NODE_ROLE && role_is_within(sieve->owners[i], role->name)))
             return true;
+    }
     return false;
 }
 

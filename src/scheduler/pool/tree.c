@@ -40,6 +40,7 @@ static void node_derive(const struct pool *pool, struct node *node) {
 
 static void node_join(struct pool *pool, struct node *node, struct node *parent) {
     node->parent = parent;
+    node->lineage = role_lineage_mask(state_role(pool->view.state, node->role)->name);
     parent->children++;
     queue_init(&node->in_stale);
     queue_push(&pool->nodes, &node->in_all);
@@ -81,7 +82,6 @@ static struct role_nodes *role_make(struct pool *pool, uint32_t role) {
 
 void leaf_join(struct pool *pool, struct node *leaf, enum node_kind kind, uint32_t framework, uint32_t role) {
     *leaf = (struct node){.kind = kind, .role = role, .framework = framework};
-    leaf->lineage = role_lineage_mask(state_role(pool->view.state, role)->name);
     node_join(pool, leaf, &role_make(pool, role)->own);
 }
 
