@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/slab.h"
 #include "conclave/secrets.pb-c.h"
+#include "scheduler/api/batches/secret_users.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/run_rights.h"
 #include "scheduler/node/keyring.h"
@@ -251,6 +252,7 @@ static void put_serve(struct change *c, bool may_wait) {
     int rc = put_read(c, before, &put, &err);
     c->updates = !put.has_update || put.update;
     if (rc == 0 && c->updates && !caller_may(c->call.caller, RIGHT_ADMIN)) rc = followers_check(c, &err);
+    if (rc == 0) rc = batches_secret_set_check(c->call.lead->state, c->call.caller, c->asked.role, c->asked.name, &err);
     if (rc) {
         call_reply_text(&c->call, rc == ERR_EXISTS ? 409 : err_http_status(rc), err.text);
         return;
@@ -283,6 +285,7 @@ void admin_secrets(struct call *call) {
     bool puts = !strcmp(method, "PUT"), removes = !strcmp(method, "DELETE");
     struct change c = {.call = *call};
     struct asked *a = &c.asked;
+    struct err err;
     (void)snprintf(a->name, sizeof a->name, "%s", name + (*name == '/'));
     if (*a->name) *a->role = '*';
     if (!call_query_text(call, "role", a->role, sizeof a->role) || !call_query_u64(call, "dry_run", &a->dry_run))
@@ -300,6 +303,8 @@ void admin_secrets(struct call *call) {
                           call->principal, a->role);
     else if (puts)
         put_serve(&c, true);
+    else if (batches_secret_remove_check(call->lead->state, a->role, a->name, &err))
+        call_reply_text(call, 409, err.text);
     else
         propose(&c, COMMAND(secret_remove, .role = a->role, .name = a->name));
 }
