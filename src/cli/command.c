@@ -210,7 +210,7 @@ static const struct verb commands[] = {
          "Exits with 1 if a flag is refused. See FROM-MESOS.md."},
     {"events", NULL, events_main, "[SERVICE]", .help = "show what happened, and with -f also what happens",
      .about = "A warning is marked with !. With -f it goes on at another master when one dies.", .like = "watch event"},
-    {"task", "ls", task_ls_main, .help = "list the tasks and their states", .like = "top squeue queue"},
+    {"task", "ls", task_ls_main, .help = "list the tasks and their states", .like = "top queue"},
     {"task", "show", task_show_main, "TASK",
      .help = "show the state of a task, with its progress or the reason of its end", .like = "alloc-status"},
     {"task", "logs", task_logs_main, "TASK", .help = "show what a task wrote to stdout or stderr",

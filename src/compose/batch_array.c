@@ -40,6 +40,8 @@ static int range_take(const char **at, Indices *ret, struct err *err) {
                        begin, UINT32_MAX);
     if (ret->last < ret->first)
         return err_set(err, ERR_INVALID, "'%.*s' runs backwards; write the lower index first", shown, begin);
+    if (!strncmp(*at, ",000", 4) && strchr(",%", (*at)[4])) /* or 1-50,000 would be 51 tasks */
+        return err_set(err, ERR_INVALID, "a comma separates indices, so write '%.*s,000' without it", shown, begin);
     if (step == 0) return err_set(err, ERR_INVALID, "'%.*s' needs a step of at least 1", shown, begin);
     ret->last -= (ret->last - ret->first) % step;
     ret->has_step = step > 1 && ret->last > ret->first;

@@ -121,7 +121,7 @@ def who_waits_is_told_why(c: Cluster) -> None:
 
 
 def wrong_words_name_the_right_ones(_: Cluster) -> None:
-    refused("conclave squeue", "no such command: squeue; did you mean conclave task ls?")
+    refused("conclave squeue", "no such command: squeue; did you mean conclave batch ls?")
     refused("conclave membres ls", "did you mean conclave members ls?")
     refused("conclave agent lss", "did you mean conclave agent ls?")
     refused("conclave status --jsn", "--jsn: no such flag; did you mean --json?")

@@ -47,7 +47,7 @@ typedef int (*batch_action)(struct batch_client *c, const Batch *batch, const vo
 int batches_each(struct batch_client *c, char *const *words, int count, batch_action each, const void *ctx);
 /* A whole command that does this, and has no flags of its own. */
 int batches_main(int argc, char **argv, batch_action each, const void *ctx);
-/* Calls `each` for the tasks that are in this state, or "all", until it returns anything but 0. It empties the arena. */
+/* Calls `each` for the tasks in this state, or "all", until it returns anything but 0. It empties the arena. */
 int batch_tasks_each(struct batch_client *c, uint64_t number, const char *state,
                      int (*each)(const BatchTask *task, void *ctx), void *ctx);
 

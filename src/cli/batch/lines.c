@@ -25,9 +25,17 @@ static bool is_blank(const uint8_t *line) {
     return *line == '\n';
 }
 
+/* What find -print0 writes may begin as UTF-16 without a mark does, but has no line feed. */
+static bool is_nul_separated(const struct buf *text) {
+    return text->len && text->data[0] < 0xFE && memchr(text->data, '\0', text->len) &&
+           !memchr(text->data, '\n', text->len);
+}
+
 int lines_clean(struct lines *lines, struct err *err) {
     struct buf *text = &lines->text;
     size_t kept = 0, len;
+    if (is_nul_separated(text))
+        return err_set(err, ERR_PARSE, "it has NULs in place of line feeds; leave out -print0 or -z");
     int rc = saved_text_clean(text, err);
     if (rc) return rc;
     if (buf_append_byte(text, '\n')) return err_set(err, ERR_LIMIT, "it is too large; divide it among several batches");

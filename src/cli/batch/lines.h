@@ -23,7 +23,7 @@ struct lines_cursor {
     size_t offset;
     uint32_t line;
 };
-/* Appends the body of the next POST batches/N/lines and a NUL, and moves the cursor. False: there is no further line. */
+/* Appends the body of the next POST batches/N/lines and a NUL, and moves the cursor. False: no line is left. */
 bool lines_part_next(const struct lines *lines, struct lines_cursor *at, struct buf *ret);
 
 #endif

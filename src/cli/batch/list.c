@@ -7,6 +7,11 @@
 #include "cli/term/list.h"
 #include "scheduler/state/batches/batches.h"
 
+static const char *name_cell(const void *row, char ret[CELL_BYTES]) {
+    const Batch *batch = row;
+    return *batch->name ? cell_printf(ret, "%s", batch->name) : NULL;
+}
+
 static const char *done_cell(const void *row, char ret[CELL_BYTES]) {
     const Batch *batch = row;
     return cell_printf(ret, "%" PRIu32 "/%" PRIu32, batch->succeeded, batch->count);
@@ -14,7 +19,7 @@ static const char *done_cell(const void *row, char ret[CELL_BYTES]) {
 
 int batch_ls_main(int argc, char **argv) {
     static const struct column columns[] = {{"BATCH", .field = "number"},
-                                            {"NAME", .field = "name"},
+                                            {"NAME", .cell = name_cell},
                                             {"STATE", .field = "state"},
                                             {"SUCCEEDED", .cell = done_cell},
                                             {"RUNNING", .field = "running"},

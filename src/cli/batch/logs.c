@@ -9,14 +9,18 @@
 #include "cli/task/logs.h"
 #include "cli/term/interrupt.h"
 
-#define FOLLOW_MS 200
+#define FOLLOW_MS   200
+#define FOLLOW_OVER 1000 /* no exit status: the batch has ended, so only what is kept is worth asking for */
+#define FORGOTTEN   "the masters remember the machines of the newest tasks only"
 
 struct logs {
     struct batch_client c; /* for single tasks, beside the one that has the page of them */
     uint64_t number;
-    bool follows, heads;
+    bool follows, heads, failed;
+    uint64_t next; /* the indices below it were copied */
     uint32_t shown, missing;
-    struct err why; /* of the last one that is missing */
+    uint32_t due, met; /* tasks that have ended, and those of them that it has come across */
+    struct err why;    /* of the last one that is missing */
 };
 
 struct copied { /* of one attempt */
@@ -53,10 +57,7 @@ static int attempt_copy(struct logs *l, const BatchTask *task, struct copied *at
         if (l->heads || at->attempt) head_print(task);
         *at = (struct copied){.attempt = task->attempt};
     }
-    if (!task->agent_http)
-        return has_ended(task)
-                   ? err_set(err, ERR_NOT_FOUND, "the masters remember the machines of the newest tasks only")
-                   : 0;
+    if (!task->agent_http) return has_ended(task) ? err_set(err, ERR_NOT_FOUND, FORGOTTEN) : 0;
     int rc = files_copy(l, task, at, err);
     /* With credentials the files come through a master, which may have died. This read waits for its successor. */
     if (rc && rc != ERR_FORBIDDEN && !connection_is_plain() && batch_get(&l->c, l->number, true) &&
@@ -69,6 +70,7 @@ static int task_copy(const BatchTask *task, void *ctx) {
     struct logs *l = ctx;
     struct copied at = {0};
     struct err err = {0};
+    if (task->index < l->next || (l->failed && !task->cause)) return 0;
     int rc = attempt_copy(l, task, &at, &err);
     for (uint32_t index = task->index, looks = 0; l->follows && !has_ended(task) && rc != ERR_FORBIDDEN; looks++) {
         if (looks) interrupt_sleep_ms(FOLLOW_MS); /* the first look is at once, because the page may be old */
@@ -78,42 +80,63 @@ static int task_copy(const BatchTask *task, void *ctx) {
         if (interrupted()) return EXIT_INTERRUPTED;
         if (!task) return fail(&l->c.err);
         rc = attempt_copy(l, task, &at, &err);
-        if (batch->ended) break;
+        l->follows = !batch->ended;
+        l->due = batch->succeeded + batch->failed;
     }
     if (rc == ERR_FORBIDDEN) return fail(&err);
     if (rc && task->output) {
-        fprintf(stderr, "conclave: note: of index %" PRIu32 " only the end of the output is left\n", task->index);
+        if (*task->output)
+            fprintf(stderr, "conclave: note: of index %" PRIu32 " only the end of the output is left\n", task->index);
         fputs(task->output, stdout);
         (void)fflush(stdout);
     } else if (rc) {
         l->missing++;
         l->why = err;
     }
+    l->next = (uint64_t)task->index + 1;
+    l->met += has_ended(task);
     l->shown += at.attempt != 0;
     return interrupted() ? EXIT_INTERRUPTED : ferror(stdout) != 0;
 }
 
-static int logs_copy(struct batch_client *c, struct logs *l, const char *index_text, bool failed) {
+static int task_follow(const BatchTask *task, void *ctx) {
+    return ((const struct logs *)ctx)->follows ? task_copy(task, ctx) : FOLLOW_OVER;
+}
+
+static int all_copy(struct batch_client *c, struct logs *l) {
+    int rc = l->follows ? batch_tasks_each(c, l->number, "all", task_follow, l) : FOLLOW_OVER;
+    if (rc == FOLLOW_OVER) rc = batch_tasks_each(c, l->number, "kept", task_copy, l);
+    if (l->met >= l->due) return rc;
+    l->missing += l->due - l->met;
+    (void)err_set(&l->why, ERR_NOT_FOUND, FORGOTTEN);
+    return rc;
+}
+
+static int logs_copy(struct batch_client *c, struct logs *l, const char *index_text) {
     uint64_t index;
-    if (!index_text) return batch_tasks_each(c, l->number, failed ? "failed" : "all", task_copy, l);
+    if (!index_text) return all_copy(c, l);
     if (!number_parse(index_text, strlen(index_text), UINT32_MAX, &index))
         return err_set(&c->err, ERR_INVALID, "'%.40s' is no index; give one number, or none for all tasks", index_text);
     const BatchTask *task = task_get(c, l->number, index);
-    return !task ? c->err.code : failed && !task->cause ? 0 : task_copy(task, l);
+    return task ? task_copy(task, l) : c->err.code;
 }
 
 int batch_logs_main(int argc, char **argv) {
     struct batch_client c = {0};
     struct logs l = {0};
-    bool failed = false, quiet = false;
+    bool quiet = false;
     const struct flag table[] = {
         OPTION_FLAGS(c.o),
-        {"failed", FLAG_BOOL, &failed, 0, 0, false, "", "only of the tasks that have failed"},
+        {"failed", FLAG_BOOL, &l.failed, 0, 0, false, "", "only of the tasks that have failed"},
         {"follow,f", FLAG_BOOL, &l.follows, 0, 0, false, "", "wait for each task, and go on until it has ended"},
         {"quiet,q", FLAG_BOOL, &quiet, 0, 0, false, "", "do not name each task on stderr"},
         {0}};
     int rest, code;
     if (batch_client_begin(&c, table, argc, argv, &rest, &code)) return code;
+    if (l.failed && l.follows) {
+        (void)err_set(&c.err, ERR_INVALID, "--failed does not follow; run conclave batch wait first");
+        return usage_error(&c.err);
+    }
     const char *index = rest + 1 < argc ? argv[rest + 1] : NULL;
     const Batch *batch = batch_find(&c, argv[rest]);
     if (!batch) return batch_client_end(&c, c.err.code);
@@ -122,13 +145,14 @@ int batch_logs_main(int argc, char **argv) {
     l.follows = l.follows && !batch->ended;
     if (l.follows) c.patience = l.c.patience = PATIENCE_LONG;
     l.number = batch->number;
+    l.due = batch->failed + (l.failed ? 0 : batch->succeeded);
     l.heads = !quiet && !index && batch->count > 1;
     interrupt_catch();
-    int rc = logs_copy(&c, &l, index, failed);
+    int rc = logs_copy(&c, &l, index);
     arena_done(&l.c.arena);
     if (rc == 0 && l.missing)
         rc = err_set(&c.err, ERR_NOT_FOUND, "the output of %" PRIu32 " task%s is missing: %.200s", l.missing,
                      l.missing == 1 ? "" : "s", l.why.text);
-    if (rc == 0 && !l.shown) fprintf(stderr, "conclave: note: no such task has %s\n", failed ? "failed" : "started");
+    if (rc == 0 && !l.shown) fprintf(stderr, "conclave: note: no such task has %s\n", l.failed ? "failed" : "started");
     return batch_client_end(&c, rc);
 }

@@ -3,6 +3,8 @@
 
 #include <inttypes.h>
 
+#include "cli/batch/client.h"
+
 #define SAMPLE_MS 1000
 #define BAR_MOST  30
 #define BAR_LEAST 10

@@ -121,6 +121,8 @@ static void secrets_add(struct run *r, struct arena *arena) {
 static void arguments_tell(const struct run *r) {
     for (size_t i = 1; i < r->flags.word_count; i++) {
         const char *word = r->flags.words[i];
+        if (!r->array && !r->lines_path && (!strcmp(word, "--array") || !strcmp(word, "--lines")))
+            fprintf(stderr, "conclave: note: %s goes to the command; flags of conclave stand before that\n", word);
         if (strcmp(word, "{}") != 0 && strncmp(word, "$CONCLAVE_", strlen("$CONCLAVE_")) != 0) continue;
         fputs("conclave: note: nothing is replaced in arguments; write one word for the shell: 'PROGRAM "
               "\"$CONCLAVE_LINE\"'\n",

@@ -140,6 +140,7 @@ static const struct row {
     {"drain", "DURATION", FOR_SERVICE, last_set, "x-drain", "for clients to leave a copy before it is stopped (10s)"},
     {"set", "KEY=VALUE", FOR_BOTH, any_set, "", "any key of the file format: deploy.update_config.parallelism=2"},
     {"volume,v", "FROM:TO[:ro]", FOR_BATCH, list_set, "volumes", "mount a path of the machine; may be repeated"},
+    {"max-per-machine", "N", FOR_BATCH, last_set, "deploy.placement.max_replicas_per_node", "tasks on one machine"},
     {"grace", "DURATION", FOR_BATCH, seconds_set, "stop_grace_period", "from SIGTERM to SIGKILL, when a task must end"},
     {"set", "KEY=VALUE", FOR_BATCH, any_set, "", "any key of the file format: stop_signal=SIGUSR1"},
 };

@@ -95,27 +95,9 @@ struct placement misfit_of(const struct view *view, const struct version *versio
     return refine(why, agent);
 }
 
-static struct placement batch_judge(const struct state *state, const struct batch *batch, const struct agent *agent,
-                                    bool ready) {
-    const struct resources_need *need = &batch->policy.need;
-    struct resources free_now = {0};
-    const char *what;
-    if (agent->down) return (struct placement){MISFIT_DOWN, NULL};
-    if (agent->status != AGENT_ACTIVE) return (struct placement){MISFIT_UNREACHABLE, NULL};
-    if ((what = placement_unmet(&(struct version){.parsed = batch->parsed->spec}, agent)))
-        return (struct placement){MISFIT_CONSTRAINT, what};
-    if ((what = resources_need_short(need, &agent->total))) return (struct placement){MISFIT_TOO_SMALL, what};
-    if (agent_drains(agent)) return (struct placement){MISFIT_DRAINED, NULL};
-    agent_free_resources(agent, &free_now);
-    resources_keep_for(&free_now, batch_role(state, batch));
-    what = resources_need_short(need, &free_now);
-    resources_done(&free_now);
-    return (struct placement){what ? MISFIT_FULL : ready ? MISFIT_NONE : MISFIT_NOT_READY, what};
-}
-
 struct placement misfit_of_batch(const struct view *view, const struct batch *batch, const struct agent *agent) {
     const struct soft_agent *soft = soft_agent(view->soft, agent->number);
-    struct placement why = batch_judge(view->state, batch, agent, !view->soft->current || soft->offerable);
+    struct placement why = placement_of_batch(view->state, batch, agent, !view->soft->current || soft->offerable);
     if (why.misfit == MISFIT_NONE && soft->held_for && soft->held_for != batch->framework) why.misfit = MISFIT_HELD;
     if (why.misfit == MISFIT_NONE && soft->kept_for)
         why.misfit = kept_judge(soft, agent, batch_role(view->state, batch), &batch->policy.need);

@@ -27,7 +27,7 @@ static bool caller_same(const struct caller *a, const struct caller *b) {
 
 static bool batch_same(const struct batch_question *a, const struct batch_question *b) {
     return a->number == b->number && a->place == b->place && a->state == b->state && a->brief == b->brief &&
-           !strcmp(a->name, b->name);
+           a->shunned == b->shunned && a->shunned_agent == b->shunned_agent && !strcmp(a->name, b->name);
 }
 
 bool question_same(const struct question *a, const struct question *b) {
@@ -200,7 +200,8 @@ static bool services_are_short(const struct question *q, const struct state *sta
 }
 
 /* Whoever waits for a batch asks for its counts many times a second. That must never start the reader's copy. */
-static bool batches_are_short(const struct question *q, const struct state *state, uint64_t agents) {
+static bool batches_are_short(const struct question *q, const struct state *state, uint64_t agents,
+                              uint64_t completed) {
     const struct batch *batch = state_batch(state, q->batch.number);
     uint64_t batches = state_batch_count(state);
     if (q->kind == QUESTION_BATCHES)
@@ -208,6 +209,7 @@ static bool batches_are_short(const struct question *q, const struct state *stat
                batches * (q->restricted || *q->search ? COMPARED : 1) <= SHORT_PASSED;
     if (!batch || q->batch.brief || q->kind == QUESTION_BATCH_TASK) return true;
     if (q->kind == QUESTION_BATCH_WHY) return COMPARED * agents + batches <= SHORT_PASSED;
+    if (q->batch.state == TASKS_KEPT && completed + batch->running > SHORT_PASSED) return false;
     if (q->kind == QUESTION_BATCH_TASKS) return batch->count <= SHORT_ROWS || q->limit <= SHORT_ROWS;
     return batch->loss_notes <= 4 * SHORT_ROWS && batch->failed <= SHORT_PASSED;
 }
@@ -259,7 +261,7 @@ bool question_is_short(const struct question *q, const struct state *state) {
     case QUESTION_BATCH_TASKS:
     case QUESTION_BATCH_TASK:
     case QUESTION_BATCH_WHY:
-        return batches_are_short(q, state, agents);
+        return batches_are_short(q, state, agents, counts.tasks_completed);
     case QUESTION_VOLUMES: /* each row looks at the tasks of its machine */
         written = state_volume_count(state);
         passed = written * (COMPARED + counts.tasks_live);

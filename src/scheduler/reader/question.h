@@ -59,10 +59,12 @@ enum question_sort { SORT_ALL, SORT_SERVICES, SORT_JOBS };
 struct batch_question {
     uint64_t number;
     uint32_t place; /* of the task, or of the first one of a page */
-    unsigned state; /* 0: all. Of batches: enum batches_asked. Of tasks: 1 + enum place_state */
+    unsigned state; /* 0: all. Of batches: enum batches_asked. Of tasks: 1 + enum place_state, or TASKS_KEPT */
+    uint32_t shunned, shunned_agent; /* for why: how many machines the leader keeps the batch from, and one of them */
     bool brief;
     char name[STATE_ID_MAX + 1]; /* "": all */
 };
+#define TASKS_KEPT 5 /* those whose output may still be had */
 enum batches_asked { BATCHES_ALL, BATCHES_ACTIVE, BATCHES_ENDED };
 
 struct question {

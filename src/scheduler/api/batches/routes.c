@@ -9,6 +9,7 @@
 #include "scheduler/reader/batches/answers.h"
 
 #define PAGE_DEFAULT 100
+#define SHUNNED_MAX  10000
 #define TASKS_MAX    1000 /* of a page; each may have 10 KiB of line and output */
 
 static bool is_method(const struct call *call, const char *method) {
@@ -39,10 +40,17 @@ static bool tasks_query_read(const struct call *call, const struct batch *batch,
     char from[24] = "";
     q->limit = PAGE_DEFAULT;
     if (!call_query_u64(call, "limit", &q->limit) || !call_query_text(call, "from", from, sizeof from) ||
-        !call_query_choice(call, "state", "all|waiting|running|succeeded|failed", &q->batch.state))
+        !call_query_choice(call, "state", "all|waiting|running|succeeded|failed|kept", &q->batch.state))
         return false;
     if (q->limit > TASKS_MAX) q->limit = TASKS_MAX;
     return !*from || place_read(call, batch, from, &q->batch.place);
+}
+
+static void shunned_count(const struct call *call, struct batch_question *q) {
+    const struct batch_queue *queue = offers_queue(call->parts->offers);
+    for (uint32_t agent; q->shunned < SHUNNED_MAX && (agent = batch_queue_shunned(queue, q->number, q->shunned_agent));
+         q->shunned++)
+        q->shunned_agent = agent;
 }
 
 static void read_serve(struct call *call, const struct batch *batch, const char *verb) {
@@ -54,6 +62,7 @@ static void read_serve(struct call *call, const struct batch *batch, const char 
         q.batch.brief = brief != 0;
     } else if (!strcmp(verb, "why")) {
         q.kind = QUESTION_BATCH_WHY;
+        shunned_count(call, &q.batch);
     } else if (!strcmp(verb, "tasks")) {
         q.kind = QUESTION_BATCH_TASKS;
         if (!tasks_query_read(call, batch, &q)) return;

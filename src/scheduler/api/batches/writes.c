@@ -73,7 +73,7 @@ static void on_applied(void *ctx, int status, const struct outcome *outcome) {
 static void propose(const struct call *call, uint64_t number, const struct command *command) {
     struct change *c = malloc(sizeof *c);
     if (c) *c = (struct change){.lead = call->lead, .x = call->x, .number = number};
-    if (c && !number) c->terms = terms_hash(command->message->batch_put->terms);
+    if (c && command->message->batch_put) c->terms = terms_hash(command->message->batch_put->terms);
     int rc = c ? leader_propose(call->lead, call->principal, command, on_applied, c) : ERR_NOMEM;
     if (rc == 0) return;
     free(c);
@@ -162,17 +162,23 @@ void batch_lines_serve(const struct call *call, const struct batch *batch) {
     int rc = body->n_lines && body->n_lines <= CONCLAVE__BATCH_API__LINES__LIMIT__MOST
                  ? 0
                  : err_set(&err, ERR_INVALID, "lines: a request has 1 to %d", CONCLAVE__BATCH_API__LINES__LIMIT__MOST);
+    /* Apply takes only a part that is all new or all known. */
+    uint32_t known = batch->received > body->first && batch->received - body->first < body->n_lines
+                         ? batch->received - body->first
+                         : 0;
     buf_init(&text, BATCH_INPUT_MAX);
     for (size_t i = 0; i < body->n_lines && rc == 0; i++) {
         rc = line_check(batch, body->first + i, body->lines[i], &err);
+        if (i < known) continue;
         (void)buf_append_str(&text, body->lines[i]);
         if (buf_append_byte(&text, '\n')) rc = err_set(&err, ERR_NOMEM, "Out of memory");
     }
     if (rc)
         call_reply_text(call, err_http_status(rc), err.text);
     else
-        propose(call, batch->number,
-                COMMAND(batch_input, .batch = batch->number, .first = body->first, .lines = {text.len, text.data}));
+        propose(
+            call, batch->number,
+            COMMAND(batch_input, .batch = batch->number, .first = body->first + known, .lines = {text.len, text.data}));
     buf_done(&text);
 }
 

@@ -104,7 +104,26 @@ void batch_task_write(struct json_writer *w, const struct question *q, const str
     task_members_write(w, &places, q->batch.place);
 }
 
-static uint32_t asked_next(const struct question *q, const struct batch *batch, uint32_t from) {
+static void kept_add(const struct places *p, const struct task *task, struct bits *ret) {
+    const struct batch_attempt attempt = batch_attempt_of(p->state, task);
+    if (attempt.batch == p->batch) (void)bits_add(ret, (uint64_t)attempt.place + 1);
+}
+
+/* Finds the places that have a task or a note, counted from 1. They are few, however large the batch is. */
+static void kept_find(const struct places *p, struct bits *ret) {
+    const struct framework *f = state_framework(p->state, p->batch->framework);
+    for (const struct task *t = framework_completed_first(f); t; t = framework_completed_after(f, t))
+        kept_add(p, t, ret);
+    for (uint64_t number = 0; (number = bits_next(&p->batch->tasks, number));)
+        kept_add(p, state_task(p->state, number), ret);
+    for (size_t i = 0; i < p->note_count; i++)
+        (void)bits_add(ret, (uint64_t)p->notes[i]->place + 1);
+}
+
+static uint32_t asked_next(const struct question *q, const struct batch *batch, const struct bits *kept,
+                           uint32_t from) {
+    uint64_t next = bits_next(kept, from);
+    if (q->batch.state == TASKS_KEPT) return next ? (uint32_t)(next - 1) : BATCH_NO_PLACE;
     if (from >= batch->count) return BATCH_NO_PLACE;
     return q->batch.state ? batch_place_next(batch, (enum place_state)(q->batch.state - 1), from) : from;
 }
@@ -114,14 +133,17 @@ void batch_tasks_write(struct json_writer *w, const struct question *q, const st
     struct places places;
     if (!batch) return;
     places_init(&places, view, batch);
-    uint32_t place = asked_next(q, batch, q->batch.place);
+    struct bits kept = {0};
+    if (q->batch.state == TASKS_KEPT) kept_find(&places, &kept);
+    uint32_t place = asked_next(q, batch, &kept, q->batch.place);
     member_array(w, "tasks");
     for (uint64_t n = 0; n < q->limit && place != BATCH_NO_PLACE && view_goes_on(view, w); n++) {
         task_write(w, &places, place);
-        place = asked_next(q, batch, place + 1);
+        place = asked_next(q, batch, &kept, place + 1);
     }
     json_end_array(w);
     if (place != BATCH_NO_PLACE) member_u64(w, "next", batch_index(batch, place));
+    bits_clear(&kept);
 }
 
 /* ---- failures by their cause ---- */

@@ -56,6 +56,10 @@ static enum batch_wait terms_say(const struct view *view, const struct batch *b,
     if (batch_startable(view->state, b) == 0)
         return b->parsed->gang ? SAY(NONE, "The gang starts again when all its members have ended.")
                                : SAY(MAX_RUNNING, "It runs as many tasks at once as it may: %" PRIu32 ".", b->running);
+    const struct secret *lost =
+        spec_secret_lost(view->state, batch_role(view->state, b), b->parsed->spec, &view->soft->keys);
+    if (lost)
+        return SAY(SECRET, "The key of the secret %s is lost: put the key back, or set the value anew.", lost->name);
     return batch_ready_next(view->state, b, 0) == BATCH_NO_PLACE ? indices_say(b, ret) : BATCH_WAIT_STARTING;
 }
 
@@ -74,6 +78,7 @@ static uint32_t tasks_fitting(const struct state *state, const struct batch *b, 
                               uint32_t most) {
     struct resources left = {0}, taken = {0};
     uint32_t count = 0;
+    if (b->policy.max_per_machine && most > b->policy.max_per_machine) most = b->policy.max_per_machine;
     if (most <= 1) return most; /* the caller has judged the first */
     if (empty)
         resources_copy(&left, resources_empty(&agent->stock) ? &agent->total : &agent->stock);
@@ -102,7 +107,8 @@ static struct room room_count(const struct view *view, const struct batch *b, in
         const struct soft_agent *soft = soft_agent(view->soft, a->number);
         enum misfit misfit = misfit_of_batch(view, b, a).misfit;
         bool fits = misfit == MISFIT_NONE || (misfit == MISFIT_NOT_READY && !soft->here);
-        bool busy = misfit == MISFIT_FULL || misfit == MISFIT_HELD || misfit == MISFIT_KEPT;
+        bool busy =
+            misfit == MISFIT_FULL || misfit == MISFIT_HELD || misfit == MISFIT_KEPT || misfit == MISFIT_PER_MACHINE;
         if (fits) room.now += tasks_fitting(view->state, b, a, false, together(b) - room.now);
         if (fits || busy) room.ever += tasks_fitting(view->state, b, a, true, together(b) - room.ever);
         if (!room.like && (fits || busy || misfit == MISFIT_DRAINED)) room.like = a;
@@ -193,12 +199,21 @@ uint32_t batch_demand(const struct view *view, const struct batch *b, int64_t *b
     return room.now == together(b) ? 0 : tasks - room.now;
 }
 
+static enum batch_wait avoiding_say(const struct agent *agent, uint32_t machines, struct buf *ret) {
+    buf_clear(ret);
+    (void)buf_printf(ret, "Its tasks keep failing on %.64s", agent->hostname);
+    if (machines > 1) (void)buf_printf(ret, " and on %" PRIu32 " more", machines - 1);
+    return SAY(AVOIDING, " while they work elsewhere, so one is tried there only now and then.");
+}
+
 void batch_why_write(struct json_writer *w, const struct question *q, const struct view *view) {
     static const char *const kinds[] = {[BATCH_WAIT_NONE] = "none",
                                         [BATCH_WAIT_INPUT] = "input",
                                         [BATCH_WAIT_HELD] = "held",
                                         [BATCH_WAIT_DEPENDENCY] = "dependency",
                                         [BATCH_WAIT_MAX_RUNNING] = "max-running",
+                                        [BATCH_WAIT_SECRET] = "secret",
+                                        [BATCH_WAIT_AVOIDING] = "avoiding",
                                         [BATCH_WAIT_STARTING] = "starting",
                                         [BATCH_WAIT_LIMIT] = "limit",
                                         [BATCH_WAIT_NO_MACHINE] = "no-machine",
@@ -215,6 +230,8 @@ void batch_why_write(struct json_writer *w, const struct question *q, const stru
     json_end_object(w);
     buf_init(&reason, BATCH_REASON_BYTES);
     enum batch_wait wait = batch_wait_say(view, batch, &budget, &reason);
+    const struct agent *shunned = state_agent(view->state, q->batch.shunned_agent);
+    if (wait == BATCH_WAIT_STARTING && shunned) wait = avoiding_say(shunned, q->batch.shunned, &reason);
     member_string(w, "kind", kinds[wait]);
     member_text(w, "reason", &reason);
     buf_done(&reason);

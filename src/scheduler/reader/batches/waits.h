@@ -14,8 +14,10 @@ enum batch_wait {
     BATCH_WAIT_HELD,
     BATCH_WAIT_DEPENDENCY,
     BATCH_WAIT_MAX_RUNNING,
+    BATCH_WAIT_SECRET,
     BATCH_WAIT_STARTING,
-    BATCH_WAIT_LIMIT, /* from here on it lacks room */
+    BATCH_WAIT_AVOIDING, /* only batch_why_write can tell it from the last */
+    BATCH_WAIT_LIMIT,    /* from here on it lacks room */
     BATCH_WAIT_NO_MACHINE,
     BATCH_WAIT_BEHIND,
     BATCH_WAIT_GATHERING,
