@@ -66,6 +66,14 @@ owner        200 DELETE services/victim-web?dry_run=1
 owner        200 POST   services/victim-web/scale?dry_run=1 {"count": 2}
 owner        200 POST   services/victim-web/restart?dry_run=1,services/victim-web/rollback?dry_run=1
 owner        200 POST   services/victim-web/stop?dry_run=1,services/victim-web/run?dry_run=1
+own-list     200 GET    batches,batches?name=victim-batch
+own-by-name  200 GET    batches/1,batches/1/why
+own-figures  200 GET    batches/1/tasks,batches/1/tasks/1
+own-file     200 POST   batches/1/release,batches/1/cancel
+own-file     200 POST   batches/1/lines {"first": 0, "lines": ["only-for-the-owner"]}
+own-inside   412 POST   batches/1/hold,batches/1/retry {"if_revision": 99}
+own-inside   412 DELETE batches/1 {"if_revision": 99}
+inside       404 POST   batches {"task": {"command": "true", "user": "$user", "x-role": "private"}, "after": [{"batch": 99}]}
 own-list     200 GET    secrets
 own-by-name  200 GET    secrets/victim-config?role=private
 owner        200 PUT    secrets/victim-config?role=private&dry_run=1 {"text": "other"}

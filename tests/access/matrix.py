@@ -69,6 +69,8 @@ class Matrix:
         c.must("secret", "set", "victim-config", "--config", "--role", "private", stdin=ENVIRONMENT.decode())
         c.must("run", "--name", "victim-web", "--role", "private", "--user", ME, "-e", f"KEY={ENVIRONMENT.decode()}", "--health-cmd", "true",
                "echo victim $PORT; sleep 900", secret=self.callers["owner"][0])
+        c.cli(self.callers["owner"][0], "batch", "run", "--name", "victim-batch", "--role", "private", "--user", ME, "--lines", "-",
+              "-e", f"KEY={ENVIRONMENT.decode()}", "echo $KEY; exit 3", stdin=ENVIRONMENT.decode(), status=1)
         self.owner = self._subscribe()
         running = self.owner.run("victim-task", "echo victim; sleep 900")
         self.agent_id = running["agent_id"]["value"]

@@ -9,6 +9,7 @@ import pytest
 from batch_user import batch_cluster
 from cluster import request
 from run_cli import run_cli
+from secured import SecuredCluster
 
 TASK = {"command": "true"}
 
@@ -162,6 +163,35 @@ def test_a_change_whose_answer_is_lost_is_made_once(u):
         assert "removed" in run_cli("batch", "rm", *through, number).stdout
         server.shutdown()
     assert sum(method != "GET" for method, _ in seen) == 5
+
+
+def test_a_secret_stays_until_the_batches_that_need_it_have_ended(u):
+    u.cli("secret", "set", "token", stdin="x")
+    number = u.submit("--secret", "token", "true")
+    assert f"Batch {number} still" in u.cli("secret", "rm", "token", status=1).stderr
+    u.batch("cancel", number)
+    u.cli("secret", "rm", "token")
+
+
+def test_a_batch_has_the_rights_and_the_confinement_of_a_service():
+    with batch_cluster(1, 0, SecuredCluster) as admin:
+        c = admin.cluster
+        secret = c.user("ann", "run lab as nobody", "run lab in images")
+
+        def ann(line: str, status: int):
+            return c.cli(secret, *line.split(), status=status, stdin="x")
+
+        ann("secret set token --role lab", 0)
+        roots = int(c.must("batch", "run", "-d", "--role", "lab", "--user", "root", "--secret", "token", "true"))
+        hidden = int(c.must("batch", "run", "-d", "true"))
+        run = "batch run -d --role lab"
+        for line in (f"{run} -u root true", f"batch cancel {roots}", "secret set token --role lab --no-update"):
+            assert "ann" in ann(line, 1).stderr
+        assert "host" in ann(f"{run} -u nobody --set x-host=true true", 1).stderr
+        assert admin.get(int(ann(f"{run} --image debian", 0).stdout))["spec"]["confined"]
+        for earlier, status in ((roots, 200), (hidden, 404)):
+            body = json.dumps({"task": {**TASK, "user": "nobody", "x-role": "lab"}, "after": [{"batch": earlier}]})
+            assert request(c.at(c.masters[0], secret), "POST", "/conclave/v1/batches", body, timeout=60)[0] == status
 
 
 def test_feature_level_1_has_no_batches():

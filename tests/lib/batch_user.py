@@ -82,9 +82,9 @@ class BatchUser:
 
 
 @contextlib.contextmanager
-def batch_cluster(masters: int, agents: int, **settings):
+def batch_cluster(masters: int, agents: int, kind=Cluster, **settings):
     where = pathlib.Path(tempfile.mkdtemp(prefix="batches-run-", dir=pathlib.Path(BINARY).parent))
-    cluster = Cluster(where / "c", masters, agents, resources=RESOURCES, **settings)
+    cluster = kind(where / "c", masters, agents, resources=RESOURCES, **settings)
     cluster.start()
     try:
         cluster.ready(WAIT_S)

@@ -1,0 +1,1 @@
+conclave_fuzzer(fuzz_batch_input SOURCES fuzz_batch_input.c LIBS conclave_cli_batch)

@@ -1,0 +1,1 @@
+conclave_test(test_cli_batch SOURCES test_cli_batch.c LIBS conclave_cli_batch)
