@@ -44,6 +44,14 @@
  *   data_stays       home-ignored, home-early, seal-unawaited
  *   one_writer       writers-overlap, lost-writer-ignored
  *
+ *   one_attempt_per_index   short-run-dropped
+ *   success-invented        lost-succeeds
+ *   too-early               index-unawaited, hold-ignored
+ *   too-many                running-uncounted
+ *   gang_is_whole           gang-runs-on
+ *   eviction_is_no_failure  eviction-fails
+ *   unfinished              waits-in-vain
+ *
  *   agents_follow_schedule  schedule-unread
  *   down_runs_nothing       down-loses-nothing
  *   moves_gain_time         flees-anywhere
@@ -129,6 +137,14 @@
     X(FAILED_RUN_COUNTS, "failed-run-counts", "a migration that has failed counts as completed")                       \
     X(HEALTH_UNAWAITED, "health-unawaited", "service_healthy is met by any service")                                   \
     X(RESTART_HELD, "restart-held", "a copy that has ended waits again for what it depends on")                        \
+    X(INDEX_UNAWAITED, "index-unawaited", "a task does not wait for its index in the earlier batch")                   \
+    X(HOLD_IGNORED, "hold-ignored", "a batch that is held goes on launching")                                          \
+    X(RUNNING_UNCOUNTED, "running-uncounted", "max_running bounds each launch, and not what runs")                     \
+    X(WAITS_IN_VAIN, "waits-in-vain", "a batch waits for ever for one that has failed")                                \
+    X(LOST_SUCCEEDS, "lost-succeeds", "an attempt that is lost counts as done")                                        \
+    X(SHORT_RUN_DROPPED, "short-run-dropped", "a task that ends before it was seen running counts as not started")     \
+    X(EVICTION_FAILS, "eviction-fails", "an evicted attempt counts as a failure")                                      \
+    X(GANG_RUNS_ON, "gang-runs-on", "the other members of a broken gang are not killed")                               \
     X(HOME_IGNORED, "home-ignored", "a copy starts on any machine, wherever its volume is")                            \
     X(HOME_EARLY, "home-early", "a move changes the home before the copy is whole")                                    \
     X(SEAL_UNAWAITED, "seal-unawaited", "a moved volume is used while its old directory could still launch")           \

@@ -2,6 +2,7 @@
 # its event loop, clocks, peers and disk instead of the real ones (cluster.h).
 add_library(conclave_cluster OBJECT agent.c cluster.c client.c copies.c exchange.c fates.c harm.c harm_agents.c host.c judge.c links.c
   order.c mutants_order.c
+  batches_judge.c batches_owner.c mutants_batches.c
   kept_agent.c kept_judge.c kept_owner.c restore.c mutants_volumes.c judge_pool.c mutants_pool.c ../../lib/pool_oracle.c ../../lib/pool_judged.c
   maintenance.c mutants_maintenance.c networks.c
   quotas.c ../../lib/quota_model.c
@@ -16,6 +17,8 @@ foreach(symbol store_append store_truncate store_set_term store_set_vote store_b
                slot_home slot_may_start_at slot_earlier_writer volume_awaits_seal found_is_news # mutants_volumes.c
                apply_maintenance_follow task_set_generated placement_shelters agent_vacate_due # mutants_maintenance.c
                copy_address_next atlas_follow # networks.c
+               batch_earlier batch_startable batch_sweep_due batch_cell_set # mutants_batches.c
+               apply_task_evict apply_task_report apply_kill # likewise
                order_wait # mutants_order.c
                leaf_view conversion_decide agent_fits agent_free_resources sessions_operations_redeliver # mutants_stock.c
                planner_new book_lend # judge_pool.c, pool_judged.c
@@ -48,10 +51,11 @@ foreach(mode a b c d e)
   set_tests_properties(sim_${mode}_3 sim_${mode}_5 PROPERTIES LABELS sim TIMEOUT 400)
 endforeach()
 add_test(NAME sim_f_3 COMMAND conclave_sim --seeds 1..25 --mode f --voters 3)
-set_tests_properties(sim_f_3 PROPERTIES LABELS sim TIMEOUT 400)
+add_test(NAME sim_g_3 COMMAND conclave_sim --seeds 1..40 --mode g --voters 3)
+set_tests_properties(sim_f_3 sim_g_3 PROPERTIES LABELS sim TIMEOUT 400)
 
 # The short simulation of ./dev test quick: the first seeds of each mode.
-foreach(mode a b c d e f)
+foreach(mode a b c d e f g)
   add_test(NAME sim_quick_${mode} COMMAND conclave_sim --seeds 1..5 --mode ${mode} --voters 3)
   set_tests_properties(sim_quick_${mode} PROPERTIES LABELS sim-quick TIMEOUT 120)
 endforeach()

@@ -60,7 +60,7 @@ struct peers;
 struct pipe;
 struct world;
 
-enum mode { MODE_SCRIPT, MODE_ISLANDS, MODE_MIX, MODE_HAMMER, MODE_TASKS, MODE_SERVICES, MODE_VOLUMES };
+enum mode { MODE_SCRIPT, MODE_ISLANDS, MODE_MIX, MODE_HAMMER, MODE_TASKS, MODE_SERVICES, MODE_VOLUMES, MODE_BATCHES };
 
 /* X(NAME, "name in figures", modes that have it): what a seed was struck by. */
 #define IN_A 1u
@@ -68,7 +68,8 @@ enum mode { MODE_SCRIPT, MODE_ISLANDS, MODE_MIX, MODE_HAMMER, MODE_TASKS, MODE_S
 #define IN_C 4u
 #define IN_E 16u
 #define IN_F 32u
-#define IN_D (8u | IN_E | IN_F) /* modes e and f have all faults of mode d */
+#define IN_G 64u
+#define IN_D (8u | IN_E | IN_F | IN_G) /* modes e to g have all faults of mode d */
 #define STRIKES(X)                                                                                                     \
     X(ISLAND, "island", IN_A | IN_B | IN_C | IN_D)                                                                     \
     X(ONE_WAY, "one-way", IN_A | IN_B | IN_D)                                                                          \
@@ -113,6 +114,9 @@ enum mode { MODE_SCRIPT, MODE_ISLANDS, MODE_MIX, MODE_HAMMER, MODE_TASKS, MODE_S
     X(AMBUSH, "leader-mid-step", IN_D)                                                                                 \
     X(DRAIN, "drain", IN_D)                                                                                            \
     X(MAINTENANCE, "maintenance", IN_D)                                                                                \
+    X(GANG, "gang", IN_G)                                                                                              \
+    X(EVICTION, "eviction", IN_G)                                                                                      \
+    X(ATTEMPT_LOST, "attempt-lost", IN_G)                                                                              \
     X(CLOCK_AHEAD, "clock-ahead", IN_E)                                                                                \
     X(AT_BEGIN, "crash-at-begin", IN_E)                                                                                \
     X(AT_LAUNCH, "crash-at-launch", IN_E)                                                                              \

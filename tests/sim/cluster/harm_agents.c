@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "scheduler/state/drain.h"
+#include "batches.h"
 #include "copies.h"
 #include "kept.h"
 #include "stock.h"
@@ -257,6 +258,7 @@ void world_harm(struct cluster *c) {
     quotas_round(c);
     if (c->world->copies != NULL) owner_round(c);
     if (c->world->kept != NULL) kept_round(c);
+    if (c->world->attempts != NULL) batches_round(c);
     stock_round(c);
 }
 
@@ -317,6 +319,7 @@ void world_heal(struct cluster *c) {
     operator_undrains(c);
     quotas_reset(c);
     if (w->copies != NULL) owner_end(c);
+    if (w->attempts != NULL) batches_end(c);
     if (w->kept != NULL) {
         kept_end(c);
         maintenance_clear(c); /* a restore may have brought windows and drains back */

@@ -11,6 +11,7 @@
 #include "../../lib/sim_disk.h"
 #include "base/check.h"
 #include "scheduler/state/command.h"
+#include "batches.h"
 #include "copies.h"
 #include "kept.h"
 #include "stock.h"
@@ -182,6 +183,7 @@ static void judged_apply(void *ctx, uint64_t term, struct position at, const uin
     restore_apply(h, at, command, len);
     h->scheduler.apply(ctx, term, at, command, len, ours ? NULL : ticket);
     copies_judge(h, at, command, len);
+    batches_judge(h, at, command, len);
     maintenance_judge(h);
     kept_judge(h, at, command, len);
     stock_judge(h, at, command, len);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * In every third seed of modes d and e the frameworks have roles, and an operator keeps changing their weights,
- * guarantees and limits, also in the moment in which an ACCEPT is on its way. These invariants are judged:
+ * In every third seed of modes d and e, and two of three in mode g, the frameworks have roles. An operator keeps
+ * changing their weights, guarantees and limits, also while an ACCEPT is on its way. These invariants are judged:
  *
  *   limit_is_never_passed   here, after each command that a master applies
  *   offers_respect_limits   by the oracle (tests/lib/pool_judged.c), at each offer
@@ -19,6 +19,7 @@ static const char *const roles[] = {"t/a", "t/b", "u", "t", "*"}; /* those of th
 _Static_assert(FRAMEWORKS_MAX <= ROLES, "each framework has a role");
 
 static bool has_quotas(const struct cluster *c) {
+    if (c->cfg.mode == MODE_BATCHES) return c->cfg.seed % 3 != 0;
     return c->cfg.seed % 3 == 1 && c->cfg.mode != MODE_VOLUMES;
 }
 

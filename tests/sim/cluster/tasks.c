@@ -8,6 +8,7 @@
 #include "agent/lifecycle/runner.h"
 #include "agent/shim/shim.h"
 #include "base/check.h"
+#include "batches.h"
 #include "copies.h"
 #include "kept.h"
 #include "net/probe.h"
@@ -17,7 +18,8 @@ struct shim {
     struct machine *machine;
     struct launch_files *files;
     char path[256], task_id[64];
-    struct tenant *tenant; /* NULL: it has no named volume */
+    struct tenant *tenant;   /* NULL: it has no named volume */
+    struct attempt *attempt; /* NULL: it is of no batch */
     struct resources taken;
     uint32_t pid;
     bool runs, gone, stubborn; /* stubborn: it does not end by SIGTERM */
@@ -66,10 +68,13 @@ static void tell_gone(void *ctx) {
 
 static void gone(struct shim *s, int signal) {
     struct host *h = s->machine->h;
+    bool well = signal == 0 && s->exit.kind == EXIT_STATUS && s->exit.code == 0;
     if (s->runs && s->tenant != NULL)
         tenant_end(h->c, s->tenant);
+    else if (s->runs && s->attempt != NULL)
+        s->attempt->runs = false, s->attempt->well = well;
     else if (s->runs)
-        fate_end(s->machine, s->task_id, signal != 0 ? 0 : s->exit.kind == EXIT_STATUS && s->exit.code == 0);
+        fate_end(s->machine, s->task_id, well);
     s->gone = true;
     s->runs = false;
     queue_remove(&s->on_machine);
@@ -124,12 +129,13 @@ static void run(void *ctx) {
                     s->machine->h->name);
     resources_done(&all);
     struct copy *copy = copy_find(c->world, s->task_id);
-    if (copy == NULL && s->tenant == NULL) fate_start(s->machine, s->task_id);
+    if (copy == NULL && s->tenant == NULL && s->attempt == NULL) fate_start(s->machine, s->task_id);
     bool fails = rng_below(&c->rng, 8) == 0 || (copy != NULL && !copy_is_run(copy)) ||
                  (s->tenant != NULL && s->tenant->app != APP_JOB);
-    uint64_t life_ms = s->tenant != NULL ? tenant_start(c, s->tenant)
-                       : copy == NULL    ? rng_between(&c->rng, 1, most)
-                                         : copy_start(s->machine, copy);
+    uint64_t life_ms = s->tenant != NULL    ? tenant_start(c, s->tenant)
+                       : s->attempt != NULL ? attempt_start(s->machine, s->attempt)
+                       : copy == NULL       ? rng_between(&c->rng, 1, most)
+                                            : copy_start(s->machine, copy);
     if (life_ms > 0) end_at(s, life_ms * MS, EXIT_STATUS, fails);
     if (s->signal != 0) signal_take(s, s->signal);
     if (s->watch != NULL) world_soon(s->machine->h, rng_between(&c->rng, 10, 2000), tell_up, s->watch);
@@ -223,6 +229,7 @@ int runner_spawn(struct runner *r, struct instance *task, struct err *err) {
     resources_copy(&s->taken, &task->resources);
     s->machine = m;
     s->tenant = tenant_of(task);
+    s->attempt = attempt_find(c->world, task->key.task_id);
     s->files = work_launch(m->work, task->path);
     s->pid = 100 + ++m->pids;
     s->stubborn = rng_below(&c->rng, 5) == 0;

@@ -62,9 +62,10 @@ struct world {
     unsigned machine_count;
     struct client *frameworks[FRAMEWORKS_MAX];
     unsigned framework_count;
-    struct copies *copies; /* copies.h; NULL in mode d */
-    struct keeping *kept;  /* kept.h; NULL but in mode f */
-    struct stock *stock;   /* stock.h; NULL: this seed has no reservations */
+    struct copies *copies;     /* copies.h; NULL in mode d */
+    struct keeping *kept;      /* kept.h; NULL but in mode f */
+    struct stock *stock;       /* stock.h; NULL: this seed has no reservations */
+    struct attempts *attempts; /* batches.h; NULL but in mode g */
     struct fate **fates;
     size_t fate_count, fate_cap;
     bool strays;                       /* a work directory was lost: an agent may offer less than before */
