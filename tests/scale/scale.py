@@ -14,6 +14,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
+import batch_cost
 import fairness
 import networks
 import placement
@@ -27,8 +28,9 @@ LAST_RELEASE = "e321a4b"
 INSIDE = "CONCLAVE_SCALE_INSIDE"
 SMALL = {one.__name__.replace("_", "-"): one for one in fairness.EXPERIMENTS + placement.EXPERIMENTS}
 LARGE = {"cost": size.cost, "huge": size.huge, "links": size.links, "teams": size.teams, "reserved": size.reserved}
-LARGE |= {"network": networks.network, "backends": networks.backends}
+LARGE |= {"network": networks.network, "backends": networks.backends, "batch": batch_cost.batch}
 SIZES = {
+    "batch": size.Size(5_000, 300_000, 10, rate=1, seconds=1),
     "cost": size.Size(10_000, 100_000, 200, rate=50, seconds=20),
     "huge": size.Size(50_000, 1_000_000, 2_000, rate=500, seconds=600),
     "network": size.Size(5_000, 5_000, 1, rate=5, seconds=30),
@@ -53,7 +55,7 @@ def arguments() -> argparse.Namespace:
     add("names", nargs="+", choices=[*SMALL, *LARGE, "small"], metavar="NAME")
     add("--program", metavar="PATH|COMMIT", help="measure this program or release instead of ours")
     add("--against", metavar="PATH|COMMIT", default=LAST_RELEASE, help=f"cost: the other program ({LAST_RELEASE})")
-    add("--turns", type=int, default=3, help="cost, teams, reserved: of each side (3)")
+    add("--turns", type=int, default=3, help="cost, teams, reserved, batch: of each side (3)")
     for key, text in (
         ("agents", "machines"),
         ("tasks", "that fill them; a multiple of the agents"),
@@ -108,7 +110,7 @@ def figures_of(name: str, options: argparse.Namespace):
             yield from SMALL[name](rig)
     else:
         turns = [options.turns]
-        more = {"cost": [options.against, *turns], "teams": turns, "reserved": turns}.get(name, [])
+        more = {"cost": [options.against, *turns], "teams": turns, "reserved": turns, "batch": turns}.get(name, [])
         yield from LARGE[name](setup, size_of(name, options), *more)
 
 

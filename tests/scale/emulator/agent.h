@@ -33,6 +33,7 @@ struct task {
     uint32_t cpu_milli, mem_mb;
     unsigned sends;      /* of the last update */
     uint8_t state, told; /* the latest, and that of the last update */
+    bool of_batch;
     bool unacknowledged;
     const char *framework, *role; /* they follow the id */
     char id[];

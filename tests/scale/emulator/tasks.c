@@ -6,11 +6,14 @@
 #include "agent/lifecycle/reporter.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "conclave/batches.pb-c.h"
 #include "mesos/v1/mesos.pb-c.h"
 #include "wire/protobuf.h"
+#include "wire/task_labels.h"
 
 #define WHEEL_SLOTS 4096
 #define NEVER       UINT64_MAX
+#define QUIET_MS    1000 /* as in a real agent, a batch's task is told as running only after so long */
 
 struct task_counts task_counts;
 
@@ -42,8 +45,17 @@ static void uuid_of(const struct task *t, uint8_t ret[16]) {
     store_u32(ret + 12, t->launch.k);
 }
 
+static size_t end_pack(const struct task *t, uint8_t *ret) {
+    Conclave__Batches__TaskEnd end = CONCLAVE__BATCHES__TASK_END__INIT;
+    end.has_exit_status = end.has_run_ms = end.has_peak_bytes = 1;
+    end.exit_status = t->told != TASK_FINISHED;
+    end.run_ms = QUIET_MS;
+    end.peak_bytes = (uint64_t)t->mem_mb << 20;
+    return conclave__batches__task_end__pack(&end, ret);
+}
+
 static void report(struct task *t) {
-    uint8_t uuid[16], packed[1024];
+    uint8_t uuid[16], end[32], packed[1024];
     Mesos__V1__TaskID id = MESOS__V1__TASK_ID__INIT;
     Mesos__V1__AgentID agent = MESOS__V1__AGENT_ID__INIT;
     Mesos__V1__TaskStatus status = MESOS__V1__TASK_STATUS__INIT;
@@ -60,6 +72,8 @@ static void report(struct task *t) {
     status.uuid = r.uuid = (ProtobufCBinaryData){.data = uuid, .len = sizeof uuid};
     status.source = MESOS__V1__TASK_STATUS__SOURCE__SOURCE_EXECUTOR;
     status.timestamp = (double)clock_wall_ms() / 1000;
+    status.has_data = t->of_batch && t->told != TASK_RUNNING;
+    if (status.has_data) status.data = (ProtobufCBinaryData){.data = end, .len = end_pack(t, end)};
     CHECK(mesos__v1__task_status__get_packed_size(&status) <= sizeof packed);
     r.status = (ProtobufCBinaryData){.data = packed, .len = mesos__v1__task_status__pack(&status, packed)};
     r.framework_id = (char *)t->framework;
@@ -116,7 +130,7 @@ void tasks_tick(void) {
             if (t->end_ms <= now_ms())
                 task_end(t, TASK_FINISHED);
             else if (t->again_ms <= now_ms())
-                report(t);
+                (t->unacknowledged ? report : update_begin)(t);
         }
     }
 }
@@ -131,9 +145,13 @@ static struct task *task_find(const struct agent *a, const Conclave__Log__Launch
     return NULL;
 }
 
-static uint64_t end_of(const Conclave__Link__LaunchTask *launched, struct arena *arena) {
-    const Mesos__V1__TaskInfo *info =
-        protobuf_load(&mesos__v1__task_info__descriptor, launched->info.data, launched->info.len, arena);
+static bool is_of_batch(const Mesos__V1__TaskInfo *info) {
+    for (size_t i = 0; info && info->labels && i < info->labels->n_labels; i++)
+        if (strcmp(info->labels->labels[i]->key, LABEL_BATCH) == 0) return true;
+    return false;
+}
+
+static uint64_t end_of(const Mesos__V1__TaskInfo *info) {
     const char *command = info && info->command && info->command->value ? info->command->value : "";
     char *rest;
     if (strncmp(command, "sleep ", 6) != 0) return NEVER;
@@ -156,7 +174,12 @@ static void launch_take(struct agent *a, const Conclave__Link__Launch *l, struct
     t->cpu_milli = (uint32_t)resources_amount(&taken, "cpus");
     t->mem_mb = (uint32_t)RESOURCES_MEMORY_MB(&taken);
     t->state = TASK_RUNNING;
-    t->end_ms = end_of(l->tasks[0], arena);
+    const Mesos__V1__TaskInfo *info =
+        protobuf_load(&mesos__v1__task_info__descriptor, l->tasks[0]->info.data, l->tasks[0]->info.len, arena);
+    t->end_ms = end_of(info);
+    t->of_batch = is_of_batch(info);
+    t->told = TASK_STAGING;
+    t->again_ms = now_ms() + QUIET_MS;
     resources_done(&taken);
     queue_init(&t->on_wheel);
     queue_push(&a->tasks, &t->on_agent);
@@ -165,7 +188,7 @@ static void launch_take(struct agent *a, const Conclave__Link__Launch *l, struct
     a->launches++;
     task_counts.launched++;
     task_counts.running++;
-    update_begin(t);
+    (t->of_batch ? plan : update_begin)(t);
     if (a->failing) task_end(t, TASK_FAILED);
 }
 
@@ -196,6 +219,10 @@ static void ack_take(struct agent *a, const Conclave__Link__Ack *ack) {
 
 /* ---- lists ---- */
 
+static bool is_busy(const struct task *t) {
+    return t->unacknowledged || t->told == TASK_STAGING;
+}
+
 static size_t keys_make(const struct agent *a, bool only_busy, struct arena *arena, Conclave__Link__TaskKey ***ret) {
     size_t n = 0;
     for (const struct queue *q = a->tasks.next; q != &a->tasks; q = q->next)
@@ -204,7 +231,7 @@ static size_t keys_make(const struct agent *a, bool only_busy, struct arena *are
     n = 0;
     for (struct queue *q = a->tasks.next; q != &a->tasks; q = q->next) {
         struct task *t = QUEUE_ENTRY(q, struct task, on_agent);
-        if (only_busy && !t->unacknowledged) continue;
+        if (only_busy && !is_busy(t)) continue;
         Conclave__Link__TaskKey *key = ARENA_MESSAGE(arena, Conclave__Link__TaskKey, CONCLAVE__LINK__TASK_KEY__INIT);
         CHECK(key && (key->launch = arena_alloc(arena, sizeof *key->launch)));
         *key->launch = launch_of(t);
@@ -220,7 +247,7 @@ void tasks_hello(const struct agent *a, struct arena *arena, uint8_t digest[16],
     struct hash128 sum = {0};
     for (struct queue *q = a->tasks.next; q != &a->tasks; q = q->next) {
         const struct task *t = QUEUE_ENTRY(q, struct task, on_agent);
-        if (!t->unacknowledged) sum = hash128_add(sum, task_digest(t->framework, t->id, t->launch, t->told));
+        if (!is_busy(t)) sum = hash128_add(sum, task_digest(t->framework, t->id, t->launch, t->told));
     }
     store_u64(digest, sum.lo);
     store_u64(digest + 8, sum.hi);
