@@ -16,8 +16,8 @@
 struct entry_step {
     struct applier_step step;
     uint64_t term;
-    struct batch *batch; /* its tickets, NULL: none are ours */
-    bool begun;          /* `iter` is valid */
+    struct proposal_batch *batch; /* its tickets, NULL: none are ours */
+    bool begun;                   /* `iter` is valid */
     struct entry_iter iter;
     uint32_t next; /* ordinal of the next command */
     size_t len;
@@ -67,7 +67,7 @@ int applier_add_entry(struct applier *a, uint64_t index, uint64_t term, const st
     return 0;
 }
 
-void applier_add_tickets(struct applier *a, uint64_t index, struct batch *batch) {
+void applier_add_tickets(struct applier *a, uint64_t index, struct proposal_batch *batch) {
     CHECK(!applier_idle(a));
     struct entry_step *entry = entry_of(QUEUE_ENTRY(a->steps.prev, struct applier_step, queue));
     CHECK(entry->step.index == index && !entry->batch);

@@ -41,7 +41,7 @@ void applier_close(struct applier *a, struct queue *ret_batches);
 /* One committed entry; its bytes are copied. Returns 0 or RAFT_NOMEM, which ends the process. */
 int applier_add_entry(struct applier *a, uint64_t index, uint64_t term, const struct raft_buffer *data);
 /* The tickets of the entry that was added last, which has `index`. The batch becomes the applier's. */
-void applier_add_tickets(struct applier *a, uint64_t index, struct batch *batch);
+void applier_add_tickets(struct applier *a, uint64_t index, struct proposal_batch *batch);
 void applier_add_step(struct applier *a, struct applier_step *step);
 
 /* Hands out steps for about `slice_us`. */

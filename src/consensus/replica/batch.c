@@ -6,8 +6,8 @@
 #include "base/check.h"
 #include "base/err.h"
 
-struct batch *batch_new(void *owner) {
-    struct batch *batch = calloc(1, sizeof *batch);
+struct proposal_batch *batch_new(void *owner) {
+    struct proposal_batch *batch = calloc(1, sizeof *batch);
     if (!batch) return NULL;
     queue_init(&batch->queue);
     batch->owner = owner;
@@ -16,14 +16,14 @@ struct batch *batch_new(void *owner) {
     return batch;
 }
 
-void batch_free(struct batch *batch) {
+void batch_free(struct proposal_batch *batch) {
     queue_remove(&batch->queue);
     entry_builder_done(&batch->builder);
     free(batch->tickets);
     free(batch);
 }
 
-int batch_add(struct batch *batch, const uint8_t *command, size_t len, void *ticket) {
+int batch_add(struct proposal_batch *batch, const uint8_t *command, size_t len, void *ticket) {
     if (batch->count == batch->capacity) {
         uint32_t capacity = batch->capacity == 0 ? 4 : batch->capacity * 2;
         void **tickets = realloc(batch->tickets, capacity * sizeof *tickets);
@@ -38,7 +38,7 @@ int batch_add(struct batch *batch, const uint8_t *command, size_t len, void *tic
     return 0;
 }
 
-void *batch_ticket(struct batch *batch, uint32_t n) {
+void *batch_ticket(struct proposal_batch *batch, uint32_t n) {
     CHECK(n < batch->count);
     void *ticket = batch->tickets[n];
     batch->tickets[n] = NULL;

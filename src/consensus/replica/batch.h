@@ -11,7 +11,7 @@
 #include "base/queue.h"
 #include "consensus/log/entry.h"
 
-struct batch {
+struct proposal_batch {
     struct queue queue; /* its owner's */
     void *owner;
     struct raft_apply apply; /* the core's, while the entry is not committed */
@@ -22,11 +22,11 @@ struct batch {
     uint64_t begun_us; /* the owner's: when it was made */
 };
 
-struct batch *batch_new(void *owner); /* NULL: no memory */
-void batch_free(struct batch *batch); /* takes it out of its queue */
+struct proposal_batch *batch_new(void *owner); /* NULL: no memory */
+void batch_free(struct proposal_batch *batch); /* takes it out of its queue */
 /* Copies the command. Returns 0, ERR_BUSY when the entry is full, or ERR_NOMEM. */
-int batch_add(struct batch *batch, const uint8_t *command, size_t len, void *ticket);
+int batch_add(struct proposal_batch *batch, const uint8_t *command, size_t len, void *ticket);
 /* Takes the ticket of command `n`. NULL: it has none. */
-void *batch_ticket(struct batch *batch, uint32_t n);
+void *batch_ticket(struct proposal_batch *batch, uint32_t n);
 
 #endif

@@ -21,12 +21,12 @@ bool proposals_lost(const struct proposals *p) {
     return !queue_empty(&p->lost);
 }
 
-static struct batch *first_of(const struct queue *batches) {
-    return QUEUE_ENTRY(batches->next, struct batch, queue);
+static struct proposal_batch *first_of(const struct queue *batches) {
+    return QUEUE_ENTRY(batches->next, struct proposal_batch, queue);
 }
 
 /* A new batch takes the memory of the last one, which is large enough and still in the caches. */
-static void batch_begin(struct proposals *p, struct batch *batch) {
+static void batch_begin(struct proposals *p, struct proposal_batch *batch) {
     batch->begun_us = clock_mono_us();
     batch->builder = p->spare;
     entry_builder_init(&p->spare);
@@ -38,9 +38,9 @@ int proposals_add(struct proposals *p, const uint8_t *command, size_t len, void 
     if (p->waiting_commands >= PROPOSALS_COMMANDS_MAX || p->waiting_bytes + len > most) return ERR_BUSY;
     int rc = ERR_BUSY;
     if (!queue_empty(&p->waiting))
-        rc = batch_add(QUEUE_ENTRY(p->waiting.prev, struct batch, queue), command, len, ticket);
+        rc = batch_add(QUEUE_ENTRY(p->waiting.prev, struct proposal_batch, queue), command, len, ticket);
     if (rc == ERR_BUSY) {
-        struct batch *batch = batch_new(p);
+        struct proposal_batch *batch = batch_new(p);
         if (batch) batch_begin(p, batch);
         rc = batch ? batch_add(batch, command, len, ticket) : ERR_NOMEM;
         if (rc == 0)
@@ -55,7 +55,7 @@ int proposals_add(struct proposals *p, const uint8_t *command, size_t len, void 
     return 0;
 }
 
-static void lose(struct proposals *p, struct batch *batch) {
+static void lose(struct proposals *p, struct proposal_batch *batch) {
     queue_remove(&batch->queue);
     queue_push(&p->lost, &batch->queue);
     local_wake(p->local);
@@ -63,7 +63,7 @@ static void lose(struct proposals *p, struct batch *batch) {
 
 /* From inside the core, which may still call itself leader here: nothing may be proposed. */
 static void on_committed(struct raft_apply *apply, int status, void *result) {
-    struct batch *batch = apply->data;
+    struct proposal_batch *batch = apply->data;
     struct proposals *p = batch->owner;
     (void)result;
     CHECK(p->in_flight_count > 0);
@@ -78,7 +78,7 @@ static void on_committed(struct raft_apply *apply, int status, void *result) {
 }
 
 /* Returns false when nothing more can be submitted now. */
-static bool submit(struct proposals *p, struct batch *batch) {
+static bool submit(struct proposals *p, struct proposal_batch *batch) {
     struct raft_buffer buf = {.len = entry_builder_size(&batch->builder)};
     buf.base = raft_malloc(buf.len);
     if (!buf.base) {
@@ -122,7 +122,7 @@ void proposals_drop_waiting(struct proposals *p) {
 void proposals_return_lost(struct proposals *p) {
     const struct replica_app *app = &p->local->app;
     while (!queue_empty(&p->lost)) {
-        struct batch *batch = first_of(&p->lost);
+        struct proposal_batch *batch = first_of(&p->lost);
         queue_remove(&batch->queue);
         for (uint32_t i = 0; i < batch->count; i++) {
             void *ticket = batch_ticket(batch, i);

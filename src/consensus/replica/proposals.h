@@ -28,7 +28,7 @@
 struct proposals {
     struct local *local;
     struct applier *applier;
-    struct queue waiting, in_flight, lost; /* of struct batch */
+    struct queue waiting, in_flight, lost; /* of struct proposal_batch */
     unsigned in_flight_count;
     uint64_t waiting_commands, waiting_bytes;
     struct entry_builder spare;
