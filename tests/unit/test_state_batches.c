@@ -157,6 +157,7 @@ static void bad_terms_are_refused_with_their_reason(void **unused) {
                                            {SPEC ",'array':[{'first':0,'last':4,'step':0}]", "step"},
                                            {ARRAY(2) ",'lines':2", "choose one"},
                                            {SPEC ",'lines':0", "at least one"},
+                                           {"'spec':{'command':'true','stop_grace_ms':300001}", "grace"},
                                            {SPEC ",'gang':2", "port"},
                                            {SPEC ",'retries':101", "retries"},
                                            {SPEC BEHIND(1, ENDED), "no batch 1"},

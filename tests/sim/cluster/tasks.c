@@ -96,7 +96,7 @@ static void end_at(struct shim *s, uint64_t us, enum workload_exit kind, int cod
     uint64_t at = s->machine->h->c->now_us + us;
     if (s->gone || at >= s->end_us) return;
     s->end_us = at;
-    s->exit = (struct exit_record){.kind = kind, .code = code};
+    s->exit = (struct exit_record){.kind = kind, .code = code, .unprompted = kind == EXIT_STATUS};
     world_at(s->machine->h, us, end_now, s);
 }
 

@@ -52,6 +52,9 @@ static int indices_check(const Conclave__Batches__Terms *terms, struct err *err)
 static int numbers_check(const Conclave__Batches__Terms *terms, struct err *err) {
     if (terms->has_time_limit_ms && (terms->time_limit_ms == 0 || terms->time_limit_ms > BATCH_TIME_MAX_MS))
         return err_set(err, ERR_INVALID, "A time limit lies between 1 ms and 365 days: leave it out for none");
+    if (terms->spec->stop_grace_ms > EVICTION_GRACE_MAX_MS)
+        return err_set(err, ERR_INVALID,
+                       "The grace period of a batch is at most 5 minutes, because others wait for it");
     if (terms->retries > BATCH_RETRIES_MAX)
         return err_set(err, ERR_INVALID, "A task has at most %d retries", BATCH_RETRIES_MAX);
     if (terms->priority > BATCH_PRIORITY_MAX || terms->priority < -BATCH_PRIORITY_MAX)

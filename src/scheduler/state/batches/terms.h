@@ -16,6 +16,8 @@
 #define BATCH_AFTER_MAX      256
 #define BATCH_SAME_INDEX_MAX 4 /* among those */
 
+#define EVICTION_GRACE_MAX_MS 300000 /* so long a borrower can keep a guarantee from its owner */
+
 #define AFTER(name) CONCLAVE__BATCHES__AFTER__CONDITION__##name
 
 /* ERR_INVALID with a sentence for the user. The specification may have nothing that only a service can use, such as a
