@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "scheduler/pool/ledger.h"
+#include "scheduler/state/batches/batches.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/volumes.h"
 
@@ -49,6 +50,15 @@ static void free_count(const struct view *view, struct ledger *ledger, int64_t *
     resources_done(&free_now);
 }
 
+/* What batches hold counts as free for guarantees. Only the pool has the sums of revocable tasks. */
+static void batches_count(const struct state *state, struct ledger *ledger, int64_t *budget) {
+    for (const struct framework *f = NULL; (f = state_framework_next(state, f ? f->number : 0)); --*budget) {
+        if (!f->of_batches || resources_empty(&f->used)) continue;
+        ledger_evictable(ledger, ledger_account(ledger, state, role_nearest(state, f->roles[0])->number), &f->used, 1);
+        ledger_free(ledger, &f->used, 1);
+    }
+}
+
 /* A limit hinders the role. Either it is used up, or its rest is guaranteed to others below it. */
 static void line_say(const struct state *state, const struct ledger *ledger, const struct account *account, uint32_t i,
                      int64_t needs, struct buf *ret) {
@@ -72,6 +82,7 @@ bool guarantees_say(const struct view *view, const struct role *role, const stru
     ledger_open(&ledger, view->state);
     *budget -= state_quota_roles(view->state);
     if (ledger.guarantees) free_count(view, &ledger, budget);
+    if (ledger.guarantees && state_batch_count(view->state) > 0) batches_count(view->state, &ledger, budget);
     const struct account *account = ledger_account(&ledger, view->state, role->number);
     ledger_allowance(&ledger, account, ASKING_NEW, &allowance);
     for (uint32_t i = 0; i < ledger.count && !hindered; i++) {
