@@ -18,8 +18,8 @@ void process_reply_object(struct http_exchange *x, void (*write)(struct json_wri
 struct figures; /* opaque */
 typedef void (*figures_fill)(struct figures *figures, const void *ctx);
 void figure_put(struct figures *figures, const char *key, double value);
-/* Puts PREFIX/cpus_total, _used and _percent, the same for each other scalar, and for revocable ones (there are
- * none). */
+/* Puts PREFIX/cpus_total, _used and _percent, the same for each other scalar, and for revocable ones (always 0:
+ * nothing is oversubscribed). */
 void figures_put_resources(struct figures *figures, const char *prefix, const struct resources *total,
                            const struct resources *used);
 /* Both answer with what `fill` puts, and with the host's system/... figures. */

@@ -28,10 +28,29 @@ void players_close(struct players *all) {
     slab_done(&all->by_number);
 }
 
+static Conclave__Log__Command *unpacked(struct made made) {
+    return conclave__log__command__unpack(NULL, made.len, made.data);
+}
+
+static struct made repacked(Conclave__Log__Command *command) {
+    struct made made = make_packed(command);
+    conclave__log__command__free_unpacked(command, NULL);
+    return made;
+}
+
+static struct made revocable_made(struct made accept) {
+    Conclave__Log__Command *command = unpacked(accept);
+    Conclave__Log__TaskLaunch *launch = command->accept->operations[0]->containers[0]->tasks[0];
+    launch->has_revocable = launch->revocable = true;
+    return repacked(command);
+}
+
 struct player *players_add(struct players *all, struct player like) {
     struct world *w = &all->rig->w;
     char *roles[] = {(char *)(like.role ? like.role : "*")};
-    assert_int_equal(world_apply(w, make_subscribe_roles(NULL, roles, 1)), OUTCOME_OK);
+    Conclave__Log__Command *command = unpacked(make_subscribe_roles(NULL, roles, 1));
+    if (like.borrows) command->framework_subscribe->capabilities |= CAP_REVOCABLE_RESOURCES;
+    assert_int_equal(world_apply(w, repacked(command)), OUTCOME_OK);
     struct player *made = slab_put(&all->by_number, w->outcome->framework);
     *made = like;
     made->role = roles[0];
@@ -41,7 +60,7 @@ struct player *players_add(struct players *all, struct player like) {
     return made;
 }
 
-static bool task_launch(struct players *all, struct player *p, uint32_t agent, struct resources *rest) {
+static bool task_launch(struct players *all, struct player *p, const struct offer *offer, struct resources *rest) {
     struct world *w = &all->rig->w;
     char id[24];
     if ((double)resources_amount(rest, "cpus") < p->task.cpus * 1000 ||
@@ -49,7 +68,8 @@ static bool task_launch(struct players *all, struct player *p, uint32_t agent, s
         return false;
     (void)snprintf(id, sizeof id, "t%" PRIu64, all->next_task++);
     make_role(p->role);
-    assert_int_equal(world_apply(w, make_accept(p->number, agent, id, p->task)), OUTCOME_OK);
+    struct made accept = make_accept(p->number, offer->agent, id, p->task);
+    assert_int_equal(world_apply(w, offer->revocable ? revocable_made(accept) : accept), OUTCOME_OK);
     make_role("*");
     assert_true(w->outcome->tasks[0].launched);
     const struct task *task = state_task(w->state, w->outcome->tasks[0].task);
@@ -76,7 +96,7 @@ static void offer_answer(struct players *all, struct player *p, struct offer *of
     if (p->mute) return;
     pool_answered(pool, p->number);
     resources_copy(&rest, &offer->resources);
-    while (p->task.cpus > 0 && (!p->per_offer || launched < p->per_offer) && task_launch(all, p, offer->agent, &rest))
+    while (p->task.cpus > 0 && (!p->per_offer || launched < p->per_offer) && task_launch(all, p, offer, &rest))
         launched++;
     if (launched) {
         pool_accepting(pool, offer);

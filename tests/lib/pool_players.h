@@ -15,7 +15,8 @@ struct player {
     uint32_t per_offer;           /* the most that it launches of one offer; 0: all that fit */
     uint64_t run_ms, run_more_ms; /* a task runs for the first and a random part of the second; 0: for ever */
     uint64_t refuse_ms;
-    bool mute; /* it answers nothing */
+    bool borrows; /* it has REVOCABLE_RESOURCES. batch_rig.h ends its evicted tasks, so run_ms must be 0 */
+    bool mute;    /* it answers nothing */
     /* measured */
     uint32_t number, running;
     uint64_t offers, launched, offered_ms, longest_wait_ms;

@@ -59,6 +59,19 @@ static void services_get_their_guarantee_back_in_one_grace_period_and_no_more(vo
     assert_int_equal(batch->failures, 0);
 }
 
+static void what_the_services_give_up_is_borrowed_again(void **unused) {
+    (void)unused;
+    batch_rig_open(&b, 2, 8);
+    batch_rig_quota(&b, "*", "cpus:8", NULL);
+    const struct batch *batch = filled_by("lab");
+    service_put("web", 1, 8);
+    batch_rig_run(&b, PROMPT_MS);
+    assert_int_equal(batch->running, 8);
+    service_put("web", 0, 8);
+    batch_rig_run(&b, SECOND);
+    assert_int_equal(batch->running, 16);
+}
+
 static void thousands_of_copies_share_one_grace_period(void **unused) {
     (void)unused;
     batch_rig_open(&b, 100, 32);
@@ -184,6 +197,38 @@ static void a_framework_that_only_revives_evicts_ever_more_rarely(void **unused)
     assert_in_range(batch->evictions, 2, 8);
 }
 
+static void only_what_a_framework_has_borrowed_is_revocable(void **unused) {
+    (void)unused;
+    batch_rig_open(&b, 2, 8);
+    batch_rig_quota(&b, "*", "cpus:10.5", NULL);
+    const struct player *borrower = ADD(.role = "lab", .task = SMALL, .borrows = true);
+    batch_rig_run(&b, SECOND);
+    assert_int_equal(borrower->running, 16);
+    unsigned revocable = 0;
+    for (const struct task *task = NULL; (task = state_task_next(b.rig.w.state, task ? task->number : 0));)
+        revocable += task->revocable;
+    assert_int_equal(revocable, 11);
+    service_put("web", 10, 1);
+    batch_rig_run(&b, PROMPT_MS);
+    assert_int_equal(services_cpus(), 10);
+    assert_int_equal(borrower->running, 6);
+    assert_int_equal(borrower->launched, 16);
+}
+
+static void a_refusal_of_what_is_revocable_ends_when_that_is_firm(void **unused) {
+    (void)unused;
+    batch_rig_open(&b, 1, 8);
+    batch_rig_quota(&b, "*", "cpus:8", NULL);
+    struct player *choosy = ADD(.role = "lab", .borrows = true, .refuse_ms = 3600 * SECOND);
+    batch_rig_run(&b, SECOND);
+    assert_int_equal(choosy->offers, 1);
+    choosy->mute = true;
+    batch_rig_quota(&b, "*", "cpus:1", NULL);
+    batch_rig_run(&b, SECOND);
+    assert_non_null(offer_held(&b.rig, choosy->number));
+    assert_false(offer_held(&b.rig, choosy->number)->revocable);
+}
+
 /* ---- priorities ---- */
 
 static void a_higher_priority_evicts_in_its_own_role_only(void **unused) {
@@ -213,6 +258,7 @@ static void a_higher_priority_evicts_for_the_limit_of_its_role(void **unused) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(services_get_their_guarantee_back_in_one_grace_period_and_no_more, end),
+        cmocka_unit_test_teardown(what_the_services_give_up_is_borrowed_again, end),
         cmocka_unit_test_teardown(thousands_of_copies_share_one_grace_period, end),
         cmocka_unit_test_teardown(a_new_leader_counts_on_the_victims_of_the_last, end),
         cmocka_unit_test_teardown(victims_are_the_lowest_then_the_youngest_and_none_is_needless, end),
@@ -223,6 +269,8 @@ int main(void) {
         cmocka_unit_test_teardown(what_is_borrowed_keeps_nobody_from_what_is_not_guaranteed, end),
         cmocka_unit_test_teardown(a_hungry_framework_gets_its_guarantee_and_keeps_it_without_further_victims, end),
         cmocka_unit_test_teardown(a_framework_that_only_revives_evicts_ever_more_rarely, end),
+        cmocka_unit_test_teardown(only_what_a_framework_has_borrowed_is_revocable, end),
+        cmocka_unit_test_teardown(a_refusal_of_what_is_revocable_ends_when_that_is_firm, end),
         cmocka_unit_test_teardown(a_higher_priority_evicts_in_its_own_role_only, end),
         cmocka_unit_test_teardown(a_higher_priority_evicts_for_the_limit_of_its_role, end),
     };

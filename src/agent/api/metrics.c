@@ -180,7 +180,7 @@ static void figures_tasks(struct figures *f, const struct engine *engine) {
     figure_put(f, "slave/tasks_gone", (double)r->gone);
     figure_put(f, "slave/container_launch_errors", (double)r->launch_errors);
     figure_put(f, "slave/executors_terminated", (double)r->shims_ended);
-    figure_put(f, "slave/executors_preempted", 0); /* There are no revocable resources. */
+    figure_put(f, "slave/executors_preempted", 0); /* Only the leader evicts. */
     figure_put(f, "slave/executors_registering",
                shims[WORKLOAD_ACCEPTED] + shims[WORKLOAD_STARTING] + shims[WORKLOAD_PREPARING]);
     figure_put(f, "slave/executors_running", shims[WORKLOAD_RUNNING]);

@@ -27,7 +27,7 @@
 #define NO_MAPPING    "it belongs to the isolator network/port_mapping, which Conclave does not have"
 #define NO_PORT_WATCH "the ports that tasks listen on are not watched"
 #define DISK_WATCHED  "a task that exceeds its disk is always killed, and the agent measures that without quotas"
-#define NO_REVOCABLE  "there are no revocable resources"
+#define NO_REVOCABLE  "no machine is oversubscribed"
 #define FIXED_TIME    "this time is fixed"
 #define NO_PROVIDERS  "there are no resource providers and no CSI; remove it, and use volumes on the agent's own disk"
 #define NO_SECCOMP    "images get a fixed seccomp profile, and plain commands none; remove it if that will do"

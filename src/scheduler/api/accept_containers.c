@@ -7,6 +7,8 @@
 #include "scheduler/api/confinement.h"
 #include "scheduler/frameworks/events.h"
 #include "scheduler/frameworks/validate.h"
+#include "scheduler/pool/offer.h"
+#include "scheduler/state/batches/batches.h"
 #include "scheduler/state/executors.h"
 #include "scheduler/state/quota.h"
 #include "scheduler/state/stock.h"
@@ -33,7 +35,24 @@ struct draft { /* of one container; functions on it leave a lack of memory in ar
     struct task_group group;
     Conclave__Log__Container *container;
     struct err refusal; /* of all its tasks; code 0: none */
+    bool revocable;     /* its one task is */
 };
+
+bool accept_offer_add(struct accept *accept, const struct offer *offer) {
+    struct resources borrowed = {0};
+    if (resources_add(&accept->pool, &offer->resources)) return false;
+    if (!offer->revocable) return true;
+    resources_copy(&borrowed, &offer->resources);
+    resources_keep_for(&borrowed, "*");
+    int rc = resources_add(&accept->revocable, &borrowed);
+    resources_done(&borrowed);
+    return rc == 0;
+}
+
+void accept_done(struct accept *accept) {
+    resources_done(&accept->pool);
+    resources_done(&accept->revocable);
+}
 
 static ProtobufCBinaryData packed(const ProtobufCMessage *message, struct arena *arena) {
     uint8_t *data = arena_alloc(arena, protobuf_c_message_get_packed_size(message));
@@ -58,6 +77,31 @@ static int executor_rights_check(struct draft *d, const Mesos__V1__TaskInfo *as_
 
 static int secrets_check(struct draft *d, const Mesos__V1__TaskInfo *t) {
     return d->accept->role ? parcel_check(d->accept->state, d->accept->role, t, &d->refusal) : 0;
+}
+
+/* One revocable resource makes the whole task revocable. The marks come off, because only the leader needs them.
+ * Below BATCH_LEVEL they stay, and the resources are refused for it. */
+static int revocable_check(struct draft *d, const Mesos__V1__TaskInfo *t) {
+    const struct accept *a = d->accept;
+    if (state_config(a->state)->level < BATCH_LEVEL) return 0;
+    for (size_t i = 0; i < t->n_resources; i++) {
+        d->revocable |= t->resources[i]->revocable != NULL;
+        t->resources[i]->revocable = NULL;
+    }
+    if (!d->revocable) return 0;
+    if (d->executor)
+        return refuse(
+            d, "Only a task without an executor can use revocable resources: give it a 'command', and use LAUNCH");
+    if (a->valid && resources_empty(&a->revocable))
+        return refuse(d, "Task uses revocable resources, but the offers have none left: leave 'revocable' out");
+    const Mesos__V1__DurationInfo *grace = t->kill_policy ? t->kill_policy->grace_period : NULL;
+    if (!grace || grace->nanoseconds / 1000000 <= EVICTION_GRACE_MAX_MS) return 0;
+    return err_set(&d->refusal, ERR_INVALID, "A revocable task may have a 'grace_period' of %d s at most",
+                   EVICTION_GRACE_MAX_MS / 1000);
+}
+
+static bool is_firm(const struct accept *a, const struct resources *wanted) {
+    return resources_empty(&a->revocable) || resources_fit(&a->pool, &a->revocable, wanted);
 }
 
 /* A shared volume stays for the next task. */
@@ -100,8 +144,13 @@ static int pool_take(struct draft *d, const char *who, const Mesos__V1__TaskInfo
     if (missing)
         return err_set(&d->refusal, ERR_INVALID, "%s uses more %s than the offers have left after the tasks before it",
                        who, missing);
-    if (pool_sub(&a->pool, wanted) == 0) return 0;
-    return err_set(&d->refusal, ERR_INVALID, "%s would cut the ranges of the offers into too many pieces", who);
+    if (!d->revocable && !is_firm(a, wanted))
+        return err_set(&d->refusal, ERR_INVALID,
+                       "%s uses resources that are offered as revocable: copy their 'revocable', or decline them", who);
+    if (pool_sub(&a->pool, wanted))
+        return err_set(&d->refusal, ERR_INVALID, "%s would cut the ranges of the offers into too many pieces", who);
+    if (d->revocable) resources_remain(&a->revocable, wanted);
+    return 0;
 }
 
 static int executor_check(struct draft *d, const Mesos__V1__TaskInfo *as_task, struct resources *ret) {
@@ -112,6 +161,7 @@ static int executor_check(struct draft *d, const Mesos__V1__TaskInfo *as_task, s
     if (owner && strcmp(owner->value, d->accept->framework->id) != 0)
         return refuse(d, "Executor's 'framework_id' is not that of the framework: leave it out");
     int rc = executor_rights_check(d, as_task);
+    if (rc == 0) rc = revocable_check(d, as_task);
     if (rc == 0) rc = validate_executor(d->executor, as_task, state_reserves(d->accept->state), ret, &d->refusal);
     if (rc) return rc;
     rc = secrets_check(d, as_task);
@@ -176,6 +226,7 @@ static int task_check(struct draft *d, Mesos__V1__TaskInfo *t, struct resources 
     Mesos__V1__TaskInfo checked = *t;
     if (custom) checked.command = NULL;
     if (rc == 0) rc = memory_check(d, t);
+    if (rc == 0) rc = revocable_check(d, t);
     if (rc == 0)
         rc = validate_task(&checked, d->accept->valid ? d->accept->agent_id : NULL, state_reserves(d->accept->state),
                            ret, &d->refusal);
@@ -196,6 +247,7 @@ static Conclave__Log__TaskLaunch *launch_make(struct draft *d, Mesos__V1__TaskIn
         (void)err_wrap(&d->refusal, "In the group's task '%.40s'", t->task_id->value);
     l->task_id = t->task_id->value;
     l->name = t->name;
+    l->has_revocable = l->revocable = d->revocable;
     l->resources = resources_to_log(&wanted, &d->arena->allocator);
     resources_done(&wanted);
     l->has_view = !d->refusal.code && task_view_of(t, &view);
@@ -278,6 +330,7 @@ static int conversion_draw(struct accept *a, uint32_t type, const struct resourc
     if (missing)
         return err_set(err, ERR_INVALID, "The offers have not that much %s left, with these very reservations",
                        missing);
+    if (!is_firm(a, from)) return err_set(err, ERR_INVALID, "What is offered as revocable cannot be reserved");
     if (type == CONVERSION_UNRESERVE && release_check(a, from, err)) return ERR_FORBIDDEN;
     if (type == CONVERSION_CREATE && !a->keeps_volumes)
         return err_set(err, ERR_INVALID, "The agent is too old to keep volumes: upgrade it, or choose another");

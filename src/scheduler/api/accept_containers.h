@@ -23,7 +23,12 @@ struct accept {
     bool keeps_volumes;                   /* the agent's program does */
     unsigned groups;                      /* so far */
     struct resources pool;                /* what is left of them while tasks are taken out */
+    struct resources revocable;           /* the part of that which only revocable tasks may take */
 };
+
+/* Adds an offer to the pool. False: the sum is over a bound. */
+bool accept_offer_add(struct accept *accept, const struct offer *offer);
+void accept_done(struct accept *accept);
 
 /* Counts the tasks, and the operations that are no launches. */
 size_t accept_size(const Mesos__V1__Scheduler__Call__Accept *a);

@@ -119,7 +119,7 @@ static bool accept_gather(struct call *call, const Mesos__V1__Scheduler__Call__A
     if (r.offer_count == 0) r.valid = false;
     if (r.offer_count) r.agent = r.offers[0]->agent;
     for (size_t i = 0; r.valid && i < r.offer_count; i++)
-        if (resources_add(&r.pool, &r.offers[i]->resources)) r.valid = false;
+        r.valid = accept_offer_add(&r, r.offers[i]);
     *ret = r;
     return true;
 }
@@ -261,7 +261,7 @@ static void call_accept(struct call *call, const Mesos__V1__Scheduler__Call__Acc
     if (accept_size(a) == 0) { /* a decline in other words */
         for (size_t i = 0; i < accept.offer_count; i++)
             offers_return(call->parts->offers, accept.offers[i], refuse_ms);
-        resources_done(&accept.pool);
+        accept_done(&accept);
         reply_accepted(call->x);
         return;
     }
@@ -272,7 +272,7 @@ static void call_accept(struct call *call, const Mesos__V1__Scheduler__Call__Acc
     if (p) p->subscribed = f->subscribed;
     if (p) p->refuse_ms = accept.valid ? refuse_ms : 0;
     if (rc == 0) rc = leader_propose(call->lead, call->principal, COMMAND_OF(accept, &body), done_accept, p);
-    resources_done(&accept.pool);
+    accept_done(&accept);
     if (rc == 0) {
         for (size_t i = 0; i < accept.offer_count; i++)
             offers_accept(call->parts->offers, accept.offers[i]);

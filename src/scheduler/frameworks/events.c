@@ -164,7 +164,9 @@ int event_wait_status(const struct state *state, const struct task *executor) {
 
 int event_kill_reason(const struct state *state, const struct task *task) {
     const struct agent *agent = state_agent(state, task->agent);
-    return agent && agent->evicted ? MESOS__V1__TASK_STATUS__REASON__REASON_AGENT_DRAINING : MESOS_REASON_NONE;
+    if (agent && agent->evicted) return MESOS__V1__TASK_STATUS__REASON__REASON_AGENT_DRAINING;
+    return task->revocable && task->evicted ? MESOS__V1__TASK_STATUS__REASON__REASON_CONTAINER_PREEMPTED
+                                            : MESOS_REASON_NONE;
 }
 
 Mesos__V1__TaskStatus *event_update(const struct state *state, const struct task *task, bool reconciliation,
@@ -221,6 +223,15 @@ Mesos__V1__URL *event_agent_url(const struct agent *agent, struct arena *arena) 
     return url->address ? url : NULL;
 }
 
+/* What is reserved for its role is not borrowed. False: the arena is full. */
+static bool event_revocable(Mesos__V1__Offer *offer, struct arena *arena) {
+    Mesos__V1__Resource__RevocableInfo *mark =
+        ARENA_MESSAGE(arena, Mesos__V1__Resource__RevocableInfo, MESOS__V1__RESOURCE__REVOCABLE_INFO__INIT);
+    for (size_t i = 0; i < offer->n_resources; i++)
+        if (offer->resources[i]->n_reservations == 0) offer->resources[i]->revocable = mark;
+    return mark != NULL;
+}
+
 /* Attributes and fault domain as the agent gave them. */
 static void event_attributes(const struct agent *agent, Mesos__V1__Offer *ret, struct arena *arena) {
     ProtobufCMessage *parsed = NULL;
@@ -268,6 +279,7 @@ Mesos__V1__Offer *event_offer_of(const struct state *state, const char *master, 
     bool multi_role = framework->capabilities & CAP_MULTI_ROLE;
     if (resources_to_mesos(&offer->resources, multi_role ? role : NULL, arena, &o->n_resources, &o->resources))
         return NULL;
+    if (offer->revocable && !event_revocable(o, arena)) return NULL;
     resources_mesos_format(o->n_resources, o->resources, framework_can(framework, CAP_RESERVATION_REFINEMENT));
     if (multi_role && !(o->allocation_info = event_allocation(role, arena))) return NULL;
     event_attributes(agent, o, arena);

@@ -93,7 +93,10 @@ void bidder_declined(struct pool *pool, struct bidder *bidder, const struct loan
     bool too_small = (busy && !resources_size_within(&bidder->last_task, &size)) ||
                      !resources_contains(&loan->offer.resources, &bidder->requested.amounts);
     bidder->uncut |= loan->cut;
-    bidder->spurns_firm = loan->capped && !loan->offer.revocable;
+    bidder->declined.lines = 0;
+    for (uint32_t i = 0; !loan->offer.revocable && loan->capped >> i; i++)
+        if (loan->capped >> i & 1)
+            mark_lower(&bidder->declined, i, resources_unreserved(&loan->offer.resources, pool->ledger.names[i]));
     if (loan->recalled) bidder->used_up = 0;
     bidder->sated |= !too_small && !loan->cut;
     if (bidder->hindered.lines) {
@@ -134,15 +137,26 @@ static void bidder_hindered(struct pool *pool, struct bidder *bidder, const stru
     wish_watch(pool, &bidder->wish, allowance, lines);
 }
 
+/* It borrows only when the guarantees of others leave it too little for a task. */
 enum asking bidder_asking(const struct pool *pool, const struct bidder *bidder) {
-    (void)pool, (void)bidder;
+    const struct ledger *ledger = &pool->ledger;
+    struct allowance firm;
+    if (!bidder->subscriber->borrows || !ledger->guarantees) return ASKING_NEW;
+    ledger_allowance(ledger, bidder->node.account, ASKING_NEW, &firm);
+    uint32_t lines =
+        allowance_passed(ledger, &firm, &bidder->largest) | allowance_passed(ledger, &firm, &bidder->least.amounts);
+    for (uint32_t i = 0; i < ledger->count; i++)
+        lines |= (uint32_t)(firm.milli[i] < ledger->least[i] ||
+                            (bidder->declined.lines >> i & 1 && firm.milli[i] <= bidder->declined.milli[i]))
+                 << i;
+    if (lines & firm.by_others) return ASKING_BORROW;
     return ASKING_NEW;
 }
 
 /* Also computes the allowance. */
 static bool runs_dry(struct pool *pool, struct bidder *bidder, struct allowance *ret) {
     uint32_t lines = 0;
-    ledger_allowance(&pool->ledger, bidder->node.account, ASKING_NEW, ret);
+    ledger_allowance(&pool->ledger, bidder->node.account, bidder_asking(pool, bidder), ret);
     for (uint32_t i = 0; i < pool->ledger.count; i++)
         lines |= (uint32_t)(ret->milli[i] < pool->ledger.least[i]) << i;
     bidder_hindered(pool, bidder, ret, lines);
@@ -258,10 +272,12 @@ void subscriber_follow(struct pool *pool, uint32_t framework) {
     while (s->role_count > 0)
         bidder_free(pool, s->roles[--s->role_count], true);
     s->devices = framework_can(f, CAP_GPU_RESOURCES);
+    s->borrows = framework_can(f, CAP_REVOCABLE_RESOURCES);
     s->regions = framework_can(f, CAP_REGION_AWARE);
     for (; s->role_count < f->role_count; s->role_count++) {
         struct bidder *b = s->roles[s->role_count] = roles[s->role_count];
         index_set(b, s->role_count);
+        if (s->borrows) leaf_dry(&b->node, false); /* it may have got the capability just now */
         b->suppressed = f->suppressed >> b->index & 1;
     }
     moods_follow(pool, s);

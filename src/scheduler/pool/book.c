@@ -212,7 +212,7 @@ struct offer *pool_offer_from(const struct pool *pool, uint64_t number) {
 
 void pool_refuse_rest(struct pool *pool, const struct offer *offer, const struct resources *rest, uint64_t refuse_ms) {
     const struct loan *loan = loan_of(offer);
-    if (loan->leaf && loan->capped)
+    if (loan->leaf && (loan->capped || offer->revocable))
         filter_refuse_capped(pool, loan, rest, refuse_ms);
     else if (loan->leaf)
         filter_refuse(pool, bidder_of(loan->leaf), loan->machine, rest, refuse_ms);

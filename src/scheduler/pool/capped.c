@@ -35,8 +35,11 @@ static void bidder_released(struct pool *pool, struct bidder *b) {
     struct allowance allowance;
     ledger_allowance(&pool->ledger, b->node.account, ASKING_NEW, &allowance);
     if (mark_is_passed(&b->refused, &allowance)) filters_lift(pool, b);
+    wish_watch(pool, &b->wish, &allowance, b->refused.lines);
+    if (bidder_asking(pool, b) == ASKING_BORROW)
+        ledger_allowance(&pool->ledger, b->node.account, ASKING_BORROW, &allowance);
     if (mark_is_passed(&b->hindered, &allowance)) sweep_begin(pool, b);
-    wish_watch(pool, &b->wish, &allowance, b->hindered.lines | b->refused.lines);
+    wish_watch(pool, &b->wish, &allowance, b->hindered.lines);
 }
 
 static void released_run(struct pool *pool, struct queue *released) {
@@ -103,6 +106,7 @@ static void quotas_changed(struct pool *pool) {
         struct bidder *b = bidder_of(QUEUE_ENTRY(q, struct node, in_all));
         if (b && b->refused.lines) filters_lift(pool, b); /* the marks count the lines of the old ledger */
         if (b && b->hindered.lines) sweep_begin(pool, b);
+        if (b) b->declined.lines = 0;
     }
     for (struct ranked *at = ranking_from(&pool->loans, 0), *next; at && pool->ledger.count; at = next) {
         struct loan *loan = RANKED_ENTRY(at, struct loan, by_number);

@@ -147,6 +147,15 @@ void filter_refuse(struct pool *pool, struct bidder *bidder, struct machine *m, 
     machine_wake(pool, m);
 }
 
+/* To refuse what is revocable is not to refuse the same when it is firm. */
+static void firm_await(const struct pool *pool, struct bidder *bidder, const struct resources *refused) {
+    struct allowance firm;
+    ledger_allowance(&pool->ledger, bidder->node.account, ASKING_NEW, &firm);
+    uint32_t lines = allowance_passed(&pool->ledger, &firm, refused) & firm.by_others;
+    for (uint32_t i = 0; lines >> i; i++)
+        if (lines >> i & 1) mark_lower(&bidder->refused, i, firm.milli[i]);
+}
+
 void filter_refuse_capped(struct pool *pool, const struct loan *loan, const struct resources *refused,
                           uint64_t refuse_ms) {
     struct bidder *bidder = bidder_of(loan->leaf);
@@ -161,6 +170,7 @@ void filter_refuse_capped(struct pool *pool, const struct loan *loan, const stru
     for (uint32_t i = 0; loan->capped >> i; i++)
         if (loan->capped >> i & 1)
             mark_lower(&bidder->refused, i, resources_unreserved(refused, pool->ledger.names[i]));
+    if (loan->offer.revocable) firm_await(pool, bidder, refused);
     queue_remove(&bidder->wish.on_account);
     queue_push(&pool->released, &bidder->wish.on_account); /* so that it begins to watch */
 }

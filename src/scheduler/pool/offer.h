@@ -5,6 +5,8 @@
 
 #include "wire/resources.h"
 
+#define CAP_REVOCABLE_RESOURCES (1 << 1) /* as those of state.h */
+
 struct offer {
     uint64_t number; /* of "<master id>-O<number>"; never used twice, so a late answer finds nothing */
     uint32_t framework, agent;

@@ -217,8 +217,7 @@ struct bidder {
     struct resources_need least, requested;
     struct wish wish;
 
-    bool
-        spurns_firm; /* it has declined the little that the guarantees of others leave, so the next offer is revocable */
+    struct mark declined; /* the little that was last left for a firm offer, if it did not want that */
 
     /* reclaim.c */
     bool recalled;    /* tasks were evicted for an offer, and it has not answered yet */
