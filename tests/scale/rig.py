@@ -188,7 +188,7 @@ class Rig:
         """The part of all cpus that the role's tasks have now."""
         return sum(task["cpus"] for task in self.tasks(role)) / (self.agent_count * CPUS)
 
-    def mean_share(self, role: str, seconds: float) -> float:
+    def mean_share(self, role: str | None, seconds: float) -> float:
         return statistics.mean(self.share(role) for _ in moments(seconds))
 
     # ---- the masters ----

@@ -16,6 +16,7 @@ import sys
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 import batch_cost
 import fairness
+import lending
 import networks
 import placement
 import releases
@@ -27,6 +28,7 @@ from run_cli import BINARY
 LAST_RELEASE = "e321a4b"
 INSIDE = "CONCLAVE_SCALE_INSIDE"
 SMALL = {one.__name__.replace("_", "-"): one for one in fairness.EXPERIMENTS + placement.EXPERIMENTS}
+SMALL |= {one.__name__.replace("_", "-"): one for one in lending.EXPERIMENTS}
 LARGE = {"cost": size.cost, "huge": size.huge, "links": size.links, "teams": size.teams, "reserved": size.reserved}
 LARGE |= {"network": networks.network, "backends": networks.backends, "batch": batch_cost.batch}
 SIZES = {
@@ -48,7 +50,7 @@ def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="./dev scale",
         description=__doc__,
-        epilog="\n".join(["experiments:", *rows, f"  {'small':11} All from idlers to spread."]),
+        epilog="\n".join(["experiments:", *rows, f"  {'small':11} All from idlers to lending."]),
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     add = parser.add_argument

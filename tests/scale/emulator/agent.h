@@ -31,6 +31,8 @@ struct task {
     struct launch_id launch;
     uint64_t end_ms, again_ms; /* when it finishes, and when its update is sent again; UINT64_MAX: never */
     uint32_t cpu_milli, mem_mb;
+    uint32_t linger_ms; /* the command "linger" uses up its grace period */
+    bool killed;
     unsigned sends;      /* of the last update */
     uint8_t state, told; /* the latest, and that of the last update */
     bool of_batch;

@@ -128,7 +128,7 @@ void tasks_tick(void) {
             struct task *t = QUEUE_ENTRY(q, struct task, on_wheel);
             next = q->next;
             if (t->end_ms <= now_ms())
-                task_end(t, TASK_FINISHED);
+                task_end(t, t->killed ? TASK_KILLED : TASK_FINISHED);
             else if (t->again_ms <= now_ms())
                 (t->unacknowledged ? report : update_begin)(t);
         }
@@ -159,6 +159,12 @@ static uint64_t end_of(const Mesos__V1__TaskInfo *info) {
     return *rest || !(seconds >= 0 && seconds < 1e9) ? NEVER : now_ms() + (uint64_t)(seconds * 1000);
 }
 
+static uint32_t linger_of(const Mesos__V1__TaskInfo *info) {
+    const Mesos__V1__DurationInfo *grace = info && info->kill_policy ? info->kill_policy->grace_period : NULL;
+    bool lingers = grace && info->command && info->command->value && strcmp(info->command->value, "linger") == 0;
+    return lingers ? (uint32_t)(grace->nanoseconds / 1000000) : 0;
+}
+
 static void launch_take(struct agent *a, const Conclave__Link__Launch *l, struct arena *arena) {
     struct resources taken;
     if (!master_link_obeys(a->masters, l->fence) || task_find(a, l->launch)) return;
@@ -177,6 +183,7 @@ static void launch_take(struct agent *a, const Conclave__Link__Launch *l, struct
     const Mesos__V1__TaskInfo *info =
         protobuf_load(&mesos__v1__task_info__descriptor, l->tasks[0]->info.data, l->tasks[0]->info.len, arena);
     t->end_ms = end_of(info);
+    t->linger_ms = linger_of(info);
     t->of_batch = is_of_batch(info);
     t->told = TASK_STAGING;
     t->again_ms = now_ms() + QUIET_MS;
@@ -194,7 +201,13 @@ static void launch_take(struct agent *a, const Conclave__Link__Launch *l, struct
 
 static void kill_take(struct agent *a, const Conclave__Link__Kill *kill) {
     struct task *t = master_link_obeys(a->masters, kill->fence) ? task_find(a, kill->launch) : NULL;
-    if (t && t->state == TASK_RUNNING) task_end(t, TASK_KILLED);
+    if (!t || t->state != TASK_RUNNING || t->killed) return;
+    t->killed = true;
+    t->end_ms = now_ms() + t->linger_ms;
+    if (t->linger_ms)
+        plan(t);
+    else
+        task_end(t, TASK_KILLED);
 }
 
 static void ack_take(struct agent *a, const Conclave__Link__Ack *ack) {
