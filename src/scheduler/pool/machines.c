@@ -77,7 +77,8 @@ void promises_subtract(const struct pool *pool, const struct machine *m, const s
         const struct offer *offer = &QUEUE_ENTRY(q, struct loan, on_machine)->offer;
         if (offer->accepting || !outlook->with_offers) resources_remain(ret, &offer->resources);
     }
-    if (!demand && queue_empty(&m->rooms) && !neighbour_after(state_volumes_of(pool->view.state, agent), NULL)) return;
+    bool promised = m->berthed || !queue_empty(&m->rooms);
+    if (!demand && !promised && !neighbour_after(state_volumes_of(pool->view.state, agent), NULL)) return;
     struct resources reserved = {0};
     if (!resources_empty(&agent->stock)) resources_split(ret, &reserved); /* room is kept of what is free for all */
     /* Copies that have their home on one machine do not keep room from each other, or two could wait for ever. */
