@@ -11,6 +11,8 @@ import { Notice, Title } from './parts/basics.js';
 import { dialog, open, toast } from './parts/dialog.js';
 import { Find } from './parts/find.js';
 import { Leaderless } from './parts/leaderless.js';
+import { Batch } from './screens/batch.js';
+import { Batches } from './screens/batches.js';
 import { Frameworks } from './screens/frameworks.js';
 import { History } from './screens/history.js';
 import { Login, Logout } from './screens/login.js';
@@ -27,8 +29,8 @@ import { Task } from './screens/task.js';
 import { Tasks } from './screens/tasks.js';
 import { Volumes } from './screens/volumes.js';
 
-const MENU = { Overview, Services, Tasks, Volumes, Secrets, Machines, Masters, Frameworks, Roles, History };
-const DETAILS = { Service, Stack, Task, Machine };
+const MENU = { Overview, Services, Batches, Tasks, Volumes, Secrets, Machines, Masters, Frameworks, Roles, History };
+const DETAILS = { Service, Batch, Stack, Task, Machine };
 const root = document.documentElement;
 
 const find = () => open(Find, { screens: Object.keys(MENU) });
@@ -72,7 +74,7 @@ const Header = ({ screen }) => html`
     <nav class="tabs" aria-label="Screens">
       ${Object.keys(MENU).map((name) => html`
         <a href=${link(name.toLowerCase())}
-          aria-current=${[screen, `${screen}s`].includes(name.toLowerCase()) ? 'page' : null}>${name}</a>`)}
+          aria-current=${[screen, `${screen}s`, `${screen}es`].includes(name.toLowerCase()) ? 'page' : null}>${name}</a>`)}
     </nav>
     <${Connection} />
     <button onClick=${find} aria-keyshortcuts="/">Find<kbd class="wide" aria-hidden="true">/</kbd></button>

@@ -339,6 +339,31 @@ class Screens:
         self.cluster.change("DELETE", "services/till-agent", {})
         self.tab.sees("This stack has no services")
 
+    def a_batch_shows_its_progress_and_its_failures_and_takes_every_action(self) -> None:
+        self.tab.go("batches")
+        self.tab.sees("There is no batch yet")
+        command = f"case $CONCLAVE_INDEX.$CONCLAVE_ATTEMPT in [23].1) echo '{MARKUP}' >&2; exit 3 ;; 4.1) exit 4 ;; 4.2) sleep 1000 ;; esac"
+        self.cluster.change("POST", "batches", {"name": "thumbnails", "key": "page", "array": "1-5", "held": True, "task": {"command": command}})
+        self.tab.click("1 · thumbnails", "link")
+        self.tab.sees("held", ".notice")
+        self._act("Release")
+        self.tab.sees("2 of 5 tasks succeeded")
+        self.tab.sees("1 task failed: exit status 4")
+        card = self.page.locator(".card", has_text="2 tasks failed: exit status 3")
+        expect(card.locator("pre").first).to_contain_text(MARKUP)
+        expect(card).to_contain_text("Indices 2-3")
+        expect(self.page.get_by_role("progressbar")).to_have_attribute("aria-valuenow", "5")
+        self.tab.sees("Batch 1 failed: 3 of 5 tasks failed", ".events")
+        self._accessible()
+        self._act("Retry")
+        self.tab.sees("4 of 5 tasks succeeded")
+        self.tab.sees("batch-1.4.2", "table")
+        for button, state in ("Hold", "held"), ("Cancel", "cancelled"):
+            self._act(button)
+            self._when("batches/1", lambda batch, state=state: batch["state"] == state)
+        self._act("Remove")
+        self.tab.sees("There is no batch yet")
+
     def secrets_are_listed_and_a_stack_shows_its_own_and_its_addresses(self) -> None:
         """The service has no copy, so that no agent makes interfaces."""
         self.tab.go("secrets")

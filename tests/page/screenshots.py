@@ -20,7 +20,7 @@ from own_api import get  # noqa: E402
 from shop import Shop, shop_spec, spec  # noqa: E402
 
 OUT = TOP / "build" / "screenshots"
-LISTS = {name: name for name in ("overview", "services", "tasks", "volumes", "secrets", "machines", "masters", "frameworks", "roles", "history")}
+LISTS = {name: name for name in ("overview", "services", "batches", "tasks", "volumes", "secrets", "machines", "masters", "frameworks", "roles", "history")}
 
 
 def stage_processors(node, percent: int) -> None:
@@ -84,11 +84,13 @@ def busy(cluster: Shop, tab) -> list:
         cluster.change("PUT", "secrets/blog_password", {"text": "made up"})
         cluster.put("blog-db", {**spec("sleep 3000", volumes=["blog_rows:/mnt"], secrets=[{"source": "blog_password"}]), "x-stack": "blog", "x-stack-service": "db"})
         cluster.put("backup", {"command": "echo done", "x-schedule": {"cron": "0 3 * * *"}})
+        resize = "case $CONCLAVE_INDEX in 7|23) echo 'cannot read the image' >&2; exit 3 ;; 4?) sleep 3000 ;; esac"
+        cluster.change("POST", "batches", {"name": "thumbnails", "array": "1-100", "max_running": 4, "task": {"command": resize}})
         cluster.service("shop", ready=4)
         before = cluster.status()["commit"]
         cluster.put("shop", shop_spec(4, 50))
         cluster.service("shop", ready=4, phase="steady")
-        flaws = tour(tab, "busy", {**LISTS, **details(cluster, "shop"), "stack": "stack?id=blog", "job": "service?id=backup",
+        flaws = tour(tab, "busy", {**LISTS, **details(cluster, "shop"), "stack": "stack?id=blog", "job": "service?id=backup", "batch": "batch?id=1",
                                    "comparison": f"history?from={before}&to={before + 1}"})
     for_readme(tab, "service", "service?id=shop", "dark")
     tab.go("services")

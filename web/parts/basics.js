@@ -8,10 +8,10 @@ import { adjust, route } from '../lib/route.js';
 export const PAGE_ROWS = 50;
 
 const TONES = {
-  good: ['running', 'active', 'connected', 'current'],
-  busy: ['leader', 'starting', 'staging', 'updating', 'scheduled'],
+  good: ['running', 'active', 'connected', 'current', 'succeeded'],
+  busy: ['leader', 'starting', 'staging', 'updating', 'scheduled', 'receiving'],
   warn: ['waiting', 'paused', 'rolling-back', 'restarting', 'drained', 'disconnected', 'candidate', 'killing',
-    'shutting-down', 'shut-down', 'vacating', 'maintenance', 'draining'],
+    'shutting-down', 'shut-down', 'vacating', 'maintenance', 'draining', 'held', 'cancelling'],
   bad: ['failing', 'failed', 'error', 'lost', 'unhealthy', 'unreachable', 'gone', 'down', 'wiped', 'older-copy'],
 };
 export const toneOf = (word) => Object.keys(TONES).find((tone) => TONES[tone].includes(word)) ?? 'plain';

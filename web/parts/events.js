@@ -3,11 +3,12 @@
 import { useEvents } from '../lib/api.js';
 import { moment } from '../lib/format.js';
 import { html } from '../lib/html.js';
-import { link, machineLink, serviceLink, taskLink } from '../lib/route.js';
+import { batchLink, link, machineLink, serviceLink, taskLink } from '../lib/route.js';
 import { Card, Empty, Loaded } from './basics.js';
 
 function subject(event) {
   if (event.task) return taskLink(event.task, event.framework);
+  if (event.batch) return batchLink(event.batch);
   if (event.service) return serviceLink(event.service);
   if (event.agent) return machineLink(event.agent);
   return link(event.framework ? 'frameworks' : 'masters');

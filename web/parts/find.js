@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// Find anything: screens, services, machines, frameworks and tasks. The master does the searching.
+// Find anything: screens, services, batches, machines, frameworks and tasks. The master does the searching.
 import { useEffect, useState } from 'preact/hooks';
 import { read } from '../lib/api.js';
 import { taskState } from '../lib/format.js';
 import { html } from '../lib/html.js';
-import { link, machineLink, serviceLink, taskLink } from '../lib/route.js';
+import { batchLink, link, machineLink, serviceLink, taskLink } from '../lib/route.js';
 import { Badge } from './basics.js';
+import { titleOf } from './batches.js';
 import { close, Modal } from './dialog.js';
 
 const EACH_MAX = 5;
@@ -14,10 +15,12 @@ async function find(search, screens) {
   const has = (text) => text.toLowerCase().includes(search.toLowerCase());
   const list = async (kind, query) => (search ? (await read(kind, query))[kind] ?? [] : []);
   const query = { search, limit: EACH_MAX };
-  const [services, machines, frameworks, tasks] = await Promise.all([list('services', query), list('machines', query),
-    list('frameworks', { live: 1 }), list('tasks', { ...query, order: 'newest' })]);
+  const [services, machines, frameworks, tasks, batches] = await Promise.all([list('services', query),
+    list('machines', query), list('frameworks', { live: 1 }), list('tasks', { ...query, order: 'newest' }),
+    list('batches', query).catch(() => [])]); // a master of an earlier release has no such list
   return [
     ...services.map((one) => [one.job ? 'Job' : 'Service', one.name, serviceLink(one.name), one.status]),
+    ...batches.map((one) => ['Batch', titleOf(one), batchLink(one.number), one.state]),
     ...machines.map((one) => ['Machine', one.hostname, machineLink(one.id), one.status]),
     ...screens.filter(has).map((name) => ['Screen', name, link(name.toLowerCase())]),
     ...frameworks.filter((one) => one.status !== 'inner' && (has(one.name) || has(one.id))).slice(0, EACH_MAX)

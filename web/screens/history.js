@@ -10,7 +10,7 @@ import { Difference } from '../parts/difference.js';
 import { EventList } from '../parts/events.js';
 
 const CHANGES_MAX = 200;
-const TYPES = { '': 'Everything', service: 'Services', job: 'Jobs', task: 'Tasks', agent: 'Machines',
+const TYPES = { '': 'Everything', service: 'Services', job: 'Jobs', batch: 'Batches', task: 'Tasks', agent: 'Machines',
   framework: 'Frameworks', leader: 'Leaders', config: 'Configuration' };
 const TONES = { added: 'good', removed: 'bad', changed: 'busy' };
 
@@ -93,8 +93,8 @@ function Events({ filter, from, to }) {
     <//>`;
 }
 
-export function History({ from, to, type, level, before, service, task, agent, framework }) {
-  const subjects = { service, task, agent, framework };
+export function History({ from, to, type, level, before, service, batch, task, agent, framework }) {
+  const subjects = { service, batch, task, agent, framework };
   const filters = html`
     ${Object.entries(subjects).map(([name, value]) => value && html`
       <button onClick=${() => adjust({ [name]: '' })}>Only ${name} ${value} ×</button>`)}

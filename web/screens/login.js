@@ -36,5 +36,5 @@ export function Login() {
 export function Logout() {
   const { data } = useRead(secret && 'whoami', {}, { every: 60000, live: false });
   const title = data && `${data.name}: ${data.rights}`;
-  return secret && html`<button onClick=${() => switchTo('')} title=${title}>Log out</button>`;
+  return secret && html`<button class="logout" onClick=${() => switchTo('')} title=${title}>Log out</button>`;
 }
