@@ -65,6 +65,7 @@ type Run struct {
 	Dumps    []*raftlog.Dump      // of the masters, when the run got there
 	welcomes map[string][]welcome // by file
 	roles    []role
+	batches  batching
 	tasks    map[string]*task
 	order    []*task
 	wall     int64
@@ -93,6 +94,9 @@ func Load(dir string) (*Run, error) {
 		return nil, err
 	}
 	if err := r.readMasters(); err != nil {
+		return nil, err
+	}
+	if err := r.readBatches(); err != nil {
 		return nil, err
 	}
 	r.gather()
@@ -236,6 +240,10 @@ var checkers = []struct {
 	{"stock_is_total", reservationsAddUp},
 	{"limit_is_never_passed", limitIsKept},
 	{"data_stays", rowsAreKept},
+	{"acknowledged_is_kept", batchesAreKept},
+	{"no_task_lost", everyIndexRuns},
+	{"one_attempt_per_index", noIndexTwice},
+	{"batch_waits", batchesWait},
 }
 
 // report collects what one checker finds.

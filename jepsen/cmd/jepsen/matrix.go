@@ -13,7 +13,7 @@ import (
 
 // matrixCommand is one run a family, one after the other; the last line says what each was worth.
 func matrixCommand(args []string) int {
-	o := options{workloads: []string{"W-01", "W-02", "W-08", "W-10"}}
+	o := options{workloads: []string{"W-01", "W-02", "W-08", "W-10", "W-11"}}
 	flags := flag.NewFlagSet("matrix", flag.ContinueOnError)
 	faults := flags.String("faults", nemesis.Families(), "families, by comma")
 	seconds := flags.Int("seconds", 60, "warm-up and faults of each run")

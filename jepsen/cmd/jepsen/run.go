@@ -89,6 +89,7 @@ type test struct {
 	stopLists    func()
 	keeper       *workload.Keeper // nil without W-10
 	stopKeeper   func()
+	stopBatches  func()
 	archive      *archive         // nil where the log stays whole
 	plan         []nemesis.Period // nil: drawn from the seed
 	warmUp       time.Duration
@@ -277,6 +278,9 @@ func (t *test) play(ctx context.Context, id *identity) error {
 	t.startLists(ctx)
 	defer t.stopLists()
 	t.startKeeper(running)
+	if err := t.startBatches(running); err != nil {
+		return duringSetUp(err)
+	}
 	for _, f := range t.frameworks {
 		all.Add(1)
 		go func(f *workload.Framework) {
@@ -561,6 +565,7 @@ func (t *test) finish(ctx context.Context) error {
 	t.stopRegister()
 	t.stopLists()
 	t.stopKeeper()
+	t.stopBatches()
 	t.recorder.Event("run", "final", edn.Map{})
 	t.each(func(f *workload.Framework) { f.FinalRead(ctx, 10*time.Second) })
 	if err := t.readProcesses(); err != nil {
