@@ -39,6 +39,8 @@ void resources_compose_print(const char *resources, const char *name, struct buf
 bool resources_asked_any(const struct resources_asked *asked);
 /* Tells whether the flags decide the memory. */
 bool resources_asked_memory(const struct resources_asked *asked);
+/* Returns the text of the flag for processors, or NULL. */
+const char *resources_asked_processors(const struct resources_asked *asked);
 /* Sets what flags ask for, and returns their number of ports. A size without a unit is in megabytes here. */
 int resources_compose_flags(char **resources, const struct resources_asked *asked, struct arena *arena,
                             uint64_t *ret_ports, struct err *err);

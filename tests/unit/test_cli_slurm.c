@@ -149,8 +149,8 @@ static void a_wrong_value_is_refused_with_its_line(void **unused) {
 
 static void the_command_line_also_changes_what_follows_from_a_line(void **unused) {
     (void)unused;
-    gives("-c 8 --mem-per-cpu=10", (struct slurm_given){.cpus = "2"}, "|--mem=20|");
-    gives("-c 8", (struct slurm_given){.cpus = "0.5"}, "CPUS_PER_TASK=1|");
+    gives("-c 8 --mem-per-cpu=10", (struct slurm_given){.processors = "2"}, "|--mem=20|");
+    gives("-c 8", (struct slurm_given){.processors = "0.5"}, "CPUS_PER_TASK=1|");
     gives("-c 8", (struct slurm_given){.resources = true}, "!--cpus");
     gives("-a 1-9", (struct slurm_given){.array = "4-5"}, "TASK_MAX=5|");
     gives("-a 1-9", (struct slurm_given){.lines = true}, "!--array");

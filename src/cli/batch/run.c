@@ -16,6 +16,7 @@
 #include "compose/batch_array.h"
 #include "compose/duration.h"
 #include "scheduler/state/batches/batches.h"
+#include "wire/resources_compose.h"
 
 #define ARRAY_BYTES        100000
 #define SCRIPT_WORDS_BYTES (64u << 20)
@@ -80,10 +81,10 @@ static bool script_read(struct run *r, int argc, char **argv, int *ret_exit) {
     const struct service_flags *f = &r->flags;
     const struct slurm_given given = {.name = r->batch.name,
                                       .array = r->array,
-                                      .cpus = f->resources.cpus,
+                                      .processors = resources_asked_processors(&f->resources),
                                       .gang = r->gang,
                                       .lines = r->lines_path,
-                                      .mem = f->resources.mem,
+                                      .memory = resources_asked_memory(&f->resources),
                                       .resources = f->resources.all,
                                       .after = r->after[AFTER(SUCCEEDED)].count || r->after[AFTER(ENDED)].count ||
                                                r->after[AFTER(SAME_INDEX)].count,

@@ -17,47 +17,47 @@ static const struct row {
     bool alone; /* the next word is not its value */
     const char *advice;
 } rows[] = {
-    [SBATCH_ARRAY] = {"array", .letter = 'a'},
-    [SBATCH_CHDIR] = {"chdir", .letter = 'D'},
-    [SBATCH_CPUS_PER_GPU] = {.name = "cpus-per-gpu"},
-    [SBATCH_CPUS_PER_TASK] = {"cpus-per-task", .letter = 'c'},
-    [SBATCH_DEPENDENCY] = {"dependency", .letter = 'd'},
-    [SBATCH_ERROR] = {"error", .letter = 'e'},
-    [SBATCH_EXCLUDE] = {"exclude", .letter = 'x'},
-    [SBATCH_EXPORT] = {.name = "export"},
-    [SBATCH_GPUS] = {"gpus", .letter = 'G'},
-    [SBATCH_GPUS_PER_NODE] = {.name = "gpus-per-node"},
-    [SBATCH_GPUS_PER_TASK] = {.name = "gpus-per-task"},
-    [SBATCH_GRES] = {.name = "gres"},
-    [SBATCH_HOLD] = {"hold", 'H', .alone = true},
-    [SBATCH_INPUT] = {"input", .letter = 'i'},
-    [SBATCH_JOB_NAME] = {"job-name", .letter = 'J'},
-    [SBATCH_MEM] = {.name = "mem"},
-    [SBATCH_MEM_PER_CPU] = {.name = "mem-per-cpu"},
-    [SBATCH_MEM_PER_GPU] = {.name = "mem-per-gpu"},
-    [SBATCH_NICE] = {"nice", .alone = true},
-    [SBATCH_NODELIST] = {"nodelist", .letter = 'w'},
-    [SBATCH_NODES] = {"nodes", .letter = 'N'},
-    [SBATCH_NTASKS] = {"ntasks", .letter = 'n'},
-    [SBATCH_NTASKS_PER_NODE] = {.name = "ntasks-per-node"},
-    [SBATCH_OPEN_MODE] = {.name = "open-mode"},
-    [SBATCH_OUTPUT] = {"output", .letter = 'o'},
-    [SBATCH_REQUEUE] = {"requeue", .alone = true},
-    [SBATCH_TIME] = {"time", .letter = 't'},
-    [SBATCH_WAIT] = {"wait", 'W', .alone = true},
-    {"account", 'A', .advice = "--role says whose share it uses"},
-    {"begin", 'b', .advice = "it starts as soon as there is room, unless you give --hold"},
-    {"constraint", 'C', .advice = "conclave's --constraint chooses machines by their attributes"},
-    {"container", .advice = "--image runs it in an image"},
-    {"container-image", .advice = "--image runs it in an image"},
-    {"exclusive", .alone = true, .advice = "ask for all processors of a machine with --cpus"},
-    {"licenses", 'L', .advice = "--resources asks for whatever agents declare"},
-    {"mail-type", .advice = "no mail is sent"},
-    {"mail-user", .advice = "no mail is sent"},
-    {"no-requeue", .alone = true, .advice = "a task that is evicted or lost always runs again"},
-    {"partition", 'p', .advice = "there is one pool, in which --constraint chooses machines"},
-    {"qos", 'q', .advice = "--priority orders the batches of a role"},
-    {"signal", .advice = "a task gets SIGTERM at its time limit"},
+    [SBATCH_ARRAY] = {"--array", .letter = 'a'},
+    [SBATCH_CHDIR] = {"--chdir", .letter = 'D'},
+    [SBATCH_CPUS_PER_GPU] = {.name = "--cpus-per-gpu"},
+    [SBATCH_CPUS_PER_TASK] = {"--cpus-per-task", .letter = 'c'},
+    [SBATCH_DEPENDENCY] = {"--dependency", .letter = 'd'},
+    [SBATCH_ERROR] = {"--error", .letter = 'e'},
+    [SBATCH_EXCLUDE] = {"--exclude", .letter = 'x'},
+    [SBATCH_EXPORT] = {.name = "--export"},
+    [SBATCH_GPUS] = {"--gpus", .letter = 'G'},
+    [SBATCH_GPUS_PER_NODE] = {.name = "--gpus-per-node"},
+    [SBATCH_GPUS_PER_TASK] = {.name = "--gpus-per-task"},
+    [SBATCH_GRES] = {.name = "--gres"},
+    [SBATCH_HOLD] = {"--hold", 'H', .alone = true},
+    [SBATCH_INPUT] = {"--input", .letter = 'i'},
+    [SBATCH_JOB_NAME] = {"--job-name", .letter = 'J'},
+    [SBATCH_MEM] = {.name = "--mem"},
+    [SBATCH_MEM_PER_CPU] = {.name = "--mem-per-cpu"},
+    [SBATCH_MEM_PER_GPU] = {.name = "--mem-per-gpu"},
+    [SBATCH_NICE] = {"--nice", .alone = true},
+    [SBATCH_NODELIST] = {"--nodelist", .letter = 'w'},
+    [SBATCH_NODES] = {"--nodes", .letter = 'N'},
+    [SBATCH_NTASKS] = {"--ntasks", .letter = 'n'},
+    [SBATCH_NTASKS_PER_NODE] = {.name = "--ntasks-per-node"},
+    [SBATCH_OPEN_MODE] = {.name = "--open-mode"},
+    [SBATCH_OUTPUT] = {"--output", .letter = 'o'},
+    [SBATCH_REQUEUE] = {"--requeue", .alone = true},
+    [SBATCH_TIME] = {"--time", .letter = 't'},
+    [SBATCH_WAIT] = {"--wait", 'W', .alone = true},
+    {"--account", 'A', .advice = "--role says whose share it uses"},
+    {"--begin", 'b', .advice = "it starts as soon as there is room, unless you give --hold"},
+    {"--constraint", 'C', .advice = "conclave's --constraint chooses machines by their attributes"},
+    {"--container", .advice = "--image runs it in an image"},
+    {"--container-image", .advice = "--image runs it in an image"},
+    {"--exclusive", .alone = true, .advice = "ask for all processors of a machine with --cpus"},
+    {"--licenses", 'L', .advice = "--resources asks for whatever agents declare"},
+    {"--mail-type", .advice = "no mail is sent"},
+    {"--mail-user", .advice = "no mail is sent"},
+    {"--no-requeue", .alone = true, .advice = "a task that is evicted or lost always runs again"},
+    {"--partition", 'p', .advice = "there is one pool, in which --constraint chooses machines"},
+    {"--qos", 'q', .advice = "--priority orders the batches of a role"},
+    {"--signal", .advice = "a task gets SIGTERM at its time limit"},
 };
 #define ROW_COUNT (sizeof rows / sizeof *rows)
 
@@ -97,9 +97,9 @@ static bool is_word(const char *text, size_t len, const char *word) {
 static const struct row *row_by_name(const char *name, size_t len) {
     const struct row *begun = NULL;
     unsigned count = 0;
-    if (is_word(name, len, "workdir")) return &rows[SBATCH_CHDIR];
-    if (is_word(name, len, "tasks")) return &rows[SBATCH_NTASKS];
-    if (is_word(name, len, "tasks-per-node")) return &rows[SBATCH_NTASKS_PER_NODE];
+    if (is_word(name, len, "--workdir")) return &rows[SBATCH_CHDIR];
+    if (is_word(name, len, "--tasks")) return &rows[SBATCH_NTASKS];
+    if (is_word(name, len, "--tasks-per-node")) return &rows[SBATCH_NTASKS_PER_NODE];
     for (const struct row *row = rows; row < rows + ROW_COUNT; row++) {
         if (strncmp(row->name, name, len) != 0) continue;
         if (!row->name[len]) return row;
@@ -118,9 +118,9 @@ static const struct row *row_by_letter(char letter) {
 static void unknown_note(const struct reader *r, const char *word, size_t len) {
     const char *meant = NULL;
     for (size_t i = 0; len > 2 && i < SBATCH_OPTIONS; i++)
-        if (nearest_distance(word + 2, len - 2, rows[i].name, strlen(rows[i].name)) == 1) meant = rows[i].name;
+        if (nearest_distance(word, len, rows[i].name, strlen(rows[i].name)) == 1) meant = rows[i].name;
     (void)buf_printf(r->notes, "%u: %.*s has no meaning here", r->line, (int)len, word);
-    if (meant) (void)buf_printf(r->notes, "; did you mean --%s?", meant);
+    if (meant) (void)buf_printf(r->notes, "; did you mean %s?", meant);
     (void)buf_append_byte(r->notes, '\n');
 }
 
@@ -132,15 +132,15 @@ static int option_read(struct reader *r, const char *word, struct err *err) {
                        r->line, word);
     bool is_long = word[1] == '-';
     size_t len = is_long ? strcspn(word, "=") : 2;
-    const struct row *row = is_long ? row_by_name(word + 2, len - 2) : row_by_letter(word[1]);
+    const struct row *row = is_long ? row_by_name(word, len) : row_by_letter(word[1]);
     const char *value = word[len] ? word + len + is_long : NULL;
     if (!value && (row ? !row->alone : r->at[strspn(r->at, BLANKS)] != '-')) value = word_next(r);
     if (!row)
         unknown_note(r, word, len);
     else if (row->advice)
-        (void)buf_printf(r->notes, "%u: --%s has no meaning here; %s\n", r->line, row->name, row->advice);
+        (void)buf_printf(r->notes, "%u: %s has no meaning here; %s\n", r->line, row->name, row->advice);
     else if (!row->alone && (!value || !*value))
-        return err_set(err, ERR_INVALID, "%u: --%s needs a value", r->line, row->name);
+        return err_set(err, ERR_INVALID, "%u: %s needs a value", r->line, row->name);
     else
         r->found[row - rows] = (struct directive){row->name, value ? value : "", r->line};
     return 0;

@@ -41,7 +41,7 @@ enum sbatch_option {
 };
 
 struct directive {
-    const char *name;  /* its long one, without dashes */
+    const char *name;  /* its long one */
     const char *value; /* NULL: it is not given; "": it is given without a value */
     unsigned line;
 };

@@ -42,12 +42,12 @@ static void number_export(const struct job *j, const char *name, uint64_t value)
 
 static void note(const struct job *j, enum sbatch_option option, const char *text) {
     const struct directive *d = &j->of[option];
-    (void)buf_printf(j->notes, "%u: --%s=%.60s: %s\n", d->line, d->name, d->value, text);
+    (void)buf_printf(j->notes, "%u: %s=%.60s: %s\n", d->line, d->name, d->value, text);
 }
 
 static void refuse(struct job *j, enum sbatch_option option, const char *text) {
     const struct directive *d = &j->of[option];
-    if (j->rc == 0) j->rc = err_set(j->err, ERR_INVALID, "%u: --%s=%.40s: %s", d->line, d->name, d->value, text);
+    if (j->rc == 0) j->rc = err_set(j->err, ERR_INVALID, "%u: %s=%.40s: %s", d->line, d->name, d->value, text);
 }
 
 /* Returns a copy of the value for strsep, or NULL. */
@@ -123,25 +123,26 @@ static uint64_t gpus_of(struct job *j, struct shape shape) {
 }
 
 /* Scripts start as many threads as these variables say, so they follow the command line too. */
-static uint64_t cpus_of(struct job *j, struct shape shape, uint64_t gpus) {
-    const char *given = j->caller->given.cpus;
-    uint64_t cpus = count_of(j, SBATCH_CPUS_PER_GPU, 0) * gpus;
-    if (!cpus) cpus = count_of(j, SBATCH_CPUS_PER_TASK, 1) * shape.tasks;
-    if (given && (!number_parse(given, strcspn(given, "."), SLURM_COUNT_MAX, &cpus) || !cpus)) cpus = 1;
-    number_export(j, "CPUS_PER_TASK", share(cpus, shape.tasks));
-    number_export(j, "CPUS_ON_NODE", cpus);
-    number_export(j, "JOB_CPUS_PER_NODE", cpus);
-    return cpus;
+static uint64_t cpus_of(struct job *j, struct shape shape, uint64_t devices) {
+    const char *given = j->caller->given.processors;
+    uint64_t processors = count_of(j, SBATCH_CPUS_PER_GPU, 0) * devices;
+    if (!processors) processors = count_of(j, SBATCH_CPUS_PER_TASK, 1) * shape.tasks;
+    if (given && (!number_parse(given, strcspn(given, "."), SLURM_COUNT_MAX, &processors) || !processors))
+        processors = 1;
+    number_export(j, "CPUS_PER_TASK", share(processors, shape.tasks));
+    number_export(j, "CPUS_ON_NODE", processors);
+    number_export(j, "JOB_CPUS_PER_NODE", processors);
+    return processors;
 }
 
-static uint64_t megabytes_of(struct job *j, struct shape shape, uint64_t cpus, uint64_t gpus) {
+static uint64_t megabytes_of(struct job *j, struct shape shape, uint64_t processors, uint64_t devices) {
     const struct {
         enum sbatch_option option;
         const char *variable;
         uint64_t times;
     } ways[] = {{SBATCH_MEM, "MEM_PER_NODE", shape.nodes},
-                {SBATCH_MEM_PER_CPU, "MEM_PER_CPU", cpus},
-                {SBATCH_MEM_PER_GPU, "MEM_PER_GPU", gpus}};
+                {SBATCH_MEM_PER_CPU, "MEM_PER_CPU", processors},
+                {SBATCH_MEM_PER_GPU, "MEM_PER_GPU", devices}};
     uint64_t all = 0;
     for (size_t i = 0; i < sizeof ways / sizeof *ways; i++) {
         enum sbatch_option option = ways[i].option;
@@ -155,16 +156,16 @@ static uint64_t megabytes_of(struct job *j, struct shape shape, uint64_t cpus, u
         else
             number_export(j, ways[i].variable, each);
     }
-    return all ? all : cpus * USUAL_MB_PER_CPU;
+    return all ? all : processors * USUAL_MB_PER_CPU;
 }
 
 static void resources_flags(struct job *j) {
     const struct shape shape = shape_of(j);
-    const uint64_t gpus = gpus_of(j, shape), cpus = cpus_of(j, shape, gpus);
+    const uint64_t devices = gpus_of(j, shape), processors = cpus_of(j, shape, devices);
     if (j->caller->given.resources) return;
-    flag(j, "--cpus=%" PRIu64, cpus);
-    if (!j->caller->given.mem) flag(j, "--mem=%" PRIu64, megabytes_of(j, shape, cpus, gpus));
-    if (gpus) flag(j, "--gpus=%" PRIu64, gpus);
+    flag(j, "--cpus=%" PRIu64, processors);
+    if (!j->caller->given.memory) flag(j, "--mem=%" PRIu64, megabytes_of(j, shape, processors, devices));
+    if (devices) flag(j, "--gpus=%" PRIu64, devices);
 }
 
 /* ---- which tasks, when and where ---- */

@@ -10,9 +10,9 @@
 
 /* What the command line says, as far as other flags or Slurm's variables depend on it. NULL and 0: nothing. */
 struct slurm_given {
-    const char *name, *array, *cpus;
+    const char *name, *array, *processors;
     uint64_t gang;
-    bool lines, mem, resources, after, workdir, image, user;
+    bool lines, memory, resources, after, workdir, image, user;
 };
 
 struct slurm_caller {

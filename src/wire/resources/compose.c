@@ -136,6 +136,10 @@ bool resources_asked_any(const struct resources_asked *asked) {
     return asked->cpus || asked->mem || asked->disk || asked->gpus || asked->all || asked->ports;
 }
 
+const char *resources_asked_processors(const struct resources_asked *asked) {
+    return asked->cpus;
+}
+
 bool resources_asked_memory(const struct resources_asked *asked) {
     return asked->mem || asked->all;
 }
