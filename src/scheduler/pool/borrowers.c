@@ -26,7 +26,8 @@ void borrowers_init(struct pool *pool) {
 
 bool task_is_evictable(const struct state *state, const struct task *task) {
     if (task->in_batch || task->revocable) return true;
-    const struct framework *f = task->holds ? NULL : state_framework(state, task->framework);
+    /* An attempt that was lost has left its batch, and holds its resources until its agent has killed it. */
+    const struct framework *f = task->holds && !task->kill_wanted ? NULL : state_framework(state, task->framework);
     return f && f->of_batches;
 }
 

@@ -21,7 +21,7 @@ foreach(symbol store_append store_truncate store_set_term store_set_vote store_b
                apply_task_evict apply_task_report apply_kill # likewise
                order_wait # mutants_order.c
                leaf_view conversion_decide agent_fits agent_free_resources sessions_operations_redeliver # mutants_stock.c
-               planner_new book_lend # judge_pool.c, pool_judged.c
+               planner_new batch_queue_new book_lend # judge_pool.c, pool_judged.c
                pool_follow tree_touch tree_next bidder_wake book_rescind_machine slot_next_ms slot_awaits_turn # mutants_pool.c
                quota_refusal allowance_cap ledger_allowance accounts_follow # likewise
                offers_accept offers_settle agents_merge report_send) # the last row: mutants.c
