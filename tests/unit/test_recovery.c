@@ -54,7 +54,8 @@ static int on_resumed(void *ctx, const char *path, const struct launch_task *lau
     return 0;
 }
 
-static void on_kept(void *ctx, const struct launch_key *key, const char *path, uint64_t ended_wall_ms) {
+static void on_kept(void *ctx, const struct launch_key *key, const char *path, uint64_t ended_wall_ms, bool succeeded) {
+    (void)succeeded;
     (void)ctx, (void)path;
     assert_true(ended_wall_ms > 0);
     list(kept, key);
