@@ -38,7 +38,7 @@ func durable(r *Run, at *report) {
 		switch {
 		case op.F == "launch" && op.Type != history.Invoke:
 			launchInLog(op, accepts, d, at)
-		case op.F == "kill" && op.Type == history.OK && rest["kill:"+op.Text("task")] == 0:
+		case op.F == "kill" && op.Type == history.OK && rest["kill:"+op.Text("task")] == 0 && !endedBefore(r, op):
 			at.op(op, "the kill of task %s was acknowledged and is not in %s", op.Text("task"), d.File)
 		case (op.F == "register-write" || op.F == "register-cas") && op.Type != history.Invoke:
 			writeInLog(op, rest["config:"+strconv.FormatInt(op.Number("value"), 10)], d, at)
@@ -48,6 +48,21 @@ func durable(r *Run, at *report) {
 			}
 		}
 	}
+}
+
+// endedBefore: the task had ended when its KILL was answered. That changes nothing, so the leader needs no entry for it.
+// A task that is only told lost may still run.
+func endedBefore(r *Run, kill *history.Op) bool {
+	t := r.tasks[kill.Text("task")]
+	if t == nil {
+		return false
+	}
+	for _, one := range t.told {
+		if one.op.Time < kill.Time && (one.state == "TASK_FINISHED" || one.state == "TASK_FAILED" || one.state == "TASK_KILLED") {
+			return true
+		}
+	}
+	return len(t.ends) > 0 && t.ends[0].Wall-r.wall < kill.Time
 }
 
 func launchInLog(op *history.Op, accepts map[string][]raftlog.Entry, d *raftlog.Dump, at *report) {
