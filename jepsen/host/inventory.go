@@ -13,16 +13,21 @@ import (
 // Inventory is what there is on a host beside the work directory of its programs: each thing and how often.
 type Inventory map[string]int
 
+// outside marks the mounts that the harness itself has from its machine. Hosts inherit them, and when another program
+// removes the directory of one, it goes in every namespace.
+const outside = "outside "
+
 // Difference of two inventories: "KIND WHAT is gone" or "... is left", sorted.
 func (before Inventory) Difference(after Inventory) []string {
 	var out []string
 	for what, n := range before {
-		if after[what] < n {
+		wentOutside := after[outside+what] < before[outside+what]
+		if after[what] < n && !wentOutside && !strings.HasPrefix(what, outside) {
 			out = append(out, what+" is gone")
 		}
 	}
 	for what, n := range after {
-		if before[what] < n {
+		if before[what] < n && !strings.HasPrefix(what, outside) {
 			out = append(out, what+" is left")
 		}
 	}
@@ -54,6 +59,14 @@ func (s *Site) Inventory(m *Machine) (Inventory, error) {
 		// What runs beside this one mount comes and goes here too, under their names.
 		if name := filepath.Base(fields[4]); !strings.HasPrefix(name, prefix) || strings.HasPrefix(name, s.namespace("")) {
 			out["mount "+fields[4]]++
+		}
+	}
+	if text, err = os.ReadFile("/proc/self/mountinfo"); err != nil {
+		return nil, err
+	}
+	for _, line := range strings.Split(string(text), "\n") {
+		if fields := strings.Fields(line); len(fields) >= 5 && !strings.HasPrefix(filepath.Base(fields[4]), prefix) {
+			out[outside+"mount "+fields[4]]++
 		}
 	}
 	for point, group := range m.groups {

@@ -119,3 +119,11 @@ func TestAMachineThatWouldHideTheRunsFilesIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestAMountThatWentOutsideTooIsNotMissed(t *testing.T) {
+	before := Inventory{"mount /a": 1, "outside mount /a": 1, "mount /b": 1, "outside mount /b": 1}
+	after := Inventory{"outside mount /b": 1, "outside mount /c": 1}
+	if got := strings.Join(before.Difference(after), ", "); got != "mount /b is gone" {
+		t.Error(got)
+	}
+}
