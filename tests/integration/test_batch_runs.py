@@ -223,6 +223,21 @@ def test_tasks_in_an_image_get_their_lines_and_secrets(u):
     assert u.batch("logs", done["number"]).stdout == "a  b s3 s3 1234\n$c s3 s3 1234\n"
 
 
+@pytest.mark.parametrize(
+    ("words", "status", "advice"),
+    [
+        (["--array", "1-2", "echo $SLURM_ARRAY_TASK_ID"], 0, "the index is $CONCLAVE_INDEX"),
+        (["--lines", "-", "echo"], 0, "not appended"),
+        (["--lines", "-", "echo", "{}"], 0, "nothing is replaced"),
+        (["echo", ":::", "a"], 0, "--lines FILE"),
+        (["-j", "2", "true"], 64, "--max-running"),
+        (["--wrap", "true"], 64, "leave it out"),
+    ],
+)
+def test_a_habit_from_another_tool_gets_advice(u, words, status, advice):
+    assert advice in u.batch("run", "-d", "--hold", *words, stdin="a\n", status=status).stderr
+
+
 def test_a_run_outlasts_its_leader():
     with batch_cluster(3, 1, master_flags=USUAL_ELECTIONS) as u:
         where = u.directory()

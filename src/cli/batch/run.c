@@ -64,6 +64,8 @@ static bool run_read(struct run *r, int argc, char **argv, int *ret_exit) {
         {"secret", FLAG_LIST, &r->secrets, 1, 0, false, "NAME[:TO]",
          "a secret as a file; TO is its path, or a variable for its value"},
         {"timeout", FLAG_ABSENT, .help = "--time limits each task, and conclave batch wait has --timeout"},
+        {"jobs,j", FLAG_ABSENT, .help = "--max-running N bounds the tasks that run at once"},
+        {"wrap", FLAG_ABSENT, .help = "leave it out, because a single word is a line for the shell"},
         {"count", FLAG_ABSENT, .help = "--array 1-N makes N tasks"},
         {"dependency", FLAG_ABSENT, .help = "the flags are --after, --after-ended and --after-index"},
     };
@@ -118,17 +120,31 @@ static void secrets_add(struct run *r, struct arena *arena) {
     }
 }
 
-/* Who comes from xargs expects the line among the arguments. */
-static void arguments_tell(const struct run *r) {
-    for (size_t i = 1; i < r->flags.word_count; i++) {
+/* Returns a note on a habit from xargs, GNU parallel or Slurm that would go unnoticed here, or NULL. */
+static const char *habit_of(const struct run *r) {
+    bool reads_variable = false;
+    for (size_t i = 0; i < r->flags.word_count; i++) {
         const char *word = r->flags.words[i];
-        if (!r->array && !r->lines_path && (!strcmp(word, "--array") || !strcmp(word, "--lines")))
+        reads_variable = reads_variable || strstr(word, "CONCLAVE_");
+        if (i > 0 && (!strcmp(word, "{}") || !strncmp(word, "$CONCLAVE_", strlen("$CONCLAVE_"))))
+            return "nothing is replaced in arguments; write one word for the shell: 'PROGRAM \"$CONCLAVE_LINE\"'";
+        if (!strcmp(word, ":::") || !strcmp(word, "::::"))
+            return "::: goes to the command; --lines FILE makes a task for each line";
+        if (r->flags.word_count == 1 && strstr(word, "SLURM_"))
+            return "only a script with #SBATCH lines has Slurm's variables; the index is $CONCLAVE_INDEX";
+    }
+    return r->lines_path && !reads_variable
+               ? "the line is not appended to the command; a task finds it in $CONCLAVE_LINE"
+               : NULL;
+}
+
+static void arguments_tell(const struct run *r) {
+    const char *habit = habit_of(r);
+    if (habit) fprintf(stderr, "conclave: note: %s\n", habit);
+    for (size_t i = 1; i < r->flags.word_count && !r->array && !r->lines_path; i++) {
+        const char *word = r->flags.words[i];
+        if (!strcmp(word, "--array") || !strcmp(word, "--lines"))
             fprintf(stderr, "conclave: note: %s goes to the command; flags of conclave stand before that\n", word);
-        if (strcmp(word, "{}") != 0 && strncmp(word, "$CONCLAVE_", strlen("$CONCLAVE_")) != 0) continue;
-        fputs("conclave: note: nothing is replaced in arguments; write one word for the shell: 'PROGRAM "
-              "\"$CONCLAVE_LINE\"'\n",
-              stderr);
-        return;
     }
 }
 
