@@ -261,6 +261,12 @@ static const char *field_text(const struct record *record, const struct record_f
     return room->failed ? "(too long)" : (const char *)room->data;
 }
 
+/* Only tasks that borrow have these two, so the histories of all others are as the releases print them. */
+static bool is_idle_mark(const struct record *record, const struct record_field *field) {
+    return record->kind == RECORD_TASK && (!strcmp(field->name, "revocable") || !strcmp(field->name, "evicted")) &&
+           value_of(record, field).number == 0;
+}
+
 void record_diff(const struct record *before, const struct record *after, record_change_cb cb, void *ctx) {
     const bool both = before->data && after->data;
     struct buf a, b;
@@ -270,6 +276,7 @@ void record_diff(const struct record *before, const struct record *after, record
         const char *x = field_text(before, f, &a), *y = field_text(after, f, &b);
         if (x == y || (x && y && strcmp(x, y) == 0)) continue;
         if (!both && !*(x ? x : y)) continue; /* an empty field of a record that comes or goes is not worth a line */
+        if (!both && is_idle_mark(after->data ? after : before, f)) continue;
         cb(ctx, f->name, x, y);
     }
     buf_done(&a);
