@@ -24,7 +24,7 @@ VALUES = {
     "max_completed_frameworks": "7", "master": "127.0.0.9:5050", "resources": "cpus:2", "attributes": "a:b",
     "containerizers": "docker", "isolation": "cgroups/mem", "gc_delay": "1days", "fetcher_cache_size": "1GB",
     "executor_registration_timeout": "5mins", "docker_config": "/c.json", "network_cni_config_dir": "/cni",
-    "network_cni_plugins_dir": "/bin", "default_role": "*",
+    "network_cni_plugins_dir": "/bin", "default_role": "*", "nvidia_gpu_devices": "0",
 }  # fmt: skip
 # They change no setting with that value; other tests show their effect.
 WITHOUT_SETTING = {"quorum", "hadoop_home", "default_role", "advertise_port", "version"}
@@ -33,6 +33,9 @@ WITHOUT_SETTING = {"quorum", "hadoop_home", "default_role", "advertise_port", "v
 class Programs:
     def __init__(self, directory):
         self.directory = programs_link(directory)
+        self.driver = directory.parent / "driver"  # with one imitated card
+        (self.driver / "dev").mkdir(parents=True)
+        (self.driver / "dev/nvidia0").symlink_to("/dev/null")
 
     def run(self, name: str, *flags, status=0, **variables):
         variables = {"CONCLAVE_INSTANCE_DATA": str(TOP / "tests/lib/no-cloud.json"), **variables}
@@ -41,6 +44,7 @@ class Programs:
     def tried(self, name: str, *flags, status=0, **variables):
         """A dry run. What the program cannot do without comes from variables, so that any flag replaces it."""
         needed = {"MESOS_WORK_DIR": "/w", "LIBPROCESS_IP": "127.0.0.12", "MESOS_MASTER": "127.0.0.11:5050"}
+        needed["CONCLAVE_GPU_ROOT"] = str(self.driver)
         return self.run(name, "--dry-run", *flags, status=status, **{**needed, **variables})
 
     def settings(self, name: str, *flags, **variables) -> dict:
