@@ -103,10 +103,6 @@ void machine_available(const struct pool *pool, const struct machine *m, const s
     promises_subtract(pool, m, &(struct outlook){.demand = demand, .with_offers = with_offers}, ret);
 }
 
-int64_t machine_places(const struct pool *pool, const struct machine *m) {
-    return (int64_t)pool->view.places(pool->view.ctx, m->number) - machine_agent(pool, m)->task_count - m->reservations;
-}
-
 /* An offer has all that is free, so a framework waits until the younger berths have their room too. */
 bool berth_is_ready(struct pool *pool, const struct berth *berth, struct resources *ret) {
     struct machine *m = berth->machine;

@@ -37,6 +37,10 @@ const char *leaf_role(const struct pool *pool, const struct node *leaf) {
     return role ? role->name : "*";
 }
 
+int64_t machine_places(const struct pool *pool, const struct machine *m) {
+    return (int64_t)pool->view.places(pool->view.ctx, m->number) - machine_agent(pool, m)->task_count - m->reservations;
+}
+
 void machine_touch(struct pool *pool, struct machine *m) {
     if (queue_empty(&m->in_stale)) queue_push(&pool->stale_machines, &m->in_stale);
 }

@@ -433,6 +433,8 @@ struct machine *machine_get(const struct pool *pool, uint64_t agent);
 struct machine *machine_make(struct pool *pool, uint32_t agent);
 const struct agent *machine_agent(const struct pool *pool, const struct machine *m);
 const char *leaf_role(const struct pool *pool, const struct node *leaf);
+/* Returns how many more tasks the agent can hold, without regard to berths. */
+int64_t machine_places(const struct pool *pool, const struct machine *m);
 void machine_touch(struct pool *pool, struct machine *m);
 /* The same, and it has to be served. */
 void machine_wake(struct pool *pool, struct machine *m);
@@ -486,8 +488,6 @@ struct outlook { /* which promises count */
 /* Takes loans, rooms and berths out of `ret`, which has what is free by the state. */
 void promises_subtract(const struct pool *pool, const struct machine *m, const struct outlook *outlook,
                        struct resources *ret);
-/* Returns how many more tasks the agent can hold, without regard to berths. */
-int64_t machine_places(const struct pool *pool, const struct machine *m);
 /* Whether the berth's tasks could start now. `ret`, which is initialised, gets what they may take from. */
 bool berth_is_ready(struct pool *pool, const struct berth *berth, struct resources *ret);
 uint32_t bucket_of(const struct resources_size *size);

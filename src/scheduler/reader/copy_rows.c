@@ -174,3 +174,16 @@ void copies_write(struct json_writer *w, const struct view *view, const struct s
         if (slot->old_task) copy_write(w, view, slot, true);
     }
 }
+
+#define COMMAND_BYTES 200
+
+void spec_command_write(struct json_writer *w, const Conclave__Services__Spec *spec) {
+    char text[COMMAND_BYTES];
+    size_t len = (size_t)snprintf(text, sizeof text, "%s%s%s", spec->image ? spec->image : "",
+                                  spec->image && spec->command ? " " : "", spec->command ? spec->command : "");
+    for (size_t i = 0; i < spec->n_arguments && len < sizeof text; i++)
+        len += (size_t)snprintf(text + len, sizeof text - len, "%s%s", len ? " " : "", spec->arguments[i]);
+    for (char *at = text; (at = strpbrk(at, "\n\t"));)
+        *at = ' ';
+    member_string(w, "command", text);
+}

@@ -28,5 +28,7 @@ void whereabouts_write(struct json_writer *w, const struct whereabouts *at);
 void copies_write(struct json_writer *w, const struct view *view, const struct service *service, struct page *page);
 void run_write(struct json_writer *w, const char *key, const struct slot *run);
 void member_ipv4(struct json_writer *w, const char *key, uint32_t address);
+/* Writes the member `command`: the beginning of image and command, for a table. */
+void spec_command_write(struct json_writer *w, const Conclave__Services__Spec *spec);
 
 #endif

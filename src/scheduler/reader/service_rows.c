@@ -18,21 +18,9 @@
 #include "compose/compose.h"
 #include "wire/prometheus.h"
 
-#define COMMAND_BYTES 200
-#define LISTED_SLOTS  10000 /* in the list of all services */
+#define LISTED_SLOTS 10000 /* in the list of all services */
 
 /* ---- the row of a service ---- */
-
-void spec_command_write(struct json_writer *w, const Conclave__Services__Spec *spec) {
-    char text[COMMAND_BYTES];
-    size_t len = (size_t)snprintf(text, sizeof text, "%s%s%s", spec->image ? spec->image : "",
-                                  spec->image && spec->command ? " " : "", spec->command ? spec->command : "");
-    for (size_t i = 0; i < spec->n_arguments && len < sizeof text; i++)
-        len += (size_t)snprintf(text + len, sizeof text - len, "%s%s", len ? " " : "", spec->arguments[i]);
-    for (char *at = text; (at = strpbrk(at, "\n\t"));)
-        *at = ' ';
-    member_string(w, "command", text);
-}
 
 static void deployment_write(struct json_writer *w, const struct state *state, const struct diagnosis *d) {
     const struct service *s = d->service;

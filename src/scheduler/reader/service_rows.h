@@ -12,7 +12,5 @@ void why_write(struct json_writer *w, const struct question *q, const struct vie
 void overview_write(struct json_writer *w, const struct question *q, const struct view *view);
 /* Writes the text format of Prometheus into the writer's buffer. */
 void service_metrics_write(struct json_writer *w, const struct question *q, const struct view *view);
-/* Writes the member `command`: the beginning of image and command, for a table. */
-void spec_command_write(struct json_writer *w, const Conclave__Services__Spec *spec);
 
 #endif

@@ -4,7 +4,7 @@
 
 #include "compose/batch.h"
 #include "scheduler/reader/batches/tasks.h"
-#include "scheduler/reader/service_rows.h"
+#include "scheduler/reader/copy_rows.h"
 
 #define RESOURCES_BYTES (64u << 10)
 
