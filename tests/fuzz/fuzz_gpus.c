@@ -13,8 +13,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
     struct gpu card = {0};
     struct gpu_variables told;
     struct err err;
-    char *text = strndup(len ? (const char *)data : "", len);
+    char *text = calloc(len + 1, 1);
     CHECK(text);
+    if (len > 0) memcpy(text, data, len);
     if (gpu_information_parse(text, &card)) CHECK(card.minor < GPUS_MAX && !strchr(card.uuid, ','));
     for (card.minor = 0; card.minor < GPUS_MAX; card.minor++)
         all.cards[card.minor] = card;
