@@ -52,7 +52,9 @@ foreach(mode a b c d e)
 endforeach()
 add_test(NAME sim_f_3 COMMAND conclave_sim --seeds 1..25 --mode f --voters 3)
 add_test(NAME sim_g_3 COMMAND conclave_sim --seeds 1..40 --mode g --voters 3)
-set_tests_properties(sim_f_3 sim_g_3 PROPERTIES LABELS sim TIMEOUT 400)
+# A master goes down with a demotion in its log. No other may then lose its disk, because a majority would be gone.
+add_test(NAME sim_demoted_and_down COMMAND conclave_sim --seed 2247 --mode d --voters 3)
+set_tests_properties(sim_f_3 sim_g_3 sim_demoted_and_down PROPERTIES LABELS sim TIMEOUT 400)
 
 # The short simulation of ./dev test quick: the first seeds of each mode.
 foreach(mode a b c d e f g)

@@ -196,6 +196,7 @@ struct host {
     struct state *state;
     struct pool *pool; /* these four are of a whole master: judge_pool.c */
     struct planner *planner;
+    unsigned last_voters; /* of its configuration when it went down, which its disk may still have */
     struct batch_queue *batch_queue;
     uint64_t restless_us, restless_steps;
     struct command_batch *admitted; /* the commands of the entry that is being applied */

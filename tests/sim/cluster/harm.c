@@ -41,6 +41,7 @@ bool harm_may_lose_voter(const struct cluster *c, unsigned voters) {
 static bool one_more_is_spared(const struct cluster *c) {
     for (unsigned i = 0; i < c->host_count; i++) {
         const struct host *h = &c->hosts[i];
+        if (!h->up && !h->retired && h->last_voters > 0 && !spared(c, h->last_voters, 1)) return false;
         if (!h->up) continue;
         bool changing = h->replica->change.busy || h->replica->local.core.configuration_uncommitted_index != 0;
         if (changing || (members_voters(h) > 0 && !spared(c, members_voters(h), 1))) return false;

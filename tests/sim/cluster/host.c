@@ -274,6 +274,7 @@ static void process_forget(struct host *h) {
         for (size_t i = 0; i < sizeof h->counters / sizeof *to; i++)
             to[i] += from[i];
     }
+    if (h->replica != NULL) h->last_voters = members_voters(h);
     h->up = false;
     h->replica = NULL;
     shim_forget(h);
