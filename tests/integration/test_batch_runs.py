@@ -56,7 +56,9 @@ def test_a_line_is_text_and_never_shell(u):
 
 
 def test_an_upload_that_broke_off_runs_nothing_until_it_is_finished(u):
-    body = {"task": {"command": "true", "user": "root"}, "lines": 3, "key": "k"}
+    whole = u.run("--lines", "-", "true", stdin="a\nb\nc\n")
+    variables = {one["key"]: one["value"] for one in whole["spec"]["environment"]}
+    body = {"task": {"command": "true", "user": "root", "environment": variables}, "lines": 3, "key": "k"}
     number = u.http("POST", body=body)["number"]
     u.http("POST", f"/{number}/lines", {"first": 0, "lines": ["a", "b"]})
     u.run("true")
@@ -236,6 +238,14 @@ def test_tasks_in_an_image_get_their_lines_and_secrets(u):
 )
 def test_a_habit_from_another_tool_gets_advice(u, words, status, advice):
     assert advice in u.batch("run", "-d", "--hold", *words, stdin="a\n", status=status).stderr
+
+
+def test_a_key_does_not_pass_other_lines_off_as_done(u):
+    words = "--key", "nightly", "-e", "Z=1", "--lines", "-", "true"
+    number = u.run(*words, stdin="a\nb\n")["number"]
+    wait("its lines are dropped", lambda: "line" not in u.get(number, "/tasks/2"))
+    assert u.submit(*words, stdin="a\r\nb") == number
+    assert "other lines" in u.batch("run", *words, stdin="a\nc\n", status=1).stderr
 
 
 def test_a_run_outlasts_its_leader():

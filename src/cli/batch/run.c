@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/check.h"
+#include "base/hash.h"
 #include "base/number.h"
 #include "base/rng.h"
 #include "cli/batch/commands.h"
@@ -33,7 +34,7 @@ struct run {
     struct compose_batch batch;
     Conclave__Services__Spec spec;
     struct lines lines;
-    char key[33];
+    char key[33], input_hash[17];
 };
 
 /* *r must be all zeros. False: help or an error was printed. */
@@ -220,6 +221,23 @@ static int awaited_add(struct run *r, const char *list, Conclave__Batches__After
     return 0;
 }
 
+/* The masters drop the lines of a batch that has succeeded. So its key tells other lines apart only by the terms. A
+ * variable is the part of those that is hidden from viewers, as the lines are. */
+static void input_hash_add(struct run *r) {
+    struct arena *arena = &r->client.arena;
+    Conclave__Services__Pair **all = arena_alloc(arena, (r->spec.n_environment + 1) * sizeof *all);
+    Conclave__Services__Pair *pair = ARENA_MESSAGE(arena, Conclave__Services__Pair, CONCLAVE__SERVICES__PAIR__INIT);
+    CHECK(all && pair);
+    (void)snprintf(r->input_hash, sizeof r->input_hash, "%016" PRIx64,
+                   hash64_of(r->lines.text.data, r->lines.text.len));
+    pair->key = (char *)"CONCLAVE_INPUT_HASH";
+    pair->value = r->input_hash;
+    for (size_t i = 0; i < r->spec.n_environment; i++)
+        all[i] = r->spec.environment[i];
+    all[r->spec.n_environment++] = pair;
+    r->spec.environment = all;
+}
+
 /* Adds what takes a file or the masters. */
 static int terms_complete(struct run *r) {
     int rc = 0;
@@ -230,6 +248,7 @@ static int terms_complete(struct run *r) {
     rc = lines_read(r->lines_path, &r->lines, &r->client.err);
     r->batch.terms.has_lines = true;
     r->batch.terms.lines = r->lines.count;
+    if (rc == 0) input_hash_add(r);
     if (rc == 0 && r->lines.blank)
         fprintf(stderr, "conclave: note: blank lines get no task and no index; the input has %" PRIu32 "\n",
                 r->lines.blank);

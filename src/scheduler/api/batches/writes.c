@@ -36,8 +36,9 @@ static void changed_reply(const struct change *c, uint64_t number, bool changed)
     struct json_writer w;
     struct buf body;
     if (batch && !c->number && !changed && !hash128_equal(c->terms, terms_hash(batch->parsed))) {
-        call_reply_format(&call, 409, "Batch %" PRIu64 " has this key, and runs something else: choose another key",
-                          number);
+        call_reply_format(
+            &call, 409,
+            "Batch %" PRIu64 " has this key, and runs something else or has other lines: choose another key", number);
         return;
     }
     buf_init(&body, CALL_ANSWER_MAX);
