@@ -233,6 +233,11 @@ def test_tasks_in_an_image_get_their_lines_and_secrets(u):
         (["--lines", "-", "echo", "{}"], 0, "nothing is replaced"),
         (["echo", ":::", "a"], 0, "--lines FILE"),
         (["-j", "2", "true"], 64, "--max-running"),
+        (["--retry", "2", "true"], 64, "--retries"),
+        (["-J", "x", "true"], 64, "--name"),
+        (["--name", "12", "true"], 0, "number of another batch"),
+        (["echo /data/$CONCLAVE_LINE"], 64, "would be empty"),
+        (["--array", "1-2", "sh", "-c", "echo ${CONCLAVE_LINE}"], 64, "would be empty"),
         (["--wrap", "true"], 64, "leave it out"),
     ],
 )
@@ -246,6 +251,27 @@ def test_a_key_does_not_pass_other_lines_off_as_done(u):
     wait("its lines are dropped", lambda: "line" not in u.get(number, "/tasks/2"))
     assert u.submit(*words, stdin="a\r\nb") == number
     assert "other lines" in u.batch("run", *words, stdin="a\nc\n", status=1).stderr
+
+
+def test_what_a_task_will_miss_is_remarked_and_nothing_else(u, tmp_path, monkeypatch):
+    def notes(*words, stdin=""):
+        return u.batch("run", "-d", "--hold", *words, stdin=stdin).stderr
+
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "fit.py").touch()
+    (tmp_path / "job.sh").write_text("#!/bin/sh\n#SBATCH -J 12\n")
+    reads = "--lines", "-", 'cat "$CONCLAVE_LINE"'
+    for words in (["./fit.py"], ["python3", "fit.py"], ["python3 'fit.py';true"], reads):
+        assert "fit.py is a file here" in notes(*words, stdin="fit.py\n")
+        assert notes("-w", tmp_path, *words, stdin="fit.py\n") == ""
+    assert "is kept; the first is at index 2" in notes(*reads, stdin="a\nb \nc \n")
+    assert notes("job.sh") == "conclave: note: commands take the name 12 for the number of another batch\n"
+    assert notes("cd /shared; ./fit.py ${CONCLAVE_LINE:-a} $CONCLAVE_LINES") == ""
+    assert notes("-e", "CONCLAVE_LINE=a", "echo $CONCLAVE_LINE") == ""
+
+
+def test_a_detached_batch_that_fits_nowhere_says_so(u):
+    assert "no machine has 64 CPUs" in u.batch("run", "-d", "--cpus", 64, "true").stderr
 
 
 def test_a_run_outlasts_its_leader():

@@ -8,6 +8,7 @@
 #include "base/rng.h"
 #include "cli/batch/commands.h"
 #include "cli/batch/lines.h"
+#include "cli/batch/slips.h"
 #include "cli/batch/wait.h"
 #include "cli/service/flags.h"
 #include "cli/service/role_hints.h"
@@ -26,13 +27,14 @@ struct run {
     struct batch_client client;
     struct service_flags flags;
     struct batch_waiting waiting;
-    bool detach;
+    bool detach, script;
     const char *array, *lines_path, *time, *priority;
     uint64_t gang, retries, max_running;
     struct flag_list secrets, after[AFTER(SAME_INDEX) + 1]; /* the second by their condition */
     /* what is made of these */
     struct compose_batch batch;
     Conclave__Services__Spec spec;
+    struct batch_typed typed;
     struct lines lines;
     char key[33], input_hash[17];
 };
@@ -67,6 +69,8 @@ static bool run_read(struct run *r, int argc, char **argv, int *ret_exit) {
         {"timeout", FLAG_ABSENT, .help = "--time limits each task, and conclave batch wait has --timeout"},
         {"jobs,j", FLAG_ABSENT, .help = "--max-running N bounds the tasks that run at once"},
         {"wrap", FLAG_ABSENT, .help = "leave it out, because a single word is a line for the shell"},
+        {"retry", FLAG_ABSENT, .help = "the flag is --retries"},
+        {"job-name,J", FLAG_ABSENT, .help = "the flag is --name"},
         {"count", FLAG_ABSENT, .help = "--array 1-N makes N tasks"},
         {"dependency", FLAG_ABSENT, .help = "the flags are --after, --after-ended and --after-index"},
     };
@@ -100,7 +104,8 @@ static bool script_read(struct run *r, int argc, char **argv, int *ret_exit) {
     if (rc == 0 && line.argv == argv) return true;
     *ret_exit = batch_client_end(&r->client, rc);
     memset(r, 0, sizeof *r);
-    return rc == 0 && run_read(r, line.argc, line.argv, ret_exit);
+    r->script = rc == 0 && run_read(r, line.argc, line.argv, ret_exit);
+    return r->script;
 }
 
 /* ---- from flags to terms ---- */
@@ -121,34 +126,6 @@ static void secrets_add(struct run *r, struct arena *arena) {
     }
 }
 
-/* Returns a note on a habit from xargs, GNU parallel or Slurm that would go unnoticed here, or NULL. */
-static const char *habit_of(const struct run *r) {
-    bool reads_variable = false;
-    for (size_t i = 0; i < r->flags.word_count; i++) {
-        const char *word = r->flags.words[i];
-        reads_variable = reads_variable || strstr(word, "CONCLAVE_");
-        if (i > 0 && (!strcmp(word, "{}") || !strncmp(word, "$CONCLAVE_", strlen("$CONCLAVE_"))))
-            return "nothing is replaced in arguments; write one word for the shell: 'PROGRAM \"$CONCLAVE_LINE\"'";
-        if (!strcmp(word, ":::") || !strcmp(word, "::::"))
-            return "::: goes to the command; --lines FILE makes a task for each line";
-        if (r->flags.word_count == 1 && strstr(word, "SLURM_"))
-            return "only a script with #SBATCH lines has Slurm's variables; the index is $CONCLAVE_INDEX";
-    }
-    return r->lines_path && !reads_variable
-               ? "the line is not appended to the command; a task finds it in $CONCLAVE_LINE"
-               : NULL;
-}
-
-static void arguments_tell(const struct run *r) {
-    const char *habit = habit_of(r);
-    if (habit) fprintf(stderr, "conclave: note: %s\n", habit);
-    for (size_t i = 1; i < r->flags.word_count && !r->array && !r->lines_path; i++) {
-        const char *word = r->flags.words[i];
-        if (!strcmp(word, "--array") || !strcmp(word, "--lines"))
-            fprintf(stderr, "conclave: note: %s goes to the command; flags of conclave stand before that\n", word);
-    }
-}
-
 static int spec_make(struct run *r, struct arena *arena, struct err *err) {
     struct compose_service task = {.spec = &r->spec};
     conclave__services__spec__init(&r->spec);
@@ -160,8 +137,14 @@ static int spec_make(struct run *r, struct arena *arena, struct err *err) {
     if (!r->spec.user && !r->spec.image) r->spec.user = (char *)options_user();
     r->batch.role = task.role;
     r->batch.terms.spec = &r->spec;
-    arguments_tell(r);
-    return 0;
+    r->typed = (struct batch_typed){.words = r->flags.words,
+                                    .word_count = r->flags.word_count,
+                                    .spec = &r->spec,
+                                    .name = r->batch.name,
+                                    .array = r->array,
+                                    .lines = r->lines_path,
+                                    .script = r->script};
+    return slips_check(&r->typed, err);
 }
 
 /* A number alone is refused as a time, because it means minutes to Slurm and seconds to conclave run. */
@@ -249,9 +232,7 @@ static int terms_complete(struct run *r) {
     r->batch.terms.has_lines = true;
     r->batch.terms.lines = r->lines.count;
     if (rc == 0) input_hash_add(r);
-    if (rc == 0 && r->lines.blank)
-        fprintf(stderr, "conclave: note: blank lines get no task and no index; the input has %" PRIu32 "\n",
-                r->lines.blank);
+    if (rc == 0) slips_of_lines_tell(&r->typed, &r->lines);
     return rc;
 }
 
@@ -314,6 +295,17 @@ static int run_cancel(struct batch_client *c, uint64_t number) {
     return EXIT_INTERRUPTED;
 }
 
+/* Nobody watches a detached batch, and one that fits nowhere waits for good. */
+static void misfit_tell(struct batch_client *c, uint64_t number) {
+    (void)fflush(stdout);
+    c->patience = PATIENCE_NONE;
+    const Conclave__BatchApi__Why *why =
+        batch_ask(c, &conclave__batch_api__why__descriptor, "/%" PRIu64 "/why", number);
+    if (!why || strcmp(why->kind, "no-machine") != 0) return;
+    text_plain(why->reason);
+    fprintf(stderr, "conclave: note: batch %" PRIu64 " waits: %s\n", number, why->reason);
+}
+
 static int run_submit(struct run *r) {
     struct batch_client *c = &r->client;
     role_news_tell(&c->o, r->batch.role, true);
@@ -331,6 +323,7 @@ static int run_submit(struct run *r) {
             print_row(&made->batch->base);
         else
             printf("%" PRIu64 "\n", number);
+        if (!r->waiting.quiet) misfit_tell(c, number);
         return 0;
     }
     uint32_t count = batch_terms_count(&r->batch.terms);

@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/batch/slips.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "cli/term/plain.h"
+
+#define LINE_VARIABLE "CONCLAVE_LINE"
+#define WORD_ENDS     " \t\n;&|<>()'\""
+#define PATH_BYTES    512
+
+static bool command_has(const struct batch_typed *t, const char *text) {
+    for (size_t i = 0; i < t->word_count; i++)
+        if (strstr(t->words[i], text)) return true;
+    return false;
+}
+
+/* "rm -r /data/$CONCLAVE_LINE" must not run without a line. A command with a default for it expects that. */
+static bool lacks_its_line(const struct batch_typed *t) {
+    if (t->lines || command_has(t, LINE_VARIABLE "=") || command_has(t, "batch run")) return false;
+    for (size_t i = 0; i < t->spec->n_environment; i++)
+        if (!strcmp(t->spec->environment[i]->key, LINE_VARIABLE)) return false;
+    for (size_t i = 0; i < t->word_count; i++)
+        for (const char *at = t->words[i]; (at = strstr(at, "$" LINE_VARIABLE));) {
+            at += strlen("$" LINE_VARIABLE);
+            if (!isalnum((unsigned char)*at) && *at != '_') return true;
+        }
+    return command_has(t, "${" LINE_VARIABLE "}");
+}
+
+/* Returns a note on a habit from xargs, GNU parallel or Slurm that would go unnoticed here, or NULL. */
+static const char *habit_of(const struct batch_typed *t) {
+    bool reads_variable = false;
+    for (size_t i = 0; i < t->word_count; i++) {
+        const char *word = t->words[i];
+        reads_variable = reads_variable || strstr(word, "CONCLAVE_");
+        if (i > 0 && (!strcmp(word, "{}") || !strncmp(word, "$CONCLAVE_", strlen("$CONCLAVE_"))))
+            return "nothing is replaced in arguments; write one word for the shell: 'PROGRAM \"$CONCLAVE_LINE\"'";
+        if (!strcmp(word, ":::") || !strcmp(word, "::::"))
+            return "::: goes to the command; --lines FILE makes a task for each line";
+        if (t->word_count == 1 && strstr(word, "SLURM_"))
+            return "only a script with #SBATCH lines has Slurm's variables; the index is $CONCLAVE_INDEX";
+    }
+    return t->lines && !reads_variable ? "the line is not appended to the command; a task finds it in $CONCLAVE_LINE"
+                                       : NULL;
+}
+
+/* Returns whether the text names a file here that the task will not find, and then says so. */
+static bool local_file_tell(const struct batch_typed *t, const char *text, size_t len) {
+    char path[PATH_BYTES];
+    struct stat about;
+    if (t->script || t->spec->image || t->spec->working_dir || *text == '/' || len >= sizeof path) return false;
+    (void)snprintf(path, sizeof path, "%.*s", (int)len, text);
+    if (stat(path, &about) != 0 || !S_ISREG(about.st_mode) || command_has(t, "cd ")) return false;
+    text_plain(path);
+    fprintf(stderr,
+            "conclave: note: %s is a file here, but a task starts in an empty directory; "
+            "give -w \"$PWD\" if all machines share this one\n",
+            path);
+    return true;
+}
+
+static void local_files_tell(const struct batch_typed *t) {
+    for (size_t i = 0; i < t->word_count; i++)
+        for (const char *at = t->words[i]; *(at += strspn(at, WORD_ENDS)); at += strcspn(at, WORD_ENDS))
+            if (local_file_tell(t, at, strcspn(at, WORD_ENDS))) return;
+}
+
+static void late_flags_tell(const struct batch_typed *t) {
+    for (size_t i = 1; i < t->word_count && !t->array && !t->lines; i++)
+        if (!strcmp(t->words[i], "--array") || !strcmp(t->words[i], "--lines"))
+            fprintf(stderr, "conclave: note: %s goes to the command; flags of conclave stand before that\n",
+                    t->words[i]);
+}
+
+int slips_check(const struct batch_typed *t, struct err *err) {
+    const char *habit = habit_of(t);
+    bool numeric = t->name && !t->name[strspn(t->name, "0123456789")]; /* Snakemake makes such names */
+    if (lacks_its_line(t))
+        return err_set(err, ERR_INVALID,
+                       "$" LINE_VARIABLE
+                       " would be empty: put --lines FILE before the command, or --lines - for a pipe");
+    if (numeric)
+        fprintf(stderr, "conclave: note: commands take the name %s for the number of another batch\n", t->name);
+    if (habit) fprintf(stderr, "conclave: note: %s\n", habit);
+    late_flags_tell(t);
+    local_files_tell(t);
+    return 0;
+}
+
+void slips_of_lines_tell(const struct batch_typed *t, const struct lines *lines) {
+    const char *text = (const char *)lines->text.data, *end;
+    if (lines->blank)
+        fprintf(stderr, "conclave: note: blank lines get no task and no index; the input has %" PRIu32 "\n",
+                lines->blank);
+    for (size_t at = 0, index = 1; (end = memchr(text + at, '\n', lines->text.len - at)); index++) {
+        at = (size_t)(end - text) + 1;
+        if (index == 1 && !command_has(t, "/$")) (void)local_file_tell(t, text, at - 1);
+        if (end[-1] != ' ') continue;
+        fprintf(stderr, "conclave: note: a space at the end of a line is kept; the first is at index %zu\n", index);
+        return;
+    }
+}
