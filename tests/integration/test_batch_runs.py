@@ -119,7 +119,8 @@ def test_a_time_limit_and_a_missing_program_are_causes(u):
 
 def test_each_kind_of_dependency(u):
     where = u.directory()
-    first = u.submit("--array", "1-2", f"[ $CONCLAVE_INDEX = 1 ] && exit; {behind(where / 'go')} [ -e {where}/mended ]")
+    command = f"[ $CONCLAVE_INDEX = 1 ] && exit; {behind(where / 'go')} [ -e {where}/mended ]"
+    first = u.submit("--name", "first", "--array", "1-2", command)
     whole, ended = u.submit("--after", first, "true"), u.submit("--after-ended", first, "true")
     each = u.submit("--array", "1-2", "--after-index", first, "true")
     u.until(each, succeeded=1, waiting=1)
@@ -129,7 +130,7 @@ def test_each_kind_of_dependency(u):
     u.batch("wait", ended)
     assert u.batch("wait", whole, each, status=1).stdout.count(f"1 left out, because batch {first} has not") == 2
     (where / "mended").touch()
-    u.batch("retry", first, whole, each)
+    u.batch("retry", each, whole, "first")
     u.batch("wait", first, whole, each)
 
 

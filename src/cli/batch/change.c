@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  * conclave batch hold, release, cancel, retry and rm. */
 #include <inttypes.h>
+#include <stdlib.h>
 
+#include "base/check.h"
+#include "base/number.h"
 #include "cli/batch/commands.h"
 #include "cli/batch/show.h"
 
@@ -44,8 +47,40 @@ int batch_cancel_main(int argc, char **argv) {
     return batches_main(argc, argv, one_change, "cancel");
 }
 
+struct named {
+    uint64_t number; /* 0: there is none */
+    char *word;
+};
+
+static int named_compare(const void *a, const void *b) {
+    const struct named *x = a, *y = b;
+    return (x->number > y->number) - (x->number < y->number);
+}
+
+/* A batch can be retried only after those for which it waits, and they are older. */
+static int oldest_first(struct batch_client *c, char **words, size_t count) {
+    struct named *all = arena_alloc(&c->arena, count * sizeof *all);
+    CHECK(all);
+    for (size_t i = 0; i < count; i++) {
+        all[i].word = words[i];
+        if (number_parse(words[i], strlen(words[i]), UINT64_MAX, &all[i].number)) continue;
+        const Batch *batch = batch_find(c, words[i]);
+        if (!batch && c->err.code != ERR_NOT_FOUND) return c->err.code;
+        all[i].number = batch ? batch->number : 0;
+    }
+    qsort(all, count, sizeof *all, named_compare);
+    for (size_t i = 0; i < count; i++)
+        words[i] = all[i].word;
+    return 0;
+}
+
 int batch_retry_main(int argc, char **argv) {
-    return batches_main(argc, argv, one_change, "retry");
+    struct batch_client c = {0};
+    const struct flag table[] = {OPTION_FLAGS(c.o), {0}};
+    int rest, code;
+    if (batch_client_begin(&c, table, argc, argv, &rest, &code)) return code;
+    int rc = oldest_first(&c, argv + rest, (size_t)(argc - rest));
+    return rc ? batch_client_end(&c, rc) : batches_each(&c, argv + rest, argc - rest, one_change, "retry");
 }
 
 int batch_rm_main(int argc, char **argv) {
