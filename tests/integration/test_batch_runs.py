@@ -275,6 +275,35 @@ def test_a_detached_batch_that_fits_nowhere_says_so(u):
     assert "no machine has 64 CPUs" in u.batch("run", "-d", "--cpus", 64, "true").stderr
 
 
+def test_lists_select_by_the_states_that_they_show(u):
+    failed = [u.run("false", status=1)["number"] for _ in range(3)]
+    held = u.submit("--hold", "true")
+    assert len(u.batch("ls", "--state", "held").stdout.splitlines()) == 1 + 1
+    assert " waiting " in u.batch("tasks", held).stdout
+    u.batch("cancel", held)
+    u.until(held, ended=True)
+    assert " left-out " in u.batch("tasks", held, "--state", "left-out").stdout
+    page = json.loads(u.batch("ls", "--state", "failed", "--offset", 1, "--limit", 1, "--json").stdout)
+    assert ([one["number"] for one in page["batches"]], page["left_out"]) == ([failed[1]], 1)
+    assert "--state: " in u.batch("ls", "--state", "broken", status=64).stderr
+
+
+def test_a_heading_of_logs_begins_a_line_and_the_output_stays_as_it_is(u):
+    logs = u.batch("logs", u.run("--array", "1-2", "printf out; printf err >&2")["number"])
+    assert logs.stdout == "outout"
+    assert "err\n==> index 2" in logs.stderr
+
+
+def test_a_batch_that_is_named_in_a_wrong_way_gets_the_right_one(u):
+    number = u.submit("--hold", "--name", "fit", "true")
+    for words in (("logs", "fit"), ("stop", "fit"), ("ps", number)):
+        assert "is a batch" in u.cli(*words, status=1).stderr
+    assert "no service or job other" in u.cli("stop", "other", status=1).stderr
+    assert "conclave batch ls" in u.cli("ps").stderr
+    assert "put spaces" in u.batch("cancel", f"{number},{number}", status=1).stderr
+    assert "takes an index" in u.batch("cancel", f"{number}_1", status=1).stderr
+
+
 def test_a_run_outlasts_its_leader():
     with batch_cluster(3, 1, master_flags=USUAL_ELECTIONS) as u:
         where = u.directory()

@@ -101,7 +101,11 @@ Batch *batch_find(struct batch_client *c, const char *text) {
         if (!list) return NULL;
         if (list->n_batches) return list->batches[0];
     }
-    (void)err_set(&c->err, ERR_NOT_FOUND, "there is no batch '%.128s'; conclave batch ls lists them", text);
+    size_t digits = strspn(text, "0123456789");
+    const char *advice = "conclave batch ls lists them";
+    if (strchr(text, ',')) advice = "put spaces between several";
+    if (digits && text[digits] == '_') advice = "only logs takes an index, as in conclave batch logs 17 3";
+    (void)err_set(&c->err, ERR_NOT_FOUND, "there is no batch '%.128s'; %s", text, advice);
     return NULL;
 }
 

@@ -17,6 +17,29 @@ static const char *done_cell(const void *row, char ret[CELL_BYTES]) {
     return cell_printf(ret, "%" PRIu32 "/%" PRIu32, batch->succeeded, batch->count);
 }
 
+/* Returns what the masters call the batches that may be in this state, or NULL. */
+static const char *group_of(const char *state) {
+    static const char *const groups[][2] = {{"all", "all"},           {"active", "active"},  {"receiving", "active"},
+                                            {"waiting", "active"},    {"running", "active"}, {"held", "active"},
+                                            {"cancelling", "active"}, {"ended", "ended"},    {"succeeded", "ended"},
+                                            {"failed", "ended"},      {"cancelled", "ended"}};
+    for (size_t i = 0; i < sizeof groups / sizeof *groups; i++)
+        if (!strcmp(groups[i][0], state)) return groups[i][1];
+    return NULL;
+}
+
+static void page_keep(Conclave__BatchApi__Batches *list, const char *state, uint64_t offset, uint64_t limit) {
+    size_t kept = 0;
+    for (size_t i = 0, met = 0; i < list->n_batches; i++) {
+        if (strcmp(list->batches[i]->state, state) != 0 || met++ < offset) continue;
+        if (kept < limit)
+            list->batches[kept++] = list->batches[i];
+        else
+            list->left_out++;
+    }
+    list->n_batches = kept;
+}
+
 int batch_ls_main(int argc, char **argv) {
     static const struct column columns[] = {{"BATCH", .field = "number"},
                                             {"NAME", .cell = name_cell},
@@ -29,11 +52,12 @@ int batch_ls_main(int argc, char **argv) {
                                             {"COMMAND", .field = "command"},
                                             {0}};
     struct batch_client c = {0};
-    const char *state = NULL, *role = NULL, *name = NULL;
+    const char *state = "all", *role = NULL, *name = NULL;
     uint64_t limit = 100, offset = 0;
     const struct flag table[] = {
         OPTION_FLAGS(c.o),
-        {"state", FLAG_STRING, &state, 1, 16, false, "active|ended", "only those that have not ended, or that have"},
+        {"state", FLAG_STRING, &state, 1, 16, false, "STATE",
+         "active, ended, or one that the list shows, such as failed"},
         {"role", FLAG_STRING, &role, 1, STATE_ID_MAX, false, "ROLE", "only those of this role"},
         {"name", FLAG_STRING, &name, 1, BATCH_TEXT_MAX, false, "NAME", "only those of this name"},
         {"limit", FLAG_U64, &limit, 1, STATE_BATCHES_MAX, false, "N", "show at most N (100)"},
@@ -41,10 +65,18 @@ int batch_ls_main(int argc, char **argv) {
         {0}};
     int rest, code;
     if (batch_client_begin(&c, table, argc, argv, &rest, &code)) return code;
-    const Conclave__BatchApi__Batches *list = batch_ask(
-        &c, &conclave__batch_api__batches__descriptor, "?limit=%" PRIu64 "&offset=%" PRIu64 "&state=%s&role=%s&name=%s",
-        limit, offset, batch_escaped(&c, state), batch_escaped(&c, role), batch_escaped(&c, name));
+    const char *group = group_of(state);
+    if (!group) {
+        (void)err_set(&c.err, ERR_INVALID, "--state: give active, ended, or one that the list shows, such as failed");
+        return usage_error(&c.err);
+    }
+    bool narrows = strcmp(group, state) != 0;
+    Conclave__BatchApi__Batches *list =
+        batch_ask(&c, &conclave__batch_api__batches__descriptor,
+                  "?limit=%" PRIu64 "&offset=%" PRIu64 "&state=%s&role=%s&name=%s", narrows ? STATE_BATCHES_MAX : limit,
+                  narrows ? 0 : offset, group, batch_escaped(&c, role), batch_escaped(&c, name));
     if (!list) return batch_client_end(&c, c.err.code);
+    if (narrows) page_keep(list, state, offset, limit);
     list_print(c.o.output, columns, list->batches, list->n_batches, &list->base);
     (void)fflush(stdout);
     if (list->left_out)
@@ -69,17 +101,23 @@ void batch_names_each(const struct options *o, void (*each)(void *ctx, const cha
 /* A batch may have millions of tasks, so each row is printed as it comes, in columns of a fixed width. */
 #define TASK_COLUMNS "%-8s  %-9s  %-7s  %-16s  %-16s  %s"
 
+struct listing {
+    struct rows rows;
+    bool ended; /* the batch has, so nothing waits */
+};
+
 static int task_print(const BatchTask *task, void *ctx) {
-    struct rows *rows = ctx;
+    struct listing *listing = ctx;
+    struct rows *rows = &listing->rows;
+    const char *state = listing->ended && !strcmp(task->state, "waiting") ? "left-out" : task->state;
     char index[16], attempt[16] = "-", line[BATCH_LINE_MAX + 512];
     if (rows->output != OUTPUT_TABLE) {
         rows_message(rows, &task->base);
     } else {
         (void)snprintf(index, sizeof index, "%" PRIu32, task->index);
         if (task->has_attempt) (void)snprintf(attempt, sizeof attempt, "%" PRIu32, task->attempt);
-        (void)snprintf(line, sizeof line, TASK_COLUMNS, index, task->state, attempt,
-                       task->machine ? task->machine : "-", task->cause ? task->cause : "-",
-                       task->line ? task->line : "-");
+        (void)snprintf(line, sizeof line, TASK_COLUMNS, index, state, attempt, task->machine ? task->machine : "-",
+                       task->cause ? task->cause : "-", task->line ? task->line : "-");
         print_line_end(0, line);
     }
     return ferror(stdout) != 0;
@@ -90,16 +128,16 @@ int batch_tasks_main(int argc, char **argv) {
     const char *state = "all";
     const struct flag table[] = {OPTION_FLAGS(c.o),
                                  {"state", FLAG_STRING, &state, 1, 16, false, "STATE",
-                                  "only those that are waiting, running, succeeded or failed"},
+                                  "only those that are waiting (or left-out), running, succeeded or failed"},
                                  {0}};
-    struct rows rows;
     int rest, code;
     if (batch_client_begin(&c, table, argc, argv, &rest, &code)) return code;
     const Batch *batch = batch_find(&c, argv[rest]);
     if (!batch) return batch_client_end(&c, c.err.code);
     if (c.o.output == OUTPUT_TABLE) printf(TASK_COLUMNS "\n", "INDEX", "STATE", "ATTEMPT", "MACHINE", "CAUSE", "LINE");
-    rows_begin(&rows, c.o.output);
-    int rc = batch_tasks_each(&c, batch->number, state, task_print, &rows);
-    if (rc == 0) rows_end(&rows);
+    struct listing listing = {.ended = batch->ended};
+    rows_begin(&listing.rows, c.o.output);
+    int rc = batch_tasks_each(&c, batch->number, strcmp(state, "left-out") ? state : "waiting", task_print, &listing);
+    if (rc == 0) rows_end(&listing.rows);
     return batch_client_end(&c, rc);
 }

@@ -17,6 +17,7 @@ struct logs {
     struct batch_client c; /* for single tasks, beside the one that has the page of them */
     uint64_t number;
     bool follows, heads, failed;
+    bool in_line;  /* the last output has not ended its line */
     uint64_t next; /* the indices below it were copied */
     uint32_t shown, missing;
     uint32_t due, met; /* tasks that have ended, and those of them that it has come across */
@@ -36,12 +37,13 @@ static bool has_ended(const BatchTask *task) {
     return task->cause || !strcmp(task->state, "succeeded");
 }
 
-static void head_print(const BatchTask *task) {
+static void head_print(struct logs *l, const BatchTask *task) {
     char text[256];
     (void)snprintf(text, sizeof text, "index %" PRIu32 ", %s%s%.150s", task->index,
                    task->cause ? task->cause : task->state, task->line ? ": " : "", task->line ? task->line : "");
     text_plain(text);
-    fprintf(stderr, "==> %s <==\n", text);
+    fprintf(stderr, "%s==> %s <==\n", l->in_line ? "\n" : "", text);
+    l->in_line = false;
 }
 
 static int files_copy(const struct logs *l, const BatchTask *task, struct copied *at, struct err *err) {
@@ -54,7 +56,7 @@ static int files_copy(const struct logs *l, const BatchTask *task, struct copied
 /* Copies what is new. */
 static int attempt_copy(struct logs *l, const BatchTask *task, struct copied *at, struct err *err) {
     if (task->attempt != at->attempt && (task->agent_http || task->output)) {
-        if (l->heads || at->attempt) head_print(task);
+        if (l->heads || at->attempt) head_print(l, task);
         *at = (struct copied){.attempt = task->attempt};
     }
     if (!task->agent_http) return has_ended(task) ? err_set(err, ERR_NOT_FOUND, FORGOTTEN) : 0;
@@ -63,6 +65,7 @@ static int attempt_copy(struct logs *l, const BatchTask *task, struct copied *at
     if (rc && rc != ERR_FORBIDDEN && !connection_is_plain() && batch_get(&l->c, l->number, true) &&
         client_leader_first(&l->c.o))
         rc = files_copy(l, task, at, err);
+    l->in_line = at->out.in_line || at->err.in_line;
     return rc || !at->out.missing || !has_ended(task) ? rc : err_set(err, ERR_NOT_FOUND, "the agent has deleted it");
 }
 

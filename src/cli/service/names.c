@@ -8,7 +8,10 @@
 #include "base/check.h"
 #include "base/nearest.h"
 #include "cli/service/project.h"
+#include "conclave/batch_api.pb-c.h"
 #include "marathon/app.h"
+
+#define HINT_MS 10000
 
 int service_source_check(struct service_client *c, const ServiceView *view, const char *source, const char *advice) {
     const ServiceRow *s = view ? view->services[0] : NULL;
@@ -51,6 +54,21 @@ static int beside_look(struct service_client *c, const char *key, ServiceView **
     return rc;
 }
 
+/* `name` is a valid key of a stack or name of a service, so it needs no escapes. */
+static bool is_batch(struct service_client *c, const char *name) {
+    bool number = !name[strspn(name, "0123456789")];
+    char path[256];
+    ProtobufCMessage *message = NULL;
+    struct err ignored;
+    (void)snprintf(path, sizeof path,
+                   number ? "/conclave/v1/batches/%s?brief=1" : "/conclave/v1/batches?limit=1&name=%s", name);
+    const struct request request = {.method = "GET", .path = path, .timeout_ms = HINT_MS};
+    const ProtobufCMessageDescriptor *type =
+        number ? &conclave__batch_api__batch__descriptor : &conclave__batch_api__batches__descriptor;
+    if (client_ask_message(&c->o, &request, type, &c->arena, &message, &ignored)) return false;
+    return number || ((const Conclave__BatchApi__Batches *)message)->n_batches > 0;
+}
+
 static int anywhere_look(struct service_client *c, const char *name, ServiceView **ret) {
     ProtobufCMessage *message = NULL;
     const char *meant = NULL, *found = NULL;
@@ -69,6 +87,9 @@ static int anywhere_look(struct service_client *c, const char *name, ServiceView
         found = s->name;
     }
     int rc = found ? service_look(c, found, &c->arena, ret) : service_name_check(name, &c->err);
+    if (!found && is_batch(c, name))
+        return err_set(&c->err, rc ? rc : ERR_NOT_FOUND,
+                       "%s is a batch, and no service or job; see conclave batch show, logs and cancel", name);
     if (rc || *ret) return rc;
     if (meant) return err_set(&c->err, ERR_NOT_FOUND, "there is no service or job %s; did you mean %s?", name, meant);
     return err_set(&c->err, ERR_NOT_FOUND, "there is no service or job %s; conclave ps lists them", name);

@@ -321,8 +321,8 @@ static int list_show(struct service_client *c, bool jobs) {
     if (table) {
         reasons_print(c, view);
         if (!view->n_services && !jobs)
-            fprintf(stderr, "conclave: there are no services; conclave run --name makes one, and conclave task ls "
-                            "lists the tasks of frameworks\n");
+            fprintf(stderr, "conclave: there are no services; conclave run --name makes one, conclave batch ls "
+                            "lists batches, and conclave task ls lists the tasks of frameworks\n");
     } else if (!jobs) {
         print_row(message);
         left_out_tell(view);

@@ -65,6 +65,7 @@ static int download(void *ctx, uint64_t offset, const struct body_sink *sink, st
 
 static bool on_bytes(void *ctx, const uint8_t *data, size_t len) {
     const struct copying *c = ctx;
+    if (len) c->at->in_line = data[len - 1] != '\n';
     return fwrite(data, 1, len, c->out) == len;
 }
 

@@ -13,6 +13,7 @@ struct output_copy { /* how far one file was copied */
     uint64_t offset;
     bool skipped; /* the agent had deleted a part before it was copied */
     bool missing; /* the file did not exist at the last look */
+    bool in_line; /* the last byte was no line feed */
 };
 
 /* Copies `file` ("stdout" or "stderr") of the task's sandbox to `out`, from where `at` says, and updates that. A
