@@ -304,6 +304,13 @@ def test_a_batch_that_is_named_in_a_wrong_way_gets_the_right_one(u):
     assert "takes an index" in u.batch("cancel", f"{number}_1", status=1).stderr
 
 
+def test_a_secret_lists_the_batches_that_still_need_it(u):
+    u.cli("secret", "set", "needed", stdin="s")
+    u.run("--secret", "needed", "true")
+    number = u.submit("--hold", "--secret", "needed", "--secret", "needed:AGAIN", "true")
+    assert f" batch {number}\n" in u.cli("secret", "ls").stdout
+
+
 def test_a_run_outlasts_its_leader():
     with batch_cluster(3, 1, master_flags=USUAL_ELECTIONS) as u:
         where = u.directory()

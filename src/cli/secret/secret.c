@@ -25,11 +25,13 @@ static int name_check(struct service_client *c, const char *name) {
 
 /* ---- ls ---- */
 
-static const char *services_cell(const void *row, char ret[CELL_BYTES]) {
+static const char *users_cell(const void *row, char ret[CELL_BYTES]) {
     const SecretRow *secret = row;
     size_t len = 0;
     for (size_t i = 0; i < secret->n_services && len < CELL_BYTES; i++)
         len += (size_t)snprintf(ret + len, CELL_BYTES - len, "%s%s", i ? "," : "", secret->services[i]);
+    for (size_t i = 0; i < secret->n_batches && len < CELL_BYTES; i++)
+        len += (size_t)snprintf(ret + len, CELL_BYTES - len, "%sbatch %" PRIu64, len ? "," : "", secret->batches[i]);
     return len ? ret : NULL;
 }
 
@@ -46,7 +48,7 @@ int secret_ls_main(int argc, char **argv) {
                                             {"STATE", .field = "state"},
                                             {"BYTES", .field = "bytes"},
                                             {"SET", .field = "created_wall_ms", .format = wall_text},
-                                            {"USED BY", .cell = services_cell},
+                                            {"USED BY", .cell = users_cell},
                                             {0}};
     static struct service_client c;
     const char *role = NULL;

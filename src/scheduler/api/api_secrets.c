@@ -11,6 +11,7 @@
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/run_rights.h"
 #include "scheduler/node/keyring.h"
+#include "scheduler/state/batches/batches.h"
 #include "scheduler/state/sight.h"
 #include "wire/json.h"
 #include "parcel/tree.h"
@@ -56,6 +57,17 @@ static void user_add(const struct call *call, const struct slab_table *rows, con
         row->services[row->n_services++] = service->name;
 }
 
+static void batch_user_add(const struct call *call, const struct slab_table *rows, const struct batch *batch,
+                           const char *name) {
+    const struct state *state = call->lead->state;
+    const struct secret *secret = name ? state_secret(state, batch_role(state, batch), name, 0) : NULL;
+    Row *row = secret ? slab_get(rows, secret->number) : NULL;
+    if (!row || row->n_batches == USERS_SHOWN) return;
+    if (!row->batches) row->batches = memory(call->arena, USERS_SHOWN * sizeof *row->batches);
+    if (!row->n_batches || row->batches[row->n_batches - 1] != batch->number)
+        row->batches[row->n_batches++] = batch->number;
+}
+
 static void users_add(const struct call *call, const struct slab_table *rows) {
     const struct state *state = call->lead->state;
     const Conclave__Services__SecretUse *use;
@@ -64,6 +76,12 @@ static void users_add(const struct call *call, const struct slab_table *rows) {
         for (size_t i = 0; (use = spec_secret(spec, i)); i++)
             user_add(call, rows, s, use->name);
         user_add(call, rows, s, spec->pull_secret);
+    }
+    for (const struct batch *b = NULL; (b = state_batch_next(state, b ? b->number : 0));) {
+        if (batch_has_ended(b)) continue;
+        for (size_t i = 0; (use = spec_secret(b->parsed->spec, i)); i++)
+            batch_user_add(call, rows, b, use->name);
+        batch_user_add(call, rows, b, b->parsed->spec->pull_secret);
     }
 }
 
