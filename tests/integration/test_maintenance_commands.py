@@ -33,7 +33,7 @@ def site():
     shutil.rmtree(where, ignore_errors=True)
     cluster = Site(where, masters=1, agents=3, master_flags=("--region", "eu"))
     for agent, zone in zip(cluster.agents, "aab", strict=True):
-        agent.arguments += ["--region", "eu", "--zone", zone]
+        agent.arguments += ["--region", "eu", "--zone", zone, "--attributes", f"name:in-{zone}"]
     try:
         cluster.start()
         cluster.ready(PATIENCE)
@@ -62,6 +62,21 @@ def test_a_far_window_moves_nothing_and_can_be_cancelled(site):
     site.must("maintenance", "cancel", "a1", "spare")
     assert json.loads(site.must("maintenance", "ls", "-o", "json")) == []
     assert site.hosts() == ["a1", "a2", "a3", "a3"]
+
+
+def test_maintenance_knows_a_machine_by_its_attribute_name(site):
+    assert "in-b: maintenance from" in site.must("maintenance", "add", "in-b", "--in", "9d")
+    assert re.search(r"a3 +scheduled", site.must("maintenance", "ls"))
+    assert "in-b still runs" in site.must("maintenance", "down", "in-b", status=1)
+    site.must("maintenance", "cancel", "in-b")
+    assert "add comes first" in site.must("maintenance", "down", "in-b", status=1)
+    assert "several machines" in site.must("maintenance", "add", "in-a", status=64)
+
+
+def test_a_reservation_knows_a_machine_by_its_attribute_name(site):
+    assert "in-b: reserved" in site.must("reservation", "add", "in-b", "shop", "cpus:0.1")
+    assert re.search(r"a3 +shop", site.must("reservation", "ls", "--machine", "in-b"))
+    site.must("reservation", "release", "in-b", "shop")
 
 
 def test_a_machine_is_emptied_taken_down_and_brought_back(site):

@@ -5,8 +5,10 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "base/check.h"
 #include "base/clock.h"
 #include "cli/client/client.h"
+#include "cli/client/lookup.h"
 #include "cli/cluster/agent_drain.h"
 #include "cli/cluster/commands.h"
 #include "cli/log/moment.h"
@@ -32,8 +34,9 @@ struct job {
     struct options o;
     char **names;
     int count;
+    const char **hosts; /* for each name, what the schedule calls that machine */
     bool wait, force;
-    struct arena arena;
+    struct arena arena, hosts_arena;
     const Machines *schedule;
     struct json_writer w;
     struct buf body;
@@ -63,6 +66,7 @@ static bool job_begin(struct job *j, const struct flag *table, int argc, char **
         return false;
     }
     arena_init(&j->arena, CLIENT_ANSWER_MAX);
+    arena_init(&j->hosts_arena, CLIENT_ANSWER_MAX);
     buf_init(&j->body, BODY_MAX);
     json_writer_init(&j->w, &j->body);
     return true;
@@ -70,6 +74,7 @@ static bool job_begin(struct job *j, const struct flag *table, int argc, char **
 
 static int job_end(struct job *j, int rc) {
     arena_done(&j->arena);
+    arena_done(&j->hosts_arena);
     buf_done(&j->body);
     return rc ? fail(&j->err) : 0;
 }
@@ -140,6 +145,42 @@ static const Machine *machine_find(const struct job *j, const char *name) {
     return NULL;
 }
 
+/* Replaces an id, or else the attribute `name` of an agent, by its host name. A cut list could hide a namesake. */
+static int host_find(const Conclave__Admin__Agents *all, const char **name, struct err *err) {
+    const char *host = NULL;
+    bool several = false;
+    for (size_t i = 0; i < all->n_agents; i++) {
+        const Conclave__Admin__Agent *agent = all->agents[i];
+        if (!strcasecmp(agent->hostname, *name)) return 0;
+        if (!strcmp(agent->id, *name)) return *name = agent->hostname, 0;
+        if (all->left_out || !lookup_has_name(agent, *name) || !strcmp(lookup_text(&agent->base, "status"), "gone"))
+            continue;
+        several = several || (host && strcmp(host, agent->hostname) != 0);
+        host = agent->hostname;
+    }
+    if (several)
+        return err_set(err, ERR_INVALID, "several machines are called %.60s: give the host name of one", *name);
+    if (host) *name = host;
+    return 0;
+}
+
+/* Reads the schedule, and finds the hosts. */
+static int machines_read(struct job *j) {
+    ProtobufCMessage *agents = NULL;
+    j->hosts = arena_alloc(&j->hosts_arena, (size_t)j->count * sizeof *j->hosts);
+    CHECK(j->hosts);
+    int rc = schedule_read(j, &j->err);
+    for (int i = 0; rc == 0 && i < j->count; i++) {
+        j->hosts[i] = j->names[i];
+        if (machine_find(j, j->hosts[i])) continue;
+        if (!agents)
+            rc = client_ask_leader(&j->o, "/conclave/v1/agents", &conclave__admin__agents__descriptor, &j->hosts_arena,
+                                   &agents, &j->err);
+        if (rc == 0) rc = host_find((const Conclave__Admin__Agents *)agents, &j->hosts[i], &j->err);
+    }
+    return rc;
+}
+
 static bool is_address(const char *name) {
     return *name && !strpbrk(name, "/,") && networks_valid(name);
 }
@@ -151,13 +192,11 @@ static void name_write(struct json_writer *w, const char *hostname, const char *
     json_end_object(w);
 }
 
-/* A machine of the schedule keeps the name that it has there. `agents` may be NULL. */
-static void machines_write(struct job *j, const Conclave__Admin__Agents *agents) {
+/* A machine of the schedule keeps the name that it has there. */
+static void machines_write(struct job *j) {
     member_array(&j->w, "machines");
     for (int i = 0; i < j->count; i++) {
-        const char *name = j->names[i];
-        for (size_t k = 0; agents && k < agents->n_agents; k++)
-            if (!strcmp(agents->agents[k]->id, name)) name = agents->agents[k]->hostname;
+        const char *name = j->hosts[i];
         const Machine *known = machine_find(j, name);
         if (known)
             name_write(&j->w, known->hostname, known->ip);
@@ -184,12 +223,12 @@ static int change_post(struct job *j, const char *verb) {
 
 static int machines_change(struct job *j, const char *verb, const char *result) {
     for (int i = 0; i < j->count; i++)
-        if (!machine_find(j, j->names[i]))
+        if (!machine_find(j, j->hosts[i]))
             return err_set(&j->err, ERR_NOT_FOUND,
-                           "The machine '%.100s' is not in the schedule: conclave maintenance ls shows which are",
-                           j->names[i]);
+                           "The machine '%.100s' is not in the schedule: conclave maintenance %s", j->names[i],
+                           strcmp(verb, "down") ? "ls shows which are" : "add comes first");
     json_begin_object(&j->w);
-    machines_write(j, NULL);
+    machines_write(j);
     int rc = change_post(j, verb);
     for (int i = 0; rc == 0 && j->o.output == OUTPUT_TABLE && i < j->count; i++)
         printf("%s: %s\n", j->names[i], result);
@@ -215,7 +254,7 @@ static int past_check(uint64_t start_ms, uint64_t for_ms, struct err *err) {
 
 static void added_tell(const struct job *j) {
     for (int i = 0; j->o.output == OUTPUT_TABLE && i < j->count; i++) {
-        const Machine *m = machine_find(j, j->names[i]);
+        const Machine *m = machine_find(j, j->hosts[i]);
         char start[CELL_BYTES], lead[CELL_BYTES];
         if (!m) continue;
         printf("%s: maintenance from %s; ", j->names[i], start_cell(m, start));
@@ -240,22 +279,18 @@ int maintenance_add_main(int argc, char **argv) {
         {"lead", FLAG_TIME, &lead_ms, 0, TIME_MS_MAX, false, "DURATION",
          "so long before it the copies of services leave (1h)"},
         {0}};
-    ProtobufCMessage *agents = NULL;
     int code;
     if (!job_begin(&j, table, argc, argv, &code)) return code;
     if (start_read(at, in_ms, &start_ms, &j.err) || (at && past_check(start_ms, for_ms, &j.err))) {
         (void)job_end(&j, 0);
         return usage_error(&j.err);
     }
-    int rc = schedule_read(&j, &j.err);
-    if (rc == 0)
-        rc = client_ask_leader(&j.o, "/conclave/v1/agents", &conclave__admin__agents__descriptor, &j.arena, &agents,
-                               &j.err);
+    int rc = machines_read(&j);
     if (rc) return job_end(&j, rc);
     json_begin_object(&j.w);
     member_array(&j.w, "windows");
     json_begin_object(&j.w);
-    machines_write(&j, (const Conclave__Admin__Agents *)agents);
+    machines_write(&j);
     member_u64(&j.w, "start_ns", start_ms * NS_PER_MS);
     if (for_ms != NOT_GIVEN) member_u64(&j.w, "duration_ns", for_ms * NS_PER_MS);
     if (lead_ms != NOT_GIVEN) member_u64(&j.w, "lead_ms", lead_ms);
@@ -270,7 +305,8 @@ int maintenance_add_main(int argc, char **argv) {
  * services do not count, because they would never leave. */
 static const Machine *busy_find(const struct job *j, const char **ret_name) {
     for (int i = 0; i < j->count; i++) {
-        const Machine *m = machine_find(j, *ret_name = j->names[i]);
+        const Machine *m = machine_find(j, j->hosts[i]);
+        *ret_name = j->names[i];
         if (m && strcmp(m->phase, "down") != 0 && m->running > (j->wait ? m->staying : 0)) return m;
     }
     return NULL;
@@ -304,11 +340,11 @@ int maintenance_down_main(int argc, char **argv) {
         {0}};
     int code;
     if (!job_begin(&j, table, argc, argv, &code)) return code;
-    int rc = schedule_read(&j, &j.err);
+    int rc = machines_read(&j);
     if (rc == 0) rc = idle_await(&j);
     if (rc == 0) rc = machines_change(&j, "down", "is down, until conclave maintenance up");
     for (int i = 0; rc == 0 && i < j.count; i++) {
-        const Machine *m = machine_find(&j, j.names[i]);
+        const Machine *m = machine_find(&j, j.hosts[i]);
         if (m && m->n_agents == 0)
             fprintf(stderr,
                     "conclave: warning: no agent has the name %s, so none has left the cluster; conclave agent ls "
@@ -324,7 +360,7 @@ static int leave_main(const char *verb, const char *result, int argc, char **arg
     const struct flag table[] = {OPTION_FLAGS(j.o), {0}};
     int code;
     if (!job_begin(&j, table, argc, argv, &code)) return code;
-    int rc = schedule_read(&j, &j.err);
+    int rc = machines_read(&j);
     return job_end(&j, rc ? rc : machines_change(&j, verb, result));
 }
 

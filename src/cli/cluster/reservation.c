@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "cli/client/client.h"
+#include "cli/client/lookup.h"
 #include "cli/cluster/commands.h"
 #include "cli/cluster/role_notes.h"
 #include "cli/service/role_hints.h"
@@ -30,6 +31,14 @@ static void query_add(struct buf *path, const char *name, const char *value) {
     url_component(value, path);
 }
 
+/* The masters know ids and host names. Returns the id of the agent with this attribute `name`, or else the text. */
+static const char *machine_named(const struct options *o, const char *text, struct arena *arena) {
+    ProtobufCMessage *agent = NULL;
+    struct err ignored;
+    if (!text || lookup(o, "agent", text, NULL, arena, &agent, &ignored)) return text;
+    return lookup_has_name((const Conclave__Admin__Agent *)agent, text) ? lookup_text(agent, "id") : text;
+}
+
 int reservation_ls_main(int argc, char **argv) {
     struct options o = {0};
     const char *role = NULL, *machine = NULL;
@@ -48,7 +57,7 @@ int reservation_ls_main(int argc, char **argv) {
     buf_init(&path, 4096);
     (void)buf_append_str(&path, ROUTE "?limit=100000");
     query_add(&path, "role", role);
-    query_add(&path, "machine", machine);
+    query_add(&path, "machine", machine_named(&o, machine, &arena));
     (void)buf_append_byte(&path, '\0');
     int rc = client_ask_leader(&o, (const char *)path.data, &conclave__catalog__reservations__descriptor, &arena,
                                &message, &err);
@@ -68,7 +77,9 @@ static int change_send(const struct options *o, bool adds, const Conclave__Catal
     ProtobufCMessage *message = NULL;
     arena_init(&arena, CLIENT_ANSWER_MAX);
     buf_init(&body, BODY_BYTES);
-    int rc = json_print(&change->base, JSON_ONLY_SET, &body) || buf_append_byte(&body, '\0')
+    Conclave__Catalog__ReservationChange sent = *change;
+    sent.machine = (char *)machine_named(o, change->machine, &arena);
+    int rc = json_print(&sent.base, JSON_ONLY_SET, &body) || buf_append_byte(&body, '\0')
                  ? err_set(err, ERR_INVALID, "the resources and labels are too long")
                  : 0;
     const struct request request = {.method = "POST",
