@@ -54,7 +54,8 @@ def settled(c, name: str, ready: int, reason: str = "") -> None:
         (("--limit", "memory:1G"), "is called mem"),
         (("--limit", "ports:[1-2]"), "plain numbers"),
         (("--limit", "cpus:1", "--guarantee", "cpus:2"), "more cpus than its limit"),
-        (("--guarantee", "cpus:9"), "the agents have cpus:8"),
+        (("--guarantee", "cpus:9"), "the agents have cpus:8; --force sets"),
+        (("--limit", "cpus:4,mem:1G"), "such as 'cpus:10;mem:20G'"),
     ],
 )
 def test_what_cannot_be_meant_is_refused_with_the_reason(c, flags, said):

@@ -41,7 +41,11 @@ static int amounts_check(const char *flag, const struct flag_list *values, char 
     for (size_t i = 0; i < sizeof slips / sizeof *slips; i++)
         if (text_names(*text, slips[i][0]))
             return err_set(err, ERR_INVALID, "--%s: the resource is called %s, not %s", flag, slips[i][1], slips[i][0]);
-    return resources_amounts_parse(*text, &amounts, err) ? err_wrap(err, "--%s", flag) : 0;
+    if (resources_amounts_parse(*text, &amounts, err) == 0) return 0;
+    if (!strpbrk(*text, "[{") && (strpbrk(*text, ",=") || !strchr(*text, ':')))
+        return err_set(err, ERR_INVALID, "--%s: write a list such as '" RESOURCES_AMOUNTS_USUAL "', with the quotes",
+                       flag);
+    return err_wrap(err, "--%s", flag);
 }
 
 static int weight_check(const char *text, Conclave__Roles__Terms *ret, struct err *err) {

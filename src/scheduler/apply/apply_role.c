@@ -11,7 +11,7 @@
 #include "wire/resources_compose.h"
 
 #define TERMS_MAX 1000 /* in one command */
-#define FORCE     "; force sets it all the same"
+#define FORCE     "; --force sets it all the same"
 
 struct draft {
     const char *name;
