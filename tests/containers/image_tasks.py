@@ -188,6 +188,15 @@ class ImageTasks(Tasks):
         at_once = list(itertools.accumulate(map(int, ledger.read_text().split())))
         check(len(at_once) == 8 and max(at_once) <= 2, at_once)
 
+    def a_shared_layer_that_is_evicted_during_a_pull_is_not_fetched_again(self):
+        tools = WHERE / "evicting-tools"
+        tools.mkdir()
+        (tools / "umoci").write_text(f'#!/bin/sh\nrm ../*/layers/*\nexec {shutil.which("umoci")} "$@"\n')
+        (tools / "umoci").chmod(0o755)
+        image = self.registry.push("borrower")
+        self.restart_agent(before=("env", f"PATH={tools}:{os.environ['PATH']}"))
+        equal((self.output("cat /name", docker(image)), self.registry.pulls("borrower")), ("borrower", 0))
+
     def an_agent_without_the_tools_says_what_to_install(self):
         self.restart_agent(before=("env", "PATH=/nowhere"))
         self.fails("apt install crun skopeo umoci", "true", docker(self.image))

@@ -57,6 +57,17 @@ static bool layers_keep(const struct pull *p, const json_t *layers, const char *
     return true;
 }
 
+/* Turns the links of layers_offer that this image needs into hard ones, because another pull may evict their entries.
+ * The others stay symbolic, so that they do not count as the size of this pull. */
+static void layers_hold(const json_t *layers) {
+    for (size_t i = 0; i < json_array_size(layers); i++) {
+        const char *blob = blob_of(json_array_get(layers, i));
+        if (linkat(AT_FDCWD, blob, AT_FDCWD, "held", AT_SYMLINK_FOLLOW) != 0) continue;
+        (void)CRASH_POINT("image blob", rename("held", blob));
+        (void)unlink("held"); /* rename leaves it if the blob was no link */
+    }
+}
+
 /* Forgets the layers that came from the store, and have been damaged or evicted. Returns whether there were any. */
 static bool layers_mend(const struct pull *p, const json_t *layers) {
     bool any = false;
@@ -65,7 +76,7 @@ static bool layers_mend(const struct pull *p, const json_t *layers) {
         char digest[IMAGE_DIGEST_TEXT];
         struct stat st;
         glob_t kept = {0};
-        if (lstat(blob, &st) != 0 || !S_ISLNK(st.st_mode) ||
+        if (lstat(blob, &st) != 0 || (!S_ISLNK(st.st_mode) && !p->repository) ||
             (pull_digest_of(blob, digest, NULL) == 0 && !strcmp(DIGEST_HEX(digest), basename(blob))))
             continue;
         (void)glob(text_of("%s/%s", kept_in(p, ANY_ENTRY), basename(blob)), GLOB_NOSORT, NULL, &kept);
@@ -169,6 +180,7 @@ int layers_unpack(struct pull *p, const char *digest, struct err *err) {
     if (scoped) (void)SHA256Data((const uint8_t *)scoped, strlen(scoped), p->entry);
     if (cache_use(&p->cache, p->entry))
         return layers_keep(p, layers, text_of("../%s", p->entry)) ? cache_size_save(&p->cache, p->entry, err) : 0;
+    if (p->repository) layers_hold(layers);
     job_progress(p->job, text_of("Waiting to unpack the image %s after other images", p->job->request.image));
     rc = cache_turn_take(&p->cache, UNPACKERS_MAX, &turn, err);
     if (rc) return rc;
