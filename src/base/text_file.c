@@ -18,7 +18,11 @@ size_t text_file_read(int dir_fd, const char *path, char *ret, size_t size) {
 }
 
 int text_file_write(const char *path, const char *text) {
-    int fd = open(path, O_WRONLY | O_CLOEXEC);
+    return text_file_write_at(AT_FDCWD, path, text);
+}
+
+int text_file_write_at(int dir_fd, const char *path, const char *text) {
+    int fd = openat(dir_fd, path, O_WRONLY | O_CLOEXEC);
     if (fd < 0) return -1;
     ssize_t n = write(fd, text, strlen(text));
     int sys = errno;

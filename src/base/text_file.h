@@ -12,5 +12,6 @@ size_t text_file_read(int dir_fd, const char *path, char *ret, size_t size);
 
 /* Writes `text` into the file, which must be there, by one call. 0, or -1 with errno. */
 int text_file_write(const char *path, const char *text);
+int text_file_write_at(int dir_fd, const char *path, const char *text);
 
 #endif

@@ -254,6 +254,14 @@ static void what_cannot_be_exec_ed_leaves_the_reason(void **state) {
     assert_false(container_dir_up(work_fd, dir));
 }
 
+/* main ignores two signals, as an agent does that a script has started under nohup. */
+static void a_command_begins_with_no_signal_ignored_or_blocked(void **state) {
+    (void)state;
+    directory_make("/bin/sh", "exec grep -E '^Sig(Blk|Ign)' /proc/self/status");
+    assert_int_equal(shim_wait(shim_spawn()), SHIM_DONE);
+    assert_string_equal(output("stdout"), "SigBlk:\t0000000000000000\nSigIgn:\t0000000000000000\n");
+}
+
 static void sigterm_reaches_the_whole_tree(void **state) {
     (void)state;
     directory_make("/bin/sh",
@@ -636,12 +644,15 @@ static int as_ordinary_user(void) {
 }
 
 int main(void) {
+    (void)signal(SIGHUP, SIG_IGN);
+    (void)signal(SIGQUIT, SIG_IGN);
     static bool yes = true, no = false;
     const struct CMUnitTest tests[] = {
         BOTH(a_command_runs_in_its_sandbox_and_its_status_is_recorded),
         BOTH(a_launch_is_never_started_twice),
         T(a_directory_taken_back_starts_nothing, &no),
         BOTH(what_cannot_be_exec_ed_leaves_the_reason),
+        BOTH(a_command_begins_with_no_signal_ignored_or_blocked),
         BOTH(sigterm_reaches_the_whole_tree),
         BOTH(force_ends_what_ignores_sigterm_and_left_its_session),
         BOTH(what_the_command_leaves_behind_ends_with_it),

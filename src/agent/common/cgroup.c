@@ -32,30 +32,34 @@ static void pause_ms(unsigned ms) {
     (void)nanosleep(&ts, NULL);
 }
 
-static int file_path(char ret[CGROUP_PATH_MAX + 64], const char *dir, const char *name) {
-    return snprintf(ret, CGROUP_PATH_MAX + 64, "%s/%s", dir, name);
+static const char *file_path(char ret[CGROUP_PATH_MAX + 64], const struct cgroup_part *dir, const char *name) {
+    (void)snprintf(ret, CGROUP_PATH_MAX + 64, "%s/%s", dir->dir, name);
+    return ret;
+}
+
+/* Returns the path from `dir->fd`. Each step of a whole path takes a lock that all groups of the host share. */
+static const char *file_at(char ret[CGROUP_PATH_MAX + 64], const struct cgroup_part *dir, const char *name) {
+    return dir->fd == AT_FDCWD ? file_path(ret, dir, name) : name;
 }
 
 /* Returns 0, or -1 with errno. */
-static int file_write(const char *dir, const char *name, const char *text) {
+static int file_write(const struct cgroup_part *dir, const char *name, const char *text) {
     char path[CGROUP_PATH_MAX + 64];
-    (void)file_path(path, dir, name);
-    return text_file_write(path, text);
+    return text_file_write_at(dir->fd, file_at(path, dir, name), text);
 }
 
-static int file_write_u64(const char *dir, const char *name, uint64_t value) {
+static int file_write_u64(const struct cgroup_part *dir, const char *name, uint64_t value) {
     char text[24];
     (void)snprintf(text, sizeof text, "%llu", (unsigned long long)value);
     return file_write(dir, name, text);
 }
 
-static size_t file_read(const char *dir, const char *name, char *ret, size_t size) {
+static size_t file_read(const struct cgroup_part *dir, const char *name, char *ret, size_t size) {
     char path[CGROUP_PATH_MAX + 64];
-    (void)file_path(path, dir, name);
-    return text_file_read(AT_FDCWD, path, ret, size);
+    return text_file_read(dir->fd, file_at(path, dir, name), ret, size);
 }
 
-static uint64_t file_read_u64(const char *dir, const char *name) {
+static uint64_t file_read_u64(const struct cgroup_part *dir, const char *name) {
     char text[32];
     (void)file_read(dir, name, text, sizeof text);
     return strtoull(text, NULL, 10);
@@ -104,17 +108,19 @@ static const struct cgroup_ops none_ops = {"none", none_fork, none_oom, none_rem
 
 /* --- v1 and v2 ---------------------------------------------------------------------------------------------------- */
 
-static const char *part_dir(const struct cgroup *c, enum cgroup_controller controller) {
+static const struct cgroup_part *part_dir(const struct cgroup *c, enum cgroup_controller controller) {
     for (size_t i = 0; i < c->n; i++)
         if (c->version == 2 || strcmp(c->part[i].controller, cgroup_controller_names[controller]) == 0)
-            return c->part[i].dir;
+            return &c->part[i];
     return NULL;
 }
 
 static pid_t v1_fork(const struct cgroup *c) {
     pid_t pid = fork();
     for (size_t i = 0; pid > 0 && i < c->n; i++) {
-        if (file_write_u64(c->part[i].dir, "cgroup.procs", (uint64_t)pid) == 0) continue;
+        struct cgroup_part by_path = c->part[i];
+        by_path.fd = AT_FDCWD; /* The caller may be a child of the shim that has closed its descriptors. */
+        if (file_write_u64(&by_path, "cgroup.procs", (uint64_t)pid) == 0) continue;
         int sys = errno;
         (void)kill(pid, SIGKILL);
         (void)waitpid(pid, NULL, 0);
@@ -135,9 +141,10 @@ static pid_t v2_fork(const struct cgroup *c) {
 
 /* Returns 0 or errno. Each step holds a lock of the whole host, so the one that may slow this process comes last. */
 static int groups_enter(const struct cgroup *c) {
-    const char *file = c->version == 1 ? "tasks" : "cgroup.procs", *last = part_dir(c, CGROUP_CPU);
+    const char *file = c->version == 1 ? "tasks" : "cgroup.procs";
+    const struct cgroup_part *last = part_dir(c, CGROUP_CPU);
     for (size_t i = 0; i < c->n; i++)
-        if (c->part[i].dir != last && file_write(c->part[i].dir, file, "0") != 0) return errno;
+        if (&c->part[i] != last && file_write(&c->part[i], file, "0") != 0) return errno;
     return last && file_write(last, file, "0") != 0 ? errno : 0;
 }
 
@@ -154,7 +161,7 @@ pid_t cgroup_clone(const struct cgroup *c, unsigned flags, int *ret_errno) {
 }
 
 /* Returns the bytes that the kernel cannot drop: anonymous and shared memory, and files in a tmpfs. */
-static uint64_t memory_held(const char *dir, unsigned version) {
+static uint64_t memory_held(const struct cgroup_part *dir, unsigned version) {
     char text[4096];
     (void)file_read(dir, "memory.stat", text, sizeof text);
     return version == 2 ? keyed_number(text, "anon") + keyed_number(text, "shmem")
@@ -162,7 +169,7 @@ static uint64_t memory_held(const char *dir, unsigned version) {
 }
 
 /* Version 2 writes "max" for no limit. */
-static uint64_t memory_limit_read(const char *dir, const char *name) {
+static uint64_t memory_limit_read(const struct cgroup_part *dir, const char *name) {
     uint64_t bytes = file_read_u64(dir, name);
     return bytes ? bytes : INT64_MAX;
 }
@@ -170,7 +177,7 @@ static uint64_t memory_limit_read(const char *dir, const char *name) {
 /* Counts the times that all tasks together were out of memory. Version 1 counts only how often they met their limit. */
 static uint64_t all_ran_out(const struct cgroup *c) {
     char text[512];
-    const char *dir = part_dir(c, CGROUP_MEMORY);
+    const struct cgroup_part *dir = part_dir(c, CGROUP_MEMORY);
     if (!dir) return 0;
     if (c->version == 1) return file_read_u64(dir, "../memory.failcnt") + file_read_u64(dir, "../memory.memsw.failcnt");
     (void)file_read(dir, "../memory.events.local", text, sizeof text);
@@ -183,7 +190,7 @@ static enum cgroup_oom oom_above(const struct cgroup *c) {
 
 static bool v1_killed(const struct cgroup *c) {
     char text[512];
-    const char *dir = part_dir(c, CGROUP_MEMORY);
+    const struct cgroup_part *dir = part_dir(c, CGROUP_MEMORY);
     return dir && file_read(dir, "memory.oom_control", text, sizeof text) > 0 && keyed_number(text, "oom_kill") > 0;
 }
 
@@ -199,7 +206,7 @@ static bool watch_read(struct cgroup *c) {
 static enum cgroup_oom v1_oom(struct cgroup *c) {
     if (!v1_killed(c)) return CGROUP_OOM_NONE;
     if (c->watch_fd >= 0 && !c->watch_fired && !watch_read(c)) return CGROUP_OOM_HOST;
-    const char *dir = part_dir(c, CGROUP_MEMORY);
+    const struct cgroup_part *dir = part_dir(c, CGROUP_MEMORY);
     uint64_t peak = cgroup_memory_peak(c), with_swap = file_read_u64(dir, "memory.memsw.max_usage_in_bytes");
     if (with_swap > peak) peak = with_swap;
     return peak + LIMIT_NEAR_BYTES >= file_read_u64(dir, "memory.limit_in_bytes") ? CGROUP_OOM_LIMIT : oom_above(c);
@@ -208,17 +215,16 @@ static enum cgroup_oom v1_oom(struct cgroup *c) {
 /* `oom_kill` counts the victims of every OOM killer, and `oom` only the times that this group was out of memory. */
 static enum cgroup_oom v2_oom(struct cgroup *c) {
     char text[512];
-    (void)file_read(c->part[0].dir, "memory.events", text, sizeof text);
+    (void)file_read(&c->part[0], "memory.events", text, sizeof text);
     if (keyed_number(text, "oom_kill") == 0) return CGROUP_OOM_NONE;
     return keyed_number(text, "oom") > 0 ? CGROUP_OOM_LIMIT : oom_above(c);
 }
 
 int cgroup_oom_watch(struct cgroup *c) {
     char path[CGROUP_PATH_MAX + 64], order[32];
-    const char *dir = c->version == 1 ? part_dir(c, CGROUP_MEMORY) : NULL;
+    const struct cgroup_part *dir = c->version == 1 ? part_dir(c, CGROUP_MEMORY) : NULL;
     if (!dir) return -1;
-    (void)file_path(path, dir, "memory.oom_control");
-    int control = open(path, O_RDONLY | O_CLOEXEC);
+    int control = openat(dir->fd, file_at(path, dir, "memory.oom_control"), O_RDONLY | O_CLOEXEC);
     if (control < 0) return -1;
     int fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     (void)snprintf(order, sizeof order, "%d %d", fd, control);
@@ -239,26 +245,26 @@ bool cgroup_oom_take(struct cgroup *c) {
 }
 
 uint64_t cgroup_memory_peak(const struct cgroup *c) {
-    const char *dir = part_dir(c, CGROUP_MEMORY);
+    const struct cgroup_part *dir = part_dir(c, CGROUP_MEMORY);
     return dir ? file_read_u64(dir, c->version == 2 ? "memory.peak" : "memory.max_usage_in_bytes") : 0;
 }
 
 uint64_t cgroup_memory_of_all(const struct cgroup *c) {
-    const char *dir = c->promised[CGROUP_MEMORY] ? part_dir(c, CGROUP_MEMORY) : NULL;
+    const struct cgroup_part *dir = c->promised[CGROUP_MEMORY] ? part_dir(c, CGROUP_MEMORY) : NULL;
     return dir ? memory_limit_read(dir, c->version == 2 ? "../memory.max" : "../memory.limit_in_bytes") : 0;
 }
 
 /* The total is far cheaper to read than its parts. */
 bool cgroup_memory_exceeds(const struct cgroup *c, uint64_t bytes) {
-    const char *dir = part_dir(c, CGROUP_MEMORY);
+    const struct cgroup_part *dir = part_dir(c, CGROUP_MEMORY);
     return dir && file_read_u64(dir, c->version == 2 ? "memory.current" : "memory.usage_in_bytes") > bytes &&
            memory_held(dir, c->version) > bytes;
 }
 
 void cgroup_memory_members(const struct cgroup *c, void (*each)(pid_t pid, void *ctx), void *ctx) {
     char path[CGROUP_PATH_MAX + 64], line[24];
-    const char *dir = part_dir(c, CGROUP_MEMORY);
-    FILE *members = dir && file_path(path, dir, "cgroup.procs") > 0 ? fopen(path, "re") : NULL;
+    const struct cgroup_part *dir = part_dir(c, CGROUP_MEMORY);
+    FILE *members = dir ? fopen(file_path(path, dir, "cgroup.procs"), "re") : NULL;
     if (!members) return;
     while (fgets(line, sizeof line, members))
         each((pid_t)strtol(line, NULL, 10), ctx);
@@ -267,7 +273,7 @@ void cgroup_memory_members(const struct cgroup *c, void (*each)(pid_t pid, void 
 
 bool cgroup_forks_refused(const struct cgroup *c) {
     char text[64];
-    const char *dir = part_dir(c, CGROUP_PIDS);
+    const struct cgroup_part *dir = part_dir(c, CGROUP_PIDS);
     return dir && file_read(dir, "pids.events", text, sizeof text) > 0 && keyed_number(text, "max") > 0;
 }
 
@@ -285,8 +291,11 @@ void cgroup_dir_remove(const char *dir) {
 }
 
 static void group_remove(struct cgroup *c) {
-    for (size_t i = 0; i < c->n; i++)
+    for (size_t i = 0; i < c->n; i++) {
+        if (c->part[i].fd != AT_FDCWD) (void)close(c->part[i].fd);
+        c->part[i].fd = AT_FDCWD;
         cgroup_dir_remove(c->part[i].dir);
+    }
 }
 
 void cgroup_leave(const struct cgroup *c) {
@@ -329,7 +338,7 @@ struct limit {
 
 static int limits_write(const struct cgroup *c, const struct limit *limits, struct err *err) {
     for (const struct limit *l = limits; l->file; l++) {
-        const char *dir = l->wanted ? part_dir(c, l->controller) : NULL;
+        const struct cgroup_part *dir = l->wanted ? part_dir(c, l->controller) : NULL;
         if (!dir || file_write_u64(dir, l->file, l->value) == 0) continue;
         int sys = errno;
         if ((sys == ENOENT || sys == EOPNOTSUPP) && (l->optional || !c->promised[l->controller])) continue;
@@ -374,7 +383,7 @@ static void part_add(struct cgroup *c, const char *entry) {
     if (c->version == 2 && c->n > 0) return;
     (void)snprintf(c->part[c->n].controller, sizeof c->part[0].controller, "%.*s", (int)len, entry);
     (void)snprintf(c->part[c->n].dir, sizeof c->part[0].dir, "%s", entry + len + 1);
-    c->n++;
+    c->part[c->n++].fd = AT_FDCWD;
 }
 
 static void parts_take(struct cgroup *c, const struct spec *spec) {
@@ -401,7 +410,7 @@ static void controllers_restore(const struct cgroup *c) {
     char word[16];
     for (int i = 0; i < CGROUP_CONTROLLERS; i++) {
         (void)snprintf(word, sizeof word, "+%s", cgroup_controller_names[i]);
-        if (c->promised[i]) (void)file_write(c->part[0].dir, "../cgroup.subtree_control", word);
+        if (c->promised[i]) (void)file_write(&c->part[0], "../cgroup.subtree_control", word);
     }
 }
 
@@ -409,7 +418,10 @@ int cgroup_open(struct cgroup *c, const struct spec *spec, struct err *err) {
     parts_take(c, spec);
     for (size_t i = 0; i < c->n; i++) {
         const char *dir = c->part[i].dir;
-        if (dir_make(dir) || (errno == ENOENT && parent_make(dir) && dir_make(dir))) continue;
+        bool made = dir_make(dir) || (errno == ENOENT && parent_make(dir) && dir_make(dir));
+        int fd = made ? open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC) : -1;
+        if (fd >= 0) c->part[i].fd = fd;
+        if (made) continue;
         int sys = errno;
         (void)err_sys(err, sys, "making the control group %.150s", dir);
         return -sys;
@@ -436,7 +448,7 @@ int cgroup_resize(const struct spec *spec, struct err *err) {
     struct cgroup c;
     cgroup_find(&c, spec);
     if (c.version != 1) return v2_limit(&c, spec, err);
-    const char *dir = part_dir(&c, CGROUP_MEMORY);
+    const struct cgroup_part *dir = part_dir(&c, CGROUP_MEMORY);
     if (dir && spec->mem_bytes) (void)file_write_u64(dir, "memory.memsw.limit_in_bytes", spec->mem_bytes);
     return v1_limit(&c, spec, err);
 }
@@ -449,8 +461,12 @@ static const char *memory_base(const struct cgroup_host *h) {
 
 /* On version 1 the limit with swap may never be the lower one. So it is tried both before and after. */
 int cgroup_host_bound(const struct cgroup_host *h, uint64_t bytes, struct err *err) {
-    const char *dir = memory_base(h), *name = h->version == 2 ? "memory.max" : "memory.limit_in_bytes";
-    uint64_t before = dir ? memory_limit_read(dir, name) : bytes;
+    const char *path = memory_base(h), *name = h->version == 2 ? "memory.max" : "memory.limit_in_bytes";
+    struct cgroup_part base = {.fd = AT_FDCWD};
+    const struct cgroup_part *dir = &base;
+    if (!path) return 0;
+    (void)snprintf(base.dir, sizeof base.dir, "%s", path);
+    uint64_t before = memory_limit_read(dir, name);
     if (before == bytes) return 0;
     uint64_t held = memory_held(dir, h->version), least = held + held / 8;
     if (bytes < before && least >= before) return 0;
@@ -458,7 +474,7 @@ int cgroup_host_bound(const struct cgroup_host *h, uint64_t bytes, struct err *e
     if (h->version == 2) (void)file_write(dir, "memory.swap.max", "0");
     if (h->version == 1) (void)file_write(dir, "memory.use_hierarchy", "1"); /* Linux before 5.11 may have 0. */
     if (h->version == 1) (void)file_write_u64(dir, "memory.memsw.limit_in_bytes", bytes);
-    if (file_write_u64(dir, name, bytes) != 0) return err_sys(err, errno, "writing %s of %.150s", name, dir);
+    if (file_write_u64(dir, name, bytes) != 0) return err_sys(err, errno, "writing %s of %.150s", name, path);
     if (h->version == 1) (void)file_write_u64(dir, "memory.memsw.limit_in_bytes", bytes);
     return 0;
 }

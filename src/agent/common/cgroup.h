@@ -68,9 +68,10 @@ struct cgroup { /* of one task, in the shim; the fields are private */
     const struct cgroup_ops *ops;
     unsigned version;
     size_t n;
-    struct {
+    struct cgroup_part {
         char controller[16];
         char dir[CGROUP_PATH_MAX];
+        int fd; /* of `dir`, from cgroup_open until its removal; otherwise AT_FDCWD */
     } part[SPEC_CGROUPS_MAX];
     bool promised[CGROUP_CONTROLLERS]; /* The agent has found this controller, so its limits must be set. */
     int watch_fd;                      /* cgroup_oom_watch */

@@ -44,6 +44,7 @@ static void put_command(struct buf *b, const struct spec_command *c, const char 
 }
 
 static void put_container(struct buf *b, const struct spec *s) {
+    if (s->brief) put_u64(b, "brief", 1);
     if (s->prepare) put_u64(b, "prepare", 1);
     if (s->runtime) put_u64(b, "runtime", s->runtime);
     if (s->terminal) put_u64(b, "rows", s->rows);
@@ -124,6 +125,7 @@ static int number_take(struct spec *s, const char *key, const char *value) {
     if (strcmp(key, "cgroup-version") == 0) return s->cgroup_version = (unsigned)v, v <= 2 ? 0 : ERR_INCOMPATIBLE;
     if (strcmp(key, "memory") == 0) return s->mem_bytes = v, 0;
     if (strcmp(key, "cpu") == 0) return s->cpu_shares = v, 0;
+    if (strcmp(key, "brief") == 0) return s->brief = v != 0, 0;
     if (strcmp(key, "pids") == 0) return s->pids = v, 0;
     if (strcmp(key, "output") == 0) return s->output_bytes = v, 0;
     if (strcmp(key, "check-timeout") == 0) return s->check_timeout_ms = v, 0;

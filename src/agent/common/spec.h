@@ -54,6 +54,7 @@ struct spec { /* strings are borrowed from the decoded buffer, or from the calle
     const char *sandbox;       /* absolute path of the directory that gets stdout, stderr and the URIs */
     const char *working_dir;   /* of the command and its check; NULL: the sandbox */
     int stop_signal;           /* asks the task to end; 0: SIGTERM */
+    bool brief;                /* a plain command of a batch, whose start may be told SPEC_BRIEF_MS late */
     bool prepare;              /* the preparer runs before the command (preparer.h) */
     enum spec_runtime runtime; /* the commands are this runtime's, which applies user and working directory */
     bool terminal;             /* stdin, stdout and stderr are a terminal */
@@ -82,6 +83,7 @@ struct spec { /* strings are borrowed from the decoded buffer, or from the calle
     int oom_adjustment;     /* not stored: the shim works it out for the processes that it starts */
 };
 
+#define SPEC_BRIEF_MS   250
 #define SPEC_RESERVED   "reserved-mb"
 #define SPEC_STOP_SCOPE "stop-scope-turned"
 #define SPEC_UNSTARTED  "unstarted" /* an empty file that becomes the start marker, if it is there */

@@ -183,10 +183,17 @@ static int number_write(const struct preparation *p, const char *file, int numbe
 
 static int directory_get(const struct preparation *p, const struct launch *launch, struct err *err) {
     int fd = p->on->store->work_fd;
-    uint64_t blank = p->task->batch ? retention_blank(p->on->retention) : 0;
-    if (blank && blank_take(fd, blank, p->path, p->task->key.task_id))
+    struct blank blank;
+    if (p->task->batch && retention_blank(p->on->retention, &blank) &&
+        blank_take(fd, &blank, p->path, p->task->key.task_id))
         return container_dir_fill(fd, p->path, launch->message, launch->message_len, err);
     return container_dir_create(fd, p->path, launch->message, launch->message_len, err);
+}
+
+/* The agent watches a time limit only once it has heard of the start. */
+static bool is_brief(const struct preparation *p) {
+    uint64_t limit_ms = plan_completion_ms(p->task->info);
+    return p->task->batch && !p->spec.prepare && (limit_ms == 0 || limit_ms > SPEC_BRIEF_MS);
 }
 
 static int directory_make(struct preparation *p, const struct launch *launch) {
@@ -197,6 +204,7 @@ static int directory_make(struct preparation *p, const struct launch *launch) {
     buf_init(&spec, SPEC_BYTES_MAX * 2);
     buf_init(&order, ORDER_BYTES_MAX);
     int rc = order_make(p, launch, &order, &err);
+    p->spec.brief = is_brief(p);
     if (rc == 0) rc = spec_encode(&p->spec, &spec, &err);
     int code = rc ? ERR_INVALID : ERR_IO; /* what fails from here on is no fault of the task */
     if (rc == 0) rc = directory_get(p, launch, &err);

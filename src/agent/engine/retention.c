@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/store/blank.h"
 #include "agent/store/removal.h"
 #include "base/check.h"
 #include "base/clock.h"
@@ -21,16 +20,17 @@
 struct retention {
     struct retention_options options;
     bool closing;
-    uint64_t blanks[BLANKS_MAX], last_blank, blanks_until_ms;
+    struct blank blanks[BLANKS_MAX];
+    uint64_t last_blank, blanks_until_ms;
     size_t blank_n;
     uv_work_t work;
     bool working; /* while true, the worker thread owns the fields below, except `stays` */
     size_t n;
     char *paths[BATCH];
-    uint64_t becomes[BATCH]; /* the number of its blank; 0: it is removed */
-    bool again;              /* this batch tries what failed before */
-    bool failed;             /* something is left for a later one */
-    uint64_t again_ms;       /* when to try; UINT64_MAX: nothing is left */
+    struct blank becomes[BATCH]; /* number 0: it is removed */
+    bool again;                  /* this batch tries what failed before */
+    bool failed;                 /* something is left for a later one */
+    uint64_t again_ms;           /* when to try; UINT64_MAX: nothing is left */
     uint64_t wait_ms;
     char left[ROOM_TEXT_MAX];  /* what this batch could not remove either; "": nothing */
     char stays[ROOM_TEXT_MAX]; /* the same, of the last batch that tried */
@@ -62,17 +62,16 @@ const char *retention_stays(const struct retention *r) {
     return r->stays[0] ? r->stays : NULL;
 }
 
-uint64_t retention_blank(struct retention *r) {
+bool retention_blank(struct retention *r, struct blank *ret) {
     r->blanks_until_ms = clock_mono_ms() + BLANKS_MS;
-    return r->blank_n ? r->blanks[--r->blank_n] : 0;
+    if (r->blank_n == 0) return false;
+    *ret = r->blanks[--r->blank_n];
+    return true;
 }
 
 static int dispose(struct retention *r, size_t i, struct err *err) {
-    bool made;
-    if (!r->becomes[i]) return container_dir_remove(r->options.work_fd, r->paths[i], err);
-    int rc = blank_make(r->options.work_fd, r->paths[i], r->becomes[i], &made, err);
-    if (!made) r->becomes[i] = 0;
-    return rc;
+    if (!r->becomes[i].number) return container_dir_remove(r->options.work_fd, r->paths[i], err);
+    return blank_make(r->options.work_fd, r->paths[i], &r->becomes[i], err);
 }
 
 static void on_work(uv_work_t *work) {
@@ -109,7 +108,7 @@ static void on_work_done(uv_work_t *work, int status) {
     CHECK(r->working && r->n <= BATCH);
     for (size_t i = 0; i < r->n; i++) {
         free(r->paths[i]);
-        if (r->becomes[i]) r->blanks[r->blank_n++] = r->becomes[i];
+        if (r->becomes[i].number) r->blanks[r->blank_n++] = r->becomes[i];
     }
     r->n = 0;
     r->working = false;
@@ -133,7 +132,7 @@ void retention_sweep(struct retention *r, const struct room *room) {
     while (r->n < BATCH && (k = kept_oldest(tasks)) != NULL && over(r, k, room, now)) {
         if (kept_count(tasks) > r->options.kept_max) k = kept_least_wanted(tasks);
         r->paths[r->n] = strdup(k->path);
-        r->becomes[r->n] = blanks_wanted && k->spare && r->blank_n + r->n < BLANKS_MAX ? ++r->last_blank : 0;
+        r->becomes[r->n].number = blanks_wanted && k->spare && r->blank_n + r->n < BLANKS_MAX ? ++r->last_blank : 0;
         if (r->paths[r->n]) r->n++;
         kept_drop(tasks, k);
     }

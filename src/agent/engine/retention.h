@@ -6,6 +6,7 @@
 
 #include <uv.h>
 
+#include "agent/store/blank.h"
 #include "agent/task/room.h"
 #include "agent/store/task_table.h"
 
@@ -32,9 +33,9 @@ void retention_keep(struct retention *r, const struct launch_key *key, const cha
                     bool spare);
 /* Removes the oldest ones that are over the bounds, or that the disk has no room for. */
 void retention_sweep(struct retention *r, const struct room *room);
-/* Hands out the number of a blank (store/blank.h), or 0 if there is none. Spare directories become blanks as long as
+/* Hands out a blank, if there is one. Spare directories become blanks as long as
  * somebody asks for them. */
-uint64_t retention_blank(struct retention *r);
+bool retention_blank(struct retention *r, struct blank *ret);
 /* What could not be removed, and why; NULL: nothing is left. */
 const char *retention_stays(const struct retention *r);
 

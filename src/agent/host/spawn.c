@@ -34,6 +34,7 @@ struct child {
     const struct spawn *spawn;
     const struct spawn_groups *groups;
     char *const *argv;
+    const sigset_t *ignored;
     char uid_map[32], gid_map[32];
     bool in_v2;       /* the child is in its group of version 2 from the beginning */
     const char *step; /* that failed; NULL: none */
@@ -81,20 +82,31 @@ static int volume_locks_set(void) {
     return fd < 0 || dup2(fd, PREPARER_FD_VOLUMES) < 0 ? -1 : fcntl(PREPARER_FD_VOLUMES, F_SETFD, 0);
 }
 
-/* Resets signals with raw system calls. ThreadSanitizer keeps the agent's handlers in memory that the child shares, and
- * its sigaction would overwrite them. */
-static void signals_reset(void) {
-    static const unsigned long by_default[8], ignored[8] = {1}; /* the kernel's own struct sigaction */
-    sigset_t orders; /* blocked, so that an early order stays pending and does not kill the shim */
+/* A process inherits the signals that it ignores, or ignores them as it starts. So one look is enough. */
+static const sigset_t *signals_ignored(void) {
+    static sigset_t ignored;
+    static bool known;
+    struct sigaction action;
+    for (int sig = 1; !known && sig < NSIG; sig++)
+        if (sigaction(sig, NULL, &action) == 0 && action.sa_handler == SIG_IGN) (void)sigaddset(&ignored, sig);
+    known = true;
+    return &ignored;
+}
+
+/* All signals stay blocked until the shim is ready for orders, and the exec resets the handlers. That leaves ignored
+ * signals, and pending ones: a service manager may have sent them before this process left the agent's group.
+ * The calls are raw, because ThreadSanitizer's would overwrite the agent's handlers in memory that the child shares. */
+static void signals_reset(const sigset_t *ignored) {
+    static const unsigned long by_default[8], ignore[8] = {1}; /* the kernel's own struct sigaction */
+    sigset_t pending = {0};
+    (void)syscall(SYS_rt_sigpending, &pending, NSIG / 8);
     for (int sig = 1; sig < NSIG; sig++) {
-        /* Drops pending signals: a service manager may have sent them before this process left the agent's group. */
-        (void)syscall(SYS_rt_sigaction, sig, ignored, NULL, NSIG / 8);
-        (void)syscall(SYS_rt_sigaction, sig, by_default, NULL, NSIG / 8);
+        bool waits = sigismember(&pending, sig) == 1;
+        bool of_libc = sig > SIGSYS && sig < SIGRTMIN; /* sigaction does not show these */
+        if (waits) (void)syscall(SYS_rt_sigaction, sig, ignore, NULL, NSIG / 8);
+        if (waits || of_libc || sigismember(ignored, sig) == 1)
+            (void)syscall(SYS_rt_sigaction, sig, by_default, NULL, NSIG / 8);
     }
-    (void)sigemptyset(&orders);
-    (void)sigaddset(&orders, SHIM_TERMINATE);
-    (void)sigaddset(&orders, SHIM_FORCE);
-    (void)syscall(SYS_rt_sigprocmask, SIG_SETMASK, &orders, NULL, NSIG / 8);
 }
 
 static int groups_enter(const struct spawn_groups *groups, bool in_v2) {
@@ -127,7 +139,7 @@ static const char *steps_take(const struct child *child) {
     if (chdir(s->directory) != 0) return "entering the directory of the launch";
     const char *failed = s->containment->namespaces ? spawn_mounts_make(s) : NULL;
     if (failed || s->program_fd < 0) return failed;
-    signals_reset();
+    signals_reset(child->ignored);
     (void)CRASH_POINT("shim", syscall(SYS_execveat, s->program_fd, "", child->argv, envp, AT_EMPTY_PATH));
     return "running the shim";
 }
@@ -184,8 +196,11 @@ static int spawn_run(const struct spawn *spawn, pid_t *ret_pid, int *ret_pid_fd,
                           (char *)(uintptr_t)spawn->directory, NULL};
     const struct spawn_groups none = {0};
     struct child child = {.spawn = spawn, .groups = spawn->groups ? spawn->groups : &none, .argv = argv};
-    (void)snprintf(child.uid_map, sizeof child.uid_map, "%u %u 1", (unsigned)geteuid(), (unsigned)geteuid());
-    (void)snprintf(child.gid_map, sizeof child.gid_map, "%u %u 1", (unsigned)getegid(), (unsigned)getegid());
+    if (spawn->program_fd >= 0) child.ignored = signals_ignored();
+    if (spawn->containment->user_namespace) {
+        (void)snprintf(child.uid_map, sizeof child.uid_map, "%u %u 1", (unsigned)geteuid(), (unsigned)geteuid());
+        (void)snprintf(child.gid_map, sizeof child.gid_map, "%u %u 1", (unsigned)getegid(), (unsigned)getegid());
+    }
     int rc = child_make(&child, ret_pid, ret_pid_fd, err);
     if (rc || (!child.step && spawn->program_fd >= 0)) return rc;
     (void)waitpid(*ret_pid, NULL, 0);

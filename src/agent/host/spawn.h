@@ -43,7 +43,7 @@ struct spawn {                             /* all borrowed; paths are absolute *
 };
 
 /* On success the shim's program runs, under *ret_pid for this process; *ret_pid_fd is its descriptor. On failure
- * nothing runs, and the error names the step. */
+ * nothing runs, and the error names the step. Only one thread may call it. */
 int spawn_shim(const struct spawn *spawn, pid_t *ret_pid, int *ret_pid_fd, struct err *err);
 
 /* Takes the same steps in a child that runs no program; `directory`, in `work`, stands for its sandbox. */

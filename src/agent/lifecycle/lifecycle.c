@@ -297,8 +297,9 @@ static void on_up(void *ctx, struct instance *task) {
     struct workload_outcome outcome = {0};
     CHECK(task->path);
     if (!container_dir_started(l->options.store->work_fd, task->path, &outcome.pid, &outcome.at_ms)) return;
-    outcome.pid = task->workload.batch ? 0 : runner_command_pid(task, outcome.pid); /* see announce */
-    if (task->ordered_us) latency_add(&l->stats.starts, clock_mono_us() - task->ordered_us);
+    outcome.pid = task->workload.batch ? 0 : runner_command_pid(task, outcome.pid);       /* see announce */
+    uint64_t up_us = task->workload.batch ? (outcome.at_ms + 1) * 1000 : clock_mono_us(); /* A brief one tells late. */
+    if (task->ordered_us && up_us >= task->ordered_us) latency_add(&l->stats.starts, up_us - task->ordered_us);
     host_watch_start_done(l->options.host);
     on_event(l, task, WORKLOAD_UP, &outcome);
 }

@@ -28,6 +28,7 @@ struct runner {
     struct tasks_scope *scope;
     int program_fd;  /* the shim's; our own binary where the host forbids programs in memory */
     int preparer_fd; /* 0 until a task needs it */
+    char network_mark[STRAY_NETWORK_MAX];
     uv_loop_t *loop;
     uv_timer_t up_timer;
     struct runner_callbacks callbacks;
@@ -136,6 +137,7 @@ int runner_open(uv_loop_t *loop, int work_fd, const char *work, const char *endp
     r->endpoint = endpoint;
     r->callbacks = *callbacks;
     r->ctx = ctx;
+    stray_network_print("self", r->network_mark);
     queue_init(&r->watches);
     (void)uv_timer_init(loop, &r->up_timer);
     r->up_timer.data = r;
@@ -224,9 +226,8 @@ static int shim_start(struct runner *r, const struct instance *task, int notice_
     if (rc) return rc;
     int fd = fcntl(notice_fd, F_DUPFD_CLOEXEC, SPAWN_FD_MIN);
     if (fd < 0) return err_sys(err, errno, "starting the shim");
-    char resolv_conf[sizeof sandbox], network_mark[STRAY_NETWORK_MAX];
+    char resolv_conf[sizeof sandbox];
     struct buf mark;
-    stray_network_print("self", network_mark);
     buf_init(&mark, 65536);
     bool marked = stray_mark_print(r->endpoint, &task->resources, &mark) == 0;
     const struct spawn spawn = {
@@ -236,7 +237,7 @@ static int shim_start(struct runner *r, const struct instance *task, int notice_
         .tmp = tmp,
         .resolv_conf = resolv_conf_find(r, task->attached ? NULL : task->network_of, resolv_conf, sizeof resolv_conf),
         .mark = marked ? (char *)mark.data : NULL,
-        .network_mark = network_mark,
+        .network_mark = r->network_mark,
         .program_fd = r->program_fd,
         .preparer_fd = task->prepared ? r->preparer_fd : 0,
         .volumes = volumes_task_claims(task),

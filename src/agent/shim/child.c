@@ -159,8 +159,7 @@ static void confine(const struct spec *spec, int status_fd) {
 
 /* `environ` is the command's. */
 static _Noreturn void command_run(const struct spec_command *command, int status_fd) {
-    for (int sig = 1; sig < NSIG; sig++)
-        (void)signal(sig, SIG_DFL);
+    (void)signal(SIGPIPE, SIG_DFL); /* The shim ignores no other, and has inherited none (spawn.c). */
     sigset_t none;
     (void)sigemptyset(&none);
     (void)sigprocmask(SIG_SETMASK, &none, NULL);

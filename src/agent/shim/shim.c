@@ -128,7 +128,7 @@ static int signals_open(void) {
     (void)sigaddset(&set, SHIM_INFO_CHECK);
     (void)sigaddset(&set, SIGINT);
     (void)sigaddset(&set, SIGHUP);
-    (void)sigprocmask(SIG_BLOCK, &set, NULL);
+    (void)sigprocmask(SIG_SETMASK, &set, NULL);
     return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 
@@ -320,7 +320,7 @@ static void board_open(struct shim *s) {
 
 /* After a preparation the marker is renewed, because health checks and time limits count from the command's start. */
 static void up_tell(struct shim *s) {
-    board_open(s);
+    if (!s->ended) board_open(s);
     if (spec.prepare && marker_make("started.tmp", s) == 0)
         (void)CRASH_POINT("started", rename("started.tmp", "started"));
     /* This is for an agent that comes later. A link takes no inode. */
@@ -339,7 +339,7 @@ static void status_take(struct shim *s) {
         text[n] = '\0';
         s->record.kind = EXIT_NOT_RUN;
         (void)snprintf(s->record.text, sizeof s->record.text, "%s", text);
-    } else if (!s->ended && !s->record.kind && !spec.runtime) {
+    } else if ((!s->ended || spec.brief) && !s->record.kind && !spec.runtime) {
         up_tell(s);
     }
     (void)close(s->status_fd);
@@ -462,12 +462,20 @@ static int wait_ms(const struct shim *s) {
     return sooner(looks, orphans_due(s) ? ORPHANS_PAUSE_MS : -1);
 }
 
+/* Returns for how long the shim need not hear that the command runs, or -1. A brief task that ends meanwhile is spared
+ * its socket, and wakes shim and agent only once. */
+static int unheard_ms(const struct shim *s) {
+    uint64_t passed = clock_mono_ms() - s->released_ms;
+    return spec.brief && !s->ended && passed < SPEC_BRIEF_MS ? (int)(SPEC_BRIEF_MS - passed) : -1;
+}
+
 static void child_wait(struct shim *s) {
     while (!s->ended || s->status_fd >= 0 || in_grace(s)) {
+        int unheard = unheard_ms(s);
         struct pollfd fds[3 + SWITCHBOARD_POLLS] = {{.fd = s->signal_fd, .events = POLLIN},
-                                                    {.fd = s->status_fd, .events = POLLIN},
+                                                    {.fd = unheard < 0 ? s->status_fd : -1, .events = POLLIN},
                                                     {.fd = s->oom_fd, .events = POLLIN}};
-        (void)poll(fds, 3 + switchboard_polls(&s->board, fds + 3), wait_ms(s));
+        (void)poll(fds, 3 + switchboard_polls(&s->board, fds + 3), sooner(unheard, wait_ms(s)));
         output_trim_look(&s->output, clock_mono_ms());
         memory_rank_look(&s->rank, &s->group, clock_mono_ms());
         if (s->status_fd >= 0 && fds[1].revents) status_take(s);

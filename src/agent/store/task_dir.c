@@ -45,7 +45,10 @@ int task_dir_create(int work_fd, const char *container, const char *task_id, con
         return err_sys(err, errno, "making %.100s", path);
     task_dir_sandbox(container, task_id, path);
     /* Closed to other users: all that keeps tasks apart where a host permits no namespaces. */
-    if (mkdirat(work_fd, path, 0750) != 0) return err_sys(err, errno, "making the sandbox");
+    bool made = mkdirat(work_fd, path, 0750) == 0;
+    if (!made && errno != EEXIST) return err_sys(err, errno, "making the sandbox");
+    const struct task_owner agent = {geteuid(), getegid()};
+    if (!made && !owner) owner = &agent; /* The last task of a blank may have given it away. */
     if (owner && fchownat(work_fd, path, owner->uid, owner->gid, AT_SYMLINK_NOFOLLOW) != 0)
         return err_sys(err, errno, "giving the sandbox to uid %u", (unsigned)owner->uid);
     return 0;
@@ -56,7 +59,7 @@ int task_dir_tmp_make(int work_fd, const char *container, const char *task_id, s
     task_dir_sandbox(container, task_id, sandbox);
     (void)snprintf(name, sizeof name, "%s/" TASK_TMP, sandbox);
     /* The mode is set by chmod, because the umask would reduce mkdir's. That is safe: the task has not run yet. */
-    if (mkdirat(work_fd, name, 0700) != 0 || fchmodat(work_fd, name, 01777, 0) != 0)
+    if (mkdirat(work_fd, name, 0700) == 0 ? fchmodat(work_fd, name, 01777, 0) != 0 : errno != EEXIST)
         return err_sys(err, errno, "making the task's /tmp");
     return 0;
 }
