@@ -92,6 +92,16 @@ def test_a_machine_is_emptied_taken_down_and_brought_back(site):
     assert re.findall(r"agent_(?:vacating|down|up)\b", events) == ["agent_vacating", "agent_down", "agent_up"]
 
 
+def test_a_vacating_machine_gets_no_task_of_a_batch(site):
+    site.must("maintenance", "add", "a3")
+    wait_until("a3 vacates", PATIENCE, lambda: "vacating" in site.must("agent", "ls"))
+    site.must("batch", "run", "-d", "--name", "late", "--constraint", "node.hostname==a3", "true")
+    wait_until("the cause", PATIENCE, lambda: "vacating for maintenance" in site.conclave("why", "late").stdout)
+    assert "batch-" not in site.agents[2].log.read_text()
+    site.must("maintenance", "cancel", "a3")
+    site.must("batch", "wait", "late")
+
+
 def test_a_machine_that_is_down_may_be_switched_off_without_an_alarm(site):
     agent = site.agents[1]
     site.must("maintenance", "add", "a2")

@@ -172,6 +172,7 @@ struct placement placement_judge(const struct state *state, const struct version
 struct placement placement_batch_beside(const struct state *state, const struct batch *batch,
                                         const struct agent *agent) {
     const char *missing = ability_missing(batch->parsed->spec, false, agent);
+    if (agent->vacating) return (struct placement){MISFIT_VACATING, NULL};
     if (!batch->policy.roams && agent_is_remote(state, agent)) return (struct placement){MISFIT_REMOTE, NULL};
     return (struct placement){missing ? MISFIT_TOO_OLD : MISFIT_NONE, missing};
 }

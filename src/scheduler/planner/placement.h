@@ -26,6 +26,7 @@ enum misfit {
     MISFIT_GROUP,       /* the other copies keep it away (groups.h); `what` is the rule. Only readers say this */
     MISFIT_SHUT_DOWN,   /* how readers explain MISFIT_UNREACHABLE and MISFIT_NOT_READY, if that is the cause */
     MISFIT_DOWN,        /* for maintenance */
+    MISFIT_VACATING,    /* its maintenance is near, which bars only batches */
     MISFIT_REMOTE,      /* it lies in another region than the masters, and the service asks for none */
     MISFIT_DRAINING,    /* how readers call MISFIT_DRAINED while tasks still run there */
     MISFIT_KEPT,        /* what is free is the room of other slots. Only readers say this and the next */
@@ -62,7 +63,7 @@ struct batch;
 /* As placement_judge, for one task of a batch. */
 struct placement placement_of_batch(const struct state *state, const struct batch *batch, const struct agent *agent,
                                     bool ready);
-/* The part of it that judges the agent's region and capabilities. It is the same for batches with equal traits. */
+/* The part of it that judges maintenance, region and capabilities. It is the same for batches with equal traits. */
 struct placement placement_batch_beside(const struct state *state, const struct batch *batch,
                                         const struct agent *agent);
 uint64_t placement_batch_traits(const struct batch *batch);

@@ -12,7 +12,6 @@
 #include "wire/resources_use.h"
 
 #define READY_COUNTED 256 /* places, where each has to be looked up in another batch */
-#define RANK_VACATING 2
 #define RANK_DOUBTED  4
 
 struct kind_key { /* without padding */
@@ -76,11 +75,10 @@ static uint64_t kind_rank(void *ctx, const struct agent *agent) {
     const struct batch_queue *q = kind->q;
     const struct entry *e = first_of(kind);
     const struct batch *batch = state_batch(q->view.state, e->number);
-    uint64_t rank = agent->vacating ? RANK_VACATING : 0;
     if (placement_batch_beside(q->view.state, batch, agent).misfit != MISFIT_NONE) return RANK_NEVER;
-    if (!kind->key.own) return rank;
+    if (!kind->key.own) return 0;
     enum standing standing = blame_standing(e, agent);
-    if (standing != STANDING_GOOD) rank |= RANK_DOUBTED;
+    uint64_t rank = standing == STANDING_GOOD ? 0 : RANK_DOUBTED;
     if (kind->key.gang) return rank;
     uint32_t most = standing == STANDING_ON_TRIAL ? 1 : batch->policy.max_per_machine;
     bool full = most && pool_batch_tasks(q->view.pool, e->number, agent->number) +

@@ -19,6 +19,7 @@ static const struct {
     [MISFIT_CONSTRAINT] = {"constraint", "does not meet ", "do not meet "},
     [MISFIT_TOO_SMALL] = {"too-small", "does not have enough ", "do not have enough "},
     [MISFIT_DRAINED] = {"drained", "is drained", "are drained"},
+    [MISFIT_VACATING] = {"maintenance", "is vacating for maintenance", "are vacating for maintenance"},
     [MISFIT_DRAINING] = {"drained", "is draining", "are draining"},
     [MISFIT_PER_MACHINE] = {"per-machine", "has as many copies as one machine may have",
                             "have as many copies as one machine may have"},
