@@ -180,3 +180,21 @@ def test_a_directory_that_is_used_again_has_nothing_of_the_task_before(world):
         (sandbox / name).touch()
     end = task_end(world.end(sandbox.parent.name))
     assert (end["exit_status"], end["output"]) == (1, b"stderr\nstdout\n")
+
+
+@pytest.mark.skipif(not os.access("/sys/fs/cgroup/memory", os.W_OK), reason="needs control groups of version 1")
+@pytest.mark.parametrize("world", [["--resources=cpus:8;mem:1024"]], indirect=True)
+def test_a_control_group_that_is_used_again_has_its_limit_and_no_past(world):
+    script = """cd /sys/fs/cgroup/memory$(sed -n 's/.*:memory://p' /proc/self/cgroup)
+        read peak <memory.max_usage_in_bytes; read limit <memory.limit_in_bytes
+        echo $(stat -c %i .) $peak $limit $(sed -n 's/^oom_kill //p' memory.oom_control) ${PWD%/*}
+        case $CONCLAVE_INDEX in 1?) size=48M;; 2[0-3]) size=200M;; *) exit 0;; esac
+        exec dd if=/dev/zero of=/dev/null bs=$size count=1"""
+    world.framework.must("TEARDOWN")
+    world.cluster.conclave("batch", "run", "--array=1-200", "--mem=64", "--cpus=1", script, status=1, timeout=300)
+    rows = [path.read_text().split() for path in world.agent.dir.glob("containers/*/*/tasks/*/sandbox/stdout")]
+    inodes, peaks, limits, kills, bases = map(set, zip(*rows, strict=True))
+    assert len(inodes) < len(rows) == 200
+    assert max(map(int, peaks)) < 40 << 20 and (limits, kills) == ({str(64 << 20)}, {"0"})
+    base = pathlib.Path(*bases)
+    wait_until("the end of the spares", WAIT_S, lambda: not any(path.is_dir() for path in base.iterdir()))

@@ -17,12 +17,14 @@
 #include <unistd.h>
 
 #include "agent/common/cgroup_base.h"
+#include "agent/common/cgroup_spares.h"
 #include "base/text_file.h"
 
 #define REMOVE_ROUNDS    500
 #define OOM_ROUNDS       250
 #define ROUND_PAUSE_MS   2
-#define DIRECTORIES_OPEN 8          /* while groups of the task's own are removed */
+#define DIRECTORIES_OPEN 8 /* while groups of the task's own are removed */
+#define SPARE_BYTES_MAX  (1u << 20)
 #define LIMIT_NEAR_BYTES (1u << 20) /* A group is out of memory with less than one allocation to go. */
 
 const char *const cgroup_controller_names[CGROUP_CONTROLLERS] = {"memory", "cpu", "pids"};
@@ -290,11 +292,30 @@ void cgroup_dir_remove(const char *dir) {
     }
 }
 
+static void part_close(struct cgroup_part *part) {
+    if (part->fd != AT_FDCWD) (void)close(part->fd);
+    part->fd = AT_FDCWD;
+}
+
 static void group_remove(struct cgroup *c) {
     for (size_t i = 0; i < c->n; i++) {
-        if (c->part[i].fd != AT_FDCWD) (void)close(c->part[i].fd);
-        c->part[i].fd = AT_FDCWD;
+        part_close(&c->part[i]);
         cgroup_dir_remove(c->part[i].dir);
+    }
+}
+
+/* The task must have made no group below it. Cached pages that it has left would count for the next task's peak. */
+static bool is_as_new(const struct cgroup *c, const struct cgroup_part *dir) {
+    struct stat st;
+    if (fstat(dir->fd, &st) != 0 || st.st_nlink != 2) return false;
+    return dir != part_dir(c, CGROUP_MEMORY) || file_read_u64(dir, "memory.usage_in_bytes") <= SPARE_BYTES_MAX;
+}
+
+void cgroup_retire(struct cgroup *c, const struct spec *spec) {
+    for (size_t i = 0; i < c->n; i++) {
+        struct cgroup_part *part = &c->part[i];
+        if (!spec->spare || !is_as_new(c, part) || !cgroup_spare_give(part->dir, spec)) cgroup_dir_remove(part->dir);
+        part_close(part);
     }
 }
 
@@ -305,7 +326,7 @@ void cgroup_leave(const struct cgroup *c) {
         char *slash = strrchr(base, '/');
         if (!slash) continue;
         *slash = '\0';
-        cgroup_base_remove(base);
+        if (!cgroup_base_remove(base)) return; /* Whoever holds it sees to the others too. */
     }
 }
 
@@ -414,20 +435,29 @@ static void controllers_restore(const struct cgroup *c) {
     }
 }
 
+static void peaks_reset(const struct cgroup_part *dir) {
+    (void)file_write(dir, "memory.max_usage_in_bytes", "0");
+    (void)file_write(dir, "memory.memsw.max_usage_in_bytes", "0");
+}
+
 int cgroup_open(struct cgroup *c, const struct spec *spec, struct err *err) {
+    bool limited = true; /* Spares have their limits. */
     parts_take(c, spec);
     for (size_t i = 0; i < c->n; i++) {
         const char *dir = c->part[i].dir;
-        bool made = dir_make(dir) || (errno == ENOENT && parent_make(dir) && dir_make(dir));
+        bool taken = cgroup_spare_take(dir, spec);
+        bool made = taken || dir_make(dir) || (errno == ENOENT && parent_make(dir) && dir_make(dir));
         int fd = made ? open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC) : -1;
         if (fd >= 0) c->part[i].fd = fd;
+        if (taken && &c->part[i] == part_dir(c, CGROUP_MEMORY)) peaks_reset(&c->part[i]);
+        limited &= taken;
         if (made) continue;
         int sys = errno;
         (void)err_sys(err, sys, "making the control group %.150s", dir);
         return -sys;
     }
     c->all_ran_out = all_ran_out(c);
-    if (c->version == 1) return v1_limit(c, spec, err);
+    if (c->version == 1) return limited ? 0 : v1_limit(c, spec, err);
     int rc = v2_limit(c, spec, err);
     if (rc != -ENOENT) return rc;
     controllers_restore(c);

@@ -120,6 +120,10 @@ void cgroup_memory_members(const struct cgroup *c, void (*each)(pid_t pid, void 
 /* Returns whether a limit of processes has refused the task a fork. */
 bool cgroup_forks_refused(const struct cgroup *c);
 
+/* Removes the task's groups, or keeps them as spares (cgroup_spares.h). The task must have met none of its limits,
+ * because those counters cannot be reset. */
+void cgroup_retire(struct cgroup *c, const struct spec *spec);
+
 /* Removes the parent group if it is unused (cgroup_base.h). The shim calls it after removing the task's group. */
 void cgroup_leave(const struct cgroup *c);
 

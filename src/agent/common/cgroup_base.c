@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "agent/common/cgroup.h"
+#include "agent/common/cgroup_spares.h"
 
 #define HOLD_TRIES    50 /* while a shim looks whether it shall remove the group */
 #define HOLD_PAUSE_MS 2
@@ -39,11 +40,13 @@ int cgroup_base_hold(const char *dir) {
     return errno = EBUSY, -1;
 }
 
-void cgroup_base_remove(const char *dir) {
+bool cgroup_base_remove(const char *dir) {
     int fd = dir_lock(dir, LOCK_EX);
-    if (fd < 0) return;
+    if (fd < 0) return errno != EWOULDBLOCK;
+    cgroup_spares_remove(dir);
     (void)rmdir(dir); /* refused by the kernel while another is in it */
     (void)close(fd);
+    return true;
 }
 
 void cgroup_base_clear(const char *dir) {

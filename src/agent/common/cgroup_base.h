@@ -5,10 +5,12 @@
 #ifndef CONCLAVE_AGENT_COMMON_CGROUP_BASE_H
 #define CONCLAVE_AGENT_COMMON_CGROUP_BASE_H
 
+#include <stdbool.h>
+
 /* Makes the group and holds it. Returns the lock's descriptor; -1 with errno if it cannot be had. */
 int cgroup_base_hold(const char *dir);
-/* Removes the group if no agent holds it and no task is in it. */
-void cgroup_base_remove(const char *dir);
+/* Removes the group if no agent holds it and no task is in it. Returns false if somebody holds it. */
+bool cgroup_base_remove(const char *dir);
 /* Does the same, and also removes the groups that killed shims left. It cleans up after an agent that is gone. */
 void cgroup_base_clear(const char *dir);
 

@@ -83,6 +83,7 @@ int spec_encode(const struct spec *s, struct buf *ret, struct err *err) {
     put_u64(ret, "cgroup-version", s->cgroup_version);
     for (size_t i = 0; i < s->cgroup_n; i++)
         put(ret, "cgroup", s->cgroups[i]);
+    if (s->spare) put_u64(ret, "spare", s->spare);
     put_u64(ret, "memory", s->mem_bytes);
     put_u64(ret, "cpu", s->cpu_shares);
     put_u64(ret, "pids", s->pids);
@@ -126,6 +127,7 @@ static int number_take(struct spec *s, const char *key, const char *value) {
     if (strcmp(key, "memory") == 0) return s->mem_bytes = v, 0;
     if (strcmp(key, "cpu") == 0) return s->cpu_shares = v, 0;
     if (strcmp(key, "brief") == 0) return s->brief = v != 0, 0;
+    if (strcmp(key, "spare") == 0) return s->spare = (unsigned)v, 0;
     if (strcmp(key, "pids") == 0) return s->pids = v, 0;
     if (strcmp(key, "output") == 0) return s->output_bytes = v, 0;
     if (strcmp(key, "check-timeout") == 0) return s->check_timeout_ms = v, 0;

@@ -71,6 +71,7 @@ struct spec { /* strings are borrowed from the decoded buffer, or from the calle
     unsigned cgroup_version;               /* 0: none, 1, 2 */
     const char *cgroups[SPEC_CGROUPS_MAX]; /* "controller:directory" for each; on v2 ":directory" comes first */
     size_t cgroup_n;
+    unsigned spare;        /* cgroup_spares.h; 0: the groups are new, and are removed */
     uint64_t mem_bytes;    /* 0: no limit */
     uint64_t cpu_shares;   /* 1024 a cpu; 0: leave */
     uint64_t cpu_milli;    /* the quota; 0: none */
@@ -83,7 +84,7 @@ struct spec { /* strings are borrowed from the decoded buffer, or from the calle
     int oom_adjustment;     /* not stored: the shim works it out for the processes that it starts */
 };
 
-#define SPEC_BRIEF_MS   250
+#define SPEC_BRIEF_MS   900
 #define SPEC_RESERVED   "reserved-mb"
 #define SPEC_STOP_SCOPE "stop-scope-turned"
 #define SPEC_UNSTARTED  "unstarted" /* an empty file that becomes the start marker, if it is there */

@@ -205,6 +205,7 @@ static int directory_make(struct preparation *p, const struct launch *launch) {
     buf_init(&order, ORDER_BYTES_MAX);
     int rc = order_make(p, launch, &order, &err);
     p->spec.brief = is_brief(p);
+    if (p->spec.brief && p->spec.cgroup_version == 1) p->spec.spare = cgroup_spares_deal(p->on->spares);
     if (rc == 0) rc = spec_encode(&p->spec, &spec, &err);
     int code = rc ? ERR_INVALID : ERR_IO; /* what fails from here on is no fault of the task */
     if (rc == 0) rc = directory_get(p, launch, &err);

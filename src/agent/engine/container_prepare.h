@@ -5,6 +5,7 @@
 #define CONCLAVE_AGENT_ENGINE_CONTAINER_PREPARE_H
 
 #include "agent/common/cgroup.h"
+#include "agent/common/cgroup_spares.h"
 #include "agent/engine/retention.h"
 #include "agent/host/container_host.h"
 #include "agent/task/launch.h"
@@ -17,10 +18,11 @@ struct prepare_host { /* borrowed */
     const struct container_options *options;
     const struct containment *containment;
     const struct cgroup_host *groups; /* where the groups of containers are made */
-    const char *endpoint;             /* HOST:PORT for the tasks' environment */
-    const char *executor_sandbox;     /* relative to the work directory; NULL: the task has no executor */
-    uint64_t cards;                   /* the cards that were chosen for it (task/gpus.h) */
-    bool role_pulls;                  /* the image is pulled with credentials of the role */
+    struct cgroup_spares *spares;
+    const char *endpoint;         /* HOST:PORT for the tasks' environment */
+    const char *executor_sandbox; /* relative to the work directory; NULL: the task has no executor */
+    uint64_t cards;               /* the cards that were chosen for it (task/gpus.h) */
+    bool role_pulls;              /* the image is pulled with credentials of the role */
 };
 
 /* Makes the directory `path` (container_dir_path). On failure there is none, and *refusal is the outcome of a

@@ -35,6 +35,7 @@ struct engine {
     struct lifecycle *lifecycle;
     struct executors *executors;
     struct held_parcel parcel;
+    struct cgroup_spares spares;
     struct engine_stats stats;
     uv_check_t turn_check;
     uv_timer_t second_timer, gather_timer;
@@ -93,6 +94,7 @@ static void on_second(uv_timer_t *timer) {
     struct engine *e = timer->data;
     if (executors_exist(e->executors)) e->flush_wanted = true;
     reporter_tick(e->reporter);
+    cgroup_spares_tick(&e->spares, &e->options.scope->groups);
     lifecycle_tick(e->lifecycle, host_watch_tick(e->host));
     retention_sweep(e->retention, host_watch_room(e->host));
 }
@@ -157,6 +159,7 @@ static void forget(struct engine *e, struct instance *task) {
     if (journal_settle(e->store->journal, &task->key, last->state, last->uuid) != 0)
         log_event(LOG_WARN, "journal_full", "task=%s", task->key.task_id);
     e->flush_wanted = true;
+    if (task->workload.batch) cgroup_spares_stir(&e->spares);
     bool spare = task->workload.batch && last->state == TASK_FINISHED;
     if (task->path) retention_keep(e->retention, &task->key, task->path, clock_wall_ms(), spare);
     task_table_remove(e->tasks, task);
@@ -255,6 +258,7 @@ static int container_launch(struct engine *e, const struct launch *launch, struc
     char sandbox[TASK_PATH_MAX];
     struct prepare_host host = {.store = e->store,
                                 .retention = e->retention,
+                                .spares = &e->spares,
                                 .executor_sandbox = executors_sandbox(e->executors, &launch->tasks[0], sandbox),
                                 .options = e->options.containers,
                                 .containment = e->options.containment,

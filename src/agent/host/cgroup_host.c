@@ -11,6 +11,7 @@
 
 #include "agent/common/cgroup.h"
 #include "agent/common/cgroup_base.h"
+#include "agent/common/cgroup_spares.h"
 #include "base/text_file.h"
 
 #define PIDS_MAX 32768ull /* of one task, however many the host can number */
@@ -190,7 +191,9 @@ void cgroup_host_release(struct cgroup_host *h) {
 }
 
 void cgroup_host_leave(struct cgroup_host *h) {
-    for (size_t i = 0; i < h->n; i++)
+    for (size_t i = 0; i < h->n; i++) {
+        cgroup_spares_remove(h->base[i].dir);
         (void)rmdir(h->base[i].dir); /* refused by the kernel while it has children */
+    }
     cgroup_host_release(h);
 }

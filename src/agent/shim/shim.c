@@ -494,6 +494,7 @@ static void rest_end(const struct shim *s) {
         descendants_end();
         return;
     }
+    if (waitpid(-1, NULL, WNOHANG) < 0) return; /* None is left, and kill(-1) would visit all of the host. */
     task_signal(s, SIGKILL);
     while ((pid = waitpid(-1, NULL, 0)) > 0 || (pid < 0 && errno == EINTR)) {
     }
@@ -587,7 +588,8 @@ int shim_main(int argc, char **argv) {
     switchboard_drain(&s.board, 0);
     output_trim_look(&s.output, UINT64_MAX); /* what it wrote last */
     end_note(&s);
-    s.group.ops->remove(&s.group);
+    if (!s.init || s.record.oom || *s.record.text) spec.spare = 0; /* The text names any limit that the task has met. */
+    cgroup_retire(&s.group, &spec);
     cgroup_leave(&s.group);
     return record_write(&s);
 }

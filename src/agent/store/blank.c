@@ -53,7 +53,7 @@ static const char *name_next(DIR *dir) {
 static bool entry_empty(int dir_fd, const char *name) {
     for (size_t i = 0; i < FILES; i++) {
         if (strcmp(name, files[i].name) != 0) continue;
-        if (strcmp(name, "lock") == 0) return true; /* Nobody writes to it. */
+        if (!strcmp(name, "lock") || !strcmp(name, "exit")) return true; /* One is empty, the other is overwritten. */
         int fd = CRASH_POINT("blank", openat(dir_fd, name, O_WRONLY | O_TRUNC | O_NOFOLLOW | O_CLOEXEC));
         return fd >= 0 && close(fd) == 0;
     }
