@@ -110,6 +110,10 @@ int net_pace(struct net *net, struct err *err) {
     return rc ? err_set(err, rc == UV_ENOMEM ? ERR_NOMEM : ERR_IO, "making an epoll set: %s", uv_strerror(rc)) : 0;
 }
 
+bool net_input_waits(const struct net *net) {
+    return net->read_set && read_set_behind(net->read_set);
+}
+
 struct read_set *net_read_set(const struct net *net) {
     return net->read_set;
 }

@@ -22,6 +22,8 @@
 /* From now on the connections of HTTP servers are paced, and those of link servers with the option `paced`. Call it
  * before any server is opened. ERR_IO, ERR_NOMEM. */
 int net_pace(struct net *net, struct err *err);
+/* Whether the last turn had no time for the input of some paced connections. */
+bool net_input_waits(const struct net *net);
 
 struct link;
 /* Whether bytes have arrived for an open link that were not read yet: then it is this process that is silent. */

@@ -11,12 +11,14 @@
 #include "base/clock.h"
 
 #define EVENTS_MAX 64
+#define BEHIND_US  1000000 /* without a further turn, after which nothing can have been left */
 
 struct read_set {
     uv_poll_t poll; /* of `fd` */
     int fd;
     void (*ready)(void *member);
     unsigned turn_us;
+    uint64_t cut_us; /* when the last turn ran out of time; 0: it has read all */
     /* What the kernel has named, from `next` on. It has put them behind all others, so they are kept for the next turn
      * if this one ends first. A member that has left is NULL. */
     struct epoll_event events[EVENTS_MAX];
@@ -28,6 +30,7 @@ static void on_ready(uv_poll_t *poll, int status, int events) {
     uint64_t until_us = clock_mono_us() + set->turn_us;
     bool more = true; /* the kernel may know of others */
     (void)status, (void)events;
+    set->cut_us = 0;
     do {
         if (set->next == set->count) {
             if (!more) return;
@@ -40,6 +43,11 @@ static void on_ready(uv_poll_t *poll, int status, int events) {
         void *member = set->events[set->next++].data.ptr;
         if (member) set->ready(member);
     } while (clock_mono_us() < until_us);
+    if (more || set->next < set->count) set->cut_us = until_us;
+}
+
+bool read_set_behind(const struct read_set *set) {
+    return set->cut_us && clock_mono_us() < set->cut_us + BEHIND_US;
 }
 
 int read_set_open(uv_loop_t *loop, void (*ready)(void *member), struct read_set **ret) {

@@ -3,6 +3,7 @@
 #ifndef CONCLAVE_NET_READ_SET_H
 #define CONCLAVE_NET_READ_SET_H
 
+#include <stdbool.h>
 #include <uv.h>
 
 struct read_set; /* opaque */
@@ -14,6 +15,8 @@ void read_set_close(struct read_set *set);
 
 /* Sets how long each turn reads from now on. It reads once at least. */
 void read_set_time(struct read_set *set, unsigned turn_us);
+/* Whether the last turn has ended before it had read all members with input. */
+bool read_set_behind(const struct read_set *set);
 
 /* Returns 0 or an error of uv. */
 int read_set_add(struct read_set *set, int fd, void *member);

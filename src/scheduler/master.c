@@ -405,6 +405,7 @@ void master_tick(struct master *m, uint64_t now_ms) {
     master_check_exposure(m);
     if (m->stopping) master_stop_step(m, now_ms);
     planning_tick(p->planning, now_ms);
+    pool_input_waits(m->pool, net_input_waits(p->net));
     offers_tick(p->offers, now_ms);
     if (!m->lead.current) return;
     sessions_tick(p->sessions, now_ms);

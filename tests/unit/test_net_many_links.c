@@ -134,12 +134,17 @@ static void a_crowd_is_served_in_parts_and_holds_up_no_other_link(void **state) 
         say(&rig.dialled[i], 1);
     (void)reach(&rig.accepted[LINKS].frames, 1);
     assert_true(rig.frames < LINKS / 2);
+    (void)reach(&rig.accepted[0].frames, 1);
+    assert_true(net_input_waits(rig.t.net));
     assert_true(link_input_waits(rig.accepted[LINKS - 1].link));
     assert_false(link_input_waits(rig.accepted[LINKS].link));
     link_close(rig.accepted[LINKS - 1].link); /* while it waits for its turn */
     assert_in_range(reach(&rig.frames, LINKS), 1, NET_PACE_READ_US / WORK_US);
     for (size_t i = 0; i < LINKS - 1; i++)
         assert_int_equal(rig.accepted[i].frames, 1);
+    say(&rig.dialled[0], 1);
+    (void)reach(&rig.frames, LINKS + 1);
+    assert_false(net_input_waits(rig.t.net));
 }
 
 /* Opens three channels to the paced server. They are dialled[0..2], and accepted[1..3] behind their carrier. */

@@ -70,6 +70,24 @@ static void an_offer_that_nobody_answers_goes_to_the_next_framework(void **state
     goes_to_the_next_framework(false, 3 * SECOND);
 }
 
+static void a_leader_that_is_behind_with_reading_waits_the_full_time(void **state) {
+    struct rig l;
+    (void)state;
+    begin(&l);
+    uint32_t first = subscribed(&l), next = subscribed(&l);
+    world_agent(&l.w, 1);
+    pool_input_waits(l.pool, true);
+    pass(&l, 29 * SECOND);
+    assert_int_equal(l.unanswered, 0);
+    pass(&l, 2 * SECOND);
+    assert_non_null(offer_held(&l, next));
+    pool_answered(l.pool, first);
+    pool_input_waits(l.pool, false);
+    pass(&l, 4 * SECOND);
+    assert_non_null(offer_held(&l, first));
+    rig_close(&l);
+}
+
 static void it_is_taken_back_only_if_somebody_else_could_use_it(void **state) {
     struct rig l;
     (void)state;
@@ -555,6 +573,7 @@ int main(void) {
         cmocka_unit_test(every_framework_can_refuse_every_agent_and_the_sated_share_one_rate),
         cmocka_unit_test(a_refusal_ends_on_time_with_revive_or_when_more_is_free),
         cmocka_unit_test(an_offer_that_nobody_answers_goes_to_the_next_framework),
+        cmocka_unit_test(a_leader_that_is_behind_with_reading_waits_the_full_time),
         cmocka_unit_test(it_is_taken_back_only_if_somebody_else_could_use_it),
         cmocka_unit_test(with_a_timeout_of_0_no_offer_is_taken_back),
         cmocka_unit_test(an_offer_whose_accept_is_in_the_log_is_not_taken_back),

@@ -87,6 +87,8 @@ void pool_state_replaced(struct pool *pool);
 void pool_term_ended(struct pool *pool);
 /* Sets the monotonic time of the calls that follow. It never goes back. */
 void pool_time(struct pool *pool, uint64_t now_ms);
+/* Says whether the leader is behind with reading, so that answers to offers may have come without its knowing. */
+void pool_input_waits(struct pool *pool, bool waits);
 /* Whether pool_run has something to do. */
 bool pool_busy(const struct pool *pool);
 /* Does one piece of work, a millisecond or two. New offers have the numbers from pool_next_offer on. */

@@ -373,6 +373,7 @@ struct pool {
     struct queue void_loans;    /* struct loan.of_bidder: their framework is gone */
     uint64_t next_offer;
     uint64_t look_ms, look_next; /* unanswered.c */
+    bool input_waits;            /* likewise */
 
     struct ledger ledger;
     uint64_t quota_changes; /* of the state, when the ledger was made */

@@ -3,7 +3,8 @@
  * from then on.
  *
  * A framework that has answered nothing since it subscribed has a tenth of that time, and the agent goes next to one
- * that answers. Else silent frameworks that subscribe again and again could hold every agent. */
+ * that answers. Else silent frameworks that subscribe again and again could hold every agent. But a leader that
+ * is behind with reading cannot tell who is silent, and gives all the full time. */
 #include "scheduler/pool/private.h"
 
 #define LOOK_GAP_MS 1000 /* between two looks; a look that is cut short goes on where it ended */
@@ -15,6 +16,10 @@ static uint64_t least(uint64_t a, uint64_t b) {
     return a < b ? a : b;
 }
 
+void pool_input_waits(struct pool *pool, bool waits) {
+    pool->input_waits = waits;
+}
+
 bool unanswered_due(const struct pool *pool) {
     return pool->loans.count > 0 && pool->now_ms >= pool->look_ms && state_config(pool->view.state)->offer_timeout_ms;
 }
@@ -24,6 +29,7 @@ void unanswered_take_back(struct pool *pool) {
     uint64_t timeout_ms = state_config(pool->view.state)->offer_timeout_ms;
     uint64_t lapsed_ms = least(timeout_ms, OFFER_LAPSED_MS), first_ms = least(timeout_ms, OFFER_FIRST_LEAST_MS);
     if (first_ms < timeout_ms / 10) first_ms = timeout_ms / 10;
+    if (pool->input_waits) first_ms = lapsed_ms = timeout_ms;
     pool->look_ms = pool->now_ms + LOOK_GAP_MS;
     for (struct offer *offer; (offer = pool_offer_from(pool, pool->look_next)); pool->work -= WORK_LOOK) {
         struct loan *loan = loan_of(offer);

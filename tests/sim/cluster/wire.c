@@ -41,6 +41,11 @@ int net_pace(struct net *net, struct err *err) {
     return 0;
 }
 
+bool net_input_waits(const struct net *net) {
+    (void)net;
+    return false;
+}
+
 void net_flush(struct net *net) {
     (void)net; /* what is sent is on its way at once */
 }
