@@ -466,8 +466,8 @@ static void a_silent_agent_loses_its_link_four_seconds_after_a_ping(void **state
         assert_int_equal(b->links[i].closed, &b->links[i] == silent);
 }
 
-static void a_launch_brings_the_next_ping_forward(void **state) {
-    struct bed *b = *state;
+/* Returns how many of 30 agents are pinged soon after a launch. Only half of them are due by their moments. */
+static unsigned pinged_after_a_launch(struct bed *b, bool unread) {
     uint32_t framework = world_framework(&b->w, 0, 0);
     unsigned early = 0;
     all_welcome(b);
@@ -475,13 +475,22 @@ static void a_launch_brings_the_next_ping_forward(void **state) {
         struct task task = *world_task(&b->w, framework, world_agent(&b->w, (uint8_t)agent), "t");
         task.agent = agent; /* one with a link: those have no resources */
         agents_send_launch(b->agents, &task);
+        b->links[agent - 1].unread = unread;
         framework = world_framework(&b->w, 0, 0);
     }
     b->now_ms = clock_mono_ms() + AGENTS_PING_MS;
     (void)pass(b, 10 * TICK_MS, NULL);
     for (size_t i = 0; i < 30; i++)
         early += b->links[i].sent[CONCLAVE__LINK__FRAME_TYPE__LAUNCH] && b->links[i].answered;
-    assert_int_equal(early, 30); /* only half of them are due by their moments */
+    return early;
+}
+
+static void a_launch_brings_the_next_ping_forward(void **state) {
+    assert_int_equal(pinged_after_a_launch(*state, false), 30);
+}
+
+static void an_agent_whose_answer_is_only_unread_is_not_pinged_early(void **state) {
+    assert_in_range(pinged_after_a_launch(*state, true), 1, 29);
 }
 
 static void a_leader_that_is_behind_takes_nobody_for_silent(void **state) {
@@ -560,6 +569,7 @@ int main(void) {
         TEST(only_agents_that_agree_are_pinged_more_slowly_than_they_were_told),
         TEST(a_silent_agent_loses_its_link_four_seconds_after_a_ping),
         TEST(a_launch_brings_the_next_ping_forward),
+        TEST(an_agent_whose_answer_is_only_unread_is_not_pinged_early),
         TEST(a_leader_that_is_behind_takes_nobody_for_silent),
         TEST(a_leader_holds_its_own_pause_against_nobody),
         TEST(a_large_cluster_is_counted_by_the_ticks),

@@ -48,7 +48,7 @@ static uint64_t moment_after(const struct agent_link *l, uint32_t every_ms, uint
 }
 
 /* Looks are counted, and not the time, because the leader itself may have stood still. Nor may an overloaded leader
- * close links whose answers it has only not read: their Hellos would add to its load. */
+ * close links whose answers it has only not read: their Hellos would add to its load. So would early pings. */
 static void look(struct agents *a, struct agent_link *l, uint64_t now_ms) {
     struct link_pings *p = &l->pings;
     if (p->unanswered && p->strikes < STRIKES_MAX) p->strikes++;
@@ -56,7 +56,7 @@ static void look(struct agents *a, struct agent_link *l, uint64_t now_ms) {
         link_close(l->link);
         return;
     }
-    bool due = now_ms >= p->next_ms, asks = due || (p->expects && !p->unanswered);
+    bool due = now_ms >= p->next_ms, asks = due || (p->expects && !p->unanswered && !link_input_waits(l->link));
     if (due) p->next_ms = moment_after(l, interval_ms(a, l), now_ms);
     if (asks) agents_link_due(a, l, DUE_PING);
     look_at(a, l, asks || p->unanswered ? now_ms + AGENTS_PING_MS : p->next_ms);
