@@ -81,7 +81,6 @@ static void use_follow(struct pool *pool, const struct task *task, bool launched
     struct services_leaf *services = bidder ? NULL : services_get(pool, task->framework);
     struct machine *m = machine_get(pool, task->agent);
     tree_touch(pool, task_role(task), bidder ? &bidder->node : services ? &services->node : NULL);
-    accounts_follow(pool, task_role(task));
     if (bidder && launched) bidder_launched(pool, bidder, task);
     if (!m || !m->linked) return;
     if (launched) {
@@ -103,7 +102,8 @@ static void agent_follow(struct pool *pool, const struct agent *agent) {
         accounts_follow(pool, task_role(task));
 }
 
-static void effect_follow(struct pool *pool, const struct effect *e) {
+/* `*followed` is the role whose accounts were last derived. The tasks of a command mostly have the same. */
+static void effect_follow(struct pool *pool, const struct effect *e, uint32_t *followed) {
     if (e->type == EFFECT_AGENT_CHANGED) { /* what may be offered of it is another amount now, or nothing */
         struct machine *m = machine_make(pool, e->agent);
         book_rescind_machine(pool, m);
@@ -113,7 +113,11 @@ static void effect_follow(struct pool *pool, const struct effect *e) {
         machine_wake(pool, machine_make(pool, e->agent));
     } else if (e->type == EFFECT_LAUNCH || e->type == EFFECT_RESOURCES_FREED) {
         const struct task *task = state_task(pool->view.state, e->task);
-        if (task) use_follow(pool, task, e->type == EFFECT_LAUNCH);
+        if (!task) return;
+        uint32_t role = task_role(task);
+        if (role != *followed) accounts_follow(pool, role);
+        *followed = role;
+        use_follow(pool, task, e->type == EFFECT_LAUNCH);
     }
 }
 
@@ -164,8 +168,9 @@ void pool_follow(struct pool *pool, const struct effects *effects) {
     }
     for (uint32_t role = 0; (role = state_restocked_next(pool->view.state, role));)
         accounts_follow(pool, role);
+    uint32_t followed = 0;
     for (size_t i = 0; i < effects->count; i++)
-        effect_follow(pool, &effects->items[i]);
+        effect_follow(pool, &effects->items[i], &followed);
 }
 
 /* ---- time ---- */
