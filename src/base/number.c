@@ -33,3 +33,12 @@ bool duration_parse(const char *text, uint64_t *ret_ms) {
     }
     return false;
 }
+
+size_t number_print(uint64_t number, char *ret) {
+    size_t count = 1;
+    for (uint64_t rest = number; rest >= 10; rest /= 10)
+        count++;
+    for (size_t at = count; at-- > 0; number /= 10)
+        ret[at] = (char)('0' + number % 10);
+    return count;
+}

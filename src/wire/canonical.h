@@ -136,6 +136,11 @@ static inline size_t canonical_varint_size(uint64_t value) {
     return n;
 }
 
+/* Of a field of `len` bytes, with its length and a key of one byte. */
+static inline size_t canonical_field_size(size_t len) {
+    return 1 + canonical_varint_size(len) + len;
+}
+
 static inline uint8_t *canonical_put_varint(uint8_t *p, uint64_t value) {
     for (; value >= 0x80; value >>= 7)
         *p++ = (uint8_t)(value | 0x80);

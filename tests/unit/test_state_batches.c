@@ -8,6 +8,8 @@
 
 #include "base/rng.h"
 #include "batch_random.h"
+#include "mesos/v1/mesos.pb-c.h"
+#include "scheduler/agents/batch_task.h"
 #include "scheduler/state/command.h"
 #include "state_world.h"
 #include "wire/json.h"
@@ -120,6 +122,57 @@ static uint64_t state_bytes(void) {
     struct state_counts counts;
     state_counts(w.state, &counts);
     return counts.bytes;
+}
+
+/* ---- what an agent is sent ---- */
+
+/* The task has this variable once, and the same bytes as from a mould that has served no other. */
+static void is_sent_with(struct batch_mould *used, const struct batch *b, uint32_t place, const char *name,
+                         const char *value) {
+    const struct task *task = batch_task_at(w.state, b, place);
+    struct batch_mould *fresh = batch_mould_new();
+    const struct bytes made = batch_task_info(used, w.state, task), alone = batch_task_info(fresh, w.state, task);
+    assert_int_equal(made.len, alone.len);
+    assert_memory_equal(made.data, alone.data, made.len);
+    Mesos__V1__TaskInfo *info = mesos__v1__task_info__unpack(NULL, made.len, made.data);
+    assert_non_null(info);
+    assert_int_equal(mesos__v1__task_info__get_packed_size(info), made.len);
+    assert_string_equal(info->task_id->value, task->id);
+    assert_string_equal(info->agent_id->value, state_agent(w.state, task->agent)->id);
+    assert_string_equal(info->command->value, "true");
+    assert_non_null(info->kill_policy);
+    unsigned found = 0;
+    for (size_t i = 0; i < info->command->environment->n_variables; i++) {
+        if (strcmp(info->command->environment->variables[i]->name, name) != 0) continue;
+        assert_string_equal(info->command->environment->variables[i]->value, value);
+        found++;
+    }
+    assert_int_equal(found, 1);
+    mesos__v1__task_info__free_unpacked(info, NULL);
+    batch_mould_free(fresh);
+}
+
+static void a_task_gets_nothing_of_the_one_sent_before(void **unused) {
+    (void)unused;
+    struct batch_mould *mould = batch_mould_new();
+    const struct batch *array = put("'spec':{'command':'true','resources':'cpus:0.001;mem:1','environment':"
+                                    "[{'key':'CONCLAVE_INDEX','value':'x'}]},'array':[{'first':9,'last':10}]");
+    const struct batch *lines = put(SPEC ",'lines':2"), *gang = put(GANG);
+    const struct batch *ports = put("'spec':{'command':'true','resources':'cpus:0.001;mem:1','port_names':['p']},"
+                                    "'array':[{'first':1,'last':2}]");
+    assert_int_equal(input(lines, 0, "a b\n\n"), OUTCOME_OK);
+    assert_true(start(array, 0) && start(array, 1) && start(lines, 0) && start(lines, 1));
+    assert_true(launch(gang, (struct make_start[]){{0, 1, 1, 31001}, {1, 1, 2, 31001}, {2, 1, 2, 31002}}, 3));
+    assert_true(launch(ports, (struct make_start[]){{0, 1, 1, 31003}, {1, 1, 1, 31004}}, 2));
+    is_sent_with(mould, array, 0, "CONCLAVE_INDEX", "9");
+    is_sent_with(mould, array, 1, "CONCLAVE_INDEX", "10");
+    is_sent_with(mould, lines, 0, "CONCLAVE_LINE", "a b");
+    is_sent_with(mould, lines, 1, "CONCLAVE_LINE", "");
+    is_sent_with(mould, gang, 0, "CONCLAVE_RANK", "0");
+    is_sent_with(mould, gang, 1, "CONCLAVE_RANK", "1");
+    is_sent_with(mould, ports, 0, "CONCLAVE_ATTEMPT", "1");
+    is_sent_with(mould, ports, 1, "CONCLAVE_COUNT", "2");
+    batch_mould_free(mould);
 }
 
 /* ---- arrays ---- */
@@ -444,6 +497,7 @@ int main(void) {
         TEST(an_abandoned_upload_leaves_nothing),
         TEST(a_failure_ends_what_waits_for_success_and_frees_what_waits_for_the_end),
         TEST(a_retry_does_not_pass_over_a_failed_batch_that_was_removed),
+        TEST(a_task_gets_nothing_of_the_one_sent_before),
         TEST(a_task_waits_for_its_own_index),
         TEST(a_gang_starts_whole_or_not_at_all),
         TEST(a_gang_ends_and_runs_again_as_one),

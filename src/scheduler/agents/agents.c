@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/rng.h"
 #include "net/link_channel.h"
+#include "scheduler/agents/batch_task.h"
 #include "scheduler/agents/hello.h"
 #include "scheduler/node/shares.h"
 #include "wire/arena.h"
@@ -455,6 +456,7 @@ int agents_new(struct leader *lead, const struct agents_options *given, struct a
         return err_wrap(err, "agents' link");
     }
     CHECK(uv_timer_init(given->loop, &a->turn) == 0);
+    a->mould = batch_mould_new();
     a->turn.data = a;
     a->on_turn = on_turn;
     uv_unref((uv_handle_t *)&a->turn);
@@ -468,6 +470,7 @@ static void agents_closed(void *ctx) {
     void *closed_ctx = a->closed_ctx;
     agents_networks_restart(a, false);
     buf_done(&a->out);
+    batch_mould_free(a->mould);
     while (a->spare_waiting)
         free(waiting_new(a));
     slab_done(&a->soft);

@@ -1,15 +1,48 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/agents/batch_task.h"
 
-#include <inttypes.h>
-#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
+#include "base/number.h"
 #include "services/spec_task.h"
+#include "wire/canonical.h"
 #include "wire/task_labels.h"
 
-#define OWN_VARIABLES 11
+#define OWN_VARIABLES    8 /* that the mould has besides those of the specification */
+#define BYTES_MAX        (16u << 20)
+#define INDEX_VARIABLE   "CONCLAVE_INDEX"
+#define ATTEMPT_VARIABLE "CONCLAVE_ATTEMPT"
+#define LINE_VARIABLE    "CONCLAVE_LINE"
+
+/* Keys of mesos.v1: TaskInfo, its two ids, CommandInfo, Environment and Variable. */
+enum {
+    KEY_TASK_ID = 2 << 3 | 2,
+    KEY_AGENT_ID = 3 << 3 | 2,
+    KEY_COMMAND = 7 << 3 | 2,
+    KEY_ID_VALUE = 1 << 3 | 2,
+    KEY_ENVIRONMENT = 2 << 3 | 2,
+    KEY_VARIABLE = 1 << 3 | 2,
+    KEY_NAME = 1 << 3 | 2,
+    KEY_VALUE = 2 << 3 | 2
+};
+
+struct split { /* a packed message around one of its fields */
+    struct bytes before, content, after;
+};
+
+struct batch_mould {
+    uint64_t batch; /* 0: it serves no further task */
+    struct resources taken;
+    struct arena arena;
+    struct bytes before_ids;
+    struct split command;     /* of what follows the ids */
+    struct split environment; /* of the command */
+    struct buf made;
+};
+
+/* ---- what the tasks have in common ---- */
 
 static void *checked(void *made) {
     CHECK(made);
@@ -23,9 +56,8 @@ static void *list_widen(struct arena *arena, const void *list, size_t count, siz
 }
 
 static char *number_text(struct arena *arena, uint64_t number) {
-    char *text = checked(arena_alloc(arena, 21));
-    (void)snprintf(text, 21, "%" PRIu64, number);
-    return text;
+    char digits[NUMBER_DIGITS_MAX];
+    return checked(arena_strndup(arena, digits, number_print(number, digits)));
 }
 
 /* Our own names replace those of the specification, which may be copied from a task of another batch. Others yield. */
@@ -39,6 +71,13 @@ static void variable_set(struct arena *arena, Mesos__V1__Environment *to, const 
         checked(ARENA_MESSAGE(arena, Mesos__V1__Environment__Variable, MESOS__V1__ENVIRONMENT__VARIABLE__INIT));
     to->variables[at]->name = (char *)name;
     to->variables[at]->value = value;
+}
+
+static void variable_drop(Mesos__V1__Environment *from, const char *name) {
+    size_t kept = 0;
+    for (size_t i = 0; i < from->n_variables; i++)
+        if (strcmp(from->variables[i]->name, name) != 0) from->variables[kept++] = from->variables[i];
+    from->n_variables = kept;
 }
 
 /* The last four are those by which torch.distributed finds its peers. */
@@ -57,16 +96,15 @@ static void gang_variables_set(struct arena *arena, Mesos__V1__Environment *to, 
 }
 
 static void variables_set(struct arena *arena, Mesos__V1__CommandInfo *command, const struct batch_attempt *of) {
-    const struct bytes line = batch_line(of->batch, of->place);
     if (!command->environment)
         command->environment = checked(ARENA_MESSAGE(arena, Mesos__V1__Environment, MESOS__V1__ENVIRONMENT__INIT));
     Mesos__V1__Environment *to = command->environment;
     to->variables = list_widen(arena, to->variables, to->n_variables, OWN_VARIABLES);
     variable_set(arena, to, "CONCLAVE_BATCH", number_text(arena, of->batch->number));
-    variable_set(arena, to, "CONCLAVE_INDEX", number_text(arena, batch_index(of->batch, of->place)));
-    variable_set(arena, to, "CONCLAVE_ATTEMPT", number_text(arena, of->attempt));
     variable_set(arena, to, "CONCLAVE_COUNT", number_text(arena, of->batch->count));
-    if (line.data) variable_set(arena, to, "CONCLAVE_LINE", checked(arena_strndup(arena, (char *)line.data, line.len)));
+    variable_drop(to, INDEX_VARIABLE);
+    variable_drop(to, ATTEMPT_VARIABLE);
+    if (of->batch->parsed->lines) variable_drop(to, LINE_VARIABLE);
     if (of->batch->parsed->gang) gang_variables_set(arena, to, of);
 }
 
@@ -86,16 +124,16 @@ static Mesos__V1__DurationInfo *duration_of(struct arena *arena, uint64_t ms) {
     return ret;
 }
 
-struct bytes batch_task_info(const struct state *state, const struct task *task, struct arena *arena) {
+static struct bytes common_pack(const struct state *state, const struct task *task, const struct resources *taken,
+                                struct arena *arena) {
     const struct batch_attempt of = batch_attempt_of(state, task);
     const Conclave__Batches__Terms *terms = of.batch->parsed;
-    struct resources taken = task_resources(task);
     const struct task_recipe recipe = {.spec = terms->spec,
                                        .policy = &of.batch->policy,
                                        .name = task->name,
-                                       .task_id = task->id,
-                                       .agent_id = state_agent(state, task->agent)->id,
-                                       .taken = &taken,
+                                       .task_id = "",
+                                       .agent_id = "",
+                                       .taken = taken,
                                        .allocation_role = batch_role(state, of.batch)};
     Mesos__V1__TaskInfo *info = spec_task(&recipe, arena);
     variables_set(arena, info->command, &of);
@@ -104,7 +142,119 @@ struct bytes batch_task_info(const struct state *state, const struct task *task,
     info->kill_policy->grace_period = duration_of(arena, of.batch->policy.stop_grace_ms);
     if (terms->has_time_limit_ms) info->max_completion_time = duration_of(arena, terms->time_limit_ms);
     uint8_t *data = checked(arena_alloc(arena, mesos__v1__task_info__get_packed_size(info)));
-    size_t len = mesos__v1__task_info__pack(info, data);
+    return (struct bytes){data, mesos__v1__task_info__pack(info, data)};
+}
+
+/* The message has the field, and only texts and messages before it. */
+static struct split split_at(struct bytes message, uint8_t key) {
+    struct canonical c = {.p = message.data, .end = message.data + message.len};
+    size_t len;
+    while (!canonical_next(&c, key)) {
+        CHECK(!c.bad && c.p < c.end && (*c.p & 7) == 2);
+        (void)canonical_bytes(&c, *c.p, &len);
+    }
+    size_t begin = (size_t)(c.p - message.data);
+    (void)canonical_bytes(&c, key, &len);
+    size_t end = (size_t)(c.p - message.data);
+    return (struct split){.before = {message.data, begin},
+                          .content = {message.data + end - len, len},
+                          .after = {message.data + end, message.len - end}};
+}
+
+/* The terms of a batch never change, and its number is not used again. A member of a gang has more of its own. */
+static void mould_fit(struct batch_mould *mould, const struct state *state, const struct batch *batch,
+                      const struct task *task) {
+    struct resources taken = task_resources(task);
+    if (mould->batch != batch->number || !resources_equal(&mould->taken, &taken)) {
+        arena_done(&mould->arena);
+        const struct split id = split_at(common_pack(state, task, &taken, &mould->arena), KEY_TASK_ID);
+        mould->before_ids = id.before;
+        mould->command = split_at(split_at(id.after, KEY_AGENT_ID).after, KEY_COMMAND);
+        mould->environment = split_at(mould->command.content, KEY_ENVIRONMENT);
+        mould->batch = batch->parsed->gang ? 0 : batch->number;
+        resources_copy(&mould->taken, &taken);
+    }
     resources_done(&taken);
-    return (struct bytes){data, len};
+}
+
+struct batch_mould *batch_mould_new(void) {
+    struct batch_mould *mould = checked(calloc(1, sizeof *mould));
+    arena_init(&mould->arena, BYTES_MAX);
+    buf_init(&mould->made, BYTES_MAX);
+    return mould;
+}
+
+void batch_mould_free(struct batch_mould *mould) {
+    resources_done(&mould->taken);
+    arena_done(&mould->arena);
+    buf_done(&mould->made);
+    free(mould);
+}
+
+/* ---- one task ---- */
+
+struct variable {
+    const char *name;
+    const void *value;
+    size_t len;
+};
+
+static size_t variable_size(const struct variable *v) {
+    return canonical_field_size(strlen(v->name)) + canonical_field_size(v->len);
+}
+
+static uint8_t *variable_put(uint8_t *p, const struct variable *v) {
+    p = canonical_put_number(p, KEY_VARIABLE, variable_size(v));
+    p = canonical_put_bytes(p, KEY_NAME, v->name, strlen(v->name));
+    return canonical_put_bytes(p, KEY_VALUE, v->value, v->len);
+}
+
+static size_t id_size(const char *id) {
+    return canonical_field_size(strlen(id));
+}
+
+static uint8_t *id_put(uint8_t *p, uint8_t key, const char *id) {
+    return canonical_put_bytes(canonical_put_number(p, key, id_size(id)), KEY_ID_VALUE, id, strlen(id));
+}
+
+static uint8_t *piece_put(uint8_t *p, struct bytes piece) {
+    return (uint8_t *)memcpy(p, piece.data, piece.len) + piece.len;
+}
+
+/* Of the message, if its field had `content` bytes. */
+static size_t split_size(const struct split *split, size_t content) {
+    return split->before.len + canonical_field_size(content) + split->after.len;
+}
+
+static struct bytes mould_fill(struct batch_mould *mould, const char *task_id, const char *agent_id,
+                               const struct variable *variables, size_t count) {
+    size_t environment = mould->environment.content.len;
+    for (size_t i = 0; i < count; i++)
+        environment += canonical_field_size(variable_size(&variables[i]));
+    size_t command = split_size(&mould->environment, environment);
+    size_t ids = canonical_field_size(id_size(task_id)) + canonical_field_size(id_size(agent_id));
+    size_t len = mould->before_ids.len + ids + split_size(&mould->command, command);
+    uint8_t *begin = checked(buf_reserve(&mould->made, len)), *p = piece_put(begin, mould->before_ids);
+    p = id_put(p, KEY_TASK_ID, task_id);
+    p = id_put(p, KEY_AGENT_ID, agent_id);
+    p = canonical_put_number(piece_put(p, mould->command.before), KEY_COMMAND, command);
+    p = canonical_put_number(piece_put(p, mould->environment.before), KEY_ENVIRONMENT, environment);
+    p = piece_put(p, mould->environment.content);
+    for (size_t i = 0; i < count; i++)
+        p = variable_put(p, &variables[i]);
+    p = piece_put(p, mould->environment.after);
+    p = piece_put(p, mould->command.after);
+    CHECK(p == begin + len);
+    return (struct bytes){begin, len};
+}
+
+struct bytes batch_task_info(struct batch_mould *mould, const struct state *state, const struct task *task) {
+    const struct batch_attempt of = batch_attempt_of(state, task);
+    const struct bytes line = batch_line(of.batch, of.place);
+    char index[NUMBER_DIGITS_MAX], attempt[NUMBER_DIGITS_MAX];
+    const struct variable variables[] = {{INDEX_VARIABLE, index, number_print(batch_index(of.batch, of.place), index)},
+                                         {ATTEMPT_VARIABLE, attempt, number_print(of.attempt, attempt)},
+                                         {LINE_VARIABLE, line.data, line.len}};
+    mould_fit(mould, state, of.batch, task);
+    return mould_fill(mould, task->id, state_agent(state, task->agent)->id, variables, line.data ? 3 : 2);
 }

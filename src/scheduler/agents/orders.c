@@ -17,19 +17,24 @@
 #include "scheduler/state/services.h"
 #include "services/spec_options.h"
 #include "wire/executor_info.h"
+#include "wire/order.h"
 #include "wire/protobuf.h"
 #include "wire/resources_reserved.h"
 
 #define FRAMEWORK_INFO_SENT_MAX 4096       /* bytes; every launch carries it */
 #define LAUNCH_BACKLOG_MAX      (4u << 20) /* bytes: half of the lane */
 
+static int out_send(struct agents *a, struct link *link, enum link_lane lane, uint16_t type) {
+    int rc = link_send(link, lane, type, a->out.data, a->out.len, NULL, 0);
+    if (rc == ERR_BUSY) link_close_overflow(link); /* the agent does not read: its next Hello settles what it missed */
+    return rc;
+}
+
 int agents_send(struct agents *a, struct link *link, enum link_lane lane, uint16_t type,
                 const ProtobufCMessage *message) {
     buf_clear(&a->out);
     int rc = protobuf_print(message, &a->out);
-    if (rc == 0) rc = link_send(link, lane, type, a->out.data, a->out.len, NULL, 0);
-    if (rc == ERR_BUSY) link_close_overflow(link); /* the agent does not read: its next Hello settles what it missed */
-    return rc;
+    return rc ? rc : out_send(a, link, lane, type);
 }
 
 Conclave__Link__Fence agents_fence(const struct leader *lead) {
@@ -164,16 +169,17 @@ static void parcel_send(struct agents *a, struct agent_link *l, const struct tas
     parcel_done(&parcel);
 }
 
-/* Reservations are the masters' matter, so an agent of any version gets plain amounts. The caller frees them. */
-static Conclave__Log__Resources *container_resources(const struct task *task) {
+/* Reservations are the masters' matter, so an agent of any version gets plain amounts. */
+static void launch_send(struct agents *a, struct link *link, const struct task *task,
+                        const Conclave__Link__Launch *launch) {
     struct resources taken = task_resources(task), plain = {0};
     bool reserved = resources_have_reserved(&taken);
     if (reserved) resources_map(&taken, RESOURCES_SANDBOX, &plain);
-    Conclave__Log__Resources *made = resources_to_log(reserved ? &plain : &taken, NULL);
-    CHECK(made);
+    buf_clear(&a->out);
+    if (order_launch_encode(launch, reserved ? &plain : &taken, &a->out) == 0)
+        (void)out_send(a, link, LINK_BULK, FRAME(LAUNCH));
     resources_done(&taken);
     resources_done(&plain);
-    return made;
 }
 
 void agents_send_launch(struct agents *a, const struct task *task) {
@@ -190,18 +196,16 @@ void agents_send_launch(struct agents *a, const struct task *task) {
     struct bytes info = task->is_executor ? task_view(task) : task_info(task);
     struct arena arena;
     arena_init(&arena, AGENTS_ARENA_MAX);
-    if (task->in_batch) info = batch_task_info(a->lead->state, task, &arena);
+    if (task->in_batch) info = batch_task_info(a->mould, a->lead->state, task);
     if (!volume_mounts_add(a->lead->state, task, &arena, &info)) {
         arena_done(&arena);
         return;
     }
-    Conclave__Log__Resources *resources = container_resources(task);
     Conclave__Link__Launch launch = CONCLAVE__LINK__LAUNCH__INIT;
     Conclave__Link__LaunchTask launched = CONCLAVE__LINK__LAUNCH_TASK__INIT, *tasks[] = {&launched};
     launch.fence = &fence;
     launch.launch = &id;
     launch.framework_id = f->id;
-    launch.resources = launched.resources = resources; /* a command task has a container of its own */
     launch.tasks = tasks;
     launch.n_tasks = 1;
     launched.task_id = task->id;
@@ -221,8 +225,7 @@ void agents_send_launch(struct agents *a, const struct task *task) {
     launch.drain_ms = task->in_slot ? drain_ms_of(a->lead->state, task) : 0;
     launch.attachment = attachment_of(a->lead->state, task, &arena);
     parcel_send(a, l, task, &id);
-    (void)agents_send(a, l->link, LINK_BULK, FRAME(LAUNCH), &launch.base);
-    conclave__log__resources__free_unpacked(resources, NULL);
+    launch_send(a, l->link, task, &launch);
     arena_done(&arena);
     agents_expect(a, l);
     /* The agent answers when it has read all this. The merge then sends the launches that were held back. */
@@ -264,7 +267,8 @@ void agents_ack_on(struct agents *a, struct agent_link *l, const char *framework
     ack.launch = &id;
     ack.uuid.data = (uint8_t *)uuid;
     ack.uuid.len = 16;
-    (void)agents_send(a, l->link, LINK_BULK, FRAME(ACK), &ack.base);
+    buf_clear(&a->out);
+    if (order_ack_encode(&ack, &a->out) == 0) (void)out_send(a, l->link, LINK_BULK, FRAME(ACK));
 }
 
 void agents_send_ack(struct agents *a, uint32_t agent, const char *framework_id, const char *task_id,

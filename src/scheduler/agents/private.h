@@ -206,6 +206,7 @@ struct agents {
     uint64_t move_ended_ms;    /* when a VolumeStay was last proposed */
     struct agents_networks networks;
     struct buf out;
+    struct batch_mould *mould;
     struct report_waiting *spare_waiting; /* kept for re-use */
     unsigned spare_count;
     uint64_t failure_logged_ms; /* of a handshake, at most one line a second */

@@ -20,28 +20,23 @@ enum {
 
 /* ---- writing ---- */
 
-/* With its key and length. */
-static size_t field_size(size_t content) {
-    return 1 + canonical_varint_size(content) + content;
-}
-
 static size_t range_size(const struct range *r) {
     return 2 + canonical_varint_size(r->begin) + canonical_varint_size(r->end);
 }
 
 static size_t part_size(const struct resource *part) {
-    size_t size = field_size(part->name_len) + (part->terms ? part->terms->len : 0);
+    size_t size = canonical_field_size(part->name_len) + (part->terms ? part->terms->len : 0);
     if (part->kind == RESOURCE_SCALAR) return size + 1 + canonical_varint_size((uint64_t)part->amount.milli);
     for (uint32_t i = 0; i < part->amount.count; i++)
-        size += field_size(part->kind == RESOURCE_RANGES ? range_size(&part->amount.ranges[i])
-                                                         : strlen(part->amount.items[i].text));
+        size += canonical_field_size(part->kind == RESOURCE_RANGES ? range_size(&part->amount.ranges[i])
+                                                                   : strlen(part->amount.items[i].text));
     return size;
 }
 
 size_t resources_bytes_size(const struct resources *r) {
     size_t size = 0;
     for (uint32_t i = 0; i < r->count; i++)
-        size += field_size(part_size(&r->parts[i]));
+        size += canonical_field_size(part_size(&r->parts[i]));
     return size;
 }
 
@@ -51,11 +46,12 @@ size_t resources_bytes_shared(const struct resources *r) {
         const struct resource *part = &r->parts[i];
         size_t whole = part_size(part);
         if (part->kind != RESOURCE_RANGES) {
-            size += field_size(whole);
+            size += canonical_field_size(whole);
             continue;
         }
         size_t head = 1 + canonical_varint_size(whole), range = range_size(&part->amount.ranges[0]);
-        return size + head + field_size(part->name_len) + field_size(range) - range + 1; /* up to the first number */
+        return size + head + canonical_field_size(part->name_len) + canonical_field_size(range) - range +
+               1; /* up to the first number */
     }
     return size;
 }

@@ -288,6 +288,7 @@ size_t resources_mesos_ports_of(const struct resources *r, uint16_t *ret, size_t
     Mesos__V1__Resource **messages = NULL;
     struct arena arena;
     size_t n = 0, count = 0;
+    if (resources_range_count(r) == 0) return 0;
     arena_init(&arena, 4u << 20);
     if (resources_to_mesos(r, NULL, &arena, &n, &messages) == 0) count = resources_mesos_ports(n, messages, ret, max);
     arena_done(&arena);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/number.h"
 #include "scheduler/state/batches/change.h"
 
 #define ID_PREFIX "batch-"
@@ -68,13 +69,7 @@ const char *batch_cause_text(uint32_t cause, char ret[BATCH_CAUSE_BYTES]) {
 /* ---- attempts. Ids are written and read for each task, so neither printf nor strtoul is used. ---- */
 
 static char *number_put(char *at, uint64_t number, char end) {
-    char digits[20];
-    size_t count = 0;
-    do
-        digits[count++] = (char)('0' + number % 10);
-    while ((number /= 10) > 0);
-    while (count > 0)
-        *at++ = digits[--count];
+    at += number_print(number, at);
     *at = end;
     return at + 1;
 }
