@@ -2,8 +2,8 @@
  * A blank is the emptied directory of a container, which the next one takes instead of a new one. For a short task,
  * making and freeing inodes costs more than its command.
  *
- * Only directories and the files of agent and shim stay. A sandbox stays only if its task has left nothing but output in it, and serves
- * only the same batch, because a task could have passed on a descriptor of it.
+ * Only directories and the files of agent and shim stay. A sandbox stays only if its task has left nothing but output
+ * in it, and serves only the same batch, because a task could have passed on a descriptor of it.
  * Blanks lie among the directories that are being removed, so removal_again and a restart end them all. */
 #ifndef CONCLAVE_AGENT_STORE_BLANK_H
 #define CONCLAVE_AGENT_STORE_BLANK_H
