@@ -13,14 +13,16 @@ quick_areas=(lint-changed unit sim-quick)
 total_limit_s=3900
 
 # A limit only ends an area that hangs. Each is at least three times what the area takes on two cores beside the other
-# lane, with the build of its preset.
+# lane, with the build of its preset. lint comes first in the lane that yields, so its time is mostly that of the other
+# lane's areas, and only the limit of the whole can tell that it hangs.
 limit_of() {
     case $1 in
     secrets | sim-quick) echo 200 ;;
     unit) echo 500 ;;
     fuzz | tsan | sim | clients | jepsen | asan-clusters) echo 1000 ;;
-    lint | lint-changed | asan) echo 1800 ;;
+    lint-changed | asan) echo 1800 ;;
     integration) echo 2500 ;;
+    lint) echo "$total_limit_s" ;;
     esac
 }
 
