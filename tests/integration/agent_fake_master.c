@@ -24,6 +24,7 @@
 #include "../lib/resources_of.h"
 
 #define LAUNCH_TASKS_MAX 4
+#define LAST_WORDS_BYTES 500
 
 #define FRAME(name) CONCLAVE__LINK__FRAME_TYPE__##name
 
@@ -378,16 +379,29 @@ size_t master_count(const struct fake_master *m, uint32_t state) {
     return n;
 }
 
-void agent_work_make(void) {
-    (void)snprintf(agent_work, sizeof agent_work, "/tmp/conclave-agent-XXXXXX");
-    assert_non_null(mkdtemp(agent_work));
+int port_hold(uint16_t *ret) {
     struct sockaddr_in sa = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     socklen_t len = sizeof sa;
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)), 0);
     assert_int_equal(bind(fd, (struct sockaddr *)&sa, sizeof sa), 0);
     assert_int_equal(getsockname(fd, (struct sockaddr *)&sa, &len), 0);
-    agent_port = ntohs(sa.sin_port); /* free now; the agent takes it in a moment */
-    (void)close(fd);
+    *ret = ntohs(sa.sin_port);
+    return fd;
+}
+
+static int agent_port_fd;
+
+void agent_work_make(void) {
+    (void)snprintf(agent_work, sizeof agent_work, "/tmp/conclave-agent-XXXXXX");
+    assert_non_null(mkdtemp(agent_work));
+    agent_port_fd = port_hold(&agent_port);
+}
+
+static const char *log_path(void) {
+    static char path[sizeof agent_work + 8];
+    (void)snprintf(path, sizeof path, "%s.log", agent_work);
+    return path;
 }
 
 void agent_work_remove(void) {
@@ -395,7 +409,9 @@ void agent_work_remove(void) {
     char ledger[sizeof agent_work + 8]; /* of tasks, which do not see the work directory */
     (void)snprintf(ledger, sizeof ledger, "%s.ledger", agent_work);
     (void)unlink(ledger);
+    (void)unlink(log_path());
     (void)tree_remove(AT_FDCWD, agent_work, &err);
+    (void)close(agent_port_fd);
 }
 
 static const char *file_text(const char *path) {
@@ -413,6 +429,12 @@ const char *agent_file(const char *name) {
     return file_text(path);
 }
 
+const char *agent_last_words(void) {
+    const char *log = file_text(log_path());
+    size_t len = strlen(log);
+    return log + (len > LAST_WORDS_BYTES ? len - LAST_WORDS_BYTES : 0);
+}
+
 const char *agent_ledger(void) {
     char path[256];
     (void)snprintf(path, sizeof path, "%s.ledger", agent_work);
@@ -427,7 +449,7 @@ pid_t agent_start(const struct fake_master *m, const char *masters, const char *
     if (pid == 0) {
         (void)prctl(PR_SET_PDEATHSIG, SIGKILL); /* a failed test leaves no agent behind */
         const char *log = getenv("AGENT_LOG");
-        int fd = open(log ? log : "/dev/null", O_WRONLY | O_CREAT | O_APPEND, 0600);
+        int fd = open(log ? log : log_path(), O_WRONLY | O_CREAT | O_APPEND, 0600);
         (void)dup2(fd, STDERR_FILENO);
         (void)execl(AGENT_PROGRAM, "conclave", "agent", "--masters", masters ? masters : own, "--work-dir", agent_work,
                     "--listen", listen_on, "--resources", "cpus:4;mem:1024;disk:100", extra, (char *)NULL);

@@ -96,12 +96,17 @@ size_t master_count(const struct fake_master *m, uint32_t state);
     do {                                                                                                               \
         uint64_t until_ = uv_hrtime() + UINT64_C(20000000000);                                                         \
         while ((uint64_t)(what) < (uint64_t)(least)) {                                                                 \
-            if (uv_hrtime() > until_) fail_msg("waited in vain for " #what " >= " #least);                             \
+            if (uv_hrtime() > until_)                                                                                  \
+                fail_msg("waited in vain for %s; the agent: %s", #what " >= " #least, agent_last_words());             \
             loop_turn();                                                                                               \
         }                                                                                                              \
     } while (0)
 void loop_turn(void); /* waits at most 5 ms for something to happen */
 void loop_for(unsigned ms);
+
+/* Finds a port of loopback, which the kernel gives to nobody else until the returned socket is closed. A server with
+ * SO_REUSEADDR can listen on it meanwhile. */
+int port_hold(uint16_t *ret);
 
 /* The agent process. */
 extern char agent_work[64];
@@ -110,6 +115,8 @@ void agent_work_make(void);
 void agent_work_remove(void);
 /* The text of a file there, "" if there is none; valid until the next call. */
 const char *agent_file(const char *name);
+/* The end of what the agents of this test have logged. */
+const char *agent_last_words(void);
 /* What tasks wrote into the file beside the work directory, which is hidden from them: its path and ".ledger". */
 const char *agent_ledger(void);
 /* `masters` is "127.0.0.1:PORT,..."; NULL: the given master alone. `extra` may be NULL. */

@@ -2,12 +2,10 @@
  * Health checks by a real agent, against a fake master: what it finds, what it tells, and whom it kills. */
 #include "../lib/cmocka_all.h"
 
-#include <netinet/in.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include "agent_fake_master.h"
@@ -16,16 +14,7 @@
 static struct fake_master master;
 static pid_t agent;
 static uint16_t port; /* free for the task of a test */
-
-static uint16_t port_find(void) {
-    struct sockaddr_in sa = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t len = sizeof sa;
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    assert_int_equal(bind(fd, (struct sockaddr *)&sa, sizeof sa), 0);
-    assert_int_equal(getsockname(fd, (struct sockaddr *)&sa, &len), 0);
-    (void)close(fd);
-    return ntohs(sa.sin_port);
-}
+static int port_fd;
 
 static int setup(void **state) {
     (void)state;
@@ -33,7 +22,7 @@ static int setup(void **state) {
     master_open(&master, 5);
     agent = agent_start(&master, NULL, NULL);
     AWAIT(agent_metric("registered"), 1);
-    port = port_find();
+    port_fd = port_hold(&port);
     return 0;
 }
 
@@ -43,6 +32,7 @@ static int teardown(void **state) {
     agent = 0;
     master_close(&master);
     agent_work_remove();
+    (void)close(port_fd);
     return 0;
 }
 
