@@ -175,7 +175,8 @@ static const struct verb commands[] = {
     {"volume", "abandon", volume_abandon_main, "VOLUME", .help = "let the copies of a lost volume start empty",
      .about = "Nothing is deleted, and conclave volume choose takes the volume back."},
     {"volume", "save", volume_save_main, "VOLUME FILE", .help = "write the files of a volume to a tar",
-     .about = "A FILE of - is standard output. Stop the tasks that write the volume first, or give --live."},
+     .about = "A FILE of - is standard output. Stop the tasks that write the volume first, or give --live.\n"
+              "A FILE that exists is replaced, and the tar is not compressed, whatever its name."},
     {"volume", "load", volume_load_main, "VOLUME FILE", .help = "make a volume from a tar, on the machine of --machine",
      .about =
          "A FILE of - is standard input. It may be compressed by gzip, bzip2, xz or zstd. No file is overwritten."},
@@ -224,7 +225,7 @@ static const struct verb commands[] = {
      .about = "Ctrl-P Ctrl-Q detaches, and the task runs on."},
     {"task", "history", task_history_main, "TASK", .help = "show every command that changed a task"},
     {"agent", "ls", agent_ls_main, .help = "list the agents and their resources",
-     .like = "agents node nodes host hosts machines sinfo slaves"},
+     .like = "agents node nodes host hosts machines sinfo slaves zone zones region regions"},
     {"agent", "demand", agent_demand_main, .help = "show what waits for room, and which machines are empty",
      .like = "autoscale autoscaler"},
 #define OPERATOR_ROW(field, noun, verb, text)                                                                          \
@@ -441,12 +442,22 @@ static unsigned word_distance(const char *typed, const char *word) {
     return nearest_distance(typed, strlen(typed), word, strlen(word));
 }
 
+/* Commands that end or delete something are suggested only for what is plainly a slip of their own word. */
+static bool destroys(const char *word) {
+    return has_word("cancel clean down forget gone kill remove reset revoke rm stop stop-tasks teardown token", word);
+}
+
+static unsigned name_distance(const char *typed, const char *word) {
+    return destroys(word) && *typed != *word ? NEAREST_FAR : word_distance(typed, word);
+}
+
 /* How far the typed words are from this command. `second` may be NULL. */
 static unsigned command_distance(const struct verb *c, const char *first, const char *second) {
-    unsigned noun = word_distance(first, c->noun);
+    unsigned noun = name_distance(first, c->noun);
     if (has_word(c->like, first)) return 0;
     if (!c->verb) return noun || !second ? noun : NEAREST_FAR; /* `second` is a wrong verb */
-    unsigned verb = second ? word_distance(second, c->verb) : NEAREST_FAR, bare = word_distance(first, c->verb) + 1;
+    unsigned verb = second ? name_distance(second, c->verb) : NEAREST_FAR, bare = word_distance(first, c->verb) + 1;
+    if (bare > 1 && destroys(c->verb)) bare = NEAREST_FAR;
     if (noun + verb < NEAREST_FAR) return noun + verb;
     return bare < NEAREST_FAR ? bare : second ? NEAREST_FAR : noun + 1;
 }

@@ -10,6 +10,8 @@
 
 /* Rows of a name that people type by mistake, and the one that they mean. */
 #define RESOURCES_SLIPS {"cpu", "cpus"}, {"memory", "mem"}, {"gpu", "gpus"}, {"port", "ports"},
+/* Further rows, whose names an agent may well declare. They only explain a list that is refused anyway. */
+#define RESOURCES_DOUBTS {"ram", "mem"}, {"RAM", "mem"}, {"storage", "disk"},
 
 /* What a task's control group and its sandbox are held to. */
 struct resources_limits {

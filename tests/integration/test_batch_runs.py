@@ -6,11 +6,13 @@ import os
 import pty
 import shutil
 import signal
+import subprocess
 
 import pytest
 from batch_user import WAIT_S, batch_cluster, wait
 from cluster import USUAL_ELECTIONS, request
 from images import Registry
+from run_cli import BINARY
 
 FOREVER = "exec sleep 1000"
 
@@ -196,7 +198,7 @@ def test_why_and_demand_tell_the_kinds_of_shortage_apart(u):
     assert "node.hostname==none" in u.why(u.submit("--constraint", "node.hostname==none", "true"), "no-machine")
     u.cli("role", "set", "small", "--limit", "cpus:1")
     limited = u.submit("--role", "small", "--cpus", 2, "true")
-    assert "its limit is cpus:1" in u.why(limited, "limit")
+    assert "its limit is cpus:1" in u.why(limited, "over-limit")
     assert f"batch {limited}: A limit" in u.cli("role", "show", "small").stdout
     first = u.submit("--array", "1-1000000", "--cpus", 2, FOREVER)
     u.until(first, running=2)
@@ -264,7 +266,7 @@ def test_what_a_task_will_miss_is_remarked_and_nothing_else(u, tmp_path, monkeyp
     reads = "--lines", "-", 'cat "$CONCLAVE_LINE"'
     for words in (["./fit.py"], ["python3", "fit.py"], ["python3 'fit.py';true"], reads):
         assert "fit.py is a file here" in notes(*words, stdin="fit.py\n")
-        assert notes("-w", tmp_path, *words, stdin="fit.py\n") == ""
+        assert notes("-w", tmp_path, *words, stdin="fit.py\n" if words is reads else "") == ""
     assert "is kept; the first is at index 2" in notes(*reads, stdin="a\nb \nc \n")
     assert notes("job.sh") == "conclave: note: commands take the name 12 for the number of another batch\n"
     assert notes("cd /shared; ./fit.py ${CONCLAVE_LINE:-a} $CONCLAVE_LINES") == ""
@@ -273,6 +275,54 @@ def test_what_a_task_will_miss_is_remarked_and_nothing_else(u, tmp_path, monkeyp
 
 def test_a_detached_batch_that_fits_nowhere_says_so(u):
     assert "no machine has 64 CPUs" in u.batch("run", "-d", "--cpus", 64, "true").stderr
+
+
+def test_a_batch_that_is_larger_than_a_limit_says_so(u):
+    u.cli("role", "set", "lab", "--limit", "cpus:1")
+    run = "run", "-d", "--role", "lab/a", "--cpus"
+    assert "a task needs cpus:2, more than the role lab may have in all" in u.batch(*run, 2, "true").stderr
+    assert "2 tasks at once need cpus:1 each" in u.batch(*run, 1, "--gang", 2, "true").stderr
+    u.until(int(u.batch(*run, 1, FOREVER).stdout), running=1)
+    behind_it = u.batch(*run, 1, "true")
+    assert "waits" not in behind_it.stderr
+    assert "consumes cpus:1" in u.why(int(behind_it.stdout), "limit")
+
+
+def test_input_that_nobody_reads_is_remarked(u, tmp_path):
+    def remarked(source, *words) -> bool:
+        command = [BINARY, "batch", "run", "-d", "--hold", *words, "true"]
+        done = subprocess.run(command, env=os.environ | u.variables, stdin=source, capture_output=True, check=True)
+        return b"standard input is not read; --lines -" in done.stderr
+
+    reader, writer = os.pipe()
+    with open(reader, "rb") as pipe, open(writer, "wb", buffering=0) as feed:
+        assert not remarked(pipe)
+        feed.write(b"a\n")
+        assert remarked(pipe)
+        assert not remarked(pipe, "-q")
+    (tmp_path / "list").write_text("a\nb\n")
+    with open(tmp_path / "list", "rb", buffering=0) as file:
+        assert remarked(file)
+        assert not remarked(file, "--lines", "/dev/stdin")
+        file.seek(2)
+        assert not remarked(file)
+
+
+def test_a_change_by_name_tells_of_an_older_batch_of_that_name(u):
+    older, newer = (u.submit("--hold", "--name", "twin", "true") for _ in range(2))
+    assert "this name too" not in u.batch("hold", "twin").stderr
+    assert f"batch {older} has this name too, and is still held" in u.batch("cancel", "twin").stderr
+    assert "this name too" not in u.batch("cancel", newer).stderr
+    u.batch("cancel", older)
+    assert "this name too" not in u.batch("cancel", "twin").stderr
+
+
+def test_show_tells_the_condition_of_a_dependency_from_its_state(u):
+    first = u.submit("--hold", "true")
+    second = u.submit("--after", first, "true")
+    u.batch("cancel", first)
+    u.until(first, ended=True)
+    assert f"batch {first} must succeed; its state is cancelled" in u.batch("show", second).stdout
 
 
 def test_lists_select_by_the_states_that_they_show(u):

@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 from cluster import Cluster, request, wait_until
-from run_cli import BINARY
+from run_cli import BINARY, run_cli
 
 PATIENCE = 120
 QUICK = ("--set", "x-drain=0s", "--set", "deploy.update_config.monitor=0s")
@@ -53,7 +53,7 @@ def site(tmp_path_factory):
     ("flags", "reason"),
     [
         (("--cpus", "100"), "but no machine has 100 CPUs; the largest has 8. Ask for less"),
-        (("--cpus", "2", "--role", "bound"), "its limit is cpus:1"),
+        (("--cpus", "2", "--role", "bound"), "needs cpus:2, more than the role bound may have in all"),
         (("--cpus", "100", "--host", "a1"), "It wants one machine"),
     ],
 )
@@ -209,6 +209,61 @@ def test_slips_in_maintenance_change_nothing(site):
     assert (status, b"window" in text) == (400, True)
     assert "no agent has the name nowhere" in site.says("maintenance", "down", "nowhere")
     site.says("maintenance", "up", "nowhere")
+
+
+@pytest.mark.parametrize(
+    ("word", "advice"),
+    [
+        ("12h", "did you mean --in 12h?"),
+        ("1h30m", "did you mean --in 1h30m?"),
+        ("2100-01-15T22:00", "needs --at or --in"),
+        ("a[1-2]", "is not one machine"),
+    ],
+)
+def test_what_is_no_machine_gets_no_window(site, word, advice):
+    assert advice in site.says("maintenance", "add", "a2", word, status=64)
+    assert site.says("maintenance", "ls", "-o", "json") == "[]"
+    site.says("maintenance", "add", "10.9.8.7", "3rd", "fd00::1", "--in", "9d")
+    site.says("maintenance", "cancel", "10.9.8.7", "3rd", "fd00::1")
+
+
+@pytest.mark.parametrize("flag", ["--limit", "--guarantee"])
+def test_only_none_takes_a_list_of_a_role_away(site, flag):
+    site.says("role", "set", "kept", flag, "cpus:1")
+    for empty in ("", " "):
+        assert f"{flag} none takes" in site.says("role", "set", "kept", flag, empty, status=64)
+    assert "cpus:1 -> none" in site.says("role", "set", "kept", flag, "none")
+
+
+@pytest.mark.parametrize(
+    ("words", "advice"),
+    [
+        (("role", "set", "db", "--limit", "cpus:4;ram:8G"), "is called mem, not ram"),
+        (("reservation", "add", "a1", "db", "memory:1G"), "is called mem, not memory"),
+        (("reservation", "add", "a1", "db", "cpus(db):1;mem(db):64"), "write 'cpus:1;mem:64'"),
+        (("reservation", "add", "a1", "cpus:1", "db"), "the order is AGENT ROLE RESOURCES"),
+        (("reservation", "release", "cpus:1", "a1", "db"), "the order is AGENT ROLE RESOURCES"),
+    ],
+)
+def test_the_mistake_in_a_list_of_resources_is_named(site, words, advice):
+    assert advice in site.says(*words, status=64)
+
+
+@pytest.mark.parametrize(
+    ("line", "meant"),
+    [
+        ("zone ls", "agent ls"),
+        ("zones", "agent ls"),
+        ("agent zone", None),
+        ("ram", None),
+        ("town", None),
+        ("gone", "agent gone"),
+        ("batch cancle", "batch cancel"),
+    ],
+)
+def test_a_command_that_destroys_is_no_loose_guess(line, meant):
+    said = run_cli(*line.split(), status=64).stderr
+    assert re.findall(r"did you mean conclave (.*)\?", said) == ([meant] if meant else [])
 
 
 def test_a_role_at_the_top_of_a_file_is_remarked(site, tmp_path):

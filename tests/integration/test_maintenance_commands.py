@@ -102,6 +102,15 @@ def test_a_vacating_machine_gets_no_task_of_a_batch(site):
     site.must("batch", "wait", "late")
 
 
+def test_a_machine_vacates_from_the_answer_to_add_on(site):
+    for _ in range(10):  # the leader also looks for near windows by itself, four times a second
+        site.must("maintenance", "add", "a3")
+        number = site.must("batch", "run", "-d", "-q", "--constraint", "node.hostname==a3", "true").strip()
+        assert "vacating for maintenance" in site.must("batch", "why", number)
+        site.must("maintenance", "cancel", "a3")
+        site.must("batch", "wait", number)
+
+
 def test_a_machine_that_is_down_may_be_switched_off_without_an_alarm(site):
     agent = site.agents[1]
     site.must("maintenance", "add", "a2")

@@ -98,7 +98,7 @@ static enum outcome_code window_add(uint32_t number, int64_t minutes) {
 
 static void vacate(uint32_t number, int64_t minutes) {
     assert_int_equal(window_add(number, minutes), OUTCOME_OK);
-    assert_int_equal(RIG_DO(&rig, agent_vacate, .agent = number), OUTCOME_OK);
+    assert_string_equal(agent_maintenance_phase(agent(number)), "vacating");
 }
 
 static void assert_at_rest(void) {

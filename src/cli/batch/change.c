@@ -8,6 +8,27 @@
 #include "cli/batch/commands.h"
 #include "cli/batch/show.h"
 
+static bool would_change(const char *verb, const char *state) {
+    if (!strcmp(state, "cancelling")) return false;
+    return !strcmp(verb, "cancel") || !strcmp(verb, strcmp(state, "held") ? "hold" : "release");
+}
+
+/* A name stands for one batch, though its user may think of all that have it. */
+static void namesakes_tell(struct batch_client *c, const Batch *batch, const char *verb) {
+    if (strcmp(c->word, batch->name) != 0 || !c->word[strspn(c->word, "0123456789")]) return;
+    const Conclave__BatchApi__Batches *list =
+        batch_ask(c, &conclave__batch_api__batches__descriptor, "?state=active&name=%s", batch_escaped(c, c->word));
+    for (size_t i = 0; list && i < list->n_batches; i++) {
+        const Batch *other = list->batches[i];
+        if (other->number == batch->number || !would_change(verb, other->state)) continue;
+        fprintf(stderr,
+                "conclave: note: batch %" PRIu64 " has this name too, and is still %s; a name means only the newest, "
+                "so %s the others by number: conclave batch ls lists them\n",
+                other->number, other->state, verb);
+        return;
+    }
+}
+
 /* A retry names the revision, or its repetition could run a task that fails at once a second time. */
 static int one_change(struct batch_client *c, const Batch *batch, const void *ctx) {
     const char *verb = ctx;
@@ -35,16 +56,22 @@ static int one_change(struct batch_client *c, const Batch *batch, const void *ct
     return 0;
 }
 
+static int active_change(struct batch_client *c, const Batch *batch, const void *verb) {
+    int rc = one_change(c, batch, verb);
+    if (rc == 0) namesakes_tell(c, batch, verb);
+    return rc;
+}
+
 int batch_hold_main(int argc, char **argv) {
-    return batches_main(argc, argv, one_change, "hold");
+    return batches_main(argc, argv, active_change, "hold");
 }
 
 int batch_release_main(int argc, char **argv) {
-    return batches_main(argc, argv, one_change, "release");
+    return batches_main(argc, argv, active_change, "release");
 }
 
 int batch_cancel_main(int argc, char **argv) {
-    return batches_main(argc, argv, one_change, "cancel");
+    return batches_main(argc, argv, active_change, "cancel");
 }
 
 struct named {

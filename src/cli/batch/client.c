@@ -114,7 +114,7 @@ Batch *batch_find(struct batch_client *c, const char *text) {
 int batches_each(struct batch_client *c, char *const *words, int count, batch_action each, const void *ctx) {
     int first = 0;
     for (int i = 0; i < count; i++) {
-        const Batch *batch = batch_find(c, words[i]);
+        const Batch *batch = batch_find(c, c->word = words[i]);
         int status = batch_client_end(c, batch ? each(c, batch, ctx) : c->err.code);
         if (interrupted()) return EXIT_INTERRUPTED;
         if (status == EXIT_NO_QUORUM) return status;

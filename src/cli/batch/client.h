@@ -15,7 +15,8 @@ struct batch_client {
     struct arena arena; /* has the answers; a loop empties it by arena_done */
     struct err err;
     enum { PATIENCE_USUAL, PATIENCE_LONG, PATIENCE_NONE } patience; /* for a leader: 30 s, an hour, none */
-    bool unsure; /* the last change may have been carried out by an attempt before the one that was answered */
+    bool unsure;      /* the last change may have been carried out by an attempt before the one that was answered */
+    const char *word; /* for an action of batches_each: what has named its batch */
     /* private */
     bool reached, noted;
     uint64_t asked_ms;

@@ -295,13 +295,13 @@ static int run_cancel(struct batch_client *c, uint64_t number) {
     return EXIT_INTERRUPTED;
 }
 
-/* Nobody watches a detached batch, and one that fits nowhere waits for good. */
+/* Nobody watches a detached batch, and one that fits no machine or no limit waits for good. */
 static void misfit_tell(struct batch_client *c, uint64_t number) {
     (void)fflush(stdout);
     c->patience = PATIENCE_NONE;
     const Conclave__BatchApi__Why *why =
         batch_ask(c, &conclave__batch_api__why__descriptor, "/%" PRIu64 "/why", number);
-    if (!why || strcmp(why->kind, "no-machine") != 0) return;
+    if (!why || (strcmp(why->kind, "no-machine") != 0 && strcmp(why->kind, "over-limit") != 0)) return;
     text_plain(why->reason);
     fprintf(stderr, "conclave: note: batch %" PRIu64 " waits: %s\n", number, why->reason);
 }
@@ -315,6 +315,7 @@ static int run_submit(struct run *r) {
     const uint64_t number = made->number;
     bool own = made->changed || r->batch.key == r->key;
     if (!own) fprintf(stderr, "conclave: note: batch %" PRIu64 " has this key, so no other is made\n", number);
+    if (!r->waiting.quiet) slips_of_input_tell(&r->typed);
     made = lines_send(r, made);
     buf_done(&r->lines.text);
     if (!made) return upload_abandon(c, number, own);

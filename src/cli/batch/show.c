@@ -89,7 +89,17 @@ static void losses_print(const Batch *batch) {
 
 /* ---- show and why ---- */
 
-static void terms_print(const Batch *b) {
+/* The earlier batch may be removed, or hidden from this user. */
+static void after_print(struct batch_client *c, const Conclave__BatchApi__After *after) {
+    const Batch *earlier = batch_get(c, after->batch, true);
+    const char *demand = !strcmp(after->condition, "succeeded") ? "succeed"
+                         : !strcmp(after->condition, "ended")   ? "end"
+                                                                : "succeed at the same index";
+    say("after      batch %" PRIu64 " must %s%s%s", after->batch, demand, earlier ? "; its state is " : "",
+        earlier ? earlier->state : "");
+}
+
+static void terms_print(struct batch_client *c, const Batch *b) {
     char figure[32];
     say("command    %s", b->command);
     if (b->array) say("indices    %s", b->array);
@@ -100,7 +110,7 @@ static void terms_print(const Batch *b) {
     if (b->retries) say("retries    %" PRIu32, b->retries);
     if (b->max_running) say("at once    %" PRIu32, b->max_running);
     for (size_t i = 0; i < b->n_after; i++)
-        say("after      batch %" PRIu64 " (%s)", b->after[i]->batch, b->after[i]->condition);
+        after_print(c, b->after[i]);
     say("created    %s%s%s", wall_text(b->created_wall_ms, figure), *b->owner ? " by " : "", b->owner);
     if (b->has_started_wall_ms) say("started    %s", wall_text(b->started_wall_ms, figure));
     if (b->has_ended_wall_ms) say("ended      %s", wall_text(b->ended_wall_ms, figure));
@@ -133,7 +143,7 @@ static int one_show(struct batch_client *c, const Batch *brief, const void *ctx)
     if (c->o.output != OUTPUT_TABLE) return print_row(&batch->base), 0;
     const Conclave__BatchApi__Why *why = batch->waiting && !batch->ended ? why_get(c, batch) : NULL;
     batch_summary_print(batch);
-    terms_print(batch);
+    terms_print(c, batch);
     use_print(batch);
     if (why) say("why        %s", why->reason);
     batch_failures_print(batch);

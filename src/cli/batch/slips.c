@@ -5,7 +5,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "cli/term/plain.h"
 
@@ -90,6 +92,20 @@ int slips_check(const struct batch_typed *t, struct err *err) {
     late_flags_tell(t);
     local_files_tell(t);
     return 0;
+}
+
+/* Programs often hand down an empty pipe, and a file of which a part is read belongs to a loop of the shell. */
+static bool input_waits(void) {
+    struct stat about;
+    int bytes = 0;
+    if (fstat(STDIN_FILENO, &about) != 0) return false;
+    if (S_ISREG(about.st_mode)) return about.st_size > 0 && lseek(STDIN_FILENO, 0, SEEK_CUR) == 0;
+    return S_ISFIFO(about.st_mode) && ioctl(STDIN_FILENO, FIONREAD, &bytes) == 0 && bytes > 0;
+}
+
+void slips_of_input_tell(const struct batch_typed *t) {
+    if (!t->lines && !t->script && input_waits())
+        fputs("conclave: note: standard input is not read; --lines - makes a task for each of its lines\n", stderr);
 }
 
 void slips_of_lines_tell(const struct batch_typed *t, const struct lines *lines) {

@@ -16,6 +16,8 @@ struct batch_typed {
 
 /* ERR_INVALID for a slip that could do harm. */
 int slips_check(const struct batch_typed *t, struct err *err);
+/* Remarks standard input that nobody reads. Call it late, so that the writer of a pipe has had time. */
+void slips_of_input_tell(const struct batch_typed *t);
 /* The lines must be clean. */
 void slips_of_lines_tell(const struct batch_typed *t, const struct lines *lines);
 

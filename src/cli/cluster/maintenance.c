@@ -35,7 +35,7 @@ struct job {
     char **names;
     int count;
     const char **hosts; /* for each name, what the schedule calls that machine */
-    bool wait, force;
+    bool adds, wait, force;
     struct arena arena, hosts_arena;
     const Machines *schedule;
     struct json_writer w;
@@ -145,8 +145,25 @@ static const Machine *machine_find(const struct job *j, const char *name) {
     return NULL;
 }
 
+static bool is_address(const char *name) {
+    return *name && !strpbrk(name, "/,") && networks_valid(name);
+}
+
+/* A machine need not have an agent. But without its flag, a time would begin the window of the others at once. */
+static int stranger_check(const char *name, struct err *err) {
+    const char *rest = name + strspn(name, "0123456789.");
+    bool numeric = rest != name && !is_address(name);
+    if (strpbrk(name, " []{}*?"))
+        return err_set(err, ERR_INVALID, "'%.60s' is not one machine: give each name as a word of its own", name);
+    if (numeric && *rest && !rest[strspn(rest, "0123456789.dhms")])
+        return err_set(err, ERR_INVALID, "no machine is called %.40s; did you mean --in %.40s?", name, name);
+    if (numeric && !rest[strspn(rest, "0123456789.-+:TZ")])
+        return err_set(err, ERR_INVALID, "no machine is called %.40s; a time needs --at or --in before it", name);
+    return 0;
+}
+
 /* Replaces an id, or else the attribute `name` of an agent, by its host name. A cut list could hide a namesake. */
-static int host_find(const Conclave__Admin__Agents *all, const char **name, struct err *err) {
+static int host_find(const Conclave__Admin__Agents *all, bool adds, const char **name, struct err *err) {
     const char *host = NULL;
     bool several = false;
     for (size_t i = 0; i < all->n_agents; i++) {
@@ -161,7 +178,7 @@ static int host_find(const Conclave__Admin__Agents *all, const char **name, stru
     if (several)
         return err_set(err, ERR_INVALID, "several machines are called %.60s: give the host name of one", *name);
     if (host) *name = host;
-    return 0;
+    return adds && !host ? stranger_check(*name, err) : 0;
 }
 
 /* Reads the schedule, and finds the hosts. */
@@ -176,13 +193,9 @@ static int machines_read(struct job *j) {
         if (!agents)
             rc = client_ask_leader(&j->o, "/conclave/v1/agents", &conclave__admin__agents__descriptor, &j->hosts_arena,
                                    &agents, &j->err);
-        if (rc == 0) rc = host_find((const Conclave__Admin__Agents *)agents, &j->hosts[i], &j->err);
+        if (rc == 0) rc = host_find((const Conclave__Admin__Agents *)agents, j->adds, &j->hosts[i], &j->err);
     }
     return rc;
-}
-
-static bool is_address(const char *name) {
-    return *name && !strpbrk(name, "/,") && networks_valid(name);
 }
 
 static void name_write(struct json_writer *w, const char *hostname, const char *ip) {
@@ -268,7 +281,7 @@ static void added_tell(const struct job *j) {
 }
 
 int maintenance_add_main(int argc, char **argv) {
-    struct job j = {0};
+    struct job j = {.adds = true};
     const char *at = NULL;
     uint64_t in_ms = NOT_GIVEN, for_ms = NOT_GIVEN, lead_ms = NOT_GIVEN, start_ms = 0;
     const struct flag table[] = {

@@ -6,6 +6,7 @@
 #include "cli/client/client.h"
 #include "cli/client/lookup.h"
 #include "cli/cluster/commands.h"
+#include "cli/cluster/resource_slips.h"
 #include "cli/cluster/role_notes.h"
 #include "cli/service/role_hints.h"
 #include "cli/term/list.h"
@@ -13,6 +14,7 @@
 #include "conclave/catalog.pb-c.h"
 #include "wire/json.h"
 #include "wire/names.h"
+#include "wire/resources.h"
 
 #define ROUTE      "/conclave/v1/reservations"
 #define BODY_BYTES (64u << 10)
@@ -100,6 +102,21 @@ static int change_send(const struct options *o, bool adds, const Conclave__Catal
     return rc;
 }
 
+static bool is_list(const char *text, struct err *err) {
+    struct resources list = {0};
+    int rc = resources_parse_text(text, &list, err);
+    resources_done(&list);
+    return rc == 0;
+}
+
+static int operands_check(const Conclave__Catalog__ReservationChange *change, struct err *err) {
+    if (!change->resources || is_list(change->resources, err)) return 0;
+    if (!strchr(change->resources, ':') && (strchr(change->role, ':') || is_list(change->machine, err)))
+        return err_set(err, ERR_INVALID, "the order is AGENT ROLE RESOURCES: put the resources last");
+    resource_list_explain(change->resources, err);
+    return ERR_INVALID;
+}
+
 static int change_main(bool adds, int argc, char **argv) {
     static struct flag_list labels;
     struct options o = {0};
@@ -120,6 +137,7 @@ static int change_main(bool adds, int argc, char **argv) {
     change.from = (char *)(uintptr_t)from;
     change.labels = (char **)(uintptr_t)labels.items;
     change.n_labels = labels.count;
+    if (operands_check(&change, &err)) return usage_error(&err);
     role_news_tell(&o, change.role, true);
     return change_send(&o, adds, &change, &err) ? fail(&err) : 0;
 }

@@ -6,6 +6,7 @@
 
 #include "cli/client/client.h"
 #include "cli/cluster/commands.h"
+#include "cli/cluster/resource_slips.h"
 #include "cli/cluster/role_notes.h"
 #include "cli/service/role_hints.h"
 #include "cli/term/print.h"
@@ -19,32 +20,21 @@
 #define LIST_BYTES    4097
 #define BODY_BYTES    (32u << 10)
 
-static bool text_names(const char *text, const char *name) {
-    for (const char *at = text; (at = strstr(at, name)); at++)
-        if ((at == text || strchr("; ", at[-1])) && at[strlen(name)] == ':') return true;
-    return false;
-}
-
 /* Joins the values of a flag in `room`. *text is NULL without any. A slip such as "memory" would make a limit that
- * binds nothing. */
+ * binds nothing, and an unset variable of the shell would take the limit away. */
 static int amounts_check(const char *flag, const struct flag_list *values, char room[LIST_BYTES], const char **text,
                          struct err *err) {
-    static const char *const slips[][2] = {RESOURCES_SLIPS};
     struct resources_amounts amounts;
     for (size_t i = 0, len = 0; i < values->count; i++) {
+        if (!values->items[i][strspn(values->items[i], "; \t\n")])
+            return err_set(err, ERR_INVALID, "--%s: the list is empty; --%s none takes the %s away", flag, flag, flag);
         len += (size_t)snprintf(room + len, LIST_BYTES - len, "%s%s", i ? ";" : "", values->items[i]);
         if (len >= LIST_BYTES) return err_set(err, ERR_INVALID, "--%s: the list is too long", flag);
     }
     *text = values->count ? room : NULL;
     if (*text && !strcmp(*text, "none")) *text = "";
-    if (!*text) return 0;
-    for (size_t i = 0; i < sizeof slips / sizeof *slips; i++)
-        if (text_names(*text, slips[i][0]))
-            return err_set(err, ERR_INVALID, "--%s: the resource is called %s, not %s", flag, slips[i][1], slips[i][0]);
-    if (resources_amounts_parse(*text, &amounts, err) == 0) return 0;
-    if (!strpbrk(*text, "[{") && (strpbrk(*text, ",=") || !strchr(*text, ':')))
-        return err_set(err, ERR_INVALID, "--%s: write a list such as '" RESOURCES_AMOUNTS_USUAL "', with the quotes",
-                       flag);
+    if (!*text || (!resource_names_check(*text, err) && !resources_amounts_parse(*text, &amounts, err))) return 0;
+    resource_list_explain(*text, err);
     return err_wrap(err, "--%s", flag);
 }
 

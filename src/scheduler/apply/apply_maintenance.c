@@ -57,6 +57,7 @@ void apply_maintenance_follow(struct apply *a, struct agent *agent) {
     agent->lead_ms = machine->lead_ms;
     agent->down = machine->down;
     agent->vacating &= found && !agent->down && window_is_near(agent->start_ns, agent->lead_ms, a->wall_ms);
+    agent->vacating |= agent_vacate_due(agent, a->wall_ms); /* tasks would start there until AgentVacate came */
     for (struct queue *at = agent->tasks.next, *next; goes_down && at != &agent->tasks; at = next) {
         next = at->next; /* a task that has ended leaves the queue */
         task_lose(a, QUEUE_ENTRY(at, struct task, on_agent));

@@ -372,7 +372,6 @@ static void maintenance_events(struct event_watch *w, const struct state *state,
     if (c->maintenance_cancel) tell_machines(w, c->maintenance_cancel->n_machines, "no longer scheduled");
     if (c->maintenance_down) tell_machines(w, c->maintenance_down->n_machines, "down");
     if (c->maintenance_up) tell_machines(w, c->maintenance_up->n_machines, "up");
-    if (c->agent_vacate) tell_agent(w, EVENT_agent_vacating, state_agent(state, c->agent_vacate->agent));
     const struct touched_record *changed = state_changed(state, &count);
     for (size_t i = 0; (c->maintenance_down || c->maintenance_up) && i < count; i++) {
         const struct agent *agent = changed[i].kind == RECORD_AGENT ? changed[i].record : NULL;
@@ -559,6 +558,8 @@ void event_watch_after(struct event_watch *w, const struct state *state, uint64_
         const struct touched_record *one = &changed[i];
         if (one->kind == RECORD_TASK && !((const struct task *)one->record)->is_executor)
             task_events(w, state, one->record, one->before.task, command);
+        if (one->kind == RECORD_AGENT && ((const struct agent *)one->record)->vacating && !one->before.agent.vacating)
+            tell_agent(w, EVENT_agent_vacating, one->record);
         if (one->kind == RECORD_SLOT) slot_events(w, state, one->record, one->before.slot);
         if (one->kind == RECORD_VOLUME) volume_events(w, state, one->record, one->before.volume, command);
         if (one->kind == RECORD_BATCH) batch_events(w, state, one->record, command);

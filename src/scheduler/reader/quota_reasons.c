@@ -15,7 +15,33 @@ static void full_say(const struct role *role, const char *name, int64_t consumed
                      resources_amount_text(name, consumed, texts[0]), resources_amount_text(name, limit, texts[1]));
 }
 
+static void too_low_say(const struct role *role, const struct resources_named_amount *limit, int64_t each,
+                        uint32_t tasks, struct buf *ret) {
+    char texts[2][RESOURCES_AMOUNT_BYTES];
+    (void)resources_amount_text(limit->name, each, texts[0]);
+    if (tasks == 1)
+        (void)buf_printf(ret, "a task needs %s", texts[0]);
+    else
+        (void)buf_printf(ret, "%" PRIu32 " tasks at once need %s each", tasks, texts[0]);
+    (void)buf_printf(ret, ", more than the role %s may have in all: its limit is %s; conclave role set raises that",
+                     role->name, resources_amount_text(limit->name, limit->milli, texts[1]));
+}
+
+bool limit_too_low_say(const struct state *state, const struct role *role, const struct resources *need, uint32_t tasks,
+                       struct buf *ret) {
+    for (; role; role = state_role(state, role->above))
+        for (uint32_t i = 0; *role->limit && i < role->quota->limit.count; i++) {
+            const struct resources_named_amount *limit = &role->quota->limit.items[i];
+            int64_t each = resources_unreserved(need, limit->name);
+            if (each <= 0 || limit->milli / each >= tasks) continue;
+            if (ret) too_low_say(role, limit, each, tasks, ret);
+            return true;
+        }
+    return false;
+}
+
 bool limit_say(const struct state *state, const struct role *role, const struct resources *need, struct buf *ret) {
+    if (limit_too_low_say(state, role, need, 1, ret)) return true;
     const struct quota_breach breach = quota_breach(state, role->number, need, NULL);
     if (breach.role) full_say(breach.role, breach.limit->name, breach.consumed, breach.limit->milli, ret);
     return breach.role != NULL;

@@ -8,6 +8,9 @@
 
 /* Each returns whether that is what holds, and then appends the reason without a full stop, unless `ret` is NULL. */
 
+/* So many tasks together need more than a whole limit of the role, or of one above it. */
+bool limit_too_low_say(const struct state *state, const struct role *role, const struct resources *need, uint32_t tasks,
+                       struct buf *ret);
 /* A limit of the role, or of one above it, has no room for `need`. */
 bool limit_say(const struct state *state, const struct role *role, const struct resources *need, struct buf *ret);
 /* What the role could take is guaranteed to others. With a `need` of NULL it asks about the smallest offer, and about

@@ -3,7 +3,8 @@
  *
  *   scheduled   MaintenanceSchedule   Its offers name the window, and its frameworks get inverse offers.
  *   vacating    AgentVacate           The leader proposes it `lead_ms` before the window. Copies of services move away
- *                                     as in a drain (drain.h). Frameworks still get offers, as in Mesos.
+ *                                     as in a drain (drain.h). Frameworks still get offers, as in Mesos. A command
+ *                                     that gives an agent a window that is near already does this itself.
  *   down        MaintenanceDown       Its tasks are lost and killed, and it gets no new ones.
  *   no record   MaintenanceUp, MaintenanceCancel, or a schedule that replaces the old one without it
  *

@@ -290,6 +290,9 @@ struct task_before { /* meaningless if the command made the task */
     uint8_t state;
     bool has_healthy, healthy, kill_wanted;
 };
+struct agent_before {
+    bool vacating;
+};
 struct slot_before {
     bool existed;
     uint8_t result;
@@ -303,6 +306,7 @@ struct touched_record {
     enum record_kind kind;
     union {
         struct task_before task;
+        struct agent_before agent;
         struct slot_before slot;
         struct volume_before volume;
     } before;

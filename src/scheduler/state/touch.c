@@ -18,6 +18,7 @@ void agent_touch(struct state *state, struct agent *agent) {
     if (agent->touched) return;
     if (state->epoch.active) epoch_save(state, RECORD_AGENT, agent->number);
     touched_push(state, RECORD_AGENT, agent);
+    state->touched[state->touched_count - 1].before.agent = (struct agent_before){agent->vacating};
     agent->touched = true;
 }
 

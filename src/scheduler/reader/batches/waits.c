@@ -136,6 +136,7 @@ static enum batch_wait bounds_say(const struct state *state, const struct batch 
     if (full) return SAY(LIMIT, "%s.", full);
     if (allowed == together(b)) return BATCH_WAIT_STARTING;
     (void)buf_append_str(ret, "A limit has no room: ");
+    if (limit_too_low_say(state, role, need, together(b), ret)) return SAY(OVER_LIMIT, ".");
     if (limit_say(state, role, need, ret)) return SAY(LIMIT, ".");
     return SAY(LIMIT,
                "the role %s may start %" PRIu32 " of the %" PRIu32
@@ -216,6 +217,7 @@ void batch_why_write(struct json_writer *w, const struct question *q, const stru
                                         [BATCH_WAIT_AVOIDING] = "avoiding",
                                         [BATCH_WAIT_STARTING] = "starting",
                                         [BATCH_WAIT_LIMIT] = "limit",
+                                        [BATCH_WAIT_OVER_LIMIT] = "over-limit",
                                         [BATCH_WAIT_NO_MACHINE] = "no-machine",
                                         [BATCH_WAIT_BEHIND] = "behind",
                                         [BATCH_WAIT_GATHERING] = "gathering",
