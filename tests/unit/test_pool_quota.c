@@ -97,6 +97,36 @@ static void the_frameworks_below_a_limit_divide_it(void **unused) {
     assert_in_range(first->running, 3, 5);
 }
 
+static void what_is_free_beyond_a_limit_makes_no_offer_below_it_larger(void **unused) {
+    (void)unused;
+    begin(40, 16);
+    limit("a", "cpus:8");
+    const struct player *first = ADD(.role = "a/x", .task = small), *second = ADD(.role = "a/y", .task = small);
+    players_run(&all, SECOND);
+    limit("a", "cpus:14");
+    players_run(&all, SECOND);
+    assert_int_equal(first->running + second->running, 14);
+    assert_in_range(first->running, 6, 8);
+}
+
+static void what_roles_at_their_limits_leave_is_offered_in_whole_agents(void **unused) {
+    (void)unused;
+    begin(40, 16);
+    for (unsigned i = 0; i < 6; i++) {
+        const char *role = (const char *[]){"c", "d", "e", "f", "g", "h"}[i];
+        limit(role, "cpus:0");
+        (void)ADD(.role = role, .task = small);
+    }
+    limit("a", "cpus:2");
+    const struct player *first = ADD(.role = "a/x", .task = small), *second = ADD(.role = "a/y", .task = small);
+    players_run(&all, SECOND); /* the size of their tasks is known from here on */
+    limit("a", "");
+    players_run(&all, 5 * SECOND);
+    assert_int_equal(first->running + second->running, 640);
+    assert_in_range(first->running, 318, 322);
+    assert_in_range(first->offers + second->offers, 40, 120);
+}
+
 static void a_lower_limit_rescinds_offers_and_kills_nothing_and_a_higher_one_is_used(void **unused) {
     (void)unused;
     begin(3, 4);
@@ -294,6 +324,8 @@ int main(void) {
         TEST(shares_follow_the_weights),
         TEST(an_offer_is_cut_to_the_limit_and_a_limit_of_0_bars_a_resource),
         TEST(the_frameworks_below_a_limit_divide_it),
+        TEST(what_is_free_beyond_a_limit_makes_no_offer_below_it_larger),
+        TEST(what_roles_at_their_limits_leave_is_offered_in_whole_agents),
         TEST(a_lower_limit_rescinds_offers_and_kills_nothing_and_a_higher_one_is_used),
         TEST(refusals_of_cut_offers_hold_for_any_number_of_roles_until_a_limit_rises),
         TEST(a_choosy_framework_at_its_limit_sees_every_agent_without_a_filter),

@@ -91,6 +91,7 @@ static const char *berths_fault(const struct pool *pool, const struct machine *m
 static int machines_check(const struct pool *pool, struct err *err) {
     struct resources total = {0};
     uint64_t held = 0, loans = 0, indexed = 0;
+    ledger_sum open = 0;
     const struct machine *m;
     const char *fault = NULL;
     uint64_t number = 0;
@@ -98,13 +99,14 @@ static int machines_check(const struct pool *pool, struct err *err) {
         resources_sum_add(&total, &m->counted);
         held += m->holder != NULL;
         indexed += m->bucket != 0;
+        open += m->open_to_all ? m->size.milli[AXIS_MEMORY] : 0;
         for (const struct queue *q = m->loans.next; q != &m->loans; q = q->next)
             loans++;
         fault = loans_fault(pool, m);
         if (!fault) fault = berths_fault(pool, m);
         if (!fault && queue_empty(&m->in_stale)) fault = free_fault(pool, m);
     }
-    bool summed = resources_equal(&total, &pool->total);
+    bool summed = resources_equal(&total, &pool->total) && open == pool->open_milli[AXIS_MEMORY];
     resources_done(&total);
     if (fault) return broken(err, "agent", number - 1, fault);
     if (!summed || held != pool->held || loans != pool->loans.count || indexed != pool->indexed.count)

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * An offer of a whole machine can be many times a framework's fair share, and nothing takes the tasks back. So while a
- * rival could use the same machine, an offer is cut to what the framework lacks of its share. It is never cut below the
- * framework's largest task, and after a declined cut offer the next is whole. */
+ * rival could use the same machine, an offer is cut to what the framework lacks of its share, or to its share of all
+ * that is free if that is more. It is never cut below the framework's largest task, and after a declined cut offer the
+ * next is whole. */
 #include "scheduler/pool/private.h"
 
 #define PIECES_MAX   16 /* into which one machine is cut */
@@ -22,12 +23,22 @@ static uint64_t worth(const struct pool *pool, const struct resources_size *size
     return most < SHARE_ONE ? (uint64_t)most : SHARE_ONE;
 }
 
+/* Those at a limit leave their shares to the others, who then lack nothing although much is free. */
+static uint64_t part_of_free(const struct pool *pool, const struct node *leaf, const struct resources_size *task) {
+    struct resources_size open;
+    for (unsigned axis = 0; axis < AXES; axis++)
+        open.milli[axis] = pool->open_milli[axis] < INT64_MAX ? (int64_t)pool->open_milli[axis] : INT64_MAX;
+    return leaf_part_of_free(pool, leaf, worth(pool, &open, task));
+}
+
 bool offer_cut(const struct pool *pool, const struct bidder *bidder, const struct machine *m, struct resources *ret) {
     const struct resources_size task = resources_size(&bidder->largest);
     uint64_t fair = leaf_fair_share(pool, &bidder->node), share = bidder->node.share;
     uint64_t whole = worth(pool, &m->size, &task), least = worth(pool, &m->total, &task) / PIECES_MAX;
     uint64_t lacks = fair > share + least ? fair - share : least;
     if (resources_empty(&bidder->largest) && whole <= UNKNOWN_SPAN * fair) return false;
+    uint64_t part = lacks < whole ? part_of_free(pool, &bidder->node, &task) : 0;
+    if (part > lacks) lacks = part;
     if (lacks >= whole) return false;
     struct resources unit = {0};
     resources_copy(&unit, &bidder->largest);

@@ -179,6 +179,11 @@ static void lending_follow(struct pool *pool, struct machine *m) {
     m->fill_until_ms = 0;
 }
 
+static void open_count(struct pool *pool, const struct machine *m, int sign) {
+    for (unsigned axis = 0; m->open_to_all && axis < AXES; axis++)
+        pool->open_milli[axis] += (ledger_sum)sign * m->size.milli[axis];
+}
+
 void machine_refresh(struct pool *pool, struct machine *m) {
     if (queue_empty(&m->in_stale)) return;
     const struct agent *agent = machine_agent(pool, m);
@@ -193,6 +198,7 @@ void machine_refresh(struct pool *pool, struct machine *m) {
     if (!linked) hold_release(pool, m);
     lending_follow(pool, m);
     if (m->in_ledger) ledger_free(&pool->ledger, &m->free, -1);
+    open_count(pool, m, -1);
     if (takes) {
         anything = free_derive(pool, m, agent);
     } else {
@@ -201,6 +207,7 @@ void machine_refresh(struct pool *pool, struct machine *m) {
     }
     reserved_set_aside(m, agent);
     m->open_to_all = resources_worth_offering(&m->free);
+    open_count(pool, m, 1);
     bool open = m->open_to_all || resources_reserved_worth_offering(&m->reserved);
     member_set(&pool->open, m->number, m->open, open);
     m->open = open;
@@ -217,6 +224,7 @@ static void machine_drop(struct pool *pool, struct machine *m) {
     while (!queue_empty(&m->rooms))
         pool_room_end(pool, QUEUE_ENTRY(m->rooms.next, struct room, on_machine)->number);
     filters_forget(pool, m);
+    open_count(pool, m, -1);
     queue_remove(&m->in_stale);
     resources_done(&m->counted);
     resources_done(&m->free);

@@ -354,6 +354,7 @@ struct pool {
     bool loading; /* the agents behind `loaded` have no machine yet */
     uint32_t loaded;
     struct bits linked, open;
+    ledger_sum open_milli[AXES];                   /* `size` of the machines that are open to all */
     struct bits buckets[BUCKETS], filled, indexed; /* agents; numbers of buckets; the agents of all buckets */
 
     /* Agents that have to be served. */
@@ -468,6 +469,8 @@ void leaf_dry(struct node *leaf, bool dry);
 bool leaf_poorer(const struct node *a, const struct node *b);
 /* The share that the leaf would have if all that want something had parts by their weights at each level. */
 uint64_t leaf_fair_share(const struct pool *pool, const struct node *leaf);
+/* What it would get on top, if those who want something divided `free_share` by their weights and within their limits. */
+uint64_t leaf_part_of_free(const struct pool *pool, const struct node *leaf, uint64_t free_share);
 /* A copy takes what is on offer only from frameworks that are richer than its leaf, or that want nothing. */
 bool loan_outbids(const struct loan *loan, const struct demand *demand);
 

@@ -270,11 +270,20 @@ static uint64_t limit_share(const struct pool *pool, const struct node *node) {
     return least;
 }
 
-/* It recurses as deep as the role's name has parts. */
+/* Hands `whole` down by weights. It recurses as deep as the role's name has parts. */
+static uint64_t part_of(const struct pool *pool, const struct node *node, uint64_t whole, bool on_top) {
+    if (!node->parent) return whole;
+    uint64_t weights = node->parent->wanting_weight + (ranked_is_in(&node->in_parent) ? 0 : node->weight);
+    uint64_t part = (uint64_t)((unsigned __int128)part_of(pool, node->parent, whole, on_top) * node->weight / weights);
+    uint64_t room = limit_share(pool, node);
+    if (on_top) room -= node->share < room ? node->share : room;
+    return part < room ? part : room;
+}
+
 uint64_t leaf_fair_share(const struct pool *pool, const struct node *leaf) {
-    if (!leaf->parent) return SHARE_ONE;
-    uint64_t weights = leaf->parent->wanting_weight + (ranked_is_in(&leaf->in_parent) ? 0 : leaf->weight);
-    uint64_t share = (uint64_t)((unsigned __int128)leaf_fair_share(pool, leaf->parent) * leaf->weight / weights);
-    uint64_t limit = limit_share(pool, leaf);
-    return share < limit ? share : limit;
+    return part_of(pool, leaf, SHARE_ONE, false);
+}
+
+uint64_t leaf_part_of_free(const struct pool *pool, const struct node *leaf, uint64_t free_share) {
+    return part_of(pool, leaf, free_share, true);
 }
