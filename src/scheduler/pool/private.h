@@ -469,7 +469,7 @@ void leaf_dry(struct node *leaf, bool dry);
 bool leaf_poorer(const struct node *a, const struct node *b);
 /* The share that the leaf would have if all that want something had parts by their weights at each level. */
 uint64_t leaf_fair_share(const struct pool *pool, const struct node *leaf);
-/* What it would get on top, if those who want something divided `free_share` by their weights and within their limits. */
+/* What it would get on top, if all who want something divided `free_share` by their weights, within their limits. */
 uint64_t leaf_part_of_free(const struct pool *pool, const struct node *leaf, uint64_t free_share);
 /* A copy takes what is on offer only from frameworks that are richer than its leaf, or that want nothing. */
 bool loan_outbids(const struct loan *loan, const struct demand *demand);
