@@ -32,20 +32,31 @@ static int end(void **unused) {
     return 0;
 }
 
-static enum outcome_code reserve(const char *role, const char *amounts) {
+static int begin_with_a_machine_for_each_team(void **unused) {
+    (void)unused;
+    rig_open(&rig, TEAMS, (struct make_amount){.cpus = 16, .mem = 16000, .disk = 100});
+    players_open(&all, &rig, 1);
+    return 0;
+}
+
+static enum outcome_code reserve_on(uint32_t agent, const char *role, const char *amounts) {
     Conclave__Log__Reservation reservation = CONCLAVE__LOG__RESERVATION__INIT;
     struct resources plain, made = {0};
     reservation.role = (char *)role;
     assert_int_equal(resources_parse_reserved(amounts, &plain, NULL), 0);
     assert_int_equal(resources_push_reservation(&plain, &reservation, &made, NULL), 0);
     Conclave__Log__Resources *from = resources_to_log(&plain, NULL), *to = resources_to_log(&made, NULL);
-    enum outcome_code code = RIG_DO(&rig, agent_operate, .agent_id = state_agent(rig.w.state, 1)->id,
+    enum outcome_code code = RIG_DO(&rig, agent_operate, .agent_id = state_agent(rig.w.state, agent)->id,
                                     .type = CONVERSION_RESERVE, .from = from, .to = to);
     conclave__log__resources__free_unpacked(from, NULL);
     conclave__log__resources__free_unpacked(to, NULL);
     resources_done(&plain);
     resources_done(&made);
     return code;
+}
+
+static enum outcome_code reserve(const char *role, const char *amounts) {
+    return reserve_on(1, role, amounts);
 }
 
 static void quota(const char *role, const char *guarantee, const char *limit) {
@@ -80,6 +91,25 @@ static void refusals_hold_for_any_number_of_roles_with_reservations_on_one_machi
     players_run(&all, 3 * SECOND);
     for (unsigned i = 0; i < TEAMS; i++)
         assert_in_range(players[i]->offers, 1, 2); /* with and without the memory that the one before it held */
+}
+
+static void frameworks_that_come_together_each_get_the_machine_of_their_reservation(void **unused) {
+    (void)unused;
+    char roles[TEAMS][8];
+    const struct player *players[TEAMS];
+    for (unsigned i = 0; i < TEAMS; i++) {
+        (void)snprintf(roles[i], sizeof roles[i], "t%u", i);
+        assert_int_equal(reserve_on(1 + i * 5 % TEAMS, roles[i], "cpus:1;mem:128"), OUTCOME_OK);
+    }
+    players_run(&all, SECOND);
+    for (unsigned i = 0; i < TEAMS; i++)
+        players[i] = ADD(.role = roles[i], .mute = true);
+    players_run(&all, SECOND);
+    for (unsigned i = 0; i < TEAMS; i++) {
+        const struct offer *offer = offer_held(&rig, players[i]->number);
+        assert_int_equal(offer->agent, 1 + i * 5 % TEAMS);
+        assert_int_equal(resources_amount(&offer->resources, "cpus"), 16000);
+    }
 }
 
 static void bare_disk_comes_only_with_an_offer_that_has_room_for_a_task(void **unused) {
@@ -140,6 +170,8 @@ int main(void) {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
     const struct CMUnitTest tests[] = {
         TEST(refusals_hold_for_any_number_of_roles_with_reservations_on_one_machine),
+        cmocka_unit_test_setup_teardown(frameworks_that_come_together_each_get_the_machine_of_their_reservation,
+                                        begin_with_a_machine_for_each_team, end),
         TEST(bare_disk_comes_only_with_an_offer_that_has_room_for_a_task),
         TEST(a_role_at_its_limit_reserves_no_more_and_is_offered_what_it_has),
         TEST(a_reservation_is_a_part_of_the_guarantee),

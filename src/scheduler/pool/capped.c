@@ -119,9 +119,13 @@ static void quotas_changed(struct pool *pool) {
     }
 }
 
-bool capped_due(const struct pool *pool) {
+bool capped_eased(const struct pool *pool) {
     return accounts_are_stale(pool) || !queue_empty(&pool->released) || !queue_empty(&pool->decliners) ||
-           !queue_empty(&pool->sweepers) || spare_has_grown(pool) ||
+           spare_has_grown(pool);
+}
+
+bool capped_due(const struct pool *pool) {
+    return capped_eased(pool) || !queue_empty(&pool->sweepers) ||
            (!queue_empty(&pool->sated_sweepers) && pool->tokens >= (pool->idle.count > 0 ? TOKENS_SHARED : 1));
 }
 

@@ -211,6 +211,7 @@ void machine_refresh(struct pool *pool, struct machine *m) {
     bool open = m->open_to_all || resources_reserved_worth_offering(&m->reserved);
     member_set(&pool->open, m->number, m->open, open);
     m->open = open;
+    owned_follow(pool, m);
     m->in_ledger = open || m->borrower_count > 0; /* an eviction makes the rest useful */
     if (m->in_ledger) ledger_free(&pool->ledger, &m->free, 1);
     m->devices = m->size.milli[AXIS_DEVICES] > 0;
@@ -224,6 +225,7 @@ static void machine_drop(struct pool *pool, struct machine *m) {
     while (!queue_empty(&m->rooms))
         pool_room_end(pool, QUEUE_ENTRY(m->rooms.next, struct room, on_machine)->number);
     filters_forget(pool, m);
+    owned_leave(pool, m);
     open_count(pool, m, -1);
     queue_remove(&m->in_stale);
     resources_done(&m->counted);

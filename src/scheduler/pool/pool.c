@@ -30,6 +30,7 @@ struct pool *pool_new(const struct pool_view *view) {
     slab_init(&pool->services, sizeof(struct services_leaf *));
     slab_init(&pool->machines, sizeof(struct machine));
     slab_init(&pool->rooms, sizeof(struct room));
+    slab_init(&pool->owned, sizeof(struct queue));
     return pool;
 }
 
@@ -65,7 +66,8 @@ void pool_free(struct pool *pool) {
         bits_clear(sets[i]);
     for (size_t i = 0; i < BUCKETS; i++)
         bits_clear(&pool->buckets[i]);
-    struct slab_table *tables[] = {&pool->roles, &pool->subscribers, &pool->services, &pool->machines, &pool->rooms};
+    struct slab_table *tables[] = {&pool->roles,    &pool->subscribers, &pool->services,
+                                   &pool->machines, &pool->rooms,       &pool->owned};
     for (size_t i = 0; i < sizeof tables / sizeof *tables; i++)
         slab_done(tables[i]);
     map_done(&pool->shapes);
@@ -208,7 +210,8 @@ static void line_serve(struct pool *pool, struct bits *agents, uint64_t *cursor,
     uint64_t first = 0;
     for (pool->work = PART_WORK; pool->work > 0 && agents->count > 0; pool->work -= WORK_LOOK) {
         if (line == LINE_IDLE && !idle_may_go(pool, 1)) return;
-        uint64_t number = bits_take(agents, cursor);
+        uint64_t number = line == LINE_WOKEN ? owned_take(pool) : 0;
+        if (!number) number = bits_take(agents, cursor);
         struct machine *m = machine_get(pool, number);
         if (!first) first = number;
         if (agents->count == 0) *cursor = first;

@@ -138,6 +138,9 @@ struct machine {
     struct resources_size spare; /* the same with `reserved`, and the offers that could be rescinded */
     uint32_t bucket;             /* in the index, by `spare`; 0: none */
 
+    uint32_t owner; /* the role in whose list of owned.c it stands; 0: none */
+    struct queue in_owned;
+
     struct queue loans;     /* struct loan.on_machine */
     struct queue rooms;     /* struct room.on_machine */
     struct queue claimants; /* struct demand.on_machine */
@@ -362,6 +365,7 @@ struct pool {
     struct bits woken;   /* for a hungry framework */
     struct bits idle;    /* for a sated or silent one */
     uint64_t changed_at, woken_at, idle_at, audited, rover;
+    struct slab_table owned; /* struct queue of struct machine.in_owned, by role */
 
     struct queue sated, silent; /* struct bidder.in_line, the next one first */
     uint64_t moods[MOOD_BEHIND + 1];
@@ -461,6 +465,8 @@ uint64_t node_share(const struct pool *pool, const struct node *node);
 uint32_t node_weight(const struct pool *pool, const struct node *node);
 /* Walks the leaves that want something, in the fair order. NULL begins, and NULL is the end. */
 struct node *tree_next(const struct pool *pool, const struct node *leaf);
+/* The first leaf in that order that is not dry, or NULL. */
+struct node *tree_first_lively(const struct pool *pool);
 /* The same, but it enters only the branches that pass the sieve. */
 struct sieve;
 struct node *tree_next_sifted(const struct pool *pool, const struct node *leaf, const struct sieve *sieve);
@@ -513,6 +519,12 @@ void reserved_replace(struct resources *r, const struct resources *like);
 /* Whether a copy fits into what leaf_view makes of `free_now`, whose size is `size`. */
 bool shape_fits(const struct pool *pool, const struct shape *shape, const struct machine *m,
                 const struct resources *free_now, const struct resources_size *size);
+
+/* owned.c */
+void owned_follow(struct pool *pool, struct machine *m);
+void owned_leave(struct pool *pool, struct machine *m);
+/* Takes a machine out of pool.woken on which the next framework in the order has a reservation; 0: none. */
+uint32_t owned_take(struct pool *pool);
 
 /* sieve.c */
 #define SIEVE_OWNERS 8
@@ -603,6 +615,7 @@ bool spare_has_grown(const struct pool *pool);
 void spare_release(struct pool *pool);
 
 /* capped.c */
+bool capped_eased(const struct pool *pool); /* a leaf that is marked as dry may be so no more */
 bool capped_due(const struct pool *pool);
 /* The first comes before the agents that have changed are served, so that a bidder that has declined one sees another.
  * The second comes after that, so that what is freed goes to the poorest, and wakes nobody else. */

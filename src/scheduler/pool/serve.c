@@ -233,10 +233,12 @@ static enum turn tree_turn(struct pool *pool, struct machine *m, bool answering_
     if (!m->open && !m->freed && !demands_wait(pool)) return TURN_NOBODY;
     const struct sieve sieve = sieve_of(pool, m);
     if (!m->takes || (sieve.passes == SIEVE_OWNERS_ONLY && sieve.owner_count == 0)) return TURN_NOBODY;
+    bool still_dry = !m->freed && !capped_eased(pool);
     for (struct node *leaf = NULL;
          (leaf = sieve.passes == SIEVE_ALL ? tree_next(pool, leaf) : tree_next_sifted(pool, leaf, &sieve));) {
         struct bidder *bidder = bidder_of(leaf);
         if (bidder && answering_only && !bidder->subscriber->answers) continue;
+        if (leaf->dry && still_dry && !(m->reserved_for & leaf->lineage)) continue;
         bool borrows =
             pool->ledger.guarantees && (bidder ? bidder_asking(pool, bidder) == ASKING_BORROW : leaf_is_batches(leaf));
         enum turn turn = borrows ? owed_turn(pool, leaf, m) : TURN_NOBODY;

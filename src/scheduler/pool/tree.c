@@ -220,6 +220,13 @@ struct node *tree_next(const struct pool *pool, const struct node *leaf) {
     return node;
 }
 
+struct node *tree_first_lively(const struct pool *pool) {
+    struct node *node = child_first(&pool->root);
+    while (node && (node->lively == 0 || node->wanting.count > 0))
+        node = node->lively > 0 ? child_first(node) : node_after(node);
+    return node;
+}
+
 struct node *tree_next_sifted(const struct pool *pool, const struct node *leaf, const struct sieve *sieve) {
     struct node *node = leaf ? node_after(leaf) : child_first(&pool->root);
     while (node) {

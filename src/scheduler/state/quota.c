@@ -49,20 +49,24 @@ void role_consumed(const struct role *role, struct resources *ret) {
     if (resources_sum_fits(ret, &role->reserved)) resources_sum_add(ret, &role->reserved);
 }
 
+/* One amount of role_consumed. Each launch asks for it, so it makes no set. */
+static int64_t consumed_of(const struct role *role, const char *name) {
+    return resources_amount(&role->used, name) - resources_amount(&role->away, name) -
+           resources_amount(&role->used_reserved, name) + resources_amount(&role->reserved, name);
+}
+
 static struct quota_breach own_breach(const struct role *role, const struct resources *more,
                                       const struct resources *less) {
     const struct resources_amounts *limits = &role->quota->limit;
-    struct quota_breach breach = {0};
-    struct resources consumed = {0};
-    role_consumed(role, &consumed);
-    for (uint32_t i = 0; i < limits->count && !breach.role; i++) {
+    for (uint32_t i = 0; i < limits->count; i++) {
         const struct resources_named_amount *limit = &limits->items[i];
-        int64_t has = resources_amount(&consumed, limit->name), wants = resources_unreserved(more, limit->name);
-        if (wants > 0 && has + wants - (less ? resources_unreserved(less, limit->name) : 0) > limit->milli)
-            breach = (struct quota_breach){role, limit, has};
+        int64_t wants = resources_unreserved(more, limit->name);
+        if (wants == 0) continue;
+        int64_t has = consumed_of(role, limit->name);
+        if (has + wants - (less ? resources_unreserved(less, limit->name) : 0) > limit->milli)
+            return (struct quota_breach){role, limit, has};
     }
-    resources_done(&consumed);
-    return breach;
+    return (struct quota_breach){0};
 }
 
 struct quota_breach quota_breach(const struct state *state, uint32_t role, const struct resources *more,
