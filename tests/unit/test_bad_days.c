@@ -307,6 +307,33 @@ static void a_move_in_a_broken_version_does_not_hold_a_rollback_up(void **unused
     assert_true(web()->phase == SERVICE_STEADY && serving() == 3);
 }
 
+/* The old copy outlasts the stop, so its move is still under way when the service starts again. */
+static void starts_again_in_a_move(const char *json) {
+    rollback_stalls(V1, V2);
+    rig.deaf = copy(3)->number;
+    assert_int_equal(rig_apply(&rig, make_drain(copy(3)->agent, -1)), OUTCOME_OK);
+    run_with_broken(2, 1000);
+    assert_int_equal(RIG_DO(&rig, service_stop, .name = WEB), OUTCOME_OK);
+    rig_run(&rig, 1000);
+    assert_int_not_equal(nth(3)->move_for, 0);
+    put(3, json, 0);
+    run_with_broken(2, 1000);
+    rig_report(&rig, state_task(rig.w.state, rig.deaf), TASK_KILLED);
+    run_with_broken(2, 120000);
+    assert_int_equal(nth(3)->version, web()->version);
+    assert_true(web()->phase == SERVICE_STEADY && serving() == 3);
+}
+
+static void a_service_that_was_stopped_in_a_move_starts_in_its_wanted_version(void **unused) {
+    (void)unused;
+    starts_again_in_a_move(V1);
+}
+
+static void so_it_does_in_a_new_one(void **unused) {
+    (void)unused;
+    starts_again_in_a_move(SERVER("'command':'v3'"));
+}
+
 /* ---- several services in one command ---- */
 
 static void a_refused_put_leaves_the_others_of_its_command_unmade(void **unused) {
@@ -350,6 +377,8 @@ int main(void) {
         TEST(so_it_does_with_stop_first),
         TEST(so_it_does_while_an_update_is_paused),
         TEST(a_move_in_a_broken_version_does_not_hold_a_rollback_up),
+        TEST(a_service_that_was_stopped_in_a_move_starts_in_its_wanted_version),
+        TEST(so_it_does_in_a_new_one),
         TEST(a_refused_put_leaves_the_others_of_its_command_unmade),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

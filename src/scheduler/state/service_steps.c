@@ -172,6 +172,11 @@ static bool may_begin(const struct look *l) {
            (!last || l->now >= time_add(last, rollout->delay_ms));
 }
 
+/* A move has a turn only in a steady service. That has slots of other versions after it was stopped in an update. */
+static bool move_may_update(const struct look *l) {
+    return l->service->phase == SERVICE_STEADY || may_begin(l);
+}
+
 /* Returns the step of a slot whose replacement was under way when the wanted version changed. */
 static enum step overtaken_step(const struct look *l) {
     const struct slot *slot = l->slot;
@@ -180,8 +185,8 @@ static enum step overtaken_step(const struct look *l) {
     if (old_is_wanted && !only_new_serves) return STEP_undo;
     switch (l->phase) {
     case SLOT_OLD_ALONE:
-    case SLOT_OLD_LEAVES: /* A move has no turn, so it stays a move unless one is free. */
-        return slot->move_for && !may_begin(l) ? STEP_move : STEP_retarget;
+    case SLOT_OLD_LEAVES:
+        return slot->move_for && !move_may_update(l) ? STEP_move : STEP_retarget;
     case SLOT_GAP:
         return STEP_retarget;
     case SLOT_NEW_STARTS:
@@ -265,8 +270,8 @@ static enum step old_ended_step(const struct look *l) {
 /* Whether a move gets no copy of its own version going, so that the wanted version is tried. */
 static bool move_gives_way(const struct look *l) {
     const struct slot *slot = l->slot;
-    if (!slot->move_for || slot->task || slot->version == l->service->version || !is_rolling(l->service)) return false;
-    return !new_copy_passed(l) && may_begin(l) && !service_keeps_versions(l->state, l->service) &&
+    if (!slot->move_for || slot->task || slot->version == l->service->version) return false;
+    return !new_copy_passed(l) && move_may_update(l) && !service_keeps_versions(l->state, l->service) &&
            (slot->not_before_ms ? l->now >= slot->not_before_ms : deadline_over(l));
 }
 
