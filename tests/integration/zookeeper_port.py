@@ -158,9 +158,16 @@ class Claims:
             wait_until("the watch names the new leader", 30, lambda: hosts[-1] == self.cluster.leading().host)
 
     def a_master_without_a_leader_sends_its_clients_away(self):
-        last = self.cluster.leading()
-        raw = Raw(last)
-        raw.connect()
+        def session() -> tuple | None:
+            """A master says that it leads a moment before it has announced that, and only then takes clients."""
+            node = self.cluster.leading()
+            with contextlib.suppress(ConnectionError, struct.error):
+                raw = Raw(node)
+                raw.connect()
+                return node, raw
+            return None
+
+        last, raw = wait_until("the leader takes a client", 30, session)
         for node in set(self.masters) - {last}:
             node.kill()
         equal(raw.file.read(), b"", "an old connection")
