@@ -3,8 +3,8 @@
  * framework then gets its reservation and the free rest in one offer. On another machine it would take the rest beside
  * somebody else's reservation, and each of them would need two offers.
  *
- * This changes the order of machines, and never whose turn it is. So the lists are only hints: a machine stands in that
- * of one role, and stays there for as long as both kinds of resources are worth an offer. */
+ * This changes the order of machines, and never whose turn it is. So the lists of the roles are only hints. A machine
+ * is in the list of one role, for as long as both its reserved and its unreserved resources are worth an offer. */
 #include "scheduler/pool/private.h"
 #include "scheduler/state/holdings.h"
 #include "wire/resources_reserved.h"

@@ -615,7 +615,8 @@ bool spare_has_grown(const struct pool *pool);
 void spare_release(struct pool *pool);
 
 /* capped.c */
-bool capped_eased(const struct pool *pool); /* a leaf that is marked as dry may be so no more */
+/* Whether a quota may allow more than before, so that node.dry can be out of date. */
+bool capped_eased(const struct pool *pool);
 bool capped_due(const struct pool *pool);
 /* The first comes before the agents that have changed are served, so that a bidder that has declined one sees another.
  * The second comes after that, so that what is freed goes to the poorest, and wakes nobody else. */

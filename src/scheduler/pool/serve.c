@@ -238,6 +238,7 @@ static enum turn tree_turn(struct pool *pool, struct machine *m, bool answering_
          (leaf = sieve.passes == SIEVE_ALL ? tree_next(pool, leaf) : tree_next_sifted(pool, leaf, &sieve));) {
         struct bidder *bidder = bidder_of(leaf);
         if (bidder && answering_only && !bidder->subscriber->answers) continue;
+        /* A framework at its quota can take only its own reservations. */
         if (leaf->dry && still_dry && !(m->reserved_for & leaf->lineage)) continue;
         bool borrows =
             pool->ledger.guarantees && (bidder ? bidder_asking(pool, bidder) == ASKING_BORROW : leaf_is_batches(leaf));

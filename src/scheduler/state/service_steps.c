@@ -172,7 +172,8 @@ static bool may_begin(const struct look *l) {
            (!last || l->now >= time_add(last, rollout->delay_ms));
 }
 
-/* A move has a turn only in a steady service. That has slots of other versions after it was stopped in an update. */
+/* Whether a slot that moves may take the wanted version. In an update it must wait for a free turn. In a steady service
+ * its move counts as a turn already. Such a slot has an old version if the service was stopped during an update. */
 static bool move_may_update(const struct look *l) {
     return l->service->phase == SERVICE_STEADY || may_begin(l);
 }
