@@ -75,6 +75,8 @@ set_target_properties(curl_names PROPERTIES SUFFIX .stub EXPORT_COMPILE_COMMANDS
 set_target_properties(PkgConfig::CURL PROPERTIES INTERFACE_LINK_LIBRARIES "${PROJECT_BINARY_DIR}/libcurl_names.stub")
 add_dependencies(PkgConfig::CURL curl_names)
 
+include(${CMAKE_CURRENT_LIST_DIR}/Musl.cmake)
+
 if(CONCLAVE_TESTS)
   pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
 endif()

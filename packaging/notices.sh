@@ -13,12 +13,7 @@ Its programs contain the following works of others, unchanged. The libraries com
 source.
 
 libraft is covered by the GNU Lesser General Public License, version 3, with an exception for static linking.
-
-The shim, which supervises a task, is linked statically with the GNU C Library, which is covered by the GNU Lesser
-General Public License, version 2.1. You may change that library, link the shim with it by building Conclave's source,
-and reverse engineer the shim to debug such changes. Whoever gave you this package owes you the source of both.
-
-The texts of these licences are at the end.
+Its text is at the end.
 TEXT
 
 llhttp=libllhttp-dev
@@ -33,7 +28,7 @@ fi
 heading "libraft 0.15.0"
 cat "$libraft/copyright"
 for row in libuv:libuv1-dev LZ4:liblz4-dev xxHash:libxxhash-dev protobuf-c:libprotobuf-c-dev TRE:libtre-dev \
-    libyaml:libyaml-dev Jansson:libjansson-dev libmd:libmd-dev "llhttp:$llhttp" 'GNU C Library:libc6-dev'; do
+    libyaml:libyaml-dev Jansson:libjansson-dev libmd:libmd-dev "llhttp:$llhttp" musl:musl-dev; do
     package=${row#*:}
     heading "${row%:*}, from $package $(dpkg-query --show --showformat='${Version}\n' "$package" | sort -u)"
     cat "/usr/share/doc/$package/copyright"
@@ -52,7 +47,7 @@ if [ -s "$build/page-files/main.js" ]; then # A build without a network has no p
     sed -n '/^Permission is hereby granted/,$p' "$page/node_modules/preact/LICENSE"
 fi
 
-for licence in LGPL-2.1 LGPL-3 GPL-3; do # Version 3 of the LGPL is written as an addition to the GPL.
+for licence in LGPL-3 GPL-3; do # Version 3 of the LGPL is written as an addition to the GPL.
     heading "$licence"
     cat "/usr/share/common-licenses/$licence"
 done

@@ -45,7 +45,7 @@ def test_the_notices_name_all_that_is_linked_in_or_bundled(unpacked: pathlib.Pat
     locked = json.loads((TOP / "web/package-lock.json").read_text())["packages"]
     bundled = [name.removeprefix("node_modules/") for name in locked if name and "esbuild" not in name]
     assert linked and bundled
-    for name in *linked, *bundled, "libraft", "llhttp", "xxhash", "gnu c library", "lgpl-3", "lgpl-2.1":
+    for name in *linked, *bundled, "libraft", "llhttp", "xxhash", "musl", "lgpl-3":
         assert name.replace("@xterm/headless", "xterm.js") in headings
     assert "links statically or dynamically" in notices and "The xterm.js authors" in notices
 

@@ -9,10 +9,12 @@
 #include <fcntl.h>
 #include <grp.h>
 #include <poll.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mount.h>
 #include <sys/prctl.h>
 #include <sys/shm.h>
 #include <sys/stat.h>
@@ -35,6 +37,7 @@ static int work_fd, image_fd;
 static struct containment in;
 static char group[320];   /* of the task, as "controller:directory"; "": none */
 static const char *check; /* a script; NULL: its health is not checked */
+static const char *search_path;
 static uint64_t check_timeout_ms;
 static struct err err;
 static const char *const dir = "containers/f/1.0.0";
@@ -55,6 +58,7 @@ static int setup(void **state) {
     if (mkdirat(work_fd, "meta", 0755) != 0 || mkdirat(work_fd, "containers", 0755) != 0) return -1;
     const bool *wanted = *state; /* NULL: whatever there is */
     in = (struct containment){0};
+    search_path = "PATH=/usr/bin:/bin";
     if (!wanted || *wanted) containment_find(false, work, &in);
     return image_fd >= 0 && (!wanted || in.namespaces == *wanted) ? 0 : -1;
 }
@@ -76,7 +80,7 @@ static void directory_make(const char *file, const char *script) {
     spec.command.args[spec.command.arg_n++] = "sh";
     spec.command.args[spec.command.arg_n++] = "-c";
     spec.command.args[spec.command.arg_n++] = script;
-    spec.command.env[spec.command.env_n++] = "PATH=/usr/bin:/bin";
+    spec.command.env[spec.command.env_n++] = search_path;
     spec.command.env[spec.command.env_n++] = "GREETING=hello";
     if (check) {
         spec.check.file = "sh"; /* found in the task's PATH */
@@ -252,6 +256,59 @@ static void what_cannot_be_exec_ed_leaves_the_reason(void **state) {
     assert_int_equal(r.kind, EXIT_NOT_RUN);
     assert_non_null(strstr(r.text, "cannot run /no/such/program: No such file"));
     assert_false(container_dir_up(work_fd, dir));
+}
+
+static void program_make(const char *name, mode_t mode, const char *text) {
+    char path[128];
+    (void)snprintf(path, sizeof path, "%s/" SANDBOX "/%s", dir, name);
+    int fd = openat(work_fd, path, O_WRONLY | O_CREAT | O_CLOEXEC, mode);
+    assert_int_equal(write(fd, text, strlen(text)), strlen(text));
+    assert_int_equal(close(fd), 0);
+}
+
+static void a_script_without_an_interpreter_line_is_run_by_the_shell(void **state) {
+    (void)state;
+    directory_make("./plain", "last word");
+    program_make("plain", 0755, "echo \"$0|$1|$2|$#\"\n");
+    assert_int_equal(shim_wait(shim_spawn()), SHIM_DONE);
+    assert_string_equal(output("stdout"), "./plain|-c|last word|2\n");
+}
+
+static void the_search_for_a_program_passes_what_is_absent_or_forbidden(void **state) {
+    (void)state;
+    search_path = "PATH=/no/such:/dev/null::/bin";
+    directory_make("echo", "found");
+    program_make("echo", 0644, "echo wrong\n");
+    assert_int_equal(shim_wait(shim_spawn()), SHIM_DONE);
+    assert_string_equal(output("stdout"), "-c found\n");
+}
+
+static void a_program_that_is_only_found_forbidden_is_called_so(void **state) {
+    (void)state;
+    search_path = "PATH=:/no/such";
+    directory_make("closed", "");
+    program_make("closed", 0644, "echo wrong\n");
+    assert_int_equal(shim_wait(shim_spawn()), SHIM_DONE);
+    struct exit_record r = record();
+    assert_non_null(strstr(r.text, "cannot run closed: Permission denied"));
+}
+
+/* ramfs stands for the file systems without fallocate(2), such as NFS 3. */
+static void a_task_starts_where_no_room_can_be_allocated(void **state) {
+    (void)state;
+    char containers[128];
+    (void)snprintf(containers, sizeof containers, "%s/containers", work);
+    if (unshare(CLONE_NEWNS) != 0) skip();
+    assert_int_equal(mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL), 0);
+    assert_int_equal(mount("ramfs", containers, "ramfs", 0, NULL), 0);
+    (void)close(work_fd);
+    work_fd = open(work, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    directory_make("/bin/sh", "exit 3");
+    assert_int_equal(shim_wait(shim_spawn()), SHIM_DONE);
+    struct exit_record r = record();
+    assert_int_equal(umount2(containers, MNT_DETACH), 0);
+    assert_int_equal(r.kind, EXIT_STATUS);
+    assert_int_equal(r.code, 3);
 }
 
 /* main ignores two signals, as an agent does that a script has started under nohup. */
@@ -652,6 +709,9 @@ int main(void) {
         BOTH(a_launch_is_never_started_twice),
         T(a_directory_taken_back_starts_nothing, &no),
         BOTH(what_cannot_be_exec_ed_leaves_the_reason),
+        BOTH(a_script_without_an_interpreter_line_is_run_by_the_shell),
+        BOTH(the_search_for_a_program_passes_what_is_absent_or_forbidden),
+        BOTH(a_program_that_is_only_found_forbidden_is_called_so),
         BOTH(a_command_begins_with_no_signal_ignored_or_blocked),
         BOTH(sigterm_reaches_the_whole_tree),
         BOTH(force_ends_what_ignores_sigterm_and_left_its_session),
@@ -671,6 +731,7 @@ int main(void) {
         T(a_sandbox_is_closed_to_other_users, &no),
         T(shared_memory_ends_with_its_task, &yes),
         T(the_shim_obeys_nobody_inside, &yes),
+        T(a_task_starts_where_no_room_can_be_allocated, &no),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
     return geteuid() == 0 ? failed + as_ordinary_user() : failed;

@@ -19,7 +19,7 @@ packages_of() {
     build)
         echo gcc libc6-dev cmake ninja-build pkg-config libuv1-dev libtre-dev libraft-dev liblz4-dev libprotobuf-c-dev \
             protobuf-c-compiler node-llhttp libxxhash-dev libcurl4-openssl-dev libssl-dev libyaml-dev tzdata \
-            libarchive-dev libjansson-dev libmd-dev
+            libarchive-dev libjansson-dev libmd-dev musl-dev
         ;;
     package) echo openjdk-17-jdk-headless dpkg-dev python3 ;;
     rpm) echo rpm ;;

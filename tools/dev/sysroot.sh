@@ -6,7 +6,7 @@ source "$CONCLAVE_TOP/tools/dev/lib.sh"
 
 [ "$(dpkg --print-architecture)" = amd64 ] && on_bookworm || die "cross-compiling for arm64 needs Debian 12 on amd64"
 packages=libc6-dev,libuv1-dev,libtre-dev,libraft-dev,liblz4-dev,libprotobuf-c-dev,libxxhash-dev,libcurl4-openssl-dev
-packages+=,libssl-dev,libyaml-dev,libarchive-dev,libjansson-dev,libmd-dev,libcmocka-dev
+packages+=,libssl-dev,libyaml-dev,libarchive-dev,libjansson-dev,libmd-dev,musl-dev,libcmocka-dev
 root=$cache/sysroot-arm64-$(sha256sum <<<"$packages" | cut -c 1-16)
 
 mkdir -p "$cache" build

@@ -1,6 +1,6 @@
 conclave_directory(conclave_agent_shim EXCEPT program.c LIBS conclave_agent_common)
 
-# The shim: a static program of a few hundred KB, carried inside the binary. Sanitizers and coverage cannot be static, so
+# The shim: a small static program on musl, carried inside the binary. Sanitizers and coverage cannot be static, so
 # it takes none of the project's flags but its warnings.
 get_target_property(sources conclave_agent_shim SOURCES)
 set(common cgroup.c cgroup_base.c cgroup_spares.c crash_point.c descendants.c last_line.c sealed.c spec.c)
@@ -11,6 +11,7 @@ add_executable(conclave_shim program.c ${sources} ${common} ${base})
 target_compile_features(conclave_shim PRIVATE c_std_11)
 target_compile_definitions(conclave_shim PRIVATE _GNU_SOURCE)
 target_include_directories(conclave_shim PRIVATE "${PROJECT_SOURCE_DIR}/src")
-target_compile_options(conclave_shim PRIVATE -Os -Wall -Wextra -ffunction-sections -fdata-sections -fno-pie
-  ${CONCLAVE_LIKE_AMD64})
-target_link_options(conclave_shim PRIVATE -static -no-pie -Wl,--gc-sections -s)
+target_compile_options(conclave_shim PRIVATE -Os -Wall -Wextra -ffunction-sections -fdata-sections ${CONCLAVE_LIKE_AMD64}
+  -include "${CMAKE_CURRENT_SOURCE_DIR}/musl_gaps.h")
+target_link_options(conclave_shim PRIVATE -Wl,--gc-sections -s)
+target_link_libraries(conclave_shim PRIVATE musl)

@@ -24,6 +24,7 @@
 #include "agent/common/mount_calls.h"
 #include "agent/shim/output_pipes.h"
 #include "agent/shim/passage.h"
+#include "agent/shim/path_exec.h"
 #include "agent/shim/time_slice.h"
 #include "base/oom_score.h"
 
@@ -163,7 +164,7 @@ static _Noreturn void command_run(const struct spec_command *command, int status
     sigset_t none;
     (void)sigemptyset(&none);
     (void)sigprocmask(SIG_SETMASK, &none, NULL);
-    (void)CRASH_POINT("command", execvp(command->file, (char **)(void *)command->args));
+    (void)CRASH_POINT("command", path_exec(command));
     fail(status_fd, "cannot run", command->file, errno);
 }
 

@@ -132,16 +132,23 @@ static int signals_open(void) {
     return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 
-/* Allocates the exit record before the command starts, so that the task's end can be recorded on a full disk.
- * On ext4 a write reserves the room too, and takes no block if the file is gone before it is written out. */
-static int record_reserve(void) {
+/* Returns 0 or errno. */
+static int zeros_write(int fd) {
     static const char zeros[EXIT_RECORD_MAX];
+    ssize_t n = CRASH_POINT("room for exit", write(fd, zeros, sizeof zeros));
+    return n < 0 ? errno : n == sizeof zeros ? 0 : ENOSPC;
+}
+
+/* Allocates the exit record before the command starts, so that the task's end can be recorded on a full disk.
+ * On ext4 a write reserves the room too, and takes no block if the file is gone before it is written out.
+ * Where nothing can be allocated, a write is the best that can be done. */
+static int record_reserve(void) {
     struct statfs disk;
     int fd = open("exit.tmp", O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     if (fd < 0) return -errno;
-    bool written = fstatfs(fd, &disk) == 0 && disk.f_type == EXT4_SUPER_MAGIC &&
-                   CRASH_POINT("room for exit", write(fd, zeros, sizeof zeros)) == sizeof zeros;
+    bool written = fstatfs(fd, &disk) == 0 && disk.f_type == EXT4_SUPER_MAGIC && zeros_write(fd) == 0;
     int sys = written ? 0 : CRASH_POINT("room for exit", posix_fallocate(fd, 0, EXIT_RECORD_MAX));
+    if (sys == EOPNOTSUPP) sys = zeros_write(fd);
     (void)close(fd);
     return -sys;
 }
