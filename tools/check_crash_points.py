@@ -7,7 +7,7 @@ import sys
 from source_rules import TOP, tracked
 
 CALL = re.compile(r"(?<![\w>.])(p?writev?(?=\([^;]*,[^;]*,)|f(data)?sync|syncfs|rename(at2?)?|ftruncate|(posix_)?fallocate|"
-                  r"f?exec[lv]\w*|posix_spawnp?|uv_spawn|syscall(?=\(SYS_exec))\(")
+                  r"f?exec[lv]\w*|path_exec(?=\((?!const))|posix_spawnp?|uv_spawn|syscall(?=\(SYS_exec))\(")
 MARK = re.compile(r"CRASH_POINT\([^;,]*,\s*$")
 # A write to a pipe or a socket keeps its result in `told`.
 NOT_A_FILE = re.compile(r"\btold = |STDERR_FILENO")
@@ -18,6 +18,7 @@ NOT_DURABLE = {
     "lifecycle/host_watch.c": "posix_spawn",                # tries whether a process can be made, and runs no program
     "names/watch.c": "posix_spawn",                         # the relay keeps nothing, and the next agent starts one
     "shim/output_trim.c": "pwrite ftruncate fallocate",     # the task's own output, which recovery does not read
+    "shim/path_exec.c": "execv",                            # the whole search is one point, at its caller
     "common/tree.c": "renameat",                            # inside a directory that is being removed
 }
 

@@ -23,7 +23,7 @@
 #define REMOVE_ROUNDS    500
 #define OOM_ROUNDS       250
 #define ROUND_PAUSE_MS   2
-#define DIRECTORIES_OPEN 8 /* while groups of the task's own are removed */
+#define DIRECTORIES_OPEN 512 /* while groups of the task's own are removed; musl goes no deeper than this */
 #define SPARE_BYTES_MAX  (1u << 20)
 #define LIMIT_NEAR_BYTES (1u << 20) /* A group is out of memory with less than one allocation to go. */
 

@@ -23,7 +23,8 @@
 #define TEMP_FAILURE_RETRY(call)                                                                                       \
     __extension__({                                                                                                    \
         long retried;                                                                                                  \
-        while ((retried = (call)) == -1 && errno == EINTR) {}                                                          \
+        while ((retried = (call)) == -1 && errno == EINTR) {                                                           \
+        }                                                                                                              \
         retried;                                                                                                       \
     })
 
