@@ -14,7 +14,7 @@ mkdir -p "$own/$(seq -s / 40)" && echo "$own"
 """
 
 
-def test_groups_go_however_deep_they_are(tmp_path):
+def test_a_tree_of_forty_levels_goes_with_its_task(tmp_path):
     cluster = Cluster(tmp_path / "c", masters=1, agents=1)
     try:
         cluster.start()

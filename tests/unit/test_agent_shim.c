@@ -298,7 +298,7 @@ static void a_task_starts_where_no_room_can_be_allocated(void **state) {
     (void)state;
     char containers[128];
     (void)snprintf(containers, sizeof containers, "%s/containers", work);
-    if (unshare(CLONE_NEWNS) != 0) skip();
+    assert_int_equal(unshare(CLONE_NEWNS), 0);
     assert_int_equal(mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL), 0);
     assert_int_equal(mount("ramfs", containers, "ramfs", 0, NULL), 0);
     (void)close(work_fd);
