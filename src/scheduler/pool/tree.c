@@ -161,14 +161,17 @@ uint64_t node_share(const struct pool *pool, const struct node *node) {
     const struct resources *used = role ? &role->used : state_holding(pool->view.state, node->framework, node->role);
     const struct resources_share dominant = resources_share(used, &pool->divisor);
     const struct resources_size size = resources_size(used);
-    uint64_t most = share_of((uint64_t)dominant.part, dominant.whole);
-    for (unsigned axis = 0; axis < AXES; axis++) {
-        if (node->lent.milli[axis] == 0) continue;
+    uint64_t part = (uint64_t)dominant.part;
+    int64_t whole = dominant.whole;
+    for (unsigned axis = 0; axis < AXES; axis++) { /* compared by products, so that only the largest is divided */
         uint64_t held = (uint64_t)size.milli[axis] + (uint64_t)node->lent.milli[axis];
-        uint64_t share = share_of(held, pool->divisor_size.milli[axis]);
-        if (share > most) most = share;
+        int64_t all = pool->divisor_size.milli[axis];
+        if (node->lent.milli[axis] == 0 || all <= 0) continue;
+        if (whole > 0 && (unsigned __int128)held * (uint64_t)whole <= (unsigned __int128)part * (uint64_t)all) continue;
+        part = held;
+        whole = all;
     }
-    return most;
+    return share_of(part, whole);
 }
 
 void tree_settle(struct pool *pool) {
