@@ -6,7 +6,7 @@
 
 #include "scheduler/apply/batches/batches.h"
 
-#define SWEEP_PARTS  64 /* with failures, that one piece of a retry passes */
+#define SWEEP_PARTS  (65536 / BATCH_PART_PLACES) /* with failures, that one piece of a retry passes */
 #define SWEEP_INPUTS 16
 
 const struct batch *apply_batch_named(struct apply *a, uint64_t number) {

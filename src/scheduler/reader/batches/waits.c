@@ -178,14 +178,16 @@ enum batch_wait batch_wait_say(const struct view *view, const struct batch *b, i
 
 /* ---- answers ---- */
 
+#define READY_COUNTED 1024 /* of the places that wait for the same index of other batches */
+
 static uint32_t ready_count(const struct state *state, const struct batch *b, int64_t *budget) {
     uint32_t most = batch_startable(state, b), count = 0;
     bool by_index = false;
     for (size_t i = 0; i < b->parsed->n_after; i++)
         by_index |= b->parsed->after[i]->condition == AFTER(SAME_INDEX);
     if (!by_index) return most;
-    for (uint32_t at = 0; count < most && count<BATCH_PART_PLACES && * budget> 0 &&
-                          (at = batch_ready_next(state, b, at)) != BATCH_NO_PLACE;
+    if (most > READY_COUNTED) most = READY_COUNTED;
+    for (uint32_t at = 0; *budget > 0 && count < most && (at = batch_ready_next(state, b, at)) != BATCH_NO_PLACE;
          at++, --*budget)
         count++;
     return count;

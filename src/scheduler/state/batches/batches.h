@@ -31,7 +31,7 @@
 #define STATE_BATCH_NOTES_MAX  50000 /* beyond that, or half of state_bytes, a batch keeps only one of each kind */
 #define BATCH_OUTPUT_MAX       CONCLAVE__BATCHES__TASK_END__LIMIT__OUTPUT_BYTES
 #define BATCH_PEERS_BYTES      20480
-#define BATCH_PART_PLACES      1024
+#define BATCH_PART_PLACES      256
 #define BATCH_ATTEMPTS_MAX     16383
 #define BATCH_ID_BYTES         48 /* of a task's id, with its terminator */
 #define BATCH_NO_PLACE         UINT32_MAX
