@@ -127,7 +127,7 @@ static void rights_tell(const struct leader *lead, const struct framework *f, co
         to->host_right = v && (v->parsed->host || spec_options_need_host(v->parsed));
         to->root_right = v && v->root_right;
     } else if (task->in_batch) {
-        const struct batch *batch = batch_attempt_of(lead->state, task).batch;
+        const struct batch *batch = batch_of_task(lead->state, task);
         to->host_right = batch->parsed->spec->host || spec_options_need_host(batch->parsed->spec);
         to->root_right = batch->root_right;
     } else {

@@ -101,7 +101,7 @@ bool parcel_make(const struct state *state, const struct keys *keys, const struc
                  const struct version *version, struct parcel *ret) {
     if (state_secret_count(state) == 0) return false; /* An agent fails a task whose parcel has not come. */
     const Conclave__Services__Spec *spec = version ? version->parsed : NULL;
-    if (task->in_batch) spec = batch_attempt_of(state, task).batch->parsed->spec;
+    if (task->in_batch) spec = batch_of_task(state, task)->parsed->spec;
     if (spec && !spec_secret(spec, 0) && !spec->pull_secret) return false;
     const struct packing p = {state, keys, state_role(state, task_role(task))->name, ret};
     *ret = (struct parcel){.message = CONCLAVE__SECRETS__PARCEL__INIT};

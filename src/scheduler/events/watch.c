@@ -98,7 +98,7 @@ static void tell_task_with(struct event_watch *w, const struct state *state, con
                            enum cluster_event_type type, const char *detail) {
     char service[STATE_ID_MAX + 1];
     const struct framework *framework = state_framework(state, task->framework);
-    const struct batch *batch = framework->of_batches ? batch_attempt_of(state, task).batch : NULL;
+    const struct batch *batch = framework->of_batches ? batch_of_task(state, task) : NULL;
     if (batch && !w->every_task && !batch_tells(batch, type)) {
         w->next.id.k++;
         return;

@@ -116,7 +116,7 @@ static bool goes_before(const struct borrower *a, const struct borrower *b) {
 
 /* A new leader counts each time limit from now, which only makes it backfill more boldly. */
 static void borrower_add(struct pool *pool, struct machine *m, const struct task *task) {
-    const struct batch *batch = task->in_batch ? batch_attempt_of(pool->view.state, task).batch : NULL;
+    const struct batch *batch = task->in_batch ? batch_of_task(pool->view.state, task) : NULL;
     struct borrower made = {
         .task = task->number, .ends_ms = UINT64_MAX, .role = task_role(task), .leaving = task->kill_wanted};
     if (batch) {

@@ -133,7 +133,7 @@ static void gang_break(struct apply *a, struct batch *batch) {
 bool apply_evict(struct apply *a, struct task *task) {
     if (!(task->in_batch || task->revocable) || !evict(a, task)) return false;
     if (!task->in_batch) return true;
-    struct batch *batch = batch_change(a->state, batch_attempt_of(a->state, task).batch->number);
+    struct batch *batch = batch_change(a->state, batch_of_task(a->state, task)->number);
     batch->evictions++;
     if (batch->parsed->gang) gang_break(a, batch);
     return true;

@@ -88,16 +88,27 @@ void batch_task_id(const struct batch *batch, uint32_t place, uint32_t attempt, 
     (void)number_put(number_put(at, batch_index(batch, place), '.'), attempt % (BATCH_ATTEMPTS_MAX + 1), '\0');
 }
 
+/* *ret_rest is what follows the batch's number in the task's id. */
+static const struct batch *batch_take(const struct state *state, const struct task *task, const char **ret_rest) {
+    uint64_t number;
+    if (strncmp(task->id, ID_PREFIX, strlen(ID_PREFIX)) != 0) return NULL;
+    *ret_rest = task->id + strlen(ID_PREFIX);
+    const struct batch *batch = number_take(ret_rest, '.', UINT64_MAX, &number) ? state_batch(state, number) : NULL;
+    return batch && batch->framework == task->framework ? batch : NULL;
+}
+
+const struct batch *batch_of_task(const struct state *state, const struct task *task) {
+    const char *rest;
+    return batch_take(state, task, &rest);
+}
+
 struct batch_attempt batch_attempt_of(const struct state *state, const struct task *task) {
     const struct batch_attempt none = {0};
-    uint64_t number, index, attempt;
-    if (strncmp(task->id, ID_PREFIX, strlen(ID_PREFIX)) != 0) return none;
-    const char *at = task->id + strlen(ID_PREFIX);
-    if (!number_take(&at, '.', UINT64_MAX, &number) || !number_take(&at, '.', UINT32_MAX, &index) ||
-        !number_take(&at, '\0', BATCH_ATTEMPTS_MAX, &attempt))
+    uint64_t index, attempt;
+    const char *at;
+    const struct batch *batch = batch_take(state, task, &at);
+    if (!batch || !number_take(&at, '.', UINT32_MAX, &index) || !number_take(&at, '\0', BATCH_ATTEMPTS_MAX, &attempt))
         return none;
-    const struct batch *batch = state_batch(state, number);
-    if (!batch || batch->framework != task->framework) return none;
     uint32_t place = batch_place(batch, (uint32_t)index);
     return place == BATCH_NO_PLACE ? none : (struct batch_attempt){batch, place, (uint32_t)attempt};
 }

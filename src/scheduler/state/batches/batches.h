@@ -157,6 +157,7 @@ struct batch_attempt {
     uint32_t place, attempt;
 };
 struct batch_attempt batch_attempt_of(const struct state *state, const struct task *task); /* also of an ended one */
+const struct batch *batch_of_task(const struct state *state, const struct task *task);     /* only its `batch` */
 void batch_task_id(const struct batch *batch, uint32_t place, uint32_t attempt, char ret[BATCH_ID_BYTES]);
 /* Returns the newest attempt of a place; NULL if there was none, or the history no longer has it. */
 const struct task *batch_task_at(const struct state *state, const struct batch *batch, uint32_t place);
