@@ -128,7 +128,8 @@ static const struct verb commands[] = {
          "A task finds its index in $CONCLAVE_INDEX and its line in $CONCLAVE_LINE, so use single quotes:\n"
          "conclave batch run --lines files.txt 'gzip \"$CONCLAVE_LINE\"'\n"
          "A script with #SBATCH lines is sent along, and its lines count as flags.\n"
-         "Exits with 0 if all tasks have succeeded, and otherwise with 1. Ctrl-C cancels the batch.",
+         "Exits with 0 if all tasks have succeeded, and otherwise with 1. Ctrl-C cancels the batch, and exits with "
+         "130.",
      .like = "sbatch qsub xargs parallel batch-submit"},
     {"batch", "ls", batch_ls_main, .help = "list the batches, the newest first", .like = "batches squeue qstat"},
     {"batch", "show", batch_show_main, "BATCH [BATCH...]",

@@ -252,6 +252,7 @@ def test_a_key_does_not_pass_other_lines_off_as_done(u):
     words = "--key", "nightly", "-e", "Z=1", "--lines", "-", "true"
     number = u.run(*words, stdin="a\nb\n")["number"]
     wait("its lines are dropped", lambda: "line" not in u.get(number, "/tasks/2"))
+    assert "no longer keeps its lines" in u.batch("tasks", number).stderr
     assert u.submit(*words, stdin="a\r\nb") == number
     assert "other lines" in u.batch("run", *words, stdin="a\nc\n", status=1).stderr
 
@@ -271,6 +272,23 @@ def test_what_a_task_will_miss_is_remarked_and_nothing_else(u, tmp_path, monkeyp
     assert notes("job.sh") == "conclave: note: commands take the name 12 for the number of another batch\n"
     assert notes("cd /shared; ./fit.py ${CONCLAVE_LINE:-a} $CONCLAVE_LINES") == ""
     assert notes("-e", "CONCLAVE_LINE=a", "echo $CONCLAVE_LINE") == ""
+
+
+@pytest.mark.parametrize(
+    ("words", "advice"),
+    [
+        (["job.sh", "--array", "1-9"], "--array goes to the command"),
+        (["true", "--lines=a"], "--lines goes to the command"),
+        (["-w", "/", "bash", "job.sh"], "leave out bash"),
+        (["-w", "/", "plain.sh a"], "write ./plain.sh"),
+        (["--array", "1", "2", "3", "true"], "2 is taken for the program"),
+    ],
+)
+def test_a_word_in_the_wrong_place_is_remarked(u, tmp_path, monkeypatch, words, advice):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "job.sh").write_text("#!/bin/sh\n#SBATCH --array=1-3\n")
+    (tmp_path / "plain.sh").touch(0o755)
+    assert advice in u.batch("run", "-d", "--hold", *words).stderr
 
 
 def test_a_detached_batch_that_fits_nowhere_says_so(u):

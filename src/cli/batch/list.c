@@ -134,6 +134,8 @@ int batch_tasks_main(int argc, char **argv) {
     if (batch_client_begin(&c, table, argc, argv, &rest, &code)) return code;
     const Batch *batch = batch_find(&c, argv[rest]);
     if (!batch) return batch_client_end(&c, c.err.code);
+    if (!strcmp(batch->kind, "lines") && !strcmp(batch->state, "succeeded"))
+        fputs("conclave: note: a batch that has succeeded no longer keeps its lines\n", stderr);
     if (c.o.output == OUTPUT_TABLE) printf(TASK_COLUMNS "\n", "INDEX", "STATE", "ATTEMPT", "MACHINE", "CAUSE", "LINE");
     struct listing listing = {.ended = batch->ended};
     rows_begin(&listing.rows, c.o.output);

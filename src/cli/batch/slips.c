@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/slurm/script.h"
 #include "cli/term/plain.h"
 
 #define LINE_VARIABLE "CONCLAVE_LINE"
@@ -72,11 +73,32 @@ static void local_files_tell(const struct batch_typed *t) {
             if (local_file_tell(t, at, strcspn(at, WORD_ENDS))) return;
 }
 
+/* The first word may be another program than is meant. */
+static void program_tell(const struct batch_typed *t) {
+    char name[PATH_BYTES];
+    struct stat about;
+    if (t->script || t->word_count == 0) return;
+    (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(t->words[0], WORD_ENDS), t->words[0]);
+    bool starts_scripts = !strcmp(name, "sh") || !strcmp(name, "bash") || !strcmp(name, "sbatch");
+    bool is_here = !strchr(name, '/') && stat(name, &about) == 0 && S_ISREG(about.st_mode) && (about.st_mode & S_IXUSR);
+    text_plain(name);
+    if (starts_scripts && t->word_count > 1 && slurm_is_script(t->words[1]))
+        fprintf(stderr, "conclave: note: the #SBATCH lines of a script count only if it comes first; leave out %s\n",
+                name);
+    else if (is_here && !t->spec->image)
+        fprintf(stderr, "conclave: note: a task looks for %s in $PATH; write ./%s for the file here\n", name, name);
+    else if (t->array && *name && !name[strspn(name, "0123456789")])
+        fprintf(stderr, "conclave: note: %s is taken for the program; --array takes one word, such as 1-3\n", name);
+}
+
+/* A script may have an array of its own, which such a flag was meant to replace. */
 static void late_flags_tell(const struct batch_typed *t) {
-    for (size_t i = 1; i < t->word_count && !t->array && !t->lines; i++)
-        if (!strcmp(t->words[i], "--array") || !strcmp(t->words[i], "--lines"))
-            fprintf(stderr, "conclave: note: %s goes to the command; flags of conclave stand before that\n",
-                    t->words[i]);
+    for (size_t i = 1; i < t->word_count && (t->script || (!t->array && !t->lines)); i++) {
+        char flag[16];
+        (void)snprintf(flag, sizeof flag, "%.*s", (int)strcspn(t->words[i], "="), t->words[i]);
+        if (!strcmp(flag, "--array") || !strcmp(flag, "--lines"))
+            fprintf(stderr, "conclave: note: %s goes to the command; flags of conclave stand before that\n", flag);
+    }
 }
 
 int slips_check(const struct batch_typed *t, struct err *err) {
@@ -91,6 +113,7 @@ int slips_check(const struct batch_typed *t, struct err *err) {
     if (habit) fprintf(stderr, "conclave: note: %s\n", habit);
     late_flags_tell(t);
     local_files_tell(t);
+    program_tell(t);
     return 0;
 }
 

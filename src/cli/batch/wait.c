@@ -108,7 +108,7 @@ int batch_wait(struct batch_client *c, uint64_t number, const struct batch_waiti
     if (batch && batch->ended) return end_print(c, batch);
     if (interrupted()) return EXIT_INTERRUPTED;
     if (!batch) return c->err.code;
-    fprintf(stderr, "conclave: the time is over, and batch %" PRIu64 " goes on: %s\n", number,
+    fprintf(stderr, "conclave: the time is over, and batch %" PRIu64 " has not ended: %s\n", number,
             progress_text(batch, batch->rate, 0, (char[PROGRESS_BYTES]){0}));
     return EXIT_TIMEOUT;
 }

@@ -121,6 +121,14 @@ static void line_replace(struct slurm_command *line, int first, const struct buf
     *line = (struct slurm_command){argc, argv};
 }
 
+bool slurm_is_script(const char *path) {
+    struct buf text;
+    buf_init(&text, TEXT_BYTES);
+    bool is = script_read(path, &text);
+    buf_done(&text);
+    return is;
+}
+
 int slurm_command_rewrite(struct slurm_command *line, int first, const struct slurm_given *given, struct arena *arena,
                           struct err *err) {
     struct buf text, flags;

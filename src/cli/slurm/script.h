@@ -17,6 +17,9 @@ struct slurm_command {
     char **argv;
 };
 
+/* Whether it is a file with #SBATCH lines. */
+bool slurm_is_script(const char *path);
+
 /* line->argv[first] is the first word behind the flags. If that is a file with #SBATCH lines, this prints the notes on
  * them, and replaces *line by one from the arena. Otherwise it leaves *line alone. ERR_INVALID names file and line. */
 int slurm_command_rewrite(struct slurm_command *line, int first, const struct slurm_given *given, struct arena *arena,
