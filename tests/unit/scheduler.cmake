@@ -8,5 +8,7 @@ conclave_test(test_capacity SOURCES test_capacity.c LIBS conclave_scheduler conc
 conclave_test(test_service_rows SOURCES test_service_rows.c LIBS conclave_scheduler conclave_state_world)
 conclave_test(test_reader SOURCES test_reader.c LIBS conclave_scheduler conclave_state_world)
 conclave_test(test_agents SOURCES test_agents.c LIBS conclave_scheduler conclave_state_world)
+conclave_test(test_rest SOURCES test_rest.c LIBS conclave_scheduler conclave_state_world)
+target_link_options(test_rest PRIVATE "LINKER:--wrap=clock_mono_us")
 conclave_test(test_sessions SOURCES test_sessions.c ../lib/fake_stream.c LIBS conclave_scheduler conclave_state_world)
 conclave_test(test_events SOURCES test_events.c LIBS conclave_scheduler conclave_state_world)

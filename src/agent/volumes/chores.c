@@ -15,7 +15,8 @@
 
 #define MEASURE_MS     3000 /* between two measurements of a volume, at least */
 #define PIECE_US       100000
-#define REST_FACTOR    25 /* measuring rests so many times as long as it has worked */
+#define PIECE_MAX_US   1000000 /* A longer one was stopped, and must not put off the next for hours. */
+#define REST_FACTOR    25      /* measuring rests so many times as long as it has worked */
 #define TRASH_AGAIN_MS 60000
 
 struct chores {
@@ -49,6 +50,7 @@ static void piece_measure(uv_work_t *work) {
     c->piece_began_us = clock_mono_us();
     c->whole = disk_walk_run(c->walk, piece_goes_on, c);
     c->piece_us = clock_mono_us() - c->piece_began_us;
+    if (c->piece_us > PIECE_MAX_US) c->piece_us = PIECE_MAX_US;
 }
 
 static void walk_end(struct chores *c) {

@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/slab.h"
 #include "scheduler/offers/queueing.h"
+#include "scheduler/offers/rest.h"
 
 #define GAP_MS           2   /* between two pieces of work, so that an event carries several offers */
 #define BUSY_PAUSE       2   /* times the last piece: the pool takes a third of the thread at most */
@@ -144,7 +145,7 @@ static void on_timer(uv_timer_t *timer) {
     bool placed = queueing_run(&o->queueing);
     if (o->lead->current) latency_add(&o->rounds, clock_mono_us() - begun_us);
     uint64_t pause_ms = gap_ms(o, offers_send(o, first), placed);
-    pause_ms += BUSY_PAUSE * (clock_mono_us() - begun_us) / 1000;
+    pause_ms += rest_ms(begun_us, BUSY_PAUSE);
     o->next_ms = clock_mono_ms() + pause_ms;
     offers_wake(o);
 }

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "scheduler/agents/agent_condition.h"
 #include "scheduler/node/keyring.h"
+#include "scheduler/offers/rest.h"
 #include "scheduler/planner/planner.h"
 
 #define GAP_MS           2   /* between two pieces, at least */
@@ -109,7 +110,7 @@ static void on_timer(uv_timer_t *timer) {
     time_tell(p);
     (void)offers_pool(p->offers); /* a demand counts its wait from now */
     planner_run(p->planner);
-    p->next_ms = clock_mono_ms() + GAP_MS + BUSY_PAUSE * (clock_mono_us() - begun_us) / 1000;
+    p->next_ms = clock_mono_ms() + GAP_MS + rest_ms(begun_us, BUSY_PAUSE);
     planning_wake(p);
     offers_wake(p->offers);
 }
