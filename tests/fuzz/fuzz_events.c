@@ -10,8 +10,6 @@
 #include "wire/json.h"
 #include "fuzz_text.h"
 
-#define LONG_SHARE 8 /* one event in so many has the input as its names; the length of the input says which */
-
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len);
 
 static void lines_check(const struct buf *lines) {
@@ -34,12 +32,10 @@ static void read_all(const struct event_query *query, const char *name) {
     struct buf lines;
     event_ring_init(&ring, 0);
     buf_init(&lines, 1u << 22);
-    for (uint32_t i = 0; i < 2 * EVENT_TYPE_COUNT; i++) {
-        const char *text = i % LONG_SHARE == strlen(name) % LONG_SHARE ? name : "a";
+    for (uint32_t i = 0; i < 2 * EVENT_TYPE_COUNT; i++)
         event_ring_add(&ring, &(struct cluster_event){.id = {1 + i / 4, i / 2 % 2, i % 2},
                                                       .type = i / 2,
-                                                      .texts = {text, text, text, text, text, text}});
-    }
+                                                      .texts = {name, name, name, name, name, name}});
     event_cursor_init(&cursor, query, &ring, 1, 1);
     for (unsigned steps = 0; event_cursor_step(&cursor, &ring, &lines) == EVENT_STEP_MORE; steps++)
         CHECK(steps < 2 * EVENT_TYPE_COUNT);

@@ -14,9 +14,6 @@ foreach(name IN ITEMS cluster members frameworks agents drain tasks roles snapsh
 endforeach()
 conclave_test(test_state_batches SOURCES test_state_batches.c LIBS conclave_scheduler conclave_state_world conclave_wire)
 conclave_test(test_state_random SOURCES test_state_random.c LIBS conclave_state_world TIMEOUT 250)
-if(CONCLAVE_ASAN) # The history is the same, and other builds check the invariants after each of these steps.
-  set_property(TEST test_state_random APPEND PROPERTY ENVIRONMENT STATE_RANDOM_CHECKED=4000)
-endif()
 # With the level.c of the next program.
 conclave_test(test_levels SOURCES test_levels.c ../../src/scheduler/state/level.c LIBS conclave_state_world)
 target_compile_definitions(test_levels PRIVATE CONCLAVE_LEVEL_MAX=3)

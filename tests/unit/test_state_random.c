@@ -180,7 +180,6 @@ static uint32_t agent_to_give_up(const struct state *state) {
 static void a_random_history_keeps_every_invariant_and_replicas_agree(void **unused) {
     (void)unused;
     uint64_t seed = number_of("STATE_RANDOM_SEED", 20261123), steps = number_of("STATE_RANDOM_STEPS", 200000);
-    uint64_t checked = number_of("STATE_RANDOM_CHECKED", 40000); /* from then on, every hundredth step is */
     print_message("seed %llu, %llu commands\n", (unsigned long long)seed, (unsigned long long)steps);
     struct rng rng;
     struct world w, follower;
@@ -192,7 +191,7 @@ static void a_random_history_keeps_every_invariant_and_replicas_agree(void **unu
     for (uint64_t step = 0; step < steps; step++) {
         uint32_t doomed = step > steps / 2 && step % 1000 == 0 ? agent_to_give_up(w.state) : 0;
         struct made command = doomed ? make_gone(doomed) : service_random(&draw, w.state);
-        w.checked = step < checked || step % 100 == 0;
+        w.checked = step < 40000 || step % 100 == 0;
         assert_int_equal(world_try(&w, command), 0);
         coverage_note(&coverage, &w);
         follower.index++;

@@ -32,7 +32,6 @@ unit) ctest_area unit dev unit ;;
 asan)
     build_preset asan
     sanitizers_configure
-    quarantine_shorten
     ctest_area unit asan asan
     ;;
 asan-clusters | tsan)

@@ -20,7 +20,6 @@ fi
 bash tools/dev/deps.sh build unit sanitizers
 build_preset "$preset"
 sanitizers_configure
-[ "$preset" = fuzz ] || quarantine_shorten
 ASAN_OPTIONS+=:strict_string_checks=0 # it measures a whole input at each call that reads a part of it
 
 # fuzz_one TARGET: leaves the file NAME.passed beside the target's log if it finds no fault.

@@ -75,10 +75,6 @@ sanitizers_configure() {
     export UBSAN_OPTIONS=print_stacktrace=1:allow_addr2line=1
 }
 
-# quarantine_shorten: lets ASan use freed memory again after 32 MB, not 256. That is far more than one test or input
-# keeps, and small programs spend less of their time in page faults.
-quarantine_shorten() { ASAN_OPTIONS+=:quarantine_size_mb=32; }
-
 # at_fixed_addresses COMMAND [ARG...]: runs a command without random addresses, where the machine allows it. Debian 12's
 # sanitizers fail at random starts on kernels with many random bits, and addresses steer a fuzzer.
 at_fixed_addresses() {

@@ -46,11 +46,7 @@ set_tests_properties(sim_smoke sim_smoke_tasks PROPERTIES LABELS unit TIMEOUT 12
 
 # Over 300 valid seeds: every mode and size. A red one prints its seed; `./dev sim --seed N ... --trace` shows it.
 foreach(mode a b c d e)
-  set(seeds 105)
-  if(mode MATCHES "[de]") # A seed with agents takes three times as long.
-    set(seeds 60)
-  endif()
-  add_test(NAME sim_${mode}_3 COMMAND conclave_sim --seeds 1..${seeds} --mode ${mode} --voters 3)
+  add_test(NAME sim_${mode}_3 COMMAND conclave_sim --seeds 1..105 --mode ${mode} --voters 3)
   add_test(NAME sim_${mode}_5 COMMAND conclave_sim --seeds 1..20 --mode ${mode} --voters 5)
   set_tests_properties(sim_${mode}_3 sim_${mode}_5 PROPERTIES LABELS sim TIMEOUT 400)
 endforeach()
