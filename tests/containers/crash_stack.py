@@ -35,6 +35,12 @@ def stack_cases(scenario: str, seen: dict) -> list:
     return [(point, victim) for point in points for victim in seen[point] if victim != "shim"]
 
 
+def backend_withdraw(stacks: Stacks, points) -> None:
+    """The agent may learn of the whole `down` at once, and then it neither saves its views nor changes an element."""
+    stacks.cli("scale", "s-two", "0")
+    wait_until("a changed element", PATIENCE, lambda: points.struck or points.counts["after", "elements"], 0.05)
+
+
 def stack_case(matrix, ledger: pathlib.Path, scenario: str, point: tuple, victim: str) -> None:
     stacks = Stacks(functools.partial(matrix.cluster.conclave, timeout=3 * PATIENCE), "")
     one, two = (
@@ -50,6 +56,8 @@ def stack_case(matrix, ledger: pathlib.Path, scenario: str, point: tuple, victim
     wait_until("the new name", PATIENCE, lambda: all(b" s-two" in names_of(port) for port in (8001, 8002)), 0.1)
     if scenario == "unstack":
         matrix.points.aim(point, victim)
+        if not point or point[1] != "nft":
+            backend_withdraw(stacks, matrix.points)
     stacks.down("s")
     try:
         wait_until("nothing is left", PATIENCE, lambda: not matrix.leftovers() and not kernel_inventory(), 0.1)
