@@ -182,7 +182,7 @@ def test_a_directory_that_is_used_again_has_nothing_of_the_task_before(world):
     assert (end["exit_status"], end["output"]) == (1, b"stderr\nstdout\n")
 
 
-@pytest.mark.skipif(not os.access("/sys/fs/cgroup/memory", os.W_OK), reason="needs control groups of version 1")
+@pytest.mark.skipif(os.path.exists("/sys/fs/cgroup/cgroup.controllers"), reason="version 2 reuses no control groups")
 @pytest.mark.parametrize("world", [["--resources=cpus:8;mem:1024"]], indirect=True)
 def test_a_control_group_that_is_used_again_has_its_limit_and_no_past(world):
     script = """cd /sys/fs/cgroup/memory$(sed -n 's/.*:memory://p' /proc/self/cgroup)
