@@ -1,6 +1,6 @@
 # Conclave: one binary, built from small libraries whose arrows point down only (docs/ARCHITECTURE.md, "Directories").
 cmake_minimum_required(VERSION 3.25)
-project(conclave VERSION 0.2.0 LANGUAGES C DESCRIPTION "A highly available cluster scheduler on a replicated log")
+project(conclave VERSION 0.3.0 LANGUAGES C DESCRIPTION "A highly available cluster scheduler on a replicated log")
 
 if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "Debug, Release or RelWithDebInfo" FORCE)
@@ -17,6 +17,7 @@ option(CONCLAVE_TESTS "Build the tests" ON)
 list(APPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/cmake")
 include(Libraries)
 include(ConclaveTargets)
+include(Precompiled)
 
 add_subdirectory(src)
 add_subdirectory(proto)
@@ -24,4 +25,11 @@ add_subdirectory(java)
 if(CONCLAVE_TESTS)
   enable_testing()
   add_subdirectory(tests)
+endif()
+
+if(CONCLAVE_PRECOMPILE)
+  conclave_precompile("${PROJECT_SOURCE_DIR}/src")
+  if(CONCLAVE_TESTS)
+    conclave_precompile("${PROJECT_SOURCE_DIR}/tests")
+  endif()
 endif()

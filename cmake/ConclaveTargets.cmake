@@ -24,9 +24,9 @@ target_compile_options(conclave_options INTERFACE
 if(CONCLAVE_ASAN OR CONCLAVE_TSAN)
   # Optimising sanitized code doubles the time to compile it, so only the targets in which tests spend their time are
   # optimised. Reports need only line numbers, and both linkers are at least twice as fast as the usual one.
-  set(busy conclave_base conclave_resources conclave_wire conclave_core conclave_command_make conclave_state_world
-    test_state_record)
-  list(JOIN busy "$<SEMICOLON>" busy)
+  set(CONCLAVE_BUSY_TARGETS conclave_base conclave_resources conclave_wire conclave_core conclave_command_make
+    conclave_state_world test_state_record)
+  list(JOIN CONCLAVE_BUSY_TARGETS "$<SEMICOLON>" busy)
   set(is_busy "$<AND:$<BOOL:${CONCLAVE_ASAN}>,$<IN_LIST:$<TARGET_PROPERTY:NAME>,${busy}>>")
   target_compile_options(conclave_options INTERFACE -g1 -fno-omit-frame-pointer
     "$<IF:$<OR:$<BOOL:${CONCLAVE_FUZZ}>,${is_busy}>,-O1,-O0>")

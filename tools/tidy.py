@@ -29,8 +29,11 @@ DROPPED_FLAGS = {"-fno-common", "-Werror", "-c"}
 
 
 def flags_of(entry: dict) -> list:
-    """The flags of a compile command without compiler, launcher, input, output and dependency files."""
+    """The flags of a compile command without compiler, launcher, input, output, dependency files and precompiled header."""
     words = shlex.split(entry["command"])
+    if "-Winvalid-pch" in words:
+        at = words.index("-Winvalid-pch")
+        del words[at:at + 3]
     while words and not words[0].startswith("-"):
         words.pop(0)
     flags, skip = [], False

@@ -5,3 +5,6 @@ file(GLOB CONCLAVE_UNIT_LISTS CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/*.c
 foreach(list IN LISTS CONCLAVE_UNIT_LISTS)
   include(${list})
 endforeach()
+
+# These have functions with the names of the C library's, accept and clone.
+set_source_files_properties(test_pool_offers.c test_store_damage.c PROPERTIES SKIP_PRECOMPILE_HEADERS ON)

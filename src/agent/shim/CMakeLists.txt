@@ -1,4 +1,6 @@
 conclave_directory(conclave_agent_shim EXCEPT program.c LIBS conclave_agent_common)
+# The kernel's struct sched_param cannot stand beside that of glibc.
+set_source_files_properties(time_slice.c PROPERTIES SKIP_PRECOMPILE_HEADERS ON)
 
 # The shim: a small static program on musl, carried inside the binary. Sanitizers and coverage cannot be static, so
 # it takes none of the project's flags but its warnings.
