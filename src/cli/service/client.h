@@ -19,10 +19,11 @@ typedef Conclave__Catalog__Services ServiceView; /* of one service: services[0],
 struct service_client {
     struct options o;
     const char *stack;  /* -p: the names of services are those of this stack */
-    bool shows_only;    /* without a quorum, what one master knows will do */
+    bool shows_only;    /* so one master's word will do without a quorum, and a name may be any stack's */
     bool show_values;   /* differences include the values of variables */
     bool stale;         /* that has happened */
     bool answered;      /* so the cluster exists, and is worth waiting for */
+    bool meant_a_stack; /* service_need has refused a name that only a stack's file has */
     bool sent;          /* a change was made, or may have been */
     struct arena arena; /* for what lives as long as the command */
     struct err err;     /* of each function that takes a client */
@@ -57,7 +58,8 @@ int service_look(struct service_client *c, const char *name, struct arena *arena
 /* Reads the rows of the services that a file or a stack has applied, into the client's arena. */
 int services_of_source(struct service_client *c, const char *source, ServiceView **ret);
 /* Reads a service into the client's arena. A stack's service may have the name from its file (names.c), so take the
- * name from the result. ERR_NOT_FOUND names the one that may be meant. */
+ * name from the result. Unless the client shows only, that needs the file in this directory, or the stack's name.
+ * ERR_NOT_FOUND names the one that may be meant. */
 int service_need(struct service_client *c, const char *name, ServiceView **ret);
 /* The same, but a copy such as web.2 names its service too. */
 int service_need_of(struct service_client *c, const char *copy, ServiceView **ret);

@@ -69,9 +69,18 @@ static bool is_batch(struct service_client *c, const char *name) {
     return number || ((const Conclave__BatchApi__Batches *)message)->n_batches > 0;
 }
 
+/* A script that says db never meant the db of somebody's stack, so only a command that changes nothing may guess. */
+static int guess_refuse(struct service_client *c, const char *name, const ServiceRow *found) {
+    c->meant_a_stack = true;
+    return err_set(&c->err, ERR_NOT_FOUND,
+                   "there is no service or job %.60s; if you mean that of the stack %.60s, say %s", name, found->stack,
+                   found->name);
+}
+
 static int anywhere_look(struct service_client *c, const char *name, ServiceView **ret) {
     ProtobufCMessage *message = NULL;
-    const char *meant = NULL, *found = NULL;
+    const ServiceRow *found = NULL;
+    const char *meant = NULL;
     unsigned best = NEAREST_FAR;
     char path[100];
     (void)snprintf(path, sizeof path, SERVICES_PATH "?limit=%d", SERVICE_ROWS_MAX);
@@ -81,12 +90,15 @@ static int anywhere_look(struct service_client *c, const char *name, ServiceView
         const ServiceRow *s = all->services[i];
         unsigned distance = nearest_distance(name, strlen(name), s->name, strlen(s->name));
         if (distance < best) best = distance, meant = s->name;
-        if (!s->stack_service || strcmp(s->stack_service, name) != 0) continue;
+        if (!s->stack || !s->stack_service || strcmp(s->stack_service, name) != 0) continue;
+        c->meant_a_stack = found != NULL;
         if (found)
-            return err_set(&c->err, ERR_EXISTS, "several stacks have a %.60s; say %s or %s", name, found, s->name);
-        found = s->name;
+            return err_set(&c->err, ERR_EXISTS, "several stacks have a %.60s; say %s or %s", name, found->name,
+                           s->name);
+        found = s;
     }
-    int rc = found ? service_look(c, found, &c->arena, ret) : service_name_check(name, &c->err);
+    if (found && !c->shows_only) return guess_refuse(c, name, found);
+    int rc = found ? service_look(c, found->name, &c->arena, ret) : service_name_check(name, &c->err);
     if (!found && is_batch(c, name))
         return err_set(&c->err, rc ? rc : ERR_NOT_FOUND,
                        "%s is a batch, and no service or job; see conclave batch show, logs and cancel", name);

@@ -28,14 +28,16 @@ static int enter(const struct options *o, const Conclave__Admin__Task *task, str
     return rc;
 }
 
-/* Returns the cluster's name for what a stack's file calls `name`, or NULL. */
-static const char *stack_service_of(const struct options *o, const char *name, struct arena *arena) {
+/* Returns the cluster's name for what a stack's file calls `name`, or NULL. If that file is not here, `err` says which
+ * service may be meant. */
+static const char *stack_service_of(const struct options *o, const char *name, struct arena *arena, struct err *err) {
     struct service_client c = {.o = *o};
     ServiceView *view = NULL;
     const char *found = NULL;
     arena_init(&c.arena, CLIENT_ANSWER_MAX);
     if (service_need(&c, name, &view) == 0 && view->services[0]->stack)
         found = arena_strndup(arena, view->services[0]->name, strlen(view->services[0]->name));
+    if (c.meant_a_stack) *err = c.err;
     arena_done(&c.arena);
     return found;
 }
@@ -46,7 +48,7 @@ static int find_and_enter(const struct options *o, const char *name, const char 
     ProtobufCMessage *task = NULL;
     arena_init(&arena, CLIENT_ANSWER_MAX);
     int rc = lookup(o, "task", name, framework, &arena, &task, &err);
-    const char *service = rc == ERR_NOT_FOUND ? stack_service_of(o, name, &arena) : NULL;
+    const char *service = rc == ERR_NOT_FOUND ? stack_service_of(o, name, &arena, &err) : NULL;
     if (service) rc = lookup(o, "task", service, framework, &arena, &task, &err);
     if (rc == 0) rc = enter(o, (const Conclave__Admin__Task *)task, wish, &err);
     arena_done(&arena);
