@@ -21,10 +21,15 @@ void alarms_add(struct alarms *alarms, const char *code, uint64_t begun_ms, cons
     }
     struct alarm *alarm = &alarms->items[alarms->n++];
     alarm->code = code;
+    alarm->only_warns = false;
     alarm->since_ms = begun_ms ? (int64_t)(clock_mono_ms() - begun_ms) : 0;
     (void)snprintf(alarm->next, sizeof alarm->next, "%s", next);
     va_list ap;
     va_start(ap, fmt);
     (void)vsnprintf(alarm->text, sizeof alarm->text, fmt, ap);
     va_end(ap);
+}
+
+void alarms_last_only_warns(struct alarms *alarms) {
+    if (alarms->n > 0 && alarms->left_out == 0) alarms->items[alarms->n - 1].only_warns = true;
 }

@@ -6,6 +6,7 @@
 #ifndef CONCLAVE_BASE_ALARMS_H
 #define CONCLAVE_BASE_ALARMS_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #define ALARMS_MAX 64
@@ -15,6 +16,7 @@ struct alarm {
     int64_t since_ms; /* how long it has stood; 0: not known */
     char text[224];   /* what happened, and to what */
     char next[160];   /* what to do about it */
+    bool only_warns;  /* it leaves the cluster healthy: wire/alarm_levels.h */
 };
 
 struct alarms { /* begins as all zero */
@@ -26,5 +28,7 @@ struct alarms { /* begins as all zero */
 /* Adds one. `begun_ms` is the monotonic time at which its cause appeared; 0: not known. `next` is copied. */
 void alarms_add(struct alarms *alarms, const char *code, uint64_t begun_ms, const char *next, const char *fmt, ...)
     __attribute__((format(printf, 5, 6)));
+/* Makes a warning of the alarm that was just added. */
+void alarms_last_only_warns(struct alarms *alarms);
 
 #endif

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/alarms.h"
+#include "wire/alarm_levels.h"
 
 #define MERGED_MAX        (VIEWS_MAX * ALARMS_MAX + 32) /* those of every master, and those about the whole cluster */
 #define LAG_ALARM_ENTRIES 10000
@@ -94,16 +95,23 @@ static void members_merge(Conclave__Admin__Status *best, const struct views *v) 
     }
 }
 
-static void alarm_add(Conclave__Admin__Status *s, struct arena *arena, const char *code, const char *text,
-                      const char *next) {
-    Conclave__Admin__Alarm *a = arena_alloc(arena, sizeof *a);
-    if (!s->alarms) s->alarms = arena_alloc(arena, MERGED_MAX * sizeof *s->alarms);
-    if (!a || !s->alarms || s->n_alarms == MERGED_MAX) return;
+/* Returns the new item, or NULL if there is no room. */
+static Conclave__Admin__Alarm *item_add(Conclave__Admin__Status *s, struct arena *arena, bool warns, const char *code,
+                                        const char *text, const char *next) {
+    Conclave__Admin__Alarm *a = arena_alloc(arena, sizeof *a), ***list = warns ? &s->warnings : &s->alarms;
+    size_t *count = warns ? &s->n_warnings : &s->n_alarms;
+    if (!*list) *list = arena_alloc(arena, MERGED_MAX * sizeof(Conclave__Admin__Alarm *));
+    if (!a || !*list || *count == MERGED_MAX) return NULL;
     *a = (Conclave__Admin__Alarm)CONCLAVE__ADMIN__ALARM__INIT;
     a->code = (char *)code;
     a->text = arena_strndup(arena, text, strlen(text));
     a->next = arena_strndup(arena, next, strlen(next));
-    s->alarms[s->n_alarms++] = a;
+    return (*list)[(*count)++] = a;
+}
+
+static void alarm_add(Conclave__Admin__Status *s, struct arena *arena, const char *code, const char *text,
+                      const char *next) {
+    (void)item_add(s, arena, alarm_only_warns(code, s->level), code, text, next);
 }
 
 /* Says since when the alarm at `before` exists, if it was added at all. */
@@ -111,27 +119,29 @@ static void alarm_since(Conclave__Admin__Status *s, size_t before, int64_t since
     if (s->n_alarms > before && since_ms > 0) s->alarms[before]->since_ms = since_ms;
 }
 
-/* Takes the alarms that each master raises about itself. PEER_DISK is about another one, which raises its own. */
+/* A master of an older version lists its warnings among its alarms. */
+static void item_take(Conclave__Admin__Status *s, struct arena *arena, uint64_t node, const Conclave__Admin__Alarm *a,
+                      bool warns) {
+    char text[320];
+    if (!strcmp(a->code, "PEER_DISK")) return; /* it is about another master, which raises its own */
+    (void)snprintf(text, sizeof text, "master %" PRIu64 ": %s", node, a->text);
+    Conclave__Admin__Alarm *taken =
+        item_add(s, arena, warns || alarm_only_warns(a->code, s->level), a->code, text, a->next);
+    if (taken && a->since_ms > 0) taken->since_ms = a->since_ms;
+}
+
+/* Takes the alarms and warnings that each master raises about itself. */
 static void alarms_merge(Conclave__Admin__Status *s, const struct views *v, struct arena *arena) {
-    struct views own = *v;
-    size_t counts[VIEWS_MAX];
-    Conclave__Admin__Alarm **alarms[VIEWS_MAX];
-    for (size_t i = 0; i < own.count; i++) { /* `s` is one of them, and loses its list below */
-        counts[i] = own.items[i]->n_alarms;
-        alarms[i] = own.items[i]->alarms;
+    const Conclave__Admin__Status before = *s; /* `s` is one of the views, and loses its lists here */
+    s->n_alarms = s->n_warnings = 0;
+    s->alarms = s->warnings = NULL;
+    for (size_t i = 0; i < v->count; i++) {
+        const Conclave__Admin__Status *view = v->items[i] == s ? &before : v->items[i];
+        for (size_t k = 0; k < view->n_alarms; k++)
+            item_take(s, arena, view->node, view->alarms[k], false);
+        for (size_t k = 0; k < view->n_warnings; k++)
+            item_take(s, arena, view->node, view->warnings[k], true);
     }
-    s->n_alarms = 0;
-    s->alarms = NULL;
-    for (size_t i = 0; i < own.count; i++)
-        for (size_t k = 0; k < counts[i]; k++) {
-            char text[320];
-            const Conclave__Admin__Alarm *a = alarms[i][k];
-            if (!strcmp(a->code, "PEER_DISK")) continue;
-            (void)snprintf(text, sizeof text, "master %" PRIu64 ": %s", own.items[i]->node, a->text);
-            size_t before = s->n_alarms;
-            alarm_add(s, arena, a->code, text, a->next);
-            alarm_since(s, before, a->since_ms);
-        }
 }
 
 /* Returns for how long no majority of the voters has answered, or 0 if one answers or the time is not known. `may_die`

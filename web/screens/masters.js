@@ -40,7 +40,8 @@ function Unreachable() {
   });
 }
 
-export function Alarms({ alarms = [] }) {
+export function Alarms({ of }) {
+  const alarms = [...of.alarms ?? [], ...of.warnings ?? []];
   const grave = (alarm) => alarm.code === 'NO_QUORUM';
   const line = (alarm) => (alarm.code === 'AGENTS_UNREACHABLE' ? html`<${Unreachable} key="unreachable" />`
     : html`<p><b>${sentence(alarm.text)}</b> Next: ${alarm.next}</p>`);
@@ -70,7 +71,7 @@ function Members({ status, hash }) {
     Version: (one) => one.version || '–',
   };
   return html`
-    <${Alarms} alarms=${status.alarms} />
+    <${Alarms} of=${status} />
     <${Card}>
       <${Facts} of=${{
         Leader: status.leader?.id ? `Master ${status.leader.id}, for ${duration(status.leader.since_ms ?? 0)}` : 'None',

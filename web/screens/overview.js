@@ -66,7 +66,7 @@ function Health({ overview, machines }) {
           <span class="dim"><span class="wide">${member.http} · </span>${lag(member)}</span>
         </a>`)}
     </div>
-    <${Alarms} alarms=${cluster.alarms} />`;
+    <${Alarms} of=${cluster} />`;
 }
 
 function Tile({ machine }) {

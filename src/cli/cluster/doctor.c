@@ -19,12 +19,20 @@ static bool metric(const struct surveyed *node, const char *name, double *ret) {
     return node->metrics && prometheus_get(node->metrics, name, ret);
 }
 
+void doctor_warnings(const struct survey *s, struct findings *f) {
+    for (size_t i = 0; i < s->status->n_warnings; i++) {
+        const Conclave__Admin__Alarm *warning = s->status->warnings[i];
+        findings_add(f, VERDICT_NOTE, warning->next, "%s: %s", warning->code, warning->text);
+    }
+}
+
 static void alarms_check(const struct survey *s, struct findings *f) {
     for (size_t i = 0; i < s->status->n_alarms; i++) {
         const Conclave__Admin__Alarm *alarm = s->status->alarms[i];
         findings_add(f, VERDICT_PROBLEM, alarm->next, "%s: %s", alarm->code, alarm->text);
     }
     findings_add(f, VERDICT_OK, NULL, "the cluster has a leader and no alarm");
+    doctor_warnings(s, f);
 }
 
 /* ---- clocks ---- */
@@ -99,7 +107,7 @@ static void disk_check(const struct survey *s, struct findings *f) {
     for (size_t i = 0; i < s->masters; i++) {
         const struct surveyed *node = &s->nodes[i];
         if (metric(node, "conclave_disk_copy_on_write", &copies) && copies > 0)
-            findings_add(f, VERDICT_PROBLEM,
+            findings_add(f, s->status->level == 1 ? VERDICT_NOTE : VERDICT_PROBLEM, /* as in wire/alarm_levels.h */
                          "on btrfs or XFS make room and restart it; otherwise give it a directory on ext4 or XFS",
                          "the file system of %s copies on write, so that master ends when its disk is full",
                          node->name);

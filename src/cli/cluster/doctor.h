@@ -7,6 +7,8 @@
 
 extern const struct check doctor_checks[];
 
+/* Notes the warnings of the status. */
+void doctor_warnings(const struct survey *s, struct findings *f);
 /* Notes the masters and agents that run another version than this program. */
 void doctor_versions(const struct survey *s, struct findings *f);
 /* Counts the connected agents that run another version. Sets *ret_first only if there is one. */

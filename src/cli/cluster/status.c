@@ -251,6 +251,9 @@ static void status_print(const Conclave__Admin__Status *s, struct arena *arena) 
         printf("%snote: %s\n", i ? "" : "\n", s->notes[i]);
     for (size_t i = 0; i < s->n_alarms; i++)
         printf("%s%s: %s\n  next: %s\n", i ? "" : "\n", s->alarms[i]->code, s->alarms[i]->text, s->alarms[i]->next);
+    for (size_t i = 0; i < s->n_warnings; i++)
+        printf("%swarning: %s: %s\n  next: %s\n", i ? "" : "\n", s->warnings[i]->code, s->warnings[i]->text,
+               s->warnings[i]->next);
 }
 
 int status_main(int argc, char **argv) {

@@ -9,15 +9,15 @@
 #include "cli/cluster/doctor.h"
 #include "scheduler/state/level.h"
 
-/* A restart does no harm to volumes, and an upgrade is how they come to be kept. So their alarms do not stop it. */
+/* A restart does no harm to a volume that is split, so that alarm does not stop an upgrade. */
 static void alarms_check(const struct survey *s, struct findings *f) {
     for (size_t i = 0; i < s->status->n_alarms; i++) {
         const Conclave__Admin__Alarm *alarm = s->status->alarms[i];
-        bool harmless = !strcmp(alarm->code, "VOLUME_NOT_KEPT") || !strcmp(alarm->code, "VOLUME_SPLIT") ||
-                        !strcmp(alarm->code, "VOLUME_AGENT_TOO_OLD");
+        bool harmless = !strcmp(alarm->code, "VOLUME_SPLIT");
         findings_add(f, harmless ? VERDICT_NOTE : VERDICT_PROBLEM, alarm->next, "%s: %s", alarm->code, alarm->text);
     }
     findings_add(f, VERDICT_OK, NULL, "the cluster has a leader and no alarm");
+    doctor_warnings(s, f);
 }
 
 static void quorum_check(const struct survey *s, struct findings *f) {

@@ -96,6 +96,7 @@ struct agents_census {
     uint32_t behind_the_ca;
     uint32_t overcommitted, first_overcommitted;
     uint32_t alarmed, first_alarmed[AGENTS_LISTED_MAX]; /* they report alarms of their own */
+    bool unlisted_alarm;                                /* one of those beyond the first has more than warnings */
 };
 
 /* Returns exact counts for up to 1,000 agents. Beyond that they are a second old, or one for each 20,000 agents. */

@@ -5,11 +5,21 @@
 #include "scheduler/agents/private.h"
 #include "scheduler/state/agent_identity.h"
 #include "scheduler/state/drain.h"
+#include "wire/alarm_levels.h"
+
+static void alarms_count(const struct agents *a, const struct agent *agent, const struct agent_condition *condition,
+                         struct agents_census *c) {
+    if (c->alarmed++ < AGENTS_LISTED_MAX) {
+        c->first_alarmed[c->alarmed - 1] = agent->number;
+        return;
+    }
+    for (size_t i = 0; i < condition->n && !c->unlisted_alarm; i++)
+        c->unlisted_alarm = !alarm_only_warns(condition->alarms[i].code, state_config(a->lead->state)->level);
+}
 
 static void count(struct agents *a, const struct agent *agent, struct agents_census *c) {
     const struct agent_link *l = agents_link_of(a, agent->number);
-    if (l && l->condition && l->condition->n && c->alarmed++ < AGENTS_LISTED_MAX)
-        c->first_alarmed[c->alarmed - 1] = agent->number;
+    if (l && l->condition && l->condition->n) alarms_count(a, agent, l->condition, c);
     c->behind_the_ca += l && agents_certificate_behind(a, l);
     if (agent->status != AGENT_ACTIVE) return;
     c->here += l != NULL;

@@ -73,4 +73,5 @@ void agents_condition_alarms(struct agents *a, const struct agents_census *censu
                        c->offers_nothing ? " gets no offers" : "", c->alarms[i].text);
     }
     if (more) alarms_add(ret, "AGENTS_MORE", 0, "look into the log of the leader", "%u more agents have alarms", more);
+    if (more && !census->unlisted_alarm) alarms_last_only_warns(ret);
 }

@@ -7,8 +7,9 @@
 #include "conclave/admin.pb-c.h"
 #include "scheduler/api/call.h"
 
+/* Collects the warnings too, which have `only_warns`. */
 void api_alarms_collect(const struct call *call, struct alarms *ret);
-/* Fills in ret->alarms, with memory of the call's arena. 0 or ERR_LIMIT. */
+/* Fills in ret->alarms and ret->warnings, with memory of the call's arena. 0 or ERR_LIMIT. */
 int api_alarms(const struct call *call, Conclave__Admin__Status *ret);
 
 #endif

@@ -15,6 +15,7 @@
 #include "scheduler/state/join_tokens.h"
 #include "scheduler/state/level.h"
 #include "scheduler/state/principals.h"
+#include "wire/alarm_levels.h"
 
 #define DAY_S     86400
 #define HOUR_MS   3600000
@@ -94,6 +95,8 @@ void api_alarms_collect(const struct call *call, struct alarms *ret) {
                    "check conclave user ls, revoke again what is too much, then run conclave user ls --confirm",
                    "the cluster was restored, so principals, rights and secrets that were revoked since the back-up "
                    "are valid again");
+    for (struct alarm *alarm = ret->items; alarm < ret->items + ret->n; alarm++)
+        alarm->only_warns |= alarm_only_warns(alarm->code, state_config(parts->lead->state)->level);
 }
 
 static void note_add(struct arena *arena, Conclave__Admin__Status *status, const char *text) {
@@ -102,20 +105,20 @@ static void note_add(struct arena *arena, Conclave__Admin__Status *status, const
     if (copy) status->notes[status->n_notes++] = copy;
 }
 
-/* What each feature level brings, for an operator whose cluster is below it. */
+/* What the newest feature level brings to a cluster that is at `level`. */
 static const char *level_gain(uint32_t level) {
-    return level == 2 ? "keep named volumes: a copy stays with its data, and has no second writer; "
-                        "run one build of an image in all copies, and look its tag up at a restart"
-                      : "bring what this version adds";
+    return level < 2 ? "keep named volumes: a copy stays with its data, and has no second writer; "
+                       "run one build of an image in all copies, and look its tag up at a restart"
+                     : "bring what this version adds";
 }
 
 static void level_note(const struct call *call, Conclave__Admin__Status *ret) {
-    uint32_t next = state_config(call->lead->state)->level + 1;
+    uint32_t level = state_config(call->lead->state)->level;
     char text[256];
-    if (next > level_max() || !state_leader(call->lead->state)->index) return;
+    if (level >= level_max() || !state_leader(call->lead->state)->index) return;
     (void)snprintf(text, sizeof text,
                    "feature level %u would %s; when conclave upgrade check agrees, run conclave config set level %u",
-                   next, level_gain(next), level_max());
+                   level_max(), level_gain(level), level_max());
     note_add(call->arena, ret, text);
 }
 
@@ -140,11 +143,15 @@ int api_alarms(const struct call *call, Conclave__Admin__Status *ret) {
         api_alarms_collect(call, &alarms); /* they name anybody's work */
     notes_collect(call, ret);
     ret->alarms = arena_alloc(arena, (alarms.n + 1) * sizeof(Conclave__Admin__Alarm *));
-    if (!ret->alarms) return ERR_LIMIT;
+    ret->warnings = arena_alloc(arena, (alarms.n + 1) * sizeof(Conclave__Admin__Alarm *));
+    if (!ret->alarms || !ret->warnings) return ERR_LIMIT;
     for (unsigned i = 0; i < alarms.n; i++) {
-        ret->alarms[i] = alarm_message(&alarms.items[i], arena);
-        if (!ret->alarms[i]) return ERR_LIMIT;
-        ret->n_alarms++;
+        Conclave__Admin__Alarm *message = alarm_message(&alarms.items[i], arena);
+        if (!message) return ERR_LIMIT;
+        if (alarms.items[i].only_warns)
+            ret->warnings[ret->n_warnings++] = message;
+        else
+            ret->alarms[ret->n_alarms++] = message;
     }
     return 0;
 }

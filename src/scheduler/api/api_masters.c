@@ -97,7 +97,7 @@ static void survey_finish(struct survey *c) {
     buf_init(&without_alarms, ANSWER_BYTES);
     if (status) {
         result_write(c, status, &body);
-        status->n_alarms = 0;
+        status->n_alarms = status->n_warnings = 0;
         result_write(c, status, &without_alarms);
     }
     for (struct queue *at = c->waiters.next; at != &c->waiters;) {

@@ -295,11 +295,11 @@ static void metrics_alarms(const struct metrics *m, const struct call *call) {
         unsigned before = 0, count = 0;
         char name[NAME_BYTES];
         for (unsigned k = 0; k < alarms.n; k++) {
-            bool same = strcmp(alarms.items[k].code, alarms.items[i].code) == 0;
+            bool same = !alarms.items[k].only_warns && strcmp(alarms.items[k].code, alarms.items[i].code) == 0;
             before += same && k < i;
             count += same;
         }
-        if (before) continue;
+        if (before || alarms.items[i].only_warns) continue;
         (void)snprintf(name, sizeof name, "conclave_alarms{code=\"%s\"}", alarms.items[i].code);
         put(m, name, NULL, first ? "gauge" : NULL, "alarms of this master, as conclave status explains them", count);
         first = false;

@@ -30,7 +30,7 @@ static void line_write(struct buf *text, const ProtobufCMessage *status, bool fr
 
 static void publish(struct now_line *line, const ProtobufCMessage *status, bool from_leader) {
     Conclave__Admin__Status reduced = *(const Conclave__Admin__Status *)status;
-    reduced.n_alarms = 0;
+    reduced.n_alarms = reduced.n_warnings = 0;
     line_write(&line->text, status, from_leader);
     line_write(&line->without_alarms, &reduced.base, from_leader);
     line->number++;

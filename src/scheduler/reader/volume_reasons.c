@@ -27,6 +27,12 @@ const struct volume *volume_split_from(const struct volume *volume) {
     return NULL;
 }
 
+bool agent_too_old_for_volumes(const struct state *state, const struct agent *agent) {
+    static const char series[] = "0.1.";
+    return !agent_keeps_volumes(agent) && strncmp(agent->version, series, sizeof series - 1) == 0 &&
+           strcmp(agent->version, state_leader(state)->version) != 0;
+}
+
 static bool persistent_say(const struct agent *agent, const struct volume *v, struct buf *ret) {
     if (!agent || agent->status != AGENT_ACTIVE)
         SAY("Its machine %s. Its framework is offered it again when that returns.",
@@ -159,7 +165,7 @@ static enum home_wait misfit_say(const struct state *state, const struct slot *s
         return HOME_WAIT_STUCK;
     case MISFIT_TOO_OLD:
         CHECK(home->agent);
-        if (strcmp(home->agent->version, state_leader(state)->version) == 0) {
+        if (!agent_too_old_for_volumes(state, home->agent)) {
             SAY("its agent has still to report its volumes");
             return HOME_WAIT_PASSES;
         }

@@ -12,6 +12,8 @@ const char *volume_machine(const struct state *state, const struct volume *volum
 bool volume_say(const struct state *state, const struct volume *volume, struct buf *ret);
 /* Returns another current volume of the same name if this one has no claim while that one has, or if neither has. */
 const struct volume *volume_split_from(const struct volume *volume);
+/* Whether the agent's program will never report volumes. Any later one does so a moment after it has registered. */
+bool agent_too_old_for_volumes(const struct state *state, const struct agent *agent);
 
 enum home_wait {
     HOME_WAIT_NONE,

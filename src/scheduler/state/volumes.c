@@ -12,6 +12,10 @@ uint64_t state_volume_count(const struct state *state) {
     return slab_count(&state->volumes);
 }
 
+bool state_began_without_volumes(const struct state *state) {
+    return state->volumes_since != 0;
+}
+
 bool task_predates_volumes(const struct state *state, const struct task *task) {
     return task->launch.index <= state->volumes_since;
 }

@@ -74,6 +74,8 @@ struct claim {
 
 bool state_keeps_volumes(const struct state *state); /* the feature level allows it */
 uint64_t state_volume_count(const struct state *state);
+/* Whether the cluster was raised to that level, and did not begin there. */
+bool state_began_without_volumes(const struct state *state);
 /* Whether the task was launched before the cluster kept volumes. */
 bool task_predates_volumes(const struct state *state, const struct task *task);
 

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "wire/alarm_levels.h"
+
+#include <string.h>
+
+/* The codes that each released level has brought. A list is closed with its release. Each code ends with a blank. */
+static const char of_level_1[] =
+    "AGENTS_MORE AGENTS_REFUSED AGENTS_UNREACHABLE AGENT_DISK_FULL AGENT_IMPOSTOR AGENT_NO_DESCRIPTORS "
+    "AGENT_NO_PROCESSES AGENT_SANDBOX_STAYS AGENT_STARTS_FAIL AGENT_TASKS_MAX AGENT_TASK_STAYS AGENT_WORK_DIR_GONE "
+    "AGENT_WORK_DIR_READ_ONLY ALARMS_MORE CATCHING_UP CA_CHANGING CERTIFICATE_ENDS CLOCK CONNECTIONS "
+    "DATA_DIRECTORY_GONE DISK_HARD DISK_SOFT DISK_STALLED HISTORY_REPLACED HOLD MASTER_DOWN MASTER_LAGS "
+    "MASTER_SILENT MEMORY_SHORT NOT_ADMITTED NO_QUORUM OVERCOMMITTED PEER_DISK PRINCIPALS_RESTORED READER_DIFFERS "
+    "RENEWAL_FAILS STATE_DIFFERS STATE_FULL TIME_ZONE TWO_AGENTS TWO_CLUSTERS ";
+static const char of_level_2[] =
+    "AGENT_HOST_SHUTS_DOWN AGENT_MEMORY_SHORT AGENT_REMOVALS_LAG AGENT_STOPS_TASKS DISK_SLOW JOIN_TOKEN_ENDS "
+    "MASTER_MOVED MASTER_REGION NETWORK_FAILED NETWORK_FORWARD_DROPPED NETWORK_MTU NETWORK_OVERLAP "
+    "NETWORK_PEER_SILENT NETWORK_POOL_FULL NETWORK_TOO_LARGE PUBLIC_PORT_TAKEN SECRETS_LOST SECRET_KEY "
+    "VOLUME_BROKEN VOLUME_SPLIT WORK_FAILS ";
+static const char *const released[] = {of_level_1, of_level_2};
+
+/* These say only that an upgrade is not finished. */
+static const char of_upgrades[] = "VOLUME_AGENT_TOO_OLD VOLUME_NOT_KEPT ";
+
+static bool has_code(const char *list, const char *code) {
+    size_t len = strlen(code);
+    for (; *list; list += strcspn(list, " ") + 1)
+        if (!strncmp(list, code, len) && list[len] == ' ') return true;
+    return false;
+}
+
+bool alarm_only_warns(const char *code, uint32_t level) {
+    if (has_code(of_upgrades, code)) return true;
+    if (level == 0 || level > sizeof released / sizeof *released) return false;
+    for (uint32_t i = 0; i < level; i++)
+        if (has_code(released[i], code)) return false;
+    return true;
+}
