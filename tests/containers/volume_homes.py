@@ -83,7 +83,7 @@ class Homes:
     def single_tasks_and_jobs_go_to_the_volume(self):
         for _ in range(3):
             self._says("1 2 3 4", "run", "--image", self.image, "-v", "rows:/data:ro", "cat /data/rows")
-        self._says("mount it with :ro", "run", "--image", self.image, "-v", "rows:/data", "true", status=125)
+        self._says("this task writes beside it", "run", "--image", self.image, "-v", "rows:/data", "grep '1 2 3 4' /data/rows")
         self._typed("job", "run", "--name", "backup", "--image", self.image, "-v", "rows:/data:ro", "cat /data/rows;")
         self._prints("backup", "1 2 3 4")
         for count in "123":

@@ -128,6 +128,18 @@ static const char *running_writer(const VolumeRow *v) {
     return NULL;
 }
 
+/* Returns the only current directory, or among several the only one that a service is writing; else NULL. */
+static const VolumeRow *meant_of(const VolumeList *list) {
+    const VolumeRow *written = NULL;
+    if (list->n_volumes == 1 || !list->volumes[1]->current) return list->volumes[0];
+    for (size_t i = 0; i < list->n_volumes; i++) {
+        if (!list->volumes[i]->current || !running_writer(list->volumes[i])) continue;
+        if (written) return NULL;
+        written = list->volumes[i];
+    }
+    return written;
+}
+
 /* Sets *ret to NULL if there is no such volume yet. */
 static int mount_find(struct service_client *c, const char *role, const char *mount, const VolumeRow **ret) {
     VolumeList *list = NULL;
@@ -138,20 +150,21 @@ static int mount_find(struct service_client *c, const char *role, const char *mo
         fprintf(stderr, "conclave: note: there is no volume %.*s to read, so it has only the image's files\n",
                 (int)strcspn(mount, ":"), mount);
     if (list->n_volumes == 0 || !list->volumes[0]->current) return 0;
-    const VolumeRow *v = *ret = list->volumes[0];
-    if (list->n_volumes > 1 && list->volumes[1]->current)
+    const VolumeRow *v = *ret = meant_of(list);
+    if (!v)
         return err_set(&c->err, ERR_EXISTS,
                        "several machines have a volume %.60s, and conclave volume show lists them; name one with "
                        "--host, or say by conclave volume choose which one counts",
-                       v->name);
+                       list->volumes[0]->name);
     if (!v->agent_id || v->moving_to)
         return err_set(&c->err, ERR_EXISTS, "the volume %.60s cannot be used now; conclave volume show says why",
                        v->name);
-    if (running_writer(v) && !mount_reads_only(mount))
-        return err_set(&c->err, ERR_EXISTS,
-                       "%.40s writes the volume %.40s: mount it with :ro, stop that service, or write beside it on "
-                       "purpose with --host %.40s",
-                       running_writer(v), v->name, v->machine);
+    if (running_writer(v) && !mount_reads_only(mount)) {
+        char what[200];
+        (void)snprintf(what, sizeof what, "is written by %.64s, and this task writes beside it; :ro only reads it",
+                       running_writer(v));
+        note_print(v, what);
+    }
     return 0;
 }
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "scheduler/planner/sharing.h"
 #include "scheduler/reader/volume_reasons.h"
 
 #define LISTED_MAX 8 /* alarms of one code */
@@ -19,14 +20,6 @@ static bool writes(const struct policy *policy, const char *name) {
     return mount && mount->writes;
 }
 
-/* With such a constraint the author has said where the copy runs, so nothing sends it anywhere. */
-static bool names_its_machine(const Conclave__Services__Spec *spec) {
-    struct constraint c;
-    for (size_t i = 0; i < spec->n_constraints; i++)
-        if (constraint_read(spec->constraints[i], &c, NULL) == 0 && c.equal) return true;
-    return false;
-}
-
 static bool caches(const Conclave__Services__Spec *spec, const char *name) {
     for (size_t i = 0; i < spec->n_caches; i++)
         if (strcmp(spec->caches[i], name) == 0) return true;
@@ -36,7 +29,7 @@ static bool caches(const Conclave__Services__Spec *spec, const char *name) {
 struct wish {
     const struct state *state;
     const struct service *known; /* NULL: the service is new */
-    const char *role, *source;
+    const char *name, *role, *source;
     uint32_t count;
     const Conclave__Services__Spec *spec;
     struct policy policy;
@@ -70,21 +63,58 @@ static int caches_check(const struct wish *w, struct err *err) {
     return 0;
 }
 
+/* Returns the volume that the service goes to although one of another file writes that name: sharing.h. */
+static const struct volume *destination_of(const struct wish *w, const char *name) {
+    const struct sharer who = {w->role, w->name, w->source, w->spec->schedule ? 0 : 1, true};
+    const struct volume *own = sharing_own_volume(w->state, &who, name);
+    if (*w->source) return own && !sharing_rival(w->state, own, w->source, true) ? own : NULL;
+    return own ? own : sharing_only_volume(state_family(w->state, w->role, name));
+}
+
+static int foreign_refuse(const struct wish *w, const struct service *other, const char *name, struct err *err) {
+    if (*w->source)
+        return err_set(err, ERR_EXISTS,
+                       "%.30s writes the volume %.30s, and is not from this file: give your volume another name, "
+                       "mount it with :ro, or share it on purpose by a constraint on node.hostname",
+                       other->name, name);
+    return err_set(err, ERR_EXISTS,
+                   "%.30s writes a volume %.30s, and several machines have one: say by conclave volume choose which "
+                   "one counts, or name the machine by a constraint on node.hostname",
+                   other->name, name);
+}
+
+static bool has_current(const struct volume_list *family) {
+    const struct volume *v = NULL;
+    while ((v = family_after(family, v)) && !volume_current(v))
+        continue;
+    return v != NULL;
+}
+
+static bool has_claimed(const struct volume *volume, const struct service *service) {
+    for (const struct claim *claim = NULL; (claim = volume_claim_after(volume, claim));)
+        if (strcmp(claim->service, service->name) == 0) return true;
+    return false;
+}
+
 /* Services of one file share on purpose. Those without a file may not know of each other. */
 static int writers_check(const struct wish *w, const char *name, struct volume_notes *ret, struct err *err) {
-    const struct service *beside = NULL;
+    const struct service *other = NULL, *beside = NULL;
     if (w->known && writes(wanted_of(w->state, w->known), name)) return 0;
+    bool is_sent = w->count <= 1 && !sharing_names_machine(w->spec) && state_keeps_volumes(w->state);
+    const struct volume *to = is_sent ? destination_of(w, name) : NULL;
+    bool is_lost = is_sent && !to && (*w->source || has_current(state_family(w->state, w->role, name)));
     for (const struct service *s = NULL; (s = neighbour_service(w, s));) {
         bool foreign = strcmp(s->source, w->source) != 0;
         if (!writes(wanted_of(w->state, s), name) || (!foreign && *w->source)) continue;
-        if (foreign && w->count <= 1 && !names_its_machine(w->spec) && state_keeps_volumes(w->state))
-            return err_set(err, ERR_EXISTS,
-                           "%.30s writes the volume %.30s, and is not from this file: give your volume another name, "
-                           "mount it with :ro, or share it on purpose by a constraint on node.hostname",
-                           s->name, name);
-        beside = s;
+        if (foreign && is_lost) return foreign_refuse(w, s, name, err);
+        if (to && has_claimed(to, s)) beside = s;
+        other = s;
     }
-    if (beside) NOTE("%s also writes a volume %.60s; on one machine both have the same directory", beside->name, name);
+    if (beside)
+        NOTE("%s also writes a volume %.60s; this runs on %.64s too, and writes the same directory; :ro only reads it",
+             beside->name, name, volume_machine(w->state, to));
+    else if (other)
+        NOTE("%s also writes a volume %.60s; on one machine both have the same directory", other->name, name);
     return 0;
 }
 
@@ -154,7 +184,7 @@ static int wish_check(const struct wish *w, struct volume_notes *ret, struct err
 int volume_put_check(const struct state *state, const Conclave__Log__ServicePut *put, struct volume_notes *ret,
                      struct err *err) {
     const struct service *known = state_service_by_name(state, put->name);
-    struct wish w = {.state = state, .known = known, .spec = put->spec};
+    struct wish w = {.state = state, .known = known, .name = put->name, .spec = put->spec};
     w.role = put->role ? put->role : known ? service_role(state, known) : "*";
     w.source = put->source ? put->source : known ? known->source : "";
     w.count = put->has_count ? put->count : known ? known->count : 1;
@@ -188,7 +218,8 @@ static void not_kept_alarm(const struct state *state, struct alarms *ret) {
             (void)snprintf(names + len, sizeof names - len, "%s%s", named++ ? ", " : "", s->name);
     }
     if (count == 0) return;
-    alarms_add(ret, "VOLUME_NOT_KEPT", 0, "upgrade all masters and agents, then run conclave config set level 2",
+    alarms_add(ret, "VOLUME_NOT_KEPT", 0,
+               "upgrade all masters and agents, then raise the level as conclave upgrade check says",
                "at feature level 1 volumes have no home, so %s%s may start on an empty one", names,
                count > named ? " and others" : "");
 }
@@ -198,6 +229,11 @@ static const struct volume *split_off(const struct volume_list *family) {
     for (const struct volume *v = NULL; family && family->idle && (v = family_after(family, v));)
         if (volume_split_from(v)) return v;
     return NULL;
+}
+
+/* Copies moved freely at level 1, so raising the level finds such directories in a cluster that was healthy. */
+static bool is_left_from_level_1(const struct state *state, const struct volume *volume) {
+    return state_began_without_volumes(state) && volume->made != VOLUME_MARKED;
 }
 
 static void split_alarms(const struct state *state, struct alarms *ret) {
@@ -219,6 +255,7 @@ static void split_alarms(const struct state *state, struct alarms *ret) {
                 "volume rm deletes one",
                 "the volume %.40s of %.30s lies on %.30s and on %.30s, and each may have data that the other lacks",
                 v->name, s->name, volume_machine(state, volume_split_from(v)), volume_machine(state, v));
+            if (is_left_from_level_1(state, v)) alarms_last_only_warns(ret);
         }
     }
 }
@@ -232,8 +269,7 @@ static void held_alarms(const struct state *state, struct alarms *ret) {
             alarms_add(ret, "VOLUME_BROKEN", 0, "conclave volume show says how to go on",
                        "the directory of the volume %.60s on %.60s %s, so no copy starts on it", v->name,
                        volume_machine(state, v), v->found == FOUND(MISSING) ? "is missing" : "was replaced");
-        bool too_old = agent && agent->status == AGENT_ACTIVE && !agent_keeps_volumes(agent) &&
-                       strcmp(agent->version, state_leader(state)->version) != 0;
+        bool too_old = agent && agent->status == AGENT_ACTIVE && agent_too_old_for_volumes(state, agent);
         if (too_old && old++ < LISTED_MAX)
             alarms_add(ret, "VOLUME_AGENT_TOO_OLD", 0, "upgrade that agent; its tasks run on meanwhile",
                        "agent %.50s (%.30s) is too old to keep the volume %.50s, so no new copy starts on it",

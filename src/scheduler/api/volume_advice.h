@@ -15,8 +15,8 @@ struct volume_notes {
     char texts[VOLUME_NOTES_MAX][VOLUME_NOTE_BYTES];
 };
 
-/* ERR_EXISTS with the ways out, if the service would be sent to a volume that another file's service writes, or if one
- * name would be both a cache and a kept volume. */
+/* ERR_EXISTS with the ways out, if another file's service writes a volume of that name and planner/sharing.h has no
+ * place for this one, or if one name would be both a cache and a kept volume. */
 int volume_put_check(const struct state *state, const Conclave__Log__ServicePut *put, struct volume_notes *ret,
                      struct err *err);
 void volume_scale_notes(const struct state *state, const Conclave__Log__ServiceScale *scale, struct volume_notes *ret);

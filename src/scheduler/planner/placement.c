@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "mesos/v1/mesos.pb-c.h"
 #include "scheduler/planner/groups.h"
+#include "scheduler/planner/sharing.h"
 #include "scheduler/state/batches/batches.h"
 #include "scheduler/state/builds.h"
 #include "scheduler/state/domains.h"
@@ -234,7 +235,7 @@ static const struct task *last_task(const struct state *state, const struct slot
 
 struct home placement_home(const struct state *state, const struct slot *slot) {
     const struct version *version = state_version(state, slot->version);
-    if (state_keeps_volumes(state)) return slot_home(state, slot);
+    if (state_keeps_volumes(state)) return sharing_home(state, slot);
     const struct task *last = version->policy.writes ? last_task(state, slot) : NULL;
     const struct agent *agent = last ? state_agent(state, last->agent) : NULL;
     if (!agent || agent_given_up(agent) || placement_unmet(version, agent) ||

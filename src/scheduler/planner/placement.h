@@ -68,8 +68,8 @@ struct placement placement_batch_beside(const struct state *state, const struct 
                                         const struct agent *agent);
 uint64_t placement_batch_traits(const struct batch *batch);
 
-/* Returns the slot's home. Below feature level 2 the state has none, so this is the machine of the slot's last task, as
- * long as that could ever take the version. `volume` is NULL then. */
+/* Returns the slot's home, as sharing.h has it. Below feature level 2 the state has none, so this is the machine of the
+ * slot's last task, as long as that could ever take the version. `volume` is NULL then. */
 struct home placement_home(const struct state *state, const struct slot *slot);
 /* Judges the machine of HOME_AT for the slot's next copy, when its old one has gone. */
 struct placement placement_at_home(const struct state *state, const struct slot *slot, const struct home *home,

@@ -7,6 +7,7 @@
 
 #include "scheduler/planner/constraint_advice.h"
 #include "scheduler/planner/groups.h"
+#include "scheduler/planner/sharing.h"
 #include "scheduler/state/drain.h"
 #include "wire/resources_reserved.h"
 #include "wire/resources_use.h"
@@ -59,7 +60,7 @@ const char *misfit_words(enum misfit misfit, const struct agent *agent) {
 static struct home home_of(const struct state *state, const struct version *version) {
     const struct service *service = state_service(state, version->service);
     const struct slot *slot = service->job ? service_slot_last(service) : service_slot_after(service, NULL);
-    return slot && service_single(service) && slot->version == version->number ? slot_home(state, slot)
+    return slot && service_single(service) && slot->version == version->number ? sharing_home(state, slot)
                                                                                : (struct home){.kind = HOME_ANY};
 }
 

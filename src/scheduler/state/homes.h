@@ -9,7 +9,8 @@
  *  - One of several writers takes a volume that no slot holds, or else any machine. Several readers have no home.
  *  - In a stack, all copies that mount a shared volume go where a single copy would. While none of a service's own
  *    volumes exists, it goes to one that another service mounts together with them.
- *  - No writer is sent to a volume that a service of another file writes. */
+ *  - No writer is sent to a volume that a service of another file writes. The leader's exceptions are in
+ *    planner/sharing.h. */
 #ifndef CONCLAVE_SCHEDULER_HOMES_H
 #define CONCLAVE_SCHEDULER_HOMES_H
 
