@@ -131,6 +131,8 @@ static int environment_read(const struct flag *flags, struct flag_found *found, 
         name[n] = '\0';
         const char *text = flags[i].type == FLAG_ABSENT || flags[i].type == FLAG_LIST ? NULL : getenv(name);
         if (!text || !*text) continue;
+        /* CONCLAVE_CONFIG names the file of settings for every command, so it never sets a switch of that name. */
+        if (flags[i].type == FLAG_BOOL && !strcmp(name, "CONCLAVE_CONFIG")) continue;
         /* Commands share the environment, and one's switch may be another's duration, as --wait is. */
         const struct flag as_time = {.name = flags[i].name, .type = FLAG_TIME};
         uint64_t ms;

@@ -159,6 +159,19 @@ static int flags_of(const struct flag *table, bool before, const char *line, con
     return rc;
 }
 
+static void the_file_of_settings_is_no_value_of_a_switch(void **state) {
+    (void)state;
+    bool config = false;
+    struct err err;
+    const struct flag table[] = {{"config", FLAG_BOOL, &config, 0, 0, false, "", ""}, {0}};
+    assert_int_equal(setenv("CONCLAVE_CONFIG", "/etc/other.conf", 1), 0);
+    assert_int_equal(flags_of(table, false, "name", "name", &err), 0);
+    assert_false(config);
+    assert_int_equal(flags_of(table, false, "--config name", "name", &err), 0);
+    assert_true(config);
+    assert_int_equal(unsetenv("CONCLAVE_CONFIG"), 0);
+}
+
 static void flags_may_repeat_and_leave_their_value_out(void **state) {
     (void)state;
     struct flag_list ports = {0};
@@ -398,6 +411,7 @@ int main(void) {
         cmocka_unit_test(the_same_seed_gives_the_same_numbers),
         cmocka_unit_test(an_error_gains_context_and_keeps_its_code),
         cmocka_unit_test(flags_change_nothing_unless_all_are_right),
+        cmocka_unit_test(the_file_of_settings_is_no_value_of_a_switch),
         cmocka_unit_test(flags_may_repeat_and_leave_their_value_out),
         cmocka_unit_test(flags_are_read_as_people_type_them),
         cmocka_unit_test(a_mistyped_word_is_near_what_was_meant),
