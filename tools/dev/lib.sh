@@ -10,6 +10,7 @@ export PIP_DISABLE_PIP_VERSION_CHECK=1
 export NPM_CONFIG_FUND=false NPM_CONFIG_AUDIT=false NPM_CONFIG_UPDATE_NOTIFIER=false
 if [ -z "${CMAKE_C_COMPILER_LAUNCHER:-}" ] && command -v ccache >/dev/null 2>&1; then
     export CMAKE_C_COMPILER_LAUNCHER=ccache
+    export CCACHE_SLOPPINESS=${CCACHE_SLOPPINESS:-pch_defines,time_macros} # It caches nothing with a precompiled header otherwise.
 fi
 
 jobs=$(nproc)
@@ -40,33 +41,40 @@ usage_error() {
 # time_note SECONDS AREA/PROGRAM: keeps the time of one part of ./dev test.
 time_note() { [ -z "${CONCLAVE_TIMES:-}" ] || printf '%s\t%s\n' "$1" "$2" >>"$CONCLAVE_TIMES"; }
 
+# pass_note AREA/PROGRAM: tells ./dev test that a program has passed, so that a resumed run leaves it out.
+pass_note() { [ -z "${CONCLAVE_PASSED:-}" ] || echo "$1" >>"$CONCLAVE_PASSED"; }
+
 # rerun_in_bookworm ARG...: on another system than Debian 12, runs the calling script in a root of it instead (bookworm.sh).
 rerun_in_bookworm() { on_bookworm || exec bash tools/dev/bookworm.sh bash "$0" "$@"; }
 
-# build_preset NAME: configures build/NAME once and builds it; silent unless it fails or something was compiled.
-# Two areas may want one preset at the same time: the second waits for the first.
+# build_preset NAME [TARGET... | --configure-only]: configures build/NAME and builds it, or only these targets of it.
+# Two commands may want one preset at the same time: the second waits for the first.
 build_preset() (
-    local preset=$1 log=$logs/build-$1.log started cause
+    local preset=$1 log=$logs/build-$1.log cause
+    shift
+    local compile=(cmake --build --preset "$preset" --parallel "$jobs" ${1:+--target "$@"})
+    [ "${1:-}" != --configure-only ] || compile=(true)
     mkdir -p "$logs"
     exec 9>"$logs/build-$preset.lock"
     flock 9
-    started=$SECONDS
-    if ! { cmake --preset "$preset" && cmake --build --preset "$preset" --parallel "$jobs"; } >"$log" 2>&1 9>&-; then
+    if ! { cmake --preset "$preset" && "${compile[@]}"; } >"$log" 2>&1 9>&-; then
         tail -n 60 "$log" >&2
         cause=$(grep -aiE -m 1 'error[: ]|undefined reference' <(grep -av ' -o ' "$log") || tail -n 1 "$log")
         say "set-up failed: preset $preset does not build (${log#"$CONCLAVE_TOP"/}): ${cause#"$CONCLAVE_TOP"/}"
         return 1
     fi
     sed -n '/^warning: the web page/p' "$log" >&2
-    [ $((SECONDS - started)) -lt 10 ] || time_note $((SECONDS - started)) "build/$preset"
-    say "built: preset $preset"
+    [ "${1:-}" = --configure-only ] || say "built: preset $preset"
 )
 
-# build_release: the binary that `up`, the clients, jepsen and the benches run, at build/conclave.
-build_release() {
-    build_preset release || return 1
-    ln -sfn release/conclave build/conclave
+# build_program trial|release: builds the program with that preset, and makes build/conclave lead to it.
+build_program() {
+    build_preset "$1" || return 1
+    ln -sfn "$1/conclave" build/conclave
 }
+
+# build_release: the program that packages, campaigns and benches take.
+build_release() { build_program release; }
 
 # sanitizers_configure: sets the options with which the programs of the presets asan and tsan are tested.
 # By default ASan maps new shadow memory for each large block, and the tests of the store spend their time in page faults.
@@ -79,19 +87,6 @@ sanitizers_configure() {
 # sanitizers fail at random starts on kernels with many random bits, and addresses steer a fuzzer.
 at_fixed_addresses() {
     if setarch -R true 2>/dev/null; then setarch -R "$@"; else "$@"; fi
-}
-
-# fetch_for_integration: downloads what the integration tests need, because they have no network in their namespaces.
-fetch_for_integration() {
-    bash tools/dev/promtool.sh >/dev/null
-    bash tools/dev/promtool.sh prometheus >/dev/null
-    bash tools/dev/compose_schema.sh >/dev/null
-    bash tools/dev/marathon_client.sh >/dev/null
-    bash tools/dev/release.sh e321a4b >/dev/null
-    bash tests/page/install.sh
-    python3 -B tests/java/libmesos.py --install
-    [ "$(id -u)" != 0 ] || PYTHONPATH=tests/lib python3 -B -c 'import systemd_host as s; s.debian_root()'
-    [ "$(id -u)" != 0 ] || python3 -B tests/lib/postgres.py >/dev/null
 }
 
 # debian_sources: 'URI SUITE COMPONENTS' for each of Debian's own archives that this machine's apt reads.

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-# ./dev up: packages, release build, a cluster of 3 masters and 3 agents on this machine, and a service on it.
+# ./dev up: packages, a build, a cluster of 3 masters and 3 agents on this machine, and a service on it.
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
 
 bash tools/dev/deps.sh build up
-build_release
+build_program trial
 
 build/conclave dev up "$@"
 # This host may also belong to a real cluster, which must not get the service.
