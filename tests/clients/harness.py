@@ -367,6 +367,7 @@ def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="tests/clients/run", description="Clients of others through two kills of the leader.")
     parser.add_argument("--rounds", type=int, default=1, metavar="N", help="rounds of each client (1)")
     parser.add_argument("--client", action="append", choices=sorted(ALL), help="this client only; may be repeated")
+    parser.add_argument("--list", action="store_true", help="print the names of the clients")
     parser.add_argument("--json", action="store_true", help="JSON lines alone on stdout")
     parser.add_argument("--keep", action="store_true", help="keep the directories of rounds that passed")
     parser.add_argument("--record", action="store_true", help="write what each client took to tests/costs.tsv")
@@ -395,6 +396,9 @@ def side_by_side(options: argparse.Namespace) -> int:
 
 def main() -> int:
     options = arguments()
+    if options.list:
+        print(*ALL, sep="\n")
+        return 0
     if not options.inside:
         return side_by_side(options)
     talk = sys.stderr if options.json else sys.stdout

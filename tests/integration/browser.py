@@ -89,7 +89,7 @@ class Browser:
 
     def __init__(self, url: str):
         program = shutil.which("chromium")
-        check(program, "chromium is missing: ./dev deps integration")
+        check(program, "chromium is missing: ./dev deps browser")
         root = ("--no-sandbox",) if os.geteuid() == 0 else ()
         home = WHERE / "browser"
         home.mkdir()

@@ -2,7 +2,7 @@
 # ./dev bare [--suite bookworm|trixie] [--up-only | --all] [--keep] [--cache DIRECTORY]: proves the two commands on a machine
 # that has nothing. Makes a Debian root of only the essential packages and apt, clones HEAD into it at an unusual path, and
 # runs `./dev up` and `./dev package deb` there, then `./dev test unit clients`. Needs root or sudo.
-#   --up-only, --all    no tests, or the whole of `./dev test`
+#   --up-only, --all    no tests, or `./dev test all`
 #   --keep              the root stays, and its directory is printed
 #   --cache DIRECTORY   keeps the packages that apt fetches and the home directory, with its downloads and a ccache
 # ./dev bare --enter KEPT [--cache DIRECTORY] [COMMAND]: runs a shell command, or a shell, in the clone of a kept root.
@@ -19,7 +19,7 @@ while [ $# -gt 0 ]; do
     case $1 in
     --suite) suite=$2 && shift ;;
     --up-only) tests=none ;;
-    --all) tests='' ;;
+    --all) tests=all ;;
     --keep) keep=1 ;;
     --cache) kept_cache=$(realpath -m "$2") && shift ;;
     --enter) root=$(realpath -m "$2") && shift ;;

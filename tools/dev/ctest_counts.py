@@ -39,14 +39,20 @@ def last_words(name: str, output: str) -> str:
     return "\n".join([f"{name} failed, and said:"] + [f"    {line[:400]}" for line in lines[-LAST_LINES:]])
 
 
+def note(program: str, seconds: float, passed: bool) -> None:
+    """Tells ./dev test what a program took, and whether a resumed run may leave it out."""
+    for variable, line in (("CONCLAVE_TIMES", f"{seconds:.1f}\t{program}\n"), ("CONCLAVE_PASSED", f"{program}\n" * passed)):
+        if os.environ.get(variable):
+            with open(os.environ[variable], "a", encoding="utf-8") as file:
+                file.write(line)
+
+
 def main() -> int:
     label, path = sys.argv[1], sys.argv[2]
     passed = failed = skipped = 0
     for case in ElementTree.parse(path).getroot().iter("testcase"):
         own_passed, own_failed, left_out = count(case.get("status"), case.findtext("system-out") or "")
-        if os.environ.get("CONCLAVE_TIMES"):
-            with open(os.environ["CONCLAVE_TIMES"], "a", encoding="utf-8") as times:
-                times.write(f"{float(case.get('time', 0)):.1f}\t{label}/{case.get('name')}\n")
+        note(f"{label}/{case.get('name')}", float(case.get("time", 0)), case.get("status") == "run" and not own_failed)
         if own_failed:
             print(last_words(case.get("name"), case.findtext("system-out") or ""))
         for what in left_out:

@@ -28,7 +28,8 @@ packages_of() {
     up) echo python3 ;; # for the first service; tasks do not have the PATH of the caller
     unit) echo libcmocka-dev procps ;;
     lint) echo clang clang-format clang-tidy cppcheck shellcheck git binutils iproute2 util-linux ;;
-    integration) echo python3-pytest python3-kazoo python3-protobuf python3-jsonschema python3-yaml bind9-dnsutils bash-completion zsh man-db chromium mmdebstrap dpkg-dev strace util-linux mount iproute2 nftables libfaketime e2fsprogs musl-tools xfsprogs btrfs-progs time ;;
+    integration) echo python3-pytest python3-kazoo python3-protobuf python3-jsonschema python3-yaml bind9-dnsutils bash-completion zsh man-db dpkg-dev strace util-linux mount iproute2 nftables libfaketime e2fsprogs musl-tools xfsprogs btrfs-progs time ;;
+    browser) echo chromium ;;
     sanitizers) echo clang lld libclang-rt-14-dev binutils python3-pytest util-linux mount iproute2 ca-certificates ;;
     clients) echo ca-certificates curl procps ;;
     containers) echo crun runc skopeo umoci containernetworking-plugins iptables nftables iproute2 docker-registry busybox-static zstd ;;
@@ -175,7 +176,7 @@ if [ "${1:-}" = --of-bookworm ]; then
     for set_name in "${@:2}"; do packages_of "$set_name"; done | tr ' ' '\n' | sort -u
     exit
 fi
-[ $# -gt 0 ] || set -- build up unit lint sanitizers integration clients java jepsen bench releases bare
+[ $# -gt 0 ] || set -- build up unit lint sanitizers integration browser roots clients java jepsen bench releases bare
 command -v dpkg-query >/dev/null && command -v apt-get >/dev/null ||
     die "this needs Debian 12 or 13, or a child of them such as Ubuntu: dpkg and apt-get are not here"
 

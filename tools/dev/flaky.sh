@@ -15,9 +15,9 @@ asan)
     sanitizers_configure
     ;;
 integration)
-    bash tools/dev/deps.sh build unit integration java
-    build_preset dev
-    fetch_for_integration
+    bash tools/dev/deps.sh build unit integration browser roots java
+    for step in dev integration browser java systemd-root postgres; do bash tools/dev/prepare.sh "$step"; done
+    bash tools/dev/release.sh --guarded >/dev/null
     ;;
 esac
 CONCLAVE_BIN=$CONCLAVE_TOP/build/dev/conclave exec python3 -B tools/dev/flaky.py "$@"

@@ -1,15 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 # ./dev fuzz [SECONDS]: runs each fuzz target for SECONDS (60), starting from its seeds in tests/fuzz/corpus/TARGET.
 # New inputs go to build/fuzz-corpus; a crash is left in build/fuzz-crashes and fails the command.
-# ./dev fuzz --smoke: the same 20,000 inputs each time, for ./dev test: a new fault there comes from the change, not by luck.
-# It takes the programs of the preset asan, which ./dev test builds anyway.
+# ./dev fuzz --smoke [TARGET...]: the same 20,000 inputs each time, for ./dev test: a new fault there comes from the change, not by luck.
+# It takes the programs of the preset asan, which the area asan needs too.
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
 
 rerun_in_bookworm "$@"
-corpus=build/fuzz-corpus preset=fuzz
+corpus=build/fuzz-corpus preset=fuzz chosen=()
 if [ "${1:-}" = --smoke ]; then
-    corpus=build/fuzz-smoke preset=asan
+    corpus=build/fuzz-smoke preset=asan chosen=("${@:2}")
     rm -rf "$corpus"
     budget=(-seed=1 -runs=20000 -reload=0 -entropic=0 -timeout=60)
 else
@@ -18,7 +18,7 @@ else
     budget=(-max_total_time="$seconds" -timeout=10)
 fi
 bash tools/dev/deps.sh build unit sanitizers
-build_preset "$preset"
+build_preset "$preset" "${chosen[@]:-fuzz_targets}"
 sanitizers_configure
 ASAN_OPTIONS+=:strict_string_checks=0 # it measures a whole input at each call that reads a part of it
 
@@ -35,6 +35,7 @@ fuzz_one() {
     if at_fixed_addresses "$1" "${budget[@]}" "${seeds[@]}" -rss_limit_mb=2048 -print_final_stats=1 \
         -artifact_prefix="build/fuzz-crashes/$name-" "$corpus/$name" >"$logs/$name.log" 2>&1; then
         touch "$logs/$name.passed"
+        pass_note "fuzz/$name"
         say "$name: $(sed -nE 's/^stat::number_of_executed_units: *//p' "$logs/$name.log") inputs, no fault"
     fi
     time_note $((SECONDS - started)) "fuzz/$name"
@@ -45,6 +46,7 @@ names=() failed=0
 mkdir -p build/fuzz-crashes "$logs"
 for target in "build/$preset"/tests/fuzz/fuzz_*; do
     [ -f "$target" ] && [ -x "$target" ] || continue
+    [[ ${#chosen[@]} -eq 0 || " ${chosen[*]} " == *" ${target##*/} "* ]] || continue
     while [ "$(jobs -pr | wc -l)" -ge "$jobs" ]; do sleep 0.1; done # one target for each processor
     names+=("${target##*/}")
     fuzz_one "$target" &

@@ -5,14 +5,17 @@ cat <<'TEXT'
 
   ./dev up                    install what is needed, build, start 3 masters and 3 agents here, run a first task
   ./dev shop                  install what stacks need, and make the images and secrets of examples/shop
-  ./dev test [AREA...]        install what is needed, build, run the tests; areas:
-                              lint unit asan fuzz tsan sim integration clients jepsen asan-clusters secrets (all by default)
+  ./dev test                  install what is needed, build once, and test every subject within a quarter of an hour
   ./dev test quick            the inner loop: build, lint the changed files, run the unit tests and a short simulation
+  ./dev test changed [PATH..] what the change since .ci/base, or one of these paths, can break; --list only names it
+  ./dev test all              the whole suite; a second run repeats only what failed or has changed (--fresh: everything)
+  ./dev test AREA...          of: lint unit sim asan fuzz tsan integration clients jepsen asan-clusters secrets bare hosts
   ./dev test integration ...  --only PATTERN: some programs; --record: measure their times for tests/costs.tsv
   ./dev test clients --json   one JSON line a client (also: --rounds N)
+  ./dev base [COMMIT]         write the commit from which your change began into .ci/base
 
-  ./dev deps [SET...]         install packages and nothing else; sets: build unit lint sanitizers integration clients java jepsen bench releases bare (all)
-  ./dev build [PRESET...]     build a preset into build/PRESET: dev release asan tsan coverage fuzz tidy (release)
+  ./dev deps [SET...]         install packages and nothing else; sets: build unit lint sanitizers integration browser roots clients java jepsen bench releases bare (all)
+  ./dev build [PRESET...]     build a preset into build/PRESET: dev trial release asan tsan coverage fuzz tidy (release)
   ./dev package [WORD...]     .deb, .rpm and tarball for amd64 and arm64, into build/packages; or only some of:
                               deb rpm tarball amd64 arm64; `./dev package deb` is enough for build/conclave.deb
   ./dev installs              each package, and a build from a git URL, runs the README's service on a bare host

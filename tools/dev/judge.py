@@ -1,14 +1,12 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""judge.py AREA EXIT_CODE LIMIT_S LOG ALLOWED_SKIPS: what a run of one area was worth.
+"""What a run of one area was worth.
 
-Prints 'PASSED FAILED SKIPPED VERDICT' on one line; VERDICT is empty for an area that passed. An area passes only if all
-of this holds: it exited 0, it printed its closing line, no test failed, at least one passed, and every skipped test is
-named by a SKIP line and by ALLOWED_SKIPS. An area that did not pass counts at least one failure. If it has a
+judge returns (passed, failed, skipped, verdict), and the verdict is empty for an area that passed. An area passes only if
+all of this holds: it exited 0, it printed its closing line, no test failed, at least one passed, and every skipped test
+is named by a SKIP line and by tests/allowed-skips. An area that did not pass counts at least one failure. If it has a
 line 'set-up failed: CAUSE', that is its verdict.
 """
 import re
-import sys
 
 CLOSING = re.compile(r"^(\d+) passed, (\d+) failed, (\d+) skipped$", re.M)
 SET_UP_FAILED = re.compile(r"^(?:\S+: )?set-up failed: (.*)", re.M)
@@ -41,16 +39,3 @@ def judge(code: int, limit_s: int, log: str, allowed: set) -> tuple:
     else:
         return passed, failed, skipped, ""
     return passed, max(failed, 1), skipped, verdict
-
-
-def main() -> int:
-    _, code, limit_s, log_path, allowed_path = sys.argv[1:]
-    with open(allowed_path, encoding="utf-8") as file:
-        allowed = {line.split()[0] for line in file if line.strip() and not line.startswith("#")}
-    with open(log_path, encoding="utf-8", errors="replace") as file:
-        print(*judge(int(code), int(limit_s), file.read(), allowed))
-    return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -29,7 +29,7 @@ import threading
 import time
 import typing
 
-from ctest_counts import count, last_words
+from ctest_counts import count, last_words, note
 from judge import SET_UP_FAILED
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
@@ -204,9 +204,6 @@ def run_area(label: str, programs: list, lane_n: int, record: bool = False, on_o
         passed, failed, left_out = count(status, output)
         print(f"{program.name}: {'passed' if status == 'run' else status} ({cost.seconds:.1f} s, {cost.cpu_seconds:.1f} s of CPU)", flush=True)
         on_output(output)
-        if os.environ.get("CONCLAVE_TIMES"):
-            with open(os.environ["CONCLAVE_TIMES"], "a", encoding="utf-8") as times:
-                times.write(f"{cost.seconds:.1f}\t{label}/{program.name}\n")
         if failed:
             output = with_real_paths(output)
             print(output, flush=True)
@@ -217,7 +214,8 @@ def run_area(label: str, programs: list, lane_n: int, record: bool = False, on_o
         elif status == "run":
             measured[f"{label}/{program.name}"] = cost
         for what in left_out:
-            print(f"SKIP {label}/{program.name}/{what}")
+            print(f"SKIP {label}/{program.name}/{what}", flush=True)
+        note(f"{label}/{program.name}", cost.seconds, status == "run" and not failed)
         for i, n in enumerate((passed, failed, len(left_out))):
             total[i] += n
     if record:

@@ -34,7 +34,7 @@ def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./dev hosts", description=__doc__)
     parser.add_argument("scenarios", nargs="*", metavar="SCENARIO", help=f"of {', '.join(SCENARIOS)} (all)")
     parser.add_argument("--debian", type=int, choices=SUITES, help="only this version (both; one with --short)")
-    parser.add_argument("--short", action="store_true", help="only the tests that .ci/run runs")
+    parser.add_argument("--short", action="store_true", help="only the tests of the area hosts of ./dev test")
     parser.add_argument("-k", metavar="WORDS", help="only the tests with such a name, as in pytest")
     parser.add_argument("--package", type=existing_file, metavar="FILE", help="install this .deb, and build none")
     parser.add_argument("--program", type=existing_file, metavar="FILE", help="replace the installed program by this")

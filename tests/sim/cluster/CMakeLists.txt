@@ -46,18 +46,18 @@ set_tests_properties(sim_smoke sim_smoke_tasks PROPERTIES LABELS unit TIMEOUT 12
 
 # Over 300 valid seeds: every mode and size. A red one prints its seed; `./dev sim --seed N ... --trace` shows it.
 foreach(mode a b c d e)
-  add_test(NAME sim_${mode}_3 COMMAND conclave_sim --seeds 1..105 --mode ${mode} --voters 3)
+  add_test(NAME sim_${mode}_3 COMMAND conclave_sim --seeds 11..105 --mode ${mode} --voters 3)
   add_test(NAME sim_${mode}_5 COMMAND conclave_sim --seeds 1..20 --mode ${mode} --voters 5)
   set_tests_properties(sim_${mode}_3 sim_${mode}_5 PROPERTIES LABELS sim TIMEOUT 400)
 endforeach()
-add_test(NAME sim_f_3 COMMAND conclave_sim --seeds 1..25 --mode f --voters 3)
-add_test(NAME sim_g_3 COMMAND conclave_sim --seeds 1..40 --mode g --voters 3)
+add_test(NAME sim_f_3 COMMAND conclave_sim --seeds 11..25 --mode f --voters 3)
+add_test(NAME sim_g_3 COMMAND conclave_sim --seeds 11..40 --mode g --voters 3)
 # A master goes down with a demotion in its log. No other may then lose its disk, because a majority would be gone.
 add_test(NAME sim_demoted_and_down COMMAND conclave_sim --seed 2247 --mode d --voters 3)
 set_tests_properties(sim_f_3 sim_g_3 sim_demoted_and_down PROPERTIES LABELS sim TIMEOUT 400)
 
-# The short simulation of ./dev test quick: the first seeds of each mode.
+# The short simulation of ./dev test: the first seeds of each mode.
 foreach(mode a b c d e f g)
-  add_test(NAME sim_quick_${mode} COMMAND conclave_sim --seeds 1..5 --mode ${mode} --voters 3)
-  set_tests_properties(sim_quick_${mode} PROPERTIES LABELS sim-quick TIMEOUT 120)
+  add_test(NAME sim_quick_${mode} COMMAND conclave_sim --seeds 1..10 --mode ${mode} --voters 3)
+  set_tests_properties(sim_quick_${mode} PROPERTIES LABELS sim TIMEOUT 120)
 endforeach()

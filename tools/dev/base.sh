@@ -1,0 +1,11 @@
+# SPDX-License-Identifier: Apache-2.0
+# ./dev base [COMMIT]: writes the commit from which this change began into .ci/base, for ./dev test changed. By default
+# that is the newest commit that the upstream branch has too.
+set -euo pipefail
+source "$CONCLAVE_TOP/tools/dev/lib.sh"
+
+[[ $# -le 1 && ${1:-} != -* ]] || usage_error "base takes at most one commit, such as origin/main"
+base=$(git merge-base HEAD "${1:-@{upstream\}}") ||
+    usage_error "name the commit of main from which this change began: ./dev base COMMIT"
+echo "$base" >.ci/base
+say ".ci/base names $(git log -1 --format='%h, "%s"' "$base"). Commit it with your change."

@@ -1,0 +1,35 @@
+# SPDX-License-Identifier: Apache-2.0
+# tools/dev/prepare.sh STEP [ARG...]: one step of what comes before the tests. tools/suite/prepare.py chooses the steps.
+# Each does little or nothing the second time.
+set -euo pipefail
+source "$CONCLAVE_TOP/tools/dev/lib.sh"
+
+[ "$1" != asan ] || rerun_in_bookworm "$@" # for its clang
+step=$1
+shift
+case $step in
+packages) bash tools/dev/deps.sh "$@" ;;
+
+# Downloads.
+lint) bash tools/linters/install.sh >/dev/null ;;
+integration)
+    bash tools/dev/promtool.sh >/dev/null
+    bash tools/dev/promtool.sh prometheus >/dev/null
+    bash tools/dev/compose_schema.sh >/dev/null
+    bash tools/dev/marathon_client.sh >/dev/null
+    ;;
+asan-clusters) bash tools/dev/promtool.sh >/dev/null ;;
+clients) bash tests/clients/install.sh ;;
+browser) bash tests/page/install.sh ;;
+java) python3 -B tests/java/libmesos.py --install ;;
+systemd-root) [ "$(id -u)" != 0 ] || PYTHONPATH=tests/lib python3 -B -c 'import systemd_host as s; s.debian_root()' ;;
+postgres) [ "$(id -u)" != 0 ] || python3 -B tests/lib/postgres.py >/dev/null ;;
+
+# Builds.
+configure) build_preset dev --configure-only ;;
+dev | asan | tsan) build_preset "$step" "$@" ;;
+release) bash tools/dev/release.sh "$1" >/dev/null ;;
+jepsen) bash jepsen/run --build ;;
+hosts) bash tools/dev/package.sh deb ;;
+*) usage_error "unknown step '$step'" ;;
+esac

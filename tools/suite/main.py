@@ -1,0 +1,224 @@
+# SPDX-License-Identifier: Apache-2.0
+"""usage: ./dev test [quick | changed [PATH...] | all] [--list] [--fresh]
+       ./dev test AREA... [OPTION...]
+
+  (no word)   one build, all unit tests, the quick lint, and a part of each other kind of test
+  quick       the inner loop: the lint of what you changed, the unit tests and a short simulation
+  changed     what the change since .ci/base can break, by tests/selection.txt; with PATHs, a change of those
+  all         the whole suite
+  --list      print the chosen programs, and run nothing
+  --fresh     changed and all leave out what has passed on the same files; this runs it again
+  AREA        every program of these areas; options behind a single area go to its runner
+
+The exit status is 1 if a test failed, and 64 for wrong usage. docs/TESTING.md has the details."""
+import dataclasses
+import fcntl
+import itertools
+import os
+import signal
+import subprocess
+import sys
+import textwrap
+import time
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+
+sys.path += [str(Path(__file__).resolve().parents[1] / directory) for directory in (".", "dev")]
+import change
+from areas import LOGS, TIMES, Result, passed_among, print_summary, run_area
+from inputs import Inputs
+from passes import Passes
+from prepare import SetUpFailed, needs_of, prepare, run_step
+from programs import AREAS, BUILD, CLUSTER_AREAS, Program, every_program
+from selection import TABLE, Table, TableError
+from source_rules import TOP, tracked
+
+MODES = ("quick", "changed", "all")
+BEYOND_ALL = ("bare", "hosts")      # They test the machines around the program, and only a change selects them.
+PINNED_LINT = ("format", "shell")   # On other systems than Debian 12, their tools need a root of it.
+LEAK_LEDGER = TOP / "build/test-leaks.jsonl"
+
+
+class UsageError(Exception):
+    pass
+
+
+@dataclasses.dataclass
+class Request:
+    mode: str = "default"       # One of MODES, "default" or "areas".
+    words: list[str] = dataclasses.field(default_factory=list)      # The areas, or the paths of a change.
+    options: list[str] = dataclasses.field(default_factory=list)    # For the runner of a single area.
+    only_list: bool = False
+    fresh: bool = False
+
+
+def parse(arguments: list[str]) -> Request:
+    if arguments[:1] == ["--json"]:
+        arguments = [*arguments[1:], "--json"]
+    words = list(itertools.takewhile(lambda word: not word.startswith("-"), arguments))
+    if words and words[0] not in MODES:
+        options = arguments[len(words):]
+        for word in words:
+            if word in MODES:
+                raise UsageError(f"{word} takes no areas: name it alone")
+            if word not in AREAS:
+                raise UsageError(f"unknown area '{word}'; areas: {' '.join(AREAS)}; or {', '.join(MODES)}")
+        if options not in ([], ["--list"]) and len(words) > 1:
+            raise UsageError("options go to one area: name it alone")
+        return Request("areas", words, [] if options == ["--list"] else options, options == ["--list"])
+    request = Request(only_list="--list" in arguments, fresh="--fresh" in arguments)
+    rest = [word for word in arguments if word not in ("--list", "--fresh")]
+    if rest and rest[0] in MODES:
+        request.mode = rest.pop(0)
+    for word in rest:
+        if word.startswith("-"):
+            raise UsageError(f"'{word}' is an option for the runner of one area: name that area alone before it")
+        if request.mode != "changed":
+            raise UsageError(f"'{word}' cannot stand here: ./dev test --help shows the forms")
+    request.words = rest
+    return request
+
+
+def changed_files(request: Request, tree: list[str]) -> list[str] | None:
+    """None where the selection does not depend on a change."""
+    if request.mode == "quick":
+        return change.differing(TOP, change.fork_point(TOP) or "HEAD")
+    if request.mode != "changed":
+        return None
+    return change.named(TOP, tree, request.words) if request.words else change.since_base(TOP, tree)
+
+
+def choose(request: Request, table: Table, inputs: Inputs, changed: list[str]) -> set[Program]:
+    if request.mode == "areas":
+        return {one for one in table.programs if one.area in request.words}
+    if request.mode == "all":
+        return {one for one in table.programs if one.area not in BEYOND_ALL}
+    if request.mode == "quick":
+        return table.groups["@quick"] | {one for one in table.for_change(changed, inputs) if one.area == "lint"}
+    if request.mode == "changed":
+        chosen = table.for_change(changed, inputs)
+        clusters = any(one.area in CLUSTER_AREAS for one in chosen)
+        return chosen | {one for one in table.programs if one.area == "secrets" and clusters}
+    on_bookworm = "VERSION_CODENAME=bookworm" in Path("/etc/os-release").read_text()
+    return {one for one in table.groups["@default"] if on_bookworm or one.area != "lint" or one.name not in PINNED_LINT}
+
+
+def by_area(programs: Iterable[Program]) -> Iterator[tuple[str, list[Program]]]:
+    for area, group in itertools.groupby(programs, lambda program: program.area):
+        yield area, list(group)
+
+
+def counted(programs: list[Program], everything: list[Program]) -> str:
+    """Such as 'asan, lint/tidy and 14 of the 17 programs of clients'."""
+    parts = []
+    for area, group in by_area(programs):
+        whole = sum(one.area == area for one in everything)
+        parts += [area] if len(group) == whole else [*map(str, group)] if len(group) <= 2 else [
+            f"{len(group)} of the {whole} programs of {area}"]
+    return " and ".join(filter(None, [", ".join(parts[:-1]), parts[-1]]))
+
+
+def run(request: Request, programs: list[Program], table: Table, passes: Passes) -> list[Result]:
+    """The areas run one after the other, so that none starves another."""
+    remembered = request.mode not in ("areas", "quick")     # Only those runs end with the search for secrets.
+    ledger = LEAK_LEDGER if remembered else LOGS / "leaks.jsonl"
+    ledger.open("a" if remembered else "w").close()
+    os.environ |= {"CONCLAVE_BIN": str(BUILD / "conclave"), "CONCLAVE_LEAK_LEDGER": str(ledger)}
+    results = []
+    for area, group in by_area(programs):
+        whole = len(group) == sum(one.area == area for one in table.programs)
+        arguments = request.options if whole else ["--programs", *(one.name for one in group)]
+        try:
+            results.append(run_area(area, arguments, "--json" in request.options))
+        finally:
+            passed = passed_among(group)
+            passes.forget(set(group).difference(group if request.options else passed))
+            passes.record(passed if remembered else [])
+    if remembered and results and results[-1].area == "secrets":
+        ledger.unlink()
+        if results[-1].verdict:     # Any cluster may have leaked, so each has to show again that it does not.
+            passes.forget(one for one in table.programs if one.area in CLUSTER_AREAS)
+    subprocess.run([sys.executable, "-B", TOP / "tests/lib/left_groups.py"], stdout=sys.stderr, check=True)
+    return results
+
+
+def without_earlier_passes(chosen: list[Program], passes: Passes) -> list[Program]:
+    """The search for secrets judges what the clusters before it have left, so it runs again after any of them."""
+    due = {one for one in chosen if not passes.holds(one)}
+    unjudged = LEAK_LEDGER.exists() or any(one.area in CLUSTER_AREAS for one in due)
+    return [one for one in chosen if one in due or one.area == "secrets" and unjudged]
+
+
+def test(request: Request) -> int:
+    begun = time.monotonic()
+    run_step("configure")
+    tree, everything = tracked(), every_program()
+    table = Table((TOP / TABLE).read_text(), everything)
+    inputs = Inputs(TOP, BUILD, tree, everything)
+    changed = changed_files(request, tree)
+    selected = choose(request, table, inputs, changed or [])
+    chosen = [one for one in everything if one in selected]
+    if request.only_list:
+        print(*chosen, sep="\n", end="\n" * bool(chosen), file=sys.__stdout__)
+        return 0
+
+    c_files = "\n".join(name for name in changed or [] if name.endswith((".c", ".h")) and name in inputs.tree)
+    if len(c_files.split()) == sum(name.endswith((".c", ".h")) for name in tree):
+        c_files = ""
+    os.environ["CONCLAVE_LINT_C_FILES"] = c_files
+    conditions = {"lint/format": c_files, "lint/tidy": c_files, "lint/cppcheck": c_files,
+                  "bare/up": change.git(TOP, "status", "--porcelain") or ""}        # It tests what is committed.
+    passes = Passes(TOP / "build/test-passes.json", inputs, table, conditions)
+    resumes = request.mode in ("changed", "all")
+    due = without_earlier_passes(chosen, passes) if resumes and not request.fresh else chosen
+
+    notes = []
+    if changed is not None:
+        print(f"{len(changed)} changed files select {len(chosen)} programs. --list names them.", file=sys.stderr)
+    if earlier := [one for one in chosen if one not in due]:
+        notes.append(f"Passed earlier on the same files, and not run again: {counted(earlier, everything)}. "
+                     "--fresh runs them.")
+    if request.mode in ("default", "quick"):
+        left_out = [one for one in everything if one not in selected and one.area not in BEYOND_ALL]
+        notes.append(f"Left out: {counted(left_out, everything)}. ./dev test changed adds what your change can break, "
+                     "and ./dev test all runs them all.")
+    TIMES.write_text("")
+    if due:
+        prepare(needs_of(due, inputs, table.groups["@default"]))
+        print(f"All is built after {time.monotonic() - begun:.0f} s.", file=sys.stderr)
+    results = run(request, due, table, passes) if due else []
+    red = any(result.verdict for result in results)
+    if red and resumes:
+        notes.append("The same command, without --fresh, now repeats only what failed or has changed.")
+    notes.append(f"It took {time.monotonic() - begun:.0f} s in all.")
+    print_summary(results, [textwrap.fill(note, 120, break_on_hyphens=False) for note in notes])
+    return int(red)
+
+
+def main() -> int:
+    if {"-h", "--help"} & set(sys.argv[1:3]) and sys.argv[1] not in AREAS:
+        print(__doc__, textwrap.fill(f"The areas: {' '.join(AREAS)}", 120), sep="\n\n")
+        return 0
+    for sign in signal.SIGTERM, signal.SIGHUP, signal.SIGINT:
+        signal.signal(sign, lambda number, _: sys.exit(128 + number))
+    try:
+        request = parse(sys.argv[1:])
+        if "--json" in request.options:
+            sys.stdout = sys.stderr
+        LOGS.mkdir(parents=True, exist_ok=True)
+        with (LOGS / "test.lock").open("w") as lock:
+            if not request.only_list:
+                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            return test(request)
+    except (UsageError, change.ChangeError) as error:
+        print(f"./dev: {error}", file=sys.stderr)
+        return 64
+    except BlockingIOError:
+        print("./dev: another ./dev test runs in this checkout: wait for it, or end it", file=sys.stderr)
+    except (SetUpFailed, TableError) as error:
+        print(f"no area ran, because the set-up failed: {error}\n0 passed, 1 failed, 0 skipped")
+    return 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

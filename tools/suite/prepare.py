@@ -1,0 +1,104 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Installs, downloads and compiles what the chosen programs need, and nothing else. All of it happens before the first
+test starts: a compiler would starve a cluster, and tests have no network in their namespaces."""
+import concurrent.futures
+import dataclasses
+import re
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+from inputs import Inputs
+from programs import Program
+from source_rules import TOP
+
+# Large things that few programs of the area integration need: the step that makes each, and the text by which the
+# Python files of a program show that need.
+LARGE = {
+    "browser": re.compile(r"chromium"),
+    "java": re.compile(r"^import jvm", re.M),
+    "systemd-root": re.compile(r"\bdebian_root\("),
+    "postgres": re.compile(r"^import postgres", re.M),
+}
+RELEASE_USED = re.compile(r'\breleases\.program\((?:"(\w+)")?')
+PACKAGES = {
+    "lint": "lint", "asan": "sanitizers", "fuzz": "sanitizers", "tsan": "sanitizers", "asan-clusters": "sanitizers",
+    "integration": "integration", "clients": "clients", "jepsen": "jepsen", "hosts": "hosts",
+    "browser": "browser", "java": "java", "systemd-root": "roots", "postgres": "roots",
+}
+
+
+class SetUpFailed(Exception):
+    pass
+
+
+@dataclasses.dataclass
+class Needs:
+    """Steps are arguments of tools/dev/prepare.sh."""
+
+    packages: list[str]
+    downloads: list[list[str]]
+    builds: list[list[str]]
+
+
+def _large_needs(program: Program, inputs: Inputs) -> set[str]:
+    texts = [(TOP / name).read_text() for name in inputs.named(program) if name.endswith(".py")]
+    return {step for step, sign in LARGE.items() if any(map(sign.search, texts))}
+
+
+def _releases_used(program: Program) -> set[str]:
+    """The releases that a program's own script asks for. Where it computes the commit, it may be any guarded one."""
+    rows = (TOP / "tests/releases/releases.tsv").read_text().splitlines()
+    guarded = {row.split()[0] for row in rows if not row.startswith("#")}
+    asked = {commit for name in program.files if name.endswith(".py")
+             for commit in RELEASE_USED.findall((TOP / name).read_text())}
+    return guarded if "" in asked else asked
+
+
+def needs_of(programs: list[Program], inputs: Inputs, self_sufficient: set[Program]) -> Needs:
+    """self_sufficient: programs that are known to need nothing large, whatever their files mention."""
+    areas = {program.area for program in programs}
+    demanding = [one for one in programs if one.area == "integration" and one not in self_sufficient]
+    large = sorted({step for program in demanding for step in _large_needs(program, inputs)})
+    releases = sorted({commit for program in demanding for commit in _releases_used(program)})
+
+    def targets(*of_areas: str) -> list[str]:
+        return sorted({Path(target).name for one in programs if one.area in of_areas for target in one.targets})
+
+    sanitized = {"asan": targets("asan", "fuzz", "asan-clusters"), "tsan": targets("tsan")}
+    return Needs(
+        packages=sorted({PACKAGES[name] for name in (*areas, *large) if name in PACKAGES}),
+        downloads=[[step] for step in (*sorted(areas & {"lint", "integration", "asan-clusters", "clients"}), *large)],
+        builds=[[preset, *names] for preset, names in sanitized.items() if names]
+        + [["release", commit] for commit in releases] + [[step] for step in sorted(areas & {"jepsen", "hosts"})])
+
+
+def run_step(*step: str) -> None:
+    begun = time.monotonic()
+    title = " ".join(step[:2] if step[0] == "release" else step[:1])
+    command = ["bash", "tools/dev/prepare.sh", *step]
+    if subprocess.run(command, cwd=TOP, stdin=subprocess.DEVNULL, stdout=sys.stderr, check=False).returncode:
+        raise SetUpFailed(f"the step '{title}' of tools/dev/prepare.sh failed, for the reason above")
+    if time.monotonic() - begun >= 10:
+        print(f"prepared in {time.monotonic() - begun:.0f} s: {title}", file=sys.stderr, flush=True)
+
+
+def prepare(needs: Needs) -> None:
+    """Packages and downloads mostly wait for the network, so they go on beside the compiler."""
+    if "java" in needs.packages:
+        run_step("packages", "java")        # The build looks for a JDK.
+    with concurrent.futures.ThreadPoolExecutor(1) as network:
+        try:
+            packages = network.submit(run_step, "packages", "build", *needs.packages)
+            downloads = [network.submit(run_step, *step) for step in needs.downloads]
+            run_step("dev")
+            packages.result()
+            for step in needs.builds:
+                if step == ["hosts"]:       # It installs packages too, and apt runs only once at a time.
+                    concurrent.futures.wait(downloads)
+                run_step(*step)
+            for download in downloads:
+                download.result()
+        finally:
+            network.shutdown(cancel_futures=True)

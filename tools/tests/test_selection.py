@@ -1,0 +1,179 @@
+# SPDX-License-Identifier: Apache-2.0
+"""./dev test chooses the right programs, and a second run repeats only what failed or has changed.
+
+The real driver and runners work on a small project of the same shape, whose programs write down that they ran."""
+import os
+import pathlib
+import shutil
+import subprocess
+
+import pytest
+
+TOP = pathlib.Path(__file__).resolve().parents[2]
+PROJECT = {
+    ".gitignore": "build\n__pycache__\n",
+    "CMakePresets.json": """{"version": 6, "buildPresets": [{"name": "dev", "configurePreset": "dev"}],
+        "configurePresets": [{"name": "dev", "generator": "Ninja", "binaryDir": "${sourceDir}/build/dev"}]}""",
+    "CMakeLists.txt": "cmake_minimum_required(VERSION 3.25)\nproject(p C)\nenable_testing()\nadd_subdirectory(tests)\n",
+    "tests/CMakeLists.txt": """
+        add_executable(compiled compiled.c ../src/log/log.c)
+        target_include_directories(compiled PRIVATE ../src)
+        add_test(NAME compiled COMMAND compiled "${PROJECT_BINARY_DIR}/ran")
+        foreach(name first second)
+          add_test(NAME ${name} COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/${name}/run.py")
+        endforeach()
+        set_tests_properties(compiled first second PROPERTIES LABELS sim SKIP_RETURN_CODE 77
+          ENVIRONMENT "PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/lib;RAN=${PROJECT_BINARY_DIR}/ran")""",
+    "tests/compiled.c": """#include <stdio.h>
+        #include "log/log.h"
+        int main(int n, char **words) { fputs("compiled\\n", fopen(words[1], "a")); return log_end(); }""",
+    "tests/first/run.py": "from witness import ran\nran('first')\n",
+    "tests/first/data/input.txt": "",
+    "tests/second/run.py": "import rig\n",
+    "tests/lib/rig.py": "import witness\nwitness.ran('second')\n",
+    "tests/lib/witness.py": "import os\ndef ran(name): print(name, file=open(os.environ['RAN'], 'a'))\n",
+    "src/log/log.h": "int log_end(void);\n",
+    "src/log/log.c": "int log_end(void) { return 0; }\n",
+    "src/pool/pool.c": "",
+    "docs/PAGE.md": "",
+    "tests/selection.txt": """
+@default
+    sim/* !second
+src/log
+    compiled bare/* hosts/*
+src/pool
+    first
+    second
+""",
+    "tests/allowed-skips": "",
+    "tests/releases/releases.tsv": "",
+    **dict.fromkeys(["tools/dev/deps.sh", "tools/lint", "jepsen/run", "tests/clients/harness.py",
+                     "tests/lib/left_groups.py"], ""),
+}
+
+
+class Project:
+    def __init__(self, top):
+        self.top = top
+        for directory in "tools/dev", "tools/suite":
+            shutil.copytree(TOP / directory, top / directory)
+        for name in "dev", "tools/source_rules.py":
+            shutil.copy(TOP / name, top / name)
+        for name, text in PROJECT.items():
+            self.write(name, text)
+        self.git("init", "-q")
+        self.write(".ci/base", self.commit())
+        self.write(".ci/base", self.commit())
+
+    def write(self, name, text):
+        (self.top / name).parent.mkdir(parents=True, exist_ok=True)
+        (self.top / name).write_text(text)
+
+    def touch(self, name):
+        self.write(name, (self.top / name).read_text() + "\n")
+
+    def git(self, *words):
+        return subprocess.check_output(["git", "-c", "user.name=t", "-c", "user.email=t@example.org", *words],
+                                       cwd=self.top, text=True)
+
+    def commit(self):
+        self.git("add", "-A")
+        self.git("commit", "-q", "-m", "a change")
+        return self.git("rev-parse", "HEAD")
+
+    def run(self, *command, status=0):
+        outside = {name: value for name, value in os.environ.items() if not name.startswith("CONCLAVE_")}
+        done = subprocess.run(command, cwd=self.top, env=outside, capture_output=True, text=True, timeout=600)
+        assert done.returncode == status, done.stdout + done.stderr
+        return done
+
+    def selected(self, *paths):
+        return self.run("./dev", "test", "changed", "--list", *paths).stdout.split()
+
+    def ran(self, *words, status=0):
+        witness = self.top / "build/dev/ran"
+        witness.unlink(missing_ok=True)
+        self.said = self.run("./dev", "test", *words, status=status).stdout
+        return sorted(witness.read_text().split()) if witness.exists() else []
+
+    def faults(self):
+        self.selected()
+        return self.run("python3", "-B", "tools/suite/check_table.py", status=1).stdout
+
+
+@pytest.fixture
+def project(tmp_path):
+    return Project(tmp_path / "a checkout")
+
+
+def test_a_path_selects_its_row_and_a_test_selects_itself(project):
+    assert project.selected("src/pool") == ["sim/first", "sim/second"]
+    assert project.selected("src/log/log.h") == ["sim/compiled", "bare/up", "hosts/short", "secrets/leak_search"]
+    assert project.selected("tests/compiled.c") == ["sim/compiled"]
+    assert project.selected("tests/lib/rig.py") == ["sim/second"]
+    assert project.selected("tests/lib/witness.py") == ["sim/first", "sim/second"]
+    assert project.selected("tests/first/data") == ["sim/first"]
+    assert project.selected("docs") == []
+    assert "no file or directory 'src/pol'" in project.run("./dev", "test", "changed", "src/pol", status=64).stderr
+
+
+def test_the_change_is_all_that_differs_from_the_base(project):
+    assert project.selected() == []
+    project.git("mv", "src/pool/pool.c", "docs/pool.c")
+    project.commit()
+    assert project.selected() == ["sim/first", "sim/second"]
+    project.write("src/log/new.c", "")
+    assert "sim/compiled" in project.selected()
+    (project.top / "src/log/new.c").unlink()
+    project.write(".ci/base", "1" * 40)
+    assert "sim/compiled" in project.selected()
+
+
+def test_a_base_inside_the_change_is_refused(project):
+    project.git("branch", "upstream")
+    project.git("branch", "--set-upstream-to=upstream")
+    project.touch("src/pool/pool.c")
+    project.write(".ci/base", project.commit())
+    assert "run ./dev base" in project.run("./dev", "test", "changed", status=64).stderr
+    project.run("./dev", "base")
+    assert project.selected() == ["sim/first", "sim/second"]
+
+
+def test_a_second_run_repeats_only_what_failed_or_has_changed(project):
+    everything = "changed", "tests/CMakeLists.txt"
+    project.write("tests/second/run.py", "import rig\nexit(1)\n")
+    assert project.ran() == ["compiled", "first"]
+    assert "Left out: sim/second" in project.said
+    assert project.ran(*everything, status=1) == ["second"]
+    assert project.ran(*everything, status=1) == ["second"]
+    project.write("tests/second/run.py", "import rig\n")
+    assert project.ran(*everything) == ["second"]
+    project.touch("docs/PAGE.md")
+    project.commit()
+    assert project.ran(*everything) == []
+    assert "not run again: sim" in project.said
+    project.touch("src/log/log.h")
+    assert project.ran(*everything) == ["compiled"]
+    project.touch("src/pool/pool.c")
+    assert project.ran(*everything) == ["first", "second"]
+    assert project.ran(*everything, "--fresh") == project.ran("sim") == ["compiled", "first", "second"]
+
+
+def test_a_skip_is_not_remembered_as_a_pass(project):
+    project.write("tests/first/run.py", PROJECT["tests/first/run.py"] + "print('[  SKIPPED ] needs_root')\n")
+    assert project.ran("changed", "src/pool", status=1) == ["first", "second"]
+    assert project.ran("changed", "src/pool", status=1) == ["first"]
+
+
+def test_lint_refuses_a_directory_without_a_row_and_a_program_without_one(project):
+    project.selected()
+    project.run("python3", "-B", "tools/suite/check_table.py")
+    project.write("src/pool/walls/walls.c", "")
+    table = PROJECT["tests/selection.txt"]
+    project.write("tests/selection.txt", table.replace("    second\n", "docs src/gone\n    second\n"))
+    faults = project.faults()
+    assert "the directory src/pool/walls has no row" in faults
+    assert "no row of a directory of src selects sim/second" in faults
+    assert "there is no file in or like src/gone" in faults
+    project.write("tests/selection.txt", table + "    third\n")
+    assert "'third' is no test program" in project.run("python3", "-B", "tools/suite/check_table.py", status=1).stdout
