@@ -54,7 +54,7 @@ struct made network_random(struct draw *draw, const struct state *state) {
     const struct agent *agent = agent_draw(draw, state);
     uint32_t kind = below(draw, 64);
     config.has_level = !state_leader(state)->index;
-    config.level = NETWORKS_LEVEL;
+    config.level = level_max();
     if (config.has_level) return make_leader_seeded(1, "0123456789abcdef", &config);
     if (kind == 0 && state_config(state)->level >= NETWORKS_LEVEL) return random_put(draw);
     if (kind == 1 && below(draw, 2)) return random_config(draw, &config);

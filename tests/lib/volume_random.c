@@ -113,7 +113,7 @@ struct made volume_random(struct draw *draw, const struct state *state) {
     const struct volume *volume = volume_draw(draw, state);
     uint32_t kind = below(draw, 64);
     config.has_level = true;
-    config.level = state_leader(state)->index ? VOLUMES_LEVEL : 1;
+    config.level = state_leader(state)->index ? level_max() : 1;
     if (!state_leader(state)->index) return make_leader_seeded(1, "0123456789abcdef", &config);
     if (!state_keeps_volumes(state) && state_applied_index(state) >= RAISED_AT) return make_config(&config);
     if (kind == 0) return random_put(draw);

@@ -16,7 +16,7 @@ conclave_test(test_state_batches SOURCES test_state_batches.c LIBS conclave_sche
 conclave_test(test_state_random SOURCES test_state_random.c LIBS conclave_state_world TIMEOUT 250)
 # With the level.c of the next program.
 conclave_test(test_levels SOURCES test_levels.c ../../src/scheduler/state/level.c LIBS conclave_state_world)
-target_compile_definitions(test_levels PRIVATE CONCLAVE_LEVEL_MAX=3)
+target_compile_definitions(test_levels PRIVATE "CONCLAVE_LEVEL_MAX=(STATE_LEVEL_MAX + 1)")
 conclave_test(test_obligations SOURCES test_obligations.c LIBS conclave_state_world)
 conclave_test(test_obligations_world SOURCES test_obligations_world.c LIBS conclave_state_world)
 foreach(name IN ITEMS shares offers copies quota reserved batches gangs lending random)

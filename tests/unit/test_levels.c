@@ -3,6 +3,7 @@
  * (scheduler/state/level.h). */
 #include "../lib/cmocka_all.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "scheduler/state/level.h"
@@ -23,11 +24,14 @@ static void a_newer_field_is_refused_until_the_level_is_raised(void **unused) {
     (void)unused;
     struct world w;
     Conclave__Log__Config newer = CONCLAVE__LOG__CONFIG__INIT, level = CONCLAVE__LOG__CONFIG__INIT;
+    char refusal[80];
     start(&w);
     newer.has_next_level = newer.has_history_tasks = 1;
     newer.history_tasks = 7;
     assert_int_equal(world_apply(&w, make_config(&newer)), OUTCOME_REFUSED);
-    assert_non_null(strstr(w.outcome->reason, "Config.next_level needs feature level 3, the cluster has 2"));
+    (void)snprintf(refusal, sizeof refusal, "Config.next_level needs feature level %d, the cluster has %d",
+                   STATE_LEVEL_MAX + 1, STATE_LEVEL_MAX);
+    assert_non_null(strstr(w.outcome->reason, refusal));
     assert_int_equal(state_config(w.state)->history_tasks, 10000);
     level.has_level = 1;
     level.level = STATE_LEVEL_MAX + 1;

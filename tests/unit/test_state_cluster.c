@@ -2,6 +2,7 @@
  * The cluster itself: leaders, clock, configuration, levels, positions, decoding. */
 #include "../lib/cmocka_all.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -180,18 +181,21 @@ static void what_this_program_does_not_know_is_seen_before_anything_is_applied(v
     (void)unused;
     struct world w;
     Conclave__Log__Config config = CONCLAVE__LOG__CONFIG__INIT;
+    char words[80];
     world_start(&w);
     config.has_level = 1;
     config.level = level_max() + 1;
     struct made m = make_config(&config);
     assert_int_equal(made_admit(w.state, m, &w.err), ERR_INCOMPATIBLE);
-    assert_non_null(strstr(w.err.text, "feature level 3"));
+    (void)snprintf(words, sizeof words, "feature level %u", level_max() + 1);
+    assert_non_null(strstr(w.err.text, words));
     assert_non_null(strstr(w.err.text, "the leader runs 0.1.0, start that"));
     config = (Conclave__Log__Config)CONCLAVE__LOG__CONFIG__INIT;
     config.has_next_level = 1;
     m = make_config(&config);
     assert_int_equal(made_admit(w.state, m, &w.err), ERR_INCOMPATIBLE);
-    assert_non_null(strstr(w.err.text, "Config.next_level needs feature level 3, this program"));
+    (void)snprintf(words, sizeof words, "Config.next_level needs feature level %u, this program", level_max() + 1);
+    assert_non_null(strstr(w.err.text, words));
     const char unknown[] = "\x08\x01\x10\x01\x7a\x05\x0a\x01\x78\x78\x01"; /* teardown with a field 15 */
     assert_int_equal(made_admit(w.state, (struct made){(uint8_t *)unknown, 11}, &w.err), ERR_INCOMPATIBLE);
     const char command[] = "\x08\x01\x10\x01\xfa\x07\x00"; /* command 127 */
