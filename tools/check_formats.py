@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Compares the table "Versions" of docs/FORMATS.md with the constants of the source."""
+"""Compares the table "Versions" of docs/FORMATS.md with the constants of the source, and its table "Released formats"
+with the list of releases and this program's version and feature level."""
 
 import pathlib
 import re
@@ -11,6 +12,8 @@ PAGE = "docs/FORMATS.md"
 CHECK = "tools/check_formats.py"
 ROW = re.compile(r"^\| (.+?) \| (\d+) \|", re.M)
 SECTION = re.compile(r"^## Versions\n(.*?)^#", re.M | re.S)
+RELEASES = "tests/releases/releases.tsv"
+RELEASED = re.compile(r"^### Released formats\n(.*?)^#", re.M | re.S)
 
 # For each row of the table, the definition of its number. No file is named, so that files may move.
 DEFINITIONS = {
@@ -46,6 +49,37 @@ def faults_of(page: str, source: str) -> list[str]:
     return faults
 
 
+def release_faults(page: str, listed: str, version: str, level: int) -> list[str]:
+    """`listed` is the text of RELEASES. `version` and `level` are those of this program."""
+    section = RELEASED.search(page)
+    lines = section[1].splitlines() if section else []
+    rows = [[cell.strip() for cell in line.split("|")[1:-1]] for line in lines if line.startswith("|")]
+    names, *others = zip(*rows, strict=True) if rows else [()]
+    columns = {column[0].split(",")[0]: dict(zip(names, column, strict=True)) for column in others}
+    releases = [line.split("\t")[:3] for line in listed.splitlines() if not line.startswith("#")]
+    faults = []
+    for name, its_version, its_level in [*releases, ["this program", version, str(level)]]:
+        column = columns.get(name, {})
+        found = column.get("`conclave --version`", "").partition("+")[0], column.get("the newest feature level")
+        if found != (its_version, its_level):
+            faults.append(f"{PAGE}: the released formats must give {name} version {its_version} and level {its_level}")
+    commit, last_version, last_level = releases[-1]
+    if version == last_version or level != int(last_level) + 1:
+        faults.append(f"{RELEASES}: {commit} is released, so this program needs another version and the next level")
+    return faults
+
+
+def read_releases() -> str:
+    return (TOP / RELEASES).read_text(encoding="utf-8")
+
+
+def read_program(source: str) -> tuple[str, int]:
+    """This program's version and its newest feature level."""
+    [version] = re.findall(r"^project\(conclave VERSION (\S+)", (TOP / "CMakeLists.txt").read_text("utf-8"), re.M)
+    [level] = re.findall(r"#define STATE_LEVEL_MAX +(\d+)", source)
+    return version, int(level)
+
+
 def read_page() -> str:
     return (TOP / PAGE).read_text(encoding="utf-8")
 
@@ -56,7 +90,8 @@ def read_source() -> str:
 
 
 def main() -> int:
-    faults = faults_of(read_page(), read_source())
+    page, source = read_page(), read_source()
+    faults = faults_of(page, source) + release_faults(page, read_releases(), *read_program(source))
     print("\n".join([*faults, f"formats: {len(DEFINITIONS)} versions, {len(faults)} faults"]))
     return 1 if faults else 0
 

@@ -5,6 +5,7 @@ import re
 
 import pytest
 from operating_manual import TOKEN, Readme
+from releases import NEWEST_LEVEL
 from rig.guest import Guest
 
 UNITS = "conclave-master conclave-agent"
@@ -184,7 +185,7 @@ def test_removal_ends_all_tasks_and_leaves_only_the_data(busy):
 
 
 @pytest.mark.debian(12)
-def test_an_upgrade_from_the_last_release_restarts_no_task(bare_host, package, released_package):
+def test_an_upgrade_from_the_second_release_restarts_no_task(bare_host, package, released_package):
     guest = bare_host
     guest.install(released_package)
     assert guest.out("conclave --version").startswith("conclave 0.1.0")
@@ -201,7 +202,7 @@ def test_an_upgrade_from_the_last_release_restarts_no_task(bare_host, package, r
     guest.until("conclave upgrade check")
     guest.run("systemctl restart conclave-agent", timeout=600)
     wait_for_agent(guest)
-    guest.run("conclave upgrade check && conclave config set level 2")
+    guest.run(f"conclave upgrade check && conclave config set level {NEWEST_LEVEL}")
 
     for pid in main_pid(guest, UNITS).split():
         guest.run(f"cmp /proc/{pid}/exe /usr/bin/conclave")

@@ -18,6 +18,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 import framework  # noqa: E402
 from claims import check, equal, run  # noqa: E402
 from cluster import TOP, Cluster, request, wait_until  # noqa: E402
+from releases import NEWEST_LEVEL  # noqa: E402
 from scheduler_api import JSON, PROTOBUF, SCHEDULER, Stream, scalar, task_info  # noqa: E402
 
 CLAIMS = []
@@ -644,7 +645,7 @@ def operating(c: World) -> None:
     equal(len(get_json(c.leader, "/conclave/v1/agents")["agents"]), AGENTS, "agents")
     check(len(get_json(c.leader, "/conclave/v1/tasks?limit=2")["tasks"]) == 2, "tasks")
     equal(get(c.leader, "/conclave/v1/nothing")[0], 404, "unknown")
-    equal(get_json(c.leader, "/conclave/v1/config")["level"], 2, "GET config")
+    equal(get_json(c.leader, "/conclave/v1/config")["level"], NEWEST_LEVEL, "GET config")
     equal(request(c.leader, "DELETE", "/conclave/v1/config")[0], 405, "DELETE config")
     equal(request(c.leader, "POST", "/conclave/v1/config", "{")[0], 400, "bad config")
     equal(request(c.leader, "POST", "/conclave/v1/config", '{"agent_timeout_ms":0}')[0], 400, "config out of range")

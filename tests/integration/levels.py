@@ -14,9 +14,10 @@ import time
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from claims import check, run  # noqa: E402
 from cluster import BINARY, TOP, Cluster, request, wait_until  # noqa: E402
+from releases import NEWEST_LEVEL  # noqa: E402
 from short_tasks import ShortTasks  # noqa: E402
 
-NOW, NEXT = 2, 3
+NOW, NEXT = NEWEST_LEVEL, NEWEST_LEVEL + 1
 OLD = os.environ["CONCLAVE_OLD_BIN"]
 WHERE = TOP / "build" / "levels-run" / os.urandom(3).hex()
 

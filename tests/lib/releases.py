@@ -2,8 +2,31 @@
 """The real programs of earlier releases, for tests of upgrades."""
 import os
 import subprocess
+import typing
 
 from cluster import TOP
+
+
+class Release(typing.NamedTuple):
+    commit: str
+    version: str        # without the commit
+    level: int          # the newest feature level that it knows
+
+
+def _listed() -> list:
+    rows = [line.split("\t") for line in (TOP / "tests/releases/releases.tsv").read_text().splitlines() if not line.startswith("#")]
+    return [Release(commit, version, int(level)) for commit, version, level, *_ in rows]
+
+
+GUARDED = _listed()                     # the releases from which an upgrade is a rolling one, oldest first
+NEWEST_LEVEL = GUARDED[-1].level + 1    # of today's program: a release closes its level, and the work goes on in the next
+
+
+def guarded(commit: str) -> Release:
+    found = [release for release in GUARDED if release.commit == commit]
+    if not found:
+        raise SystemExit(f"{commit} is not in tests/releases/releases.tsv")
+    return found[0]
 
 
 def program(commit: str, optimised: bool = False) -> str:

@@ -7,11 +7,10 @@ import subprocess
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "releases"))
-from scene import ask, finish  # It sets the path for the others.
+from scene import ask, enclose_with_bridges, finish  # It sets the path for the others.
 
 from claims import check, equal, need_root, run
 from cluster import BINARY, TOP, wait_until
-from enclosed import enclose
 from keep_files import NET, files_make, reading
 from secured import SecuredCluster, run_directory
 
@@ -57,7 +56,7 @@ class Stored:
 
 def main() -> int:
     need_root("arm64_files", "a task with a volume")
-    enclose()
+    enclose_with_bridges()
     cluster, status = SecuredCluster(run_directory(), masters=1, agents=1, net=NET), 1
     try:
         test = Stored(cluster)

@@ -1,7 +1,18 @@
 # The guard of releases: what they stored and what they offered (docs/TESTING.md, "Releases").
-file(ARCHIVE_EXTRACT INPUT "${CMAKE_CURRENT_SOURCE_DIR}/kept/e321a4b-random-log.tar.xz" DESTINATION "${CMAKE_CURRENT_BINARY_DIR}")
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS releases.tsv)
+file(STRINGS releases.tsv rows REGEX "^[0-9a-f]")
+set(commits "")
+set(initialisers "")
+foreach(row IN LISTS rows)
+  string(REPLACE "\t" ";" cells "${row}")
+  list(POP_FRONT cells commit version level commands snapshots)
+  list(APPEND commits ${commit})
+  string(APPEND initialisers "{\"${commit}\",${level},${commands},${snapshots}},")
+  file(ARCHIVE_EXTRACT INPUT "${CMAKE_CURRENT_SOURCE_DIR}/kept/${commit}-random-log.tar.xz" DESTINATION "${CMAKE_CURRENT_BINARY_DIR}")
+endforeach()
+
 conclave_test(test_random_log SOURCES test_random_log.c LIBS conclave_state_world)
-target_compile_definitions(test_random_log PRIVATE KEPT_DIR="${CMAKE_CURRENT_BINARY_DIR}")
+target_compile_definitions(test_random_log PRIVATE KEPT_DIR="${CMAKE_CURRENT_BINARY_DIR}" "RELEASES=${initialisers}")
 
 foreach(name IN ITEMS surface stored_files)
   add_test(NAME releases_${name} COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/${name}.py")
@@ -14,8 +25,18 @@ set_tests_properties(releases_convert PROPERTIES LABELS integration TIMEOUT 600
   ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>;PYTHONDONTWRITEBYTECODE=1")
 
 # These are timed: no request may fail, and conclave ps waits only 2 s for a leader.
-foreach(order IN ITEMS masters_first mixed)
-  add_test(NAME releases_rolling_${order} COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/rolling.py" ${order})
-  set_tests_properties(releases_rolling_${order} PROPERTIES LABELS "integration;timed" TIMEOUT 600 SKIP_RETURN_CODE 77
+foreach(commit IN LISTS commits)
+  foreach(order IN ITEMS masters_first mixed)
+    add_test(NAME releases_rolling_${commit}_${order} COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/rolling.py" ${commit} ${order})
+    set_tests_properties(releases_rolling_${commit}_${order} PROPERTIES LABELS "integration;timed" TIMEOUT 600 SKIP_RETURN_CODE 77
+      ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>;PYTHONDONTWRITEBYTECODE=1")
+  endforeach()
+endforeach()
+
+conclave_pytest(releases_meanings meanings.py 600)
+
+foreach(commit IN ITEMS 5b80e55 ${commits})
+  add_test(NAME releases_manual_${commit} COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/manual_lines.py" ${commit})
+  set_tests_properties(releases_manual_${commit} PROPERTIES LABELS integration TIMEOUT 600 SKIP_RETURN_CODE 77
     ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>;PYTHONDONTWRITEBYTECODE=1")
 endforeach()

@@ -3,35 +3,40 @@
 """keep_files.py COMMIT: makes kept/COMMIT-files.tar.xz with the real program of that release. Run it once, when a commit is released.
 
 The archive has a master's directory (m1), an agent's (a1), a backup, an export, and in `told.json` what the release itself reads in
-them. `admin.token` opens that cluster. stored_files.py is the test. Needs root."""
+them, and what it answered while it ran. `shop` has the files of a stack, and `admin.token` opens that cluster. stored_files.py is the
+test. Needs root."""
 import json
 import os
 import pathlib
+import re
 import subprocess
 import sys
 import tarfile
 import tempfile
 
-from scene import HERE, ask, fill, finish  # it sets the path for the others
+from scene import HERE, ask, enclose_with_bridges, fill, finish  # it sets the path for the others
 
 import releases
 from cluster import BINARY, wait_until
-from enclosed import enclose
 from scheduler_api import labels, subscribe_and_leave
 from secured import SecuredCluster
 
 NET = "127.0.77"        # the master's address is part of its directory
+STAMP = "trusted.conclave.volume"
 
 # Each is run with -o json beside the files.
 READINGS = ["log verify --data-dir m1", "log ls --data-dir m1", "log ls --export export", "log grep accept --export export",
             "log grep service_put --data-dir m1", "events --from 1 --data-dir m1", "task history fails --export export",
             "snapshot ls --data-dir m1", "snapshot verify backup", "snapshot save --data-dir m1 saved", "state show --data-dir m1",
             "state show --data-dir m1 --index 20", "state show --export export", "state diff 10 40 --export export"]
+# Each is asked of the cluster with -o json. A restart changes none of the answers.
+QUESTIONS = ["inspect shop-till", "inspect shop-front", "inspect team-app", "secret ls", "secret show shop_motd", "reservation ls",
+             "maintenance ls", "batch tasks sums", "batch tasks later"]
 
 
 def reading(where: pathlib.Path, line: str):
     done = subprocess.run([BINARY, *line.split(), "-o", "json"], cwd=where, capture_output=True, text=True, check=False)
-    if done.returncode or done.stderr:
+    if done.returncode or re.sub(r"conclave: note: the back-up has secrets, but not their key.*\n", "", done.stderr):
         raise AssertionError(f"conclave {line}: status {done.returncode}: {done.stderr}")
     (where / "saved").unlink(missing_ok=True)
     return json.loads(done.stdout)
@@ -58,7 +63,8 @@ def files_make(cluster: SecuredCluster) -> dict:
     archive_grow(cluster)
     cluster.must("snapshot", "save", str(where / "backup"))
     cluster.must("scale", "web", "3")
-    told = {"cluster_id": cluster.cluster_id, "agent_id": ask(cluster, "agent", "ls")[0]["id"]}
+    told = {"cluster_id": cluster.cluster_id, "agent_id": ask(cluster, "agent", "ls")[0]["id"],
+            "answers": {line: ask(cluster, *line.split()) for line in QUESTIONS}}
     for node in master, agent:
         node.kill(15)
         node.reap()
@@ -66,16 +72,20 @@ def files_make(cluster: SecuredCluster) -> dict:
     return {**told, "readings": {line: reading(where, line) for line in READINGS}}
 
 
-def portable(entry: tarfile.TarInfo):
-    """Leaves out what names this machine, and what has no content."""
-    return None if entry.name in ("a1/meta/machine", "a1/meta/resolv.conf") or "spare-" in entry.name else entry
+def portable(where: pathlib.Path, entry: tarfile.TarInfo):
+    """Leaves out what names this machine, and what has no content. A volume keeps the attribute by which its agent knows it."""
+    if entry.name in ("a1/meta/machine", "a1/meta/groups", "a1/meta/resolv.conf") or "spare-" in entry.name:
+        return None
+    if entry.isdir() and STAMP in os.listxattr(where / entry.name):
+        entry.pax_headers[STAMP] = os.getxattr(where / entry.name, STAMP).hex()
+    return entry
 
 
 def main() -> int:
     commit = sys.argv[1]
     if BINARY != releases.program(commit):
         os.execve(sys.executable, [sys.executable, *sys.argv], {**os.environ, "CONCLAVE_BIN": releases.program(commit)})
-    enclose()
+    enclose_with_bridges()
     with tempfile.TemporaryDirectory(dir="/var/tmp", prefix="kept-") as work:
         cluster = SecuredCluster(pathlib.Path(work) / "c", masters=1, agents=1, net=NET)
         try:
@@ -83,8 +93,8 @@ def main() -> int:
             (cluster.where / "admin.token").write_text(cluster.admin)
             (cluster.where / "admin.token").chmod(0o600)
             with tarfile.open(HERE / "kept" / f"{commit}-files.tar.xz", "w:xz", preset=9) as kept:
-                for name in "m1", "a1", "backup", "export", "admin.token", "told.json":
-                    kept.add(cluster.where / name, name, filter=portable)
+                for name in "m1", "a1", "backup", "export", "shop", "admin.token", "told.json":
+                    kept.add(cluster.where / name, name, filter=lambda entry: portable(cluster.where, entry))
         finally:
             finish(cluster, 0)
     return 0

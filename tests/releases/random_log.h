@@ -13,5 +13,6 @@ enum log_item_kind {
 };
 
 #define ITEM_HEADER_BYTES 5
+#define HASH_EVERY        20 /* commands */
 
 #endif

@@ -6,13 +6,20 @@
 #include "base/check.h"
 #include "base/rng.h"
 #include "random_log.h"
+#include "scheduler/state/command.h"
 #include "scheduler/state/services.h"
 #include "service_random.h"
 
-#define HISTORIES      4
-#define COMMANDS_EACH  15000
-#define HASH_EVERY     20
-#define SNAPSHOT_EVERY 5000
+#if STATE_LEVEL_MAX >= 2
+#include "batch_random.h"
+#include "network_random.h"
+#include "role_random.h"
+#include "scheduler/state/volumes.h"
+#include "secret_random.h"
+#include "stock_random.h"
+#endif
+
+#define SNAPSHOT_EVERY 5000 /* and at the end of a history */
 
 static uint32_t below(void *ctx, uint32_t n) {
     return (uint32_t)rng_below(ctx, n);
@@ -46,6 +53,111 @@ static struct made with_volumes(struct rng *rng, struct made made) {
     return made;
 }
 
+static struct made services_with_volumes(struct draw *draw, const struct state *state) {
+    return with_volumes(draw->ctx, service_random(draw, state));
+}
+
+#if STATE_LEVEL_MAX >= 2
+/* Sets one of the keys of level 2 that the generators leave out. The parts of `spec` are the caller's own copies. */
+static void rare_key_set(struct rng *rng, Conclave__Services__Spec *spec) {
+    static char *data[] = {(char *)"data"}, *mounts[] = {(char *)"data:/mnt"};
+    static char *rules[] = {(char *)"node.hostname spread 2"};
+    static Conclave__Services__Health readiness = CONCLAVE__SERVICES__HEALTH__INIT;
+    uint32_t kind = below(rng, 9);
+    readiness.command = (char *)"true";
+    if (kind < 3) spec->stack = (char *)"shop", spec->stack_service = (char *)"one";
+    if (kind == 0) spec->has_global = spec->global = true;
+    if (kind >= 1 && kind <= 3) spec->volumes = mounts, spec->n_volumes = 1;
+    if (kind == 1) spec->per_copy = data, spec->n_per_copy = 1;
+    if (kind == 3) spec->caches = data, spec->n_caches = 1;
+    if (kind == 4) spec->rules = rules, spec->n_rules = 1;
+    if (kind == 5) spec->readiness = &readiness;
+    if (kind == 6) spec->restart->has_unreachable_kept = spec->restart->unreachable_kept = true;
+    if (kind == 7) {
+        spec->restart->has_growth_percent = spec->restart->has_max_delay_ms = true;
+        spec->restart->growth_percent = 150;
+        spec->restart->max_delay_ms = 400;
+    }
+    if (kind == 8) {
+        spec->update->has_parallelism = false;
+        spec->update->has_max_over_percent = true;
+        spec->update->max_over_percent = 50;
+    }
+}
+
+static struct made services_with_rare_keys(struct draw *draw, const struct state *state) {
+    struct made made = role_random(draw, state);
+    Conclave__Log__Command *command = conclave__log__command__unpack(NULL, made.len, made.data);
+    Conclave__Services__Spec *spec = command && command->service_put ? command->service_put->spec : NULL;
+    if (spec && spec->restart && spec->update) {
+        Conclave__Services__Spec changed = *spec;
+        Conclave__Services__Restart restart = *spec->restart;
+        Conclave__Services__Rollout update = *spec->update;
+        changed.restart = &restart;
+        changed.update = &update;
+        rare_key_set(draw->ctx, &changed);
+        command->service_put->spec = &changed;
+        made = make_packed(command);
+        command->service_put->spec = spec;
+    }
+    if (command) conclave__log__command__free_unpacked(command, NULL);
+    return made;
+}
+
+#define MAKE(...) make_packed(COMMAND(__VA_ARGS__)->message)
+
+/* Leads an agent or a volume to a command that the generators hardly ever get accepted. */
+static struct made machines_with_rare_ends(struct draw *draw, const struct state *state) {
+    const struct agent *agent = state_agent_next(state, below(draw->ctx, 8));
+    const struct volume *moving = state_moving_after(state, NULL);
+    if (agent && agent->ephemeral && agent->shutdown_wall_ms && below(draw->ctx, 64) == 0)
+        return MAKE(agent_leave, .agent = agent->number, .since = agent->since, .powered_off = true);
+    while (agent && agent->status != AGENT_ACTIVE)
+        agent = state_agent_next(state, agent->number);
+    if (!agent || !state_keeps_volumes(state) || below(draw->ctx, 16)) return volume_random(draw, state);
+    if (moving && below(draw->ctx, 2))
+        return MAKE(volume_stay, .volume = moving->number, .move = moving->move, .why = (char *)"cancelled");
+    if (agent->scheduled && !agent->vacating && below(draw->ctx, 2)) return MAKE(agent_vacate, .agent = agent->number);
+    if (agent->ephemeral && agent->shutdown_wall_ms) return make_unreachable(agent->number, agent->since);
+    if (agent->ephemeral)
+        return MAKE(agent_shutdown, .agent = agent->number, .registered = agent->registered, .begun = true);
+    if (below(draw->ctx, 8) == 0) {
+        Conclave__Log__MachineName name = CONCLAVE__LOG__MACHINE_NAME__INIT, *names = &name;
+        Conclave__Log__MaintenanceWindow window = CONCLAVE__LOG__MAINTENANCE_WINDOW__INIT, *windows = &window;
+        name.hostname = agent->hostname;
+        window.machines = &names;
+        window.n_machines = 1;
+        /* It begins a moment after the wall clock of command_random. A window that has begun needs no agent_vacate. */
+        window.start_ns = (int64_t)(1700000000000 + draw->cluster_ms + 20) * 1000000;
+        window.has_lead_ms = true;
+        return MAKE(maintenance_schedule, .windows = &windows, .n_windows = 1, .has_replace = true, .replace = true);
+    }
+    const struct volume *volume = state_volume_next(state, 0);
+    while (volume && (volume->phase != VOLUME_KEPT || below(draw->ctx, 3) == 0))
+        volume = state_volume_next(state, volume->number);
+    return volume ? MAKE(volume_move, .volume = volume->number, .agent_id = agent->id) : volume_random(draw, state);
+}
+#endif
+
+/* Most histories are short, because in a long one all agents are given up sooner or later. */
+static const struct subject {
+    struct made (*next)(struct draw *draw, const struct state *state);
+    unsigned histories, commands; /* of each */
+} subjects[] = {
+#if STATE_LEVEL_MAX >= 2
+    {services_with_volumes, 3, 5000},
+    {services_with_rare_keys, 3, 5000}, /* These three begin at level 1, and are raised. */
+    {volume_random, 2, 5000},
+    {machines_with_rare_ends, 6, 3000},
+    {network_random, 6, 1500},
+    {secret_random, 3, 3000},
+    {stock_random, 3, 2000},
+    {batch_random, 4, 1500},
+#else
+    {services_with_volumes, 4, 15000},
+#endif
+};
+
 static void snapshot_put(const struct state *state) {
     struct buf bytes;
     buf_init(&bytes, 64u << 20);
@@ -54,7 +166,7 @@ static void snapshot_put(const struct state *state) {
     buf_done(&bytes);
 }
 
-static void history_put(uint64_t seed) {
+static void history_put(const struct subject *subject, uint64_t seed) {
     static struct outcome outcome;
     struct rng rng;
     struct draw draw = {.below = below, .ctx = &rng, .cluster_ms = 1000};
@@ -64,22 +176,24 @@ static void history_put(uint64_t seed) {
     char hash[33];
     rng_seed(&rng, seed);
     item_begin(ITEM_BEGIN, 0);
-    for (uint64_t index = 1; index <= COMMANDS_EACH; index++) {
-        struct made made = with_volumes(&rng, service_random(&draw, state));
+    for (uint64_t index = 1; index <= subject->commands; index++) {
+        struct made made = subject->next(&draw, state);
         CHECK(made_apply(state, index, 0, made, &outcome, &effects, &err) == 0);
         item_begin(ITEM_COMMAND, 1 + made.len);
         CHECK(putchar((int)outcome.code) != EOF && fwrite(made.data, 1, made.len, stdout) == made.len);
         hash128_hex(state_hash(state), hash);
         if (index % HASH_EVERY == 0) item_put(ITEM_HASH, hash, 32);
-        if (index % SNAPSHOT_EVERY == 0) snapshot_put(state);
+        if (index % SNAPSHOT_EVERY == 0 || index == subject->commands) snapshot_put(state);
     }
     effects_done(&effects);
     state_free(state);
 }
 
 int main(void) {
-    for (uint64_t seed = 1; seed <= HISTORIES; seed++)
-        history_put(seed);
+    uint64_t seed = 0;
+    for (size_t i = 0; i < sizeof subjects / sizeof *subjects; i++)
+        for (unsigned history = 0; history < subjects[i].histories; history++)
+            history_put(&subjects[i], ++seed);
     make_done();
     return fflush(stdout) != 0;
 }

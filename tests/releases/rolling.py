@@ -1,12 +1,14 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""rolling.py masters_first|mixed: a cluster of the real e321a4b is upgraded under load, and its feature level is raised.
+"""rolling.py COMMIT masters_first|mixed: a cluster of that real release is upgraded under load, and its feature level is raised.
 
-It has a web service, a database on a named volume, a volume that the release has split over two machines, a cron job, users, and the
-tasks of two frameworks. `masters_first` upgrades the followers, the leader and the agents, takes all back, and upgrades again. `mixed`
-begins with an agent and the leader. Needs root."""
+It has a web service, a database on a named volume, a cron job, users, and the tasks of two frameworks. At level 1 it also has a volume
+that the release has split over two machines. From level 2 on it has all of scene_level_2.py instead, and a batch that runs throughout.
+`masters_first` upgrades the followers, the leader and the agents, takes all back, and upgrades again. `mixed` begins with an agent and
+the leader. Needs root."""
 import itertools
 import json
+import pathlib
 import re
 import signal
 import subprocess
@@ -14,14 +16,14 @@ import sys
 import threading
 import time
 
-from scene import SLEEP, ask, finish, framework_start, tasks  # it sets the path for the others
+from scene import SLEEP, ask, enclose_with_bridges, finish, framework_start, tasks  # it sets the path for the others
 
 import releases
 from claims import check, equal, need_root, run
 from cluster import BINARY as NEW, request, wait_until
-from enclosed import enclose
 from own_api import ask as ask_master, get
 from run_cli import ANY, run_cli
+from scene_level_2 import LINES, greetings, level_2_fill, stack_file
 from secured import SecuredCluster, run_directory
 from short_tasks import ShortTasks
 from task_processes import task_processes
@@ -33,6 +35,7 @@ trap 'sleep 1; exit 0' TERM
 for n in $(seq 100000); do echo $MESOS_TASK_ID-$n >>/mnt/rows && echo $MESOS_TASK_ID-$n >>{out}/acknowledged; sleep 0.1 9>&-; done"""
 SERVER = "exec busybox httpd -f -p $PORT -h {out}"
 QUICK = ("--wait", "90s", "--drain", "0s", "--set", "deploy.update_config.monitor=0s")
+LEVEL = str(releases.NEWEST_LEVEL)
 
 
 class Requests(threading.Thread):
@@ -51,9 +54,22 @@ class Requests(threading.Thread):
             self.count += 1
 
 
+def stack_processes() -> dict:
+    """Task id -> pid of the copies of the stack. They run in an image, where the path of the sandbox names no machine."""
+    found = {}
+    for entry in pathlib.Path("/proc").glob("[0-9]*"):
+        try:
+            if (entry / "cmdline").read_bytes().startswith(b"/bin/busybox\0sleep\0"):
+                found[re.search(rb"\0MESOS_TASK_ID=([^\0]+)", b"\0" + (entry / "environ").read_bytes())[1].decode()] = int(entry.name)
+        except OSError:     # it ended meanwhile
+            continue
+    return found
+
+
 class Rolling:
-    def __init__(self, cluster: SecuredCluster, old: str):
-        self.cluster, self.old, self.out = cluster, old, cluster.where / "out"
+    def __init__(self, cluster: SecuredCluster, release: releases.Release, old: str):
+        self.cluster, self.release, self.old, self.out = cluster, release, old, cluster.where / "out"
+        self.ledgers = ["acknowledged", "runs"]     # files in `out` to which the load adds lines
         self.short, self.requests, self.processes, self.secret, self.updates = ShortTasks(cluster, batch=1), [], {}, "", itertools.count(1)
         self.master_stops, self.repeated = 0, 0     # the first is odd while a master stops
         self.version = {program: subprocess.run([program, "--version"], capture_output=True, text=True, check=True).stdout.split()[1]
@@ -82,7 +98,8 @@ class Rolling:
 
     def lasting(self) -> dict:
         """Task id -> pid, of all tasks that are meant to stay."""
-        return {task: pid for task, pid in task_processes(self.cluster.where).items() if task.startswith(("web.", "db.", "split.", "stays"))}
+        kinds = "web.", "db.", "split.", "stays", "team-app."
+        return {task: pid for task, pid in task_processes(self.cluster.where).items() if task.startswith(kinds)} | stack_processes()
 
     def home(self, service: str):
         """The agent on which the one copy of a service runs."""
@@ -91,13 +108,14 @@ class Rolling:
         return agents[0]
 
     def alarm(self, code: str) -> str:
-        return " ".join(alarm["text"] for alarm in self.cluster.status().get("alarms", []) if alarm["code"] == code)
+        """These alarms come of the upgrade alone, so they are among the warnings."""
+        return " ".join(alarm["text"] for alarm in self.cluster.status().get("warnings", []) if alarm["code"] == code)
 
     def progress(self) -> None:
         """Every kind of load gets on."""
         def counts() -> list:
             finished = sum("TASK_FINISHED" in states for states in list(self.short.ended.values()))
-            return [finished, len(self.lines("acknowledged")), len(self.lines("runs")), *(one.count for one in self.requests)]
+            return [finished, *(len(self.lines(name)) for name in self.ledgers), *(one.count for one in self.requests)]
         before = counts()
         wait_until(f"the load gets beyond {before}", 90, lambda: all(now > then for now, then in zip(counts(), before)))
 
@@ -154,13 +172,22 @@ class Rolling:
         self.must(self.old, "run", "--name", "web", *QUICK, "--count", "2", "-p", "http", "--health-http", "/", "--health-interval", "500ms",
                   "--set", "healthcheck.retries=100", SERVER.format(out=self.out))
         self.must(self.old, "run", "--name", "db", *QUICK, "-v", "data:/mnt", WRITER.format(out=self.out))
-        self.must(self.old, "run", "--name", "split", *QUICK, "-v", "torn:/mnt", "--constraint", "node.hostname == a1", f"date >/mnt/x; {SLEEP}")
-        self.must(self.old, "update", "split", "--wait", "90s", "--constraint", "node.hostname == a2")
+        if self.release.level == 1:
+            self.must(self.old, "run", "--name", "split", *QUICK, "-v", "torn:/mnt", "--constraint", "node.hostname == a1",
+                      f"date >/mnt/x; {SLEEP}")
+            self.must(self.old, "update", "split", "--wait", "90s", "--constraint", "node.hostname == a2")
+        else:
+            level_2_fill(self.cluster)
         framework_start(self.cluster)       # before the job, whose runs would take its offers back
         self.must(self.old, "job", "run", "--name", "tick", "--cron", "* * * * * *", f"echo $MESOS_TASK_ID >>{self.out}/runs")
-        wait_until("five tasks that stay", 60, lambda: len(self.lasting()) == 5)
+        if self.release.level >= 2:
+            (self.out / "indices").touch()
+            self.ledgers.append("indices")
+            self.must(self.old, "batch", "run", "-d", "--name", "long", "--array", "1-100000%1", f"echo $CONCLAVE_INDEX >>{self.out}/indices; sleep 0.5")
+        wait_until("the tasks that stay", 60, lambda: len(self.lasting()) == (5 if self.release.level == 1 else 7))
         self.processes = self.lasting()
-        equal(self.cluster.status()["level"], 1, "the level")
+        equal(self.cluster.status()["level"], self.release.level, "the level")
+        equal(self.version[self.old].partition("+")[0], self.release.version, "the release's version")
 
     def the_load_begins(self) -> None:
         copies = itertools.cycle(get(self.cluster.leading(), "http_sd")[i]["targets"][0] for i in (0, 1))
@@ -184,11 +211,11 @@ class Rolling:
         new = next(master for master in self.cluster.masters if master.arguments[0] == NEW)
         if self.cluster.leading().arguments[0] != NEW:
             self.must(NEW, "members", "transfer", new.name[1:])
-        done = self.cli(NEW, "config", "set", "level", "2")
-        check(done.returncode == 1 and "runs 0.1.0, which knows up to 1" in done.stderr, f"{done}")
+        done = self.cli(NEW, "config", "set", "level", LEVEL)
+        check(done.returncode == 1 and f"runs {self.version[self.old]}, which knows up to {self.release.level}" in done.stderr, f"{done}")
         self.move("L", NEW)
 
-    def an_update_at_level_1_has_one_writer_and_keeps_the_rows(self) -> None:
+    def an_update_at_the_old_level_has_one_writer_and_keeps_the_rows(self) -> None:
         self.database_update()
 
     def all_is_taken_back_from_snapshots_of_the_new_program(self) -> None:
@@ -203,14 +230,17 @@ class Rolling:
 
     def status_says_what_the_level_would_bring(self) -> None:
         status = self.cluster.status()
-        equal(status["level"], 1, "the level")
-        check(any("keep named volumes" in note and "conclave config set level 2" in note for note in status["notes"]), f"{status['notes']}")
-        check("conclave config set level 2" in self.must(NEW, "upgrade", "check"), "upgrade check does not advise the level")
-        wait_until("the alarm", 60, lambda: self.alarm("VOLUME_NOT_KEPT"))
+        gain, step = "keep named volumes" if self.release.level == 1 else f"level {LEVEL} would", f"conclave config set level {LEVEL}"
+        equal(status["level"], self.release.level, "the level")
+        check(any(gain in note and step in note for note in status["notes"]), f"{status['notes']}")
+        check(step in self.must(NEW, "upgrade", "check"), "upgrade check does not advise the level")
+        if self.release.level == 1:
+            wait_until("the alarm", 60, lambda: self.alarm("VOLUME_NOT_KEPT"))
         self.must(self.old, "snapshot", "save", str(self.cluster.where / "backup"))
 
     def the_level_is_raised_and_the_database_is_pinned_where_it_runs(self) -> None:
-        self.must(NEW, "config", "set", "level", "2")
+        self.must(NEW, "config", "set", "level", LEVEL)
+        equal(self.cluster.status()["level"], releases.NEWEST_LEVEL, "the level")
         home = wait_until("the volume's home", 60, lambda: [volume.get("machine") for volume in ask(self.cluster, "volume", "ls").get("volumes", [])
                                                             if volume["name"] == "data"], pause=0.2)
         equal(home, [self.home("db").name], "the volume's machine")
@@ -222,7 +252,22 @@ class Rolling:
         text = wait_until("the alarm", 60, lambda: self.alarm("VOLUME_SPLIT"), pause=0.2)
         check(re.findall(r"the volume (\S+)", text) == ["torn"] and "a1" in text and "a2" in text, text)
 
-    def an_update_at_level_2_has_one_writer_and_keeps_the_rows(self) -> None:
+    def the_stack_is_unchanged_and_a_new_copy_gets_its_image_and_its_secret(self) -> None:
+        plan = self.must(NEW, "up", "--plan", "-f", str(stack_file(self.cluster)))
+        equal(sorted(re.findall(r"^\W*(shop-\w+)\W.*unchanged", plan, re.M)), ["shop-front", "shop-till"], plan)
+        self.must(NEW, "restart", "--no-pull", "--wait", "90s", "shop-till")
+        wait_until("a second greeting", 60, lambda: greetings(self.cluster) == 2, pause=0.2)
+        wait_until("its process", 60, lambda: len(self.lasting()) == len(self.processes) and self.lasting() != self.processes)
+        self.processes = self.lasting()
+
+    def the_batches_have_lost_no_index_and_run_none_twice(self) -> None:
+        self.must(NEW, "batch", "release", "later")
+        self.must(NEW, "batch", "wait", "later")
+        equal(self.must(NEW, "batch", "logs", "later").splitlines(), LINES, "the output of the batch that was held")
+        indices = self.lines("indices")
+        equal(indices, [str(index + 1) for index in range(len(indices))], "the indices that have run")
+
+    def an_update_at_the_new_level_has_one_writer_and_keeps_the_rows(self) -> None:
         self.database_update()
 
     def no_request_has_failed_and_no_task_was_lost(self) -> None:
@@ -241,10 +286,19 @@ class Rolling:
         print(f"    requests: {[one.count for one in self.requests]}, short tasks: {len(placed)}, runs: {len(runs)}, "
               f"rows: {len(self.lines('acknowledged'))}, changes repeated: {self.repeated}")
 
-    def the_release_now_refuses_to_save_a_backup_and_to_run_a_master(self) -> None:
-        file, master = self.cluster.where / "late-backup", self.cluster.masters[0]
+    def the_release_now_refuses_to_save_a_backup(self) -> None:
+        file = self.cluster.where / "late-backup"
         done = self.cli(self.old, "snapshot", "save", str(file))
         check(done.returncode == 4 and "knows levels up to 1" in done.stderr and not file.exists(), f"{done}")
+
+    def the_release_now_has_a_master_write_its_backup(self) -> None:
+        file = str(self.cluster.where / "late-backup")
+        self.must(self.old, "snapshot", "save", file)
+        self.must(NEW, "snapshot", "verify", file)
+        equal(ask(self.cluster, "snapshot", "inspect", file)["level"], releases.NEWEST_LEVEL, "the backup's level")
+
+    def the_release_now_refuses_to_run_a_master(self) -> None:
+        master = self.cluster.masters[0]
         master.kill(signal.SIGTERM)
         master.reap(60)
         master.arguments[0] = self.old
@@ -252,29 +306,39 @@ class Rolling:
         equal(master.reap(60), 4, "the status of the old master")
 
 
-ORDERS = {"masters_first": (Rolling.the_masters_are_upgraded_and_then_the_agents, Rolling.an_update_at_level_1_has_one_writer_and_keeps_the_rows,
+ORDERS = {"masters_first": (Rolling.the_masters_are_upgraded_and_then_the_agents, Rolling.an_update_at_the_old_level_has_one_writer_and_keeps_the_rows,
                             Rolling.all_is_taken_back_from_snapshots_of_the_new_program, Rolling.all_is_upgraded_again),
           "mixed": (Rolling.an_agent_and_the_leader_are_upgraded_first, Rolling.the_level_is_refused_while_a_master_is_old,
-                    Rolling.an_update_at_level_1_has_one_writer_and_keeps_the_rows)}
+                    Rolling.an_update_at_the_old_level_has_one_writer_and_keeps_the_rows)}
+
+
+def story_of(release: releases.Release, order: str) -> tuple:
+    if release.level == 1:
+        raised, backup = [Rolling.the_volume_that_the_release_has_split_is_named], Rolling.the_release_now_refuses_to_save_a_backup
+    else:
+        raised = [Rolling.the_stack_is_unchanged_and_a_new_copy_gets_its_image_and_its_secret,
+                  Rolling.the_batches_have_lost_no_index_and_run_none_twice]
+        backup = Rolling.the_release_now_has_a_master_write_its_backup
+    return (Rolling.the_release_runs_some_of_everything, Rolling.the_load_begins, *ORDERS[order],
+            Rolling.status_says_what_the_level_would_bring, Rolling.the_level_is_raised_and_the_database_is_pinned_where_it_runs, *raised,
+            Rolling.an_update_at_the_new_level_has_one_writer_and_keeps_the_rows, Rolling.no_request_has_failed_and_no_task_was_lost,
+            backup, Rolling.the_release_now_refuses_to_run_a_master)
 
 
 def main() -> int:
-    need_root(f"releases_rolling_{sys.argv[1]}", "tasks with volumes")
-    old = releases.program("e321a4b")
-    enclose()
+    release, order = releases.guarded(sys.argv[1]), sys.argv[2]
+    need_root(f"releases_rolling_{release.commit}_{order}", "tasks with volumes")
+    old = releases.program(release.commit)
+    enclose_with_bridges()
     # A master that is stopped hands the lead over, so a long time before an election costs only the start.
     cluster, status = SecuredCluster(run_directory(), masters=3, agents=2, master_flags=("--election-ms", "5000")), 1
     for node in cluster.masters + cluster.agents:
         node.arguments[0] = old
-    story = (Rolling.the_release_runs_some_of_everything, Rolling.the_load_begins, *ORDERS[sys.argv[1]],
-             Rolling.status_says_what_the_level_would_bring, Rolling.the_level_is_raised_and_the_database_is_pinned_where_it_runs,
-             Rolling.the_volume_that_the_release_has_split_is_named, Rolling.an_update_at_level_2_has_one_writer_and_keeps_the_rows,
-             Rolling.no_request_has_failed_and_no_task_was_lost, Rolling.the_release_now_refuses_to_save_a_backup_and_to_run_a_master)
     try:
         cluster.start()
         cluster.ready(60)
-        test = Rolling(cluster, old)
-        status = run([(claim.__name__, lambda claim=claim: claim(test)) for claim in story], story=True)
+        test = Rolling(cluster, release, old)
+        status = run([(claim.__name__, lambda claim=claim: claim(test)) for claim in story_of(release, order)], story=True)
     finally:
         finish(cluster, status)
     return status

@@ -8,11 +8,20 @@ import threading
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from cluster import wait_until  # noqa: E402
+from enclosed import enclose  # noqa: E402
 from framework import Framework  # noqa: E402
+from images import private_run_directory  # noqa: E402
+from scene_level_2 import level_2_fill  # noqa: E402
 from secured import SecuredCluster  # noqa: E402
 
 HERE = pathlib.Path(__file__).resolve().parent
 SLEEP = "exec sleep 100000"
+
+
+def enclose_with_bridges() -> None:
+    """As enclose(), for a cluster whose agents make networks for images."""
+    enclose()
+    private_run_directory()
 
 
 def ask(cluster: SecuredCluster, *arguments: str):
@@ -61,6 +70,8 @@ def fill(cluster: SecuredCluster) -> Framework:
     cluster.must("join-token", "create", "--agent")
     cluster.must("config", "set", "history_tasks", "5000")
     services_start(cluster)
+    if cluster.status()["level"] >= 2:
+        level_2_fill(cluster)
     return framework_start(cluster)
 
 

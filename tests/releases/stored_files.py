@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""What the real program of e321a4b stored (keep_files.py) opens today with the same records and hashes, and a cluster runs on it.
+"""What the real program of each release stored (keep_files.py) opens today with the same records and hashes, and a cluster runs on it.
 The same files with the number of a later version are named as such, and never called damaged. Needs root."""
 import json
+import os
 import re
 import shutil
 import struct
@@ -10,13 +11,14 @@ import subprocess
 import sys
 import tarfile
 
-from scene import HERE, ask, finish  # it sets the path for the others
+from scene import HERE, ask, enclose_with_bridges, finish  # it sets the path for the others
 
+import releases
 from certificates import Certificates
 from claims import check, equal, need_root, run
 from cluster import BINARY, wait_until
-from enclosed import enclose
-from keep_files import NET, reading
+from keep_files import NET, STAMP, reading
+from scene_level_2 import LINES, greetings, stack_file
 from secured import SecuredCluster, run_directory
 
 
@@ -58,8 +60,12 @@ def patch(file, at: int, data: bytes) -> None:
 
 
 class Stored:
-    def __init__(self, cluster: SecuredCluster):
-        self._cluster, self._where = cluster, cluster.where
+    """The claims about every release."""
+
+    _SERVICES = ["db", "huge", "nightly", "web"]
+
+    def __init__(self, cluster: SecuredCluster, release: releases.Release, others: list):
+        self._cluster, self._where, self._release, self._others = cluster, cluster.where, release, others
         self._unpack(self._where)
         self._told = json.loads((self._where / "told.json").read_text())
         self._saved = self._told["readings"]["snapshot save --data-dir m1 saved"]
@@ -73,12 +79,17 @@ class Stored:
         master.arguments[master.arguments.index("--cluster-id") + 1] = cluster.cluster_id
         master.host = cluster.at(master, cluster.admin)
 
-    @staticmethod
-    def _unpack(where):
-        with tarfile.open(HERE / "kept" / "e321a4b-files.tar.xz") as kept:
+    def _unpack(self, where):
+        with tarfile.open(HERE / "kept" / f"{self._release.commit}-files.tar.xz") as kept:
             kept.extraction_filter = lambda entry, _: entry        # it has FIFOs, and owners matter
             kept.extractall(where)
+            for entry in kept:
+                if STAMP in entry.pax_headers:
+                    os.setxattr(where / entry.name, STAMP, bytes.fromhex(entry.pax_headers[STAMP]))
         return where
+
+    def _restore_flags(self) -> list:
+        return []
 
     def _named(self, where, line: str, words: str) -> None:
         """The command refuses with status 4, and names the version and the next step."""
@@ -93,10 +104,12 @@ class Stored:
             contained(told, reading(self._where, line), f"conclave {line}: ")
 
     def a_master_starts_on_the_directory_with_the_same_hash(self) -> None:
+        for other in self._others:      # the files of all releases have the same addresses
+            other.stop()
         self._cluster.masters[0].start()
         wait_until("the log is applied", 30, lambda: self._cluster.status().get("applied", 0) > self._saved["index"])
         equal(self._cluster.hashes(self._saved["applied"]), [self._saved["hash"]], "the hash")
-        equal(self._cluster.status()["level"], 1, "the level")
+        equal(self._cluster.status()["level"], self._release.level, "the level")
 
     def an_agent_starts_on_its_directory_and_the_database_finds_its_volume(self) -> None:
         self._cluster.agents[0].start()
@@ -107,11 +120,12 @@ class Stored:
         master = self._cluster.masters[0]
         master.kill()
         master.reap()
+        flags = self._restore_flags()
         shutil.rmtree(master.dir)
-        self._cluster.must("snapshot", "restore", str(self._where / "backup"), "--peers", f"1={master.host}", f"1={master.dir}")
+        self._cluster.must("snapshot", "restore", str(self._where / "backup"), *flags, "--peers", f"1={master.host}", f"1={master.dir}")
         master.start()
         wait_until("a leader", 30, lambda: self._cluster.conclave("ps").returncode == 0, pause=0.1)
-        equal(sorted(service["name"] for service in ask(self._cluster, "ps")["services"]), ["db", "huge", "nightly", "web"], "services")
+        equal(sorted(service["name"] for service in ask(self._cluster, "ps")["services"]), sorted(self._SERVICES), "services")
         equal(sorted(user["name"] for user in ask(self._cluster, "user", "ls")), ["ada", "admin"], "users")
 
     def a_directory_of_another_version_is_named_and_left_alone(self) -> None:
@@ -149,15 +163,66 @@ class Stored:
             check(done.returncode == 4 and "DAMAGED" in done.stdout, f"{done}")
 
 
+class StoredAtLevel2(Stored):
+    """The further claims about a release whose scene has what level 2 added."""
+
+    _SERVICES = [*Stored._SERVICES, "shop-front", "shop-till", "team-app"]
+
+    def _restore_flags(self) -> list:
+        return ["--secret-key", str(shutil.copy(self._where / "m1/secrets.key", self._where))]
+
+    def the_backup_is_restored_with_its_services_and_users(self) -> None:
+        super().the_backup_is_restored_with_its_services_and_users()
+        equal(self._cluster.must("secret", "show", "shop_motd"), "from the config\n", "a value that the key opens")
+
+    def the_state_has_each_kind_of_record_and_the_archive_is_compressed(self) -> None:
+        kinds = {record["kind"] for record in self._told["readings"]["state show --data-dir m1"]}
+        equal({"volume", "claim", "maintenance", "block", "lease", "secret", "operation", "batch", "batch_part", "batch_input",
+               "batch_note"} - kinds, set(), "kinds that the files lack")
+        check(any(file.read_bytes().startswith(b"CNCLVEN2") for file in self._where.glob("m1/archive/entries-*")), "no file of format 2")
+
+    def the_cluster_answers_what_the_release_answered(self) -> None:
+        for line, told in self._told["answers"].items():
+            check(told, f"the release answered nothing to {line}")
+            contained(told, ask(self._cluster, *line.split()), f"conclave {line}: ")
+
+    def the_stack_starts_again_with_its_stored_image_and_its_secret(self) -> None:
+        wait_until("the old greeting and a new one", 90, lambda: greetings(self._cluster) == 2, pause=0.1)
+
+    def the_file_of_the_stack_plans_as_unchanged(self) -> None:
+        plan = self._cluster.must("up", "--plan", "-f", str(stack_file(self._cluster)))
+        equal(sorted(re.findall(r"^\W*(shop-\w+)\W.*unchanged", plan, re.M)), ["shop-front", "shop-till"], plan)
+
+    def the_held_batch_runs_with_its_lines(self) -> None:
+        self._cluster.must("batch", "release", "later")
+        self._cluster.must("batch", "wait", "later")
+        equal(self._cluster.must("batch", "logs", "later").splitlines(), LINES, "the output")
+
+    def the_level_is_raised_with_all_of_that(self) -> None:
+        self._cluster.must("config", "set", "level", str(releases.NEWEST_LEVEL))
+        self.the_file_of_the_stack_plans_as_unchanged()
+
+
+def claims_of(test: Stored) -> list:
+    """The claims of a later level need the cluster that runs on the directories, so they come before the restore."""
+    common, own = ([name for name in vars(kind) if name[0] != "_"] for kind in (Stored, type(test)))
+    at = common.index("the_backup_is_restored_with_its_services_and_users")
+    return [*common[:at], *(name for name in own if name not in common), *common[at:]]
+
+
 def main() -> int:
     need_root("releases_stored_files", "a task with a volume")
-    enclose()
-    cluster, status = SecuredCluster(run_directory(), masters=1, agents=1, net=NET), 1
+    enclose_with_bridges()
+    clusters, claims, status = [], [], 1
     try:
-        test = Stored(cluster)
-        status = run([(name, getattr(test, name)) for name in vars(Stored) if name[0] != "_"])
+        for release in releases.GUARDED:
+            clusters.append(SecuredCluster(run_directory(), masters=1, agents=1, net=NET))
+            test = (StoredAtLevel2 if release.level >= 2 else Stored)(clusters[-1], release, clusters[:-1])
+            claims += [(f"{release.commit}_{name}", getattr(test, name)) for name in claims_of(test)]
+        status = run(claims)
     finally:
-        finish(cluster, status)
+        for cluster in clusters:
+            finish(cluster, status)
     return status
 
 

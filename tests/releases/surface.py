@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""What a release offered to programs is still there: each line of each file in surface/ is found again with today's program.
+"""What a release offered to programs is still there: each line of its file in surface/ is found again with today's program.
 
     surface.py                  the test
     surface.py --print          all lines of the program that CONCLAVE_BIN names
@@ -15,12 +15,12 @@ import subprocess
 import sys
 import time
 
-from scene import HERE, ask, fill, finish, tasks  # it sets the path for the others
+from scene import HERE, ask, enclose_with_bridges, fill, finish, tasks  # it sets the path for the others
 
 import releases
 from claims import check, need_root, run
 from cluster import BINARY, TOP, request, wait_until
-from enclosed import enclose
+from scene_level_2 import stack_file
 from secured import SecuredCluster, run_directory
 
 # Commands whose JSON is kept. Words in capitals stand for things of the scene.
@@ -28,19 +28,28 @@ JSON_COMMANDS = """ps;ps web;inspect web;why huge;history web;job ls;job history
 task ls --all;task show stays;task show fails;task stats stays;task history stays;agent ls;framework ls;join-token ls;members ls;user ls
 user show ada;audit;config get;hash;log ls;log tail -n 1000;log grep task;log stat;log verify --data-dir DIR;state show;state diff 1 now
 snapshot ls;snapshot save NEW;snapshot inspect BACKUP;snapshot verify BACKUP;snapshot verify EXPORT;cert show CA;up --plan KEYS
-scale huge 1 -d;snapshot restore BACKUP --peers 1=127.0.0.1 --node 1 --data-dir NEW;user add NAME view;join-token create --agent"""
+scale huge 1 -d;snapshot restore BACKUP --peers 1=127.0.0.1 --node 1 --data-dir NEW;user add NAME view;join-token create --agent
+stack ls;stack show shop;ps shop-till;inspect shop-till;inspect team-app;up --plan -f STACK;secret ls
+secret show shop_motd;secret set NAME APP;volume ls;volume show data;reservation ls;role ls;role show team;role set team --weight 2
+maintenance ls;agent demand;batch ls;batch show sums;batch tasks sums;batch why later;batch hold later;batch run -d --hold true"""
 
 # Commands whose exit status is kept, besides those above.
 EXIT_COMMANDS = """nonsense;status --nonsense;status --master NOWHERE;ps nothing;task show nothing;run true;run false;run EXIT7;run -t 1 SLEEP
 task exec -n stays EXIT7;log grep no-such-text;log verify --data-dir NEW;log ls --export BACKUP;snapshot save BACKUP;config set level 0
-config get nonsense;config set history_tasks 1 --if 1.0;agent drain nothing;members remove 9;user rm nobody;logs web"""
+config get nonsense;config set history_tasks 1 --if 1.0;agent drain nothing;members remove 9;user rm nobody;logs web
+batch wait sums;batch run -q true;batch run -q false;batch show nothing;batch logs sums 1;batch rm later;secret rm shop_password
+secret show shop_password;stack show nothing;volume show nothing;volume rm data;volume save data NEW;volume save --live data NEW
+reservation add a1 team cpus:1000;reservation release a1 nobody;role set team --weight x;maintenance up nothing;rebalance web;bundle NEW"""
 
 MASTER_ROUTES = """/ /page/ /health /ready /version /redirect /metrics /metrics/snapshot /metrics/services /v2/apps /v2/apps/web /state
 /master/state.json /state-summary /slaves /frameworks /tasks /roles /flags /files/debug /files/browse?path=/master /maintenance/schedule
 /files/read?path=/master/log /files/download status agents frameworks tasks services services?copies=1 services/web
 services/huge/why services/web/endpoints http_sd overview machines masters series diff?from=1&to=9 files/read?task=stays&path=stdout&offset=0
 files/browse?task=stays files/download?task=stays&path=stdout stats?task=stays config members whoami users audit ca join-tokens
-events?follow=0 hash read snapshots snapshot?index=x archive log?from=1&count=5"""
+events?follow=0 hash read snapshots snapshot?index=x archive log?from=1&count=5
+/ping /v2/info /v2/leader /v2/deployments /v2/queue /v2/pods /v2/tasks /v2/groups /v2/apps/team/app /v2/apps/team/app/tasks
+/v2/apps/team/app/versions /weights /quota /maintenance/status stacks traefik volumes secrets secrets/shop_motd reservations roles
+roles?role=team demand maintenance services/shop-till batches batches/1 batches/1/tasks batches/1/tasks/2 batches/2/why"""
 AGENT_ROUTES = """/health /ready /version /flags /metrics /metrics/snapshot /state /slave(1)/state /containers /monitor/statistics
 /monitor/container /files/read /files/browse /files/download /files/debug"""
 # METHOD TARGET BODY: each changes nothing, or names something that is not there.
@@ -67,8 +76,35 @@ POST members {}
 POST join {}
 POST exec?task=stays {}
 POST /teardown {}
-POST /api/v1/scheduler {}"""
-OPERATOR_CALLS = {"master": "HEALTH VERSION FLAGS METRICS STATE AGENTS FRAMEWORKS EXECUTORS TASKS ROLES MASTER",
+POST /api/v1/scheduler {}
+PUT services?dry_run=1 {"services": {"web": {"command": "true", "user": "root"}}}
+PUT secrets/shop_motd?dry_run=1 {"text": "other"}
+DELETE secrets/nothing {}
+POST batches {"task": {"command": "true", "user": "root"}, "after": [{"batch": 999}]}
+POST batches/2/hold {}
+POST batches/2/release {"if_revision": 999}
+POST batches/2/cancel {"if_revision": 999}
+POST batches/1/retry {"if_revision": 999}
+DELETE batches/1 {"if_revision": 999}
+POST volumes/999/move {}
+DELETE volumes/999 {}
+POST reservations/add {"machine": "nothing", "role": "team", "resources": "cpus:1"}
+POST reservations/release {"machine": "nothing", "role": "team", "resources": "cpus:1"}
+POST roles {"roles": [{"role": "nothing", "limit": ""}]}
+POST maintenance/cancel {"machines": [{"hostname": "nothing"}]}
+POST /machine/down [{"hostname": "nothing"}]
+POST /machine/up [{"hostname": "nothing"}]
+PUT /weights []
+POST /quota {"role": "nothing"}
+POST /reserve {}
+POST /unreserve {}
+POST /create-volumes {}
+POST /destroy-volumes {}
+POST /v2/apps {"id": "/team/app", "cmd": "true", "user": "root"}
+PUT /v2/groups/team?dryRun=true {"apps": []}
+DELETE /v2/apps/nothing {}"""
+OPERATOR_CALLS = {"master": "HEALTH VERSION FLAGS METRICS STATE AGENTS FRAMEWORKS EXECUTORS TASKS ROLES MASTER "
+                            "OPERATIONS WEIGHTS QUOTA MAINTENANCE_STATUS MAINTENANCE_SCHEDULE LOGGING_LEVEL",
                   "agent": "HEALTH VERSION FLAGS METRICS STATE CONTAINERS FRAMEWORKS EXECUTORS TASKS AGENT"}
 TYPES = {dict: "object", list: "array", str: "string", bool: "boolean", int: "number", float: "number", type(None): "null"}
 
@@ -139,7 +175,10 @@ class Probes:
     def __init__(self, cluster: SecuredCluster, commit: str):
         self.cluster, self.commit, self.count = cluster, commit, 0
         self.words = {"DIR": cluster.masters[0].dir, "BACKUP": cluster.where / "backup", "EXPORT": cluster.where / "export", "CA": cluster.ca,
-                      "KEYS": HERE / "every_key.yaml", "NOWHERE": f"{cluster.masters[0].host}:1", "EXIT7": "exit 7", "SLEEP": "sleep 60"}
+                      "KEYS": HERE / "every_key.yaml", "NOWHERE": f"{cluster.masters[0].host}:1", "EXIT7": "exit 7", "SLEEP": "sleep 60",
+                      "STACK": stack_file(cluster), "APP": cluster.where / "app.json"}
+        self.words["APP"].write_text('{"id": "/other", "cmd": "true"}')
+        self.found = set()      # all lines that the test has seen so far
         cluster.must("snapshot", "save", str(self.words["BACKUP"]))
         cluster.must("log", "export", str(self.words["EXPORT"]))
         self.all = {("command ", "flag "): help_lines, ("field ",): lambda: schema_lines(schemas_of(commit)), ("setting ",): self.settings,
@@ -156,7 +195,8 @@ class Probes:
         for line in MASTER_CHANGES.splitlines():
             self.route_add("master", *line.split(" ", 2))
         self.route_add("agent", "POST", "/api/v1/executor", "{}")
-        self.all["key ",] = self.compose_keys
+        self.all["key compose ",] = self.compose_keys
+        self.all["key stack ",] = self.stack_keys
 
     def command(self, line: str, *flags: str) -> set:
         self.count += 1
@@ -188,7 +228,8 @@ class Probes:
         return lines
 
     def variables(self) -> set:
-        printed = {"service": ("logs", "web.1"), "job": ("logs", "nightly"), "task": ("task", "logs", "stays"), "run": ("run", "-p", "http", "env")}
+        printed = {"service": ("logs", "web.1"), "job": ("logs", "nightly"), "task": ("task", "logs", "stays"), "run": ("run", "-p", "http", "env"),
+                   "stack": ("logs", "shop-front"), "app": ("logs", "team-app"), "batch": ("batch", "logs", "sums", "1")}
         return {f"variable {kind} : {name}" for kind, words in printed.items()
                 for name in re.findall(r"(?:^|\| )([A-Z][A-Z0-9_]*)=", self.cluster.conclave(*words).stdout, re.M)}
 
@@ -211,6 +252,11 @@ class Probes:
         names = re.findall(r"^  (\w+):$", self.words["KEYS"].read_text(), re.M)
         return {f"key compose : {path}" for name in names for path in paths(ask(self.cluster, "inspect", name))}
 
+    def stack_keys(self) -> set:
+        self.cluster.must("up", "-d", "-f", str(HERE / "every_key_level_2.yaml"))
+        names = re.findall(r"^  (\w+):$", (HERE / "every_key_level_2.yaml").read_text(), re.M)
+        return {f"key stack : {path}" for name in names for path in paths(ask(self.cluster, "inspect", f"more-{name}"))}
+
 
 def cluster_make() -> SecuredCluster:
     cluster = SecuredCluster(run_directory(), masters=3, agents=1)
@@ -224,7 +270,7 @@ def probes_make(cluster: SecuredCluster, commit: str = "") -> Probes:
     cluster.start()
     cluster.ready(60)
     cluster.framework = fill(cluster)
-    wait_until("all run", 60, lambda: len(tasks(cluster)) == 4, pause=0.1)
+    wait_until("all run", 60, lambda: len(tasks(cluster)) == 7, pause=0.1)
     return Probes(cluster, commit)
 
 
@@ -242,7 +288,7 @@ def lines_find(commit: str) -> set:
 
 
 def keep(commit: str) -> None:
-    environment = {**os.environ, "CONCLAVE_BIN": releases.program(commit)}
+    environment = {**os.environ, "CONCLAVE_BIN": releases.program(releases.guarded(commit).commit)}
     runs = [subprocess.run([sys.executable, __file__, "--print", commit], env=environment, stdout=subprocess.PIPE, text=True,
                            check=True).stdout.splitlines() for _ in range(3)]
     lines = sorted(set.intersection(*map(set, runs)))
@@ -255,12 +301,13 @@ def keep(commit: str) -> None:
 
 def nothing_is_gone(probes: Probes, file) -> None:
     wanted = {line for line in file.read_text().splitlines() if line and not line.startswith("#")}
-    missing, end = set(wanted), None
+    missing, end = wanted - probes.found, None
     while missing and (end is None or time.monotonic() < end):
         time.sleep(1 if end else 0)
         for begins, probe in probes.all.items():
             if any(line.startswith(begins) for line in missing):
-                missing -= probe()
+                probes.found |= probe()
+                missing -= probes.found
         end = end or time.monotonic() + 30
     print(f"    {len(wanted) - len(missing)} of {len(wanted)} lines")
     check(not missing, f"{len(missing)} lines of {file.name} are gone:\n" + "\n".join(sorted(missing)[:100]))
@@ -271,16 +318,15 @@ def main() -> int:
     if sys.argv[1:2] == ["--keep"]:
         keep(sys.argv[2])
         return 0
-    enclose()
+    enclose_with_bridges()
     if sys.argv[1:2] == ["--print"]:
         print("\n".join(sorted(lines_find("".join(sys.argv[2:3])))))
         return 0
     cluster, status = cluster_make(), 1
     try:
-        check((HERE / "surface/e321a4b.txt").exists(), "the kept surface is missing")
         probes = probes_make(cluster)
-        status = run([(f"nothing_of_{file.stem}_is_gone", lambda file=file: nothing_is_gone(probes, file))
-                      for file in sorted((HERE / "surface").glob("*.txt"))])
+        files = [HERE / "surface" / f"{release.commit}.txt" for release in releases.GUARDED]
+        status = run([(f"nothing_of_{file.stem}_is_gone", lambda file=file: nothing_is_gone(probes, file)) for file in files])
     finally:
         finish(cluster, status)
     return status

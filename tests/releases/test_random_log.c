@@ -14,9 +14,22 @@
 #include "scheduler/state/snapshot.h"
 #include "state_world.h"
 
+/* The rows of releases.tsv. */
+static struct release {
+    const char *commit;
+    unsigned level, commands, snapshots;
+} releases[] = {RELEASES};
+
+/* The level of each command. */
+#define COMMAND_LEVEL(field, type, level) [COMMAND_##field] = (level),
+static const unsigned command_levels[] = {COMMANDS(COMMAND_LEVEL)};
+#define COMMAND_TYPES (sizeof command_levels / sizeof *command_levels)
+
 struct reading {
     struct world world;
+    struct command_batch *decoder;
     unsigned history;
+    bool accepted[COMMAND_TYPES], stored[RECORD_LAST + 1]; /* the types of commands, and the kinds in snapshots */
     uint64_t commands, hashes, snapshots;
     uint64_t with_volumes, with_drained, with_unreachable; /* positions with such records */
 };
@@ -31,6 +44,19 @@ static void command_take(struct reading *r, uint8_t *data, size_t len) {
         fail_msg(WHERE "the outcome is %d (%s), and was %d in the release", WHERE_OF(r), w->outcome->code,
                  w->outcome->reason, data[0]);
     r->commands++;
+    if (data[0] != OUTCOME_OK) return;
+    const struct command *command;
+    assert_int_equal(command_batch_add(r->decoder, data + 1, len - 1, &command, &w->err), 0);
+    r->accepted[command->type] = true;
+    command_batch_clear(r->decoder);
+}
+
+/* These are the two mounts by which the generators write the volume `data`. */
+static bool writes_volume(const struct version *version) {
+    for (size_t i = 0; i < version->parsed->n_volumes; i++)
+        if (!strcmp(version->parsed->volumes[i], "data:/mnt") || !strcmp(version->parsed->volumes[i], "data:/data"))
+            return true;
+    return false;
 }
 
 static void coverage_note(struct reading *r) {
@@ -43,7 +69,7 @@ static void coverage_note(struct reading *r) {
     for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));)
         for (const struct slot *slot = NULL; (slot = service_slot_after(s, slot));) {
             const struct version *version = state_version(state, slot->version);
-            volumes |= slot->task && version && memmem(version->spec.data, version->spec.len, "data:/mnt", 9);
+            volumes |= slot->task && version && writes_volume(version);
         }
     r->with_volumes += volumes;
     r->with_drained += drained;
@@ -70,6 +96,8 @@ static void snapshot_take(struct reading *r, const uint8_t *data, size_t len) {
     buf_done(&ours);
     if (state_restore(w->state, data, len, &w->err) || state_check(w->state, &w->err))
         fail_msg(WHERE "%s", WHERE_OF(r), w->err.text);
+    for (size_t at = SNAPSHOT_MAGIC_BYTES; at < len; at += SNAPSHOT_RECORD_BYTES + load_u32(data + at + 1))
+        r->stored[data[at]] = true;
     r->snapshots++;
 }
 
@@ -93,12 +121,24 @@ static void item_take(struct reading *r, enum log_item_kind kind, uint8_t *data,
     fail_msg("an item of kind %d", kind);
 }
 
-static void the_log_of_e321a4b_gives_the_same_outcomes_hashes_and_snapshots(void **unused) {
-    (void)unused;
+/* A level above 1 is guarded only if the log has an accepted command of each type that the level has added. */
+static void coverage_check(const struct reading *r, unsigned level) {
+    assert_true(r->with_volumes > 100 && r->with_drained > 100 && r->with_unreachable > 100);
+    for (unsigned type = 0; type < COMMAND_TYPES; type++)
+        if (command_levels[type] > 1 && command_levels[type] <= level && !r->accepted[type])
+            fail_msg("the log has no %s that was accepted", command_name((enum command_type)type));
+    for (unsigned kind = RECORD_VOLUME; level >= 2 && kind <= RECORD_BATCH_NOTE; kind++)
+        if (!r->stored[kind]) fail_msg("no snapshot of the log has a record of the kind %u", kind);
+}
+
+static void the_log_of_a_release_gives_the_same_outcomes_hashes_and_snapshots(void **state) {
+    const struct release *release = *state;
     static uint8_t data[4 << 20];
-    struct reading r = {0};
+    struct reading r = {.decoder = command_batch_new()};
     uint8_t header[ITEM_HEADER_BYTES];
-    FILE *file = fopen(KEPT_DIR "/e321a4b.log", "re");
+    char path[sizeof KEPT_DIR + 64];
+    (void)snprintf(path, sizeof path, KEPT_DIR "/%s.log", release->commit);
+    FILE *file = fopen(path, "re");
     assert_non_null(file);
     while (fread(header, sizeof header, 1, file) == 1) {
         size_t len = load_u32(header + 1);
@@ -108,13 +148,14 @@ static void the_log_of_e321a4b_gives_the_same_outcomes_hashes_and_snapshots(void
     }
     (void)fclose(file);
     world_close(&r.world);
+    command_batch_free(r.decoder);
     print_message("hashes with copies on volumes: %llu, with drained agents: %llu, with unreachable ones: %llu\n",
                   (unsigned long long)r.with_volumes, (unsigned long long)r.with_drained,
                   (unsigned long long)r.with_unreachable);
-    assert_int_equal(r.commands, 60000);
-    assert_int_equal(r.hashes, 3000);
-    assert_int_equal(r.snapshots, 12);
-    assert_true(r.with_volumes > 100 && r.with_drained > 100 && r.with_unreachable > 100);
+    assert_int_equal(r.commands, release->commands);
+    assert_int_equal(r.hashes, release->commands / HASH_EVERY);
+    assert_int_equal(r.snapshots, release->snapshots);
+    coverage_check(&r, release->level);
 }
 
 /* The end record is the snapshot's last. Appends the field that names a kind of hash, and changes the hash. */
@@ -147,9 +188,17 @@ static void a_snapshot_with_another_kind_of_hash_is_not_corrupt(void **unused) {
 }
 
 int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_log_of_e321a4b_gives_the_same_outcomes_hashes_and_snapshots),
-        cmocka_unit_test(a_snapshot_with_another_kind_of_hash_is_not_corrupt),
-    };
+    enum { COUNT = sizeof releases / sizeof *releases };
+    struct CMUnitTest tests[1 + COUNT] = {cmocka_unit_test(a_snapshot_with_another_kind_of_hash_is_not_corrupt)};
+    static char names[COUNT][128];
+    for (size_t i = 0; i < COUNT; i++) {
+        (void)snprintf(names[i], sizeof names[i], "the_log_of_%s_gives_the_same_outcomes_hashes_and_snapshots",
+                       releases[i].commit);
+        tests[1 + i] = (struct CMUnitTest){
+            .name = names[i],
+            .test_func = the_log_of_a_release_gives_the_same_outcomes_hashes_and_snapshots,
+            .initial_state = &releases[i],
+        };
+    }
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,9 +7,10 @@ import sys
 import pytest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
-from check_formats import DEFINITIONS, faults_of, read_page, read_source
+from check_formats import DEFINITIONS, faults_of, read_page, read_program, read_releases, read_source, release_faults
 
 PAGE, SOURCE = read_page(), read_source()
+RELEASES, (VERSION, LEVEL) = read_releases(), read_program(SOURCE)
 
 
 def test_page_and_source_agree():
@@ -36,3 +37,16 @@ def test_rows_are_neither_lost_nor_unchecked():
     unknown, missing = faults_of(PAGE.replace("| an export | ", "| a dump | ", 1), SOURCE)
     assert "'a dump' is new" in unknown
     assert "lacks the row 'an export'" in missing
+
+
+def test_the_released_formats_name_each_release_and_this_program():
+    assert release_faults(PAGE, RELEASES, VERSION, LEVEL) == []
+    [fault] = release_faults(PAGE.replace("e321a4b, the", "another, the"), RELEASES, VERSION, LEVEL)
+    assert "e321a4b version 0.1.0 and level 1" in fault
+    [fault] = release_faults(PAGE, RELEASES, "9.9.9", LEVEL)
+    assert "this program version 9.9.9" in fault
+
+
+def test_a_release_closes_its_version_and_its_level():
+    faults = release_faults(PAGE, f"{RELEASES}abcdef12\t{VERSION}\t{LEVEL}\t0\t0\n", VERSION, LEVEL)
+    assert "abcdef12 is released, so this program needs another version and the next level" in faults[-1]
