@@ -54,7 +54,7 @@ bool label_working_dir_valid(const char *path);
 enum label_scope { SCOPE_UNSET, SCOPE_FIRST, SCOPE_ALL };
 /* Reads "first" or "all". Anything else is SCOPE_UNSET. */
 enum label_scope label_scope(const char *name);
-/* The value of a Docker parameter `label` that means SCOPE_ALL. The last release refuses an unknown label with our
+/* The value of a Docker parameter `label` that means SCOPE_ALL. The second release refuses an unknown label with our
  * prefix, but it passes over this parameter, and signals all processes anyway. */
 #define PARAMETER_STOP_ALL LABEL_STOP_SCOPE "=all"
 

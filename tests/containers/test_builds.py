@@ -213,7 +213,7 @@ def test_a_failover_during_the_look_up_changes_nothing():
         assert (site.builds("web"), leader.alive()) == (["1"] * 3, False)
 
 
-def test_an_agent_of_the_last_release_runs_the_same_build():
+def test_an_agent_of_the_second_release_runs_the_same_build():
     with Site(second_agent=releases.program("e321a4b")) as site:
         image = f"{site.registry.address}/web"
         site.registry.push("web", "1")

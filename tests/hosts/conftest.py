@@ -25,7 +25,7 @@ def pytest_addoption(parser):
 
 
 def pytest_configure(config):
-    config.addinivalue_line("markers", "short: belongs to the short form, which .ci/run runs")
+    config.addinivalue_line("markers", "short: belongs to the short form, which the area hosts runs")
     config.addinivalue_line("markers", "debian(version): is about this version of Debian only")
     if [name for _, name in socket.if_nameindex() if name.startswith(("en", "eth", "wl"))]:
         raise pytest.UsageError("these scenarios need a network namespace of their own: run them with ./dev hosts")
@@ -63,7 +63,7 @@ def package(pytestconfig) -> pathlib.Path:
 
 @pytest.fixture(scope="session")
 def released_package() -> pathlib.Path:
-    """The package of the last release."""
+    """The package of the second release."""
     def make(directory: pathlib.Path) -> None:
         subprocess.run(["bash", script, RELEASE, directory / "conclave.deb"], cwd=TOP, check=True)
 

@@ -180,7 +180,7 @@ def test_ends_are_reported_after_the_boot_if_nobody_could_before(w, absent):
     w.wait("it serves again", lambda: w.serving("web") == ["a1"])
 
 
-def test_masters_of_the_last_release_take_a_copy_out_of_discovery_and_replace_it(make_world):
+def test_masters_of_the_second_release_take_a_copy_out_of_discovery_and_replace_it(make_world):
     w = make_world()
     w.master.arguments[0] = releases.program("e321a4b")
     w.start()

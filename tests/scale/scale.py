@@ -25,7 +25,7 @@ from cluster import SetUpFailed, Timeout
 from rig import CPUS, Failed, Rig, Setup
 from run_cli import BINARY
 
-LAST_RELEASE = "e321a4b"
+SECOND_RELEASE = "e321a4b"
 INSIDE = "CONCLAVE_SCALE_INSIDE"
 SMALL = {one.__name__.replace("_", "-"): one for one in fairness.EXPERIMENTS + placement.EXPERIMENTS}
 SMALL |= {one.__name__.replace("_", "-"): one for one in lending.EXPERIMENTS}
@@ -56,7 +56,7 @@ def arguments() -> argparse.Namespace:
     add = parser.add_argument
     add("names", nargs="+", choices=[*SMALL, *LARGE, "small"], metavar="NAME")
     add("--program", metavar="PATH|COMMIT", help="measure this program or release instead of ours")
-    add("--against", metavar="PATH|COMMIT", default=LAST_RELEASE, help=f"cost: the other program ({LAST_RELEASE})")
+    add("--against", metavar="PATH|COMMIT", default=SECOND_RELEASE, help=f"cost: the other program ({SECOND_RELEASE})")
     add("--turns", type=int, default=3, help="cost, teams, reserved, batch: of each side (3)")
     for key, text in (
         ("agents", "machines"),

@@ -648,7 +648,7 @@ static void a_bad_wish_is_refused_with_its_key_and_changes_nothing(void **unused
     assert_int_equal(web()->revision, 1);
 }
 
-static void an_agent_of_the_last_release_gets_no_copy_that_needs_its_first_process_signalled(void **unused) {
+static void an_agent_of_the_second_release_gets_no_copy_that_needs_its_first_process_signalled(void **unused) {
     (void)unused;
     put(1, "{'command':'x','stop_scope':'first'}", 1000);
     assert_int_equal(live(), 0);
@@ -661,7 +661,7 @@ static void an_agent_of_the_last_release_gets_no_copy_that_needs_its_first_proce
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(copies_are_spread_and_the_same_wish_changes_nothing),
-        TEST(an_agent_of_the_last_release_gets_no_copy_that_needs_its_first_process_signalled),
+        TEST(an_agent_of_the_second_release_gets_no_copy_that_needs_its_first_process_signalled),
         TEST(the_delay_doubles_up_to_five_minutes_and_three_ends_are_kept),
         TEST(ten_good_minutes_forgive_failures_and_attempts_run_out),
         TEST(a_lost_copy_starts_elsewhere_and_ends_when_its_machine_returns),

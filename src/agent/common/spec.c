@@ -11,7 +11,7 @@
 
 #define HEAD SEALED_HEAD
 
-static const char stopped[] = "stopped"; /* stands behind the text, where the last release does not look */
+static const char stopped[] = "stopped"; /* stands behind the text, where the second release does not look */
 
 /* As sealed_check; besides, the body must end with a NUL. */
 static int unseal(const char *data, size_t len, uint32_t magic, struct err *err) {

@@ -77,7 +77,7 @@ struct spec { /* strings are borrowed from the decoded buffer, or from the calle
     uint64_t cpu_milli;    /* the quota; 0: none */
     uint64_t pids;         /* 0: no limit */
     uint64_t output_bytes; /* what stdout and stderr keep each; 0: all */
-    /* The last release refuses a spec with an unknown key. So each of these is a file beside the spec, with
+    /* The second release refuses a spec with an unknown key. So each of these is a file beside the spec, with
      * one number, which exists only if that is not 0. */
     int reserved_mb;        /* SPEC_RESERVED; 0: the task cannot exceed its reservation */
     bool stop_scope_turned; /* SPEC_STOP_SCOPE: all processes of an image get the signal, or a plain command's first */

@@ -15,7 +15,7 @@
 
 #define UPDATES_BYTES_MAX (4u << 20)
 #define KILL_NOTE_MAX     512
-#define KILL_NOTE_HALT    "halt\n" /* a second line; the last release reads the first, and reports a kill */
+#define KILL_NOTE_HALT    "halt\n" /* a second line; the second release reads the first, and reports a kill */
 #define RECORD_HEAD       9        /* type u8, length u32, CRC-32C u32 over type, length and body */
 
 void task_dir_path(const char *container, const char *task_id, char ret[TASK_PATH_MAX]) {

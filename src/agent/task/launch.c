@@ -57,7 +57,7 @@ static bool is_of_batch(const struct launch_task *task) {
     return false;
 }
 
-/* Masters of the last release send no drain_ms. Their framework of services is the one without a FrameworkInfo. */
+/* Masters of the second release send no drain_ms. Their framework of services is the one without a FrameworkInfo. */
 static void owner_read(struct launch *l, const Conclave__Link__Launch *m) {
     struct launch_task *task = &l->tasks[0];
     uint16_t port;

@@ -13,7 +13,7 @@
 #define ALL_MS     2000
 #define MEGABYTE   (UINT64_C(1) << 20)
 
-/* An agent of the last release knows neither the anonymous memory nor the soft limit. */
+/* An agent of the second release knows neither the anonymous memory nor the soft limit. */
 static void statistics_take(CopyRow *copy, const Mesos__V1__ResourceStatistics *s) {
     copy->has_memory_used_bytes = copy->has_memory_reserved_bytes = s->has_mem_rss_bytes;
     copy->memory_used_bytes = s->has_mem_anon_bytes ? s->mem_anon_bytes : s->mem_rss_bytes;

@@ -22,7 +22,7 @@ static const char *path_make(struct service_client *c, const char *role, const c
     return ret;
 }
 
-/* Masters of the last release know no such route, and say no more than that. */
+/* Masters of the second release know no such route, and say no more than that. */
 static int age_explain(struct service_client *c, int rc) {
     if (rc != ERR_NOT_FOUND || !strstr(c->err.text, "Not found")) return rc;
     return err_set(&c->err, ERR_FORBIDDEN,

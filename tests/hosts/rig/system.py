@@ -19,7 +19,7 @@ SUITES = {12: "bookworm", 13: "trixie"}
 PACKAGES = """linux-image-amd64 systemd systemd-sysv udev kmod dbus dbus-user-session libpam-systemd tzdata
     ca-certificates procps iproute2 curl python3 busybox-static crun runc skopeo umoci containernetworking-plugins
     iptables nftables libjansson4 default-jre-headless nodejs cloud-init""".split()
-# A guest has no mirror, so it has every library beforehand. On Debian 12 those of the last release are among them.
+# A guest has no mirror, so it has every library beforehand. On Debian 12 those of the second release are among them.
 LIBRARIES = {
     12: "libarchive13 libuv1 libraft2 liblz4-1 libprotobuf-c1 libyaml-0-2 libtre5".split(),
     13: ["libarchive13t64"],
