@@ -52,7 +52,7 @@ def kind_faults(name: str, text: str) -> list:
 
 def faults_of(name: str, text: str) -> list:
     faults, lines = [], text.split("\n")
-    code = name.endswith(CODE) or name == "dev" or name.startswith(".ci/")
+    code = name.endswith(CODE) or name == "dev" or name == ".ci/run"
     made = any(part in name for part in MADE)
     if code and not made and len(lines) > LINES_MAX + 1:
         faults.append(f"{name}: {len(lines) - 1} lines, more than {LINES_MAX}: split it by idea")

@@ -18,6 +18,7 @@ BUILD_STEP = re.compile(r"^build (.+?)(?<!\$): \S+(.*)((?:\n  .*)*)", re.M)
 OPTIONS = re.compile(r"^  (?:FLAGS|DEFINES|INCLUDES|LINK_FLAGS|LINK_LIBRARIES|COMMAND) = .*", re.M)
 UNESCAPED_SPACE = re.compile(r"(?<!\$) +")
 TEST_DIRECTORIES = ("tests/", "jepsen/")
+KNOWN_BY_NAME = ("tests/", "tools/", "docs/")       # A test's "index.html" is its own, and not the one in web.
 
 
 def _ninja_paths(text: str) -> list[str]:
@@ -28,7 +29,7 @@ class Inputs:
     def __init__(self, top: Path, build: Path, tree: list[str], programs: list[Program]) -> None:
         self.top, self.tree = top, frozenset(tree)
         self._by_ending: dict[str, list[str]] = collections.defaultdict(list)
-        for name in tree:
+        for name in (name for name in tree if name.startswith(KNOWN_BY_NAME)):
             parts = name.split("/")
             for start in range(len(parts)):
                 self._by_ending["/".join(parts[start:])].append(name)
