@@ -21,6 +21,8 @@ pkg_check_modules(TRE REQUIRED IMPORTED_TARGET tre)
 pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-0.1)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 pkg_check_modules(MD REQUIRED IMPORTED_TARGET libmd)
+# Debian's tre.pc passes on the options with which the library itself was compiled.
+set_target_properties(PkgConfig::TRE PROPERTIES INTERFACE_COMPILE_OPTIONS "")
 conclave_link_statically(UV libuv.a libuv_a.a)
 conclave_link_statically(LZ4 liblz4.a)
 conclave_link_statically(PROTOBUF_C libprotobuf-c.a)

@@ -25,6 +25,8 @@ function(conclave_precompile directory)
       continue()
     endif()
     target_precompile_headers(${target} REUSE_FROM conclave_precompiled)
+    # On another system a library may bring options that do not fit. GCC then parses the headers, and warns.
+    target_compile_options(${target} PRIVATE -Wno-error=invalid-pch)
     target_compile_definitions(${target} PRIVATE $<TARGET_PROPERTY:conclave_proto,INTERFACE_COMPILE_DEFINITIONS>)
     target_include_directories(${target} SYSTEM PRIVATE "${PROJECT_BINARY_DIR}/proto")
     get_target_property(sources ${target} SOURCES)

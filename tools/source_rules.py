@@ -25,7 +25,7 @@ def product_objects(build: pathlib.Path) -> list:
     """(source as a path from the top, object file) for all of src/. What is compiled again for tests is left out."""
     found = []
     for entry in json.loads((build / "compile_commands.json").read_text()):
-        source, made = pathlib.Path(entry["file"]), re.search(r" -o (\S+\.o)\b", entry["command"]).group(1)
+        source, made = pathlib.Path(entry["file"]), re.search(r" -o (\S+)", entry["command"]).group(1)
         if TOP / "src" in source.parents and not made.startswith("tests/") and "_test.dir/" not in made:
             found.append((str(source.relative_to(TOP)), pathlib.Path(entry["directory"]) / made))
     return found
