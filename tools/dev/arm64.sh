@@ -6,7 +6,7 @@ source "$CONCLAVE_TOP/tools/dev/lib.sh"
 
 [ $# -eq 0 ] || usage_error "./dev arm64 takes no arguments"
 [ "$(dpkg --print-architecture)" = amd64 ] && on_bookworm || die "./dev arm64 needs Debian 12 on amd64"
-bash tools/dev/deps.sh build unit roots arm64
+bash tools/dev/deps.sh build unit roots arm64 containers
 bash tools/dev/sysroot.sh
 
 # Debian 12's qemu-user lacks openat2, with which the agent opens files. Debian 13's is static, so it runs here too.
