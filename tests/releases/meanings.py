@@ -233,7 +233,7 @@ def test_two_files_return_to_their_own_volumes_of_one_name(old):
     for (name, path), home in zip(files.items(), ("a1", "a2"), strict=True):
         before = old.rows(name)
         old.typed("down", path)
-        old.up(path)
+        assert "has the data of" not in old.up(path)
         assert (old.hosts(name), old.rows(name)) == ([home], f"{before} {name}")
     said = old.typed("job", "run", "--name", "which", "--image", old.image, "-v", "data:/mnt", "true;", status=1)
     assert "several machines have one" in said
@@ -243,6 +243,7 @@ def test_a_file_does_not_return_beside_another_that_has_taken_its_volume_over(si
     first, second = (site.file(name, name, "taken") for name in ("first", "second"))
     site.up(first)
     site.typed("down", first)
+    assert "has the data of first, which is not from this file" in site.typed("up", "--plan", second)
     site.up(second)
     assert "give your volume another name" in site.up(first, status=1)
     site.typed("stop", "second")
@@ -253,6 +254,7 @@ def test_a_file_does_not_return_beside_another_that_has_taken_its_volume_over(si
 def test_a_single_task_writes_beside_a_service_with_a_note(site):
     site.up(site.file("one", "one", "single"))
     assert site.rows("one") == "one"
+    assert "or run the single task in an --image" in site.typed("run", "-v", "single:/mnt", "true;", status=64)
     mounted = "--image", site.image, "-v", "single:/mnt"
     said = site.typed("run", *mounted, APPEND.format("task"))
     assert "rows: one task end" in said

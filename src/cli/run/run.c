@@ -369,6 +369,12 @@ static bool run_prepare(struct run *r, struct service_put *p) {
     return rc == 0;
 }
 
+/* What else a single task can do for a flag that only services take. */
+static const char *other_way(const char *flag) {
+    if (!strcmp(flag, "constraint")) return ", or choose a machine with --host";
+    return !strcmp(flag, "volume,v") ? ", or run the single task in an --image" : "";
+}
+
 /* Returns true if the task is to run here. Otherwise the command is over, and *ret_exit is its exit status. */
 static bool run_read(struct run *r, int argc, char **argv, int *ret_exit) {
     static struct service_put p;
@@ -402,7 +408,7 @@ static bool run_read(struct run *r, int argc, char **argv, int *ret_exit) {
     int rc = stays  ? err_set(&err, ERR_INVALID, "--%s is only for a command without --name and -d%s",
                              seconds ? "timeout" : "host", seconds ? "" : "; give --constraint node.hostname==HOST")
              : flag ? err_set(&err, ERR_INVALID, "--%.*s is for a service: give it a --name%s", (int)strcspn(flag, ","),
-                              flag, strcmp(flag, "constraint") ? "" : ", or choose a machine with --host")
+                              flag, other_way(flag))
                     : checked;
     if (rc == 0 && !p.flags.word_count && !service_flags_last(&p.flags, "image"))
         rc = err_set(&err, ERR_INVALID, "COMMAND is missing: give one, or an --image");

@@ -96,6 +96,18 @@ static bool has_claimed(const struct volume *volume, const struct service *servi
     return false;
 }
 
+/* A volume outlives its service, so the next file that names it gets the data. */
+static void inherited_note(const struct wish *w, const char *name, struct volume_notes *ret) {
+    const struct volume *v = sharing_only_volume(state_family(w->state, w->role, name));
+    const struct claim *former = NULL;
+    for (const struct claim *claim = NULL; v && (claim = volume_claim_after(v, claim)); former = claim)
+        if (strcmp(claim->source, w->source) == 0) return;
+    if (former)
+        NOTE("the volume %.60s on %.64s has the data of %.60s, which is not from this file; give your volume another "
+             "name to begin with an empty one",
+             name, volume_machine(w->state, v), former->service);
+}
+
 /* Services of one file share on purpose. Those without a file may not know of each other. */
 static int writers_check(const struct wish *w, const char *name, struct volume_notes *ret, struct err *err) {
     const struct service *other = NULL, *beside = NULL;
@@ -115,6 +127,8 @@ static int writers_check(const struct wish *w, const char *name, struct volume_n
              beside->name, name, volume_machine(w->state, to));
     else if (other)
         NOTE("%s also writes a volume %.60s; on one machine both have the same directory", other->name, name);
+    else if (is_sent && *w->source)
+        inherited_note(w, name, ret);
     return 0;
 }
 
