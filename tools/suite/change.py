@@ -27,12 +27,14 @@ def differing(top: Path, commit: str) -> list[str]:
     listed = (git(top, "diff", "--name-only", "--no-renames", "-z", commit, "--"),
               git(top, "ls-files", "--others", "--exclude-standard", "-z"))
     if None in listed:
-        raise ChangeError(f"git cannot compare this tree with {commit}: run the tests in a clone, or name the files")
+        raise ChangeError(f"git cannot compare this tree with {commit}: run this in a clone of the repository")
     return sorted({name for text in listed if text for name in text.split("\0") if name})
 
 
 def since_base(top: Path, tree: list[str]) -> list[str]:
     """A base that is too old only selects more. One that is too new would hide changes, so it is refused."""
+    if not (top / BASE).exists():
+        raise ChangeError(f"there is no {BASE}, so nothing says where this change began: run ./dev base")
     base = (top / BASE).read_text().strip()
     if git(top, "merge-base", "--is-ancestor", base, "HEAD") is None:
         print(f"{BASE} names '{base}', which this history does not have, so every file counts as changed.",
@@ -52,7 +54,7 @@ def named(top: Path, tree: list[str], paths: list[str]) -> list[str]:
     """The files that are, or lie in, the given paths."""
     names = []
     for path in paths:
-        found = [name for name in tree if (top / name).is_relative_to((top / path).resolve())]
+        found = [name for name in tree if path and (top / name).is_relative_to((top / path).resolve())]
         if not found:
             raise ChangeError(f"the tree has no file or directory '{path}': give paths from its top, such as src/dns")
         names += found

@@ -4,7 +4,7 @@
 
   (no word)   one build, all unit tests, the quick lint, and a part of each other kind of test
   quick       the inner loop: the lint of what you changed, the unit tests and a short simulation
-  changed     what the change since .ci/base can break, by tests/selection.txt; with PATHs, a change of those
+  changed     what the change since .ci/base can break, by tests/selection.txt; or a change of PATHs, given from the top
   all         the whole suite
   --list      print the chosen programs, and run nothing
   --fresh     changed and all leave out what has passed on the same files; this runs it again
@@ -61,6 +61,8 @@ def parse(arguments: list[str]) -> Request:
         for word in words:
             if word in MODES:
                 raise UsageError(f"{word} takes no areas: name it alone")
+            if word not in AREAS and (TOP / word).exists():
+                raise UsageError(f"'{word}' is a path, and no area: ./dev test changed {word} runs its tests")
             if word not in AREAS:
                 raise UsageError(f"unknown area '{word}'; areas: {' '.join(AREAS)}; or {', '.join(MODES)}")
         if options not in ([], ["--list"]) and len(words) > 1:
@@ -72,7 +74,7 @@ def parse(arguments: list[str]) -> Request:
         request.mode = rest.pop(0)
     for word in rest:
         if word.startswith("-"):
-            raise UsageError(f"'{word}' is an option for the runner of one area: name that area alone before it")
+            raise UsageError(f"'{word}' is neither --list nor --fresh; other options go behind a single area")
         if request.mode != "changed":
             raise UsageError(f"'{word}' cannot stand here: ./dev test --help shows the forms")
     request.words = rest
@@ -151,6 +153,7 @@ def without_earlier_passes(chosen: list[Program], passes: Passes) -> list[Progra
 
 def test(request: Request) -> int:
     begun = time.monotonic()
+    print("Configuring the build, to list the tests.", file=sys.stderr)
     run_step("configure")
     tree, everything = tracked(), every_program()
     table = Table((TOP / TABLE).read_text(), everything)
@@ -174,7 +177,8 @@ def test(request: Request) -> int:
 
     notes = []
     if changed is not None:
-        print(f"{len(changed)} changed files select {len(chosen)} programs. --list names them.", file=sys.stderr)
+        print(f"{len(changed)} files have changed. {len(chosen)} programs are chosen; --list names them.",
+              file=sys.stderr)
     if earlier := [one for one in chosen if one not in due]:
         notes.append(f"Passed earlier on the same files, and not run again: {counted(earlier, everything)}. "
                      "--fresh runs them.")
@@ -184,6 +188,7 @@ def test(request: Request) -> int:
                      "and ./dev test all runs them all.")
     TIMES.write_text("")
     if due:
+        print("Installing and building what the tests need; build/test-logs has the progress.", file=sys.stderr)
         prepare(needs_of(due, inputs, table.groups["@default"]))
         print(f"All is built after {time.monotonic() - begun:.0f} s.", file=sys.stderr)
     results = run(request, due, table, passes) if due else []
@@ -199,8 +204,8 @@ def main() -> int:
     if {"-h", "--help"} & set(sys.argv[1:3]) and sys.argv[1] not in AREAS:
         print(__doc__, textwrap.fill(f"The areas: {' '.join(AREAS)}", 120), sep="\n\n")
         return 0
-    for sign in signal.SIGTERM, signal.SIGHUP, signal.SIGINT:
-        signal.signal(sign, lambda number, _: sys.exit(128 + number))
+    for sign in signal.SIGTERM, signal.SIGHUP:
+        signal.signal(sign, signal.default_int_handler)
     try:
         request = parse(sys.argv[1:])
         if "--json" in request.options:
@@ -213,10 +218,16 @@ def main() -> int:
     except (UsageError, change.ChangeError) as error:
         print(f"./dev: {error}", file=sys.stderr)
         return 64
+    except KeyboardInterrupt:
+        print("./dev: the run was interrupted; ./dev test changed and all keep what has passed", file=sys.stderr)
+        return 130
     except BlockingIOError:
         print("./dev: another ./dev test runs in this checkout: wait for it, or end it", file=sys.stderr)
     except (SetUpFailed, TableError) as error:
-        print(f"no area ran, because the set-up failed: {error}\n0 passed, 1 failed, 0 skipped")
+        if "--list" in sys.argv:
+            print(f"./dev: the tests cannot be listed: {error}", file=sys.stderr)
+        else:
+            print(f"no area ran, because the set-up failed: {error}\n0 passed, 1 failed, 0 skipped")
     return 1
 
 

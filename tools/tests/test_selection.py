@@ -127,6 +127,8 @@ def test_the_change_is_all_that_differs_from_the_base(project):
     (project.top / "src/log/new.c").unlink()
     project.write(".ci/base", "1" * 40)
     assert "sim/compiled" in project.selected()
+    (project.top / ".ci/base").unlink()
+    assert "run ./dev base" in project.run("./dev", "test", "changed", status=64).stderr
 
 
 def test_a_base_inside_the_change_is_refused(project):
