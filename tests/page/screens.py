@@ -419,6 +419,7 @@ class Screens:
     def masters_show_that_their_hashes_agree(self) -> None:
         self.tab.go("masters")
         self.tab.sees("All masters agree")
+        self.tab.sees(f"Master {get(self.cluster.leading(), 'status')['leader']['id']}, for ")
         expect(self.page.locator(".chart polyline")).to_have_count(2)
         self._accessible()
         colour = "getComputedStyle(document.body).backgroundColor"
