@@ -19,17 +19,17 @@ integration)
     bash tools/dev/marathon_client.sh >/dev/null
     ;;
 asan-clusters) bash tools/dev/promtool.sh >/dev/null ;;
-clients) bash tests/clients/install.sh ;;
+clients) bash tests/clients/install.sh "${@/#/--client=}" ;;
 browser) bash tests/page/install.sh ;;
 java) python3 -B tests/java/libmesos.py --install ;;
 systemd-root) [ "$(id -u)" != 0 ] || PYTHONPATH=tests/lib python3 -B -c 'import systemd_host as s; s.debian_root()' ;;
 postgres) [ "$(id -u)" != 0 ] || python3 -B tests/lib/postgres.py >/dev/null ;;
+hosts) bash tools/dev/hosts.sh --short --prepare ;;
 
 # Builds.
 configure) build_preset dev --configure-only ;;
 dev | asan | tsan) build_preset "$step" "$@" ;;
 release) bash tools/dev/release.sh "$1" >/dev/null ;;
 jepsen) bash jepsen/run --build ;;
-hosts) bash tools/dev/package.sh deb ;;
 *) usage_error "unknown step '$step'" ;;
 esac

@@ -21,6 +21,7 @@ LARGE = {
     "systemd-root": re.compile(r"\bdebian_root\("),
     "postgres": re.compile(r"^import postgres", re.M),
 }
+AREAS_WITH_DOWNLOADS = {"lint", "integration", "asan-clusters", "hosts"}
 RELEASE_USED = re.compile(r'\breleases\.program\((?:"(\w+)")?')
 PACKAGES = {
     "lint": "lint", "asan": "sanitizers", "fuzz": "sanitizers", "tsan": "sanitizers", "asan-clusters": "sanitizers",
@@ -66,12 +67,14 @@ def needs_of(programs: list[Program], inputs: Inputs, self_sufficient: set[Progr
     def targets(*of_areas: str) -> list[str]:
         return sorted({Path(target).name for one in programs if one.area in of_areas for target in one.targets})
 
+    clients = [program.name for program in programs if program.area == "clients"]
     sanitized = {"asan": targets("asan", "fuzz", "asan-clusters"), "tsan": targets("tsan")}
     return Needs(
         packages=sorted({PACKAGES[name] for name in (*areas, *large) if name in PACKAGES}),
-        downloads=[[step] for step in (*sorted(areas & {"lint", "integration", "asan-clusters", "clients"}), *large)],
+        downloads=[[step] for step in (*sorted(areas & AREAS_WITH_DOWNLOADS), *large)]
+        + ([["clients", *clients]] if clients else []),
         builds=[[preset, *names] for preset, names in sanitized.items() if names]
-        + [["release", commit] for commit in releases] + [[step] for step in sorted(areas & {"jepsen", "hosts"})])
+        + [["release", commit] for commit in releases] + ([["jepsen"]] if "jepsen" in areas else []))
 
 
 def run_step(*step: str) -> None:
@@ -95,8 +98,6 @@ def prepare(needs: Needs) -> None:
             run_step("dev")
             packages.result()
             for step in needs.builds:
-                if step == ["hosts"]:       # It installs packages too, and apt runs only once at a time.
-                    concurrent.futures.wait(downloads)
                 run_step(*step)
             for download in downloads:
                 download.result()
