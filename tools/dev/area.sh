@@ -51,7 +51,7 @@ bare)
     echo "1 passed, 0 failed, 0 skipped"
     ;;
 hosts)
-    bash tools/dev/hosts.sh --short "$@"
+    bash tools/dev/hosts.sh --short --preset dev "$@"
     pass_note hosts/short
     ;;
 secrets)

@@ -37,6 +37,8 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--short", action="store_true", help="only the tests of the area hosts of ./dev test")
     parser.add_argument("-k", metavar="WORDS", help="only the tests with such a name, as in pytest")
     parser.add_argument("--package", type=existing_file, metavar="FILE", help="install this .deb, and build none")
+    parser.add_argument("--preset", choices=["dev"], help="pack the program of this preset, and build no release")
+    parser.add_argument("--prepare", action="store_true", help="no tests: only make the guests' disks")
     parser.add_argument("--program", type=existing_file, metavar="FILE", help="replace the installed program by this")
     parser.add_argument("--shell", action="store_true", help="no tests: run each line of the input in a guest")
     parser.add_argument("--jobs", type=int, choices=range(1, 65), default=min(len(os.sched_getaffinity(0)), 4),
@@ -104,14 +106,24 @@ def summary(counts: collections.Counter) -> str:
     return f"{counts['passed']} passed, {counts['failed']} failed, {counts['skipped']} skipped"
 
 
+def package_of(preset: str | None) -> pathlib.Path:
+    if not preset:
+        subprocess.run([TOP / "dev", "package", "deb"], stdout=sys.stderr, check=True)
+        return TOP / "build/conclave.deb"
+    build = TOP / "build" / preset
+    subprocess.run([TOP / "dev", "build", preset], stdout=sys.stderr, check=True)
+    subprocess.run(["bash", TOP / "packaging/build.sh", build, build / "conclave.deb"], stdout=sys.stderr, check=True)
+    return build / "conclave.deb"
+
+
 def main() -> int:
     options = parse_arguments()
-    if not options.package:
-        subprocess.run([TOP / "dev", "package", "deb"], stdout=sys.stderr, check=True)
-        options.package = TOP / "build/conclave.deb"
     forget_unused("installed", 3600)
     forget_unused("booted", 7 * 86400)
     systems = [System(debian) for debian in options.versions]       # here, because the scenarios cannot reach a mirror
+    if options.prepare:
+        return 0
+    options.package = options.package or package_of(options.preset)
     if "shop" in (options.scenarios or SCENARIOS) and not (options.short or options.shell):
         shop_images()
     LOGS.mkdir(parents=True, exist_ok=True)
