@@ -79,20 +79,30 @@ static void steps_propose(struct visit *v) {
 
 /* ---- launches ---- */
 
+/* Whether the slot's next copy fits the agent after the old one and any that can be evicted have ended. */
+static bool fits_after_all(const struct visit *v, const struct slot *slot, const struct agent *agent,
+                           struct placement why) {
+    const struct task *old = state_task(v->state, slot->old_task);
+    if (why.misfit != MISFIT_FULL) return why.misfit == MISFIT_NONE;
+    return pool_could_make_room(v->planner->view.pool, v->service->framework,
+                                &state_version(v->state, slot->version)->policy.need, agent->number,
+                                old && old->agent == agent->number ? old : NULL);
+}
+
 static bool fits_in_old_place(const struct visit *v, const struct slot *slot) {
     const struct task *old = slot->old_stop_ms ? NULL : state_task(v->state, slot->old_task);
     if (!old || placement_flees(v->state, slot)) return false;
     v->planner->work -= WORK_MACHINE;
-    return placement_judge(v->state, state_version(v->state, slot->version), state_agent(v->state, old->agent),
-                           places_of(v, old->agent) > 0, old)
-               .misfit == MISFIT_NONE;
+    const struct agent *agent = state_agent(v->state, old->agent);
+    const struct version *version = state_version(v->state, slot->version);
+    return fits_after_all(v, slot, agent, placement_judge(v->state, version, agent, places_of(v, old->agent) > 0, old));
 }
 
 static bool home_takes(struct visit *v, const struct slot *slot, const struct home *home) {
     if (home->kind != HOME_AT) return false;
     bool ready = home->agent && places_of(v, home->agent->number) > 0;
     v->planner->work -= WORK_MACHINE;
-    return placement_at_home(v->state, slot, home, ready).misfit == MISFIT_NONE;
+    return fits_after_all(v, slot, home->agent, placement_at_home(v->state, slot, home, ready));
 }
 
 /* Whether the new copy could start if the old one ended first, in its place or in its part of the role's limit. */

@@ -20,6 +20,7 @@ struct berth *berth_make(struct pool *pool, struct wish *wish, struct machine *m
     queue_push(&m->berths, &berth->on_machine);
     queue_push(&wish->berths, &berth->of_wish);
     queue_push(&pool->berths, &berth->in_all);
+    (void)bits_add(&pool->contested, m->number);
     m->berthed += tasks;
     wish->berthed += tasks;
     pool->berth_count++;
@@ -77,12 +78,24 @@ static void berth_subtract(const struct pool *pool, const struct berth *berth, s
     resources_done(&kept);
 }
 
+/* The room of a slot keeps the same resources as its berth on that machine. */
+static bool is_in_room(const struct pool *pool, const struct berth *berth) {
+    const struct demand *demand = demand_of(berth->wish);
+    const struct room *room = demand && demand->room ? slab_get(&pool->rooms, demand->room) : NULL;
+    return room && room->machine == berth->machine && resources_contains(&room->need.amounts, &berth->need.amounts);
+}
+
+static bool berth_counts(const struct pool *pool, const struct berth *berth, const struct outlook *outlook) {
+    if (berth == outlook->berth || is_in_room(pool, berth)) return false;
+    if (outlook->berths == BERTHS_UNYIELDING) return !berth->yields;
+    return berth->evicts || outlook->berths != BERTHS_EVICTING;
+}
+
 void berths_subtract(const struct pool *pool, const struct machine *m, const struct outlook *outlook,
                      struct resources *from) {
     for (const struct queue *q = m->berths.next; outlook->berths != BERTHS_NONE && q != &m->berths; q = q->next) {
         const struct berth *berth = QUEUE_ENTRY(q, struct berth, on_machine);
         if (berth == outlook->berth && outlook->berths == BERTHS_BEFORE) return;
-        if (berth != outlook->berth && (berth->evicts || outlook->berths != BERTHS_EVICTING))
-            berth_subtract(pool, berth, from);
+        if (berth_counts(pool, berth, outlook)) berth_subtract(pool, berth, from);
     }
 }

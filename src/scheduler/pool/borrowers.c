@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "scheduler/pool/excess.h"
 #include "scheduler/pool/private.h"
 #include "scheduler/state/batches/batches.h"
 #include "wire/resources_reserved.h"
@@ -26,8 +27,9 @@ void borrowers_init(struct pool *pool) {
 
 bool task_is_evictable(const struct state *state, const struct task *task) {
     if (task->in_batch || task->revocable) return true;
-    /* An attempt that was lost has left its batch, and holds its resources until its agent has killed it. */
-    const struct framework *f = task->holds && !task->kill_wanted ? NULL : state_framework(state, task->framework);
+    /* An attempt that is lost or unreachable has left its batch, and holds its resources until its agent is back. */
+    bool runs = task->holds && !task->kill_wanted && task->state != TASK_UNREACHABLE;
+    const struct framework *f = runs ? NULL : state_framework(state, task->framework);
     return f && f->of_batches;
 }
 
@@ -78,6 +80,7 @@ static void borrower_count(struct pool *pool, struct borrower *b, int sign) {
         ledger_leaving(&pool->ledger, account, &taken, sign);
     } else {
         tier_count(sums, b, sign);
+        standings_follow(pool, b->role, &taken, sign);
     }
     resources_done(&taken);
     if (sums->count > 0) return;
@@ -106,10 +109,25 @@ bool borrowers_leaving(const struct pool *pool, uint32_t role) {
     return sums && sums->leaving_count > 0;
 }
 
+const struct resources *borrowers_leaving_after(const struct pool *pool, uint32_t *role) {
+    uint64_t number = 0;
+    const struct borrowing *sums = slab_next(&pool->borrowings, (uint64_t)*role + 1, &number);
+    *role = (uint32_t)number;
+    return sums ? &sums->leaving : NULL;
+}
+
+void borrowers_suppose(struct pool *pool, uint32_t role, bool leaving) {
+    const struct borrowing *sums = slab_get(&pool->borrowings, role);
+    struct account *account = ledger_account(&pool->ledger, pool->view.state, role);
+    if (!sums) return;
+    ledger_leaving(&pool->ledger, account, &sums->all, leaving ? 1 : -1);
+    ledger_leaving(&pool->ledger, account, &sums->leaving, leaving ? -1 : 1);
+}
+
 /* ---- lists ---- */
 
 /* A member of a gang takes all others with it. */
-static bool goes_before(const struct borrower *a, const struct borrower *b) {
+bool borrower_goes_before(const struct borrower *a, const struct borrower *b) {
     if (a->priority != b->priority) return a->priority < b->priority;
     return a->in_gang != b->in_gang ? b->in_gang : a->task > b->task;
 }
@@ -134,10 +152,11 @@ static void borrower_add(struct pool *pool, struct machine *m, const struct task
         m->borrowers = grown;
     }
     uint32_t at = m->borrower_count++;
-    for (; at > 0 && goes_before(&m->borrowers[at - 1], &made); at--)
+    for (; at > 0 && borrower_goes_before(&m->borrowers[at - 1], &made); at--)
         m->borrowers[at] = m->borrowers[at - 1];
     m->borrowers[at] = made;
     if (m->borrower_count == 1) (void)bits_add(&pool->borrowed, m->number);
+    if (m->borrower_count == 1) (void)bits_add(&pool->contested, m->number);
     if (made.leaving) (void)bits_add(&pool->vacated, m->number);
 }
 
@@ -171,6 +190,7 @@ static void borrower_leaves(struct pool *pool, struct borrower *b) {
 void borrowers_list(struct pool *pool, struct machine *m) {
     const struct agent *agent = machine_agent(pool, m);
     m->listed = m->takes;
+    standings_forget(pool); /* they have these tasks from the state */
     for (; m->borrower_count > 0; pool->work -= WORK_REFRESH)
         borrower_remove(pool, m, &m->borrowers[m->borrower_count - 1]);
     if (!m->listed) return;
@@ -204,7 +224,9 @@ void borrowers_forget(struct pool *pool) {
         resources_done(&sums->leaving);
     }
     slab_done(&pool->borrowings);
+    standings_forget(pool);
     bits_clear(&pool->borrowed);
+    bits_clear(&pool->contested);
     bits_clear(&pool->vacated);
     bits_clear(&pool->victims);
     for (uint64_t number = 0; (number = bits_next(&pool->linked, number));) {
@@ -231,7 +253,7 @@ void borrower_evict(struct pool *pool, struct borrower *borrower) {
 }
 
 bool pool_lends(const struct pool *pool) {
-    return pool->ledger.guarantees && pool->borrowed.count > 0;
+    return pool->borrowed.count > 0;
 }
 
 uint64_t pool_victim_take(struct pool *pool) {
@@ -256,7 +278,7 @@ static const char *list_fault(const struct pool *pool, const struct machine *m) 
         const struct borrower *b = borrower_find(m, task->number);
         if (!b || b->chosen || (task->kill_wanted && !b->leaving))
             return "a task is missing, or is not as it is listed";
-        if (b > m->borrowers && !goes_before(b, b - 1)) return "their order";
+        if (b > m->borrowers && !borrower_goes_before(b, b - 1)) return "their order";
         count++;
     }
     return count == m->borrower_count && bits_has(&pool->borrowed, m->number) == (count > 0) ? NULL : "their number";

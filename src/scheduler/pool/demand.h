@@ -65,9 +65,13 @@ void demand_retry(struct demand *demand);
 /* Whether no machine takes a copy, and neither an offer nor an eviction is awaited for it. */
 bool demand_parked(const struct demand *demand);
 
-/* Whether some machine would take a copy in place of one that ends. It takes nothing. A long search says no, and
- * goes on at the next call. */
+/* Whether some machine would take a copy in place of one that ends, if need be after evictions. It takes nothing. A
+ * long search says no, and goes on at the next call. */
 bool demand_has_place(struct demand *demand);
+/* Whether evictions could make room on the agent for a copy of this inner framework. `ending` is a task there that
+ * would end first, or NULL. It evicts nobody. */
+bool pool_could_make_room(struct pool *pool, uint32_t framework, const struct resources_need *need, uint32_t agent,
+                          const struct task *ending);
 
 /* Reserves resources for a launch, until pool_return. `service` is for pool_promised. */
 struct offer *pool_reserve(struct demand *demand, uint64_t service, uint32_t agent, const struct resources *taken);

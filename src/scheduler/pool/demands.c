@@ -6,7 +6,6 @@
 #include "base/check.h"
 #include "scheduler/pool/private.h"
 
-#define PROBE_WORK  8000
 #define TRIAL_LOANS 256   /* offers that are rescinded for the quota of one copy */
 #define TRIAL_LOOKS 4096  /* at loans, to find those */
 #define YOUNG_MS    60000 /* after which the measured use of a machine knows a copy */
@@ -270,16 +269,6 @@ enum answer demand_place(struct pool *pool, struct demand *demand, struct machin
         timer_set(pool, &demand->awaits, pool->now_ms + POOL_PATIENCE_MS, on_awaited);
     seek_set(demand, false);
     return ANSWER_NO;
-}
-
-bool demand_has_place(struct demand *demand) {
-    struct pool *pool = demand->pool;
-    struct choice choice;
-    pool->work = pool->judging = PROBE_WORK;
-    if (!wish_is_allowed(pool, &demand->wish, ASKING_INSTEAD)) return false;
-    if (!packing_choose(pool, demand, NULL, false, &choice)) return false;
-    if (demand->wish.count == 0) demand->seen_unfit = false; /* it does not hear of agents that change */
-    return choice.machine || demand->outbid;
 }
 
 void demands_seek(struct pool *pool) {

@@ -114,6 +114,7 @@ bool hold_take(struct pool *pool, struct wish *wish, struct machine *m) {
     m->holder = wish;
     wish->held++;
     pool->held++;
+    (void)bits_add(&pool->contested, m->number);
     hold_progress(pool, m);
     return true;
 }

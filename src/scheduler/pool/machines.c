@@ -122,6 +122,7 @@ bool berth_is_ready(struct pool *pool, const struct berth *berth, struct resourc
 
 static void total_follow(struct pool *pool, struct machine *m, const struct agent *agent) {
     struct resources counted = {0};
+    if (m->drained) resources_sum_sub(&pool->drained, &m->counted);
     if (agent && agent->status == AGENT_ACTIVE) resources_sum_add(&counted, &agent->total);
     if (!resources_equal(&counted, &m->counted)) {
         resources_sum_sub(&pool->total, &m->counted);
@@ -130,6 +131,8 @@ static void total_follow(struct pool *pool, struct machine *m, const struct agen
         resources_sum_add(&pool->total, &m->counted);
         pool->total_changed = true;
     }
+    m->drained = agent && agent_drains(agent);
+    if (m->drained) resources_sum_add(&pool->drained, &m->counted);
     m->total = resources_size(&counted);
     resources_done(&counted);
     if (agent && m->registered && m->registered != agent->registered) shapes_forget_agent(pool, m->number);
@@ -173,6 +176,7 @@ static void lending_follow(struct pool *pool, struct machine *m) {
         berth_release(pool, QUEUE_ENTRY(m->berths.next, struct berth, on_machine));
     if (m->listed != m->takes) borrowers_list(pool, m);
     if (m->holder || m->berthed) return;
+    if (m->borrower_count == 0 && pool->contested.count > 0) (void)bits_drop(&pool->contested, m->number);
     for (uint32_t i = 0; m->backfilled && i < m->borrower_count; i++)
         m->borrowers[i].filler = false;
     m->backfilled = false;
@@ -260,6 +264,7 @@ void machines_forget(struct pool *pool) {
     bits_clear(&pool->linked);
     bits_clear(&pool->open);
     resources_done(&pool->total);
+    resources_done(&pool->drained);
     pool->total_changed = true;
 }
 

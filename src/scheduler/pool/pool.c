@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "scheduler/pool/excess.h"
 #include "scheduler/pool/private.h"
 #include "scheduler/state/volumes.h"
 
@@ -24,6 +25,7 @@ struct pool *pool_new(const struct pool_view *view) {
     pool->loading = true;
     tree_init(pool);
     borrowers_init(pool);
+    standings_init(pool);
     ledger_open(&pool->ledger, view->state);
     pool->quota_changes = state_quota_changes(view->state);
     slab_init(&pool->subscribers, sizeof(struct subscriber *));

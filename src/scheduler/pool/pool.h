@@ -28,7 +28,9 @@
  *   borrowers.c   the tasks that can be evicted
  *   berths.c      room that is promised before it is free
  *   victims.c     who has to go on one machine
- *   reclaim.c     evicts for a guarantee or a higher priority
+ *   limits.c      who has to go so that a limit has room for a service
+ *   excess.c      which roles hold more than their fair share
+ *   reclaim.c     evicts for a service, a guarantee or a higher priority
  *   gangs.c       tasks that start together
  *   backfill.c    lends what a hold or a gang has collected
  *   ledger.c      how much a role may still take by limits and guarantees (ledger.h)
@@ -137,7 +139,7 @@ void pool_return(struct pool *pool, struct offer *offer);
 
 /* ---- evictions ---- */
 
-/* Whether anything runs that a guarantee could evict. */
+/* Whether anything runs that could be evicted. */
 bool pool_lends(const struct pool *pool);
 /* Takes out the next task that the pool wants evicted, or returns 0. The pool counts on its end for the whole term. */
 uint64_t pool_victim_take(struct pool *pool);

@@ -21,7 +21,8 @@
 #define WORK_START   10 /* the same for a task of a batch */
 #define WORK_SUM     4  /* of two sets of resources */
 
-#define SHARE_ONE (UINT64_C(1) << 40) /* the whole cluster */
+#define SHARE_ONE       (UINT64_C(1) << 40) /* the whole cluster */
+#define RECLAIM_PASS_MS 200
 
 struct timer {
     struct ranked due;
@@ -93,6 +94,7 @@ struct berth { /* berths.c */
     struct resources_need need; /* of all its tasks */
     uint32_t tasks;
     bool evicts; /* false: a gang waits until tasks end by themselves */
+    bool yields; /* to the plan that is being tried */
     struct timer review;
     struct queue on_machine, of_wish, in_all;
 };
@@ -106,6 +108,7 @@ struct borrower {         /* a task that can be evicted */
     bool in_gang;
     bool filler;  /* backfill.c */
     bool chosen;  /* by the plan that is being tried */
+    bool covered; /* by its warrant, before anybody was chosen */
     bool leaving; /* its kill is wanted, or will be */
 };
 
@@ -124,6 +127,7 @@ struct machine {
     uint32_t number;
     uint64_t registered;      /* of the agent, when its constraints were judged */
     struct resources counted; /* its part of pool.total */
+    bool drained;             /* and of pool.drained */
     struct resources_size total;
     struct queue in_stale;
 
@@ -347,6 +351,7 @@ struct pool {
     struct slab_table services;    /* struct services_leaf *, by number of the inner framework */
     struct queue nodes, stale_nodes;
     struct resources total;   /* of the active agents */
+    struct resources drained; /* of those that are drained */
     struct resources divisor; /* of all shares: the total when it last moved by 1 % */
     struct resources_size divisor_size;
     bool total_changed;
@@ -399,12 +404,15 @@ struct pool {
 
     struct slab_table borrowings; /* borrowers.c, by role */
     struct bits borrowed;         /* agents with borrowers */
+    struct bits contested;        /* those, and the agents that are held or have berths */
     struct bits vacated;          /* of those, where more may be leaving than is promised */
     struct bits victims;          /* tasks, for pool_victim_take */
     struct queue berths;          /* struct berth.in_all */
     uint64_t berth_count, batch_demands;
     struct queue wishing, wished; /* struct wish.in_wishing: for the next pass of reclaim.c, and left of this one */
     uint64_t pass_ms;
+    struct slab_table standings; /* excess.c, by role */
+    uint64_t standings_ms;
     struct gangs gangs;
 };
 
@@ -418,6 +426,10 @@ static inline struct services_leaf *services_of(const struct node *leaf) {
 
 static inline bool leaf_is_batches(const struct node *leaf) {
     return leaf->kind == NODE_SERVICES && services_of(leaf)->of_batches;
+}
+
+static inline bool leaf_is_services(const struct node *leaf) {
+    return leaf->kind == NODE_SERVICES && !services_of(leaf)->of_batches;
 }
 
 static inline struct demand *demand_of(const struct wish *wish) {
@@ -461,6 +473,9 @@ void tree_touch_all(struct pool *pool);
 void tree_settle(struct pool *pool);
 /* Renews the divisor if the total has moved away from it. */
 void tree_follow_total(struct pool *pool);
+uint64_t share_of(uint64_t part, int64_t whole);
+/* Returns the share that the role's own limit allows. `account` is its own, or the nearest above. */
+uint64_t role_limit_share(const struct pool *pool, const struct account *account, uint32_t role);
 uint64_t node_share(const struct pool *pool, const struct node *node);
 uint32_t node_weight(const struct pool *pool, const struct node *node);
 /* Walks the leaves that want something, in the fair order. NULL begins, and NULL is the end. */
@@ -492,7 +507,7 @@ void machine_available(const struct pool *pool, const struct machine *m, const s
 struct outlook { /* which promises count */
     const struct demand *demand;
     bool with_offers;
-    enum { BERTHS_ALL, BERTHS_NONE, BERTHS_EVICTING, BERTHS_BEFORE, BERTHS_BESIDE } berths;
+    enum { BERTHS_ALL, BERTHS_NONE, BERTHS_EVICTING, BERTHS_UNYIELDING, BERTHS_BEFORE, BERTHS_BESIDE } berths;
     const struct berth *berth; /* for the last two */
 };
 /* Takes loans, rooms and berths out of `ret`, which has what is free by the state. */
@@ -693,6 +708,11 @@ void borrower_evict(struct pool *pool, struct borrower *borrower);
 /* Whether a task of a batch of the role has a lower priority, and is not leaving. */
 bool borrowers_below(const struct pool *pool, uint32_t role, int32_t priority);
 bool borrowers_leaving(const struct pool *pool, uint32_t role);
+/* Walks the roles with borrowers, and returns what those hold that are leaving. 0 begins, and NULL is the end. */
+const struct resources *borrowers_leaving_after(const struct pool *pool, uint32_t *role);
+/* Makes the ledger as it would be if all borrowers of the role were leaving, or takes that back. */
+void borrowers_suppose(struct pool *pool, uint32_t role, bool leaving);
+bool borrower_goes_before(const struct borrower *a, const struct borrower *b);
 const char *borrowers_fault(const struct pool *pool);
 
 /* berths.c */
@@ -711,16 +731,22 @@ struct warrant { /* whom a wish may evict */
     const struct wish *wish;
     const struct account *title; /* by this guarantee: those that have borrowed; NULL: it has none */
     bool outranks;               /* the batches of its role that have a lower priority */
+    bool serves;                 /* the borrowers of its role, and of roles above their fair share */
     bool fillers;
 };
 /* `amounts` is what it wants to start. */
-struct warrant warrant_of(const struct pool *pool, const struct wish *wish, const struct resources *amounts);
+struct warrant warrant_of(struct pool *pool, const struct wish *wish, const struct resources *amounts);
+/* Whether the borrowers of the role give way to a leaf of services. standings_renew comes first. */
+bool role_gives_way(struct pool *pool, uint32_t role, const struct node *services);
+/* Whether the wish may take what the machine has collected for a holder. It also sets berth.yields there. */
+bool warrant_enters(struct pool *pool, const struct warrant *warrant, struct machine *m);
 struct plan {
     const struct warrant *warrant;
     struct outlook outlook;
     const struct resources_need *need;
     uint32_t tasks;
-    bool limited; /* the role's limits must have room for the need too */
+    bool limited;              /* the role's limits must have room for the need too */
+    const struct task *ending; /* one on the machine that would end first, or NULL */
     /* results */
     uint32_t victims;
     uint64_t harm;   /* of the victim that is the last to go by rights; 0: there is none */
@@ -734,6 +760,15 @@ void victims_settle(struct pool *pool, struct machine *m, bool evict);
  * warrant covers. Returns how many tasks those are. `ret` is initialised. */
 uint32_t victims_room(struct pool *pool, const struct machine *m, const struct plan *plan, bool all,
                       struct resources *ret);
+
+/* limits.c */
+/* Returns the lines, as bits, in which the limits would lack room for a task that takes so much, even after the end of
+ * those that are leaving. */
+uint32_t limits_lack(struct pool *pool, const struct wish *wish, const struct resources *taken);
+/* Whether they lack room for one task of the wish, and would have it without the borrowers of its role. */
+bool limits_need_victims(struct pool *pool, const struct wish *wish);
+/* Evicts such borrowers, on any machines, until there will be room. */
+void limits_relieve(struct pool *pool, struct wish *wish);
 
 /* reclaim.c */
 bool reclaim_due(const struct pool *pool);

@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Takes back what was lent. While anything can be evicted, a pass looks at each waiting wish a few times a second. That
+ * Evicts borrowers. While anything can be evicted, a pass looks at each waiting wish a few times a second. That
  * is no event, because a right to evict depends on too many things; and short tasks end by themselves meanwhile.
  *
  * A wish with such a right compares a few machines for each of its tasks, evicts on the best, and gets a berth there.
  *
  * Nobody knows how much a framework wants. So it gets room for one task, and four times as much after each launch. The
  * pause before the next eviction doubles whenever it launches nothing. */
+#include "scheduler/pool/excess.h"
 #include "scheduler/pool/private.h"
 #include "wire/resources_reserved.h"
 
-#define PASS_MS         200
+#define PROBE_WORK      8000
 #define REVIEW_MS       1000 /* of a berth */
 #define CANDIDATES      16
 #define CANDIDATES_BULK 3     /* with more tasks than machines, most of those will have their turn */
@@ -17,6 +18,7 @@
 #define BERTHS_MAX      20000 /* so this many tasks at most are made room for in one grace period */
 #define SETBACKS_MAX    10    /* doublings of a pause */
 #define SEARCHED_PER_MS 1     /* a search in vain is followed by a pause in proportion */
+#define UNTITLED_MS     1000  /* and by so much more without a guarantee, since each waiting service searches */
 #define APPETITE_MAX    7     /* fourfolds */
 
 static uint64_t pause_end_ms(const struct pool *pool, uint32_t setbacks) {
@@ -54,12 +56,12 @@ static void berth_await(struct pool *pool, struct wish *wish, struct machine *m,
     timer_set(pool, &berth->review, pool->now_ms + REVIEW_MS, berth_review);
 }
 
-/* Releases the machine's berths of that wish; or, for NULL, those of a gang that only waits. */
+/* Releases the machine's berths of that wish; or, for NULL, those that yield to the plan. */
 static void berths_clear(struct pool *pool, struct machine *m, const struct wish *wish) {
     for (struct queue *q = m->berths.next, *next; q != &m->berths; q = next) {
         struct berth *berth = QUEUE_ENTRY(q, struct berth, on_machine);
         next = q->next;
-        if (wish ? berth->wish == wish : !berth->evicts) berth_release(pool, berth);
+        if (wish ? berth->wish == wish : berth->yields) berth_release(pool, berth);
     }
 }
 
@@ -98,7 +100,11 @@ static enum answer demand_serve(struct pool *pool, struct berth *berth, const st
     struct machine *m = berth->machine;
     if (demand->batch.gang) return gang_start(pool, demand) ? ANSWER_YES : ANSWER_NO;
     bool allowed = berth_is_allowed(pool, berth, room);
-    if (!allowed && borrowers_leaving(pool, wish->leaf->role)) return ANSWER_NO;
+    if (!allowed &&
+        borrowers_leaving(pool, wish->leaf->role)) { /* their end on other machines does not wake this one */
+        timer_set(pool, &berth->review, pool->now_ms + RECLAIM_PASS_MS, berth_review);
+        return ANSWER_NO;
+    }
     berth_release(pool, berth);
     enum answer answer = allowed ? demand_suited(pool, demand, m, &(uint64_t){0}) : ANSWER_NO;
     if (answer == ANSWER_YES) {
@@ -134,10 +140,22 @@ struct search {
     struct resources_need need;
     bool sizeless;          /* a framework whose tasks are not known: it needs all that a machine can give, */
     struct allowance slack; /* up to this */
+    bool unlimited;         /* the role's limits are seen to in another way */
+    bool has_room;          /* the best machine has, without any victim */
     struct machine *best;
     struct plan plan; /* for the best */
     uint64_t rank;
 };
+
+/* The right of a service is one against borrowers, so it leaves a poorer framework its offer. */
+static bool offers_give_way(const struct search *s, const struct machine *m) {
+    if (s->warrant.title || !s->warrant.serves) return true;
+    for (const struct queue *q = m->loans.next; q != &m->loans; q = q->next) {
+        const struct loan *loan = QUEUE_ENTRY(q, struct loan, on_machine);
+        if (!loan->offer.accepting && loan_outbids(loan, demand_of(s->wish))) return false;
+    }
+    return true;
+}
 
 /* If it says yes, victims_settle must follow. */
 static enum answer machine_plan(struct search *s, struct machine *m, struct plan *ret, uint64_t *ret_rank) {
@@ -145,16 +163,17 @@ static enum answer machine_plan(struct search *s, struct machine *m, struct plan
     const struct demand *demand = demand_of(s->wish);
     struct resources room = {0};
     *ret = (struct plan){.warrant = &s->warrant,
-                         .outlook = {.demand = demand, .with_offers = true, .berths = BERTHS_EVICTING},
+                         .outlook = {demand, offers_give_way(s, m), BERTHS_UNYIELDING, NULL},
                          .need = &s->need,
                          .tasks = 1,
-                         .limited = !demand || !demand->claim};
+                         .limited = !s->unlimited};
     *ret_rank = 0;
     pool->work -= WORK_LOOK;
     machine_refresh(pool, m);
     if (!m->takes || !resources_size_within(&s->wish->size, &m->total)) return ANSWER_NO;
     enum answer answer = demand ? demand_suited(pool, demand, m, ret_rank) : ANSWER_YES;
     if (answer != ANSWER_YES) return answer;
+    if (!warrant_enters(pool, &s->warrant, m) && !s->has_room) return ANSWER_NO;
     if (s->sizeless) {
         (void)victims_room(pool, m, ret, true, &room);
         resources_keep_for(&room, "*");
@@ -204,18 +223,21 @@ static enum answer best_find(struct search *s) {
     struct pool *pool = s->pool;
     struct wish *wish = s->wish;
     const struct demand *demand = demand_of(wish);
-    if (demand && demand->pinned) return consider(s, demand->claim);
+    if (demand && demand->claim) { /* its room has collected something there */
+        enum answer answer = consider(s, demand->claim);
+        if (demand->pinned || answer == ANSWER_LATER || is_harmless(s)) return answer;
+    }
     for (uint64_t number = 0, looks = 0; looks < LOOKS_MAX && (number = bits_next(&pool->vacated, number));) {
         enum answer answer = pool->work > 0 ? consider(s, machine_get(pool, number)) : ANSWER_LATER;
         if (answer == ANSWER_LATER || is_harmless(s)) return answer;
         if (answer == ANSWER_YES || ++looks > CANDIDATES || pool->work <= 0) (void)bits_drop(&pool->vacated, number);
     }
-    unsigned wanted = wish->count > CANDIDATES + pool->borrowed.count ? CANDIDATES_BULK : CANDIDATES;
-    for (unsigned found = 0, looks = 0; wish->searched < pool->borrowed.count; wish->searched++, looks++) {
+    unsigned wanted = wish->count > CANDIDATES + pool->contested.count ? CANDIDATES_BULK : CANDIDATES;
+    for (unsigned found = 0, looks = 0; wish->searched < pool->contested.count; wish->searched++, looks++) {
         if (s->best && (found >= wanted || looks >= LOOKS_MAX || is_harmless(s))) break;
         if (!s->best && looks > 0 && pool->work <= 0) return ANSWER_LATER;
-        uint64_t number = bits_next(&pool->borrowed, wish->cursor);
-        if (!number) number = bits_next(&pool->borrowed, 0);
+        uint64_t number = bits_next(&pool->contested, wish->cursor);
+        if (!number) number = bits_next(&pool->contested, 0);
         enum answer answer = consider(s, machine_get(pool, number));
         if (answer == ANSWER_LATER) return s->best ? ANSWER_YES : ANSWER_LATER;
         found += answer == ANSWER_YES;
@@ -236,28 +258,85 @@ static bool search_begin(struct search *s) {
     }
     const struct resources_need one = b && !need ? (struct resources_need){b->largest, 0} : *need;
     s->warrant = warrant_of(s->pool, s->wish, &one.amounts);
-    if (!s->warrant.title && !s->warrant.outranks) return false;
+    if (!s->warrant.title && !s->warrant.outranks && !s->warrant.serves) return false;
     resources_need_raise(&s->need, &one);
     return true;
+}
+
+/* The borrowers that use up a limit may be on any machines. So a copy looks for its own without regard to that. */
+static enum answer place_find(struct search *s) {
+    struct demand *demand = demand_of(s->wish);
+    struct choice choice = {0};
+    s->unlimited = s->warrant.serves && limits_need_victims(s->pool, s->wish);
+    if (s->unlimited && !packing_choose(s->pool, demand, NULL, false, &choice)) return ANSWER_LATER;
+    s->best = choice.machine;
+    s->has_room = s->best != NULL;
+    return s->best ? ANSWER_YES : best_find(s);
 }
 
 static enum answer one_reclaim(struct pool *pool, struct wish *wish) {
     struct search s = {.pool = pool, .wish = wish};
     if (!search_begin(&s)) return ANSWER_NO;
-    enum answer answer = best_find(&s);
+    enum answer answer = place_find(&s);
     if (answer == ANSWER_NO) wish->calm_ms = pool->now_ms + wish->searched / SEARCHED_PER_MS;
+    if (answer == ANSWER_NO && s.warrant.serves && !s.warrant.title) wish->calm_ms += UNTITLED_MS;
     if (answer != ANSWER_LATER) wish->searched = 0;
     if (answer == ANSWER_YES) answer = machine_plan(&s, s.best, &s.plan, &s.rank);
     if (answer == ANSWER_YES) {
         victims_settle(pool, s.best, true);
+        if (s.unlimited) limits_relieve(pool, wish);
         berths_clear(pool, s.best, NULL);
         book_rescind_machine(pool, s.best);
         s.best->fill_until_ms = 0;
         berth_await(pool, wish, s.best, &s.need);
-        (void)bits_add(&pool->vacated, s.best->number); /* a victim may be larger than the need */
+        if (s.best->borrower_count > 0) (void)bits_add(&pool->vacated, s.best->number); /* a victim may be larger */
     }
     resources_need_done(&s.need);
     return answer;
+}
+
+/* ---- questions that evict nobody ---- */
+
+static bool reclaim_probe(struct pool *pool, struct wish *wish) {
+    struct search s = {.pool = pool, .wish = wish, .unlimited = true};
+    if (pool->contested.count == 0 || !search_begin(&s)) return false;
+    if (best_find(&s) != ANSWER_LATER || s.best) wish->searched = 0;
+    resources_need_done(&s.need);
+    return s.best != NULL;
+}
+
+bool demand_has_place(struct demand *demand) {
+    struct pool *pool = demand->pool;
+    struct choice choice;
+    pool->work = pool->judging = PROBE_WORK;
+    if (!wish_is_allowed(pool, &demand->wish, ASKING_INSTEAD)) return false;
+    if (!packing_choose(pool, demand, NULL, false, &choice)) return false;
+    if (demand->wish.count == 0) demand->seen_unfit = false; /* it does not hear of agents that change */
+    return choice.machine || demand->outbid || reclaim_probe(pool, &demand->wish);
+}
+
+bool pool_could_make_room(struct pool *pool, uint32_t framework, const struct resources_need *need, uint32_t agent,
+                          const struct task *ending) {
+    struct machine *m = machine_get(pool, agent);
+    if (!m || m->borrower_count == 0) return false;
+    const struct demand_terms terms = {.framework = framework, .need = need, .claim = agent, .pinned = true};
+    struct demand *demand = demand_new(pool, &terms, NULL, NULL);
+    struct resources more = {0}, freed = ending ? task_resources(ending) : (struct resources){0};
+    resources_copy(&more, &need->amounts);
+    resources_remain(&more, &freed);
+    demand->asking = ASKING_INSTEAD;
+    const struct warrant warrant = warrant_of(pool, &demand->wish, &more);
+    struct plan plan = {.warrant = &warrant,
+                        .outlook = {.demand = demand, .with_offers = true, .berths = BERTHS_UNYIELDING},
+                        .need = need,
+                        .tasks = 1,
+                        .ending = ending};
+    bool could = warrant_enters(pool, &warrant, m) && victims_choose(pool, m, &plan);
+    if (could) victims_settle(pool, m, false);
+    resources_done(&more);
+    resources_done(&freed);
+    demand_free(demand);
+    return could;
 }
 
 /* ---- passes ---- */
@@ -271,9 +350,14 @@ static uint32_t appetite_of(const struct wish *wish) {
     return bidder->spurned ? 1 : UINT32_C(1) << 2 * (bidder->used_up < APPETITE_MAX ? bidder->used_up : APPETITE_MAX);
 }
 
+/* A borrower may, and so may what a batch has collected. */
+static bool anything_yields(const struct pool *pool) {
+    return pool->borrowed.count > 0 || (pool->batch_demands > 0 && pool->contested.count > 0);
+}
+
 /* False: it has to go on in the next piece. */
 static bool wish_reclaim(struct pool *pool, struct wish *wish) {
-    enum answer answer = pool->borrowed.count > 0 && pool->now_ms >= wish->calm_ms ? ANSWER_YES : ANSWER_NO;
+    enum answer answer = anything_yields(pool) && pool->now_ms >= wish->calm_ms ? ANSWER_YES : ANSWER_NO;
     while (answer == ANSWER_YES && wish->berthed < appetite_of(wish) && pool->berth_count < BERTHS_MAX)
         answer = pool->work > 0 ? one_reclaim(pool, wish) : ANSWER_LATER;
     if (answer == ANSWER_LATER) return false;
@@ -283,8 +367,7 @@ static bool wish_reclaim(struct pool *pool, struct wish *wish) {
 }
 
 static bool pass_is_due(const struct pool *pool) {
-    return (pool->borrowed.count > 0 || (pool->batch_demands > 0 && pool->held > 0)) && !queue_empty(&pool->wishing) &&
-           pool->now_ms >= pool->pass_ms;
+    return anything_yields(pool) && !queue_empty(&pool->wishing) && pool->now_ms >= pool->pass_ms;
 }
 
 bool reclaim_due(const struct pool *pool) {
@@ -293,7 +376,8 @@ bool reclaim_due(const struct pool *pool) {
 
 void reclaim_run(struct pool *pool) {
     if (pass_is_due(pool)) {
-        pool->pass_ms = pool->now_ms + PASS_MS;
+        pool->pass_ms = pool->now_ms + RECLAIM_PASS_MS;
+        standings_forget(pool);
         for (struct queue *first; (first = pool->wishing.next) != &pool->wishing; queue_push(&pool->wished, first))
             queue_remove(first);
     }

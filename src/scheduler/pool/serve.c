@@ -4,12 +4,13 @@
  *   1. copies with a claim on it: it has their volume, or the room that their slot has kept
  *   2. whoever has a berth on it, and whoever holds it; all others then get only what is reserved for them
  *   3. after a task has ended, one sated framework, if it is poorer than the next in this list
- *   4. hungry frameworks and waiting copies, in the order of the tree; but a role that lacks some of its
- *      guarantee comes before a borrower, which it would only evict
+ *   4. hungry frameworks and waiting copies, in the order of the tree; but a service, or a role that lacks some
+ *      of its guarantee, comes before a borrower that it would only evict
  *   5. sated frameworks in turns, POOL_SATED_PER_SECOND for all of them together
  *   6. silent frameworks in turns
  *   7. batches that fill what a hold or a gang has collected */
 #include "base/check.h"
+#include "scheduler/pool/excess.h"
 #include "scheduler/pool/private.h"
 
 #define SATED_LOOKS 64 /* for number 3 */
@@ -218,11 +219,15 @@ static bool leaf_is_owed(struct pool *pool, const struct node *leaf, const struc
 /* Asks those behind a borrower that could evict it. */
 static enum turn owed_turn(struct pool *pool, struct node *leaf, struct machine *m) {
     enum turn turn = TURN_NOBODY;
-    if (leaf_is_owed(pool, leaf, m) || leaf_takes(pool, leaf, m, &m->free) != ANSWER_YES) return turn;
+    uint32_t role = leaf->role;
+    bool owed = leaf_is_owed(pool, leaf, m);
+    if ((owed && pool->waiting == 0) || leaf_takes(pool, leaf, m, &m->free) != ANSWER_YES) return turn;
+    if (pool->waiting > 0) standings_renew(pool);
     m->recalled = true;
     for (unsigned looks = 0; turn == TURN_NOBODY && looks < OWED_LOOKS && (leaf = tree_next(pool, leaf)); looks++) {
         pool->work -= WORK_LOOK;
-        if (leaf_is_owed(pool, leaf, m)) turn = leaf_turn(pool, leaf, m);
+        bool serves = leaf_is_services(leaf) && (owed ? leaf->role == role : role_gives_way(pool, role, leaf));
+        if (serves || (!owed && leaf_is_owed(pool, leaf, m))) turn = leaf_turn(pool, leaf, m);
     }
     m->recalled = false;
     return turn;
@@ -240,8 +245,8 @@ static enum turn tree_turn(struct pool *pool, struct machine *m, bool answering_
         if (bidder && answering_only && !bidder->subscriber->answers) continue;
         /* A framework at its quota can take only its own reservations. */
         if (leaf->dry && still_dry && !(m->reserved_for & leaf->lineage)) continue;
-        bool borrows =
-            pool->ledger.guarantees && (bidder ? bidder_asking(pool, bidder) == ASKING_BORROW : leaf_is_batches(leaf));
+        bool borrows = (pool->ledger.guarantees || pool->waiting > 0) &&
+                       (bidder ? bidder_asking(pool, bidder) == ASKING_BORROW : leaf_is_batches(leaf));
         enum turn turn = borrows ? owed_turn(pool, leaf, m) : TURN_NOBODY;
         if (turn == TURN_NOBODY) turn = leaf_turn(pool, leaf, m);
         if (turn != TURN_NOBODY) return turn;

@@ -151,7 +151,7 @@ void tree_touch_all(struct pool *pool) {
 
 /* ---- shares ---- */
 
-static uint64_t share_of(uint64_t part, int64_t whole) {
+uint64_t share_of(uint64_t part, int64_t whole) {
     unsigned __int128 share = whole > 0 ? (unsigned __int128)part * SHARE_ONE / (uint64_t)whole : 0;
     return share < SHARE_ONE << 16 ? (uint64_t)share : SHARE_ONE << 16;
 }
@@ -269,11 +269,11 @@ bool loan_outbids(const struct loan *loan, const struct demand *demand) {
 }
 
 /* Those below a limit divide that, and not the cluster. */
-static uint64_t limit_share(const struct pool *pool, const struct node *node) {
+uint64_t role_limit_share(const struct pool *pool, const struct account *account, uint32_t role) {
     uint64_t least = SHARE_ONE;
-    if (node->kind != NODE_ROLE || !node->account || node->account->role != node->role) return least;
+    if (!account || account->role != role) return least;
     for (uint32_t i = 0; i < pool->ledger.count; i++) {
-        int64_t limit = node->account->lines[i].limit, total = resources_amount(&pool->divisor, pool->ledger.names[i]);
+        int64_t limit = account->lines[i].limit, total = resources_amount(&pool->divisor, pool->ledger.names[i]);
         if (pool->ledger.least[i] && limit < total && share_of((uint64_t)limit, total) < least)
             least = share_of((uint64_t)limit, total);
     }
@@ -285,7 +285,7 @@ static uint64_t part_of(const struct pool *pool, const struct node *node, uint64
     if (!node->parent) return whole;
     uint64_t weights = node->parent->wanting_weight + (ranked_is_in(&node->in_parent) ? 0 : node->weight);
     uint64_t part = (uint64_t)((unsigned __int128)part_of(pool, node->parent, whole, on_top) * node->weight / weights);
-    uint64_t room = limit_share(pool, node);
+    uint64_t room = node->kind == NODE_ROLE ? role_limit_share(pool, node->account, node->role) : SHARE_ONE;
     if (on_top) room -= node->share < room ? node->share : room;
     return part < room ? part : room;
 }
