@@ -14,6 +14,7 @@ import (
 	"regexp"
 	"sort"
 	"strconv"
+	"time"
 
 	"conclave/jepsen/history"
 	"conclave/jepsen/mesos"
@@ -66,6 +67,7 @@ type Run struct {
 	welcomes map[string][]welcome // by file
 	roles    []role
 	batches  batching
+	steady   steadiness
 	tasks    map[string]*task
 	order    []*task
 	wall     int64
@@ -73,6 +75,9 @@ type Run struct {
 	room     int         // tasks that a host has room for; 0: not told
 	final    *history.Op // begin of the final readings; nil: the run did not get there
 	teardown *history.Op // first
+
+	agents       int
+	agentTimeout time.Duration
 
 	undecided string // why a checker could not say
 }
@@ -100,6 +105,9 @@ func Load(dir string) (*Run, error) {
 		return nil, err
 	}
 	r.gather()
+	if err := r.readSteady(); err != nil {
+		return nil, err
+	}
 	return r, nil
 }
 
@@ -178,6 +186,7 @@ func (r *Run) gather() {
 			r.final = op
 		case "options":
 			r.room = int(op.Number("host-tasks"))
+			r.agents, r.agentTimeout = int(op.Number("agents")), time.Duration(op.Number("agent-timeout-ms"))*time.Millisecond
 		case "struck":
 			r.strikes = append(r.strikes, &strike{op: op, how: op.Text("how"), over: math.MaxInt64})
 		case "recovered", "not-recovered":
@@ -234,6 +243,8 @@ var checkers = []struct {
 	{"fail_stop", failStop},
 	{"work_goes_on", progress},
 	{"work_goes_on", recovery},
+	{"progress_is_timely", noStall},
+	{"restart_has_a_cause", noRestartWithoutCause},
 	{"nothing_ends_by_itself", noProcessEnded},
 	{"hosts_stay_clean", hostAsBefore},
 	{"end_means_ended", nothingOutlivesItsEnd},

@@ -11,7 +11,7 @@ func noTaskKilled(r *Run, at *report) {
 		}
 	}
 	for _, t := range r.order {
-		if t.kill != nil || r.struckBy(t, "shim-kill") {
+		if t.kill != nil || r.struckBy(t, "shim-kill") || r.lostWithAgent(t) {
 			continue
 		}
 		if broken := killed(r, t, at); broken {

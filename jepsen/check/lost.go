@@ -29,6 +29,9 @@ func noTaskLost(r *Run, at *report) {
 			}
 			continue
 		}
+		if r.lostWithAgent(t) {
+			continue
+		}
 		end := t.terminal()
 		// What the clearing up killed is judged by what it was before.
 		cleared := end != nil && r.final != nil && t.kill != nil && t.kill.Index > r.final.Index && end.op.Index > t.kill.Index

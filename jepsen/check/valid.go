@@ -27,6 +27,12 @@ type Counts struct {
 	CallsPerSecond      float64
 }
 
+// keepsMajority tells whether the leader may have stayed through the period of this operation.
+func keepsMajority(op *history.Op) bool {
+	family, kind := op.Text("family"), op.Text("kind")
+	return family == "F-05" || family == "F-29" || (family == "F-27" || family == "F-28") && kind != "kill" && kind != "freeze"
+}
+
 // Count reads them off the history.
 func (r *Run) Count() Counts {
 	var c Counts
@@ -45,7 +51,7 @@ func (r *Run) Count() Counts {
 			}
 		case op.Actor == "nemesis" && op.F == "stop":
 			c.Periods++
-			if op.Text("family") == "F-05" {
+			if keepsMajority(op) {
 				c.Intransitive++
 			}
 		}

@@ -41,6 +41,9 @@ func Preflight(dir string) []Probe {
 		Probe{Need: "link", Use: "connect from one host to another", Err: site.connect(true)},
 		Probe{Need: "cut link", Use: "nft set of directed pairs", Err: site.tryCut()})
 	probes = append(probes, site.diskProbes()...)
+	probes = append(probes,
+		Probe{Name: "slow-syncs", Need: "slow disk", Use: "a preloaded library delays each sync", Err: site.trySlowDisks()},
+		Probe{Name: "tun", Need: "distance", Use: "packets are delayed between TUN devices", Err: site.tryDistance()})
 	group := Probe{Need: "control group", Use: "cgroup.kill for teardown: " + site.cgroup}
 	if site.cgroup == "" {
 		group.Use = "not here: teardown goes by namespace alone"

@@ -38,6 +38,14 @@ type Period struct {
 	Delay  time.Duration
 	At     int    // F-15: which log write fails
 	With   string // F-26: what happens to masters at the same moment
+
+	Slowness time.Duration // F-27: of a sync; F-28: of a round trip
+}
+
+func (p *Period) lastAtLeast(length time.Duration) {
+	if p.Length < length {
+		p.Length = length
+	}
 }
 
 type family struct {
@@ -62,6 +70,19 @@ var families = map[string]family{
 	"F-18": {[]string{"replace-leader", "ghosts", "grow", "unreachable", "demote", "non-member", "replace"}, (*Nemesis).members},
 	"F-19": {[]string{"any", "named"}, (*Nemesis).transfer},
 	"F-26": {HostFaults, (*Nemesis).hosts},
+	"F-27": {[]string{"kill", "kill", "freeze", "two", "alive"}, (*Nemesis).slowDisks},
+	"F-28": {[]string{"kill", "kill", "freeze", "alive"}, (*Nemesis).distance},
+	"F-29": {[]string{"one-from-leader", "one-from-follower", "one-from-most", "one-from-all", "all-from-leader", "all-from-all",
+		"each-from-one", "one-killed"}, (*Nemesis).links},
+}
+
+// plans adjust the periods of the families whose effects take a known time to show. The first turn is 0.
+var plans = map[string]func(p *Period, turn int){"F-27": syncsPlan, "F-28": distancePlan, "F-29": linksPlan}
+
+// FamilyOf returns the family of FAMILY or FAMILY/KIND.
+func FamilyOf(name string) string {
+	family, _ := splitName(name)
+	return family
 }
 
 // Families that exist, for messages.
@@ -147,6 +168,9 @@ func Plan(rng *rand.Rand, names []string, total time.Duration) []Period {
 		// Restart at once in a third of the crashes, else within 10 s and within the period.
 		if rng.Intn(3) > 0 {
 			p.Delay = between(0, minDuration(10*time.Second, p.Length))
+		}
+		if plan := plans[name]; plan != nil {
+			plan(&p, turns[name]-1)
 		}
 		if used += p.Gap + p.Length; used > total {
 			return out

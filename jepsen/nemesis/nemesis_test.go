@@ -125,8 +125,8 @@ func TestEveryFaultIsUndone(t *testing.T) {
 	defer recorder.Close()
 	var plan []Period
 	for name, f := range families {
-		if name == "F-18" || name == "F-19" || name == "F-26" {
-			continue // members_test.go, hosts_test.go
+		if name == "F-18" || name == "F-19" || name == "F-26" || plans[name] != nil {
+			continue // members_test.go, hosts_test.go, conditions_test.go
 		}
 		for _, kind := range f.kinds {
 			plan = append(plan, Period{Family: name, Kind: kind, Length: 3 * time.Millisecond, Delay: time.Millisecond, Factor: 1, At: 7})

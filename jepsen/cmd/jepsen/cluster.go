@@ -15,6 +15,7 @@ import (
 	"conclave/jepsen/history"
 	"conclave/jepsen/host"
 	"conclave/jepsen/mesos"
+	"conclave/jepsen/nemesis"
 )
 
 const (
@@ -37,6 +38,9 @@ type cluster struct {
 	reader   *mesos.Client // for the final readings: more patient
 
 	cutMasters, cutAgents []host.Pair // the nemesis' and heal's, who take turns
+
+	slow     *host.SlowDisks // nil without F-27
+	distance *host.Distance  // nil while the masters are near
 
 	certificates *certificates
 
@@ -108,6 +112,9 @@ func openCluster(o options, id *identity, dir string, recorder *history.Recorder
 	if o.hosts {
 		err = c.makeMachines(o)
 	}
+	if err == nil && o.has("F-27") {
+		c.slow, err = host.NewSlowDisks(filepath.Join(dir, "slow"))
+	}
 	if err == nil {
 		c.certificates, err = makeCertificates(o.bin, id.clusterID, filepath.Join(dir, "tls"))
 	}
@@ -159,8 +166,12 @@ func (c *cluster) addMaster(o options, dir string, i int, peers string, exited f
 	if err != nil {
 		return err
 	}
-	p, err := c.site.NewProcess(name, name, append([]string{o.bin, "master", "--data-dir", data, "--cluster-id", c.identity.clusterID,
-		"--node", fmt.Sprint(i), "--peers", peers, "--open", "--segment-mb", segment}, append(append(o.snapshots(), o.timeouts()...), tls...)...), exited)
+	argv := append([]string{o.bin, "master", "--data-dir", data, "--cluster-id", c.identity.clusterID,
+		"--node", fmt.Sprint(i), "--peers", peers, "--open", "--segment-mb", segment}, append(append(o.snapshots(), o.timeouts()...), tls...)...)
+	if c.slow != nil {
+		argv = append(c.slow.Prefix(name), argv...)
+	}
+	p, err := c.site.NewProcess(name, name, argv, exited)
 	c.masters, c.data = append(c.masters, p), append(c.data, data)
 	return err
 }
@@ -173,12 +184,20 @@ func (o *options) snapshots() []string {
 	return []string{"--snapshot-mb", fmt.Sprint(o.snapshotMB)}
 }
 
-// timeouts are the flags of masters whose agents are struck.
+// agentTimeout is short where agents are struck. 0: the masters have their default.
+func (o *options) agentTimeout() time.Duration {
+	if o.hosts || o.has("F-29") {
+		return nemesis.AgentTimeout
+	}
+	return 0
+}
+
+// timeouts are the flags of masters for that.
 func (o *options) timeouts() []string {
-	if !o.hosts {
+	if o.agentTimeout() == 0 {
 		return nil
 	}
-	return []string{"--agent-timeout-ms", fmt.Sprint(agentTimeout.Milliseconds())}
+	return []string{"--agent-timeout-ms", fmt.Sprint(o.agentTimeout().Milliseconds())}
 }
 
 // watch asks every master for its status, and notes each change of what it says.

@@ -17,10 +17,8 @@ import (
 // Agents on machines of their own, and what the nemesis may do to them (nemesis.Hosts).
 
 const (
-	hostTasks = 16 // tasks of a crowd that fit on one machine
-	// A host that is silent for so long has lost its tasks. Whatever faults do to an agent is over sooner.
-	agentTimeout = 5 * time.Second
-	settleLimit  = 5 * time.Second // for what is ending when the inventory is taken
+	hostTasks   = 16              // tasks of a crowd that fit on one machine
+	settleLimit = 5 * time.Second // for what is ending when the inventory is taken
 )
 
 // hostScript is what a crowd's tasks run. Each holds a lock for as long as anything of it lives, and does what careless tasks do:
@@ -73,7 +71,7 @@ func (c *cluster) makeMachines(o options) error {
 func (c *cluster) agentFlags(dir string, i int) []string {
 	name := fmt.Sprintf("a%d", i)
 	if len(c.machines) == 0 {
-		return []string{"--work-dir", filepath.Join(dir, name), "--resources", "cpus:32;mem:16384;disk:10000"}
+		return []string{"--work-dir", filepath.Join(dir, name), "--hostname", name, "--resources", "cpus:32;mem:16384;disk:10000"}
 	}
 	out := []string{"--work-dir", c.workDirectory(i), "--hostname", name, "--keep", "10",
 		"--resources", fmt.Sprintf("cpus:%.1f;mem:16384;disk:10000", float64(hostTasks)/10)}

@@ -91,8 +91,8 @@ func runCommand(args []string) int {
 	o.workloads, o.faults, o.seconds = list(*workloads), list(*faults), time.Duration(*seconds)*time.Second
 	launching := false
 	for _, w := range o.workloads {
-		if w != "W-01" && w != "W-02" && w != "W-03" && w != "W-08" && w != "W-09" && w != "W-10" && w != "W-11" {
-			return usageError("unknown workload %q; there are W-01,W-02,W-03,W-08,W-09,W-10,W-11", w)
+		if w != "W-01" && w != "W-02" && w != "W-03" && w != "W-08" && w != "W-09" && w != "W-10" && w != "W-11" && w != "W-12" {
+			return usageError("unknown workload %q; there are W-01,W-02,W-03,W-08,W-09,W-10,W-11,W-12", w)
 		}
 		launching = launching || w == "W-01" || w == "W-02" || w == "W-03"
 	}
@@ -114,6 +114,8 @@ func runCommand(args []string) int {
 		return usageError("no workload launches tasks: W-01, W-02 or W-03 must be among them")
 	case o.hosts && strings.Contains(*workloads, "W-11"):
 		return usageError("W-11 does not go with F-26, which fails tasks: ./dev campaign batches strikes agents")
+	case o.steadyConflict() != "":
+		return usageError("%s", o.steadyConflict())
 	case o.snapshotMB < 0 || o.snapshotMB > 1024:
 		return usageError("--snapshot-mb wants 1 to 1024")
 	case o.bin == "":

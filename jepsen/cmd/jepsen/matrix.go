@@ -49,6 +49,10 @@ func matrixCommand(args []string) int {
 			// The others' tasks outlive no strike on their host, and the volumes of W-10 no lost directory.
 			one.workloads = []string{"W-03"}
 		}
+		if one.hasConditions() {
+			// Their periods are long. W-10 cannot do without a lost agent.
+			one.workloads, one.seconds = []string{"W-01", "W-02", "W-08", "W-12"}, 2*o.seconds
+		}
 		code := run(one)
 		words = append(words, fmt.Sprintf("%s %s", f, map[int]string{exitPass: "pass", exitFail: "FAIL", exitInvalid: "invalid"}[code]))
 		if code == exitFail || worst == exitPass {

@@ -90,6 +90,7 @@ type test struct {
 	keeper       *workload.Keeper // nil without W-10
 	stopKeeper   func()
 	stopBatches  func()
+	stopSteady   func() error
 	archive      *archive         // nil where the log stays whole
 	plan         []nemesis.Period // nil: drawn from the seed
 	warmUp       time.Duration
@@ -197,6 +198,9 @@ func judgeProbes(o options, probes []host.Probe, allowed map[string]bool) (ready
 
 // needs tells whether the faults of the run want a thing that the preflight has a name for.
 func (o *options) needs(name string) bool {
+	if family := map[string]string{"slow-syncs": "F-27", "tun": "F-28"}[name]; family != "" {
+		return o.has(family)
+	}
 	if name == "strace" {
 		for _, f := range o.faults {
 			if f == "F-15" {
@@ -251,7 +255,8 @@ func (t *test) execute(ctx context.Context) error {
 // play is the run from the first process to the last. An error makes the run invalid.
 func (t *test) play(ctx context.Context, id *identity) error {
 	t.recorder.Event("run", "options", edn.Map{"seed": t.seed, "workload": t.workloads, "faults": t.faults,
-		"seconds": int(t.seconds / time.Second), "masters": t.masters, "agents": t.agents, "bin": t.bin, "host-tasks": t.hostTasks()})
+		"seconds": int(t.seconds / time.Second), "masters": t.masters, "agents": t.agents, "bin": t.bin, "host-tasks": t.hostTasks(),
+		"agent-timeout-ms": t.agentTimeout().Milliseconds()})
 	var err error
 	if t.cluster, err = openCluster(t.options, id, t.path, t.recorder); err != nil {
 		return duringSetUp(err)
@@ -279,6 +284,9 @@ func (t *test) play(ctx context.Context, id *identity) error {
 	defer t.stopLists()
 	t.startKeeper(running)
 	if err := t.startBatches(running); err != nil {
+		return duringSetUp(err)
+	}
+	if err := t.startSteady(running); err != nil {
 		return duringSetUp(err)
 	}
 	for _, f := range t.frameworks {
@@ -566,6 +574,9 @@ func (t *test) finish(ctx context.Context) error {
 	t.stopLists()
 	t.stopKeeper()
 	t.stopBatches()
+	if err := t.stopSteady(); err != nil {
+		return err
+	}
 	t.recorder.Event("run", "final", edn.Map{})
 	t.each(func(f *workload.Framework) { f.FinalRead(ctx, 10*time.Second) })
 	if err := t.readProcesses(); err != nil {
