@@ -94,7 +94,7 @@ static const struct verb commands[] = {
               "alone.\n" OF_THE_FILE},
     {"stop", NULL, stop_main, "[SERVICE...]", .help = "end all copies, and keep the service or job",
      .about = OF_THE_FILE, .like = "cancel"},
-    {"history", NULL, history_main, "SERVICE", .help = "list the versions of a service, and what each changed"},
+    {"history", NULL, history_main, "SERVICE", .help = "list who changed a service, and what each version changed"},
     {"up", NULL, up_main, "[FILE] [SERVICE...]", .help = "make or update the services of a Compose file",
      .about = "FILE is compose.yaml by default, and - is the standard input. Services that it does not name stay as "
               "they are.\nA word without a dot or a slash picks one service of the file.\nWith -p, or if it has images "
@@ -229,6 +229,10 @@ static const struct verb commands[] = {
      .like = "agents node nodes host hosts machines sinfo slaves zone zones region regions"},
     {"agent", "demand", agent_demand_main, .help = "show what waits for room, and which machines are empty",
      .like = "autoscale autoscaler"},
+    {"agent", "release-brake", agent_release_brake_main, .help = "replace the tasks of agents that fell silent together",
+     .about = "While most agents are silent, the masters suspect their own network, and give none of them up.\n"
+              "The alarm AGENTS_BRAKE says so. Release the brake if you know that those machines are lost.",
+     .like = "brake"},
 #define OPERATOR_ROW(field, noun, verb, text)                                                                          \
     {#noun, #verb, noun##_##verb##_main, OPERAND_##noun, .help = text, .like = LIKE_##noun},
     OPERATOR_COMMANDS(OPERATOR_ROW)

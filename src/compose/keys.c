@@ -108,6 +108,7 @@ static const struct compose_key restart[] = {
     {"window", KEY_TIME, .field = "window_ms"},
     {"x-growth-percent", KEY_NUMBER, .field = "growth_percent"},
     {"x-max-delay", KEY_TIME, .field = "max_delay_ms"},
+    {"x-unreachable-after", KEY_TIME, .field = "unreachable_after_ms"},
     {"x-unreachable-delay", KEY_TIME, .field = "unreachable_ms"},
     {"x-unreachable-kept", KEY_SWITCH, .field = "unreachable_kept"},
     {0},

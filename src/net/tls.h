@@ -47,6 +47,7 @@ struct tls_expect {
     enum tls_role role;
     uint64_t node;               /* 0: any */
     char name[TLS_NAME_MAX + 1]; /* of an agent; "": any */
+    bool or_master;              /* a master is taken too, and the application looks at the identity */
 };
 
 /* Reads text[0..len) as an identity: exactly the form above, lower-case digits, a node id without leading zeros. 0, or

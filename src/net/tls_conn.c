@@ -78,7 +78,7 @@ static int identity_check(const struct tls_conn *c, const struct tls_identity *p
     (void)tls_identity_format(peer, text);
     if (memcmp(peer->cluster_id, c->tls->self.cluster_id, sizeof peer->cluster_id) != 0)
         return err_set(err, ERR_FORBIDDEN, "its certificate is for %s, which is another cluster", text);
-    if (!c->any_role && peer->role != c->expect.role)
+    if (!c->any_role && peer->role != c->expect.role && !(c->expect.or_master && peer->role == TLS_MASTER))
         return err_set(err, ERR_FORBIDDEN, "its certificate is for %s, expected was a %s", text,
                        tls_role_name(c->expect.role));
     if (*c->expect.name && strcmp(peer->name, c->expect.name) != 0)

@@ -240,7 +240,8 @@ static void master_dropped(void *ctx, void *ticket) {
 }
 
 static void master_note(void *ctx, uint64_t id, const uint8_t *data, size_t len) {
-    keyring_note_take(((struct master *)ctx)->lead.keyring, id, data, len);
+    struct master *m = ctx;
+    if (!agents_note_take(m->parts.agents, id, data, len)) keyring_note_take(m->lead.keyring, id, data, len);
 }
 
 static void master_snapshot_begin(void *ctx) {
@@ -311,7 +312,7 @@ static void hand_over_done(void *ctx, int status, const char *why) {
 static void master_stop_step(struct master *m, uint64_t now_ms) {
     const struct replica_change change = {.type = REPLICA_TRANSFER};
     struct err err;
-    bool late = now_ms - m->stop_ms > m->lead.config->replica.election_ms + REPLICA_DRAIN_MS;
+    bool late = now_ms - m->stop_ms > replica_election_ms(m->lead.replica) + REPLICA_DRAIN_MS;
     if (m->lead.role != REPLICA_LEADER && !m->handed_over) {
         m->handed_over = true; /* we never led, or do no longer */
         m->stop_ms = now_ms;

@@ -29,7 +29,7 @@ struct master_flags {
     uint64_t node, http_port, link_port, heartbeat_ms, election_ms, agent_timeout_ms, framework_timeout_ms,
         history_tasks, level;
     uint64_t segment_mb, snapshot_mb, history_keep_ms, history_mb;
-    uint64_t zk_port, marathon_port;
+    uint64_t zk_port, marathon_port, brake_percent, brake_ms, removal_interval_ms;
     const char *zk_path;
     const char *webui_dir;
     struct tls_files tls;
@@ -93,6 +93,9 @@ static int config_make(const struct master_flags *f, struct master_config *ret, 
     r->hold_ends = f->hold_ends;
     r->join = f->join;
     ret->agent_timeout_ms = f->agent_timeout_ms;
+    ret->brake.percent = f->brake_percent;
+    ret->brake.hold_ms = f->brake_ms;
+    ret->brake.interval_ms = f->removal_interval_ms;
     ret->framework_reregister_timeout_ms = f->framework_timeout_ms;
     ret->history_tasks = f->history_tasks;
     ret->archive_keep_ms = f->history_keep_ms;
@@ -140,7 +143,8 @@ int master_config_read(int argc, char **argv, struct master_config *ret, enum lo
                              .zk_path = "/mesos",
                              .heartbeat_ms = 50,
                              .election_ms = 300,
-                             .agent_timeout_ms = 75000,
+                             .brake_percent = 55,
+                             .brake_ms = 600000,
                              .framework_timeout_ms = 600000,
                              .history_tasks = 10000,
                              .history_keep_ms = UINT64_C(7) * 86400000,
@@ -169,6 +173,12 @@ int master_config_read(int argc, char **argv, struct master_config *ret, enum lo
         {"election-ms", FLAG_U64, &f.election_ms, 50, 60000, false, "MS", "silence before an election (300)"},
         {"agent-timeout-ms", FLAG_U64, &f.agent_timeout_ms, 1000, 86400000, false, "MS",
          "silence before an agent is unreachable (75000); seeds the configuration"},
+        {"agent-brake-percent", FLAG_U64, &f.brake_percent, 0, 100, false, "N",
+         "while more of the agents are silent, none becomes unreachable (55); 100: no brake"},
+        {"agent-brake-ms", FLAG_U64, &f.brake_ms, 0, 604800000, false, "MS",
+         "the longest that this brake delays an agent's timeout (600000)"},
+        {"agent-removal-interval-ms", FLAG_U64, &f.removal_interval_ms, 0, 86400000, false, "MS",
+         "between two agents that become unreachable (0)"},
         {"framework-reregister-timeout-ms", FLAG_U64, &f.framework_timeout_ms, 1000, 604800000, false, "MS",
          "for frameworks after a change of leader (600000); seeds the configuration"},
         {"history-tasks", FLAG_U64, &f.history_tasks, 0, 10000000, false, "N",

@@ -228,6 +228,10 @@ static void restart_read(struct reading *r, const Conclave__Services__Spec *spec
     ret->restart.max_delay_ms = time_read(r, "x-max-delay", OR_DEFAULT(from, max_delay_ms, SPEC_RESTART_DELAY_MS), 0);
     ret->restart.unreachable_ms = time_read(r, "x-unreachable-delay", OR_DEFAULT(from, unreachable_ms, 0), 0);
     if (from->unreachable_kept) ret->restart.unreachable_ms = UINT64_MAX;
+    ret->restart.unreachable_after_ms =
+        from->has_unreachable_after_ms ? time_read(r, "x-unreachable-after", from->unreachable_after_ms, 5000) : 0;
+    require(r, !from->has_unreachable_after_ms || !ret->restart.unreachable_ms, "x-unreachable-after",
+            "cannot be combined with x-unreachable-delay or x-unreachable-kept: remove one of them");
 }
 
 /* `usual` has the values of the keys that are not set. */

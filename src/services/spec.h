@@ -63,7 +63,8 @@ struct policy {
     struct {
         enum restart_condition condition;
         uint64_t delay_ms, max_delay_ms, window_ms;
-        uint64_t unreachable_ms; /* UINT64_MAX: for ever */
+        uint64_t unreachable_ms;       /* UINT64_MAX: for ever */
+        uint64_t unreachable_after_ms; /* 0: it is not set */
         uint32_t growth_percent;
         uint32_t max_attempts; /* 0: any number */
     } restart;

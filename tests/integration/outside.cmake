@@ -1,5 +1,5 @@
 # What surrounds a task: resolvers, CNI plugins, Docker's options, the work directory, and other clusters of the host.
-foreach(name test_resolvers test_docker_run test_work_directories test_networks test_dev_stacks)
+foreach(name test_resolvers test_docker_run test_work_directories test_networks test_dev_stacks test_lost_machines)
   conclave_pytest(${name} ../containers/${name}.py 600)
 endforeach()
 conclave_pytest(test_dev_clusters test_dev_clusters.py 600)

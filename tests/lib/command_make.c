@@ -250,6 +250,14 @@ struct made make_unreachable(uint32_t agent, uint64_t since) {
     MAKE_END(agent_unreachable);
 }
 
+struct made make_silent(uint32_t agent, uint64_t since, uint64_t silent_ms) {
+    MAKE_BEGIN(AgentSilent, AGENT_SILENT);
+    c.agent = agent;
+    c.since = since;
+    c.silent_ms = silent_ms;
+    MAKE_END(agent_silent);
+}
+
 struct made make_gone(uint32_t agent) {
     MAKE_BEGIN(AgentGone, AGENT_GONE);
     char id[MAKE_AGENT_ID];

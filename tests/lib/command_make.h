@@ -59,6 +59,7 @@ struct made make_returned(uint32_t agent);
 struct made make_unreachable(uint32_t agent, uint64_t since);
 struct made make_agent_expire(uint32_t agent, uint64_t since);
 /* What operators do to an agent. */
+struct made make_silent(uint32_t agent, uint64_t since, uint64_t silent_ms);
 struct made make_gone(uint32_t agent);
 struct made make_forget(uint32_t agent);
 struct made make_drain(uint32_t agent, int64_t within_ms); /* negative: none given */

@@ -205,6 +205,8 @@ static struct made random_agent(struct draw *draw, const struct state *state) {
     case 4:
         return make_unreachable(number, agent_since(state, number) + (below(draw, 8) == 0));
     case 5:
+        if (state_config(state)->level >= 3) return make_silent(number, agent_since(state, number), 20000);
+        return make_returned(number);
     case 6:
     case 7:
     case 8:

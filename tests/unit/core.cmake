@@ -19,7 +19,7 @@ conclave_test(test_levels SOURCES test_levels.c ../../src/scheduler/state/level.
 target_compile_definitions(test_levels PRIVATE "CONCLAVE_LEVEL_MAX=(STATE_LEVEL_MAX + 1)")
 conclave_test(test_obligations SOURCES test_obligations.c LIBS conclave_state_world)
 conclave_test(test_obligations_world SOURCES test_obligations_world.c LIBS conclave_state_world)
-foreach(name IN ITEMS shares offers copies quota reserved batches gangs lending random)
+foreach(name IN ITEMS shares offers copies quota reserved batches gangs lending services random)
   # The oracle judges each offer, from between serve.c and the book.
   conclave_test(test_pool_${name} SOURCES test_pool_${name}.c ../lib/pool_judged.c LIBS conclave_state_world)
   target_link_options(test_pool_${name} PRIVATE "LINKER:--wrap=book_lend")
@@ -28,6 +28,7 @@ conclave_test(test_state_quota SOURCES test_state_quota.c LIBS conclave_state_wo
 conclave_test(test_quota_trees SOURCES test_quota_trees.c LIBS conclave_state_world TIMEOUT 600)
 conclave_test(test_shutdown_steps SOURCES test_shutdown_steps.c LIBS conclave_state_world)
 conclave_test(test_planner SOURCES test_planner.c LIBS conclave_state_world)
+conclave_test(test_silence SOURCES test_silence.c LIBS conclave_state_world)
 conclave_test(test_maintenance SOURCES test_maintenance.c LIBS conclave_state_world)
 conclave_test(test_state_builds SOURCES test_state_builds.c LIBS conclave_state_world)
 conclave_test(test_bad_days SOURCES test_bad_days.c LIBS conclave_state_world)

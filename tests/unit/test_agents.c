@@ -38,7 +38,9 @@ static struct {
     void *ctx;
     struct ticket *tickets[4 * AGENTS]; /* of proposals, in their order */
     size_t proposed;
-    uint64_t skipped_ms; /* by which the clock is ahead */
+    uint64_t skipped_ms;  /* by which the clock is ahead */
+    uint64_t handed_to;   /* the master that was last asked to take over */
+    unsigned hand_overs;
 } fake;
 
 uint64_t clock_mono_us(void) {
@@ -79,6 +81,21 @@ const struct address *link_peer(const struct link *link) {
     static const struct address peer = {.host = "10.0.0.2"};
     (void)link;
     return &peer;
+}
+
+void link_options_default(struct link_options *options) {
+    *options = (struct link_options){0};
+}
+
+struct link *link_connect(struct net *net, const struct address *address, const struct link_options *options,
+                          const struct link_callbacks *callbacks, void *ctx, struct err *err) {
+    (void)net, (void)address, (void)options, (void)callbacks, (void)ctx, (void)err;
+    fail();
+    return NULL;
+}
+
+bool link_is_open(const struct link *link) {
+    return !link->closed;
 }
 
 void link_set_context(struct link *link, const struct link_callbacks *callbacks, void *ctx) {
@@ -155,8 +172,10 @@ int replica_change_check(const struct replica *replica, const struct replica_cha
 
 int replica_change(struct replica *replica, const struct replica_change *change,
                    void (*done)(void *ctx, int status, const char *why), void *ctx, struct err *err) {
-    (void)done, (void)ctx;
-    return replica_change_check(replica, change, err);
+    (void)replica, (void)done, (void)ctx, (void)err;
+    fake.handed_to = change->id;
+    fake.hand_overs++;
+    return 0;
 }
 
 int replica_propose(struct replica *replica, const uint8_t *command, size_t len, void *ticket) {
@@ -336,16 +355,29 @@ static void a_new_leader_is_told_in_parts(void **state) {
     all_are_sent(b, CONCLAVE__LINK__FRAME_TYPE__LEADER);
 }
 
-static void agents_that_stay_away_are_marked_in_parts(void **state) {
-    struct bed *b = *state;
+/* The master runs for so long, and nothing comes in. */
+static void ticks_for(struct bed *b, uint64_t ms, uint64_t tick_ms) {
+    for (uint64_t end_ms = b->now_ms + ms; b->now_ms < end_ms;)
+        agents_tick(b->agents, b->now_ms += tick_ms);
+}
+
+static void term_begin(struct bed *b) {
+    agents_tick(b->agents, b->now_ms = clock_mono_ms());
     leader_become_current(&b->lead);
     agents_current(b->agents);
-    uint64_t late_ms = clock_mono_ms() + state_config(b->w.state)->agent_timeout_ms + 1000;
-    for (size_t before = 0; fake.proposed < AGENTS; before = fake.proposed) {
-        agents_tick(b->agents, late_ms);
-        assert_in_range(fake.proposed - before, 1, PROPOSED_MAX);
+}
+
+static void agents_that_stay_away_are_marked_in_parts(void **state) {
+    struct bed *b = *state;
+    term_begin(b);
+    ticks_for(b, state_config(b->w.state)->agent_timeout_ms - TICK_MS, TICK_MS);
+    assert_int_equal(fake.proposed, 0);
+    for (size_t before = 0, ticks = 0; fake.proposed < AGENTS; before = fake.proposed) {
+        ticks_for(b, TICK_MS, TICK_MS);
+        assert_in_range(fake.proposed - before, 0, PROPOSED_MAX);
+        assert_true(++ticks < 100);
     }
-    agents_tick(b->agents, late_ms + 1000);
+    ticks_for(b, 1000, TICK_MS);
     assert_int_equal(fake.proposed, AGENTS); /* each once */
 }
 
@@ -416,15 +448,11 @@ static void timeout_set(struct bed *b, uint64_t ms) {
 static void nobody_is_marked_while_a_crowd_comes_back_late(void **state) {
     struct bed *b = *state;
     timeout_set(b, 1);
-    leader_become_current(&b->lead);
-    agents_current(b->agents);
-    uint64_t begun_ms = clock_mono_ms();
+    term_begin(b);
     some_say_hello(b, AGENTS - 1);
-    for (unsigned ticks = 0; ticks < 10; ticks++)
-        agents_tick(b->agents, begun_ms + 4000);
+    (void)pass(b, 4000, NULL);
     assert_int_equal(fake.proposed, 0);
-    for (unsigned ticks = 0; ticks < 10; ticks++)
-        agents_tick(b->agents, clock_mono_ms() + 5100);
+    (void)pass(b, 1500, NULL);
     assert_int_equal(fake.proposed, 1);
 }
 
@@ -512,8 +540,8 @@ static void a_leader_that_is_behind_takes_nobody_for_silent(void **state) {
 
 /* The master runs for so many seconds, and no agent answers. */
 static void awake_for(struct bed *b, unsigned seconds) {
-    for (unsigned ticks = 0; ticks < 10 * seconds; ticks++) {
-        fake.skipped_ms += 100;
+    for (unsigned ticks = 0; ticks < seconds * 1000 / TICK_MS; ticks++) {
+        fake.skipped_ms += TICK_MS;
         leader_tick(&b->lead, clock_mono_ms());
         agents_tick(b->agents, clock_mono_ms());
         due_serve(b);
@@ -557,6 +585,115 @@ static void a_large_cluster_is_counted_by_the_ticks(void **state) {
     assert_int_equal(agents_here_count(b->agents), 0);
 }
 
+/* ---- who is given up ---- */
+
+static bool alarm_stands(struct bed *b, const char *code) {
+    static struct alarms alarms;
+    alarms = (struct alarms){0};
+    agents_alarms(b->agents, &alarms);
+    for (unsigned i = 0; i < alarms.n; i++)
+        if (!strcmp(alarms.items[i].code, code)) return true;
+    return false;
+}
+
+static void a_leader_whose_ticks_come_late_gives_nobody_up(void **state) {
+    struct bed *b = *state;
+    timeout_set(b, 5000);
+    term_begin(b);
+    ticks_for(b, 60000, 100);
+    assert_int_equal(fake.proposed, 0);
+    assert_true(alarm_stands(b, "LEADER_STARVED"));
+    ticks_for(b, 7000, TICK_MS);
+    assert_int_equal(fake.proposed, AGENTS);
+}
+
+/* So many agents are here, and the others silent. */
+static void brake_begin(struct bed *b, uint32_t here) {
+    b->config.brake.percent = 55;
+    b->config.brake.hold_ms = 20000;
+    timeout_set(b, 5000);
+    term_begin(b);
+    some_say_hello(b, here);
+}
+
+static void the_brake_lets_go_by_itself_in_the_end(void **state) {
+    struct bed *b = *state;
+    brake_begin(b, AGENTS * 44 / 100);
+    (void)pass(b, 24000, NULL);
+    assert_int_equal(fake.proposed, 0);
+    assert_true(alarm_stands(b, "AGENTS_BRAKE"));
+    (void)pass(b, 2000, NULL);
+    assert_int_equal(fake.proposed, AGENTS * 56 / 100);
+    assert_false(alarm_stands(b, "AGENTS_BRAKE"));
+}
+
+static void a_smaller_share_is_an_ordinary_loss(void **state) {
+    struct bed *b = *state;
+    brake_begin(b, AGENTS * 45 / 100);
+    (void)pass(b, 6500, NULL);
+    assert_int_equal(fake.proposed, AGENTS * 55 / 100);
+    assert_int_equal(agents_brake_release(b->agents), 0);
+}
+
+static void one_zone_of_three_is_an_ordinary_loss_whatever_its_size(void **state) {
+    static char names[][2] = {"a", "b", "c"};
+    struct bed *b = *state;
+    char *kept[AGENTS];
+    for (uint32_t i = 0; i < AGENTS; i++)
+        kept[i] = state_agent(b->w.state, i + 1)->zone;
+    brake_begin(b, 100);
+    for (uint32_t i = 0; i < AGENTS; i++)
+        ((struct agent *)state_agent(b->w.state, i + 1))->zone = names[i < 100 ? i % 2 : 2];
+    (void)pass(b, 7000, NULL);
+    for (uint32_t i = 0; i < AGENTS; i++)
+        ((struct agent *)state_agent(b->w.state, i + 1))->zone = kept[i];
+    assert_int_equal(fake.proposed, AGENTS - 100);
+}
+
+static void marks_keep_to_their_rate(void **state) {
+    struct bed *b = *state;
+    b->config.brake.interval_ms = 10000;
+    timeout_set(b, 1000);
+    term_begin(b);
+    ticks_for(b, 25000, TICK_MS);
+    assert_int_equal(fake.proposed, 3);
+}
+
+/* For so many seconds, master 2 hears the agents from this number on. */
+static void vouch_for(struct bed *b, uint32_t first, unsigned seconds) {
+    static uint8_t note[8192];
+    for (; seconds > 0; seconds--, (void)pass(b, 1000, NULL))
+        for (uint32_t from = first, numbers[1000]; from <= AGENTS; from += 1000) {
+            Conclave__Link__Vouch vouch = CONCLAVE__LINK__VOUCH__INIT;
+            for (vouch.agents = numbers; vouch.n_agents < 1000; vouch.n_agents++) /* some are no agents */
+                numbers[vouch.n_agents] = from + (uint32_t)vouch.n_agents;
+            assert_true(agents_note_take(b->agents, 2, note, 1 + conclave__link__vouch__pack(&vouch, note + 1)));
+        }
+}
+
+static void an_agent_that_a_follower_hears_is_not_marked(void **state) {
+    struct bed *b = *state;
+    brake_begin(b, AGENTS - 2);
+    vouch_for(b, AGENTS, 12);
+    assert_int_equal(fake.proposed, 1);
+    assert_true(alarm_stands(b, "LINK_BROKEN"));
+    assert_int_equal(fake.hand_overs, 0);
+    (void)pass(b, 6000, NULL);
+    assert_int_equal(fake.proposed, 2);
+    assert_false(alarm_stands(b, "LINK_BROKEN"));
+}
+
+static void a_follower_that_hears_more_agents_takes_over_once(void **state) {
+    struct bed *b = *state;
+    brake_begin(b, 100);
+    vouch_for(b, 101, 9);
+    assert_int_equal(fake.hand_overs, 0);
+    vouch_for(b, 101, 30);
+    assert_int_equal(fake.hand_overs, 1);
+    assert_int_equal(fake.handed_to, 2);
+    assert_int_equal(fake.proposed, 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void) {
@@ -573,6 +710,13 @@ int main(void) {
         TEST(a_leader_that_is_behind_takes_nobody_for_silent),
         TEST(a_leader_holds_its_own_pause_against_nobody),
         TEST(a_large_cluster_is_counted_by_the_ticks),
+        TEST(a_leader_whose_ticks_come_late_gives_nobody_up),
+        TEST(the_brake_lets_go_by_itself_in_the_end),
+        TEST(a_smaller_share_is_an_ordinary_loss),
+        TEST(one_zone_of_three_is_an_ordinary_loss_whatever_its_size),
+        TEST(marks_keep_to_their_rate),
+        TEST(an_agent_that_a_follower_hears_is_not_marked),
+        TEST(a_follower_that_hears_more_agents_takes_over_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

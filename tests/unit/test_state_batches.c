@@ -286,6 +286,51 @@ static void an_eviction_a_drain_and_a_lost_machine_are_no_failures(void **unused
     assert_int_equal(batch_note_after(w.state, b, NULL)->attempt, 3);
 }
 
+/* Starts place 0 on agent 1, which then becomes unreachable. */
+static const struct task *start_and_cut_off(const struct batch *b) {
+    assert_true(start(b, 0));
+    const struct task *task = batch_task_at(w.state, b, 0);
+    assert_int_equal(world_report(&w, task, TASK_RUNNING, TASK_RUNNING, 1), OUTCOME_OK);
+    assert_int_equal(world_apply(&w, make_unreachable(1, state_agent(w.state, 1)->since)), OUTCOME_OK);
+    assert_true(task->state == TASK_UNREACHABLE && b->running == 0 && b->losses == 1);
+    return task;
+}
+
+static void an_attempt_returns_with_its_machine(void **unused) {
+    (void)unused;
+    const struct batch *b = put(SPEC);
+    const struct task *task = start_and_cut_off(b);
+    assert_int_equal(world_report(&w, task, TASK_RUNNING, TASK_RUNNING, 2), OUTCOME_NO_CHANGE);
+    reload(&w);
+    b = state_batch(w.state, 1);
+    assert_int_equal(world_apply(&w, make_returned(1)), OUTCOME_OK);
+    assert_true(b->running == 1 && b->losses == 0 && !batch_note_after(w.state, b, NULL));
+    assert_int_equal(world_effects(&w, EFFECT_KILL), 0);
+    end(b, 0, TASK_FINISHED, 0);
+    assert_true(batch_phase(b) == BATCH_SUCCEEDED && b->launches == 1);
+}
+
+static void an_attempt_is_lost_when_another_begins(void **unused) {
+    (void)unused;
+    const struct batch *b = put(SPEC);
+    const struct task *task = start_and_cut_off(b);
+    assert_true(launch(b, &(struct make_start){0, 2, 2, 0}, 1));
+    assert_int_equal(task->state, TASK_LOST);
+    assert_int_equal(world_apply(&w, make_returned(1)), OUTCOME_OK);
+    assert_true(world_effects(&w, EFFECT_KILL) == 1 && b->running == 1 && b->losses == 1);
+}
+
+static void an_attempt_does_not_return_to_a_batch_that_is_full_or_cancelled(void **unused) {
+    (void)unused;
+    const struct batch *full = put(ARRAY(2) ",'max_running':1"), *cancelled = put(SPEC);
+    assert_true(start(cancelled, 0));
+    (void)start_and_cut_off(full);
+    assert_true(launch(full, &(struct make_start){1, 1, 2, 0}, 1));
+    assert_int_equal(change(cancelled, "cancel"), OUTCOME_OK);
+    assert_int_equal(world_apply(&w, make_returned(1)), OUTCOME_OK);
+    assert_true(world_effects(&w, EFFECT_KILL) == 2 && full->running == 1 && cancelled->running == 0);
+}
+
 static void only_what_was_lent_can_be_evicted(void **unused) {
     (void)unused;
     uint64_t number = world_running(&w, world_framework(&w, 0, 0), 1, "batch-1.1.1")->number;
@@ -487,6 +532,9 @@ int main(void) {
         TEST(holds_bounds_and_limits_bind_a_launch),
         TEST(a_failure_keeps_its_cause_and_output_until_a_retry),
         TEST(an_eviction_a_drain_and_a_lost_machine_are_no_failures),
+        TEST(an_attempt_returns_with_its_machine),
+        TEST(an_attempt_is_lost_when_another_begins),
+        TEST(an_attempt_does_not_return_to_a_batch_that_is_full_or_cancelled),
         TEST(only_what_was_lent_can_be_evicted),
         TEST(a_task_that_its_agents_keep_losing_fails_in_the_end),
         TEST(large_cancellations_and_retries_go_in_sweeps),

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/link/master_list.h"
 #include "agent/link/search.h"
 #include "base/check.h"
 #include "base/clock.h"
@@ -26,6 +27,8 @@
 #define WATCH_REFUSED_MS 30000
 #define CROWDED_PING_MS  1000 /* a leader pings more slowly only if it has thousands of agents */
 #define CROWDED_PART     4    /* of that interval, over which those come back */
+#define DIRECT_FIRST_MS 5000 /* after which a relayed agent tries its leader; twice as long for each relay of a term */
+#define DIRECT_MAX_MS   600000
 #define SILENT_PINGS     5
 #define REFUSED_FIRST_MS 500 /* a refusal that may pass is waited out, twice as long each time */
 #define REFUSED_MAX_MS   30000
@@ -50,9 +53,7 @@ struct conn { /* one connection; freed in its link's on_close, also when it was 
 
 struct master_link {
     struct master_link_options options;
-    struct address masters[MASTERS_MAX]; /* whom to ask: the leader's last list, then --masters */
-    size_t master_n;
-    size_t learned_n;          /* how many of them, the first ones, are from a leader */
+    struct master_list masters;
     struct conn *main, *watch; /* NULL: none now */
     unsigned conns;            /* links not closed yet */
     size_t next_main, next_watch;
@@ -62,6 +63,9 @@ struct master_link {
     uint64_t dead_term;   /* `dead` was lost as the leader of this term, */
     uint64_t dead_ms;     /* at this time */
     struct address dead;
+    bool relayed;           /* the last Welcome came through a follower */
+    struct address direct;  /* of the leader that sent it */
+    uint64_t direct_wait_ms;
     struct fence fence; /* of the last Welcome */
     uint32_t ping_ms;
     unsigned backoff_ms;    /* 0: the next dial is at once */
@@ -87,57 +91,6 @@ struct master_link {
 static void main_dial(struct master_link *m);
 static void watch_dial(struct master_link *m);
 static const struct link_callbacks callbacks;
-
-static bool address_same(const struct address *a, const struct address *b) {
-    return a->port == b->port && strcmp(a->host, b->host) == 0;
-}
-
-/* ---- whom to ask ---- */
-
-static void masters_put(struct master_link *m, const struct address *address) {
-    if (m->master_n == MASTERS_MAX) return;
-    for (size_t i = 0; i < m->master_n; i++)
-        if (address_same(&m->masters[i], address)) return;
-    m->masters[m->master_n++] = *address;
-}
-
-/* The leader's last list comes first. All masters may have been replaced since this agent was started with --masters.
- */
-static void masters_load(struct master_link *m) {
-    struct address learned[MASTERS_MAX];
-    size_t n = 0;
-    m->master_n = 0;
-    if (m->options.store->masters[0] == '\0' ||
-        address_list_parse(m->options.store->masters, 0, 0, learned, MASTERS_MAX, &n, NULL) != 0)
-        n = 0;
-    for (size_t i = 0; i < n; i++)
-        masters_put(m, &learned[i]);
-    m->learned_n = m->master_n;
-    for (size_t i = 0; i < m->options.master_n; i++)
-        masters_put(m, &m->options.masters[i]);
-}
-
-/* The leader we are welcome at says who the masters are. What cannot be read is left out. */
-static void masters_take(struct master_link *m, char *const *masters, size_t n) {
-    struct buf list;
-    struct err err;
-    size_t taken = 0;
-    buf_init(&list, sizeof m->options.store->masters - 1);
-    for (size_t i = 0; i < n && taken < MASTERS_MAX; i++) {
-        struct address address;
-        if (address_parse(masters[i], 0, 0, &address, NULL) != 0 || address.port == 0) continue;
-        (void)buf_printf(&list, taken++ ? ",%s" : "%s", masters[i]);
-    }
-    (void)buf_append_byte(&list, 0);
-    if (taken > 0 && !list.failed && strcmp((char *)list.data, m->options.store->masters) != 0) {
-        if (store_masters_set(m->options.store, (char *)list.data, &err) != 0)
-            log_event(LOG_WARN, "masters_not_kept", "%s", err.text);
-        else
-            log_event(LOG_INFO, "masters", "masters=%s", m->options.store->masters);
-        masters_load(m);
-    }
-    buf_done(&list);
-}
 
 /* ---- timers ---- */
 
@@ -207,6 +160,7 @@ static void main_lost(struct master_link *m) {
     m->leader_text[0] = '\0';
     search_begin(&m->search, clock_mono_ms());
     m->stats.losses++;
+    if (m->relayed && !m->watch && !m->closing) (void)uv_timer_start(&m->watch_timer, on_watch_timer, 0, 0);
     if (m->ping_ms > CROWDED_PING_MS) m->turn_ms = clock_mono_ms() + rng_below(&m->rng, m->ping_ms / CROWDED_PART);
     m->options.on_lost(m->options.ctx);
 }
@@ -236,16 +190,23 @@ static void main_dial(struct master_link *m) {
     if (m->leader_known)
         target = &m->leader;
     else
-        target = &m->masters[m->next_main++ % m->master_n];
+        target = &m->masters.items[m->next_main++ % m->masters.count];
     (void)uv_timer_stop(&m->main_timer); /* the end of a pause must not cut this attempt short */
     m->main = conn_open(m, target, false);
     if (!m->main) main_retry(m);
 }
 
+static bool is_relayed(const struct master_link *m) {
+    return m->relayed && m->main && m->main->state == CONN_WELCOME;
+}
+
+/* The follower that relays also tells of a new leader. So the second link is free to find out when the leader can be
+ * reached again. */
 static void watch_dial(struct master_link *m) {
-    if (m->closing || m->watch || m->master_n < 2) return;
-    for (size_t i = 0; i < m->master_n; i++) {
-        const struct address *target = &m->masters[m->next_watch++ % m->master_n];
+    if (m->closing || m->watch || (m->masters.count < 2 && !is_relayed(m))) return;
+    if (is_relayed(m)) m->watch = conn_open(m, &m->direct, true);
+    for (size_t i = 0; i < m->masters.count && !is_relayed(m); i++) {
+        const struct address *target = &m->masters.items[m->next_watch++ % m->masters.count];
         if (m->main && address_same(&m->main->address, target)) continue;
         m->watch = conn_open(m, target, true);
         break;
@@ -387,7 +348,8 @@ static void leader_take(struct conn *from, const Conclave__Link__Leader *leader)
         }
         return;
     }
-    if (c && c->state == CONN_WELCOME && !newer) return; /* we know better */
+    bool mended = from->watch && is_relayed(m) && address_same(&from->address, &m->direct);
+    if (c && c->state == CONN_WELCOME && !newer && !mended) return; /* we know better */
     main_end(m);
     m->backoff_ms = 0;
     main_dial(m);
@@ -460,6 +422,20 @@ static void level_take(const struct master_link *m, const Conclave__Link__Welcom
     if (m->options.on_level) m->options.on_level(m->options.ctx, w->has_level ? w->level : 1);
 }
 
+/* Call it before the fence is taken. A path that carries the second link may still fail the first, so each relay of a
+ * term is kept for longer than the one before. */
+static void relay_follow(struct master_link *m, const Conclave__Link__Welcome *w) {
+    m->relayed = w->leader && address_parse(w->leader, 0, 0, &m->direct, NULL) == 0;
+    if (w->fence->term != m->fence.term) m->direct_wait_ms = 0;
+    if (!m->relayed) return;
+    m->direct_wait_ms = m->direct_wait_ms ? m->direct_wait_ms * 2 : DIRECT_FIRST_MS;
+    if (m->direct_wait_ms > DIRECT_MAX_MS) m->direct_wait_ms = DIRECT_MAX_MS;
+    conn_abandon(m->watch);
+    m->watch = NULL;
+    (void)uv_timer_start(&m->watch_timer, on_watch_timer, m->direct_wait_ms, 0);
+    log_event(LOG_WARN, "relayed", "leader=%s cannot be reached, so a follower passes the link on", w->leader);
+}
+
 static void welcome_take(struct conn *c, const Conclave__Link__Welcome *w) {
     struct master_link *m = c->owner;
     struct err err = {0};
@@ -482,6 +458,7 @@ static void welcome_take(struct conn *c, const Conclave__Link__Welcome *w) {
     }
     link_established(c->link);
     c->state = CONN_WELCOME;
+    relay_follow(m, w);
     m->fence = m->options.store->fence;
     m->ping_ms = ping_ms_valid(w->ping_ms) ? w->ping_ms : 1000;
     m->leader = c->address;
@@ -493,7 +470,7 @@ static void welcome_take(struct conn *c, const Conclave__Link__Welcome *w) {
     search_end(&m->search);
     m->stats.welcomes++;
     m->tls_logged = false;
-    (void)address_format(&c->address, m->leader_text);
+    (void)address_format(m->relayed ? &m->direct : &c->address, m->leader_text);
     log_event(LOG_INFO, "welcome", "leader=%s term=%" PRIu64 " agent=%s", m->leader_text, m->fence.term,
               m->options.store->agent_id);
     main_after(m, (uint64_t)m->ping_ms * SILENT_PINGS);
@@ -501,8 +478,8 @@ static void welcome_take(struct conn *c, const Conclave__Link__Welcome *w) {
         conn_abandon(m->watch);
         m->watch = NULL;
     }
-    masters_take(m, w->masters, w->n_masters);
-    watch_dial(m);
+    master_list_take(&m->masters, w->masters, w->n_masters);
+    if (!m->relayed) watch_dial(m);
     http_names_take(m, w->http_names, w->n_http_names);
     http_masters_take(m, w->http_masters, w->n_http_masters);
     level_take(m, w);
@@ -519,7 +496,7 @@ static void leader_frame(struct conn *c, const Conclave__Link__Leader *leader) {
         main_after(c->owner, REDIRECT_MS);
     }
     if (!c->watch && c->state == CONN_WELCOME && leader->n_masters > 0) {
-        masters_take(c->owner, leader->masters, leader->n_masters);
+        master_list_take(&c->owner->masters, leader->masters, leader->n_masters);
         http_masters_take(c->owner, leader->http_masters, leader->n_http_masters);
     }
     leader_take(c, leader);
@@ -535,9 +512,9 @@ static uint64_t refused_wait(struct master_link *m, const Conclave__Link__Refuse
 static bool refused_for_good(const struct conn *c, const Conclave__Link__Refused *refused) {
     const struct master_link *m = c->owner;
     if (!refused->permanent) return false;
-    if (m->stats.welcomes == 0 || m->learned_n == 0 || c->state == CONN_WELCOME) return true;
-    for (size_t i = 0; i < m->learned_n; i++)
-        if (address_same(&m->masters[i], &c->address)) return true;
+    if (m->stats.welcomes == 0 || m->masters.learned == 0 || c->state == CONN_WELCOME) return true;
+    for (size_t i = 0; i < m->masters.learned; i++)
+        if (address_same(&m->masters.items[i], &c->address)) return true;
     return false;
 }
 
@@ -682,8 +659,8 @@ int master_link_open(const struct master_link_options *options, struct master_li
     m->options = *options;
     m->leader_term = options->store->fence.set ? options->store->fence.term : 0;
     rng_seed_system(&m->rng);
-    masters_load(m);
-    m->next_main = (size_t)rng_below(&m->rng, m->master_n);
+    master_list_init(&m->masters, options->store, options->masters, options->master_n);
+    m->next_main = (size_t)rng_below(&m->rng, m->masters.count);
     m->next_watch = m->next_main + 1;
     buf_init(&m->out, FRAME_BYTES_MAX);
     (void)uv_timer_init(net_loop(options->net), &m->main_timer);

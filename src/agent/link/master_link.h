@@ -12,6 +12,9 @@
  * 1 s to answer, and after timeouts 2 s and 4 s. A refusal that is not permanent is waited out, 0.5 s at first, 30 s at
  * most, or until there is a newer leader. Tasks notice nothing of this.
  *
+ * A follower that is asked again and again relays main to the leader. The watch link then tries the leader itself, and
+ * main returns there when it answers.
+ *
  * Thousands of agents that came at once would delay the election, and those that have something to report. So where the
  * leader has slowed its pings, each agent first waits for a random part of a quarter of their interval. */
 #ifndef CONCLAVE_AGENT_LINK_MASTER_LINK_H

@@ -19,6 +19,7 @@ int members_replace_main(int argc, char **argv);
 int members_transfer_main(int argc, char **argv);
 int agent_ls_main(int argc, char **argv);
 int agent_demand_main(int argc, char **argv);
+int agent_release_brake_main(int argc, char **argv);
 int maintenance_ls_main(int argc, char **argv);
 int maintenance_add_main(int argc, char **argv);
 int maintenance_cancel_main(int argc, char **argv);

@@ -14,7 +14,6 @@
 #define WEIGHTS_MAX 1000
 
 #define OWN_LOG      "the masters keep the whole state in their own replicated log, which needs no such setting"
-#define NO_REMOVALS  "an agent that is silent for agent_timeout_ms becomes unreachable, and none is shut down for it"
 #define OWN_POOL     "the allocator gives out what is free at once, by dominant shares and weights; see ROLES.md"
 #define ONE_HISTORY  "the key history_tasks bounds the ended tasks of all frameworks together"
 #define CLUSTER_KEY  "it is a key of the cluster, which conclave import mesos sets"
@@ -39,6 +38,27 @@ static int take_zk(struct translation *t, const struct mesos_flag *flag, const c
     if (len > 1) setting_put(t, "zk-path", arena_text(t->arena, "%.*s", (int)len - (path[len - 1] == '/'), path));
     if (!pairs_get(&t->own, "zk-port")) remark_add(t, flag_subject(t, flag), NOTED, "%s", flag->text);
     return 0;
+}
+
+/* Mesos writes it as "12.5%". A fraction is rounded down, so the brake holds no later than Mesos would have. */
+static int take_percent(struct translation *t, const struct mesos_flag *flag, const char *value, struct err *err) {
+    char *end = NULL;
+    double percent = strtod(value, &end);
+    if (end == value || strcmp(end, "%") != 0 || !(percent >= 0 && percent <= 100))
+        return err_set(err, ERR_INVALID, "'%.40s' is no share from 0%% to 100%%", value);
+    setting_put(t, flag->setting, arena_text(t->arena, "%u", (unsigned)percent));
+    return 0;
+}
+
+/* Mesos writes it as "1/10mins", and spaces the removals evenly. */
+static int take_rate(struct translation *t, const struct mesos_flag *flag, const char *value, struct err *err) {
+    const char *slash = strchr(value, '/');
+    uint64_t count = 0, ms = 0;
+    if (!slash || !number_parse(value, (size_t)(slash - value), UINT32_MAX, &count) || count == 0)
+        return err_set(err, ERR_INVALID, "'%.40s' is not AGENTS/DURATION, such as 1/10mins", value);
+    int rc = mesos_duration_parse(slash + 1, &ms, err);
+    if (rc == 0) setting_put(t, flag->setting, arena_text(t->arena, "%" PRIu64, ms / count));
+    return rc;
 }
 
 /* ---- what the cluster keeps ---- */
@@ -110,6 +130,10 @@ static const struct mesos_flag flags[] = {
      .former = "slave_ping_timeout", .take = take_duration_checked},
     {"max_agent_ping_timeouts", HONOURED, "their product is the first value of the key agent_timeout_ms",
      .former = "max_slave_ping_timeouts", .take = take_count},
+    {"recovery_agent_removal_limit", HONOURED, "while more of the agents are silent, the brake holds, and no master exits",
+     .former = "recovery_slave_removal_limit", .setting = "agent-brake-percent", .take = take_percent},
+    {"agent_removal_rate_limit", HONOURED, "agents become unreachable at this rate at most",
+     .former = "slave_removal_rate_limit", .setting = "agent-removal-interval-ms", .take = take_rate},
 
     {"zk", NOTED, "the masters elect their leader themselves; with --zk-port=2181 they answer in ZooKeeper's place",
      .take = take_zk},
@@ -132,9 +156,9 @@ static const struct mesos_flag flags[] = {
     {"registry_max_agent_count", NOTED, OWN_LOG, .kind = VALUE_TEXT},
     {"log_auto_initialize", NOTED, "an empty directory is always set up; --join keeps it from beginning a cluster",
      SWITCH_ON},
-    {"agent_reregister_timeout", NOTED, NO_REMOVALS, .former = "slave_reregister_timeout"},
-    {"recovery_agent_removal_limit", NOTED, NO_REMOVALS, .former = "recovery_slave_removal_limit"},
-    {"agent_removal_rate_limit", NOTED, NO_REMOVALS, .former = "slave_removal_rate_limit"},
+    {"agent_reregister_timeout", NOTED,
+     "a new leader waits agent_timeout_ms for each agent, and up to --agent-brake-ms more while most are silent",
+     .former = "slave_reregister_timeout"},
     {"role_sorter", NOTED, OWN_POOL, .former = "user_sorter", .harmless = "drf"},
     {"framework_sorter", NOTED, OWN_POOL, .harmless = "drf"},
     {"allocation_interval", NOTED, OWN_POOL, .kind = VALUE_TEXT},

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  * What time does to agents. The leader measures their silence, from the beginning of its term at the earliest and in
- * its awake time (leader.h), and proposes what follows. apply checks it again:
+ * its listening time, and proposes what follows. The brake may hold up the first two. apply checks it again:
  *
- *   active, and without a link for agent_timeout_ms    AgentUnreachable
- *   unreachable, though its link is open               AgentReturned: it came while the mark was on its way
+ *   no master has heard it for agent_timeout_ms        AgentUnreachable
+ *   nor for as long as one of its copies waits         AgentSilent (state/silence.h)
+ *   so marked, though its link is open                 AgentReturned: it came while the mark was on its way
  *   ephemeral, and its machine has ended               AgentLeave
  *   marked for agent_forget_ms of cluster time         AgentExpire, until the record is gone
  *   drained, and the time of its tasks is over         AgentEvict
@@ -19,9 +20,11 @@
 #include "scheduler/state/maintenance.h"
 #include "scheduler/state/obligations.h"
 #include "scheduler/state/shutdown.h"
+#include "scheduler/state/silence.h"
 
 #define LOOK_MS     250 /* between two looks at all agents: no time limit is shorter than a second */
 #define CHANGES_MAX 500 /* commands that one tick proposes */
+#define SEARCH_PINGS 6 /* within so many intervals, an agent without its leader has turned to a follower */
 
 struct absence { /* its command is in the log */
     struct agents *a;
@@ -67,10 +70,40 @@ static bool has_vanished(const struct agents *a, const struct agent *agent, uint
            !agent_has_task_to_lose(agent);
 }
 
+/* Returns after how much silence the first of the agent's copies is replaced early, or UINT64_MAX. */
+static uint64_t early_ms(const struct agents *a, const struct agent *agent, uint64_t silent_ms) {
+    uint64_t least_ms = UINT64_MAX, ping_ms = agents_ping_ms(a);
+    if (!state_knows_silence(a->lead->state) || silent_ms < (ping_ms > AGENTS_PING_MS ? SEARCH_PINGS : 1) * ping_ms)
+        return least_ms;
+    for (const struct task *task = agent_task_first(agent); task; task = agent_task_after(agent, task)) {
+        uint64_t ms = copy_early_ms(a->lead->state, task);
+        if (ms < least_ms) least_ms = ms;
+    }
+    return least_ms;
+}
+
+/* Of an active agent without a link. Returns whether it has proposed something. */
+static bool silence_look(struct agents *a, const struct agent *agent, uint64_t silent_ms) {
+    uint64_t timeout_ms = state_config(a->lead->state)->agent_timeout_ms;
+    if (a->listening.now_ms < a->crowd_until_ms) return false;
+    if (agents_brake_passes(a, agent, timeout_ms)) {
+        absence_propose(a, agent->number, COMMAND(agent_unreachable, .agent = agent->number, .since = agent->since));
+        return true;
+    }
+    uint64_t wait_ms = early_ms(a, agent, silent_ms);
+    if (wait_ms >= timeout_ms || !agents_brake_passes(a, agent, wait_ms)) return false;
+    absence_propose(a, agent->number,
+                    COMMAND(agent_silent, .agent = agent->number, .since = agent->since, .silent_ms = wait_ms));
+    return true;
+}
+
 /* Returns whether it has proposed something. */
 static bool absence_look(struct agents *a, const struct agent *agent, uint64_t now_ms) {
     const struct agent_soft *soft = agents_soft(a, agent->number);
-    uint64_t since = agents_away_since(a, soft);
+    if (agent->status == AGENT_ACTIVE) {
+        agents_brake_count(a, agent, soft);
+        agents_vouch_count(a, agent, soft);
+    }
     if (soft->proposing) return false;
     if (soft->here && agents_shutdown_follow(a, soft->here)) return true;
     if (agent_evict_due(agent, leader_cluster_ms(a->lead))) {
@@ -83,12 +116,10 @@ static bool absence_look(struct agents *a, const struct agent *agent, uint64_t n
     } else if (!soft->here && agent_powered_off(agent) && agent_may_leave(a->lead->state, agent)) {
         absence_propose(a, agent->number,
                         COMMAND(agent_leave, .agent = agent->number, .since = agent->since, .powered_off = 1));
-    } else if (agent->status == AGENT_ACTIVE) {
-        if (soft->here || now_ms < since + state_config(a->lead->state)->agent_timeout_ms) return false;
-        if (now_ms < a->crowd_until_ms) return false;
-        absence_propose(a, agent->number, COMMAND(agent_unreachable, .agent = agent->number, .since = agent->since));
+    } else if (agent->status == AGENT_ACTIVE && !soft->here) {
+        return silence_look(a, agent, now_ms - agents_away_since(a, soft));
     } else if (soft->here) {
-        if (agent->status != AGENT_UNREACHABLE_STATUS) return false;
+        if (agent->status != AGENT_UNREACHABLE_STATUS && !agent->silent) return false;
         absence_propose(a, agent->number, COMMAND(agent_returned, .agent = agent->number));
     } else if (has_vanished(a, agent, now_ms)) {
         absence_propose(a, agent->number, COMMAND(agent_leave, .agent = agent->number, .since = agent->since));
@@ -100,17 +131,28 @@ static bool absence_look(struct agents *a, const struct agent *agent, uint64_t n
     return true;
 }
 
-void agents_absent_tick(struct agents *a, uint64_t now_ms) {
+static void look_end(struct agents *a) {
+    a->hearing = a->hearing_next;
+    a->hearing_next = (struct agents_hearing){0};
+    agents_brake_follow(a);
+    agents_vouch_follow(a);
+}
+
+void agents_absent_tick(struct agents *a) {
+    uint64_t now_ms = a->listening.now_ms, mono_ms = a->listening.ticked_ms;
     unsigned changes = 0;
     struct state_counts counts;
-    if (a->absent_next == 0 && now_ms < a->absent_look_ms + LOOK_MS) return;
-    if (a->absent_next == 0) a->absent_look_ms = now_ms;
+    if (a->absent_next == 0 && mono_ms < a->absent_look_ms + LOOK_MS) return;
+    if (a->absent_next == 0) a->absent_look_ms = mono_ms;
     state_counts(a->lead->state, &counts);
     if (counts.agents_unreachable > counts.agents_active) a->cut_off_ms = now_ms;
     for (unsigned looks = 0; looks < AGENTS_PIECE && changes < CHANGES_MAX; looks++) {
         const struct agent *agent = state_agent_next(a->lead->state, a->absent_next);
         a->absent_next = agent ? agent->number : 0;
-        if (!agent) return;
+        if (!agent) {
+            look_end(a);
+            return;
+        }
         changes += absence_look(a, agent, now_ms);
     }
 }

@@ -44,6 +44,10 @@ static void frame_hello(struct agents *a, struct agent_link *l, const uint8_t *p
         agents_refuse(a, l, "a second Hello on one link", false);
         return;
     }
+    if (agents_link_identity(l) && agents_link_identity(l)->role != TLS_AGENT) {
+        agents_refuse(a, l, "its certificate is a master's: give an agent the certificate of an agent", false);
+        return;
+    }
     if (protobuf_parse(&conclave__link__hello__descriptor, payload, len, 0, arena, &message, &err)) {
         agents_refuse(a, l, err.text, false);
         return;
@@ -64,6 +68,10 @@ static void frame_hello(struct agents *a, struct agent_link *l, const uint8_t *p
         return;
     }
     link_established(l->link);
+    if (a->lead->role != REPLICA_LEADER && !l->watch_only && !l->origin) {
+        agents_vouch_for(a, l, hello);
+        if (agents_relay_begin(a, l, hello)) return;
+    }
     agents_hello_serve(a, l, false);
 }
 
@@ -201,12 +209,18 @@ static void on_frame(void *ctx, struct link *link, uint16_t type, const uint8_t 
         link_channels_take(link, payload, len); /* it frees `l` */
         return;
     }
+    if (l->state == LINK_RELAYED) {
+        agents_relay_pass(l, type, payload, len);
+        return;
+    }
     agents_heard(l, uv_now(a->turn.loop));
     link_follow_term(a, l);
     arena_init(&arena, AGENTS_ARENA_MAX);
     bool ours = l->state == LINK_WELCOME;
     if (type == FRAME(HELLO))
         frame_hello(a, l, payload, len, &arena);
+    else if (type == FRAME(RELAY) && l->state == LINK_NEW && !l->origin)
+        agents_relay_take(a, l, payload, len, &arena);
     else if (type == FRAME(CONDITION) && l->state != LINK_NEW)
         agents_condition_take(a, l, payload, len);
     else if (type == FRAME(REPORT) && ours)
@@ -242,6 +256,7 @@ static void on_close(void *ctx, struct link *link, enum link_reason reason, cons
     queue_remove(&l->on_due);
     queue_remove(&l->pings.on_wheel);
     agents_networks_reset(l);
+    agents_relay_end(a, l);
     a->link_count--;
     buf_done(&l->list);
     if (agents_link_here(a, l->agent) == l) {
@@ -322,6 +337,7 @@ static void link_serve(struct agents *a, struct agent_link *l) {
     link_follow_term(a, l);
     if ((due & DUE_HELLO) && l->state == LINK_WAITING) agents_hello_serve(a, l, false);
     if ((due & DUE_LEADER) && (l->state == LINK_STANDBY || l->state == LINK_WAITING)) agents_send_leader(a, l);
+    if ((due & DUE_LEADER) && l->state == LINK_RELAYED) agents_relay_check(a, l);
     if (l->state != LINK_WELCOME) return;
     if (due & DUE_MEMBERS) agents_send_members(a, l);
     if (due & DUE_NAMES) agents_send_names(a, l);
@@ -360,6 +376,7 @@ static void soft_drop(struct agents *a) {
     a->here_count = 0;
     a->use_sum = (struct host_use){0};
     a->census = (struct agents_census){0};
+    a->hearing = a->hearing_next = (struct agents_hearing){0};
     agents_census_restart(a);
     agents_networks_restart(a, a->lead->current);
 }
@@ -398,15 +415,18 @@ void agents_current(struct agents *a) {
     memset(a->twins, 0, sizeof a->twins);
     a->volumes_known_to = 0;
     a->absent_next = 0;
-    a->soft_since_ms = leader_awake_ms(a->lead, clock_mono_ms());
+    a->soft_since_ms = a->listening.now_ms;
+    a->released_ms = 0;
     all_due(a, DUE_HELLO);
 }
 
 void agents_tick(struct agents *a, uint64_t now_ms) {
+    agents_listening_tick(a, now_ms);
     agents_census_tick(a, now_ms);
+    agents_vouch_tick(a);
     if (!a->lead->current) return;
     agents_pings_tick(a, now_ms);
-    agents_absent_tick(a, leader_awake_ms(a->lead, now_ms));
+    agents_absent_tick(a);
     agents_moves_watch(a, now_ms);
     agents_networks_tick(a, now_ms);
 }
@@ -432,7 +452,10 @@ int agents_new(struct leader *lead, const struct agents_options *given, struct a
     struct agents *a = calloc(1, sizeof *a);
     if (!a) return err_set(err, ERR_NOMEM, "out of memory");
     a->lead = lead;
+    a->net = given->net;
+    a->tls = given->tls;
     a->issuer = given->issuer;
+    a->listening.now_ms = a->listening.ticked_ms = a->listening.window_ms = clock_mono_ms();
     a->links_max = lead->config->shared_links ? SHARES_LINKS_MAX : given->links_max;
     queue_init(&a->links);
     queue_init(&a->due);
@@ -447,7 +470,7 @@ int agents_new(struct leader *lead, const struct agents_options *given, struct a
     options.links_max = given->links_max + shares_refused_at_once(given->links_max);
     options.link.frame_bytes_max_new = 1u << 20; /* a Hello lists the busy tasks */
     options.link.tls = given->tls;
-    options.link.tls_peer.role = TLS_AGENT;
+    options.link.tls_peer = (struct tls_expect){.role = TLS_AGENT, .or_master = true}; /* for relays */
     options.on_failed = on_failed;
     options.paced = true;
     int rc = link_server_open(given->net, given->listen, &options, on_accept, a, &a->server, err);

@@ -62,6 +62,11 @@ void agents_current(struct agents *a);
 /* Pings agents, closes silent links, and marks agents that stay away. */
 void agents_tick(struct agents *a, uint64_t now_ms);
 
+/* Takes a note of another master. Returns false if it is not about agents. */
+bool agents_note_take(struct agents *a, uint64_t master, const uint8_t *data, size_t len);
+/* Lets the agents that are silent now become unreachable although the brake holds. Returns how many they are. */
+uint32_t agents_brake_release(struct agents *a);
+
 /* Each sends one order. Without a welcomed link it is dropped: the state still owes it, and the next Hello settles
  * that. */
 void agents_send_launch(struct agents *a, const struct task *task);
@@ -89,6 +94,12 @@ struct host_use agents_use(const struct agents *a, uint32_t agent);
 struct host_use agents_use_sum(const struct agents *a);
 uint32_t agents_here_count(const struct agents *a);
 uint32_t agents_links_count(const struct agents *a);
+
+struct agents_reach { /* how the active agents are heard; all 0 unless this master is current */
+    uint32_t indirect; /* only by followers, which relay their links or vouch for them */
+    uint32_t braked;   /* by no master, and the brake keeps them from being marked */
+};
+struct agents_reach agents_reach(const struct agents *a);
 
 struct agents_census {
     uint32_t sharing_certificate; /* active agents; all other counts are 0 unless this master is current */

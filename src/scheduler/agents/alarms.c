@@ -20,6 +20,8 @@ static void alarms_of_overcommitted(const struct agents *a, const struct agents_
 void agents_alarms(struct agents *a, struct alarms *ret) {
     if (!a->lead->current) return;
     const struct agents_census *census = agents_census(a);
+    agents_brake_alarms(a, ret);
+    agents_vouch_alarms(a, ret);
     agents_fence_alarms(a, ret);
     alarms_of_overcommitted(a, census, ret);
     agents_twins_alarms(a, ret);

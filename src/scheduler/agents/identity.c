@@ -16,14 +16,14 @@
 #define IMPOSTOR_MS   90000 /* a refused agent retries within 30 s, so after this time it has gone */
 
 bool agents_identity_fits(struct agents *a, struct agent_link *l, const struct agent *agent) {
-    const struct tls_identity *identity = link_identity(l->link);
+    const struct tls_identity *identity = agents_link_identity(l);
     char certificate[TLS_URI_MAX];
     if (!identity) return true;
     (void)tls_identity_format(identity, certificate);
     if (agent && !agent_identity_fits(agent, certificate)) {
         a->impostor = (struct impostor){.agent = agent->number, .last_ms = clock_mono_ms()};
         memcpy(a->impostor.name, identity->name, sizeof identity->name);
-        (void)snprintf(a->impostor.from, sizeof a->impostor.from, "%.47s", link_peer(l->link)->host);
+        (void)snprintf(a->impostor.from, sizeof a->impostor.from, "%.47s", agents_link_peer(l)->host);
         agents_refuse(a, l, AGENT_IDENTITY_OTHER, false);
         return false;
     }
@@ -58,7 +58,7 @@ static int renew(const struct agents *a, const struct tls_identity *identity,
 
 void agents_certificate_take(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len,
                              struct arena *arena) {
-    const struct tls_identity *identity = link_identity(l->link);
+    const struct tls_identity *identity = agents_link_identity(l);
     ProtobufCMessage *message = NULL;
     char certificate[TLS_PEM_MAX];
     struct err err;

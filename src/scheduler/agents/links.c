@@ -8,6 +8,9 @@
 
 #define CROWD_MS_EACH 20 /* so 50 late agents a second are a crowd */
 #define CROWD_MS_MAX  5000
+#define QUEUED_MS     3000  /* an agent that has asked followers for so long has waited for the leader */
+#define LATE_MS       90    /* between two ticks, which are due every 50 ms */
+#define WINDOW_MS     15000 /* over which a master is judged as starved */
 
 struct agent_soft *agents_soft(struct agents *a, uint32_t number) {
     struct agent_soft *soft = slab_get(&a->soft, number);
@@ -27,10 +30,37 @@ uint64_t agents_away_since(const struct agents *a, const struct agent_soft *soft
     return soft->away_since_ms > a->soft_since_ms ? soft->away_since_ms : a->soft_since_ms;
 }
 
+/* A master that is stopped, throttled or overloaded hears agents late or not at all, which is not their fault. */
+void agents_listening_tick(struct agents *a, uint64_t now_ms) {
+    struct agents_listening *t = &a->listening;
+    uint64_t gap_ms = now_ms > t->ticked_ms ? now_ms - t->ticked_ms : 0;
+    t->ticked_ms = now_ms;
+    if (gap_ms <= LATE_MS) {
+        t->now_ms += gap_ms;
+    } else {
+        t->deaf_ms = now_ms;
+        t->window_late_ms += gap_ms;
+    }
+    if (now_ms < t->window_ms + WINDOW_MS) return;
+    t->starved = t->window_late_ms > (now_ms - t->window_ms) / 2;
+    t->window_ms = now_ms;
+    t->window_late_ms = 0;
+}
+
+const struct tls_identity *agents_link_identity(const struct agent_link *l) {
+    if (!l->origin) return link_identity(l->link);
+    return l->origin->identity.role == TLS_NOBODY ? NULL : &l->origin->identity;
+}
+
+const struct address *agents_link_peer(const struct agent_link *l) {
+    return l->origin ? &l->origin->peer : link_peer(l->link);
+}
+
 /* While many agents come back late, the others may be waiting for this leader, which computes their handshakes. */
 static void return_note(struct agents *a, const struct agent_soft *soft) {
-    uint64_t now_ms = leader_awake_ms(a->lead, clock_mono_ms());
-    if (now_ms < agents_away_since(a, soft) + state_config(a->lead->state)->agent_timeout_ms / 2) return;
+    uint64_t now_ms = a->listening.now_ms;
+    bool queued = soft->indirect_ms && now_ms >= soft->indirect_ms + QUEUED_MS;
+    if (!queued && now_ms < agents_away_since(a, soft) + state_config(a->lead->state)->agent_timeout_ms / 2) return;
     if (a->crowd_until_ms < now_ms) a->crowd_until_ms = now_ms;
     if (a->crowd_until_ms < now_ms + CROWD_MS_MAX) a->crowd_until_ms += CROWD_MS_EACH;
 }
@@ -40,7 +70,9 @@ void agents_here_set(struct agents *a, struct agent_link *l) {
     CHECK(!soft->here);
     return_note(a, soft);
     soft->here = l;
-    soft->away_since_ms = 0;
+    soft->away_since_ms = soft->refused_ms = 0;
+    soft->voucher = l->origin ? l->origin->master : 0;
+    if (!l->origin || !soft->indirect_ms) soft->indirect_ms = l->origin ? a->listening.now_ms : 0;
     a->here_count++;
 }
 
@@ -73,10 +105,10 @@ void agents_here_end(struct agents *a, struct agent_link *l) {
     soft->here = NULL;
     /* Slow pings notice silence late, and that must not lengthen agent_timeout_ms. But an agent that was not pinged,
      * because this master stood still, was not silent. */
-    uint64_t now_ms = clock_mono_ms(), silent_ms = l->pings.heard_ms + AGENTS_SILENT_PINGS * AGENTS_PING_MS;
-    if (silent_ms < leader_woke_ms(a->lead, now_ms)) silent_ms = leader_woke_ms(a->lead, now_ms);
+    uint64_t now_ms = a->listening.ticked_ms, silent_ms = l->pings.heard_ms + AGENTS_SILENT_PINGS * AGENTS_PING_MS;
+    if (silent_ms < a->listening.deaf_ms) silent_ms = a->listening.deaf_ms;
     uint64_t ago_ms = l->pings.unanswered && silent_ms < now_ms ? now_ms - silent_ms : 0;
-    soft->away_since_ms = leader_awake_ms(a->lead, now_ms) - ago_ms;
+    soft->away_since_ms = a->listening.now_ms - ago_ms;
     soft->asked_ms = 0;
     a->here_count--;
 }
@@ -125,6 +157,7 @@ void agents_link_drop(struct agent_link *l) {
     buf_done(&l->volumes.report);
     buf_done(&l->hello);
     free(l->condition);
+    free(l->origin);
     l->magic = 0;
     free(l);
 }

@@ -5,7 +5,7 @@
 
 #include "base/clock.h"
 #include "scheduler/agents/private.h"
-#include "scheduler/state/services.h"
+#include "scheduler/state/silence.h"
 #include "wire/protobuf.h"
 #include "wire/resources_mesos.h"
 
@@ -31,13 +31,13 @@ static size_t machine_address(const struct agents *a, uint32_t number, uint8_t r
     const struct agent_link *l = agents_link_here(a, number);
     struct address http;
     size_t len = agent && address_parse(agent->http, 0, 0, &http, NULL) == 0 ? address_bytes(http.host, ret) : 0;
-    return len == 0 && l && l->link ? address_bytes(link_peer(l->link)->host, ret) : len;
+    return len == 0 && l && l->link ? address_bytes(agents_link_peer(l)->host, ret) : len;
 }
 
 /* Returns NULL if its address is not known, or without memory. */
 static Conclave__Link__Endpoint *endpoint_of(const struct agents *a, const struct slot *slot, const struct task *task,
                                              struct arena *arena) {
-    uint64_t version = task->number == slot->task ? slot->version : slot->old_version;
+    uint64_t version = task->number == slot->old_task ? slot->old_version : slot->version;
     const Conclave__Services__Spec *spec = state_version(a->lead->state, version)->parsed;
     uint16_t numbers[SPEC_PORTS_MAX];
     struct resources taken = task_resources(task);
@@ -61,6 +61,14 @@ static Conclave__Link__Endpoint *endpoint_of(const struct agents *a, const struc
     return copy->endpoint.address.len ? &copy->endpoint : NULL;
 }
 
+/* A client of DNS cannot pass over a dead address as a virtual address does. So unreachable copies are named only
+ * while no other serves. */
+static const struct task *copy_named(const struct state *state, const struct service *service,
+                                     const struct slot *slot) {
+    if (service->counts.serving == 0) return slot_listed(state, slot);
+    return slot->ready_ms || slot->old_task ? slot_endpoint(state, slot) : NULL;
+}
+
 /* Goes on where the last answer was full, so that all copies of a large service get clients.
  * False: there are healthy copies, and none can be named. The agent's old answer is then better than an empty one. */
 static bool copies_find(struct agents *a, const struct service *service, struct arena *arena,
@@ -72,8 +80,7 @@ static bool copies_find(struct agents *a, const struct service *service, struct 
     for (uint32_t i = 0; i <= service->slot_count && healthy < COPIES_MAX;
          i++) { /* the end of the list is a step too */
         slot = service_slot_after(service, slot);
-        const struct task *task =
-            slot && (slot->ready_ms || slot->old_task) ? slot_endpoint(a->lead->state, slot) : NULL;
+        const struct task *task = slot ? copy_named(a->lead->state, service, slot) : NULL;
         if (!task) continue;
         Conclave__Link__Endpoint *endpoint = endpoint_of(a, slot, task, arena);
         if (endpoint) ret->copies[ret->n_copies++] = endpoint;

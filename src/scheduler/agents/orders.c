@@ -58,6 +58,8 @@ Conclave__Log__LaunchId agents_launch_id(struct launch_id id) {
 
 static void refuse(struct agents *a, struct agent_link *l, Conclave__Link__Refused *refused) {
     log_event(LOG_WARN, "agent_refused", "agent=%" PRIu32 " why=%s", l->agent, refused->reason);
+    if (a->lead->current && state_agent(a->lead->state, l->agent))
+        agents_soft(a, l->agent)->refused_ms = a->listening.now_ms;
     (void)agents_send(a, l->link, LINK_CONTROL, FRAME(REFUSED), &refused->base);
     link_close(l->link);
 }

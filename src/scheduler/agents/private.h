@@ -14,6 +14,9 @@
  *   networks.c   the views of networks that an agent holds, and is sent
  *   census.c     what alarms and metrics count over all agents
  *   absent.c     what time does to agents: those that stay away, and drained ones
+ *   brake.c      when no agent is marked, because too many are silent
+ *   vouch.c      agents that only followers hear
+ *   relay.c      links that a follower passes on to the leader
  *   orders.c     refusals, orders, who leads
  *   pings.c      when an agent is pinged, and when it is silent
  *   links.c      which agent is on which link
@@ -22,6 +25,7 @@
  *
  *   accepted -> (Hello) -> waiting      until this master is current
  *                       -> standby      a follower answered with the leader's address
+ *                       -> relayed      a follower passes all frames on, both ways
  *                       -> registering  AgentRegister is in the log
  *                       -> welcome      the agent's one link in this term; orders go here
  *
@@ -46,12 +50,14 @@
 #define AGENTS_SPARE_WAITING  4096
 #define AGENTS_OUTSIDERS_MAX  64
 #define AGENTS_LOOKUP_CURSORS 1024
+#define AGENTS_VOUCHED_MAX    1024
+#define AGENTS_ASKS           4096
 #define AGENTS_TWINS_MAX      16
 #define AGENTS_TWIN_MS        90000 /* a twin that is silent for so long has gone: it retries within 30 s */
 
 #define FRAME(name) CONCLAVE__LINK__FRAME_TYPE__##name
 
-enum link_state { LINK_NEW, LINK_WAITING, LINK_STANDBY, LINK_REGISTERING, LINK_WELCOME };
+enum link_state { LINK_NEW, LINK_WAITING, LINK_STANDBY, LINK_RELAYED, LINK_REGISTERING, LINK_WELCOME };
 
 /* What must be sent on a link. With many links that takes several turns of the loop (agents.c). */
 enum due {
@@ -105,6 +111,12 @@ struct link_pings {        /* of pings.c, for one Welcome */
     bool expects;          /* nothing has come since a launch */
 };
 
+struct link_origin { /* what a follower says of the agent whose link it relays */
+    uint64_t master;
+    struct address peer;
+    struct tls_identity identity; /* TLS_NOBODY: the agent's link has no TLS */
+};
+
 struct agent_link {
     uint32_t magic;
     struct agents *owner;
@@ -117,6 +129,8 @@ struct agent_link {
     bool merging;   /* its complete list is awaited: no launch or kill goes out before that is merged */
     uint32_t agent; /* number; 0 until known */
     uint64_t term;  /* of its welcome, or of the Hello that waits */
+    struct relay *relay;        /* on a follower, while it is LINK_RELAYED */
+    struct link_origin *origin; /* on the leader; NULL: the agent itself is at the other end */
     struct link_pings pings;
     uint64_t names_sent;   /* hash of the http_names and the feature level in its last Welcome */
     uint64_t capabilities; /* of its Hello */
@@ -139,7 +153,10 @@ struct agent_link {
 /* What the leader of this term knows of an agent besides the log. It is dropped with the agent's record. */
 struct agent_soft {
     struct agent_link *here; /* welcome in this term */
-    uint64_t away_since_ms;  /* awake time: without a link since; 0 while here */
+    uint64_t away_since_ms;  /* listening time, as the next two: no master has heard it since; 0 while here */
+    uint64_t indirect_ms;    /* only followers have heard it since; 0: none has, or the leader has since */
+    uint64_t refused_ms;     /* of the last refusal by this leader; 0: none */
+    uint64_t voucher;        /* the follower that has heard it last, while there is an `indirect_ms` */
     uint64_t asked_ms;       /* when the process here was pinged because another one wants its place; 0: none does */
     struct host_use use;     /* while it is here */
     bool proposing;          /* one of the commands of absent.c is in the log */
@@ -168,8 +185,36 @@ struct impostor {
     uint64_t last_ms; /* monotonic; 0: there was none */
 };
 
+/* How the active agents are heard. Each look for absent agents counts that anew. */
+struct agents_hearing {
+    uint32_t counted, silent, braked; /* of brake.c; without machines that are known to be off */
+    uint64_t silent_zone;             /* hash of the one zone of all silent agents; 0: they have none, or several */
+    uint64_t heard_zones[3];          /* the first zones in which an agent is heard */
+    uint32_t direct, indirect;        /* of vouch.c */
+    uint32_t first_indirect;
+    struct {
+        uint64_t master;
+        uint32_t agents;
+    } vouchers[REPLICA_MEMBERS_MAX];
+};
+
+/* The listening time runs only while this process keeps up with its loop. Silence is measured in it. */
+struct agents_listening {
+    uint64_t now_ms;
+    uint64_t ticked_ms, deaf_ms;        /* monotonic: the last tick, and the last one that came late */
+    uint64_t window_ms, window_late_ms; /* monotonic: when the window began; and how much of it did not count */
+    bool starved;                       /* most of the last window did not */
+};
+
+struct ask { /* an agent's process that a follower has sent to the leader */
+    uint64_t key, term, last_ms;
+    uint32_t count;
+};
+
 struct agents {
     struct leader *lead;
+    struct net *net;
+    struct tls *tls;
     struct link_server *server;
     agents_message_take message_take;
     void *message_ctx;
@@ -197,6 +242,13 @@ struct agents {
     uint32_t absent_next;                            /* it goes on behind this agent; 0: it is over */
     uint64_t soft_since_ms;                          /* this term's watch over absent agents began */
     uint64_t cut_off_ms;                             /* when most agents were last seen unreachable */
+    struct agents_listening listening;
+    struct agents_hearing hearing, hearing_next; /* the last complete count, and the one under way */
+    uint64_t braked_ms, released_ms, marked_ms;  /* when the brake last held, was released, and let a mark pass */
+    uint64_t hand_over_ms;                       /* monotonic: leadership is not handed over for agents before */
+    uint32_t vouched[AGENTS_VOUCHED_MAX];        /* on a follower: for its next note */
+    uint32_t vouched_count, relay_count;
+    struct ask asks[AGENTS_ASKS];
     const struct issuer *issuer;
     uint64_t signing_paid_ms; /* when the certificates signed so far are within their rate again */
     struct impostor impostor;
@@ -226,6 +278,11 @@ struct agent_link *agents_link_here(const struct agents *a, uint32_t agent);
 struct agent_link *agents_link_of(struct agents *a, uint32_t agent);
 /* Since when an agent without a link counts as silent: the beginning of this term at the earliest. */
 uint64_t agents_away_since(const struct agents *a, const struct agent_soft *soft);
+/* Advances the listening time. `now_ms` is monotonic. */
+void agents_listening_tick(struct agents *a, uint64_t now_ms);
+/* Who the agent is by its certificate (NULL without TLS), and where it has connected from; also through a relay. */
+const struct tls_identity *agents_link_identity(const struct agent_link *l);
+const struct address *agents_link_peer(const struct agent_link *l);
 /* Makes the link its agent's one in this term, or ends that. */
 void agents_here_set(struct agents *a, struct agent_link *l);
 void agents_here_end(struct agents *a, struct agent_link *l);
@@ -261,11 +318,43 @@ void agents_expect(struct agents *a, struct agent_link *l);
 void agents_census_tick(struct agents *a, uint64_t now_ms);
 void agents_census_restart(struct agents *a);
 
+/* ---- relay.c ---- */
+
+/* A follower has got the Hello in l->hello. Returns true if it passes the link on, instead of naming the leader. */
+bool agents_relay_begin(struct agents *a, struct agent_link *l, const Conclave__Link__Hello *hello);
+void agents_relay_pass(struct agent_link *l, uint16_t type, const uint8_t *payload, size_t len);
+/* Ends a relay to a master that does not lead any more, and tells the agent. */
+void agents_relay_check(struct agents *a, struct agent_link *l);
+/* The agent's link has closed. */
+void agents_relay_end(struct agents *a, struct agent_link *l);
+/* The leader takes a RELAY frame. */
+void agents_relay_take(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len, struct arena *arena);
+
+/* ---- vouch.c ---- */
+
+/* A follower has got a Hello that was meant for the leader, and tells the leader at its next tick. */
+void agents_vouch_for(struct agents *a, const struct agent_link *l, const Conclave__Link__Hello *hello);
+void agents_vouch_tick(struct agents *a);
+/* Counts an active agent into `hearing_next`. */
+void agents_vouch_count(struct agents *a, const struct agent *agent, const struct agent_soft *soft);
+/* `hearing` is new: hands leadership over if a follower hears more agents. */
+void agents_vouch_follow(struct agents *a);
+void agents_vouch_alarms(const struct agents *a, struct alarms *ret);
+
+/* ---- brake.c ---- */
+
+/* The same two for the brake. */
+void agents_brake_count(struct agents *a, const struct agent *agent, const struct agent_soft *soft);
+void agents_brake_follow(struct agents *a);
+/* Whether an agent without a link may be marked now for a silence of `wait_ms`. If so, the mark counts as made. */
+bool agents_brake_passes(struct agents *a, const struct agent *agent, uint64_t wait_ms);
+void agents_brake_alarms(const struct agents *a, struct alarms *ret);
+
 /* ---- absent.c ---- */
 
 /* Proposes what is due: to mark agents unreachable that have no link, to take them back, to forget them, or to end the
  * tasks of drained ones. */
-void agents_absent_tick(struct agents *a, uint64_t now_ms);
+void agents_absent_tick(struct agents *a);
 /* Proposes an AgentShutdown if the link's condition and its agent's record disagree. Returns whether it has. */
 bool agents_shutdown_follow(struct agents *a, const struct agent_link *l);
 

@@ -67,7 +67,7 @@ static bool from_own_address(const struct agent_link *l, const struct agent *age
     if (address_parse(agent->http, 0, 0, &recorded, NULL) || address_to_sockaddr(&recorded, &numeric, NULL))
         return false;
     address_from_sockaddr((struct sockaddr *)&numeric, &recorded); /* the spelling of link_peer */
-    return strcmp(recorded.host, link_peer(l->link)->host) == 0;
+    return strcmp(recorded.host, agents_link_peer(l)->host) == 0;
 }
 
 /* No process is here in this term. */

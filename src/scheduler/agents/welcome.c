@@ -13,6 +13,7 @@
 #include "scheduler/node/members.h"
 #include "scheduler/state/config.h"
 #include "scheduler/state/obligations.h"
+#include "scheduler/state/silence.h"
 #include "wire/arena.h"
 #include "wire/protobuf.h"
 
@@ -125,6 +126,7 @@ static void welcome_send(struct agents *a, struct agent_link *l, const struct ag
     welcome.agent_timeout_ms = config->agent_timeout_ms;
     welcome.has_level = config->level > 1;
     welcome.level = config->level;
+    welcome.leader = l->origin ? (char *)a->lead->config->link_advertise : NULL;
     struct member_view views[REPLICA_MEMBERS_MAX];
     char *masters[REPLICA_MEMBERS_MAX], *https[REPLICA_MEMBERS_MAX];
     char text[STATE_HTTP_NAMES_MAX], *names[CONFIG_HTTP_NAMES_MAX];
@@ -195,6 +197,7 @@ static void link_welcome(struct agents *a, struct agent_link *l, const Conclave_
     agents_pings_begin(a, l);
     log_event(LOG_INFO, "agent_here", "agent=%s tasks=%" PRIu32 " ms=%" PRIu64, agent->id, agent->task_count,
               leader_current_for_ms(a->lead));
+    if (l->origin) log_event(LOG_WARN, "agent_relayed", "agent=%s master=%" PRIu64, agent->id, l->origin->master);
     welcome_send(a, l, agent);
     l->merging = hello_needs_list(a, agent, hello);
     if (l->merging) agents_list_ask(a, l);
@@ -225,7 +228,7 @@ static void agent_registered(void *ctx, int status, const struct outcome *outcom
 
 /* The identity in the agent's certificate; "" without TLS. */
 static const char *certificate_of(const struct agent_link *l, char ret[TLS_URI_MAX]) {
-    const struct tls_identity *identity = link_identity(l->link);
+    const struct tls_identity *identity = agents_link_identity(l);
     return identity ? tls_identity_format(identity, ret) : "";
 }
 
@@ -288,7 +291,7 @@ void agents_hello_serve(struct agents *a, struct agent_link *l, bool registered)
         agents_refuse_gone(a, l);
     else if (agent && !agents_place_free(a, l, agent, h))
         l->state = LINK_STANDBY; /* it was refused */
-    else if (!agent || agent->status != AGENT_ACTIVE || !has_marks(a, l, agent) ||
+    else if (!agent || !agent_heard(agent) || !has_marks(a, l, agent) ||
              (!registered && !hello_is_known(agent, h, certificate_of(l, certificate))))
         hello_register(a, l, h);
     else

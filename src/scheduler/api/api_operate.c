@@ -11,6 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "conclave/admin.pb-c.h"
+#include "scheduler/agents/agents.h"
 #include "wire/json.h"
 
 static const struct operator_command {
@@ -87,4 +89,15 @@ void admin_command(struct call *call) {
         return;
     }
     command_serve(call, known->type);
+}
+
+/* The brake is the leader's own, so its release is no command. */
+void admin_brake(struct call *call) {
+    Conclave__Admin__BrakeReleased answer = CONCLAVE__ADMIN__BRAKE_RELEASED__INIT;
+    if (strcmp(call->request->method, "POST")) {
+        call_reply_text(call, 405, "POST here to release the brake; the alarm AGENTS_BRAKE says whether it holds");
+        return;
+    }
+    answer.agents = agents_brake_release(call->parts->agents);
+    reply_message(call->x, &answer.base);
 }

@@ -37,6 +37,18 @@ static void put_latency(const struct metrics *m, const char *name, const char *h
     if (m->text) prometheus_put_latency(m->text, name, help, latency);
 }
 
+static void metrics_failover(const struct metrics *m, const struct replica_status *r) {
+    int64_t sync_ms = 0, round_trip_ms = 0;
+    for (const struct replica_peer_status *p = r->peers; p < r->peers + r->peer_count; p++) {
+        if (p->id == r->node_id && p->sync_ms > 0) sync_ms = p->sync_ms;
+        if (p->voter && p->round_trip_ms > round_trip_ms) round_trip_ms = p->round_trip_ms;
+    }
+    put(m, "conclave_log_sync_seconds", NULL, "gauge", "what a durable write has lately taken, in whole milliseconds",
+        (double)sync_ms / 1000);
+    put(m, "conclave_master_round_trip_seconds", NULL, "gauge", "to the farthest voter that is connected, lately",
+        (double)round_trip_ms / 1000);
+}
+
 static void metrics_replica(const struct metrics *m, const struct master_parts *parts) {
     struct replica_status r;
     replica_status(parts->lead->replica, &r);
@@ -53,6 +65,7 @@ static void metrics_replica(const struct metrics *m, const struct master_parts *
         (double)r.disk_soft_bytes);
     put(m, "conclave_disk_copy_on_write", NULL, "gauge", "1 if the log needs new room for each write", r.disk_copies);
     put(m, "conclave_log_writes_total", NULL, "counter", "durable writes of the log", (double)r.writes);
+    metrics_failover(m, &r);
     put(m, "conclave_pending_commands", NULL, "gauge", "proposed and not yet applied", (double)r.pending_commands);
     put(m, "conclave_commands_applied_total", NULL, "counter", "commands applied", (double)parts->applied.commands);
     put(m, "conclave_proposals_total", NULL, "counter", "commands proposed here", (double)parts->lead->proposals);
@@ -110,6 +123,10 @@ static void metrics_clients(const struct metrics *m, const struct master_parts *
     put(m, "conclave_agents{status=\"gone\"}", NULL, NULL, NULL, c->agents_gone);
     put(m, "conclave_agents_connected", "master/slaves_connected", "gauge", "agents with a welcomed link",
         agents_here_count(parts->agents));
+    put(m, "conclave_agents_indirect", NULL, "gauge", "agents that cannot reach the leader, and that a follower hears",
+        agents_reach(parts->agents).indirect);
+    put(m, "conclave_agents_braked", NULL, "gauge", "silent agents that the brake keeps from becoming unreachable",
+        agents_reach(parts->agents).braked);
     put(m, "conclave_agents_shut_down", NULL, "gauge", "agents whose hosts shut down, or have and are not back",
         agents_shut_down(parts->lead->state));
     metrics_maintenance(m, parts->lead->state);

@@ -2,6 +2,7 @@
  * Agents: registration, silence, return, end.
  *
  *   register -> ACTIVE <-> UNREACHABLE     agent_unreachable / agent_returned, register
+ *   ACTIVE <-> ACTIVE and silent           agent_silent / agent_returned, register
  *   ACTIVE, UNREACHABLE -> GONE            agent_gone: it is never taken back
  *   any -> GONE and revoked                agent_revoke: the record stays, to keep its certificate out
  *   UNREACHABLE, GONE -> FORGOTTEN         agent_forget: it may come back, without its tasks
@@ -14,11 +15,14 @@
 #include "base/check.h"
 #include "scheduler/state/agent_identity.h"
 #include "scheduler/apply/apply.h"
+#include "scheduler/apply/apply_services.h"
 #include "scheduler/apply/apply_volumes.h"
+#include "scheduler/apply/batches/batches.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/ephemeral.h"
 #include "scheduler/state/obligations.h"
+#include "scheduler/state/silence.h"
 
 /* ---- registration ---- */
 
@@ -48,6 +52,7 @@ static enum outcome_code known_check(struct apply *a, const struct agent *agent,
 static void agent_turn(struct apply *a, struct agent *agent, enum agent_status status) {
     agent_touch(a->state, agent);
     agent->since = a->index;
+    agent->silent = false;
     agent->away_cluster_ms = status == AGENT_ACTIVE ? 0 : a->state->cluster_ms;
     agent_set_status(a->state, agent, status);
     agent_restock(a->state, agent);
@@ -95,9 +100,11 @@ static struct agent *agent_make(struct apply *a, const Conclave__Log__AgentRegis
  * runs any more. Those tasks stay UNREACHABLE until the agent reports how they ended. */
 static void agent_back(struct apply *a, struct agent *agent, bool rebooted) {
     agent->back_cluster_ms = a->state->cluster_ms;
+    batch_attempts_return(a, agent);
     for (struct queue *at = agent->tasks.next; at != &agent->tasks; at = at->next) {
         struct task *task = QUEUE_ENTRY(at, struct task, on_agent);
         if (task_lost_by_master(task)) {
+            copy_unlist(a, task);
             effect_task(a, EFFECT_KILL, task);
             continue;
         }
@@ -147,7 +154,7 @@ enum outcome_code apply_agent_register(struct apply *a, const Conclave__Log__Age
     resources_done(&agent->total);
     agent->total = total;               /* owned by the record from here on */
     apply_maintenance_follow(a, agent); /* it may be new, or have another name */
-    bool back = agent->status == AGENT_UNREACHABLE_STATUS;
+    bool back = agent->status == AGENT_UNREACHABLE_STATUS || agent->silent;
     agent_turn(a, agent, AGENT_ACTIVE);
     agent->registered = a->index;
     agent->ephemeral = c->ephemeral;
@@ -181,7 +188,7 @@ enum outcome_code apply_agent_returned(struct apply *a, const Conclave__Log__Age
     enum outcome_code code = OUTCOME_OK;
     struct agent *agent = agent_of(a, c->agent, &code);
     if (!agent) return code;
-    if (agent->status == AGENT_ACTIVE) return OUTCOME_NO_CHANGE;
+    if (agent_heard(agent)) return OUTCOME_NO_CHANGE;
     agent_turn(a, agent, AGENT_ACTIVE);
     agent_back(a, agent, false); /* after a reboot it would have registered */
     effect_agent(a, EFFECT_AGENT_CHANGED, agent);
@@ -200,6 +207,24 @@ enum outcome_code apply_agent_unreachable(struct apply *a, const Conclave__Log__
     }
     effect_agent(a, EFFECT_AGENT_CHANGED, agent);
     if (!agent->down) effect_agent(a, EFFECT_AGENT_LOST, agent); /* else frameworks have heard that */
+    return OUTCOME_OK;
+}
+
+enum outcome_code apply_agent_silent(struct apply *a, const Conclave__Log__AgentSilent *c) {
+    enum outcome_code code = OUTCOME_NO_CHANGE;
+    struct agent *agent = agent_of(a, c->agent, &code);
+    if (!agent || agent->status != AGENT_ACTIVE || agent->since != c->since) return code;
+    for (struct queue *at = agent->tasks.next; at != &agent->tasks; at = at->next) {
+        struct task *task = QUEUE_ENTRY(at, struct task, on_agent);
+        uint64_t early_ms = copy_early_ms(a->state, task);
+        if (early_ms == UINT64_MAX || early_ms > c->silent_ms) continue;
+        apply_unreachable(a, task);
+        code = OUTCOME_OK;
+    }
+    if (code != OUTCOME_OK || agent->silent) return code;
+    agent_touch(a->state, agent);
+    agent->silent = true;
+    agent->away_cluster_ms = a->state->cluster_ms;
     return OUTCOME_OK;
 }
 

@@ -6,6 +6,9 @@
 #include "base/check.h"
 #include "scheduler/apply/apply_services.h"
 #include "scheduler/state/config.h"
+#include "scheduler/state/silence.h"
+
+#define AGENT_TIMEOUT_USUAL_MS 75000 /* below SILENCE_LEVEL, only another value shows that an operator has set it */
 
 /* Other agents are remote now (domains.h). */
 static void regions_follow(struct apply *a) {
@@ -23,6 +26,8 @@ static enum outcome_code config_merge(struct apply *a, const Conclave__Log__Conf
     CONFIG_KEYS(CONFIG_MERGE)
 #undef CONFIG_MERGE
     if (c->has_level) merged.level = c->level;
+    if (merged.level >= SILENCE_LEVEL && (c->has_agent_timeout_ms || merged.agent_timeout_ms != AGENT_TIMEOUT_USUAL_MS))
+        merged.agent_timeout_chosen = true;
     if (merged.level < a->state->config.level) return apply_refuse(a, "The feature level only grows");
     if (config_check(c, &err)) return apply_refuse(a, "%s", err.text);
     if (c->n_http_names && config_names_join(c->n_http_names, c->http_names, merged.http_names, &err))

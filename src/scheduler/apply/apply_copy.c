@@ -7,6 +7,7 @@
 #include "scheduler/state/builds.h"
 #include "scheduler/state/homes.h"
 #include "scheduler/state/shutdown.h"
+#include "scheduler/state/silence.h"
 #include "wire/health_check.h"
 #include "wire/protobuf.h"
 
@@ -113,8 +114,15 @@ static void old_copy_ended(const struct apply *a, struct slot *slot) {
 
 /* A late report or a kill may have changed a copy after its machine was marked. */
 static void unreachable_follow(struct apply *a, struct task *task) {
-    if (task_state_terminal(task->state) || state_agent(a->state, task->agent)->status == AGENT_ACTIVE) return;
-    apply_unreachable(a, task);
+    if (task_state_terminal(task->state)) return;
+    const struct agent *agent = state_agent(a->state, task->agent);
+    if (agent->status != AGENT_ACTIVE || (agent->silent && task->state == TASK_UNREACHABLE)) apply_unreachable(a, task);
+}
+
+void copy_unlist(struct apply *a, const struct task *task) {
+    const struct slot *slot = task->in_slot ? state_slot_of_task(a->state, task->number) : NULL;
+    if (slot && slot->lost_task == task->number && !slot_lost_serves(a->state, slot))
+        slot_changed(a->state, slot_change(a->state, slot->number));
 }
 
 static void build_follow(struct apply *a, const struct slot *slot, struct task *task) {
@@ -188,6 +196,7 @@ static void copy_follow(struct apply *a, struct task *task) {
     bool ails_with_others =
         (found->unhealthy || found->recovering) && service->counts.ailing > 1 && service_in_outage(service);
     if (task->unacked) apply_acknowledge(a, task);
+    if (task->number == found->lost_task) copy_unlist(a, task);
     if (task->number != found->task && task->number != found->old_task) return;
     if (task->number == found->task && task->state == TASK_RUNNING) slot_volumes_made(a, found, task);
     build_follow(a, found, task);
@@ -252,6 +261,7 @@ bool copy_wanted(const struct state *state, const Conclave__Log__Accept *accept,
 
 void copy_launched(struct apply *a, const Conclave__Log__CopyOf *of, const struct task *task) {
     struct task *unreachable = slab_get(&a->state->tasks, state_slot(a->state, of->slot)->task);
+    bool listed = state_knows_silence(a->state) && slot_copy_served(a->state, state_slot(a->state, of->slot), false);
     if (unreachable) { /* invariant copies_are_taken_back */
         copy_give_up(a, unreachable->number);
         copy_follow(a, unreachable);
@@ -259,6 +269,10 @@ void copy_launched(struct apply *a, const Conclave__Log__CopyOf *of, const struc
     struct slot *slot = slot_change(a->state, of->slot);
     slot_take(a->state, slot, task->number);
     slot->attempt = of->attempt;
+    if (listed) {
+        slot->lost_task = unreachable->number;
+        slot->lost_version = slot->version;
+    }
     slot->not_before_ms = 0;
     slot_changed(a->state, slot);
     slot_bind(a, slot, task);

@@ -5,11 +5,13 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/name_set.h"
 #include "scheduler/apply/apply_role.h"
 #include "scheduler/apply/apply_services.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/builds.h"
 #include "scheduler/state/order.h"
+#include "scheduler/state/silence.h"
 #include "wire/container_values.h"
 #include "wire/task_labels.h"
 
@@ -91,6 +93,7 @@ static struct version *version_add(struct apply *a, struct service *service, str
     bytes_set(&version->spec, spec.data, spec.len);
     CHECK(version_parse(version));
     version->keeps_image_volumes = keeps_image_volumes(service, version->parsed);
+    version->replaces_early = state_knows_silence(a->state) && !service->job;
     version->pins = can_pin(a->state, version->parsed);
     if (version->pins && !pull && before && text_equal(before->parsed->image, version->parsed->image))
         text_set(&version->digest, before->digest);
@@ -150,7 +153,8 @@ static bool revives(const struct state *state, const Conclave__Log__ServicePut *
            state_version(state, known->version)->parsed->app;
 }
 
-static enum outcome_code put_check(struct apply *a, const Conclave__Log__ServicePut *c, const struct service *known) {
+/* Checks what does not depend on other services. */
+static enum outcome_code fields_check(struct apply *a, const Conclave__Log__ServicePut *c) {
     struct policy policy;
     struct err err;
     bool job = c->spec->schedule != NULL;
@@ -163,7 +167,12 @@ static enum outcome_code put_check(struct apply *a, const Conclave__Log__Service
         return apply_refuse(a, "stop_signal: below feature level 2 it must be one of " LABEL_SIGNALS_RELEASED);
     if (c->source && strlen(c->source) > SERVICE_SOURCE_MAX)
         return apply_refuse(a, "The source of a service has at most %d bytes", SERVICE_SOURCE_MAX);
-    if (c->has_count && c->count > 1 && count_check(a, job, c->count) != OUTCOME_OK) return OUTCOME_REFUSED;
+    return c->has_count && c->count > 1 ? count_check(a, job, c->count) : OUTCOME_OK;
+}
+
+/* The put has passed fields_check. */
+static enum outcome_code put_check(struct apply *a, const Conclave__Log__ServicePut *c, const struct service *known) {
+    bool job = c->spec->schedule != NULL;
     if (!known && state_service_count(a->state) >= STATE_SERVICES_MAX)
         return apply_refuse(a, "There are %d services and jobs already: remove some with conclave down",
                             STATE_SERVICES_MAX);
@@ -184,18 +193,11 @@ static const char *role_of(const Conclave__Log__ServicePut *c) {
     return c->role ? c->role : "*";
 }
 
-static const struct service *service_of_role(const struct state *state, const char *role) {
-    const struct service *service = state_service_next(state, 0);
-    while (service && strcmp(service_role(state, service), role) != 0)
-        service = state_service_next(state, service->number);
-    return service;
-}
-
 /* NULL: the role is refused. */
 static const struct service *service_make(struct apply *a, const Conclave__Log__ServicePut *c) {
     const char *role = role_of(c);
-    const struct service *other = service_of_role(a->state, role);
-    uint32_t framework = other ? other->framework : apply_inner_framework(a, role);
+    uint32_t framework = state_services_framework(a->state, role);
+    if (!framework) framework = apply_inner_framework(a, role);
     if (!framework) return NULL;
     struct service *service = service_put(a->state, ++a->state->service_last);
     text_set(&service->name, c->name);
@@ -241,13 +243,15 @@ enum outcome_code put_apply(struct apply *a, const Conclave__Log__ServicePut *c)
 }
 
 enum outcome_code apply_service_put(struct apply *a, const Conclave__Log__ServicePut *c) {
-    return role_puts_check(a, &c, 1) == OUTCOME_OK ? put_apply(a, c) : OUTCOME_REFUSED;
+    if (role_puts_check(a, &c, 1) != OUTCOME_OK || fields_check(a, c) != OUTCOME_OK) return OUTCOME_REFUSED;
+    return put_apply(a, c);
 }
 
 /* ---- several puts ---- */
 
 struct put_load { /* what the puts so far would add to the state */
-    uint64_t services, roles, runs, bytes;
+    uint64_t services, roles, runs, bytes, addresses;
+    struct map names, role_names; /* name_set.h */
 };
 
 /* Checks puts[i] as if those before it had been applied. */
@@ -257,13 +261,13 @@ static enum outcome_code put_judge(struct apply *a, Conclave__Log__ServicePut *c
     const struct state *state = a->state;
     const struct service *known = state_service_by_name(state, c->name);
     uint8_t packed[SPEC_PACKED_MAX];
-    bool role_made = known != NULL;
-    for (size_t before = 0; before < i; before++) {
-        if (!strcmp(puts[before]->name, c->name)) return apply_refuse(a, "It is named twice");
-        role_made = role_made || (puts[before]->role && !strcmp(puts[before]->role, role_of(c)));
-    }
-    enum outcome_code code = put_check(a, c, known);
-    if (code == OUTCOME_OK) code = network_puts_check(a, puts, i);
+    bool role_made = known || name_set_find(&load->role_names, role_of(c));
+    if (!name_set_add(&load->names, c->name)) return apply_refuse(a, "It is named twice");
+    if (c->role) (void)name_set_add(&load->role_names, c->role);
+    enum outcome_code code = fields_check(a, c);
+    if (code == OUTCOME_OK) code = put_check(a, c, known);
+    if (code == OUTCOME_OK) code = ingress_puts_check(a, puts, i);
+    if (code == OUTCOME_OK) code = network_address_check(a, c, &load->addresses);
     if (code != OUTCOME_OK) return code;
     const struct bytes spec = {packed, conclave__services__spec__pack(c->spec, packed)};
     if (known && !known->removed && !c->pull && spec_equal(spec, state_version(state, known->version)->spec) &&
@@ -276,25 +280,25 @@ static enum outcome_code put_judge(struct apply *a, Conclave__Log__ServicePut *c
     const char *full = growth_refusal(state, NULL, load->bytes);
     if (!full && c->spec->schedule && !c->spec->schedule->cron) full = slots_growth_refusal(state, ++load->runs);
     if (full) return apply_refuse(a, "%s", full);
-    if (role_made || service_of_role(state, role_of(c))) return OUTCOME_OK;
+    if (role_made || state_services_framework(state, role_of(c))) return OUTCOME_OK;
     return inner_framework_check(a, role_of(c), &load->roles, &load->bytes);
 }
 
-enum outcome_code service_puts_judge(const struct state *state, Conclave__Log__ServicePut *const *puts, size_t count,
-                                     struct outcome *ret) {
-    struct apply a = {.state = (struct state *)(uintptr_t)state, .outcome = ret}; /* the checks only read it */
+enum outcome_code puts_judge(struct apply *a, Conclave__Log__ServicePut *const *puts, size_t count,
+                             const struct ingress_wish *wishes) {
+    enum outcome_code code = OUTCOME_OK;
     struct put_load load = {0};
-    char reason[sizeof ret->reason];
-    if (count > SERVICE_PUTS_MAX)
-        return ret->code = apply_refuse(&a, "A command has at most %d services", SERVICE_PUTS_MAX);
-    for (size_t i = 0; i < count; i++) {
-        ret->code = put_judge(&a, puts, i, &load);
-        if (ret->code == OUTCOME_OK) continue;
-        memcpy(reason, ret->reason, sizeof reason);
-        if (count > 1) (void)apply_refuse(&a, "%.63s: %s", puts[i]->name, reason);
-        return ret->code;
+    char reason[sizeof a->outcome->reason];
+    for (size_t i = 0; i < count && code == OUTCOME_OK; i++) {
+        a->uncontested = wishes[i].spec;
+        code = put_judge(a, puts, i, &load);
+        if (code == OUTCOME_OK || count == 1) continue;
+        memcpy(reason, a->outcome->reason, sizeof reason);
+        (void)apply_refuse(a, "%.63s: %s", puts[i]->name, reason);
     }
-    return ret->code = role_puts_check(&a, (const Conclave__Log__ServicePut *const *)puts, count);
+    map_done(&load.names);
+    map_done(&load.role_names);
+    return code == OUTCOME_OK ? role_puts_check(a, (const Conclave__Log__ServicePut *const *)puts, count) : code;
 }
 
 /* ---- the others ---- */

@@ -10,6 +10,8 @@
  *   apply_copy.c      copies begin, turn healthy and end; updates fail
  *   apply_build.c     versions learn the digests of their images
  *   apply_network.c   services, copies and machines get addresses
+ *   apply_ingress.c   public ports and host names keep their one owner
+ *   apply_sums.c      sums over all services
  *   apply_home.c      slots claim their volumes */
 #ifndef CONCLAVE_SCHEDULER_APPLY_SERVICES_H
 #define CONCLAVE_SCHEDULER_APPLY_SERVICES_H
@@ -20,12 +22,31 @@
 #include "scheduler/state/service_change.h"
 #include "scheduler/state/service_steps.h"
 
+/* Returns the role that the service has after the put. */
+static inline const char *put_role(const struct state *state, const Conclave__Log__ServicePut *c) {
+    const struct service *known = state_service_by_name(state, c->name);
+    return known ? service_role(state, known) : c->role ? c->role : "*";
+}
+
+/* Only then can a network span too many machines. */
+static inline bool networks_are_bounded(const struct state *state) {
+    return slab_count(&state->agents) > NETWORK_MACHINES_MAX;
+}
+
+struct ingress_wish { /* a command gives a service of that role this specification */
+    const char *role;
+    const Conclave__Services__Spec *spec; /* NULL: none, or a contested one */
+};
+
 static inline bool spec_equal(struct bytes a, struct bytes b) {
     return a.len == b.len && memcmp(a.data, b.data, a.len) == 0;
 }
 
 /* ---- apply_service.c ---- */
-/* Applies a put that service_puts_judge has passed. */
+/* Judges the puts as one. `wishes` has been surveyed, and begins with theirs. */
+enum outcome_code puts_judge(struct apply *a, Conclave__Log__ServicePut *const *puts, size_t count,
+                             const struct ingress_wish *wishes);
+/* Applies a put that puts_judge has passed. */
 enum outcome_code put_apply(struct apply *a, const Conclave__Log__ServicePut *c);
 /* Updates the service to a specification that differs from the wanted one only in the versions of secrets. */
 void service_respecify(struct apply *a, const struct service *service, struct bytes spec);
@@ -50,6 +71,8 @@ void update_fail(struct apply *a, const struct service *service, uint64_t task, 
 
 /* If the copy is unreachable, it is lost at the end of this command, and killed when its machine returns. */
 void copy_give_up(struct apply *a, uint64_t task);
+/* Takes a lost copy out of discovery if it cannot serve any more. */
+void copy_unlist(struct apply *a, const struct task *task);
 /* Whether a launch for an inner framework is still wanted, on this agent. */
 bool copy_wanted(const struct state *state, const Conclave__Log__Accept *accept,
                  const Conclave__Log__TaskLaunch *launch);
@@ -69,13 +92,12 @@ bool build_volumes_take(struct apply *a, const struct slot *slot, const struct t
 enum build_verdict build_report_take(struct apply *a, const struct slot *slot, const struct task *task);
 
 /* ---- apply_network.c ---- */
-/* These four refuse, or return OUTCOME_OK. The specification must have been checked. */
-enum outcome_code public_ports_check(struct apply *a, const char *name, const char *role,
-                                     const Conclave__Services__Spec *spec);
+/* These three refuse, or return OUTCOME_OK. The specification must have been checked. */
 enum outcome_code network_size_check(struct apply *a, const char *name, const char *role,
                                      const Conclave__Services__Spec *spec, uint32_t count);
 enum outcome_code network_put_check(struct apply *a, const Conclave__Log__ServicePut *c, const struct service *known);
-enum outcome_code network_puts_check(struct apply *a, Conclave__Log__ServicePut *const *puts, size_t i);
+/* *addresses counts those that the command's puts need. */
+enum outcome_code network_address_check(struct apply *a, const Conclave__Log__ServicePut *c, uint64_t *addresses);
 /* Both give an address if the version is on a network. The checks have seen that there is one. */
 void service_address_give(struct apply *a, const Conclave__Log__ServicePut *c);
 void copy_address_give(struct apply *a, const struct slot *slot, const struct task *task);
@@ -83,6 +105,30 @@ void copy_address_give(struct apply *a, const struct slot *slot, const struct ta
 void service_addresses_release(struct apply *a, const struct service *service);
 /* Refuses the configuration, or gets ready for it. Nothing may refuse it afterwards. */
 enum outcome_code network_config_take(struct apply *a, const struct config_record *next);
+
+/* ---- apply_ingress.c ---- */
+
+/* These two refuse, or return OUTCOME_OK. The first compares with the state, and the second with the puts before. */
+enum outcome_code public_ports_check(struct apply *a, const char *name, const char *role,
+                                     const Conclave__Services__Spec *spec);
+enum outcome_code ingress_puts_check(struct apply *a, Conclave__Log__ServicePut *const *puts, size_t i);
+/* Takes the specification out of each wish that may clash with the state or with a wish before it. One that stays may
+ * be made a->uncontested, which spares it those two comparisons. The specifications need not have been checked. */
+void ingress_survey(const struct state *state, struct ingress_wish *wishes, size_t count);
+
+/* ---- apply_sums.c ---- */
+
+struct role_sum {
+    int64_t services, copies;
+};
+
+/* A command that changes several services names each before it changes it. */
+void sums_subject_set(struct apply *a, const char *name);
+/* Returns the copies that the role's other services want on the network, if networks_are_bounded. */
+uint64_t sums_others_on_network(struct apply *a, const char *name, const char *role, const char *network);
+/* The role has a bound of services or of copies. Those below it count too. */
+struct role_sum sums_of_role(struct apply *a, const struct role *role);
+void sums_done(struct apply *a);
 
 /* ---- apply_home.c ---- */
 /* The slot's new copy writes its volumes on that agent. Those that have no record get one. */

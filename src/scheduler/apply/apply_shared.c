@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "scheduler/apply/apply.h"
+#include "scheduler/state/batches/change.h"
 
 /* ---- outcomes and effects ---- */
 
@@ -107,7 +108,8 @@ void apply_unreachable(struct apply *a, struct task *task) {
                      "The task has ended; its agent is unreachable");
         return;
     }
-    uint32_t shown = task->in_slot && !task->kill_wanted ? TASK_UNREACHABLE : lost_state(framework, TASK_UNREACHABLE);
+    bool may_return = task->in_slot || (task->in_batch && batch_attempt_may_return(a->state, task));
+    uint32_t shown = may_return && !task->kill_wanted ? TASK_UNREACHABLE : lost_state(framework, TASK_UNREACHABLE);
     task_set_generated(a->state, task, shown, MESOS_REASON_AGENT_REMOVED, "Agent is unreachable", a->wall_ms);
     /* LOST is final for the framework: the task must not run on when the agent is back. */
     if (shown == TASK_LOST) task->kill_wanted = true;

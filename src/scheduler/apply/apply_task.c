@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "scheduler/apply/apply.h"
+#include "scheduler/state/batches/change.h"
 #include "scheduler/state/stock.h"
 #include "scheduler/state/volume_change.h"
 
@@ -165,6 +166,8 @@ enum outcome_code apply_task_report(struct apply *a, const Conclave__Log__TaskRe
         effect_ack(a, task, c->uuid.data);
         return orphaned ? OUTCOME_OK : OUTCOME_NO_CHANGE;
     }
+    /* The report was under way when the agent was marked. It is repeated when the agent is back. */
+    if (batch_task_away(a->state, task)) return orphaned ? OUTCOME_OK : OUTCOME_NO_CHANGE;
     return report_apply(a, task, c);
 }
 

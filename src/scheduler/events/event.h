@@ -28,6 +28,7 @@
     X(agent_shutting_down, false, "Host $h shuts down$d, and its agent stops its tasks")                               \
     X(agent_rebooted, false, "Host $h was rebooted")                                                                   \
     X(agent_returned, false, "Agent $h is reachable again")                                                            \
+    X(agent_silent, true, "No master hears agent $h, so copies that need not wait for its timeout are replaced")       \
     X(agent_unreachable, true, "Agent $h is unreachable$:")                                                            \
     X(agent_gone, true, "Agent $h was given up for good")                                                              \
     X(agent_forgotten, false, "Agent $h was forgotten$:")                                                              \
@@ -123,6 +124,7 @@ enum event_text {
     EVENT_AGENT,
     EVENT_HOST,
     EVENT_BATCH,
+    EVENT_USER, /* who gave the command */
     EVENT_DETAIL,
     EVENT_TEXTS
 };

@@ -9,6 +9,7 @@
 #include "scheduler/state/builds.h"
 #include "scheduler/state/homes.h"
 #include "scheduler/state/quota.h"
+#include "scheduler/state/service_history.h"
 #include "wire/canonical.h"
 #include "wire/resources_reserved.h"
 
@@ -19,6 +20,7 @@ enum { KEY_TASK_ID = 0x0a, KEY_STATE = 0x10, KEY_DATA = 0x1a, KEY_MESSAGE = 0x22
 static void tell(struct event_watch *w, enum cluster_event_type type, const char *detail) {
     w->next.type = type;
     w->next.texts[EVENT_DETAIL] = detail;
+    w->next.texts[EVENT_USER] = w->user;
     w->on_event(w->ctx, &w->next);
     w->next.id.k++;
     memset(w->next.texts, 0, sizeof w->next.texts);
@@ -390,6 +392,7 @@ static void agent_events(struct event_watch *w, const struct state *state, const
     }
     if (c->agent_returned) tell_agent(w, EVENT_agent_returned, state_agent(state, c->agent_returned->agent));
     if (c->agent_unreachable) tell_unreachable(w, state_agent(state, c->agent_unreachable->agent));
+    if (c->agent_silent) tell_agent(w, EVENT_agent_silent, state_agent(state, c->agent_silent->agent));
     if (c->agent_evict) tell_agent(w, EVENT_agent_evicted, state_agent(state, c->agent_evict->agent));
     if (c->agent_revoke) revoked_events(w, state);
     if (c->agent_gone) tell_agent(w, EVENT_agent_gone, state_agent_by_id(state, c->agent_gone->agent_id));
@@ -547,6 +550,7 @@ void event_watch_after(struct event_watch *w, const struct state *state, uint64_
                        const Conclave__Log__Command *command, const struct outcome *outcome) {
     const struct leader_record *leader = state_leader(state);
     w->next.id = (struct event_id){index, n, 0};
+    w->user = command_user(command);
     w->next.wall_ms = command->wall_ms;
     w->next.term = leader->term;
     w->next.leader = leader->node;

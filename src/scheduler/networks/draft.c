@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/slab.h"
+#include "scheduler/state/silence.h"
 #include "services/proxy_labels.h"
 
 #define SERVICE_COST 8 /* units of work, beside its slots */
@@ -173,9 +174,10 @@ static bool slots_walk(struct draft *d, const struct service *service, int64_t *
     const struct slot *slot = state_slot(d->state, d->found.slot);
     if (d->found.slot && !slot) return true;
     while ((slot = service_slot_after(service, slot))) {
-        const struct task *endpoint = slot_endpoint(d->state, slot);
+        const struct task *endpoint = slot_listed(d->state, slot);
         copy_note(d, slot->task, slot->version, endpoint);
         copy_note(d, slot->old_task, slot->old_version, endpoint);
+        copy_note(d, slot->lost_task, slot->lost_version, endpoint);
         d->found.slot = slot->number;
         if (--*budget <= 0 && !service->job) return false;
     }

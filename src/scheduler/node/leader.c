@@ -26,7 +26,7 @@ struct leader_private {
     uint64_t elected_mono_ms;               /* when this term's leadership began */
     uint64_t cluster_base_ms, mono_base_ms; /* cluster time and monotonic time when this master became current */
     uint64_t awake_base_ms;                 /* and its awake time */
-    uint64_t ticked_ms, woke_ms;            /* monotonic: the last tick, and the first one after the last pause */
+    uint64_t ticked_ms;                     /* monotonic: the last tick */
     uint64_t paused_ms;                     /* of all pauses before the last tick */
     uint64_t request_ids;
     uint64_t first_id;  /* request_id of the first command that was packed last: random, not 0 */
@@ -186,7 +186,8 @@ void leader_proposed(struct leader *lead, struct ticket *ticket, int status, con
 void leader_first_command(struct leader *lead, uint64_t term, struct buf *ret) {
     const struct master_config *c = lead->config;
     Conclave__Log__Config seed = CONCLAVE__LOG__CONFIG__INIT;
-    seed.has_framework_reregister_timeout_ms = seed.has_agent_timeout_ms = seed.has_history_tasks = seed.has_level = 1;
+    seed.has_framework_reregister_timeout_ms = seed.has_history_tasks = seed.has_level = 1;
+    seed.has_agent_timeout_ms = c->agent_timeout_ms != 0;
     seed.level = c->level ? (uint32_t)c->level : level_max();
     seed.framework_reregister_timeout_ms = c->framework_reregister_timeout_ms;
     seed.agent_timeout_ms = c->agent_timeout_ms;
@@ -221,18 +222,12 @@ static uint64_t pause_before(const struct leader_private *own, uint64_t now_ms) 
 }
 
 void leader_tick(struct leader *lead, uint64_t now_ms) {
-    uint64_t pause_ms = pause_before(lead->own, now_ms);
-    if (pause_ms) lead->own->woke_ms = now_ms;
-    lead->own->paused_ms += pause_ms;
+    lead->own->paused_ms += pause_before(lead->own, now_ms);
     lead->own->ticked_ms = now_ms;
 }
 
 uint64_t leader_awake_ms(const struct leader *lead, uint64_t now_ms) {
     return now_ms - lead->own->paused_ms - pause_before(lead->own, now_ms);
-}
-
-uint64_t leader_woke_ms(const struct leader *lead, uint64_t now_ms) {
-    return pause_before(lead->own, now_ms) ? now_ms : lead->own->woke_ms;
 }
 
 /* ---- who leads, and since when ---- */

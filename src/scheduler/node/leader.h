@@ -43,7 +43,10 @@ struct master_config { /* of the process, for its life */
     struct tls_files tls;      /* none: links without TLS */
     const char *ca_key;        /* path; NULL: the operator renews certificates (issuer.h) */
     int64_t certificate_s;     /* lifetime of the certificates that this master signs */
-    uint64_t agent_timeout_ms; /* seeds of the configuration record */
+    struct {                   /* of the marks on silent agents: agents/brake.c */
+        uint64_t percent, hold_ms, interval_ms;
+    } brake;
+    uint64_t agent_timeout_ms; /* seeds of the configuration record; this one is 0 unless an operator gave it */
     uint64_t framework_reregister_timeout_ms;
     uint64_t history_tasks;
     bool open;
@@ -125,12 +128,11 @@ void leader_become_current(struct leader *lead);
 /* Returns how long this master has been current in this term. */
 uint64_t leader_current_for_ms(const struct leader *lead);
 
-/* A master that is stopped or starved hears nobody, so it must not hold that time against agents, frameworks or copies.
+/* A master that is stopped or starved hears nobody, so it must not hold that time against frameworks or copies.
  * Its awake time is the monotonic time without those pauses, which leader_tick finds. `now_ms` is the monotonic time of
- * now, and leader_woke_ms returns that at which the last pause ended, or 0. */
+ * now. */
 void leader_tick(struct leader *lead, uint64_t now_ms);
 uint64_t leader_awake_ms(const struct leader *lead, uint64_t now_ms);
-uint64_t leader_woke_ms(const struct leader *lead, uint64_t now_ms);
 
 /* Returns cluster time, which runs with the leader's awake time. Only a current leader may ask. */
 uint64_t leader_cluster_ms(const struct leader *lead);

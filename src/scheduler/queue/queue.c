@@ -12,6 +12,8 @@
 #define POLL_MS        1000 /* for what no command announces: a key that is back, input that does not come */
 #define EVICT_TASKS    500  /* in one command */
 #define EVICT_AGAIN_MS 200
+#define RETURN_MS      15000 /* for which machines may follow the first one that is back from an outage */
+#define RETURNS_MS     60000 /* between two such waits */
 
 /* ---- entries ---- */
 
@@ -81,11 +83,21 @@ static void task_follow(struct batch_queue *q, const struct task *task, struct t
     if (e) blame_note(q, e, task->agent, task->state != TASK_FINISHED);
 }
 
+static void agent_follow(struct batch_queue *q, const struct agent *agent) {
+    uint64_t back_ms = agent->back_cluster_ms;
+    if (!back_ms || back_ms != state_cluster_ms(q->view.state)) return;
+    if (q->back_ms && back_ms < q->back_ms + RETURNS_MS) return;
+    q->back_ms = back_ms;
+    q->loading = true;
+    q->loaded = 0;
+}
+
 void batch_queue_follow(struct batch_queue *q) {
     size_t count;
     if (!q->leads || state_batch_count(q->view.state) == 0) return;
     for (const struct touched_record *t = state_changed(q->view.state, &count); count > 0; t++, count--) {
         if (t->kind == RECORD_BATCH) batch_follow(q, t->record);
+        if (t->kind == RECORD_AGENT) agent_follow(q, t->record);
         if (t->kind == RECORD_TASK) task_follow(q, t->record, t->before.task);
     }
 }
@@ -131,6 +143,15 @@ static void reminder_set(struct batch_queue *q, struct entry *e, const struct ba
         ranking_remove(&q->reminders, &e->reminder);
 }
 
+/* Else the first machine that is back from an outage would begin anew what the others are about to bring back. */
+static bool awaits_return(const struct batch_queue *q, const struct entry *e, const struct batch *batch) {
+    if (!batch->losses || !q->back_ms || q->now_ms >= q->back_ms + RETURN_MS) return false;
+    uint32_t place = place_next(q, e, batch, 0);
+    const struct task *last = place == BATCH_NO_PLACE ? NULL : batch_task_at(q->view.state, batch, place);
+    return last && last->state == TASK_UNREACHABLE &&
+           state_agent(q->view.state, last->agent)->away_cluster_ms <= q->back_ms;
+}
+
 static void visit(struct batch_queue *q, uint64_t number) {
     const struct batch *batch = state_batch(q->view.state, number);
     struct entry *e = slab_get(&q->entries, number);
@@ -146,7 +167,7 @@ static void visit(struct batch_queue *q, uint64_t number) {
     if (returns != e->returns) e->cursor = 0;
     e->returns = returns;
     uint32_t wanted = entry_wants(q, e, batch);
-    if (wanted > 0 && !q->view.opens(q->view.ctx, batch)) {
+    if (wanted > 0 && (!q->view.opens(q->view.ctx, batch) || awaits_return(q, e, batch))) {
         e->pause_ms = q->now_ms + POLL_MS;
         wanted = 0;
     }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "scheduler/planner/global.h"
+#include "scheduler/reader/batches/obstacles.h"
 #include "scheduler/reader/order_reasons.h"
 #include "scheduler/reader/quota_reasons.h"
 #include "scheduler/reader/spread.h"
@@ -15,6 +16,7 @@
 #include "scheduler/state/holdings.h"
 #include "scheduler/state/quota.h"
 #include "scheduler/state/service_steps.h"
+#include "scheduler/state/silence.h"
 #include "scheduler/state/slot_phase.h"
 
 #define REASON_BYTES   4096
@@ -417,6 +419,21 @@ static const char *zone_name(const struct agent *agent) {
     return *agent->zone ? agent->zone : DOMAIN_UNNAMED;
 }
 
+static void say_silence_over(const struct exam *e, const struct slot *slot) {
+    const struct state *state = e->view->state;
+    const struct task *copy = state_task(state, slot->task);
+    uint64_t timeout_ms = state_config(state)->agent_timeout_ms;
+    uint64_t early_ms = copy ? copy_early_ms(state, copy) : UINT64_MAX;
+    if (e->view->soft->braked) {
+        SAY(e, " elsewhere when the brake lets go, which holds because most agents are silent; if those machines are "
+               "lost: conclave agent release-brake");
+        return;
+    }
+    SAY(e, " elsewhere when the silence has lasted ");
+    say_seconds(e, (early_ms < timeout_ms ? early_ms : timeout_ms) / 1000);
+    SAY(e, "; such a copy stays in DNS until then, because it serves on if only its agent is down");
+}
+
 static const char *service_status(const struct exam *e) {
     const struct service *s = e->service;
     bool complete = e->d->ready + e->finished >= e->d->count;
@@ -435,9 +452,7 @@ static const char *service_status(const struct exam *e) {
         SAY(e, "; a copy stays with its volume, and serves on if only its agent is down");
     } else if (e->silent.example) {
         say_who(e, e->silent.count, "is on a silent machine, and starts", "are on silent machines, and start");
-        SAY(e, " elsewhere when the silence has lasted ");
-        say_seconds(e, state_config(e->view->state)->agent_timeout_ms / 1000);
-        SAY(e, "; such a copy stays in DNS until then, because it serves on if only its agent is down");
+        say_silence_over(e, e->silent.example);
     } else if (e->d->failed && complete) {
         SAY(e, "Version %" PRIu64 " was rolled back", e->d->failed->ordinal);
         say_failure(e);
@@ -501,6 +516,14 @@ static void avoidance_say(const struct exam *e) {
         SAY(e, "; when that is mended, conclave restart %s spreads the copies anew", e->service->name);
 }
 
+/* Returns a slot that wants a new copy now, or NULL. */
+static const struct slot *waiting_slot(const struct exam *e) {
+    const struct slot *away = e->unreachable.example;
+    if (e->service->removed || e->service->stopped) return NULL;
+    if (e->due.example || e->homebound.example) return e->due.example ? e->due.example : e->homebound.example;
+    return away && slot_step(e->view->state, away, e->view->soft->cluster_ms) == STEP_launch ? away : NULL;
+}
+
 /* A failure is history after the next change of the service, unless the update is still paused. */
 static const struct version *failed_version(const struct service *service) {
     const struct version *newest = service_version_before(service, NULL);
@@ -523,6 +546,7 @@ void diagnose(const struct view *view, const struct service *service, int64_t *b
     ret->unhealthy = e.unhealthy.count;
     ret->status = status_of(&e);
     ret->waits = !strcmp(ret->status, "waiting");
+    if (waiting_slot(&e)) batch_obstacle_say(view, waiting_slot(&e), budget, &ret->reason);
     ret->avoidance = avoidance_of(view, service);
     if (ret->avoidance.count) avoidance_say(&e);
     if (service->phase != SERVICE_STEADY) ret->status = service_phase_name(service->phase);

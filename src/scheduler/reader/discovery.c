@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "scheduler/reader/copy_rows.h"
+#include "scheduler/state/silence.h"
 
 #define META "__meta_conclave_"
 
@@ -18,7 +19,7 @@ void endpoints_write(struct json_writer *w, const struct question *q, const stru
     member_u64(w, "applied", view->index);
     member_array(w, "endpoints");
     for (const struct slot *slot = NULL; s && (slot = service_slot_after(s, slot));) {
-        const struct task *task = slot_endpoint(view->state, slot);
+        const struct task *task = slot_listed(view->state, slot);
         struct whereabouts at;
         if (!task || !page_takes(&page) || !whereabouts_find(view->state, slot, task, &at)) continue;
         json_begin_object(w);
@@ -26,6 +27,7 @@ void endpoints_write(struct json_writer *w, const struct question *q, const stru
         member_u64(w, "slot", slot->index);
         member_u64(w, "version", at.version->ordinal);
         member_string(w, "host", at.agent->hostname);
+        if (listed_in_doubt(task)) member_bool(w, "unreachable", true);
         if (at.port_count) member_u64(w, "port", at.numbers[0]);
         whereabouts_write(w, &at);
         json_end_object(w);
@@ -79,7 +81,7 @@ void targets_write(struct json_writer *w, const struct question *q, const struct
     for (const struct service *s = NULL; (s = question_service_after(q, view->state, s));)
         for (const struct slot *slot = NULL; view_goes_on(view, w) && (slot = service_slot_after(s, slot));) {
             struct whereabouts at;
-            if (!whereabouts_find(view->state, slot, slot_endpoint(view->state, slot), &at)) continue;
+            if (!whereabouts_find(view->state, slot, slot_listed(view->state, slot), &at)) continue;
             for (size_t i = 0; i < at.port_count; i++)
                 if (!strcmp(whereabouts_protocol(&at, i), "tcp")) target_write(w, s, slot, &at, i);
         }

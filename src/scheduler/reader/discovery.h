@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Tells clients where the copies of services are. Both forms list only the copies that slot_endpoint names. */
+ * Tells clients where the copies of services are. Both forms list only the copies that slot_listed names. */
 #ifndef CONCLAVE_SCHEDULER_READER_DISCOVERY_H
 #define CONCLAVE_SCHEDULER_READER_DISCOVERY_H
 

@@ -24,6 +24,7 @@ static void master_copy(struct soft *s, const struct soft_sources *from) {
     const char *leader = from->lead->config->http_advertise;
     (void)leader_known(from->lead, &leader, NULL);
     s->current = from->lead->current;
+    s->braked = from->agents && agents_reach(from->agents).braked > 0;
     s->term = from->lead->term;
     s->node = from->lead->config->replica.node_id;
     s->leader = from->lead->leader_id;

@@ -48,6 +48,7 @@ struct soft_framework {
 
 struct soft {
     bool current; /* this master leads; all lists are empty when it does not */
+    bool braked;  /* it gives no silent agent up, because too many are silent */
     uint64_t term, started_wall_ms;
     uint64_t cluster_ms;   /* cluster time when the copy began, as far as this master knows it */
     uint64_t wall_ms;      /* and this master's clock */

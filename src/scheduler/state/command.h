@@ -96,6 +96,7 @@
     X(batch_launch, BatchLaunch, 2)                                                                                    \
     X(batch_sweep, BatchSweep, 2)                                                                                      \
     X(task_evict, TaskEvict, 2)                                                                                        \
+    X(agent_silent, AgentSilent, 3)                                                                                    \
     X(volume_remove, VolumeRemove, 2)
 
 /* X(field of Command, noun, verb, what it does): the commands that operators give. From a row follow the route
@@ -123,6 +124,7 @@
  * skipping them. */
 #define LEVEL_FIELDS(X)                                                                                                \
     X(log, config, 1000, STATE_LEVEL_MAX + 1)                                                                          \
+    X(services, restart, 400, 3)                                                                                       \
     X(log, task_launch, 360, 2)                                                                                        \
     X(log, config, 300, 2)                                                                                             \
     X(log, config, 301, 2)                                                                                             \

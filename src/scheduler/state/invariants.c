@@ -51,7 +51,8 @@ const char *agent_fault(const struct state *state, const struct agent *agent) {
     if (agent->since == 0 || agent->since > state->applied_index || agent->registered == 0 ||
         agent->registered > agent->since)
         return "since or registered";
-    if (agent->away_cluster_ms > (agent->status == AGENT_ACTIVE ? 0 : state->cluster_ms)) return "time of its absence";
+    if (agent->away_cluster_ms > (agent_heard(agent) ? 0 : state->cluster_ms)) return "time of its absence";
+    if (agent->silent && (agent->status != AGENT_ACTIVE || !state_knows_silence(state))) return "mark as silent";
     bool drain_marks = agent->drained_wall_ms || agent->evict_ms || agent->evicted || agent->keep_copies ||
                        agent->mark_gone || agent->has_max_grace;
     if (agent->drained > state->applied_index || (!agent->drained && drain_marks) ||
@@ -122,6 +123,7 @@ static const char *surroundings_fault(const struct state *state, const struct ta
     bool ended = task_state_terminal(task->state);
     if (agent_given_up(agent) && !(ended && task->unacked)) return "live on an agent that is gone";
     if (task->state == TASK_UNREACHABLE && agent->status != AGENT_UNREACHABLE_STATUS &&
+        !(agent->silent && task->in_slot) &&
         !task_state_terminal(task->latest_state)) /* ended, and its last update is on its way */
         return "UNREACHABLE on an agent that is not";
     if (framework->status == FRAMEWORK_REMOVED && !task_unswept(state, task) &&
@@ -129,7 +131,8 @@ static const char *surroundings_fault(const struct state *state, const struct ta
         return "not being killed though its framework is removed";
     if (task->in_slot && !ended && agent->status != AGENT_ACTIVE && task->state != TASK_UNREACHABLE)
         return "a copy counts as reachable, and its agent does not";
-    if (framework->status == FRAMEWORK_INNER && !task->in_slot && !task->in_batch && !task_lost_by_master(task))
+    if (framework->status == FRAMEWORK_INNER && !task->in_slot && !task->in_batch && !task_lost_by_master(task) &&
+        !batch_task_away(state, task))
         return "a copy without a slot"; /* invariant one_copy_per_slot */
     return NULL;
 }

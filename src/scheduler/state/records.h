@@ -137,7 +137,8 @@
     X(104, http_names, HTTP_NAMES) /* between commas */                                                                \
     X(120, plain_http, NETWORKS)                                                                                       \
     X(230, region, REGION) /* domains.h */                                                                             \
-    CONFIG_TEXTS(X)
+    CONFIG_TEXTS(X)                                                                                                    \
+    X(400, agent_timeout_chosen, FLAG) /* an operator has set agent_timeout_ms: silence.h */
 
 /* A master that was added; those that the cluster began with have no record. */
 #define MEMBER_RECORD(X)                                                                                               \
@@ -183,7 +184,7 @@
     X(11, registered_wall_ms, U64)                                                                                     \
     X(12, since, U64)           /* index of the last registration, return, unreachable or gone mark */                 \
     X(13, registered, U64)      /* index of the last registration */                                                   \
-    X(14, away_cluster_ms, U64) /* cluster time of the mark as unreachable or gone; 0 while it is active */            \
+    X(14, away_cluster_ms, U64) /* cluster time of the mark as silent, unreachable or gone; 0: none */                 \
     X(15, certificate, TEXT)    /* the identity in its certificate; "": its link has none */                           \
     X(16, machine_id, TEXT)     /* of its host; may be "" */                                                           \
     X(17, capabilities, U64)    /* of its last AgentInventory; 0 after a registration or a restore */                  \
@@ -210,7 +211,8 @@
     X(235, duration_ns, U64)                                                                                           \
     X(236, lead_ms, U64)                                                                                               \
     X(237, down, FLAG)                                                                                                 \
-    X(238, vacating, FLAG)
+    X(238, vacating, FLAG)                                                                                             \
+    X(400, silent, FLAG) /* it is active, but some of its copies are unreachable: silence.h */
 
 #define FRAMEWORK_RECORD(X)                                                                                            \
     X(1, number, U32) /* dense, from 1, never re-used */                                                               \
@@ -310,7 +312,8 @@
     X(162, cycles, FLAG)        /* a proven copy has exited with 0 after a real run, and was started again */          \
     X(330, wish, U64)           /* wishes.h explains these three */                                                    \
     X(331, wishes, TEXT)                                                                                               \
-    X(332, pending, FLAG)
+    X(332, pending, FLAG)                                                                                              \
+    X(400, changes, TEXT) /* service_history.h */
 
 #define VERSION_RECORD(X)                                                                                              \
     X(1, number, U64)                                                                                                  \
@@ -333,7 +336,9 @@
     X(251, image_volumes, TEXT)       /* those that its copies have found, joined by ':' */                            \
     X(252, volumes_index, U64)        /* of the entry that last added to them */                                       \
     X(280, cleared, FLAG)             /* what it depends on was there once, so it waits no more (order.h) */           \
-    X(281, succeeded, FLAG)           /* a run of it has finished */
+    X(281, succeeded, FLAG)           /* a run of it has finished */                                                   \
+    X(399, author, TEXT)              /* who made it (service_history.h); "": that is not known */                     \
+    X(400, replaces_early, FLAG)      /* it was made at a level that has that default: silence.h */
 
 #define SLOT_RECORD(X)                                                                                                 \
     X(1, number, U64)                                                                                                  \
@@ -368,7 +373,9 @@
     X(163, rested, FLAG)      /* its last copy had no ports, and exited with 0 after a real run */                     \
     X(164, move_for, U64)     /* the wanted version when STEP_move began its replacement; 0: no move */                \
     X(330, checked, FLAG)     /* its copy has passed its readiness check */                                            \
-    X(331, old_checked, FLAG)
+    X(331, old_checked, FLAG)                                                                                          \
+    X(400, lost_task, U64) /* the unreachable copy that `task` replaces, while it is listed: silence.h */              \
+    X(401, lost_version, U64)
 
 /* volumes.h explains these two. */
 #define VOLUME_RECORD(X)                                                                                               \

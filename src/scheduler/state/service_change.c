@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "scheduler/state/silence.h"
 #include "scheduler/state/volume_change.h"
 
 /* ---- counters ---- */
@@ -19,6 +20,21 @@ static void machine_count(const struct state *state, struct map *machines, uint6
         CHECK(map_drop(machines, hash, high | before));
     else
         map_change(machines, hash, high | before, high | now);
+}
+
+static bool has_framework(const void *ctx, const void *key, uint64_t value) {
+    (void)ctx;
+    return value >> 32 == *(const uint32_t *)key;
+}
+
+/* An entry of the map has the framework in its high half, and the number of its services in its low half. */
+static void role_services_count(struct state *state, const struct service *service, int by) {
+    const char *role = service_role(state, service);
+    uint64_t hash = hash64_of(role, strlen(role));
+    uint64_t before = map_get(&state->service_roles, hash, has_framework, NULL, &service->framework);
+    if (before) CHECK(map_drop(&state->service_roles, hash, before));
+    uint32_t count = (uint32_t)before + by;
+    if (count) map_put(&state->service_roles, hash, (uint64_t)service->framework << 32 | count);
 }
 
 void slot_counts_add(struct slot_counts *counts, const struct slot *slot, int by) {
@@ -106,6 +122,7 @@ bool version_parse(struct version *version) {
     if (spec.len == 0 || spec.len > SPEC_PACKED_MAX) return false;
     version->parsed = conclave__services__spec__unpack(NULL, spec.len, spec.data);
     if (!version->parsed || spec_read(version->parsed, &version->policy, NULL) != 0) return false;
+    ingress_read(version->parsed, &version->ingress);
     if (!version->keeps_image_volumes) return !*version->image_volumes;
     if (!version->parsed->stack || !version->parsed->image || !spec_image_volumes_valid(version->image_volumes))
         return false;
@@ -115,6 +132,7 @@ bool version_parse(struct version *version) {
 
 void service_join(struct state *state, struct service *service) {
     map_put(&state->service_names, hash64_of(service->name, strlen(service->name)), service->number);
+    role_services_count(state, service, 1);
 }
 
 void version_join(struct state *state, struct version *version) {
@@ -168,6 +186,7 @@ void slot_changed(struct state *state, struct slot *slot) {
     else if (!slot->ready_ms)
         slot->ready_ms = slot_time(state->cluster_ms);
     if (!slot->replace_ms) slot->move_for = 0;
+    if (slot->lost_task && !slot_lost_serves(state, slot)) slot->lost_task = slot->lost_version = 0;
     if (state_config(state)->level >= 2) health_follow(state, slot);
     slot_count(state, slot, 1);
 }
@@ -228,6 +247,7 @@ void service_drop(struct state *state, uint64_t number) {
     while (service->version_count > 0)
         version_drop(state, service_version_after(service, NULL)->number);
     CHECK(map_drop(&state->service_names, hash64_of(service->name, strlen(service->name)), number));
+    role_services_count(state, service, -1);
     service_done(service);
     slab_drop(&state->services, number);
 }
@@ -244,5 +264,6 @@ void services_done(struct state *state) {
     slab_done(&state->versions);
     slab_done(&state->services);
     map_done(&state->service_names);
+    map_done(&state->service_roles);
     map_done(&state->slot_tasks);
 }

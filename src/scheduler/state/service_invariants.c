@@ -4,6 +4,8 @@
 
 #include "scheduler/state/order.h"
 #include "scheduler/state/service_change.h"
+#include "scheduler/state/service_history.h"
+#include "scheduler/state/silence.h"
 #include "scheduler/state/slot_phase.h"
 #include "scheduler/state/wishes.h"
 #include "wire/container_values.h"
@@ -37,6 +39,8 @@ static const char *service_fault(const struct state *state, const struct service
         return "the phase of a service";
     if (strlen(service->wishes) > WISHES_BYTES || (service->pending && !service->wish))
         return "the wishes of a service";
+    if (strlen(service->changes) >= (size_t)SERVICE_CHANGES_KEPT * SERVICE_CHANGE_BYTES)
+        return "the changes of a service";
     return service->next_due && service->next_due <= service->due_after ? "the due time of a job" : NULL;
 }
 
@@ -79,6 +83,8 @@ static const char *slot_fault(const struct state *state, const struct service *s
                        : slot->old_version || slot->old_stop_ms)
         return "the old copy of a slot";
     if (slot->result > (slot->task ? SLOT_OPEN : SLOT_CANCELLED)) return "the result of a slot";
+    if (slot->lost_task ? !slot_lost_serves(state, slot) : slot->lost_version != 0)
+        return "a lost copy that cannot serve is listed";
     if ((slot->ready_ms != 0) != slot_copy_ready(state, slot, false) || (slot->stop_ms && !slot->task))
         return "the times of a slot";
     if ((slot->unhealthy && !slot->task) || (slot->spent_ms && !slot->unhealthy)) return "the health of a slot";

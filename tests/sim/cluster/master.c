@@ -69,6 +69,7 @@ int master_start(struct host *h, const struct replica_config *replica, struct er
     struct master_process process = {.ctx = h, .on_fatal = on_fatal};
     CHECK(p != NULL);
     p->config = (struct master_config){.replica = *replica,
+                                       .brake = {.percent = 55, .hold_ms = 2 * AGENT_TIMEOUT_MS},
                                        .agent_timeout_ms = AGENT_TIMEOUT_MS,
                                        .framework_reregister_timeout_ms = FRAMEWORK_TIMEOUT_MS,
                                        .history_tasks = HISTORY_TASKS};

@@ -152,7 +152,8 @@ enum outcome_code apply_task_evict(struct apply *a, const Conclave__Log__TaskEvi
 /* ---- the end of an attempt ---- */
 
 static bool is_lost(const struct task *task) {
-    return task->state == TASK_LOST || task->state == TASK_GONE || task->state == TASK_GONE_BY_OPERATOR;
+    return task->state == TASK_LOST || task->state == TASK_GONE || task->state == TASK_GONE_BY_OPERATOR ||
+           task->state == TASK_UNREACHABLE;
 }
 
 static bool is_at_fault(const struct ending *e, struct batch_cell cell) {
@@ -225,10 +226,11 @@ static void task_follow(struct apply *a, struct task *task) {
     /* A status comes only with a report, whose own bytes outlast all that happens here. */
     const struct bytes status = a->state->told.task == task ? a->state->told.status : (struct bytes){0};
     if (task->unacked) apply_acknowledge(a, task);
-    if (batch_task_alive(task)) return;
+    bool away = batch_task_away(a->state, task);
+    if (batch_task_alive(task) && !away) return;
     const struct batch_attempt of = batch_attempt_of(a->state, task);
     struct batch *batch = batch_change(a->state, of.batch->number);
-    if (task_state_terminal(task->state))
+    if (task_state_terminal(task->state) || away)
         attempt_end(a, batch, task, of.place, status);
     else
         (void)bits_drop(&batch->alive, task->number);

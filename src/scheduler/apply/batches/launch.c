@@ -71,6 +71,7 @@ static void start_apply(const struct launch *l, uint32_t k, const Start *start, 
     struct apply *a = l->a;
     struct state *state = a->state;
     struct batch *batch = batch_change(state, l->batch->number);
+    batch_attempt_overtake(a, batch, start->place);
     struct task *task = task_put(state, state->task_next++);
     char id[BATCH_ID_BYTES];
     batch_task_id(batch, start->place, start->attempt, id);

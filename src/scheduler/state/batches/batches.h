@@ -8,7 +8,7 @@
  *
  *   WAITING --launch--> RUNNING --> SUCCEEDED
  *      ^                 |   `----> FAILED --retry--> WAITING
- *      `-----------------' evicted, lost, cancelled, or failed with retries left
+ *      `-----------------' evicted, lost, unreachable, cancelled, or failed with retries left
  *
  * An attempt is an ordinary task with the id batch-NUMBER.INDEX.ATTEMPT. It belongs to an inner framework that its role
  * has for batches alone. Apply acknowledges its updates, and its TaskInfo is made when it is sent. */

@@ -4,6 +4,7 @@
 #ifndef CONCLAVE_SCHEDULER_STATE_BATCHES_CHANGE_H
 #define CONCLAVE_SCHEDULER_STATE_BATCHES_CHANGE_H
 
+#include "scheduler/state/silence.h"
 #include "scheduler/state/state_private.h"
 
 #define PART_WORDS        (BATCH_PART_PLACES / 64)
@@ -28,6 +29,20 @@ static inline uint32_t batch_part_places(const struct batch *batch, uint32_t fir
 
 static inline bool batch_task_alive(const struct task *task) {
     return task->in_batch && !task->kill_wanted && !task_state_terminal(task->latest_state);
+}
+
+/* Whether the task is an attempt on an unreachable machine. It has left its batch, and its place waits. It may return
+ * with its machine: apply/batches/returns.c. */
+static inline bool batch_task_away(const struct state *state, const struct task *task) {
+    return task->state == TASK_UNREACHABLE && state_framework(state, task->framework)->of_batches &&
+           state_agent(state, task->agent)->status == AGENT_UNREACHABLE_STATUS;
+}
+
+/* Whether a running attempt would be batch_task_away if its machine became unreachable, and not lost. A gang cannot
+ * wait for one member. */
+static inline bool batch_attempt_may_return(const struct state *state, const struct task *task) {
+    const struct batch_attempt of = batch_attempt_of(state, task);
+    return state_knows_silence(state) && !of.batch->parsed->gang && of.attempt < BATCH_ATTEMPTS_MAX;
 }
 
 /* ---- change.c ---- */

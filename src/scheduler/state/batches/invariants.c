@@ -111,6 +111,7 @@ static const char *record_link(struct state *state, enum record_kind kind, void 
 static const char *task_link(struct state *state, struct task *task) {
     const struct framework *framework = framework_get(state, task->framework);
     if (task->completed || task_state_terminal(task->state) || !framework || !framework->of_batches) return NULL;
+    if (agent_get(state, task->agent) && batch_task_away(state, task)) return NULL;
     const struct batch_attempt of = batch_attempt_of(state, task);
     const char *fault = attempt_fault(&of);
     if (!fault) batch_task_join(slab_get(&state->batches, of.batch->number), task);

@@ -1,0 +1,111 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * When most agents fall silent together, it is more likely the masters that are cut off. Replacing all that work would
+ * crowd it onto the few machines that are left, and end the healthy originals when the fault is over. So the brake
+ * holds every mark back while more than a share of the active agents is silent.
+ *
+ * One agent, and one zone of three or more, are ordinary losses whatever their share. When the brake lets go, the
+ * agents that are still silent get their whole time anew. It delays no agent for longer than `hold_ms`, so a real loss
+ * of most machines is mended without an operator too. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/hash.h"
+#include "base/log.h"
+#include "scheduler/agents/private.h"
+#include "scheduler/state/silence.h"
+
+#define VOUCH_LASTS_MS 10000
+
+static uint64_t smaller(uint64_t a, uint64_t b) {
+    return a < b ? a : b;
+}
+
+/* Its silence has a known cause. */
+static bool is_off(const struct agent *agent) {
+    return agent->shutdown_wall_ms || agent->down;
+}
+
+static uint64_t zone_of(const struct agent *agent) {
+    if (!*agent->zone) return 0;
+    return (hash64_of(agent->zone, strlen(agent->zone)) + 3 * hash64_of(agent->region, strlen(agent->region))) | 1;
+}
+
+static bool is_one_zone_of_many(const struct agents_hearing *h) {
+    unsigned others = 0;
+    for (size_t i = 0; i < sizeof h->heard_zones / sizeof *h->heard_zones; i++)
+        others += h->heard_zones[i] && h->heard_zones[i] != h->silent_zone;
+    return h->silent_zone && others >= 2;
+}
+
+static bool holds(const struct agents *a) {
+    const struct agents_hearing *h = &a->hearing;
+    return h->silent >= 2 && (uint64_t)h->silent * 100 > h->counted * a->lead->config->brake.percent &&
+           !is_one_zone_of_many(h);
+}
+
+/* Whether the brake has a say about an agent that is silent since that time, and due after `wait_ms`. */
+static bool covers(const struct agents *a, uint64_t since_ms, uint64_t wait_ms) {
+    return since_ms > a->released_ms && a->listening.now_ms < since_ms + wait_ms + a->lead->config->brake.hold_ms;
+}
+
+static void zone_note(struct agents_hearing *h, uint64_t zone) {
+    for (size_t i = 0; i < sizeof h->heard_zones / sizeof *h->heard_zones; i++) {
+        if (!h->heard_zones[i]) h->heard_zones[i] = zone;
+        if (h->heard_zones[i] == zone) return;
+    }
+}
+
+void agents_brake_count(struct agents *a, const struct agent *agent, const struct agent_soft *soft) {
+    struct agents_hearing *h = &a->hearing_next;
+    uint64_t timeout_ms = state_config(a->lead->state)->agent_timeout_ms, zone = zone_of(agent);
+    uint64_t since_ms = agents_away_since(a, soft), silent_ms = a->listening.now_ms - since_ms;
+    if (is_off(agent)) return;
+    h->counted++;
+    if (soft->here || (soft->indirect_ms && silent_ms < smaller(VOUCH_LASTS_MS, timeout_ms / 2))) {
+        zone_note(h, zone);
+        return;
+    }
+    h->silent_zone = h->silent++ == 0 || h->silent_zone == zone ? zone : 0;
+    h->braked += holds(a) && silent_ms >= smaller(SILENCE_EARLY_MS, timeout_ms) && covers(a, since_ms, timeout_ms);
+}
+
+void agents_brake_follow(struct agents *a) {
+    if (holds(a)) a->braked_ms = a->listening.now_ms;
+}
+
+bool agents_brake_passes(struct agents *a, const struct agent *agent, uint64_t wait_ms) {
+    uint64_t now_ms = a->listening.now_ms, since_ms = agents_away_since(a, agents_soft(a, agent->number));
+    if (now_ms < since_ms + wait_ms) return false;
+    if (is_off(agent)) return true;
+    if ((holds(a) || now_ms < a->braked_ms + wait_ms) && covers(a, since_ms, wait_ms)) return false;
+    if (a->marked_ms && now_ms < a->marked_ms + a->lead->config->brake.interval_ms) return false;
+    a->marked_ms = now_ms;
+    return true;
+}
+
+uint32_t agents_brake_release(struct agents *a) {
+    if (!holds(a) || !a->lead->config->brake.hold_ms) return 0;
+    a->released_ms = a->listening.now_ms;
+    a->hearing.braked = 0;
+    log_event(LOG_WARN, "brake_released", "agents=%" PRIu32, a->hearing.silent);
+    return a->hearing.silent;
+}
+
+struct agents_reach agents_reach(const struct agents *a) {
+    return (struct agents_reach){.indirect = a->hearing.indirect, .braked = a->hearing.braked};
+}
+
+void agents_brake_alarms(const struct agents *a, struct alarms *ret) {
+    const struct agents_hearing *h = &a->hearing;
+    if (h->braked)
+        alarms_add(ret, "AGENTS_BRAKE", 0,
+                   "check the network between masters and agents; if those machines are really lost: conclave agent "
+                   "release-brake",
+                   "%" PRIu32 " of %" PRIu32 " agents are silent together, so the brake holds: their tasks are not "
+                   "replaced for up to %" PRIu64 " s beyond the timeout",
+                   h->silent, h->counted, a->lead->config->brake.hold_ms / 1000);
+    if (a->listening.starved && h->direct + h->indirect < h->counted)
+        alarms_add(ret, "LEADER_STARVED", 0, "give that master more CPU, or let another lead: conclave members transfer",
+                   "the leader on %.100s gets too little CPU to tell whether agents are silent, so it gives none up",
+                   a->lead->config->hostname);
+}
