@@ -7,6 +7,7 @@
 
 #include "base/alarms.h"
 #include "wire/alarm_levels.h"
+#include "wire/failover.h"
 
 #define MERGED_MAX        (VIEWS_MAX * ALARMS_MAX + 32) /* those of every master, and those about the whole cluster */
 #define LAG_ALARM_ENTRIES 10000
@@ -86,6 +87,8 @@ static void members_merge(Conclave__Admin__Status *best, const struct views *v) 
         row->version = own->version;
         row->has_fsync_p99_us = own->has_fsync_p99_us;
         row->fsync_p99_us = own->fsync_p99_us;
+        row->has_sync_ms |= own->has_sync_ms;
+        if (own->has_sync_ms) row->sync_ms = own->sync_ms;
         row->has_snapshot_index = own->has_snapshot_index;
         row->snapshot_index = own->snapshot_index;
         row->has_certificate_ends_s = own->has_certificate_ends_s;
@@ -302,6 +305,7 @@ Conclave__Admin__Status *views_merge(const struct views *v, struct arena *arena)
     if (!best) return NULL;
     members_merge(best, v);
     health_judge(best, v, arena);
+    failover_judge(best, v->items, v->count, arena);
     return best;
 }
 

@@ -7,6 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "wire/failover.h"
+
 #define MASTERS 3
 /* A case puts its own samples before these, because the first sample of a name counts. */
 #define SOUND                                                                                                          \
@@ -64,6 +66,45 @@ static void a_slow_disk_is_a_problem_once_there_are_enough_writes(void **state) 
     assert_finds(1, "takes 250 ms on master 2");
 }
 
+/* All masters but those that are `slow` (a bit each) have fast disks, and are near to each other. */
+static const char *failover_text(unsigned count, unsigned slow, uint64_t sync_ms, uint64_t round_trip_ms) {
+    static char text[1000];
+    Conclave__Admin__Status views[5], *view_list[5];
+    Conclave__Admin__Member rows[5][5], *row_lists[5][5];
+    struct arena arena;
+    for (unsigned from = 0; from < count; from++) {
+        for (unsigned to = 0; to < count; to++) {
+            rows[from][to] = (Conclave__Admin__Member){.id = to + 1, .role = (char *)"voter"};
+            rows[from][to].sync_ms = slow >> to & 1 ? sync_ms : 1;
+            rows[from][to].round_trip_ms = (slow >> to | slow >> from) & 1 ? round_trip_ms : 1;
+            row_lists[from][to] = &rows[from][to];
+        }
+        views[from] = (Conclave__Admin__Status){.node = from + 1, .n_members = count, .members = row_lists[from]};
+        view_list[from] = &views[from];
+    }
+    arena_init(&arena, 1u << 20);
+    failover_judge(views, view_list, count, &arena);
+    assert_int_equal(views->n_notes, views->slow_failover != NULL);
+    (void)snprintf(text, sizeof text, "%s", views->slow_failover ? views->slow_failover->text : "");
+    status.slow_failover = views->slow_failover;
+    assert_finds(0, *text ? text : "no sync time or round trip");
+    arena_done(&arena);
+    return text;
+}
+
+static void a_failover_is_slow_if_a_majority_may_need_a_slow_master(void **state) {
+    (void)state;
+    assert_string_equal(failover_text(3, 7, 10, 20), "");
+    assert_string_equal(failover_text(1, 1, 250, 0), "");
+    assert_string_equal(failover_text(5, 4, 250, 300), "");
+    assert_string_equal(failover_text(3, 2, 250, 1),
+                        "a failover will be slow, up to 5.0 s: a sync takes 250 ms on master 2");
+    assert_string_equal(failover_text(5, 6, 30, 1),
+                        "a failover will be slow, up to 2.4 s: a sync takes 30 ms on master 2, 30 ms on master 3");
+    assert_string_equal(failover_text(3, 4, 1, 300), "a failover will be slow, up to 5.0 s: a round trip takes 300 ms "
+                                                     "between masters 1 and 3, 300 ms between masters 2 and 3");
+}
+
 static void a_disk_is_named_before_it_reaches_its_reserve(void **state) {
     (void)state;
     survey.nodes[2].metrics = "conclave_disk_free_bytes 419430400\n" SOUND;
@@ -105,6 +146,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(a_wrong_clock_is_named_but_a_slow_answer_is_not, sound_cluster),
         cmocka_unit_test_setup(a_slow_disk_is_a_problem_once_there_are_enough_writes, sound_cluster),
+        cmocka_unit_test_setup(a_failover_is_slow_if_a_majority_may_need_a_slow_master, sound_cluster),
         cmocka_unit_test_setup(a_disk_is_named_before_it_reaches_its_reserve, sound_cluster),
         cmocka_unit_test_setup(blocked_ports_are_named, sound_cluster),
         cmocka_unit_test_setup(a_missing_controller_is_named_with_its_remedy, sound_cluster),

@@ -72,6 +72,8 @@ function Members({ status, hash }) {
   };
   return html`
     <${Alarms} of=${status} />
+    ${status.slow_failover && html`
+      <p class="dim">${sentence(status.slow_failover.text)} Next: ${status.slow_failover.next}</p>`}
     <${Card}>
       <${Facts} of=${{
         Leader: status.leader?.id ? `Master ${status.leader.id}, for ${duration(status.leader.since_ms ?? 0)}` : 'None',

@@ -19,7 +19,23 @@ static bool metric(const struct surveyed *node, const char *name, double *ret) {
     return node->metrics && prometheus_get(node->metrics, name, ret);
 }
 
+const Conclave__Admin__Agent *doctor_silent_agent(const struct survey *s, size_t *ret_count) {
+    const Conclave__Admin__Agent *first = NULL;
+    *ret_count = 0;
+    for (size_t i = 0; s->agents && i < s->agents->n_agents; i++) {
+        const Conclave__Admin__Agent *agent = s->agents->agents[i];
+        if (!agent->connected && !strcmp(agent->status, "active") && (*ret_count)++ == 0) first = agent;
+    }
+    return first;
+}
+
 void doctor_warnings(const struct survey *s, struct findings *f) {
+    size_t silent;
+    const Conclave__Admin__Agent *agent = doctor_silent_agent(s, &silent);
+    if (agent)
+        findings_add(f, VERDICT_NOTE, "if it is not just restarting, start it again; conclave agent ls shows each",
+                     "agent %s has no link to the leader, and is not counted as unreachable yet%s", agent->hostname,
+                     silent > 1 ? "; so it is with others" : "");
     for (size_t i = 0; i < s->status->n_warnings; i++) {
         const Conclave__Admin__Alarm *warning = s->status->warnings[i];
         findings_add(f, VERDICT_NOTE, warning->next, "%s: %s", warning->code, warning->text);
@@ -100,6 +116,12 @@ static void fsync_check(const struct survey *s, struct findings *f) {
                          s->nodes[i].name, writes);
     }
     findings_add(f, VERDICT_OK, NULL, "99 of 100 durable writes take at most %.1f ms", (double)slowest_us / 1000);
+}
+
+static void failover_check(const struct survey *s, struct findings *f) {
+    const Conclave__Admin__SlowFailover *slow = s->status->slow_failover;
+    if (slow) findings_add(f, VERDICT_NOTE, slow->next, "%s", slow->text);
+    findings_add(f, VERDICT_OK, NULL, "no sync time or round trip that the masters report will slow a failover");
 }
 
 static void disk_check(const struct survey *s, struct findings *f) {
@@ -226,9 +248,11 @@ static void cgroups_check(const struct survey *s, struct findings *f) {
 }
 
 const struct check doctor_checks[] = {
-    {"alarms", alarms_check}, {"clocks", clocks_check},   {"fsync", fsync_check},
-    {"space", disk_check},    {"network", ports_check},   {"versions", doctor_versions},
-    {"limits", limits_check}, {"cgroups", cgroups_check}, {0},
+    {"alarms", alarms_check},      {"clocks", clocks_check},
+    {"fsync", fsync_check},        {"failover", failover_check},
+    {"space", disk_check},         {"network", ports_check},
+    {"versions", doctor_versions}, {"limits", limits_check},
+    {"cgroups", cgroups_check},    {0},
 };
 
 int doctor_main(int argc, char **argv) {

@@ -13,5 +13,7 @@ void doctor_warnings(const struct survey *s, struct findings *f);
 void doctor_versions(const struct survey *s, struct findings *f);
 /* Counts the connected agents that run another version. Sets *ret_first only if there is one. */
 size_t doctor_other_agents(const struct survey *s, const Conclave__Admin__Agent **ret_first);
+/* Returns the first agent that has no link to the leader although its timeout has not passed, or NULL. */
+const Conclave__Admin__Agent *doctor_silent_agent(const struct survey *s, size_t *ret_count);
 
 #endif

@@ -55,7 +55,8 @@ static const struct surveyed *master_to_restart(const struct survey *s) {
 
 static void step_check(const struct survey *s, struct findings *f) {
     const struct surveyed *master = master_to_restart(s);
-    const Conclave__Admin__Agent *agent;
+    size_t count;
+    const Conclave__Admin__Agent *agent, *silent = doctor_silent_agent(s, &count);
     char command[64];
     (void)snprintf(command, sizeof command, "conclave config set level %u", level_max());
     if (f->problems)
@@ -66,6 +67,9 @@ static void step_check(const struct survey *s, struct findings *f) {
     else if (doctor_other_agents(s, &agent))
         findings_add(f, VERDICT_NOTE, "install this version there, then: systemctl restart conclave-agent",
                      "agent %s is next; its tasks run on", agent->hostname);
+    else if (silent)
+        findings_add(f, VERDICT_NOTE, "wait until it is back, then repeat this check",
+                     "it is not known which version agent %s will come back with", silent->hostname);
     else if (s->status->level < level_max())
         findings_add(f, VERDICT_NOTE, command,
                      "the feature level can be raised; older versions cannot return after that");

@@ -62,6 +62,10 @@ static Conclave__Admin__Member *status_member(const struct master_parts *parts, 
     out->contact_ms = self ? 0 : p->contact_ms;
     out->has_connected = 1;
     out->connected = self || p->connected;
+    out->has_sync_ms = p->sync_ms >= 0;
+    out->sync_ms = out->has_sync_ms ? (uint64_t)p->sync_ms : 0;
+    out->has_round_trip_ms = !self && p->round_trip_ms >= 0;
+    out->round_trip_ms = out->has_round_trip_ms ? (uint64_t)p->round_trip_ms : 0;
     out->fault = p->fault[0] ? arena_text(arena, p->fault) : NULL;
     if (p->refused == REPLICA_REFUSED_WIPED) out->state = (char *)"wiped";
     if (p->refused == REPLICA_REFUSED_OLDER) out->state = (char *)"older-copy";
