@@ -77,7 +77,8 @@ void compose_print(struct json_writer *w, const struct compose_service *service)
 int compose_file_print(const struct compose_service *service, const char *name, struct buf *ret);
 
 /* Appends one line for each key that differs: "~ command: a -> b", "+ environment.A: 1" or "- user: www". `before` may
- * be NULL. Variables often hold secrets, so their values appear only with `values`. Returns the number of lines. */
+ * be NULL. Variables often hold secrets, so their values appear only with `values`, and so do the credentials
+ * that conceal.h finds. Returns the number of lines. */
 unsigned compose_diff(const struct compose_service *before, const struct compose_service *after, bool values,
                       struct buf *ret);
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Prints a service in the form of Compose, and the difference between two services. */
+ * Prints a service in the form of Compose. */
 #include <stdio.h>
 
 #include "compose/compose.h"
@@ -253,80 +253,4 @@ int compose_file_print(const struct compose_service *service, const char *name, 
     (void)buf_append_byte(ret, '\n');
     buf_done(&json);
     return whole && !ret->failed ? 0 : ERR_LIMIT;
-}
-
-/* ---- differences ---- */
-
-static bool values_equal(const struct tree *a, const struct tree *b) {
-    if (a->kind != b->kind || a->count != b->count) return false;
-    for (const struct tree_item *x = a->first, *y = b->first; x; x = x->next, y = y->next)
-        if ((x->key && strcmp(x->key, y->key) != 0) || !values_equal(x->value, y->value)) return false;
-    return a->kind != TREE_TEXT || !strcmp(a->text, b->text);
-}
-
-/* A text gets quotes if it would be invisible or break the line. */
-static void value_append(const struct tree *value, bool quoted, struct buf *ret) {
-    if (value->kind == TREE_TEXT) {
-        if (quoted || !*value->text || strpbrk(value->text, "\n\r\t"))
-            (void)json_append_string(ret, value->text, strlen(value->text));
-        else
-            (void)buf_append_str(ret, value->text);
-        return;
-    }
-    for (const struct tree_item *item = value->first; item; item = item->next) {
-        (void)buf_append_str(ret, item != value->first ? ", " : item->key ? "{" : "[");
-        if (item->key) (void)buf_printf(ret, "\"%s\": ", item->key);
-        value_append(item->value, true, ret);
-    }
-    (void)buf_append_str(ret, !value->first ? "{}" : value->kind == TREE_MAP ? "}" : "]");
-}
-
-static unsigned trees_diff(const char *outer, const char *key, const struct tree *a, const struct tree *b, bool values,
-                           struct buf *ret) {
-    char path[2 * TREE_KEY_MAX];
-    unsigned lines = 0;
-    (void)snprintf(path, sizeof path, "%.200s%s%s", outer, *outer ? "." : "", key);
-    for (const struct tree_item *item = b && b->kind == TREE_MAP ? b->first : NULL; item; item = item->next) {
-        const struct tree_item *old = tree_find(a, item->key);
-        lines += trees_diff(path, item->key, old ? old->value : NULL, item->value, values, ret);
-    }
-    for (const struct tree_item *item = a && a->kind == TREE_MAP ? a->first : NULL; item; item = item->next)
-        if (!tree_find(b, item->key)) lines += trees_diff(path, item->key, item->value, NULL, values, ret);
-    if (lines || (a && b && (a->kind == TREE_MAP || values_equal(a, b)))) return lines;
-    (void)buf_printf(ret, "%c %s: ", !a ? '+' : !b ? '-' : '~', path);
-    if (!values && !strcmp(outer, "environment")) {
-        (void)buf_append_str(ret, "(hidden)\n");
-        return 1;
-    }
-    if (a) value_append(a, false, ret);
-    if (a && b) (void)buf_append_str(ret, " -> ");
-    if (b) value_append(b, false, ret);
-    (void)buf_append_byte(ret, '\n');
-    return 1;
-}
-
-static int service_tree(const struct compose_service *service, struct arena *arena, const struct tree **ret) {
-    static const struct tree_bounds bounds = {COMPOSE_BODY_MAX, SIZE_MAX, SIZE_MAX};
-    struct json_writer w;
-    struct buf json;
-    buf_init(&json, COMPOSE_BODY_MAX);
-    json_writer_init(&w, &json);
-    compose_print(&w, service);
-    int rc = json.failed ? ERR_LIMIT : tree_read(json.data, json.len, &bounds, arena, ret, NULL);
-    buf_done(&json);
-    return rc;
-}
-
-unsigned compose_diff(const struct compose_service *before, const struct compose_service *after, bool values,
-                      struct buf *ret) {
-    const struct tree *a = NULL, *b = NULL;
-    struct arena arena;
-    unsigned lines = 1;
-    arena_init(&arena, COMPOSE_BODY_ARENA);
-    if ((before && service_tree(before, &arena, &a)) || service_tree(after, &arena, &b))
-        (void)buf_append_str(ret, "~ the specifications are too large to compare\n");
-    else
-        lines = trees_diff("", "", a, b, values, ret);
-    arena_done(&arena);
-    return lines;
 }

@@ -14,6 +14,7 @@
 #include "cli/backup/plan_file.h"
 #include "consensus/log/archive.h"
 #include "scheduler/peers_parse.h"
+#include "scheduler/state/service_history.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -86,6 +87,13 @@ static void text_try(const uint8_t *data, size_t size) {
     if (log_position_parse(text, &position, &err) == 0) CHECK(position.index > 0);
     if (peers_parse(text, members, &count, &err) == 0) CHECK(count >= 1 && members[0].id > 0);
     (void)log_id_number(text, size & 1);
+    struct past_change change = {0};
+    char changes[SERVICE_CHANGES_KEPT * SERVICE_CHANGE_BYTES];
+    past_changes_write(&change, text, changes);
+    const char *at = changes;
+    while (past_change_read(&at, &change))
+        CHECK(change.action < SERVICE_ACTIONS);
+    CHECK(!*at);
     free(text);
 }
 

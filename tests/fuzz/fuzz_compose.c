@@ -48,6 +48,7 @@ static void round_trip(const struct compose_service *service, const struct compo
     CHECK(len == conclave__services__spec__pack(all.services->spec, after) && !memcmp(before, after, len));
     buf_done(&yaml);
     (void)compose_diff(other, service, true, &text);
+    (void)compose_diff(other, service, false, &text);
     buf_done(&text);
     arena_done(&arena);
 }

@@ -146,6 +146,8 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     version->keeps_image_volumes = true;
     text_set(&version->image_volumes, "/data");
     text_set(&version->digest, "sha256:0");
+    text_set(&version->author, "ada");
+    text_set(&service_change(w.state, version->service)->changes, "1:0:1:1:ada");
     const struct slot *any = NULL;
     for (uint64_t number = w.state->slot_last; !any && number > 0; number--)
         any = state_slot(w.state, number);

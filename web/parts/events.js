@@ -16,6 +16,8 @@ function subject(event) {
 
 const tone = (event) => (event.level === 'warning' ? 'warn' : event.task ? 'plain' : 'busy');
 
+const byWhom = (event) => event.user && html`${' '}<span class="dim">By ${event.user}.</span>`;
+
 export const whoLed = (event) => html`<span class="dim">master ${event.leader} led · ${event.id}</span>`;
 
 export function EventList({ events, aside }) {
@@ -25,7 +27,7 @@ export function EventList({ events, aside }) {
       ${events.map((event) => html`
         <li key=${event.id} data-id=${event.id} class=${tone(event)}>
           <time>${moment(event.time_ms)}</time>
-          <a href=${subject(event)}>${event.text}</a>
+          <a href=${subject(event)}>${event.text}${byWhom(event)}</a>
           ${aside && event.id && html`<div class="row">${aside(event)}</div>`}
         </li>`)}
     </ol>`;

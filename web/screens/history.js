@@ -33,7 +33,13 @@ const rank = ({ kind }) => (KINDS.includes(kind) ? KINDS.indexOf(kind) : KINDS.l
 
 // Of a service, only the masters need these. conclave state diff prints them.
 const INNER = ['number', 'framework', 'revision', 'previous', 'proven', 'progress_ms', 'attempt_floor', 'due_after'];
-const forPeople = (kind, fields) => fields.filter(({ field }) => kind !== 'service' || !INNER.includes(field));
+// The keys and the changes of a record say what these hold.
+const PACKED = ['spec', 'terms', 'changes'];
+const forPeople = (kind, fields) =>
+  fields.filter(({ field }) => !PACKED.includes(field) && (kind !== 'service' || !INNER.includes(field)));
+
+const whoChanged = (changes = []) => changes.toReversed().map(({ action, user = 'the masters', wall_ms: when }) => html`
+  <p class="dim">${timeText(when)}: ${action} by ${user}</p>`);
 
 function withTimes({ field, before, after }) {
   const shown = (value) => (field.endsWith('wall_ms') && value > 0 ? timeText(Number(value)) : value);
@@ -49,12 +55,13 @@ function Changes({ from, to }) {
           ${more && 'More than '}${count(changes.length, 'record')} changed${' '}
           between the positions ${positions.from} and ${positions.to}.
         </p>
-        ${changes.toSorted((a, b) => rank(a) - rank(b)).map(({ kind, id, number, change, fields = [] }) => html`
+        ${changes.toSorted((a, b) => rank(a) - rank(b)).map(({ kind, id, number, change, ...rest }) => html`
           <details open=${change === 'changed' && KINDS.includes(kind)}>
             <summary>
               <${Badge} word=${change} tone=${TONES[change]} /> ${KIND_NAMES[kind] ?? kind} <b>${id || number || ''}</b>
             </summary>
-            <${Difference} fields=${forPeople(kind, fields).map(withTimes)}
+            ${whoChanged(rest.changes)}
+            <${Difference} fields=${[...rest.keys ?? [], ...forPeople(kind, rest.fields ?? []).map(withTimes)]}
               same=${change === 'changed' ? 'Only inner counters changed.' : `The whole record was ${change}.`} />
           </details>`)}`}
     <//>`;

@@ -66,6 +66,7 @@ function Version({ service, versions, version }) {
   const older = versions.find((one) => one.version === version.from) ?? versions[versions.indexOf(version) + 1];
   const rollBack = () => actions.rollBack(service, versions.find((one) => one.wanted), version);
   const aside = html`
+    ${version.user && html`<span class="dim">by ${version.user} ·</span>`}
     <span class="dim">${moment(version.created_wall_ms)} · ${count(version.copies, 'copy', 'copies')}</span>
     ${version.wanted ? html`<${Badge} word="current" />`
       : html`<button onClick=${rollBack}>Use this version</button>`}`;

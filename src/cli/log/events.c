@@ -49,6 +49,11 @@ static void event_print(struct events *e, const Conclave__Tools__EventLine *even
     bool warns = event->level && !strcmp(event->level, "warning");
     printf("%.19sZ  %-12s %c ", wall_text(event->time_ms, wall), e->position, warns ? '!' : ' ');
     print_plain(event->text ? event->text : event->type);
+    if (event->user) {
+        (void)fputs("  By ", stdout);
+        print_plain(event->user);
+        (void)putchar('.');
+    }
     (void)putchar('\n');
 }
 

@@ -108,7 +108,7 @@ int log_export_main(int argc, char **argv) {
     if (rc == 0 && (!filter.from.whole || !filter.to.whole))
         rc = err_set(&err, ERR_INVALID, "--from and --to must be INDEX, not INDEX.N: only whole entries are exported");
     if (rc == 0) rc = export_file(source, &filter, argv[rest], &err);
-    log_source_close(source);
+    log_close(source, &filter);
     if (rc) return fail(&err);
     return interrupted() ? EXIT_INTERRUPTED : 0;
 }

@@ -5,6 +5,7 @@
 
 #include "base/number.h"
 #include "scheduler/state/command.h"
+#include "scheduler/state/service_history.h"
 
 int log_position_parse(const char *text, struct log_position *ret, struct err *err) {
     const char *dot = strchr(text, '.');
@@ -88,6 +89,16 @@ int log_filter_resolve(struct log_filter *f, struct err *err) {
     return rc;
 }
 
+bool log_filter_has_topic(const struct log_filter *f) {
+    for (enum topic_kind kind = 0; kind < TOPIC_KINDS; kind++)
+        if (f->topics[kind]) return true;
+    return false;
+}
+
+bool log_filter_narrows(const struct log_filter *f) {
+    return f->types || f->principal || f->task || f->framework || f->agent || log_filter_has_topic(f);
+}
+
 static bool framework_match(const struct log_filter *f, const struct log_subject *s) {
     if (f->framework_number && s->framework_number == f->framework_number) return true;
     if (!s->framework) return false;
@@ -99,11 +110,12 @@ bool log_filter_match(const struct log_filter *f, const struct log_item *item) {
     struct log_subject s;
     if (log_position_before(item->index, item->n, &f->from) || log_position_after(item->index, item->n, &f->to))
         return false;
-    const char *principal = item->command ? item->command->principal : NULL;
+    const char *principal = item->command ? command_user(item->command) : NULL;
     if (f->principal && (!principal || strcmp(principal, f->principal))) return false;
     log_subject(item, &s);
     if (f->types && !list_has(f->types, s.type)) return false;
     if (f->task && !log_item_names_task(item, f->task)) return false;
     if (f->framework && !framework_match(f, &s)) return false;
-    return !f->agent || (s.agent && log_id_number(s.agent, true) == f->agent_number);
+    if (f->agent && (!s.agent || log_id_number(s.agent, true) != f->agent_number)) return false;
+    return !f->concerns || f->concerns(f->context, item);
 }

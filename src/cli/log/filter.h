@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Selects commands of the log by position, type, task, framework and agent. All log commands share this filter. Pure.
+ * Selects commands of the log by position, type, user, task, framework, agent and topic. All log commands share this
+ * filter. Pure.
  *
  * A framework or agent is named by its id or by "#N", because commands contain only its number. An id that the cluster
  * made ends with that number. For an id that a framework brought along, lookup.h finds the number in the state. */
@@ -24,21 +25,35 @@ int log_position_parse(const char *text, struct log_position *ret, struct err *e
 bool log_position_before(uint64_t index, uint32_t n, const struct log_position *p);
 bool log_position_after(uint64_t index, uint32_t n, const struct log_position *p);
 
+enum topic_kind { TOPIC_SERVICE, TOPIC_STACK, TOPIC_BATCH, TOPIC_VOLUME, TOPIC_KINDS };
+
+struct log_context; /* context.h */
+
 struct log_filter {
     const char *from_text, *to_text, *types, *task, *framework, *agent,
         *principal; /* values of the flags; NULL selects all */
+    const char *topics[TOPIC_KINDS];
     struct log_position from, to;
     bool redact;                             /* an export leaves secrets out (redact.h) */
     bool recent;                             /* the archive is read only if --from or --to is given */
     uint32_t framework_number, agent_number; /* 0 when not known */
+    struct log_context *context;             /* log_open sets these two; the second only if there are topics */
+    bool (*concerns)(struct log_context *context, const struct log_item *item);
 };
+
+#define LOG_TOPIC_FLAG(f, name, kind, help)                                                                            \
+    { name, FLAG_STRING, &(f).topics[kind], 1, 255, false, "NAME", help }
 
 /* Rows for a table of flags. */
 #define LOG_FILTER_FLAGS(f)                                                                                            \
     {"from", FLAG_STRING, &(f).from_text, 0, 64, false, "MOMENT", "begin at INDEX[.N], a time in UTC, or an age: 3d"}, \
         {"to", FLAG_STRING, &(f).to_text, 0, 64, false, "MOMENT", "end with this moment, which is included"},          \
         {"type", FLAG_STRING, &(f).types, 0, 1000, false, "LIST", "only these types: task_report,accept,..."},         \
-        {"principal", FLAG_STRING, &(f).principal, 1, 64, false, "NAME", "only commands that this principal gave"},    \
+        {"principal", FLAG_STRING, &(f).principal, 1, 64, false, "NAME", "only commands that this user gave"},         \
+        LOG_TOPIC_FLAG(f, "service", TOPIC_SERVICE, "only commands about this service or job, and its copies"),        \
+        LOG_TOPIC_FLAG(f, "stack", TOPIC_STACK, "only commands about the services and volumes of this stack"),         \
+        LOG_TOPIC_FLAG(f, "batch", TOPIC_BATCH, "only commands about this batch (name or number), and its tasks"),     \
+        LOG_TOPIC_FLAG(f, "volume", TOPIC_VOLUME, "only commands about this volume, and about what mounts it"),        \
         {"task", FLAG_STRING, &(f).task, 0, 255, false, "ID", "only commands about this task"},                        \
         {"framework", FLAG_STRING, &(f).framework, 0,                                                                  \
          255,         false,       "ID",           "only commands about this framework (id or #N)"},                   \
@@ -48,6 +63,9 @@ struct log_filter {
 
 /* Reads the values of the flags. ERR_INVALID names the flag that is wrong. */
 int log_filter_resolve(struct log_filter *f, struct err *err);
+bool log_filter_has_topic(const struct log_filter *f);
+/* Whether it selects by more than the position. */
+bool log_filter_narrows(const struct log_filter *f);
 bool log_filter_match(const struct log_filter *f, const struct log_item *item);
 
 /* Returns the number in an id that a cluster made: "1a2b3c4d-1-0007" is framework 7, "1a2b3c4d-1-S3" is agent 3, and

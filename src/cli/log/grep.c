@@ -71,11 +71,11 @@ int log_grep_main(int argc, char **argv) {
     int rc = log_open(&o, &filter, &source, &err);
     if (rc == 0) {
         buf_init(&g.line, LINE_MAX_BYTES);
-        log_rows_begin(&g.rows, o.output, true);
+        log_rows_begin(&g.rows, o.output, true, filter.context);
         rc = log_source_walk(source, &filter, on_item, &g, &err);
         log_rows_end(&g.rows);
         buf_done(&g.line);
-        log_source_close(source);
+        log_close(source, &filter);
     }
     if (g.is_regex) bounded_regex_free(&g.regex);
     if (rc) return fail(&err);

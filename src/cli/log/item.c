@@ -119,6 +119,7 @@ void log_subject(const struct log_item *item, struct log_subject *ret) {
     }
     const ProtobufCMessage *body = command_body(item, &ret->type);
     if (!body) return;
+    ret->body = body;
     ret->task = body_text(body, "task_id");
     if (ret->task) ret->task_count = 1;
     struct accept_walk walk = {0};

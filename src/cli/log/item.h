@@ -34,10 +34,11 @@ int log_entry_items(uint64_t index, uint64_t term, int type, const uint8_t *data
 int log_entry_old_items(uint64_t index, uint64_t term, int type, const uint8_t *data, size_t len, log_item_cb cb,
                         void *ctx, bool *ret_go_on, struct err *err);
 
-/* What an item is about. It is found by the names of the fields in the schema, so that a new command needs no change
- * here. Texts may be NULL, and are borrowed from the item or from this struct. */
+/* The task, framework and agent of an item, found by the names of the fields in the schema; parts.h has the rest of
+ * its subject. Texts may be NULL, and are borrowed from the item or from this struct. */
 struct log_subject {
     const char *type;                      /* "accept", "barrier", "configuration", "unknown" */
+    const ProtobufCMessage *body;          /* the command's own message, or NULL */
     const char *task, *framework, *agent;  /* "#N" where the command has a number and no id */
     uint32_t framework_number, task_count; /* 0 when the command has none */
     char framework_text[24], agent_text[24];

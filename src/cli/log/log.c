@@ -42,11 +42,13 @@ int log_ls_main(int argc, char **argv) {
     interrupt_catch();
     int rc = log_open(&o, &filter, &source, &err);
     if (rc) return fail(&err);
-    log_rows_begin(&ls.rows, o.output, false);
+    log_rows_begin(&ls.rows, o.output, false, filter.context);
     rc = log_source_walk(source, &filter, on_ls_item, &ls, &err);
     log_rows_end(&ls.rows);
-    log_source_close(source);
+    log_close(source, &filter);
     if (rc) return fail(&err);
+    if (!ls.rows.shown && log_filter_has_topic(&filter) && o.output == OUTPUT_TABLE && !interrupted())
+        fprintf(stderr, "conclave: note: no command matches; conclave ps, batch ls and volume ls list the names\n");
     return interrupted() ? EXIT_INTERRUPTED : 0;
 }
 
@@ -80,7 +82,7 @@ int log_show_main(int argc, char **argv) {
     struct log_range range = *log_source_range(source);
     rc = log_source_walk(source, &filter, on_show_item, &shown, &err);
     if (rc == 0 && shown == 0 && position.index > range.last) rc = log_source_damage(source, &err);
-    log_source_close(source);
+    log_close(source, &filter);
     if (rc) return fail(&err);
     if (shown) return 0;
     if (range.first > range.last)

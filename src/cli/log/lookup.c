@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "cli/log/context.h"
 #include "cli/log/replay.h"
 
 static void framework_lookup(struct log_source *source, struct log_filter *filter) {
@@ -42,6 +43,7 @@ int log_open(const struct options *o, struct log_filter *filter, struct log_sour
     if (rc) return rc;
     rc = moment_find_begin(*ret, &from, err);
     if (rc == 0) rc = moment_find_end(*ret, &to, err);
+    if (rc == 0 && !(filter->context = log_context_new(o, filter))) rc = err_set(err, ERR_NOMEM, "out of memory");
     if (rc) {
         log_source_close(*ret);
         *ret = NULL;
@@ -49,6 +51,14 @@ int log_open(const struct options *o, struct log_filter *filter, struct log_sour
     }
     if (from.is_time) filter->from = from.position;
     if (to.is_time) filter->to = to.position;
+    if (log_filter_has_topic(filter)) filter->concerns = log_context_concerns;
     framework_lookup(*ret, filter);
     return 0;
+}
+
+void log_close(struct log_source *source, struct log_filter *filter) {
+    log_context_free(filter->context);
+    filter->context = NULL;
+    filter->concerns = NULL;
+    log_source_close(source);
 }

@@ -7,6 +7,7 @@
 
 #include "base/crc32c.h"
 #include "cli/log/old_json.h"
+#include "compose/conceal.h"
 #include "mesos/v1/scheduler.pb-c.h"
 #include "wire/arena.h"
 #include "wire/canonical.h"
@@ -163,7 +164,7 @@ void record_id(const struct record *record, struct buf *ret) {
 
 /* ---- JSON ---- */
 
-static const ProtobufCMessageDescriptor *message_of(enum field_kind kind) {
+const ProtobufCMessageDescriptor *record_message_type(enum field_kind kind) {
     switch (kind) {
     case FIELD_AGENT_INFO:
         return &mesos__v1__agent_info__descriptor;
@@ -218,7 +219,7 @@ static void message_json(struct json_writer *w, const struct record_field *field
     ProtobufCMessage *message = NULL;
     if (value->len == 0) return;
     arena_init(&arena, ARENA_SIZE);
-    if (protobuf_parse(message_of(field->kind), value->data, value->len, 0, &arena, &message, NULL) == 0) {
+    if (protobuf_parse(record_message_type(field->kind), value->data, value->len, 0, &arena, &message, NULL) == 0) {
         json_key(w, field->name);
         json_message(w, message, JSON_ONLY_SET);
     } else {
@@ -237,13 +238,13 @@ int record_json(const struct state *state, const struct record *record, struct b
     json_key(&w, "record"), json_begin_object(&w);
     for (const struct record_field *f = fields; f->number; f++) {
         struct record_value value = value_of(record, f);
-        if (!message_of(f->kind) && is_set(record, f)) value_json(&w, f, &value);
+        if (!record_message_type(f->kind) && is_set(record, f)) value_json(&w, f, &value);
     }
     old_json_record(&w, state, record);
     json_end_object(&w);
     for (const struct record_field *f = fields; f->number; f++) {
         struct record_value value = value_of(record, f);
-        if (message_of(f->kind)) message_json(&w, f, &value);
+        if (record_message_type(f->kind)) message_json(&w, f, &value);
     }
     json_end_object(&w);
     return json_writer_finish(&w);
@@ -267,7 +268,23 @@ static bool is_idle_mark(const struct record *record, const struct record_field 
            value_of(record, field).number == 0;
 }
 
-void record_diff(const struct record *before, const struct record *after, record_change_cb cb, void *ctx) {
+/* A hash or a checksum helps to guess the secret that it was made of. `text` lies in `room`. */
+static const char *discreet_text(const struct record *record, const struct record_field *field, const char *text,
+                                 struct buf *room) {
+    if (!text || !*text) return text;
+    const struct record_value value = value_of(record, field);
+    bool hash =
+        strstr(field->name, "secret_hash") || (record->kind == RECORD_JOIN_TOKEN && field->kind == FIELD_BYTES16);
+    if (hash || field->kind == FIELD_SEALED) return CONCEALED;
+    if (!record_message_type(field->kind) && field->kind != FIELD_BLOB) return text;
+    buf_clear(room);
+    if (field->kind == FIELD_TASK_STATUS) message_text(&value, room);
+    (void)buf_printf(room, "%zu bytes", value.len);
+    return buf_append_byte(room, '\0') || room->failed ? "(too long)" : (const char *)room->data;
+}
+
+void record_diff(const struct record *before, const struct record *after, bool discreet, record_change_cb cb,
+                 void *ctx) {
     const bool both = before->data && after->data;
     struct buf a, b;
     buf_init(&a, TEXT_MAX);
@@ -277,6 +294,7 @@ void record_diff(const struct record *before, const struct record *after, record
         if (x == y || (x && y && strcmp(x, y) == 0)) continue;
         if (!both && !*(x ? x : y)) continue; /* an empty field of a record that comes or goes is not worth a line */
         if (!both && is_idle_mark(after->data ? after : before, f)) continue;
+        if (discreet) x = discreet_text(before, f, x, &a), y = discreet_text(after, f, y, &b);
         cb(ctx, f->name, x, y);
     }
     buf_done(&a);

@@ -21,6 +21,9 @@ struct record {
 /* Reads "task" or "tasks". ERR_NOT_FOUND: no kind has that name. */
 int record_kind_parse(const char *text, enum record_kind *ret);
 
+/* Returns the type of the message that such a field holds as bytes, or NULL. */
+const ProtobufCMessageDescriptor *record_message_type(enum field_kind kind);
+
 /* Appends the id of an agent, framework or task, or "" for another record, with a terminator. */
 void record_id(const struct record *record, struct buf *ret);
 /* Appends {"kind":"task","number":7,"record":{...}}. Mesos messages, which the state keeps as bytes, follow as JSON. */
@@ -29,8 +32,10 @@ int record_json(const struct state *state, const struct record *record, struct b
 int record_summary(const struct record *record, struct buf *ret);
 
 /* Calls cb for each field that differs. One of the records may be missing. `before` or `after` is NULL where the record
- * or an optional field is missing. Messages appear as length and checksum. Texts are borrowed. */
+ * or an optional field is missing. Messages appear as length and checksum. With `discreet` no checksum appears, and no
+ * hash of a secret. Texts are borrowed. */
 typedef void (*record_change_cb)(void *ctx, const char *field, const char *before, const char *after);
-void record_diff(const struct record *before, const struct record *after, record_change_cb cb, void *ctx);
+void record_diff(const struct record *before, const struct record *after, bool discreet, record_change_cb cb,
+                 void *ctx);
 
 #endif

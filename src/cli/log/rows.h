@@ -1,20 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Prints commands of the log as they come, as a table with fixed columns or as JSON. On a terminal (print.h) the table
- * has position, time of day, type and subject. */
+ * has position, time of day, type, user and subject. */
 #ifndef CONCLAVE_CLI_LOG_ROWS_H
 #define CONCLAVE_CLI_LOG_ROWS_H
 
-#include "cli/log/item.h"
+#include "cli/log/filter.h"
 #include "cli/term/print.h"
 
 struct log_rows {
     enum output output;
     bool narrow; /* the table lacks some columns */
     bool full;   /* JSON rows contain the whole command, as conclave log show prints it */
+    struct log_context *context;
     struct rows rows;
     uint64_t shown;
 };
-void log_rows_begin(struct log_rows *r, enum output output, bool full);
+void log_rows_begin(struct log_rows *r, enum output output, bool full, struct log_context *context);
 void log_rows_item(struct log_rows *r, const struct log_item *item);
 void log_rows_end(struct log_rows *r);
 

@@ -159,7 +159,9 @@ int log_source_open(const struct options *o, struct log_source **ret, struct err
         log_source_close(s);
         return rc;
     }
-    uint64_t torn = s->reader ? log_reader_span(s->reader)->torn_bytes : 0;
+    static bool told; /* a command may open its log twice */
+    uint64_t torn = s->reader && !told ? log_reader_span(s->reader)->torn_bytes : 0;
+    told = true;
     if (torn)
         fprintf(stderr,
                 "conclave: note: %" PRIu64 " bytes of an unfinished write at the end of the log are left out; the "

@@ -204,7 +204,7 @@ int log_stat_main(int argc, char **argv) {
     interrupt_catch();
     int rc = log_open(&o, &filter, &source, &err);
     if (rc == 0) rc = log_source_walk(source, &filter, on_item, &stat, &err);
-    log_source_close(source);
+    log_close(source, &filter);
     if (rc) return fail(&err);
     if (interrupted()) return EXIT_INTERRUPTED;
     Conclave__Tools__LogStat out = CONCLAVE__TOOLS__LOG_STAT__INIT;

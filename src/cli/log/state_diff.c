@@ -11,6 +11,7 @@
 #include "cli/term/interrupt.h"
 #include "cli/term/print.h"
 #include "cli/log/record_changes.h"
+#include "cli/log/record_keys.h"
 #include "cli/log/records.h"
 #include "cli/log/replay.h"
 #include "cli/log/service_labels.h"
@@ -18,6 +19,7 @@
 
 #define TEXT_MAX     (1u << 20)        /* bytes of an id */
 #define RECORDS_MAX  ((size_t)4 << 30) /* bytes of all records of a state */
+#define KEYS_BYTES   (64u << 20)       /* of the keys of one record */
 #define NEAR_ENTRIES 100000
 
 /* All records of a state, in order. Each has its kind (1 byte), number (8), length (8) and bytes. */
@@ -45,6 +47,15 @@ static void records_skip(struct records *r, const struct record *record) {
     r->at += 17 + record->len;
 }
 
+static void definitions_gather(struct definitions *d, const struct records both[2]) {
+    struct record one;
+    for (size_t i = 0; i < 2; i++)
+        for (struct records r = both[i]; (one = records_peek(&r)).kind; records_skip(&r, &one))
+            definitions_add(d, &one);
+    for (struct records r = both[1]; (one = records_peek(&r)).kind; records_skip(&r, &one))
+        if (one.kind == RECORD_SERVICE) definitions_want(d, &one);
+}
+
 /* ---- output ---- */
 
 struct diff {
@@ -52,14 +63,41 @@ struct diff {
     struct rows rows;
     uint64_t changes;
     struct service_labels labels;
+    struct definitions definitions;
 };
+
+static void table_keys(const Conclave__Tools__StateChange *c) {
+    char wall[32];
+    for (size_t i = c->n_changes; i-- > 0;) {
+        printf("  %s at %.19sZ by ", c->changes[i]->action, wall_text(c->changes[i]->wall_ms, wall));
+        print_plain(c->changes[i]->user ? c->changes[i]->user : "the masters");
+        (void)putchar('\n');
+    }
+    for (size_t i = 0; i < c->n_keys; i++) {
+        const Conclave__Tools__FieldChange *key = c->keys[i];
+        printf("  %c ", !key->before ? '+' : !key->after ? '-' : '~');
+        print_plain(key->field);
+        (void)fputs(": ", stdout);
+        if (key->before) print_plain(key->before);
+        if (key->before && key->after) (void)fputs(" -> ", stdout);
+        if (key->after) print_plain(key->after);
+        (void)putchar('\n');
+    }
+}
+
+/* The keys and changes say the same for people. */
+static bool is_told_above(const char *field) {
+    return !strcmp(field, "spec") || !strcmp(field, "terms") || !strcmp(field, "changes");
+}
 
 static void table_change(const Conclave__Tools__StateChange *c) {
     printf("%c %s #%" PRIu64 " ", *c->change == 'a' ? '+' : *c->change == 'r' ? '-' : '~', c->kind, c->number);
     if (c->id) print_plain(c->id);
     (void)putchar('\n');
+    table_keys(c);
     for (size_t i = 0; i < c->n_fields; i++) {
         const Conclave__Tools__FieldChange *f = c->fields[i];
+        if (is_told_above(f->field)) continue;
         printf("    %s: ", f->field);
         if (*c->change == 'c') {
             print_plain(f->before ? f->before : "(unset)");
@@ -74,11 +112,13 @@ static void table_change(const Conclave__Tools__StateChange *c) {
 static void change_print(struct diff *d, const struct record *before, const struct record *after) {
     const struct record *one = after->data ? after : before;
     struct record_changes changes;
+    struct arena keys;
     struct buf id;
+    arena_init(&keys, KEYS_BYTES);
     buf_init(&id, TEXT_MAX);
     record_id(one, &id);
     record_changes_init(&changes);
-    record_diff(before, after, on_record_change, &changes);
+    record_diff(before, after, true, on_record_change, &changes);
     service_labels_apply(&d->labels, one->kind, &changes);
     Conclave__Tools__StateChange c = CONCLAVE__TOOLS__STATE_CHANGE__INIT;
     c.kind = (char *)(uintptr_t)record_kind_name(one->kind);
@@ -87,12 +127,14 @@ static void change_print(struct diff *d, const struct record *before, const stru
     c.change = (char *)(uintptr_t)(!before->data ? "added" : !after->data ? "removed" : "changed");
     c.fields = changes.rows;
     c.n_fields = changes.n;
+    record_keys_fill(&d->definitions, before, after, &keys, &c);
     d->changes++;
     if (d->output == OUTPUT_TABLE)
         table_change(&c);
     else
         rows_message(&d->rows, &c.base);
     record_changes_done(&changes);
+    arena_done(&keys);
     buf_done(&id);
 }
 
@@ -187,14 +229,17 @@ int state_diff_main(int argc, char **argv) {
     int rc = positions_parse(argv + rest, argc - rest, at, &err);
     struct diff diff = {.output = o.output};
     service_labels_init(&diff.labels);
+    definitions_init(&diff.definitions);
     if (rc == 0) rc = states_take(&o, at, records, &diff.labels, &err);
     if (rc == 0) {
+        definitions_gather(&diff.definitions, records);
         if (o.output != OUTPUT_TABLE) rows_begin(&diff.rows, o.output);
         diff_print(&diff, &records[0], &records[1]);
         if (o.output != OUTPUT_TABLE) rows_end(&diff.rows);
         if (o.output == OUTPUT_TABLE && diff.changes == 0) printf("no difference\n");
     }
     service_labels_done(&diff.labels);
+    definitions_done(&diff.definitions);
     buf_done(&records[0].bytes);
     buf_done(&records[1].bytes);
     if (interrupted()) return EXIT_INTERRUPTED;

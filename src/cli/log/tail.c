@@ -100,13 +100,12 @@ int log_tail_main(int argc, char **argv) {
     if (rc == 0) rc = log_open(&o, &filter, &source, &err);
     if (rc) return fail(&err);
     struct log_rows rows;
-    bool narrow = filter.types || filter.task || filter.framework || filter.agent;
-    log_rows_begin(&rows, o.output, false);
-    rc = last_find(source, &filter, (size_t)count, narrow, &err);
+    log_rows_begin(&rows, o.output, false, filter.context);
+    rc = last_find(source, &filter, (size_t)count, log_filter_narrows(&filter), &err);
     if (rc == 0) rc = log_source_walk(source, &filter, on_item, &rows, &err);
     if (rc == 0 && following) rc = follow(source, &filter, &rows, &err);
     log_rows_end(&rows);
-    log_source_close(source);
+    log_close(source, &filter);
     if (rc) return fail(&err);
     return interrupted() && !following ? EXIT_INTERRUPTED : 0;
 }

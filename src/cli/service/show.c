@@ -343,7 +343,7 @@ static int ps_show(struct service_client *c, ServiceView *view) {
         reasons_print(c, view);
         (void)service_health_tell(c, view);
     } else {
-        view->n_versions = 0;
+        view->n_versions = view->n_changes = 0;
         print_row(&view->base);
     }
     left_out_tell(view);
@@ -369,9 +369,9 @@ static void version_print(const struct service_client *c, const ServiceView *vie
     const VersionRow *v = view->versions[i], *base = service_version(view, v->from);
     struct buf changes;
     char when[32];
-    service_say(c, "version %" PRIu64 "  %s%s%s%s%s", v->version, service_time_text(v->created_wall_ms, when),
+    service_say(c, "version %" PRIu64 "  %s%s%s%s%s%s", v->version, service_time_text(v->created_wall_ms, when),
                 base ? CELL("  from %" PRIu64, base->version) : "", v->wanted ? "  current" : "",
-                v->failure ? "  failed: " : "", v->failure ? v->failure : "");
+                v->user ? CELL("  by %s", v->user) : "", v->failure ? "  failed: " : "", v->failure ? v->failure : "");
     buf_init(&changes, COMPOSE_FILE_MAX);
     const struct compose_service before = {.spec = base ? base->stored : NULL}, after = {.spec = v->stored};
     bool rebuilt = base && v->digest && (!base->digest || strcmp(base->digest, v->digest) != 0);
@@ -385,6 +385,27 @@ static void version_print(const struct service_client *c, const ServiceView *vie
     buf_done(&changes);
 }
 
+static void changes_print(const struct service_client *c, const ServiceView *view) {
+    const ServiceRow *s = view->services[0];
+    int width = (int)strlen("the masters");
+    char when[32];
+    if (!view->n_changes) {
+        fprintf(stderr, "conclave: note: conclave log ls --service %s lists all changes, with their users\n", s->name);
+        return;
+    }
+    for (size_t i = 0; i < view->n_changes; i++)
+        if (view->changes[i]->user && (int)strlen(view->changes[i]->user) > width)
+            width = (int)strlen(view->changes[i]->user);
+    service_say(c, "\n%-20s  %-*s  %-8s  %-7s%s", "CHANGED", width, "BY", "ACTION", "VERSION",
+                s->job ? "" : "  COPIES");
+    for (size_t i = 0; i < view->n_changes; i++) {
+        const Conclave__Catalog__PastChange *change = view->changes[i];
+        service_say(c, "%-20s  %-*s  %-8s  %-*" PRIu64 "%s", service_time_text(change->wall_ms, when), width,
+                    change->user ? change->user : "the masters", change->action, s->job ? 0 : 7, change->version,
+                    s->job ? "" : CELL("  %" PRIu32, change->count));
+    }
+}
+
 static int history_show(struct service_client *c, ServiceView *view) {
     if (c->o.output != OUTPUT_TABLE) {
         print_row(&view->base);
@@ -396,6 +417,7 @@ static int history_show(struct service_client *c, ServiceView *view) {
         !(view->versions[0]->same_build && view->versions[0]->from == view->services[0]->version))
         service_say(c, "It was rolled back to version %" PRIu64 "; conclave events %s tells when.",
                     view->services[0]->version, view->services[0]->name);
+    changes_print(c, view);
     if (view->services[0]->job) (void)putchar('\n');
     if (view->services[0]->job) runs_print(c, view);
     return 0;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "scheduler/apply/apply_service_history.h"
 #include "scheduler/apply/apply_services.h"
 #include "scheduler/apply/batches/batches.h"
 #include "scheduler/state/level.h"
@@ -112,11 +113,14 @@ int state_apply(struct state *state, uint64_t index, uint32_t n, const struct co
     if (message->cluster_ms > state->cluster_ms) state->cluster_ms = message->cluster_ms; /* cluster time only grows */
     struct apply a = {
         .state = state, .index = index, .n = n, .wall_ms = message->wall_ms, .outcome = outcome, .effects = effects};
+    const uint64_t version_last = state->version_last;
     outcome->code = dispatch(&a, command);
+    sums_done(&a);
     if (message->principal && *message->principal) audit_note(&a, command);
     copies_follow(&a);
     batches_follow(&a);
     wishes_follow(&a);
+    service_history_follow(&a, message, version_last);
     secrets_sweep(state);
     state->applied_index = index;
     state->applied_n = n;

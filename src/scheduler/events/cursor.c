@@ -58,6 +58,9 @@ static bool advance(struct event_cursor *c, const struct event_ring *ring, struc
     size_t enough = ret->len + EVENT_STEP_BYTES;
     for (unsigned looks = 0; event_ring_next(ring, &place, &event) && !event_id_less(until, event.id); looks++) {
         if (looks == EVENT_STEP_LOOKS || ret->len >= enough) return false;
+        /* A reader with rights in some roles learns who works there, but not who runs the cluster. */
+        if (c->query.visible && !event.texts[EVENT_FRAMEWORK] && !event.texts[EVENT_SERVICE])
+            event.texts[EVENT_USER] = NULL;
         if (event_query_match(&c->query, &event)) event_write(&event, ret);
         c->position = event.id;
     }

@@ -104,7 +104,7 @@ static void sentence_write(const struct cluster_event *event, struct json_writer
 }
 
 void event_write(const struct cluster_event *event, struct buf *ret) {
-    static const char *const keys[EVENT_DETAIL] = {"task", "service", "framework", "agent", "host", "batch"};
+    static const char *const keys[EVENT_DETAIL] = {"task", "service", "framework", "agent", "host", "batch", "user"};
     char id[EVENT_ID_BYTES];
     struct json_writer w;
     json_writer_init(&w, ret);

@@ -22,6 +22,7 @@ struct event_watch {
     bool restored;                                            /* the command is the first of a new incarnation */
     bool rebooted;       /* the command registers a known agent with another boot id */
     const char *stopped; /* why the planner has stopped the copy whose end the command reports, or NULL */
+    const char *user;    /* who gave the command, or NULL */
     uint32_t removed_of; /* the framework of the batch that the command removes, or 0 */
     char batch[24];      /* the text of EVENT_BATCH in `next` */
 };

@@ -12,10 +12,12 @@
 #include "scheduler/state/networks.h"
 #include "scheduler/reader/machines.h"
 #include "scheduler/reader/order_reasons.h"
+#include "scheduler/reader/service_past.h"
 #include "scheduler/reader/shares.h"
 #include "scheduler/reader/volume_rows.h"
 #include "scheduler/state/builds.h"
 #include "compose/compose.h"
+#include "compose/conceal.h"
 #include "wire/prometheus.h"
 
 #define LISTED_SLOTS 10000 /* in the list of all services */
@@ -177,6 +179,7 @@ static void version_write(struct json_writer *w, const struct view *view, const 
                           const struct version *v) {
     const struct state *state = view->state;
     Conclave__Services__Spec spec = *v->parsed;
+    Conclave__Services__App app;
     const struct task *failed = state_task(state, v->failed_task);
     const struct version *from = state_version(state, v->from);
     json_begin_object(w);
@@ -190,10 +193,9 @@ static void version_write(struct json_writer *w, const struct view *view, const 
     if (v->rebalance) member_bool(w, "rebalance", true);
     if (from) member_u64(w, "from", from->ordinal);
     if (failed) member_string(w, "failed_task", failed->id);
-    if (spec.n_environment && !caller_owns_framework(view->caller, state_framework(state, s->framework))) {
-        spec.n_environment = 0;
+    version_user_write(w, state, v);
+    if (!caller_owns_framework(view->caller, state_framework(state, s->framework)) && spec_hide_variables(&spec, &app))
         member_bool(w, "environment_hidden", true);
-    }
     json_key(w, "spec");
     compose_print(w, &(struct compose_service){.spec = &spec});
     member_message(w, "stored", &spec.base);
@@ -209,6 +211,7 @@ void service_write(struct json_writer *w, const struct question *q, const struct
     for (const struct version *v = NULL; s && view_goes_on(view, w) && (v = service_version_before(s, v));)
         version_write(w, view, s, v);
     json_end_array(w);
+    if (s) service_changes_write(w, s);
     if (state_pins_images(view->state)) member_bool(w, "pins_images", true);
     listing_done(&l);
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "compose/batch.h"
+#include "compose/conceal.h"
 #include "scheduler/reader/batches/tasks.h"
 #include "scheduler/reader/copy_rows.h"
 
@@ -96,13 +97,15 @@ void batches_write(struct json_writer *w, const struct question *q, const struct
 
 static void terms_write(struct json_writer *w, const struct view *view, const struct batch *batch) {
     Conclave__Services__Spec spec = *batch->parsed->spec;
+    Conclave__Services__App app;
     struct buf text;
     compose_terms_print(w, batch->parsed);
     buf_init(&text, RESOURCES_BYTES);
     if (resources_print_text(&batch->policy.need.amounts, &text)) view_fail(w);
     member_text(w, "resources", &text);
     buf_done(&text);
-    if (!caller_owns_framework(view->caller, state_framework(view->state, batch->framework))) spec.n_environment = 0;
+    if (!caller_owns_framework(view->caller, state_framework(view->state, batch->framework)))
+        (void)spec_hide_variables(&spec, &app);
     member_message(w, "spec", &spec.base);
 }
 
