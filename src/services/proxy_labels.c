@@ -3,6 +3,10 @@
 
 #include <string.h>
 
+#include "base/hash.h"
+#include "base/map.h"
+#include "base/slab.h"
+
 typedef Conclave__Services__Spec Spec;
 
 static int lower(char c) {
@@ -79,17 +83,11 @@ bool spec_is_proxied(const Spec *spec) {
 
 /* ---- host names ---- */
 
-struct host_walk {
-    size_t label;
-    const char *rest; /* of a rule; NULL: the next rule is due */
-    bool inside;      /* the brackets of Host or HostSNI */
-};
-
 /* Returns the length of the next name in the rule, or 0 at its end. */
-static size_t rule_host_next(struct host_walk *w, const char **ret) {
+static size_t rule_host_next(struct proxy_host_walk *w, const char **ret) {
     for (; *w->rest; w->rest++) {
-        if (ascii_same(w->rest, "Host(", 5) || ascii_same(w->rest, "HostSNI(", 8) ||
-            ascii_same(w->rest, "HostHeader(", 11))
+        if (lower(*w->rest) == 'h' && (ascii_same(w->rest, "Host(", 5) || ascii_same(w->rest, "HostSNI(", 8) ||
+                                       ascii_same(w->rest, "HostHeader(", 11)))
             w->inside = true;
         if (*w->rest == ')') w->inside = false;
         const char *end = *w->rest == '`' || *w->rest == '"' ? strchr(w->rest + 1, *w->rest) : NULL;
@@ -105,7 +103,7 @@ static size_t rule_host_next(struct host_walk *w, const char **ret) {
     return 0;
 }
 
-static size_t host_next(const Spec *spec, struct host_walk *w, const char **ret) {
+size_t proxy_host_next(const Spec *spec, struct proxy_host_walk *w, const char **ret) {
     for (struct proxy_label label;;) {
         size_t len = w->rest ? rule_host_next(w, ret) : 0;
         if (len) return len;
@@ -115,13 +113,44 @@ static size_t host_next(const Spec *spec, struct host_walk *w, const char **ret)
     }
 }
 
-size_t proxy_host_shared(const Spec *a, const Spec *b, const char **ret) {
-    struct host_walk outer = {0};
-    for (size_t len; (len = host_next(b, &outer, ret));) {
-        struct host_walk inner = {0};
-        const char *other;
-        for (size_t other_len; (other_len = host_next(a, &inner, &other));)
-            if (other_len == len && ascii_same(other, *ret, len)) return len;
+uint64_t proxy_host_hash(const char *host, size_t len) {
+    uint64_t hash = 0;
+    for (size_t at = 0; at < len;) {
+        char piece[256];
+        size_t n = 0;
+        while (n < sizeof piece && at < len)
+            piece[n++] = (char)lower(host[at++]);
+        hash = 31 * hash + hash64_of(piece, n);
     }
-    return 0;
+    return hash;
+}
+
+struct host {
+    const char *name;
+    size_t len;
+};
+
+static bool is_host(const void *hosts, const void *key, uint64_t number) {
+    const struct host *a = slab_get(hosts, number), *b = key;
+    return a->len == b->len && ascii_same(a->name, b->name, a->len);
+}
+
+size_t proxy_host_shared(const Spec *a, const Spec *b, const char **ret) {
+    struct proxy_host_walk of_a = {0}, of_b = {0};
+    struct slab_table hosts; /* of `a`, from 1 */
+    struct map index = {0};
+    struct host host = {0};
+    slab_init(&hosts, sizeof host);
+    while ((host.len = proxy_host_next(a, &of_a, &host.name))) {
+        uint64_t hash = proxy_host_hash(host.name, host.len);
+        if (map_get(&index, hash, is_host, &hosts, &host)) continue;
+        *(struct host *)slab_put(&hosts, slab_count(&hosts) + 1) = host;
+        map_put(&index, hash, slab_count(&hosts));
+    }
+    while ((host.len = proxy_host_next(b, &of_b, &host.name)))
+        if (map_get(&index, proxy_host_hash(host.name, host.len), is_host, &hosts, &host)) break;
+    map_done(&index);
+    slab_done(&hosts);
+    *ret = host.name;
+    return host.len;
 }

@@ -5,6 +5,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #include "conclave/services.pb-c.h"
 
@@ -23,7 +24,17 @@ bool proxy_label_next(const Conclave__Services__Spec *spec, size_t *at, struct p
 const char *proxy_kind_name(enum proxy_kind kind); /* "routers" */
 /* Whether the service is on a network and has such labels. */
 bool spec_is_proxied(const Conclave__Services__Spec *spec);
-/* Finds a host name that rules of both have in Host() or HostSNI(). Returns its length, or 0. */
+
+struct proxy_host_walk { /* begins as all zeros */
+    size_t label;
+    const char *rest; /* of a rule; NULL: the next rule is due */
+    bool inside;      /* the brackets of Host or HostSNI */
+};
+
+/* Finds the next host name that a rule has in Host() or HostSNI(). Returns its length, or 0 at the end. */
+size_t proxy_host_next(const Conclave__Services__Spec *spec, struct proxy_host_walk *walk, const char **ret);
+uint64_t proxy_host_hash(const char *host, size_t len); /* without regard to case */
+/* Finds the first host name of `b` that `a` has too. Returns its length, or 0. */
 size_t proxy_host_shared(const Conclave__Services__Spec *a, const Conclave__Services__Spec *b, const char **ret);
 
 /* Compares without regard to case, and without a locale. */

@@ -74,16 +74,53 @@ static bool edit_apply(struct apply *a, const Conclave__Log__ServiceEdit *edit) 
     return true;
 }
 
-enum outcome_code apply_service_put_all(struct apply *a, const Conclave__Log__ServicePutAll *c) {
-    enum outcome_code code = service_puts_judge(a->state, c->puts, c->n_puts, a->outcome);
-    bool changed = false;
-    if (c->n_edits > SERVICE_PUTS_MAX) return apply_refuse(a, "A command has at most %d edits", SERVICE_PUTS_MAX);
-    for (size_t i = 0; code == OUTCOME_OK && i < c->n_edits; i++)
-        code = edit_judge(a, c->edits[i]);
-    if (code != OUTCOME_OK) return code;
+/* `ret` gets a wish for each put, and then one for each edit. */
+static void wishes_survey(const struct state *state, const Conclave__Log__ServicePutAll *c, struct ingress_wish *ret) {
+    uint32_t count;
     for (size_t i = 0; i < c->n_puts; i++)
-        changed |= put_apply(a, c->puts[i]) == OUTCOME_OK;
-    for (size_t i = 0; i < c->n_edits; i++)
-        changed |= edit_apply(a, c->edits[i]);
+        ret[i] = (struct ingress_wish){put_role(state, c->puts[i]), c->puts[i]->spec};
+    for (size_t i = 0; i < c->n_edits; i++) {
+        const struct service *s = state_service_by_name(state, c->edits[i]->name);
+        const struct version *target = s && c->edits[i]->what == EDIT(REVERT) ? wish_before(state, s, &count) : NULL;
+        ret[c->n_puts + i] = target ? (struct ingress_wish){service_role(state, s), target->parsed}
+                                    : (struct ingress_wish){0};
+    }
+    ingress_survey(state, ret, c->n_puts + c->n_edits);
+}
+
+static enum outcome_code all_judge(struct apply *a, const Conclave__Log__ServicePutAll *c,
+                                   struct ingress_wish wishes[2 * SERVICE_PUTS_MAX]) {
+    if (c->n_edits > SERVICE_PUTS_MAX) return apply_refuse(a, "A command has at most %d edits", SERVICE_PUTS_MAX);
+    if (c->n_puts > SERVICE_PUTS_MAX) return apply_refuse(a, "A command has at most %d services", SERVICE_PUTS_MAX);
+    wishes_survey(a->state, c, wishes);
+    enum outcome_code code = puts_judge(a, c->puts, c->n_puts, wishes);
+    for (size_t i = 0; code == OUTCOME_OK && i < c->n_edits; i++) {
+        a->uncontested = wishes[c->n_puts + i].spec;
+        code = edit_judge(a, c->edits[i]);
+    }
+    return code;
+}
+
+enum outcome_code service_puts_judge(const struct state *state, Conclave__Log__ServicePut *const *puts, size_t count,
+                                     struct outcome *ret) {
+    struct apply a = {.state = (struct state *)(uintptr_t)state, .outcome = ret}; /* the checks only read it */
+    const Conclave__Log__ServicePutAll all = {.n_puts = count, .puts = (Conclave__Log__ServicePut **)(uintptr_t)puts};
+    struct ingress_wish wishes[2 * SERVICE_PUTS_MAX];
+    ret->code = all_judge(&a, &all, wishes);
+    sums_done(&a);
+    return ret->code;
+}
+
+enum outcome_code apply_service_put_all(struct apply *a, const Conclave__Log__ServicePutAll *c) {
+    struct ingress_wish wishes[2 * SERVICE_PUTS_MAX];
+    enum outcome_code code = all_judge(a, c, wishes);
+    bool changed = false;
+    if (code != OUTCOME_OK) return code;
+    for (size_t i = 0; i < c->n_puts + c->n_edits; i++) {
+        const Conclave__Log__ServiceEdit *edit = i < c->n_puts ? NULL : c->edits[i - c->n_puts];
+        sums_subject_set(a, edit ? edit->name : c->puts[i]->name);
+        a->uncontested = wishes[i].spec;
+        changed |= edit ? edit_apply(a, edit) : put_apply(a, c->puts[i]) == OUTCOME_OK;
+    }
     return changed ? OUTCOME_OK : OUTCOME_NO_CHANGE;
 }

@@ -1,97 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Services, copies and machines get their addresses, and public ports and host names keep their one owner. */
+ * Services, copies and machines get their addresses. */
 #include <string.h>
 
 #include "base/check.h"
 #include "scheduler/apply/apply_services.h"
-#include "services/proxy_labels.h"
 
 #define SERVICE_LEASES_MAX 65024 /* in a pool of any size, because the end of a stack looks at all of them */
 
-/* ---- public ports ---- */
-
 static bool text_same(const char *a, const char *b) {
     return a && b && !strcmp(a, b);
-}
-
-static const char *protocol_of(struct public_port port) {
-    return port.udp ? "/udp" : "";
-}
-
-/* Finds a port of `other` among the keys. */
-static bool port_shared(const uint32_t *keys, size_t count, const Conclave__Services__Spec *other,
-                        struct public_port *ret) {
-    for (size_t i = 0; i < other->n_public_ports; i++) {
-        *ret = spec_public_port(other, i);
-        for (size_t k = 0; k < count; k++)
-            if (keys[k] == public_port_key(*ret)) return true;
-    }
-    return false;
-}
-
-static size_t keys_of(const Conclave__Services__Spec *spec, uint32_t ret[SPEC_PUBLIC_PORTS_MAX]) {
-    for (size_t i = 0; i < spec->n_public_ports; i++)
-        ret[i] = public_port_key(spec_public_port(spec, i));
-    return spec->n_public_ports;
-}
-
-static enum outcome_code port_refuse(struct apply *a, struct public_port port, const char *owner) {
-    return apply_refuse(a, "The public port %u%s belongs to %.63s: publish another port, or remove it there", port.port,
-                        protocol_of(port), owner);
-}
-
-static enum outcome_code host_name_refuse(struct apply *a, const char *host, size_t len) {
-    return apply_refuse(a, "The host name %.*s belongs to another role: choose another one, or remove it there",
-                        len < 70 ? (int)len : 70, host);
-}
-
-/* Within a stack a port may pass from one service to another. The views give it to the newest version. */
-static enum outcome_code owners_check(struct apply *a, const char *name, const char *role,
-                                      const Conclave__Services__Spec *spec) {
-    uint32_t keys[SPEC_PUBLIC_PORTS_MAX];
-    size_t count = keys_of(spec, keys);
-    struct public_port port;
-    for (const struct service *s = NULL; count && (s = state_service_next(a->state, s ? s->number : 0));) {
-        const uint64_t numbers[] = {s->version, s->previous};
-        for (size_t i = 0; i < 2 && numbers[i] && !s->removed; i++) {
-            const Conclave__Services__Spec *other = state_version(a->state, numbers[i])->parsed;
-            if (!other->n_public_ports || !strcmp(s->name, name)) continue;
-            if (text_same(other->stack, spec->stack) && !strcmp(service_role(a->state, s), role)) continue;
-            if (port_shared(keys, count, other, &port)) return port_refuse(a, port, s->name);
-        }
-    }
-    return OUTCOME_OK;
-}
-
-static enum outcome_code host_names_check(struct apply *a, const char *role, const Conclave__Services__Spec *spec) {
-    bool proxied = spec_is_proxied(spec);
-    for (const struct service *s = NULL; proxied && (s = state_service_next(a->state, s ? s->number : 0));) {
-        const uint64_t numbers[] = {s->version, s->previous};
-        for (size_t i = 0; i < 2 && numbers[i] && !s->removed && strcmp(service_role(a->state, s), role) != 0; i++) {
-            const char *host = NULL;
-            size_t len = proxy_host_shared(spec, state_version(a->state, numbers[i])->parsed, &host);
-            if (len) return host_name_refuse(a, host, len);
-        }
-    }
-    return OUTCOME_OK;
-}
-
-enum outcome_code public_ports_check(struct apply *a, const char *name, const char *role,
-                                     const Conclave__Services__Spec *spec) {
-    for (size_t i = 0; i < spec->n_public_ports; i++) {
-        const struct public_port port = spec_public_port(spec, i);
-        enum port_verdict verdict = public_port_judge(&a->state->config, port);
-        if (verdict == PORT_OF_CONCLAVE)
-            return apply_refuse(a, "The port %u%s is Conclave's own: publish another one", port.port,
-                                protocol_of(port));
-        if (verdict == PORT_NOT_LISTED)
-            return apply_refuse(a,
-                                "The port %u is not among the cluster's public_ports: publish another one, or have it "
-                                "added with conclave config set",
-                                port.port);
-    }
-    enum outcome_code code = owners_check(a, name, role, spec);
-    return code == OUTCOME_OK ? host_names_check(a, role, spec) : code;
 }
 
 /* ---- services ---- */
@@ -99,23 +16,11 @@ enum outcome_code public_ports_check(struct apply *a, const char *name, const ch
 /* Each copy may be on a machine of its own. */
 enum outcome_code network_size_check(struct apply *a, const char *name, const char *role,
                                      const Conclave__Services__Spec *spec, uint32_t count) {
-    if (slab_count(&a->state->agents) <= NETWORK_MACHINES_MAX) return OUTCOME_OK;
-    for (size_t i = 0; i < spec->n_networks; i++) {
-        uint64_t copies = count;
-        for (const struct service *s = NULL; (s = state_service_next(a->state, s ? s->number : 0));)
-            if (!s->stopped && spec_on_network(state_version(a->state, s->version)->parsed, spec->networks[i]) &&
-                strcmp(s->name, name) != 0 && !strcmp(service_role(a->state, s), role))
-                copies += s->count;
-        if (copies > NETWORK_MACHINES_MAX)
+    for (size_t i = 0; networks_are_bounded(a->state) && i < spec->n_networks; i++)
+        if (count + sums_others_on_network(a, name, role, spec->networks[i]) > NETWORK_MACHINES_MAX)
             return apply_refuse(a, "The network %.60s could span more than %d machines: give it fewer copies",
                                 spec->networks[i], NETWORK_MACHINES_MAX);
-    }
     return OUTCOME_OK;
-}
-
-static const char *role_after(const struct state *state, const Conclave__Log__ServicePut *c) {
-    const struct service *known = state_service_by_name(state, c->name);
-    return known ? service_role(state, known) : c->role ? c->role : "*";
 }
 
 static bool lacks_address(const struct state *state, const Conclave__Log__ServicePut *c) {
@@ -134,7 +39,7 @@ static enum outcome_code addresses_refuse(struct apply *a) {
 
 enum outcome_code network_put_check(struct apply *a, const Conclave__Log__ServicePut *c, const struct service *known) {
     if (!c->spec->n_networks) return OUTCOME_OK;
-    const char *role = role_after(a->state, c);
+    const char *role = put_role(a->state, c);
     for (const struct version *v = NULL; known && (v = service_version_after(known, v));)
         if (v->parsed->n_networks && !text_same(v->parsed->stack, c->spec->stack))
             return apply_refuse(a, "It has its address in the stack %.63s: remove it there first", v->parsed->stack);
@@ -144,24 +49,8 @@ enum outcome_code network_put_check(struct apply *a, const Conclave__Log__Servic
     return code != OUTCOME_OK ? code : network_size_check(a, c->name, role, c->spec, count);
 }
 
-enum outcome_code network_puts_check(struct apply *a, Conclave__Log__ServicePut *const *puts, size_t i) {
-    uint32_t keys[SPEC_PUBLIC_PORTS_MAX];
-    struct public_port port;
-    if (!puts[i]->spec->n_networks) return OUTCOME_OK;
-    size_t count = keys_of(puts[i]->spec, keys);
-    for (size_t before = 0; count && before < i; before++)
-        if (port_shared(keys, count, puts[before]->spec, &port)) return port_refuse(a, port, puts[before]->name);
-    bool proxied = spec_is_proxied(puts[i]->spec);
-    for (size_t before = 0; proxied && before < i; before++) {
-        const char *host = NULL;
-        bool rival = strcmp(role_after(a->state, puts[before]), role_after(a->state, puts[i])) != 0;
-        size_t len = rival ? proxy_host_shared(puts[i]->spec, puts[before]->spec, &host) : 0;
-        if (len) return host_name_refuse(a, host, len);
-    }
-    uint64_t left = addresses_left(a->state), wanted = 0;
-    for (size_t k = 0; left <= i && k <= i; k++)
-        wanted += lacks_address(a->state, puts[k]);
-    return wanted > left ? addresses_refuse(a) : OUTCOME_OK;
+enum outcome_code network_address_check(struct apply *a, const Conclave__Log__ServicePut *c, uint64_t *addresses) {
+    return lacks_address(a->state, c) && ++*addresses > addresses_left(a->state) ? addresses_refuse(a) : OUTCOME_OK;
 }
 
 void service_address_give(struct apply *a, const Conclave__Log__ServicePut *c) {

@@ -30,6 +30,8 @@ struct plan {
     struct quota *quotas; /* one for each of the terms */
     const char *names[QUOTA_NAMES_MAX];
     uint32_t name_count;
+    struct slab_table unstated; /* by role: the number of its first service that states no memory, or of one below */
+    bool unstated_known;
 };
 
 static bool draft_is_set(const struct draft *d) {
@@ -202,6 +204,18 @@ static enum outcome_code use_judge(struct plan *p, const struct draft *d, const 
     return code;
 }
 
+static void unstated_find(struct plan *p) {
+    const struct state *state = p->a->state;
+    p->unstated_known = true;
+    for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));) {
+        const struct version *wanted = state_version(state, s->version);
+        if (s->removed || spec_states_memory(wanted->parsed, &wanted->policy)) continue;
+        for (const struct role *r = role_find(state, service_role(state, s)); r && !slab_get(&p->unstated, r->number);
+             r = state_role(state, r->above))
+            *(uint64_t *)slab_put(&p->unstated, r->number) = s->number;
+    }
+}
+
 /* Copies that state no memory may take any amount of it, and the limit would not know. */
 static enum outcome_code memory_judge(struct plan *p, const struct draft *d, const struct role *role) {
     const struct state *state = p->a->state;
@@ -209,15 +223,12 @@ static enum outcome_code memory_judge(struct plan *p, const struct draft *d, con
     for (uint32_t i = 0; i < d->quota->limit.count; i++)
         limits |= resources_compose_is_memory(d->quota->limit.items[i].name);
     if (!limits || quota_limits_memory(state, role)) return OUTCOME_OK;
-    for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));) {
-        if (s->removed || !role_within(service_role(state, s), d->name)) continue;
-        const struct version *wanted = state_version(state, s->version);
-        if (spec_states_memory(wanted->parsed, &wanted->policy)) continue;
-        (void)apply_refuse(p->a, "%.40s states no memory, which a limit of memory needs: update it with --mem" FORCE,
-                           s->name);
-        return OUTCOME_CONFLICT;
-    }
-    return OUTCOME_OK;
+    if (!p->unstated_known) unstated_find(p);
+    const uint64_t *number = slab_get(&p->unstated, role->number);
+    if (!number) return OUTCOME_OK;
+    (void)apply_refuse(p->a, "%.40s states no memory, which a limit of memory needs: update it with --mem" FORCE,
+                       state_service(state, *number)->name);
+    return OUTCOME_CONFLICT;
 }
 
 static enum outcome_code plan_judge(struct plan *p) {
@@ -287,9 +298,11 @@ enum outcome_code apply_role_set(struct apply *a, const Conclave__Log__RoleSet *
                      .drafts = calloc(c->n_roles + state_quota_roles(a->state), sizeof *p.drafts),
                      .quotas = calloc(c->n_roles, sizeof *p.quotas)};
     CHECK(p.drafts && p.quotas);
+    slab_init(&p.unstated, sizeof(uint64_t));
     enum outcome_code code = drafts_make(&p, c);
     if (code == OUTCOME_OK) code = plan_judge(&p);
     if (code == OUTCOME_OK && !plan_carry_out(&p)) code = OUTCOME_NO_CHANGE;
+    slab_done(&p.unstated);
     free(p.drafts);
     free(p.quotas);
     return code;

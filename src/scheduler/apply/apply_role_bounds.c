@@ -4,9 +4,10 @@
 #include <inttypes.h>
 
 #include "scheduler/apply/apply_role.h"
+#include "scheduler/apply/apply_services.h"
 
 struct tally { /* of a role that has a bound */
-    int64_t more[COUNT_VOLUMES], has[COUNT_VOLUMES];
+    int64_t more[COUNT_VOLUMES];
 };
 
 static void tallies_add(const struct state *state, struct slab_table *tallies, const struct role *role,
@@ -20,31 +21,23 @@ static void tallies_add(const struct state *state, struct slab_table *tallies, c
     }
 }
 
-static void tallies_fill(const struct state *state, const struct slab_table *tallies) {
-    for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));)
-        for (const struct role *r = role_find(state, service_role(state, s)); r; r = state_role(state, r->above)) {
-            struct tally *tally = slab_get(tallies, r->number);
-            if (!tally) continue;
-            tally->has[COUNT_SERVICES]++;
-            tally->has[COUNT_COPIES] += quota_copies_of(state, s);
-        }
-}
-
 /* Also frees the tallies. */
 static enum outcome_code tallies_judge(struct apply *a, struct slab_table *tallies) {
     static const char *const nouns[] = {[COUNT_SERVICES] = "services", [COUNT_COPIES] = "copies"};
     enum outcome_code code = OUTCOME_OK;
     const struct tally *tally;
-    if (slab_count(tallies) > 0) tallies_fill(a->state, tallies);
     for (uint64_t number = 0; code == OUTCOME_OK && (tally = slab_next(tallies, number, &number)); number++) {
         const struct role *role = state_role(a->state, (uint32_t)number);
         for (enum quota_count c = COUNT_SERVICES; c < COUNT_VOLUMES && code == OUTCOME_OK; c++) {
             uint32_t most = role_count_max(role, c);
-            if (most == 0 || tally->more[c] <= 0 || tally->has[c] + tally->more[c] <= most) continue;
+            if (most == 0 || tally->more[c] <= 0) continue;
+            const struct role_sum has = sums_of_role(a, role);
+            int64_t after = (c == COUNT_SERVICES ? has.services : has.copies) + tally->more[c];
+            if (after <= most) continue;
             code = apply_refuse(a,
                                 "The role %.40s would have %" PRId64 " %s, and may have %" PRIu32
                                 ": remove some, or raise it (conclave role set --max-%s)",
-                                role->name, tally->has[c] + tally->more[c], nouns[c], most, nouns[c]);
+                                role->name, after, nouns[c], most, nouns[c]);
         }
     }
     slab_done(tallies);

@@ -203,11 +203,10 @@ static void service_shrink(struct state *state, const struct service *service) {
 /* An inner framework goes with its last service. */
 static void service_forget(struct apply *a, const struct service *service) {
     uint32_t framework = service->framework;
+    const char *role = service_role(a->state, service);
     service_addresses_release(a, service);
     service_drop(a->state, service->number);
-    for (const struct service *other = NULL; (other = state_service_next(a->state, other ? other->number : 0));)
-        if (other->framework == framework) return;
-    apply_framework_remove(a, framework_get(a->state, framework));
+    if (!state_services_framework(a->state, role)) apply_framework_remove(a, framework_get(a->state, framework));
 }
 
 static bool service_step_apply(struct apply *a, const struct service *service, const char *asked) {

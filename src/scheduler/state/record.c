@@ -559,6 +559,7 @@ void version_done(struct version *r) {
     VERSION_RECORD(DONE)
     conclave__services__spec__free_unpacked(r->parsed, NULL);
     policy_done(&r->policy);
+    ingress_done(&r->ingress);
 }
 
 void slot_done(struct slot *r) {

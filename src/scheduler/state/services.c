@@ -41,6 +41,14 @@ const struct service *state_service_by_name(const struct state *state, const cha
     return state_service(state, map_get(&state->service_names, hash64_of(name, strlen(name)), has_name, state, name));
 }
 
+static bool has_role(const void *ctx, const void *key, uint64_t value) {
+    return strcmp(state_framework(ctx, (uint32_t)(value >> 32))->roles[0], key) == 0;
+}
+
+uint32_t state_services_framework(const struct state *state, const char *role) {
+    return (uint32_t)(map_get(&state->service_roles, hash64_of(role, strlen(role)), has_role, state, role) >> 32);
+}
+
 static bool has_task(const void *ctx, const void *key, uint64_t value) {
     const struct slot *slot = state_slot(ctx, value);
     const uint64_t tasks[] = SLOT_TASKS(slot);

@@ -13,6 +13,7 @@
 #include "base/map.h"
 #include "conclave/log.pb-c.h"
 #include "scheduler/state/state.h"
+#include "services/ingress.h"
 #include "services/spec.h"
 
 #define STATE_SERVICES_MAX 10000
@@ -79,6 +80,7 @@ struct version {
     /* derived */
     Conclave__Services__Spec *parsed; /* of `spec` */
     struct policy policy;
+    struct ingress ingress;
     uint32_t slots, old_slots; /* that have it as `version`, and as `old_version` */
     /* private */
     struct queue in_service;
@@ -118,6 +120,8 @@ uint32_t service_copies_on(const struct service *service, uint32_t agent);
 uint32_t service_old_copies_on(const struct service *service, uint32_t agent);
 uint32_t machine_copies(const struct map *machines, uint32_t agent); /* for the state's own files */
 const char *service_role(const struct state *state, const struct service *service);
+/* Returns the inner framework that the services of the role share, or 0 if the role has no service. */
+uint32_t state_services_framework(const struct state *state, const char *role);
 const char *service_phase_name(uint32_t phase); /* "steady", "updating", "rolling-back", "paused" */
 const char *slot_result_name(uint32_t result);  /* "open", "finished", "failed", "lost", "skipped", "cancelled" */
 
@@ -142,7 +146,7 @@ bool slot_wanted(const struct service *service, const struct slot *slot);
 const struct task *slot_endpoint(const struct state *state, const struct slot *slot);
 /* Returns the i-th last task that has ended in the slot or was lost, from 0; or NULL. */
 const struct task *slot_end(const struct state *state, const struct slot *slot, unsigned i);
-/* Says what apply would decide about these puts in one command, and changes nothing (apply_service.c). OUTCOME_OK: it
+/* Says what apply would decide about these puts in one command, and changes nothing (apply_edit.c). OUTCOME_OK: it
  * would take them all. Otherwise `ret` has the code and the reason. */
 enum outcome_code service_puts_judge(const struct state *state, Conclave__Log__ServicePut *const *puts, size_t count,
                                      struct outcome *ret);

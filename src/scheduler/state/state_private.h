@@ -82,6 +82,7 @@ struct state {
     /* derived */
     struct map revoked_agents; /* by certificate, which several may share */
     struct map agent_ids, agent_uuids, framework_ids, role_names, task_ids, service_names, slot_tasks, principal_names;
+    struct map service_roles; /* by the role's name: its inner framework, and how many services that has */
     struct map volume_places, volume_families, volume_homes, claim_keys;  /* volumes.c */
     struct map block_bases, lease_addresses, lease_tasks, lease_services; /* networks.c */
     struct map secret_names;                                              /* of the newest versions */
@@ -122,6 +123,10 @@ struct apply {
     uint64_t wall_ms;
     struct outcome *outcome;
     struct effects *effects;
+    /* for the checks of services (apply_services.h) */
+    struct service_sums *sums;
+    const char *subject;     /* the name of the service that the sums leave out, or NULL */
+    const void *uncontested; /* a specification whose ports and host names nobody else has, or NULL */
 };
 
 /* ---- memory.c: texts and bytes that records own ---- */

@@ -1,0 +1,230 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * A public port belongs to one stack, and a host name to one role. The check of one specification passes once over all
+ * services. So a command with many of them is surveyed first, in one such pass, and only what is contested is checked. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "scheduler/apply/apply_services.h"
+#include "services/proxy_labels.h"
+
+typedef Conclave__Services__Spec Spec;
+
+/* ---- a table of keys ---- */
+
+#define NOBODY  0
+#define SEVERAL UINT64_MAX /* or one that no specification of the command has */
+
+struct owned {
+    uint64_t key, owner;
+};
+
+/* It is asked for every key of the state, which struct map is too slow for. */
+struct owners {
+    struct owned *places;
+    unsigned shift;
+};
+
+static struct owners owners_new(size_t keys) {
+    unsigned bits = 10; /* Few keys leave most places empty, so that a miss is foreseen. */
+    while (((size_t)1 << bits) < keys + keys / 2)
+        bits++;
+    const struct owners ret = {calloc((size_t)1 << bits, sizeof *ret.places), 64 - bits};
+    CHECK(ret.places);
+    return ret;
+}
+
+/* Returns the key's place, whose `key` is 0 if it has not been added. */
+static struct owned *place_of(struct owners t, uint64_t key) {
+    uint64_t at = (key * UINT64_C(0x9e3779b97f4a7c15)) >> t.shift;
+    while (t.places[at].key && t.places[at].key != key)
+        at = (at + 1) & (UINT64_MAX >> t.shift);
+    return &t.places[at];
+}
+
+static void keys_add(struct owners t, const struct ingress *ingress) {
+    for (uint32_t i = 0; i < ingress->count; i++)
+        place_of(t, ingress->keys[i])->key = ingress->keys[i];
+}
+
+/* Returns the first of these keys that the table has, or 0. */
+static uint64_t key_shared(struct owners t, const struct ingress *other, uint32_t from, uint32_t end) {
+    for (uint32_t i = from; i < end; i++)
+        if (place_of(t, other->keys[i])->key) return other->keys[i];
+    return 0;
+}
+
+/* ---- one specification ---- */
+
+struct check {
+    struct apply *a;
+    const char *name, *role;
+    const Spec *spec;
+    struct ingress own;
+    struct owners keys; /* of `own` */
+};
+
+static struct check check_begin(struct apply *a, const char *name, const char *role, const Spec *spec) {
+    struct check c = {.a = a, .name = name, .role = role, .spec = spec};
+    ingress_read(spec, &c.own);
+    c.keys = owners_new(c.own.count);
+    keys_add(c.keys, &c.own);
+    return c;
+}
+
+static enum outcome_code check_end(struct check *c, enum outcome_code code) {
+    ingress_done(&c->own);
+    free(c->keys.places);
+    return code;
+}
+
+static enum outcome_code ports_compare(const struct check *c, const struct ingress *other, const char *owner) {
+    uint64_t key = key_shared(c->keys, other, 0, other->ports);
+    if (!key) return OUTCOME_OK;
+    return apply_refuse(c->a, "The public port %u%s belongs to %.63s: publish another port, or remove it there",
+                        (unsigned)(key >> 1), key & 1 ? "/udp" : "", owner);
+}
+
+static enum outcome_code hosts_compare(const struct check *c, const struct ingress *other, const Spec *spec) {
+    const char *host = NULL;
+    size_t len = key_shared(c->keys, other, other->ports, other->count) ? proxy_host_shared(c->spec, spec, &host) : 0;
+    if (!len) return OUTCOME_OK;
+    return apply_refuse(c->a, "The host name %.*s belongs to another role: choose another one, or remove it there",
+                        len < 70 ? (int)len : 70, host);
+}
+
+/* Returns the i-th version whose ports and names the service has: the wanted one, and that to which an update may
+ * return. NULL is the end. */
+static const struct version *serving_version(const struct state *state, const struct service *s, unsigned i) {
+    return s->removed || i > 1 ? NULL : state_version(state, i ? s->previous : s->version);
+}
+
+/* Within a stack a port may pass from one service to another. The views give it to the newest version. */
+static enum outcome_code port_owners_check(const struct check *c) {
+    const struct state *state = c->a->state;
+    const struct version *v;
+    for (const struct service *s = NULL; c->own.ports && (s = state_service_next(state, s ? s->number : 0));)
+        for (unsigned i = 0; (v = serving_version(state, s, i)); i++) {
+            if (!v->ingress.ports || !strcmp(s->name, c->name)) continue;
+            if (!strcmp(v->parsed->stack, c->spec->stack) && !strcmp(service_role(state, s), c->role)) continue;
+            if (ports_compare(c, &v->ingress, s->name) != OUTCOME_OK) return OUTCOME_REFUSED;
+        }
+    return OUTCOME_OK;
+}
+
+static enum outcome_code host_owners_check(const struct check *c) {
+    const struct state *state = c->a->state;
+    const struct version *v;
+    bool any = c->own.count > c->own.ports;
+    for (const struct service *s = NULL; any && (s = state_service_next(state, s ? s->number : 0));)
+        for (unsigned i = 0; (v = serving_version(state, s, i)) && strcmp(service_role(state, s), c->role) != 0; i++)
+            if (hosts_compare(c, &v->ingress, v->parsed) != OUTCOME_OK) return OUTCOME_REFUSED;
+    return OUTCOME_OK;
+}
+
+enum outcome_code public_ports_check(struct apply *a, const char *name, const char *role, const Spec *spec) {
+    for (size_t i = 0; i < spec->n_public_ports; i++) {
+        const struct public_port port = spec_public_port(spec, i);
+        enum port_verdict verdict = public_port_judge(&a->state->config, port);
+        if (verdict == PORT_OF_CONCLAVE)
+            return apply_refuse(a, "The port %u%s is Conclave's own: publish another one", port.port,
+                                port.udp ? "/udp" : "");
+        if (verdict == PORT_NOT_LISTED)
+            return apply_refuse(a,
+                                "The port %u is not among the cluster's public_ports: publish another one, or have it "
+                                "added with conclave config set",
+                                port.port);
+    }
+    if (!spec->n_networks || spec == a->uncontested) return OUTCOME_OK;
+    struct check c = check_begin(a, name, role, spec);
+    enum outcome_code code = port_owners_check(&c);
+    return check_end(&c, code == OUTCOME_OK ? host_owners_check(&c) : code);
+}
+
+enum outcome_code ingress_puts_check(struct apply *a, Conclave__Log__ServicePut *const *puts, size_t i) {
+    if (!puts[i]->spec->n_networks || puts[i]->spec == a->uncontested) return OUTCOME_OK;
+    struct check c = check_begin(a, puts[i]->name, put_role(a->state, puts[i]), puts[i]->spec);
+    enum outcome_code code = OUTCOME_OK;
+    struct ingress other;
+    for (size_t k = 0; k < 2 * i && code == OUTCOME_OK; k++) { /* all ports, and then all names */
+        const Conclave__Log__ServicePut *before = puts[k % i];
+        ingress_read(before->spec, &other);
+        if (k < i)
+            code = ports_compare(&c, &other, before->name);
+        else if (strcmp(put_role(a->state, before), c.role) != 0)
+            code = hosts_compare(&c, &other, before->spec);
+        ingress_done(&other);
+    }
+    return check_end(&c, code);
+}
+
+/* ---- the survey ---- */
+
+struct survey {
+    struct owners keys;
+    struct map names; /* the roles and stacks of the command */
+    size_t name_count;
+    const char **list; /* the same; the place of a name here, from 1, stands for it */
+};
+
+static bool is_listed(const void *list, const void *name, uint64_t place) {
+    return !strcmp(((const char *const *)list)[place - 1], name);
+}
+
+/* Returns 0 for a name that the command does not have. */
+static uint64_t name_number(const struct survey *s, const char *name) {
+    return name ? map_get(&s->names, hash64_of(name, strlen(name)), is_listed, s->list, name) : 0;
+}
+
+static void name_add(struct survey *s, const char *name) {
+    if (!name || name_number(s, name)) return;
+    s->list[s->name_count++] = name;
+    map_put(&s->names, hash64_of(name, strlen(name)), s->name_count);
+}
+
+/* Enters the owners of those keys that the table has. Returns whether one of them had another owner. A port of the
+ * command has its one service as the owner. */
+static bool owner_enter(const struct survey *s, const char *role_name, const Spec *spec, const struct ingress *ingress,
+                        bool of_command) {
+    uint64_t role = name_number(s, role_name), stack = name_number(s, spec->stack);
+    bool contested = false;
+    for (uint32_t i = 0; i < ingress->count; i++) {
+        struct owned *place = place_of(s->keys, ingress->keys[i]);
+        if (!place->key) continue;
+        bool port = i < ingress->ports;
+        uint64_t owner = !role || (port && !stack) ? SEVERAL : port ? role << 32 | stack : role;
+        bool other = place->owner != NOBODY && place->owner != owner;
+        place->owner = other || (port && of_command) ? SEVERAL : owner;
+        contested |= other;
+    }
+    return contested;
+}
+
+void ingress_survey(const struct state *state, struct ingress_wish *wishes, size_t count) {
+    struct ingress *own = calloc(count + 1, sizeof *own);
+    struct survey s = {.list = calloc(2 * count + 1, sizeof *s.list)};
+    const struct version *v;
+    size_t keys = 0;
+    CHECK(own && s.list);
+    for (size_t i = 0; i < count; i++) {
+        if (!wishes[i].spec || !wishes[i].spec->n_networks) continue;
+        ingress_read(wishes[i].spec, &own[i]);
+        keys += own[i].count;
+        name_add(&s, wishes[i].role);
+        name_add(&s, wishes[i].spec->stack);
+    }
+    s.keys = owners_new(keys);
+    for (size_t i = 0; i < count; i++)
+        keys_add(s.keys, &own[i]);
+    for (const struct service *other = NULL; keys && (other = state_service_next(state, other ? other->number : 0));)
+        for (unsigned i = 0; (v = serving_version(state, other, i)); i++)
+            if (v->ingress.count) (void)owner_enter(&s, service_role(state, other), v->parsed, &v->ingress, false);
+    for (size_t i = 0; i < count; i++) {
+        if (own[i].count && owner_enter(&s, wishes[i].role, wishes[i].spec, &own[i], true)) wishes[i].spec = NULL;
+        ingress_done(&own[i]);
+    }
+    free(s.keys.places);
+    map_done(&s.names);
+    free(s.list);
+    free(own);
+}
