@@ -77,19 +77,22 @@ static bool key_allowed(const struct reader *r, const struct compose_key *key) {
 }
 
 /* Returns NULL, with the error set, for a key that is unknown or refused. */
-static const struct compose_key *key_find(const struct reader *r, const struct compose_key *key, const char *name) {
+static const struct compose_key *key_find(const struct reader *r, const struct compose_key *keys, const char *name) {
+    const struct compose_key *key = keys;
     const char *meant = NULL;
-    for (unsigned best = NEAREST_FAR; key->name && strcmp(key->name, name) != 0; key++) {
-        unsigned distance = nearest_distance(name, strlen(name), key->name, strlen(key->name));
-        if (!strncmp(key->name, "x-", 2) && !strcmp(key->name + 2, name)) distance = 0;
-        if (distance < best && key->kind != KEY_REFUSED && key_allowed(r, key)) best = distance, meant = key->name;
+    while (key->name && strcmp(key->name, name) != 0)
+        key++;
+    for (unsigned best = NEAREST_FAR; !key->name && keys->name; keys++) {
+        unsigned distance = nearest_distance(name, strlen(name), keys->name, strlen(keys->name));
+        if (!strncmp(keys->name, "x-", 2) && !strcmp(keys->name + 2, name)) distance = 0;
+        if (distance < best && keys->kind != KEY_REFUSED && key_allowed(r, keys)) best = distance, meant = keys->name;
     }
     if (key->name && !key_allowed(r, key)) {
         (void)refuse(r, "only a stack has this key; apply the file with conclave up -p NAME");
         return NULL;
     }
     if (key->name && key->kind != KEY_REFUSED) return key;
-    if (meant && !key->name)
+    if (meant)
         (void)err_set(r->err, ERR_PARSE, "there is no such key; did you mean %s?", meant);
     else
         (void)refuse(r, key->name ? key->field : "this key is not supported; docs/COMPOSE.md lists those that are");
@@ -314,10 +317,15 @@ static int test_read(struct reader *r, const struct tree *node, ProtobufCMessage
 /* Finds where the key is or belongs. Pairs are sorted, so that another order in a file makes no new version. */
 static bool pair_find(struct key_place place, const char *key, size_t *ret) {
     Pair **pairs = *(Pair ***)place.value;
-    int order = 1;
-    for (*ret = 0; *ret < *(size_t *)place.quantifier && (order = strcmp(pairs[*ret]->key, key)) < 0;)
-        ++*ret;
-    return order == 0;
+    size_t count = *(size_t *)place.quantifier, end = count;
+    for (*ret = 0; *ret < end;) {
+        size_t middle = (*ret + end) / 2;
+        if (strcmp(pairs[middle]->key, key) < 0)
+            *ret = middle + 1;
+        else
+            end = middle;
+    }
+    return *ret < count && !strcmp(pairs[*ret]->key, key);
 }
 
 /* A variable without a value takes that of the caller's environment, as in Compose. */

@@ -5,9 +5,11 @@
 
 #include <yaml.h>
 
+#include "base/name_set.h"
 #include "wire/json_lex.h"
 
 #define TAG_DIRECTIVES_MAX 16
+#define FEW_KEYS           16 /* that are compared one by one */
 #define CORE_TAGS          "tag:yaml.org,2002:" /* !!str and its like */
 
 struct builder {
@@ -18,6 +20,7 @@ struct builder {
     size_t len, items;
     unsigned line;
     bool documents; /* tree_read_documents */
+    struct map *keys; /* of the map that is being read, once it has more than a few */
     /* JSON */
     struct json_lexer lexer;
     const uint8_t *counted; /* `line` is that of this byte */
@@ -48,16 +51,35 @@ static struct tree *tree_new(struct builder *b) {
     return tree;
 }
 
+static bool has_key(const struct builder *b, const struct tree *map, const char *key) {
+    if (map->count <= FEW_KEYS || map == &b->anchors) return tree_find(map, key) != NULL;
+    for (const struct tree_item *item = map_count(b->keys) ? NULL : map->first; item; item = item->next)
+        (void)name_set_add(b->keys, item->key);
+    return name_set_find(b->keys, key) != NULL;
+}
+
 static int item_add(struct builder *b, struct tree *to, const char *key, unsigned line, const struct tree *value) {
     struct tree_item *item = arena_alloc(b->arena, sizeof *item);
     if (!item || ++b->items > b->bounds->items || ++to->count > b->bounds->width) return too_large(b);
     if (key && strlen(key) > TREE_KEY_MAX) return refuse(b, "a key is longer than 255 bytes");
-    if (key && !(b->documents && to == &b->anchors) && tree_find(to, key))
+    if (key && !(b->documents && to == &b->anchors) && has_key(b, to, key))
         return err_set(b->err, ERR_PARSE, "line %u: %.60s is given twice", line, key);
     *item = (struct tree_item){.key = key, .line = line, .value = value};
     *(to->last ? &to->last->next : &to->first) = item;
     to->last = item;
+    if (key && to != &b->anchors && map_count(b->keys)) (void)name_set_add(b->keys, key);
     return 0;
+}
+
+/* Has `read` fill a list or a map, which gets its own set of keys meanwhile. */
+static int tree_fill(struct builder *b, unsigned depth, struct tree *tree,
+                     int (*read)(struct builder *b, unsigned depth, struct tree *tree)) {
+    struct map keys = {0}, *outer = b->keys;
+    b->keys = &keys;
+    int rc = read(b, depth, tree);
+    b->keys = outer;
+    map_done(&keys);
+    return rc;
 }
 
 static void lines_count(struct builder *b, const uint8_t *until) {
@@ -77,14 +99,10 @@ static const char *json_text_take(struct builder *b) {
     return text;
 }
 
-static int json_node(struct builder *b, const struct tree **ret) {
-    struct tree *tree = tree_new(b);
-    if (!tree) return too_large(b);
-    *ret = tree;
-    tree->bare = json_peek(&b->lexer) != '"';
-    if (json_take_word(&b->lexer, "null")) return 0;
-    tree->kind = json_take(&b->lexer, '{') ? TREE_MAP : json_take(&b->lexer, '[') ? TREE_LIST : TREE_TEXT;
-    if (tree->kind == TREE_TEXT) return (tree->text = json_text_take(b)) ? 0 : too_large(b);
+static int json_node(struct builder *b, const struct tree **ret);
+
+static int json_items_read(struct builder *b, unsigned depth, struct tree *tree) {
+    (void)depth; /* json_skip has bounded it */
     while (!json_take(&b->lexer, tree->kind == TREE_MAP ? '}' : ']')) {
         const struct tree *value = NULL;
         const char *key = NULL;
@@ -98,6 +116,17 @@ static int json_node(struct builder *b, const struct tree **ret) {
         (void)json_take(&b->lexer, ',');
     }
     return 0;
+}
+
+static int json_node(struct builder *b, const struct tree **ret) {
+    struct tree *tree = tree_new(b);
+    if (!tree) return too_large(b);
+    *ret = tree;
+    tree->bare = json_peek(&b->lexer) != '"';
+    if (json_take_word(&b->lexer, "null")) return 0;
+    tree->kind = json_take(&b->lexer, '{') ? TREE_MAP : json_take(&b->lexer, '[') ? TREE_LIST : TREE_TEXT;
+    if (tree->kind == TREE_TEXT) return (tree->text = json_text_take(b)) ? 0 : too_large(b);
+    return tree_fill(b, 0, tree, json_items_read);
 }
 
 /* ---- YAML ---- */
@@ -162,7 +191,7 @@ static int map_merge(struct builder *b, struct tree *map, const struct tree *fro
     int rc = from->kind == TREE_MAP ? 0 : refuse(b, "<< takes a mapping, or a list of mappings");
     if (rc == 0 && ++b->items > b->bounds->items) rc = too_large(b);
     for (const struct tree_item *item = from->first; item && rc == 0; item = item->next) {
-        if (tree_find(map, item->key))
+        if (has_key(b, map, item->key))
             b->items++; /* the search was work too */
         else
             rc = item_add(b, map, item->key, item->line, item->value);
@@ -227,7 +256,7 @@ static int yaml_node(struct builder *b, unsigned depth, const struct tree **ret)
     *ret = tree;
     tree->tag = known;
     tree->kind = e->type == YAML_MAPPING_START_EVENT ? TREE_MAP : TREE_LIST;
-    int rc = e->type == YAML_SCALAR_EVENT ? scalar_read(b, tree) : items_read(b, depth + 1, tree);
+    int rc = e->type == YAML_SCALAR_EVENT ? scalar_read(b, tree) : tree_fill(b, depth + 1, tree, items_read);
     if (rc || !anchor) return rc;
     if (b->anchors.count == TREE_ANCHORS_MAX) return refuse(b, "there are more than 256 anchors");
     return item_add(b, &b->anchors, anchor, b->line, tree);

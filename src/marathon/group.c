@@ -157,30 +157,63 @@ bool group_removes(const struct group *group, const char *id) {
 
 /* ---- order ---- */
 
-bool group_dependencies_set(const struct group *group, Conclave__Services__App *app, struct arena *arena) {
-    json_auto_t *all = json_array();
+/* Gets a group of an app, and one of its dependencies. False ends the walk. */
+typedef bool (*dependency_visit)(void *ctx, const char *group, const char *dependency);
+
+/* Walks the dependencies that the app's groups have after the definition. Returns false if `visit` did. */
+static bool dependencies_walk(const struct group *group, const Conclave__Services__App *app, dependency_visit visit,
+                              void *ctx) {
     json_t *element;
     char id[APP_ID_BYTES];
     for (const char *end = app->id; end; end = strchr(end + 1, '/')) {
-        (void)snprintf(id, sizeof id, "%.*s", end == app->id ? 1 : (int)(end - app->id), app->id);
+        size_t len = end == app->id ? 1 : (size_t)(end - app->id);
+        (void)snprintf(id, sizeof id, "%.*s", (int)len, app->id);
         json_t *named = value_at(json_object_get(group->groups, id), "dependencies");
         VALUE_EACH(element, named, i) {
-            (void)json_array_append_new(all, value_format("%s %s", id, json_string_value(element)));
+            if (!visit(ctx, id, json_string_value(element))) return false;
         }
-        for (size_t i = 0; !named && i < app->n_group_dependencies; i++)
-            if (!strncmp(app->group_dependencies[i], id, strlen(id)) && app->group_dependencies[i][strlen(id)] == ' ')
-                (void)json_array_append_new(all, value_text(app->group_dependencies[i]));
+        for (size_t i = 0; !named && i < app->n_group_dependencies; i++) {
+            const char *kept = app->group_dependencies[i];
+            if (!strncmp(kept, id, len) && kept[len] == ' ' && !visit(ctx, id, kept + len + 1)) return false;
+        }
     }
+    return true;
+}
+
+struct comparison {
+    const Conclave__Services__App *app;
+    size_t at;
+};
+
+static bool is_next(void *ctx, const char *group, const char *dependency) {
+    struct comparison *c = ctx;
+    size_t len = strlen(group);
+    const char *kept = c->at < c->app->n_group_dependencies ? c->app->group_dependencies[c->at++] : "";
+    return !strncmp(kept, group, len) && kept[len] == ' ' && !strcmp(kept + len + 1, dependency);
+}
+
+bool group_dependencies_differ(const struct group *group, const Conclave__Services__App *app) {
+    struct comparison c = {app, 0};
+    return !dependencies_walk(group, app, is_next, &c) || c.at < app->n_group_dependencies;
+}
+
+static bool dependency_add(void *all, const char *group, const char *dependency) {
+    return json_array_append_new(all, value_format("%s %s", group, dependency)) == 0;
+}
+
+bool group_dependencies_set(const struct group *group, Conclave__Services__App *app, struct arena *arena) {
+    if (!group_dependencies_differ(group, app)) return false;
+    json_auto_t *all = json_array();
+    json_t *element;
+    (void)dependencies_walk(group, app, dependency_add, all);
     char **texts = arena_alloc(arena, json_array_size(all) * sizeof *texts);
-    bool changed = json_array_size(all) != app->n_group_dependencies;
     VALUE_EACH(element, all, i) {
-        changed = changed || strcmp(json_string_value(element), app->group_dependencies[i]) != 0;
         if (!texts || !(texts[i] = arena_strndup(arena, json_string_value(element), json_string_length(element))))
             return false; /* the caller sees arena->error */
     }
     app->group_dependencies = texts;
     app->n_group_dependencies = json_array_size(all);
-    return changed;
+    return true;
 }
 
 /* A dependency is an app, or a group of them. One that does not exist yet is taken for an app. */
@@ -189,6 +222,7 @@ static void names_add(json_t *names, const char *dependency, const char *own, js
     const char *id;
     json_t *unused;
     bool group = false;
+    if (json_object_size(names) > SPEC_DEPENDENCIES_MAX) return;
     json_t *candidates = json_object_get(ids, dependency) ? NULL : ids;
     json_object_foreach(candidates, id, unused) {
         if (!app_id_within(id, dependency)) continue;

@@ -24,6 +24,8 @@ bool group_removes(const struct group *group, const char *id);
 
 /* Gives an app those dependencies of its groups that the definition names. Returns whether they have changed. */
 bool group_dependencies_set(const struct group *group, Conclave__Services__App *app, struct arena *arena);
+/* Whether they would change. */
+bool group_dependencies_differ(const struct group *group, const Conclave__Services__App *app);
 /* Makes depends_on of an app from its own dependencies and those of its groups. `ids` has all apps as its keys. */
 void app_order_set(Conclave__Services__Spec *spec, json_t *dependencies, json_t *ids, struct arena *arena,
                    struct report *report);

@@ -7,6 +7,9 @@ endforeach()
 # These claim that the leader stays, at the usual election timeout.
 set_tests_properties(hostile tls descriptors PROPERTIES LABELS "integration;timed")
 
+# Large requests of a user with few rights.
+conclave_pytest(large_inputs test_large_inputs.py 300)
+
 # Masters in control groups with little memory; needs root.
 add_test(NAME memory COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/memory.py")
 set_tests_properties(memory PROPERTIES LABELS integration TIMEOUT 180 SKIP_RETURN_CODE 77

@@ -11,9 +11,9 @@
 #include "net/http_guard.h"
 #include "net/http_overlap.h"
 #include "scheduler/api/answer.h"
+#include "scheduler/api/aside.h"
 #include "scheduler/api/api_diff.h"
 #include "scheduler/api/api_masters.h"
-#include "scheduler/api/call_parse.h"
 #include "scheduler/api/event_streams.h"
 #include "scheduler/api/file_reads.h"
 #include "scheduler/api/marathon.h"
@@ -290,6 +290,7 @@ static void on_request(void *ctx, const struct http_request *r) {
 
 void api_tick(struct api *api, uint64_t now_ms) {
     if (api->modules.series) series_tick(api->modules.series, now_ms);
+    if (api->modules.relays) relays_tick(api->modules.relays, api->lead->leader_id, now_ms);
     if (freshness_holds(&api->parts->freshness, api->lead, now_ms)) api->leader_heard_ms = now_ms;
     if (now_ms < api->review_due_ms) return;
     api->review_due_ms = now_ms + REVIEW_MS;

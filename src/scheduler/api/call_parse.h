@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The calls of frameworks, from their bodies. A RECONCILE of 20,000 names takes 10 ms, so large bodies are parsed on
- * libuv's pool: two at a time, and the others wait in the order in which they came.
- * A call that waits is dropped when its connection breaks. */
+ * The calls of frameworks, from their bodies. A RECONCILE of 20,000 names takes 10 ms, so large bodies are parsed
+ * aside (aside.h). */
 #ifndef CONCLAVE_SCHEDULER_API_CALL_PARSE_H
 #define CONCLAVE_SCHEDULER_API_CALL_PARSE_H
 
@@ -10,9 +9,6 @@
 
 /* `message` is valid, and of `arena`, which ends when this returns. */
 typedef void (*call_parsed)(struct call *call, Mesos__V1__Scheduler__Call *message, struct arena *arena);
-
-struct large_calls *large_calls_new(uv_loop_t *loop); /* Returns NULL without memory. */
-void large_calls_free(struct large_calls *large);
 
 /* Parses the body and hands it on, now or later, while we lead. Answers the call itself when it is malformed, and when
  * another one leads by then. */

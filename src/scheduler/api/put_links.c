@@ -49,20 +49,17 @@ static bool lacks_ports(const Conclave__Services__Spec *spec) {
 
 /* The search begins at a place that follows from the id. So two requests that are under way at once, and do not see
  * each other, are unlikely to choose the same. If all are taken, the port stays without one. */
-static void ports_choose(Conclave__Services__App *app, struct bits *taken) {
-    uint64_t start = hash64_of(app->id, strlen(app->id)) % SERVICE_PORTS;
-    for (size_t i = 0, tried = 0; i < app->n_port_list; i++)
-        for (; !app->port_list[i]->service_port && tried < SERVICE_PORTS; tried++) {
-            uint32_t number = (uint32_t)(SERVICE_PORT_FIRST + (start + tried) % SERVICE_PORTS);
-            if (bits_has(taken, number)) continue;
-            (void)bits_add(taken, number);
-            app->port_list[i]->has_service_port = true;
-            app->port_list[i]->service_port = number;
-        }
+static void ports_choose(Conclave__Services__App *app, struct bits *open) {
+    uint64_t after = SERVICE_PORT_FIRST + hash64_of(app->id, strlen(app->id)) % SERVICE_PORTS - 1;
+    for (size_t i = 0; i < app->n_port_list && open->count; i++) {
+        if (app->port_list[i]->service_port) continue;
+        app->port_list[i]->has_service_port = true;
+        app->port_list[i]->service_port = (uint32_t)bits_take(open, &after);
+    }
 }
 
 void puts_ports_settle(const struct state *state, Conclave__Log__ServicePut *const *puts, size_t count) {
-    struct bits taken = {0};
+    struct bits taken = {0}, open = {0};
     bool lacks = false;
     for (size_t i = 0; i < count; i++) {
         const struct service *known = state_service_by_name(state, puts[i]->name);
@@ -73,9 +70,12 @@ void puts_ports_settle(const struct state *state, Conclave__Log__ServicePut *con
     }
     for (const struct service *s = NULL; lacks && (s = state_service_next(state, s ? s->number : 0));)
         ports_note(state_version(state, s->version)->parsed, &taken);
+    for (uint32_t number = SERVICE_PORT_FIRST; lacks && number < SERVICE_PORT_FIRST + SERVICE_PORTS; number++)
+        if (!bits_has(&taken, number)) (void)bits_add(&open, number);
     for (size_t i = 0; i < count; i++)
-        if (lacks_ports(puts[i]->spec)) ports_choose(puts[i]->spec->app, &taken);
+        if (lacks_ports(puts[i]->spec)) ports_choose(puts[i]->spec->app, &open);
     bits_clear(&taken);
+    bits_clear(&open);
 }
 
 int puts_order_check(const struct state *state, Conclave__Log__ServicePut *const *puts, size_t count, struct err *err) {

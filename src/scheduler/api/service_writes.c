@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "conclave/catalog.pb-c.h"
+#include "scheduler/api/aside.h"
 #include "scheduler/api/confinement.h"
 #include "scheduler/api/put_links.h"
 #include "scheduler/api/volume_advice.h"
@@ -351,7 +352,6 @@ static void batch_propose(const struct call *call, Conclave__Log__ServicePut **p
 
 int service_put_make(const struct call *call, const struct compose_service *s, char *source,
                      Conclave__Log__ServicePut *ret, struct err *err) {
-    struct volume_notes notes;
     defaults_settle(call->lead->state, s->name, s->spec);
     conclave__log__service_put__init(ret);
     ret->name = (char *)s->name;
@@ -366,37 +366,61 @@ int service_put_make(const struct call *call, const struct compose_service *s, c
     root_right_note(call, s->name, COMMAND_OF(service_put, ret)->message);
     if (s->spec->schedule && zones_check(call->parts->zones, s->spec->schedule, err))
         err->code = ERR_INVALID;
-    else if (!rights_check(call, s->name, COMMAND_OF(service_put, ret), err) &&
-             !volume_put_check(call->lead->state, ret, &notes, err))
+    else if (!rights_check(call, s->name, COMMAND_OF(service_put, ret), err))
         return 0;
     return err_wrap(err, "%s", s->name);
 }
 
+struct bodies {
+    struct aside aside;
+    char source[SERVICE_SOURCE_MAX + 1];
+    bool dry_run;
+    struct compose_file file;
+    int rc;
+    struct err err;
+};
+
+static void bodies_read(struct aside *aside) {
+    struct bodies *b = (struct bodies *)aside;
+    const struct http_request *r = aside->call.request;
+    b->rc = compose_bodies_read(r->body, r->body_len, &aside->arena, &b->file, &b->err);
+}
+
+static void bodies_propose(struct aside *aside) {
+    struct bodies *b = (struct bodies *)aside;
+    const struct call *call = &aside->call;
+    Conclave__Log__ServicePut *puts[SERVICE_PUTS_MAX];
+    size_t count = b->file.count;
+    int rc = b->rc;
+    for (size_t i = 0; i < count && rc == 0; i++) {
+        puts[i] = arena_alloc(call->arena, sizeof **puts);
+        rc = puts[i] ? service_put_make(call, &b->file.services[i], b->source, puts[i], &b->err)
+                     : err_set(&b->err, ERR_LIMIT, "The body is too large");
+    }
+    if (rc == 0) rc = volume_puts_check(call->lead->state, puts, count, &b->err);
+    for (size_t i = 0; i < count && rc == 0; i++)
+        put_secrets_settle(call->lead->state, puts[i], b->dry_run);
+    if (rc == 0) puts_ports_settle(call->lead->state, puts, count);
+    if (rc == 0) rc = puts_order_check(call->lead->state, puts, count, &b->err);
+    if (rc)
+        call_reply_text(call, err_http_status(rc), b->err.text);
+    else
+        batch_propose(call, puts, count, b->dry_run);
+}
+
+/* Even a short body is read aside, because its aliases may stand for much. */
 void services_put_serve(struct call *call) {
     static const char *const keys[] = {"source=", "dry_run=", NULL};
-    Conclave__Log__ServicePut *puts[SERVICE_PUTS_MAX];
     char source[SERVICE_SOURCE_MAX + 1] = "";
-    struct compose_file file = {0};
-    struct arena arena;
-    struct err err = {0};
     uint64_t dry_run = 0;
     if (!call_query_text(call, "source", source, sizeof source) || !call_query_u64(call, "dry_run", &dry_run)) return;
-    arena_init(&arena, COMPOSE_FILE_ARENA);
-    int rc = query_has_only(call->request->query, keys)
-                 ? compose_bodies_read(call->request->body, call->request->body_len, &arena, &file, &err)
-                 : err_set(&err, ERR_INVALID, "The query has an unknown key: this takes source=FILE and dry_run=1");
-    for (size_t i = 0; i < file.count && rc == 0; i++) {
-        puts[i] = arena_alloc(&arena, sizeof **puts);
-        rc = puts[i] ? service_put_make(call, &file.services[i], source, puts[i], &err)
-                     : err_set(&err, ERR_LIMIT, "The body is too large");
+    if (!query_has_only(call->request->query, keys)) {
+        call_reply_text(call, 400, "The query has an unknown key: this takes source=FILE and dry_run=1");
+        return;
     }
-    for (size_t i = 0; i < file.count && rc == 0; i++)
-        put_secrets_settle(call->lead->state, puts[i], dry_run != 0);
-    if (rc == 0) puts_ports_settle(call->lead->state, puts, file.count);
-    if (rc == 0) rc = puts_order_check(call->lead->state, puts, file.count, &err);
-    if (rc)
-        call_reply_text(call, err_http_status(rc), err.text);
-    else
-        batch_propose(call, puts, file.count, dry_run != 0);
-    arena_done(&arena);
+    struct bodies *b = aside_new(call, sizeof *b, COMPOSE_FILE_ARENA);
+    if (!b) return;
+    memcpy(b->source, source, sizeof source);
+    b->dry_run = dry_run != 0;
+    aside_run(&b->aside, true, bodies_read, bodies_propose);
 }

@@ -11,8 +11,8 @@ void service_change_serve(struct call *call, const char *name, const char *verb)
 /* Answers PUT services, which changes several services in one command. */
 void services_put_serve(struct call *call);
 
-/* Makes one put of such a command, which borrows from `s` and `source`, and checks the caller's rights and the volumes.
- * put_links.h has what is left to do when all are made. */
+/* Makes one put of such a command, which borrows from `s` and `source`, and checks the caller's rights.
+ * volume_puts_check and put_links.h have what is left to do when all are made. */
 int service_put_make(const struct call *call, const struct compose_service *s, char *source,
                      Conclave__Log__ServicePut *ret, struct err *err);
 /* Tells a new version that its maker may run as root. That matters only beside an image and a user of the agents. */

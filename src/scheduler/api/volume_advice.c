@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "scheduler/api/volume_users.h"
 #include "scheduler/planner/sharing.h"
 #include "scheduler/reader/volume_reasons.h"
 
@@ -33,33 +34,31 @@ struct wish {
     uint32_t count;
     const Conclave__Services__Spec *spec;
     struct policy policy;
+    const struct volume_users *users;
 };
 
-/* Returns the next other service of the role. NULL begins, and is the end. */
-static const struct service *neighbour_service(const struct wish *w, const struct service *s) {
-    while ((s = state_service_next(w->state, s ? s->number : 0)))
-        if (s != w->known && !s->removed && strcmp(service_role(w->state, s), w->role) == 0) break;
-    return s;
+/* Returns the first other service of the list that is not from the same file, or NULL. */
+static const struct service *stranger_among(const struct wish *w, const struct service_list *list) {
+    for (size_t i = 0; i < list->count; i++)
+        if (list->items[i] != w->known && (!*w->source || strcmp(list->items[i]->source, w->source) != 0))
+            return list->items[i];
+    return NULL;
 }
 
 #define NOTE(...)                                                                                                      \
     (ret->count < VOLUME_NOTES_MAX ? (void)snprintf(ret->texts[ret->count++], VOLUME_NOTE_BYTES, __VA_ARGS__) : (void)0)
 
-/* A cache lies where a kept volume of its name would, and its copies go anywhere. */
+/* A cache lies where a kept volume of its name would, and its copies go anywhere. A file changes one at a time. */
 static int caches_check(const struct wish *w, struct err *err) {
-    for (const struct service *s = NULL; (s = neighbour_service(w, s));) {
-        const struct version *version = state_version(w->state, s->version);
-        if (*w->source && strcmp(s->source, w->source) == 0) continue; /* a file changes one at a time */
-        for (size_t i = 0; i < w->spec->n_caches; i++)
-            if (writes(&version->policy, w->spec->caches[i]))
-                return err_set(err, ERR_EXISTS,
-                               "%.60s keeps its data in the volume %.60s: give your cache another name", s->name,
-                               w->spec->caches[i]);
-        for (size_t i = 0; i < version->parsed->n_caches; i++)
-            if (writes(&w->policy, version->parsed->caches[i]))
-                return err_set(err, ERR_EXISTS, "%.60s uses the volume %.60s as a cache: give your volume another name",
-                               s->name, version->parsed->caches[i]);
-    }
+    const struct service *s;
+    for (size_t i = 0; i < w->spec->n_caches; i++)
+        if ((s = stranger_among(w, &volume_use_of(w->users, w->role, w->spec->caches[i])->writers)))
+            return err_set(err, ERR_EXISTS, "%.60s keeps its data in the volume %.60s: give your cache another name",
+                           s->name, w->spec->caches[i]);
+    for (const struct spec_mount *m = w->policy.mounts; m && m < w->policy.mounts + w->policy.mount_count; m++)
+        if (m->writes && (s = stranger_among(w, &volume_use_of(w->users, w->role, m->name)->cachers)))
+            return err_set(err, ERR_EXISTS, "%.60s uses the volume %.60s as a cache: give your volume another name",
+                           s->name, m->name);
     return 0;
 }
 
@@ -90,10 +89,16 @@ static bool has_current(const struct volume_list *family) {
     return v != NULL;
 }
 
-static bool has_claimed(const struct volume *volume, const struct service *service) {
-    for (const struct claim *claim = NULL; (claim = volume_claim_after(volume, claim));)
-        if (strcmp(claim->service, service->name) == 0) return true;
-    return false;
+/* Returns the newest other service that writes the volume and has claimed it, and is not from the same file. */
+static const struct service *writer_beside(const struct wish *w, const struct volume *volume) {
+    const struct service *ret = NULL;
+    for (const struct claim *claim = NULL; (claim = volume_claim_after(volume, claim));) {
+        const struct service *s = state_service_by_name(w->state, claim->service);
+        if (!s || s == w->known || s->removed || (ret && ret->number >= s->number)) continue;
+        if ((*w->source && !strcmp(s->source, w->source)) || strcmp(service_role(w->state, s), w->role) != 0) continue;
+        if (writes(wanted_of(w->state, s), volume->name)) ret = s;
+    }
+    return ret;
 }
 
 /* A volume outlives its service, so the next file that names it gets the data. */
@@ -108,20 +113,25 @@ static void inherited_note(const struct wish *w, const char *name, struct volume
              name, volume_machine(w->state, v), former->service);
 }
 
-/* Services of one file share on purpose. Those without a file may not know of each other. */
+/* Services of one file share on purpose. Those without a file may not know of each other. `ret` may be NULL. */
 static int writers_check(const struct wish *w, const char *name, struct volume_notes *ret, struct err *err) {
-    const struct service *other = NULL, *beside = NULL;
-    if (w->known && writes(wanted_of(w->state, w->known), name)) return 0;
+    const struct service_list *writers = &volume_use_of(w->users, w->role, name)->writers;
+    const struct service *other = NULL, *foreign = NULL;
+    for (size_t i = 0; i < writers->count; i++) {
+        const struct service *s = writers->items[i];
+        if (s == w->known) return 0;
+        bool differs = strcmp(s->source, w->source) != 0;
+        if (differs && !foreign) foreign = s;
+        if (differs || !*w->source) other = s;
+    }
+    bool noted = ret && ret->count < VOLUME_NOTES_MAX;
+    if ((!foreign && !noted) || (w->known && writes(wanted_of(w->state, w->known), name))) return 0;
     bool is_sent = w->count <= 1 && !sharing_names_machine(w->spec) && state_keeps_volumes(w->state);
     const struct volume *to = is_sent ? destination_of(w, name) : NULL;
-    bool is_lost = is_sent && !to && (*w->source || has_current(state_family(w->state, w->role, name)));
-    for (const struct service *s = NULL; (s = neighbour_service(w, s));) {
-        bool foreign = strcmp(s->source, w->source) != 0;
-        if (!writes(wanted_of(w->state, s), name) || (!foreign && *w->source)) continue;
-        if (foreign && is_lost) return foreign_refuse(w, s, name, err);
-        if (to && has_claimed(to, s)) beside = s;
-        other = s;
-    }
+    if (foreign && is_sent && !to && (*w->source || has_current(state_family(w->state, w->role, name))))
+        return foreign_refuse(w, foreign, name, err);
+    if (!noted) return 0;
+    const struct service *beside = to && other ? writer_beside(w, to) : NULL;
     if (beside)
         NOTE("%s also writes a volume %.60s; this runs on %.64s too, and writes the same directory; :ro only reads it",
              beside->name, name, volume_machine(w->state, to));
@@ -134,8 +144,7 @@ static int writers_check(const struct wish *w, const char *name, struct volume_n
 
 static void unwritten_note(const struct wish *w, const char *name, struct volume_notes *ret) {
     if (*w->source || !state_keeps_volumes(w->state) || state_family(w->state, w->role, name)) return;
-    for (const struct service *s = NULL; (s = neighbour_service(w, s));)
-        if (writes(wanted_of(w->state, s), name)) return;
+    if (stranger_among(w, &volume_use_of(w->users, w->role, name)->writers)) return;
     NOTE("there is no volume %.60s to read, so it has only the image's files; conclave volume ls lists them", name);
 }
 
@@ -176,15 +185,15 @@ static void copies_note(const struct policy *policy, struct volume_notes *ret) {
 
 static int wish_check(const struct wish *w, struct volume_notes *ret, struct err *err) {
     const struct policy *policy = &w->policy;
-    int rc = w->spec->n_volumes ? caches_check(w, err) : 0;
-    if (w->known) left_note(w, ret);
+    int rc = caches_check(w, err);
+    if (ret && w->known) left_note(w, ret);
     for (uint32_t i = 0; rc == 0 && i < policy->mount_count; i++) {
         if (policy->mounts[i].writes)
             rc = writers_check(w, policy->mounts[i].name, ret, err);
-        else
+        else if (ret)
             unwritten_note(w, policy->mounts[i].name, ret);
     }
-    if (rc || !policy->writes) return rc;
+    if (rc || !ret || !policy->writes) return rc;
     if (!state_keeps_volumes(w->state))
         NOTE("this cluster does not keep the volume %.60s until its feature level is raised; see conclave status",
              first_written(policy));
@@ -195,18 +204,38 @@ static int wish_check(const struct wish *w, struct volume_notes *ret, struct err
     return 0;
 }
 
-int volume_put_check(const struct state *state, const Conclave__Log__ServicePut *put, struct volume_notes *ret,
-                     struct err *err) {
+static int put_check(const struct state *state, const Conclave__Log__ServicePut *put, const struct volume_users *users,
+                     struct volume_notes *ret, struct err *err) {
     const struct service *known = state_service_by_name(state, put->name);
-    struct wish w = {.state = state, .known = known, .name = put->name, .spec = put->spec};
-    w.role = put->role ? put->role : known ? service_role(state, known) : "*";
+    struct wish w = {.state = state, .known = known, .name = put->name, .spec = put->spec, .users = users};
+    w.role = volume_role_of(state, put);
     w.source = put->source ? put->source : known ? known->source : "";
     w.count = put->has_count ? put->count : known ? known->count : 1;
-    ret->count = 0;
-    if (!put->spec->n_volumes && !(known && wanted_of(state, known)->writes)) return 0;
+    if (!put->spec->n_volumes && !(ret && known && wanted_of(state, known)->writes)) return 0;
     if (spec_read(put->spec, &w.policy, NULL)) return 0; /* apply says what is wrong */
     int rc = wish_check(&w, ret, err);
     policy_done(&w.policy);
+    return rc;
+}
+
+int volume_put_check(const struct state *state, Conclave__Log__ServicePut *put, struct volume_notes *ret,
+                     struct err *err) {
+    struct volume_users users;
+    ret->count = 0;
+    volume_users_find(state, &put, 1, true, &users);
+    int rc = put_check(state, put, &users, ret, err);
+    volume_users_done(&users);
+    return rc;
+}
+
+int volume_puts_check(const struct state *state, Conclave__Log__ServicePut *const *puts, size_t count,
+                      struct err *err) {
+    struct volume_users users;
+    int rc = 0;
+    volume_users_find(state, puts, count, false, &users);
+    for (size_t i = 0; i < count && rc == 0; i++)
+        if (put_check(state, puts[i], &users, NULL, err)) rc = err_wrap(err, "%s", puts[i]->name);
+    volume_users_done(&users);
     return rc;
 }
 

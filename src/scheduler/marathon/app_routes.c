@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "scheduler/marathon/deploy.h"
+#include "scheduler/marathon/submission.h"
 
 #define ALWAYS_EMBEDDED (EMBED_COUNTS | EMBED_DEPLOYMENTS | EMBED_TASKS)
 
@@ -88,9 +88,7 @@ static bool update_add(struct deploy *d, const char *id, json_t *update) {
                json_integer_value(instances) >= 0 && json_integer_value(instances) <= SERVICE_COUNT_MAX) {
         deploy_scale(d, known, (uint32_t)json_integer_value(instances));
     } else {
-        json_auto_t *whole = partial ? deploy_updated(d, known, update) : json_copy(update);
-        value_set(whole, "id", value_text(id));
-        deploy_definition(d, app_normalise(whole, "/", known ? service_role(state, known) : "*", &d->report));
+        deploy_definition(d, known, (struct given_app){partial ? GIVEN_PARTIAL : GIVEN_WHOLE, update, id});
     }
     return known;
 }
@@ -112,32 +110,19 @@ static void updates_add(struct deploy *d, json_t *updates) {
     }
 }
 
-static void creation_add(struct deploy *d, json_t *given) {
-    json_t *definition = app_normalise(given, "/", "*", &d->report);
-    if (!definition) return;
-    (void)snprintf(d->location, sizeof d->location, "%s", text_at(definition, "id"));
-    if (app_find(d->call->lead->state, d->location))
-        deploy_refuse(d, 409, "An app with id [%s] already exists.", d->location);
-    d->status = 201;
-    d->answer = ANSWER_APP;
-    deploy_definition(d, definition);
-}
-
-/* `id` is NULL for /v2/apps itself. */
-static void body_serve(struct call *call, const char *id) {
-    json_auto_t *body = body_take(call);
-    struct deploy d;
-    if (!body) return;
-    deploy_init(&d, call);
-    if (method_is(call, "POST")) {
-        creation_add(&d, body);
-    } else if (!id) {
-        updates_add(&d, body);
-    } else if (!update_add(&d, id, body)) {
-        d.status = 201;
-        (void)snprintf(d.location, sizeof d.location, "%s", id);
+/* s->id is "" for /v2/apps itself. */
+static void body_collect(struct submission *s) {
+    struct deploy *d = &s->d;
+    if (method_is(d->call, "POST")) {
+        d->status = 201;
+        d->answer = ANSWER_APP;
+        deploy_definition(d, NULL, (struct given_app){.how = GIVEN_NEW, .value = s->body});
+    } else if (!*s->id) {
+        updates_add(d, s->body);
+    } else if (!update_add(d, s->id, s->body)) {
+        d->status = 201;
+        (void)snprintf(d->location, sizeof d->location, "%s", s->id);
     }
-    deploy_end(&d);
 }
 
 static void verb_serve(struct call *call, const char *id, bool restarts) {
@@ -163,9 +148,9 @@ void apps_serve(struct call *call, char *path) {
         else
             list_serve(call);
     } else if (!*path && (updates || method_is(call, "POST"))) {
-        body_serve(call, NULL);
+        submission_begin(call, "", NULL, body_collect);
     } else if (updates) {
-        if (id_take(call, path, id)) body_serve(call, id);
+        if (id_take(call, path, id)) submission_begin(call, id, NULL, body_collect);
     } else if (*path &&
                (method_is(call, "DELETE") || (method_is(call, "POST") && inner && path_cut(path, "restart")))) {
         if (id_take(call, path, id)) verb_serve(call, id, method_is(call, "POST"));

@@ -10,6 +10,8 @@
 #include "scheduler/api/put_links.h"
 #include "scheduler/api/run_rights.h"
 #include "scheduler/api/service_writes.h"
+#include "scheduler/api/volume_advice.h"
+#include "scheduler/marathon/planned.h"
 #include "scheduler/marathon/proposal.h"
 #include "scheduler/reader/deployments.h"
 
@@ -17,14 +19,6 @@
     "App is locked by one or more deployments. Override with the option '?force=true'. View details at "               \
     "'/v2/deployments/<DEPLOYMENT_ID>'."
 #define STEPS_BYTES (1u << 20)
-
-struct planned {
-    const struct service *known;    /* NULL: it is made */
-    struct compose_service service; /* without a specification for an edit */
-    bool same;                      /* that is the stored one */
-    json_t *definition;             /* owned; NULL if it needs no order anew */
-    Conclave__Log__ServiceEdit edit;
-};
 
 static const struct state *state_of(const struct deploy *d) {
     return d->call->lead->state;
@@ -69,17 +63,12 @@ const struct service *deploy_find(struct deploy *d, const char *id, bool needed)
     return service && may_change(d, service, false) ? service : NULL;
 }
 
-json_t *deploy_updated(const struct deploy *d, const struct service *known, json_t *update) {
-    const struct compose_service stored = app_stored(state_of(d), known, app_wish(state_of(d), known));
-    json_auto_t *definition = app_of_service(&stored);
-    return app_updated(definition, update);
-}
-
 /* Returns NULL after a refusal. */
-static struct planned *planned_add(struct deploy *d, const struct service *known) {
+static struct planned *planned_add(struct deploy *d, const struct service *known, enum planned_kind kind) {
     if (d->count == SERVICE_PUTS_MAX) deploy_refuse(d, 422, "One request changes at most %d apps", SERVICE_PUTS_MAX);
     if (deploy_is_refused(d) || (known && !may_change(d, known, false))) return NULL;
-    d->planned[d->count] = (struct planned){.known = known};
+    d->planned[d->count] = (struct planned){
+        .kind = kind, .known = known, .number = known ? known->number : 0, .revision = known ? known->revision : 0};
     return &d->planned[d->count++];
 }
 
@@ -99,35 +88,59 @@ static void name_check(struct deploy *d, const char *id, const char *role) {
     }
 }
 
-void deploy_definition(struct deploy *d, json_t *definition) {
-    json_auto_t *own = definition;
+static char *text_keep(const struct deploy *d, const void *text, size_t len) {
+    char *ret = arena_strndup(d->call->arena, text, len);
+    CHECK(ret);
+    return ret;
+}
+
+void deploy_definition(struct deploy *d, const struct service *known, struct given_app given) {
     if (++d->definitions > DEPLOY_DEFINITIONS_MAX)
         deploy_refuse(d, 422, "One request defines at most %d apps: send their groups one by one, or use conclave up",
                       DEPLOY_DEFINITIONS_MAX);
-    if (!own) return;
-    const struct service *known = deploy_find(d, text_at(own, "id"), false);
-    if (!known) name_check(d, text_at(own, "id"), text_at(own, "role"));
-    struct planned *p = planned_add(d, known);
+    struct planned *p = planned_add(d, known, PLANNED_DEFINITION);
     if (!p) return;
-    const struct compose_service stored =
-        known ? app_stored(state_of(d), known, app_wish(state_of(d), known)) : (struct compose_service){0};
-    if (!app_to_service(own, known ? &stored : NULL, d->call->arena, &p->service, &p->same, &d->report)) {
-        d->count--;
-        return;
+    p->given = given;
+    if (given.id) p->given.id = text_keep(d, given.id, strlen(given.id));
+    p->within = text_keep(d, d->report.within, strlen(d->report.within));
+    if (!known) return;
+    const struct bytes spec = state_version(state_of(d), known->version)->spec;
+    p->stored = app_stored(state_of(d), known, app_wish(state_of(d), known));
+    p->stored.name = text_keep(d, p->stored.name, strlen(p->stored.name));
+    p->stored.role = text_keep(d, p->stored.role, strlen(p->stored.role));
+    p->stored.spec = NULL;
+    p->packed = (struct bytes){(uint8_t *)text_keep(d, spec.data, spec.len), spec.len};
+    d->stored_bytes += spec.len;
+}
+
+static void new_app_check(struct deploy *d, const struct planned *p) {
+    const char *id = text_at(p->brief, "id");
+    if (p->given.how == GIVEN_NEW) {
+        (void)snprintf(d->location, sizeof d->location, "%s", id);
+        if (app_find(state_of(d), id)) deploy_refuse(d, 409, "An app with id [%s] already exists.", id);
     }
-    /* Without the right, a host path must be one that the agents open to all. */
-    if (!caller_may(d->call->caller, RIGHT_HOST)) p->service.spec->has_host = p->service.spec->host = false;
-    p->definition = json_incref(own);
+    name_check(d, id, text_at(p->brief, "role"));
+}
+
+void deploy_resume(struct deploy *d) {
+    for (struct planned *p = d->planned; p < d->planned + d->count && !d->refusal; p++) {
+        const struct service *known = p->known = state_service(state_of(d), p->number);
+        bool lost = p->kind == PLANNED_WISH && !state_version(state_of(d), p->wish.version);
+        if (p->number && (!known || known->revision != p->revision || lost))
+            deploy_refuse(d, 409, "%s has changed meanwhile: look at it again, then repeat this",
+                          known ? known->name : "An app");
+        if (p->edit.name && known) p->edit.name = known->name;
+        if (!p->number && p->brief) new_app_check(d, p);
+    }
 }
 
 void deploy_wish(struct deploy *d, const struct service *service, struct past_wish wish) {
-    struct planned *p = planned_add(d, service);
+    struct planned *p = planned_add(d, service, PLANNED_WISH);
     if (!p) return;
-    p->service = app_stored(state_of(d), service, wish);
-    p->service.spec = app_spec_copy(p->service.spec, d->call->arena);
-    CHECK(p->service.spec);
+    p->wish = wish;
+    p->count = wish.count;
     p->same = wish.version == service->version;
-    if (p->service.spec->global && wish.count != app_wish(state_of(d), service).count)
+    if (state_version(state_of(d), wish.version)->parsed->global && wish.count != app_wish(state_of(d), service).count)
         deploy_refuse(d, 422, "%s is global, so it has one copy on each machine", service->name);
 }
 
@@ -137,7 +150,7 @@ void deploy_scale(struct deploy *d, const struct service *service, uint32_t coun
 }
 
 void deploy_edit(struct deploy *d, const struct service *service, Conclave__Log__ServiceEdit__What what) {
-    struct planned *p = may_change(d, service, what == EDIT(REVERT)) ? planned_add(d, service) : NULL;
+    struct planned *p = may_change(d, service, what == EDIT(REVERT)) ? planned_add(d, service, PLANNED_EDIT) : NULL;
     if (!p) return;
     conclave__log__service_edit__init(&p->edit);
     p->edit.name = service->name;
@@ -158,38 +171,25 @@ void deploy_kill(struct deploy *d, const struct service *service, const struct t
 
 /* ---- the command ---- */
 
-static json_t *ids_of_all(const struct deploy *d) {
+json_t *deploy_ids(const struct deploy *d) {
     json_t *ids = json_object();
     char id[APP_ID_BYTES];
     for (const struct service *s = NULL; (s = app_after(state_of(d), d->call->caller, "/", s));)
         (void)json_object_set_new(ids, app_id(state_of(d), s, id), json_true());
     for (const struct planned *p = d->planned; p < d->planned + d->count; p++)
-        if (p->definition)
-            (void)json_object_set_new(ids, text_at(p->definition, "id"), json_true());
-        else if (!p->service.spec)
+        if (p->kind == PLANNED_DEFINITION)
+            (void)json_object_set_new(ids, text_at(p->brief, "id"), json_true());
+        else if (p->kind == PLANNED_EDIT)
             (void)json_object_del(ids, app_id(state_of(d), p->known, id));
     return ids;
-}
-
-/* An app that stays as it is keeps its order, because a new one would restart it. */
-static void orders_set(struct deploy *d) {
-    json_auto_t *ids = NULL;
-    for (struct planned *p = d->planned; p < d->planned + d->count; p++) {
-        Conclave__Services__Spec *spec = p->definition ? p->service.spec : NULL;
-        if (!spec || !spec->app) continue;
-        if (d->group && group_dependencies_set(d->group, spec->app, d->call->arena)) p->same = false;
-        json_t *own = value_at(p->definition, "dependencies");
-        if (!ids && !p->same && (own || spec->app->n_group_dependencies)) ids = ids_of_all(d);
-        if (!p->same) app_order_set(spec, own, ids, d->call->arena, &d->report);
-    }
 }
 
 /* Returns Marathon's word for the change, or NULL if it leaves the app as it is. */
 static const char *action_of(const struct deploy *d, const struct planned *p) {
     if (!p->known) return "StartApplication";
-    if (!p->service.spec) return p->edit.what == EDIT(REMOVE) ? "StopApplication" : NULL;
+    if (p->kind == PLANNED_EDIT) return p->edit.what == EDIT(REMOVE) ? "StopApplication" : NULL;
     if (!p->same) return "RestartApplication";
-    return p->service.count != app_wish(state_of(d), p->known).count ? "ScaleApplication" : NULL;
+    return p->count != app_wish(state_of(d), p->known).count ? "ScaleApplication" : NULL;
 }
 
 static void lock_check(struct deploy *d, const struct service *service) {
@@ -219,23 +219,42 @@ static void shared_ports_note(struct deploy *d, const Conclave__Log__ServicePutA
     bits_clear(&asked);
 }
 
+/* *bytes counts the specifications, so that a request that is too large for the log costs no more than one that fits. */
+static void put_add(struct deploy *d, struct planned *p, Conclave__Log__ServicePutAll *all, size_t *bytes) {
+    struct err err;
+    if (p->kind == PLANNED_WISH) {
+        p->service = app_stored(state_of(d), p->known, p->wish);
+        p->service.spec = app_spec_copy(p->service.spec, d->call->arena);
+    }
+    Conclave__Log__ServicePut *put = all->puts[all->n_puts++] = arena_alloc(d->call->arena, sizeof *put);
+    CHECK(put && p->service.spec);
+    /* Without the right, a host path must be one that the agents open to all. */
+    if (p->kind == PLANNED_DEFINITION && !caller_may(d->call->caller, RIGHT_HOST))
+        p->service.spec->has_host = p->service.spec->host = false;
+    p->service.has_revision = true;
+    p->service.revision = p->revision;
+    if (service_put_make(d->call, &p->service, (char *)"", put, &err))
+        deploy_refuse(d, err.code == ERR_FORBIDDEN ? 403 : 422, "%s", err.text);
+    put_secrets_settle(state_of(d), put, false);
+    *bytes += conclave__services__spec__get_packed_size(put->spec);
+    if (*bytes > COMMAND_BYTES_MAX) deploy_refuse(d, 422, PROPOSAL_TOO_LARGE);
+}
+
 static void command_fill(struct deploy *d, Conclave__Log__ServicePutAll *all) {
     struct err err;
+    size_t bytes = 0;
     all->puts = arena_alloc(d->call->arena, d->count * sizeof(void *));
     all->edits = arena_alloc(d->call->arena, d->count * sizeof(void *));
     CHECK(all->puts && all->edits);
     for (struct planned *p = d->planned; p < d->planned + d->count && !d->refusal; p++) {
         if (action_of(d, p)) lock_check(d, p->known);
-        if (!p->service.spec) all->edits[all->n_edits++] = &p->edit;
-        if (!p->service.spec || !action_of(d, p)) continue;
-        Conclave__Log__ServicePut *put = all->puts[all->n_puts++] = arena_alloc(d->call->arena, sizeof *put);
-        CHECK(put);
-        p->service.has_revision = true;
-        p->service.revision = p->known ? p->known->revision : 0;
-        if (service_put_make(d->call, &p->service, (char *)"", put, &err))
-            deploy_refuse(d, err.code == ERR_FORBIDDEN ? 403 : 422, "%s", err.text);
-        put_secrets_settle(state_of(d), put, false);
+        if (p->kind == PLANNED_EDIT)
+            all->edits[all->n_edits++] = &p->edit;
+        else if (action_of(d, p))
+            put_add(d, p, all, &bytes);
     }
+    if (!d->refusal && volume_puts_check(state_of(d), all->puts, all->n_puts, &err))
+        deploy_refuse(d, 422, "%s", err.text);
     if (d->refusal) return;
     shared_ports_note(d, all);
     puts_ports_settle(state_of(d), all->puts, all->n_puts);
@@ -275,7 +294,7 @@ static void steps_reply(const struct deploy *d) {
         json_begin_object(&w);
         member_array(&w, "actions");
         app_action_write(&w, action_of(d, p),
-                         p->known ? app_id(state_of(d), p->known, id) : text_at(p->definition, "id"));
+                         p->known ? app_id(state_of(d), p->known, id) : text_at(p->brief, "id"));
         json_end_array(&w);
         json_end_object(&w);
     }
@@ -300,7 +319,6 @@ static void restart_propose(const struct deploy *d) {
 void deploy_end(struct deploy *d) {
     Conclave__Log__ServicePutAll all = CONCLAVE__LOG__SERVICE_PUT_ALL__INIT;
     *d->report.within = '\0';
-    if (!d->refusal && !d->report.faults.count) orders_set(d);
     if (!d->refusal && !d->report.faults.count) command_fill(d, &all);
     lock_check(d, d->restarted);
     if (d->refusal)
@@ -313,6 +331,9 @@ void deploy_end(struct deploy *d) {
         restart_propose(d);
     else
         proposal_begin(d, COMMAND_OF(service_put_all, &all));
+}
+
+void deploy_done(struct deploy *d) {
     for (size_t i = 0; i < d->count; i++)
-        json_decref(d->planned[i].definition);
+        json_decref(d->planned[i].brief);
 }

@@ -7,7 +7,7 @@
 #include "marathon/group.h"
 #include "scheduler/marathon/request.h"
 
-#define DEPLOY_DEFINITIONS_MAX 250 /* in one request, because each keeps the state thread for some time */
+#define DEPLOY_DEFINITIONS_MAX 250 /* in one request */
 #define EDIT(name)             CONCLAVE__LOG__SERVICE_EDIT__WHAT__##name
 
 enum deploy_answer {
@@ -17,6 +17,18 @@ enum deploy_answer {
     ANSWER_TASKS,      /* those that are killed */
     ANSWER_TASK,
     ANSWER_NOTHING
+};
+
+struct given_app {
+    enum {
+        GIVEN_NEW,     /* it must not exist */
+        GIVEN_WHOLE,   /* it replaces the stored definition */
+        GIVEN_PARTIAL, /* it replaces some fields of that */
+        GIVEN_MEMBER,  /* an entry of the group's `apps` */
+        GIVEN_NOTHING  /* only the dependencies of its groups change */
+    } how;
+    json_t *value;  /* borrowed from the body */
+    const char *id; /* of a whole or partial one */
 };
 
 struct deploy {
@@ -33,7 +45,7 @@ struct deploy {
     uint64_t locked_by;
     struct planned *planned;
     const struct task **kills;
-    size_t count, kill_count, definitions;
+    size_t count, kill_count, definitions, stored_bytes;
     const struct service *restarted;
 };
 
@@ -44,11 +56,8 @@ __attribute__((format(printf, 3, 4))) void deploy_refuse(struct deploy *d, int s
 /* Returns the app that a change names, or NULL. If the caller may not change it, the request is refused. With `needed`
  * so it is if there is none. */
 const struct service *deploy_find(struct deploy *d, const char *id, bool needed);
-/* Returns the stored definition as a partial update changes it, not yet normalised. */
-json_t *deploy_updated(const struct deploy *d, const struct service *known, json_t *update);
-
-/* Makes or updates the app of a normalised definition, which may be NULL after a fault. It takes that over. */
-void deploy_definition(struct deploy *d, json_t *definition);
+/* Makes or updates an app. Only a submission (submission.h) may, because that has the definition worked out. */
+void deploy_definition(struct deploy *d, const struct service *known, struct given_app given);
 /* The app gets that version and count. */
 void deploy_wish(struct deploy *d, const struct service *service, struct past_wish wish);
 void deploy_scale(struct deploy *d, const struct service *service, uint32_t count);
@@ -58,7 +67,15 @@ void deploy_restart(struct deploy *d, const struct service *service);
 /* Tasks are killed when the rest has been applied. */
 void deploy_kill(struct deploy *d, const struct service *service, const struct task *task);
 
-/* Answers the call, now or when all is applied, and frees what was collected. */
+/* The definitions are worked out, and the state may have changed meanwhile. Finds the apps again, and checks the names
+ * of the new ones. */
+void deploy_resume(struct deploy *d);
+/* Returns an object whose keys are the ids of all apps after the change. */
+json_t *deploy_ids(const struct deploy *d);
+
+/* Answers the call, now or when all is applied. */
 void deploy_end(struct deploy *d);
+/* Frees what the definitions hold. */
+void deploy_done(struct deploy *d);
 
 #endif

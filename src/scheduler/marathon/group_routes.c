@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "scheduler/marathon/deploy.h"
+#include "scheduler/marathon/submission.h"
 
 #define ROUNDING 1e-9 /* 10 * 1.1 is a little more than 11 */
 
@@ -65,10 +65,8 @@ static void unlisted_add(struct deploy *d, const struct service *service, const 
     const Conclave__Services__App *stored = app_spec(state, service)->app;
     if (group_removes(d->group, id)) {
         deploy_edit(d, service, EDIT(REMOVE));
-    } else if (stored) {
-        Conclave__Services__App trial = *stored;
-        if (group_dependencies_set(d->group, &trial, d->call->arena))
-            deploy_definition(d, deploy_updated(d, service, NULL));
+    } else if (stored && group_dependencies_differ(d->group, stored)) {
+        deploy_definition(d, service, (struct given_app){.how = GIVEN_NOTHING});
     }
 }
 
@@ -80,9 +78,8 @@ static void members_add(struct deploy *d) {
     json_object_foreach(d->group->apps, id, entry) {
         const struct service *known = deploy_find(d, id, false);
         if (deploy_is_refused(d)) return;
-        deploy_definition(d, group_app(entry, known ? service_role(state, known) : NULL, &d->report));
+        deploy_definition(d, known, (struct given_app){.how = GIVEN_MEMBER, .value = entry});
     }
-    *d->report.within = '\0';
     for (const struct service *service = NULL; (service = member_after(d, d->group->id, service));) {
         if (!json_object_get(d->group->apps, app_id(state, service, own))) unlisted_add(d, service, own);
     }
@@ -111,17 +108,13 @@ static void definition_add(struct deploy *d, json_t *body) {
         report_note(&d->report, "", "a group exists only while it has an app");
 }
 
-static void body_serve(struct call *call, const char *base) {
-    json_auto_t *body = body_take(call);
-    struct group group;
-    struct deploy d;
-    if (!body) return;
-    deploy_init(&d, call);
-    d.group = &group;
-    if (query_flag(call, "dryRun", false)) d.answer = ANSWER_STEPS;
-    if (group_read(body, base, &group, &d.report)) definition_add(&d, body);
-    deploy_end(&d);
-    group_done(&group);
+static void body_prepare(struct submission *s) {
+    if (group_read(s->body, s->id, &s->group, &s->d.report)) s->d.group = &s->group;
+}
+
+static void body_collect(struct submission *s) {
+    if (query_flag(s->d.call, "dryRun", false)) s->d.answer = ANSWER_STEPS;
+    if (s->d.group) definition_add(&s->d, s->body);
 }
 
 void groups_serve(struct call *call, char *path) {
@@ -135,7 +128,7 @@ void groups_serve(struct call *call, char *path) {
     } else if (!method_is(call, "PUT") && !method_is(call, "POST") && !method_is(call, "DELETE")) {
         reply_method_refused(call);
     } else if (!version && !method_is(call, "DELETE")) {
-        if (id_take(call, path, id)) body_serve(call, id);
+        if (id_take(call, path, id)) submission_begin(call, id, body_prepare, body_collect);
     } else if (id_take(call, path, id) && group_take(call, id)) {
         deploy_init(&d, call);
         if (version) version_restore(&d, id, version);

@@ -157,7 +157,7 @@ void proposal_begin(const struct deploy *d, const struct command *command) {
     if (rc == 0) return;
     proposal_free(p);
     if (rc == ERR_LIMIT)
-        reply_error(d->call->x, 422, "The apps have more than 1 MiB together: send them in several requests");
+        reply_error(d->call->x, 422, PROPOSAL_TOO_LARGE);
     else
         call_reply_not_proposed(d->call, rc);
 }

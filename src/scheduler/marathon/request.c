@@ -33,7 +33,7 @@ char *path_cut_with_rest(char *path, const char *word) {
     return NULL;
 }
 
-/* ---- the query and the body ---- */
+/* ---- the query ---- */
 
 bool query_flag(const struct call *call, const char *name, bool usual) {
     char text[8];
@@ -86,13 +86,6 @@ uint64_t version_read(const char *text) {
         ms += (uint64_t)(*at - '0') * worth;
     time_t seconds = timegm(&tm);
     return seconds > 0 && (!strcmp(at, "Z") || !strcmp(at, "+00:00")) ? (uint64_t)seconds * 1000 + ms : 0;
-}
-
-json_t *body_take(const struct call *call) {
-    struct report report = {0};
-    json_t *ret = value_read(call->request->body, call->request->body_len, APP_TEXT_MAX, &report);
-    if (!ret) reply_faults(call->x, &report);
-    return ret;
 }
 
 /* ---- answers ---- */

@@ -28,8 +28,6 @@ bool query_next(const char **at, const char *name, char *ret, size_t size);
 uint32_t query_embed(const struct call *call); /* enum app_embed */
 /* Reads "2027-01-15T08:00:00.000Z". Returns 0 if the text is no such time. */
 uint64_t version_read(const char *text);
-/* Returns the body, or NULL after answering. */
-json_t *body_take(const struct call *call);
 
 void reply_json(struct http_exchange *x, int status, const struct http_field *more, size_t more_count,
                 struct buf *body);

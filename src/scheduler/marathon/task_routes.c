@@ -3,7 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "scheduler/marathon/deploy.h"
+#include "scheduler/marathon/submission.h"
 #include "scheduler/reader/app_tasks.h"
 
 struct victims {
@@ -17,9 +17,9 @@ static bool is_victim(const struct victims *which, const struct app_task *t) {
            (!host || !strcmp(host, "*") || !strcmp(host, t->at.address) || !strcmp(host, t->at.agent->hostname));
 }
 
-static void kills_begin(struct deploy *d, const struct call *call, enum deploy_answer answer) {
+static void kills_begin(struct deploy *d, enum deploy_answer answer) {
+    const struct call *call = d->call;
     bool scales = query_flag(call, "scale", false);
-    deploy_init(d, call);
     d->answer = scales ? ANSWER_DEPLOYMENT : answer;
     if (scales && query_flag(call, "wipe", false))
         deploy_refuse(d, 400, "You cannot use scale and wipe at the same time.");
@@ -67,39 +67,46 @@ void app_tasks_serve(struct call *call, char *path, const char *task) {
     if (!id_take(call, path, id) || !call_query_text(call, "host", host, sizeof host)) return;
     json_auto_t *ids = task ? json_object() : NULL;
     if (task) (void)json_object_set_new(ids, task, json_true());
-    kills_begin(&d, call, task ? ANSWER_TASK : ANSWER_TASKS);
+    deploy_init(&d, call);
+    kills_begin(&d, task ? ANSWER_TASK : ANSWER_TASKS);
     service = deploy_find(&d, id, true);
     if (service && !kills_add(&d, service, &(struct victims){*host ? host : NULL, ids}) && task)
         deploy_refuse(&d, 404, "Task '%.300s' does not exist", task);
     deploy_end(&d);
 }
 
-/* The id of a copy begins with the name of its service. */
-static void deletion_serve(struct call *call) {
-    json_auto_t *body = body_take(call), *ids = json_object(), *names = json_object();
-    json_t *list = value_at(body, "ids"), *element;
-    const struct state *state = call->lead->state;
-    const char *name;
-    struct deploy d;
-    if (!body) return;
-    kills_begin(&d, call, ANSWER_TASKS);
-    if (!json_is_array(list)) d.report.mistyped = true, report_fault(&d.report, "/ids", "error.expected.jsarray");
+/* Replaces the body by two objects, whose keys are the ids and the names of their services. The id of a copy begins with
+ * that name. */
+static void deletion_prepare(struct submission *s) {
+    json_auto_t *body = s->body;
+    json_t *list = value_at(body, "ids"), *ids = json_object(), *names = json_object(), *element;
+    struct deploy *d = &s->d;
+    s->body = json_pack("{soso}", "ids", ids, "names", names);
+    kills_begin(d, ANSWER_TASKS);
+    if (!json_is_array(list)) d->report.mistyped = true, report_fault(&d->report, "/ids", "error.expected.jsarray");
     VALUE_EACH(element, list, i) {
         const char *id = json_string_value(element);
         if (!id || !strchr(id, '.')) {
-            deploy_refuse(&d, 400, "Invalid task id '%.100s'.", id ? id : "");
+            deploy_refuse(d, 400, "Invalid task id '%.100s'.", id ? id : "");
             break;
         }
         json_auto_t *service = value_format("%.*s", (int)strcspn(id, "."), id);
         (void)json_object_set_new(ids, id, json_true());
         (void)json_object_set_new(names, json_string_value(service), json_true());
     }
-    json_object_foreach(names, name, element) {
+}
+
+static void deletion_collect(struct submission *submission) {
+    const struct call *call = submission->d.call;
+    const struct state *state = call->lead->state;
+    const struct victims which = {.ids = value_at(submission->body, "ids")};
+    json_t *names = value_at(submission->body, "names"), *unused;
+    const char *name;
+    json_object_foreach(names, name, unused) {
         const struct service *s = state_service_by_name(state, name);
         if (s && !s->job && !s->removed && caller_sees_framework(call->caller, state_framework(state, s->framework)))
-            (void)kills_add(&d, s, &(struct victims){.ids = ids});
+            (void)kills_add(&submission->d, s, &which);
     }
-    deploy_end(&d);
 }
 
 void tasks_serve(struct call *call, char *path) {
@@ -107,7 +114,7 @@ void tasks_serve(struct call *call, char *path) {
     struct app_question q = {.answer = APPS_TASKS};
     char status[16];
     if (!strcmp(path, "/delete") && method_is(call, "POST")) {
-        deletion_serve(call);
+        submission_begin(call, "", deletion_prepare, deletion_collect);
         return;
     }
     for (size_t i = 0; i < 2; i++)

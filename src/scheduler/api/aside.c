@@ -1,0 +1,101 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/api/aside.h"
+
+#include <stdlib.h>
+
+#define ACTIVE_MAX 2
+
+struct large_calls {
+    uv_loop_t *loop;
+    struct queue waiting;
+    unsigned active;
+};
+
+struct large_calls *large_calls_new(uv_loop_t *loop) {
+    struct large_calls *large = calloc(1, sizeof *large);
+    if (!large) return NULL;
+    large->loop = loop;
+    queue_init(&large->waiting);
+    return large;
+}
+
+void large_calls_free(struct large_calls *large) {
+    free(large);
+}
+
+void *aside_new(const struct call *call, size_t size, size_t arena_max) {
+    struct aside *aside = calloc(1, size);
+    if (!aside) {
+        reply_unavailable(call->x, "Out of memory");
+        return NULL;
+    }
+    aside->call = *call;
+    aside->call.arena = &aside->arena;
+    aside->request.data = aside;
+    arena_init(&aside->arena, arena_max);
+    return aside;
+}
+
+static void run_end(struct aside *aside) {
+    if (--aside->runs > 0) return;
+    if (aside->release) aside->release(aside);
+    arena_done(&aside->arena);
+    free(aside);
+}
+
+static void on_work(uv_work_t *request) {
+    struct aside *aside = request->data;
+    aside->work(aside);
+}
+
+static void begin_next(struct large_calls *large);
+
+static void on_worked(uv_work_t *request, int status) {
+    struct aside *aside = request->data;
+    const struct leader *lead = aside->call.lead;
+    (void)status; /* nobody cancels it */
+    aside->call.modules->large_calls->active--;
+    begin_next(aside->call.modules->large_calls);
+    if (lead->current && !replica_handing_over(lead->replica))
+        aside->finish(aside);
+    else if (aside->redirects)
+        call_reply_elsewhere(&aside->call);
+    else
+        reply_proposal_refused(aside->call.x, ERR_NOT_LEADER);
+    run_end(aside);
+}
+
+static void begin_next(struct large_calls *large) {
+    while (large->active < ACTIVE_MAX && !queue_empty(&large->waiting)) {
+        struct aside *aside = QUEUE_ENTRY(large->waiting.next, struct aside, on_list);
+        queue_remove(&aside->on_list);
+        http_exchange_on_closed(aside->call.x, NULL, NULL);
+        large->active++;
+        if (uv_queue_work(large->loop, &aside->request, on_work, on_worked)) {
+            on_work(&aside->request);
+            on_worked(&aside->request, 0);
+        }
+    }
+}
+
+/* The server counts a body only while its connection lasts. So a call that waits without one must not keep its body. */
+static void on_closed(void *ctx) {
+    struct aside *aside = ctx;
+    queue_remove(&aside->on_list);
+    run_end(aside);
+}
+
+void aside_run(struct aside *aside, bool large, aside_step work, aside_step finish) {
+    aside->runs++;
+    if (!large) {
+        work(aside);
+        finish(aside);
+        run_end(aside);
+        return;
+    }
+    aside->work = work;
+    aside->finish = finish;
+    queue_push(&aside->call.modules->large_calls->waiting, &aside->on_list);
+    http_exchange_on_closed(aside->call.x, on_closed, aside);
+    begin_next(aside->call.modules->large_calls);
+}

@@ -1,0 +1,110 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A user with rights in one role cannot hold the masters up with a large request.
+
+What is judged is the CPU time of each turn of each master's state thread, so other load on the machine does not matter.
+`./dev bench inputs` does the same for every route, against a large state.
+"""
+
+import contextlib
+import json
+import pathlib
+
+import pytest
+from cluster import request, wait_until
+from secured import SecuredCluster
+from turn_meter import TurnMeter
+
+TURN_MS = 50
+SERVICES = "/conclave/v1/services"
+
+
+class Scene:
+    def __init__(self, where: pathlib.Path):
+        self.cluster = SecuredCluster(where, masters=3, agents=0)
+        self.meters = [TurnMeter(master) for master in self.cluster.masters]
+        self.secrets: dict[str, str] = {}
+
+    def put(self, role: str, path: str, body) -> tuple[int, str]:
+        host = self.cluster.at(self.cluster.leading(), self.secrets[role])
+        status, _, answer = request(host, "PUT", path, json.dumps(body, separators=(",", ":")), timeout=120)
+        return status, answer.decode()
+
+    @contextlib.contextmanager
+    def undisturbed(self):
+        term = self.cluster.status(self.cluster.leading())["term"]
+        for meter in self.meters:
+            meter.clear()
+        yield
+        wait_until("all masters have applied it", 120, self.cluster.same_applied)
+        turns = [meter.read().longest_ms for meter in self.meters]
+        assert 0 < max(turns) < TURN_MS, turns
+        assert self.cluster.status(self.cluster.leading())["term"] == term
+
+
+@pytest.fixture(scope="module")
+def scene(tmp_path_factory: pytest.TempPathFactory):
+    made = Scene(tmp_path_factory.mktemp("inputs") / "cluster")
+    try:
+        made.cluster.start()
+        made.cluster.ready()
+        made.secrets = {role: made.cluster.user(role, f"run {role} as root") for role in ("blue", "green")}
+        status, answer = made.put("green", f"{SERVICES}/green", routed("green", hosts("g")))
+        assert status == 200, answer
+        yield made
+    finally:
+        made.cluster.stop()
+
+
+def hosts(letter: str) -> list[str]:
+    """They make 23 KB of a rule."""
+    return [f"{letter}{n:03x}" for n in range(3250)]
+
+
+def routed(role: str, names: list[str]) -> dict:
+    rule = "Host(" + ",".join(f"`{name}`" for name in names) + ")"
+    stack = {"x-role": role, "x-stack": role, "x-stack-service": "web", "networks": ["default"]}
+    return {"image": "web", "labels": {"traefik.http.routers.web.rule": rule}, **stack}
+
+
+def test_23_kb_of_host_names(scene: Scene):
+    with scene.undisturbed():
+        status, answer = scene.put("blue", f"{SERVICES}/one", routed("blue", hosts("a")))
+        assert status == 200, answer
+
+
+def test_179_kb_of_host_names(scene: Scene):
+    file = {"services": {f"web-{letter}": routed("blue", hosts(letter)) for letter in "hijklmno"}}
+    with scene.undisturbed():
+        for query in ("?dry_run=1", ""):
+            status, answer = scene.put("blue", SERVICES + query, file)
+            assert status == 200, answer
+
+
+def test_one_foreign_name_among_thousands_is_found(scene: Scene):
+    last = hosts("g")[-1]
+    thief = routed("blue", [*hosts("t"), last.upper()])
+    with scene.undisturbed():
+        for path, body in (("/thief", thief), ("", {"services": {"fine": routed("blue", hosts("f")), "thief": thief}})):
+            status, answer = scene.put("blue", SERVICES + path, body)
+            assert status == 409 and f"The host name {last} belongs to another role" in answer, answer
+
+
+def test_a_megabyte_for_marathon_is_read_aside(scene: Scene):
+    def group(**fields) -> dict:
+        app = {"cmd": "serve", "role": "blue", "user": "root", "tasks": [{}] * 1500, **fields}
+        return {"apps": [{"id": f"a{n}", **app} for n in range(200)]}
+
+    with scene.undisturbed():
+        for fields in ({}, {"dependencies": ["/one"]}):
+            status, answer = scene.put("blue", "/v2/groups/shop?force=true", group(**fields))
+            assert status == 200, answer
+        status, answer = scene.put("blue", "/v2/groups/shop?force=true", group(cpus="many"))
+        assert status == 422 and "/apps(0)/cpus" in answer, answer
+    app = json.loads(request(scene.cluster.leading().host, "GET", "/v2/apps/shop/a199")[2])["app"]
+    assert app["dependencies"] == ["/one"]
+
+
+def test_wide_mappings_are_read_aside(scene: Scene):
+    with scene.undisturbed():
+        status, answer = scene.put("blue", SERVICES, {f"m{n}": dict.fromkeys(range(1000), 1) for n in range(99)})
+        assert status == 400 and "needs the key services" in answer, answer
