@@ -171,6 +171,10 @@ bool replica_handing_over(const struct replica *r) {
     return member_change_hands_over(&r->change);
 }
 
+unsigned replica_election_ms(const struct replica *r) {
+    return guard_election_ms(r->local.guard);
+}
+
 uint64_t replica_highest_id(const struct replica *r) {
     return membership_highest_id(&r->membership);
 }
@@ -423,6 +427,7 @@ static void init(struct replica *r, uv_loop_t *loop, const struct replica_config
     data_directory_init(&r->directory, l);
     admission_init(&r->admission, l, &r->history, &r->directory);
     peer_healths_init(&r->healths, l, &r->applier);
+    pace_init(&r->pace, l, &r->healths);
     membership_init(&r->membership, l);
     member_change_init(&r->change, l, &r->directory, &r->healths, &r->proposals);
     disk_space_init(&r->space, l, &r->healths, &r->change);

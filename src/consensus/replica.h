@@ -63,8 +63,9 @@ bool replica_clock_agreed(const struct replica *replica, uint64_t wall_ms);
 const char *replica_election_cause(const struct replica *replica);
 
 /* Linearizable read: cb(ctx, 0) once this node has applied everything that was committed anywhere before the call; or
- * cb(ctx, ERR_NO_QUORUM | ERR_CLOSED). Called exactly once, at most 1 s later, never inside the call. The leader asks a
- * majority, a follower asks its leader; without a leader it waits for one. */
+ * cb(ctx, ERR_NO_QUORUM | ERR_CLOSED). Called exactly once, never inside the call, and at most 1 s later, plus what
+ * slow disks and distance add to the election timeout. The leader asks a majority, a follower asks its leader; without
+ * a leader it waits for one. */
 void replica_read(struct replica *replica, void (*cb)(void *ctx, int status), void *ctx);
 
 /* Has this node take a snapshot when it applies its next entry, unless it is writing one that includes `index`. */
@@ -79,6 +80,7 @@ void replica_note(struct replica *replica, uint64_t id, const uint8_t *data, siz
  *   0                    committed (TRANSFER: this node leads no more; the target may not have won)
  *   ERR_UNKNOWN_OUTCOME  leadership was lost meanwhile: look who the members are
  *   ERR_TIMEOUT          the learner did not catch up; or the other did not take over, and we lead on
+ *   ERR_NO_QUORUM        a voter was to leave, and too few of the others answered (f)
  *   ERR_CLOSED
  * Or it returns an error whose text says what to do, and done never comes. `force` overrides the reasons marked (f).
  *   ERR_NOT_LEADER
@@ -92,13 +94,15 @@ void replica_note(struct replica *replica, uint64_t id, const uint8_t *data, siz
  *   ERR_FORBIDDEN  The leader itself would leave, or a learner would lead. The learner is silent or far behind (f).
  *                  The named voter is too far behind to lead (f). A voter's data directory is gone, for ADD (f).
  * While leadership is handed over nothing is proposed: what is under way is committed first, and replica_handing_over
- * says so. It takes an election timeout at most, plus REPLICA_DRAIN_MS. */
+ * says so. It takes an election timeout at most, plus the drain (member_change.h). */
 int replica_change(struct replica *replica, const struct replica_change *change,
                    void (*done)(void *ctx, int status, const char *why), void *ctx, struct err *err);
 /* What replica_change would refuse now: 0 or that error. */
 int replica_change_check(const struct replica *replica, const struct replica_change *change, struct err *err);
 /* Nothing new may be proposed: leadership is being handed over. */
 bool replica_handing_over(const struct replica *replica);
+/* The election timeout in force: the configured one, or more while disks are slow or masters are far apart. */
+unsigned replica_election_ms(const struct replica *replica);
 /* The highest id among the members, as far as this node knows. */
 uint64_t replica_highest_id(const struct replica *replica);
 
@@ -110,6 +114,8 @@ struct replica_peer_status {
     bool connected;               /* an open connection from us to it */
     uint64_t match_index;         /* leader only */
     int64_t contact_ms;           /* since we last heard from it; -1 never */
+    int64_t sync_ms;              /* what its recent durable writes took; -1 not connected, or an older program */
+    int64_t round_trip_ms;        /* from us to it and back, lately; -1 not connected */
     enum replica_refusal refused; /* when it last said hello */
     char fault[160];              /* why its process and ours do not accept each other; "": no reason is known */
     uint32_t program_level;       /* of the process that last spoke to us under this id; 0 not known */

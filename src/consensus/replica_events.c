@@ -28,6 +28,7 @@ static void on_loaded(void *ctx, const struct raft_snapshot *snapshot, uint64_t 
 
 static bool on_tick(void *ctx, uint64_t now_ms) {
     struct replica *r = of(ctx);
+    pace_tick(&r->pace);
     disk_space_tick(&r->space, now_ms);
     disk_stall_tick(&r->stall, now_ms);
     data_directory_tick(&r->directory, now_ms);
@@ -108,6 +109,7 @@ static void on_ping(void *ctx, struct peer_health *ret) {
     ret->wall_ms = clock_wall_ms();
     ret->hash_kind = r->local.config.hash_kind;
     ret->status = admission_status(&r->admission) | disk_stall_status(&r->stall);
+    ret->sync_us = pace_own_sync_us(&r->pace);
     ret->held = history_held(&r->history);
     peer_healths_marks(&r->healths, ret->marks);
 }
@@ -154,6 +156,18 @@ static uint64_t now_cb(void *ctx) {
 
 static uint64_t rng_cb(void *ctx) {
     return rng_next(&of(ctx)->rng);
+}
+
+static int on_vote(void *ctx, uint64_t term, uint64_t voted_for) {
+    struct replica *r = of(ctx);
+    uint64_t began_us = clock_mono_us();
+    int rc = store_set_vote(r->local.store, term, voted_for);
+    pace_note_syncs(&r->pace, STORE_VOTE_SYNCS, clock_mono_us() - began_us);
+    return rc;
+}
+
+static struct guard_pace on_pace(void *ctx, uint64_t id) {
+    return pace_of(&of(ctx)->pace, id);
 }
 
 static int on_first_entry(void *ctx, uint64_t term, struct raft_buffer *ret) {
@@ -213,6 +227,8 @@ void replica_listen_to_guard(struct replica *r, struct guard_config *ret) {
     ret->ctx = r;
     ret->now_ms = now_cb;
     ret->rng = rng_cb;
+    ret->store_vote = on_vote;
+    ret->pace = on_pace;
     ret->first_entry = on_first_entry;
     ret->may_lead = may_lead;
     ret->changed = on_changed;

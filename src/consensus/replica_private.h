@@ -12,6 +12,7 @@
  *   directory      whether our data directory is still there
  *   admission      whether this node may take part: new, wiped and reinstalled directories
  *   healths        what the members tell of themselves; whether their states agree
+ *   pace           how long their syncs and round trips take
  *   membership     who the members are;  change: changes of that
  *   space          room on the disk, and what is not done without it
  *   stall          whether the disk finishes writes in time
@@ -42,6 +43,7 @@
 #include "consensus/replica/local.h"
 #include "consensus/replica/member_change.h"
 #include "consensus/replica/membership.h"
+#include "consensus/replica/pace.h"
 #include "consensus/replica/peer_healths.h"
 #include "consensus/replica/proposals.h"
 #include "consensus/replica/reads.h"
@@ -66,6 +68,7 @@ struct replica {
     struct data_directory directory;
     struct admission admission;
     struct peer_healths healths;
+    struct pace pace;
     struct membership membership;
     struct member_change change;
     struct disk_space space;

@@ -12,6 +12,8 @@ static void status_peer(const struct replica *r, const struct raft_server *serve
                         struct replica_peer_status *ret) {
     *ret = (struct replica_peer_status){.id = server->id, .voter = server->role == RAFT_VOTER, .contact_ms = -1};
     (void)snprintf(ret->address, sizeof ret->address, "%s", server->address);
+    ret->sync_ms = pace_sync_ms(&r->pace, server->id);
+    ret->round_trip_ms = pace_round_trip_ms(&r->pace, server->id);
     struct peers_status peer = {0};
     if (server->id == r->local.id) {
         const char *own = moves_own_address(&r->local.config);

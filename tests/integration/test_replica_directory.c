@@ -323,7 +323,7 @@ static void a_reinstalled_node_does_not_lead_by_an_old_configuration(void **stat
     struct store *store = c->nodes[0].replica->local.store;
     cluster_push(c, 5);
     store->vote.non_voting = store->vote.term;
-    assert_int_equal(store_set_term(store, store->vote.term + 1), 0);
+    assert_int_equal(store_set_vote(store, store->vote.term + 1, 0), 0);
     node_stop(c, 0);
     node_start(c, 0);
     assert_false(cluster_wait(c, has_leader, 700));

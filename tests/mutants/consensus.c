@@ -8,6 +8,7 @@
 #include "consensus/log/wal.h"
 #include "consensus/log/wal_format.h"
 #include "consensus/raft/border.h"
+#include "consensus/raft/election.h"
 #include "consensus/raft/incoming.h"
 #include "consensus/raft/writes.h"
 #include "mutant.h"
@@ -180,4 +181,47 @@ void __wrap_incoming_receive(struct incoming *in, struct raft_message *m) {
     bool stored = m->type == RAFT_IO_APPEND_ENTRIES_RESULT && m->append_entries_result.rejected == 0;
     if (vote || (stored && MUTANT(LEARNER_COMMITS))) pretend_voter(in->border->core, m);
     __real_incoming_receive(in, m);
+}
+
+/* ---- VOTE_APART, VOTE_AGAIN, WAIT_FIXED, PRE_VOTE_SKIPPED: elections ---- */
+
+int __real_writes_set_term(struct writes *w, raft_term term);
+int __wrap_writes_set_term(struct writes *w, raft_term term);
+int __real_writes_set_vote(struct writes *w, raft_id id);
+int __wrap_writes_set_vote(struct writes *w, raft_id id);
+unsigned __real_waits_votes_ms(const struct waits *w, unsigned lost, uint64_t random);
+unsigned __wrap_waits_votes_ms(const struct waits *w, unsigned lost, uint64_t random);
+void __real_election_wind(struct election *e, bool fresh);
+void __wrap_election_wind(struct election *e, bool fresh);
+
+int __wrap_writes_set_term(struct writes *w, raft_term term) {
+    int rc = __real_writes_set_term(w, term);
+    if (MUTANT(VOTE_APART)) writes_store_vote(w);
+    return rc;
+}
+
+int __wrap_writes_set_vote(struct writes *w, raft_id id) {
+    if (MUTANT(VOTE_AGAIN)) w->disk.unstored = true;
+    return __real_writes_set_vote(w, id);
+}
+
+unsigned __wrap_waits_votes_ms(const struct waits *w, unsigned lost, uint64_t random) {
+    return MUTANT(WAIT_FIXED) ? w->config->election_ms / 2 : __real_waits_votes_ms(w, lost, random);
+}
+
+static bool asks_for_votes(const struct raft *core) {
+    return core->state == RAFT_CANDIDATE && !core->candidate_state.in_pre_vote;
+}
+
+void __wrap_election_wind(struct election *e, bool fresh) {
+    struct raft *core = e->border->core;
+    bool asked = asks_for_votes(core);
+    unsigned round_trip_ms = e->border->waits->round_trip_ms;
+    struct waits *waits = (struct waits *)e->border->waits;
+    if (asked && MUTANT(WAIT_FIXED)) waits->round_trip_ms = 0; /* it would lengthen the steps between the ranks */
+    __real_election_wind(e, fresh);
+    waits->round_trip_ms = round_trip_ms;
+    if (!asked || asks_for_votes(core)) return;
+    if (MUTANT(WAIT_FIXED)) e->stood_term = 0; /* votes that come later do not count */
+    if (MUTANT(PRE_VOTE_SKIPPED)) core->candidate_state.in_pre_vote = false;
 }

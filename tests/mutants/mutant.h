@@ -19,6 +19,10 @@
  *   stale-read       read-unapplied
  *   forgotten        bar-ignored
  *   admitted         directory-ignored
+ *   slow-failover    wait-fixed
+ *   vote-split       vote-apart
+ *   vote-rewritten   vote-again
+ *   term-unasked     pre-vote-skipped
  *   state            resources-kept
  *   lent-twice       offer-freed, unless pool_follows_state sees the second offer before a framework does
  *   lent             offer-kept
@@ -43,6 +47,8 @@
  *   view-stale       report-unseen
  *   data_stays       home-ignored, home-early, seal-unawaited
  *   one_writer       writers-overlap, lost-writer-ignored
+ *
+ *   needless-election       one-fast-enough
  *
  *   one_attempt_per_index   short-run-dropped
  *   success-invented        lost-succeeds
@@ -92,6 +98,11 @@
     X(READ_UNAPPLIED, "read-unapplied", "a read is answered before its index is applied")                              \
     X(BAR_IGNORED, "bar-ignored", "a reinstalled node votes and campaigns at once")                                    \
     X(DIRECTORY_IGNORED, "directory-ignored", "a member is believed whatever directory it comes with")                 \
+    X(WAIT_FIXED, "wait-fixed", "a candidate waits for votes for half a timeout, and never longer")                    \
+    X(VOTE_APART, "vote-apart", "term and vote are stored one after the other")                                        \
+    X(VOTE_AGAIN, "vote-again", "a voter stores its vote again for each repeated request")                             \
+    X(PRE_VOTE_SKIPPED, "pre-vote-skipped", "a candidate that has lost raises its term without a pre-vote")            \
+    X(ONE_FAST_ENOUGH, "one-fast-enough", "a slow leader hands over if a single voter is fast")                        \
     X(CLOCK_IN_APPLY, "clock-in-apply", "apply looks at the machine's clock")                                          \
     X(USED_KEPT, "resources-kept", "a framework's share is not reduced when a task ends")                              \
     X(OFFER_FREED, "offer-freed", "an offer is given back while its ACCEPT is in the log")                             \

@@ -6,6 +6,7 @@
 #include "consensus/raft/guard.h"
 #include "consensus/replica/app_loader.h"
 #include "consensus/replica/applier.h"
+#include "consensus/replica/disk_stall.h"
 #include "mutant.h"
 
 /* ---- SNAPSHOT_EARLY, BATCH_HALF, RESTORE_SKIPPED: the applier ---- */
@@ -92,4 +93,23 @@ int __wrap_known_nodes_meet(struct known_nodes *known_nodes, uint64_t id, uint64
                             unsigned n_members, struct err *err) {
     int rc = __real_known_nodes_meet(known_nodes, id, directory, members, n_members, err);
     return rc == ERR_FORBIDDEN && MUTANT(DIRECTORY_IGNORED) ? 0 : rc;
+}
+
+/* ---- ONE_FAST_ENOUGH: a slow leader takes one voter for a majority ---- */
+
+void __real_disk_stall_tick(struct disk_stall *s, uint64_t now_ms);
+void __wrap_disk_stall_tick(struct disk_stall *s, uint64_t now_ms);
+unsigned __real_core_voters(const struct raft *core);
+unsigned __wrap_core_voters(const struct raft *core);
+
+static bool miscounts;
+
+void __wrap_disk_stall_tick(struct disk_stall *s, uint64_t now_ms) {
+    miscounts = MUTANT(ONE_FAST_ENOUGH);
+    __real_disk_stall_tick(s, now_ms);
+    miscounts = false;
+}
+
+unsigned __wrap_core_voters(const struct raft *core) {
+    return miscounts ? 1 : __real_core_voters(core);
 }

@@ -169,6 +169,7 @@ struct sim_log *log_new(struct sim_node *node);
 void log_free(struct sim_log *d);
 /* Opens the store, before load, and fills in what of `inner` is about the disk. */
 void log_open(struct sim_log *d, struct raft_io *inner);
+int log_store_vote(struct sim_log *d, uint64_t term, uint64_t voted_for);
 void log_tick(struct sim_log *d);                /* every 5 ms */
 void log_step(struct sim_log *d, void *data);    /* EV_DISK */
 void log_crash(struct sim_log *d);               /* forgets what was not durable, at random */

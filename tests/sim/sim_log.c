@@ -120,18 +120,11 @@ static int log_bootstrap(struct raft_io *io, const struct raft_configuration *co
     return store_bootstrap(d->store, conf);
 }
 
-static int log_set_term(struct raft_io *io, raft_term term) {
-    struct sim_log *d = log_of(io);
+int log_store_vote(struct sim_log *d, uint64_t term, uint64_t voted_for) {
     if (d->node->disk_fails) return RAFT_IOERR;
     d->term = term;
-    d->vote = 0;
-    return store_set_term(d->store, term);
-}
-
-static int log_set_vote(struct raft_io *io, raft_id id) {
-    struct sim_log *d = log_of(io);
-    d->vote = id;
-    return store_set_vote(d->store, id);
+    d->vote = voted_for;
+    return store_set_vote(d->store, term, voted_for);
 }
 
 static void append_done(struct raft_io_append *req, int status) {
@@ -267,8 +260,6 @@ void log_open(struct sim_log *d, struct raft_io *inner) {
     store_begin(d);
     inner->load = log_load;
     inner->bootstrap = log_bootstrap;
-    inner->set_term = log_set_term;
-    inner->set_vote = log_set_vote;
     inner->append = log_append;
     inner->truncate = log_truncate;
     inner->snapshot_put = log_put;

@@ -190,6 +190,10 @@ static void bootstrap(struct sim_node *node) {
     raft_configuration_close(&conf);
 }
 
+static int store_vote(void *ctx, uint64_t term, uint64_t voted_for) {
+    return log_store_vote(((struct sim_node *)ctx)->disk, term, voted_for);
+}
+
 void node_start(struct sim_node *node) {
     struct sim *sim = node->sim;
     struct guard_config cfg = {.ctx = node,
@@ -198,6 +202,7 @@ void node_start(struct sim_node *node) {
                                .install_snapshot_ms = 2000,
                                .now_ms = now_ms,
                                .rng = next_random,
+                               .store_vote = store_vote,
                                .first_entry = first_entry,
                                .fatal = fatal};
     node_enter(node);

@@ -180,7 +180,7 @@ static void entries_survive_on_real_files_through_segments_and_snapshots(void **
     open_disk(&r);
     assert_int_equal(identity_format(r.disk, &identity, &err), 0);
     open_store(&r, &start, &n, &at);
-    assert_int_equal(store_set_term(r.store, 1), 0);
+    assert_int_equal(store_set_vote(r.store, 1, 0), 0);
     for (unsigned i = 1; i <= 600; i++) {
         append(&r, i * 3, 500 + i % 700, i == 1 ? RAFT_CHANGE : RAFT_COMMAND);
         if (i % 50 == 0) wait_completed(&r, i);
@@ -339,7 +339,7 @@ static void a_killed_process_loses_nothing_it_was_told(void **state) {
             open_disk(&c);
             if (round == 0) CHECK(identity_format(c.disk, &identity, &err) == 0);
             open_store(&c, &start, &n, &at);
-            if (round == 0) CHECK(store_set_term(c.store, 1) == 0);
+            if (round == 0) CHECK(store_set_vote(c.store, 1, 0) == 0);
             for (uint64_t i = start + n; i < 100000; i++) {
                 unsigned want = c.completed + 1;
                 append(&c, i * 3, 3000, i == 1 ? RAFT_CHANGE : RAFT_COMMAND);

@@ -133,8 +133,8 @@ static struct node used(void) {
     for (unsigned i = 0; i < 12; i++)
         node_append(&node, 1, 100 + i, 9000, &acked);
     node_settle(&node);
-    assert_int_equal(store_set_term(node.store, 5), 0);
-    assert_int_equal(store_set_vote(node.store, 3), 0);
+    assert_int_equal(store_set_vote(node.store, 5, 0), 0);
+    assert_int_equal(store_set_vote(node.store, 5, 3), 0);
     node_stop(&node);
     return node;
 }
@@ -198,8 +198,8 @@ static void damaged_data_is_set_aside_and_the_node_is_non_voting(void **state) {
     assert_int_equal(node.voted_for, 0);
     assert_int_equal(node.n, 0);
     assert_int_equal(store_non_voting(node.store), 5);
-    assert_int_equal(store_set_term(node.store, 9), 0);
-    assert_int_equal(store_set_vote(node.store, 2), 0);
+    assert_int_equal(store_set_vote(node.store, 9, 0), 0);
+    assert_int_equal(store_set_vote(node.store, 9, 2), 0);
     node_stop(&node);
     assert_true(node_start(&node));
     assert_int_equal(store_non_voting(node.store), 5); /* a change of term does not lift it */
@@ -278,7 +278,7 @@ static void with_an_old_vote_a_node_is_not_reinstalled(void **state) {
     uint8_t old[2 * DISK_BLOCK];
     memcpy(old, sim_disk_data(node.disk, VOTE_FILE, &len), sizeof old);
     assert_true(node_start(&node));
-    assert_int_equal(store_set_term(node.store, 8), 0);
+    assert_int_equal(store_set_vote(node.store, 8, 0), 0);
     node_append(&node, 8, 500, 100, &done);
     node_settle(&node);
     node_stop(&node);
@@ -301,7 +301,7 @@ static void nor_when_only_a_snapshot_tells_of_a_later_vote(void **state) {
     char names[128][DISK_NAME_MAX];
     memcpy(old, sim_disk_data(node.disk, VOTE_FILE, &len), sizeof old);
     assert_true(node_start(&node));
-    assert_int_equal(store_set_term(node.store, 8), 0);
+    assert_int_equal(store_set_vote(node.store, 8, 0), 0);
     node_append(&node, 8, 500, 100, &done);
     node_settle(&node);
     node_snapshot(&node, 14, 8, 1, 5, 500, &status);
@@ -329,7 +329,7 @@ static void nor_when_the_damage_is_too_much_to_list(void **state) {
     struct verify_report report;
     memcpy(old, sim_disk_data(node.disk, VOTE_FILE, &len), sizeof old);
     assert_true(node_start(&node));
-    assert_int_equal(store_set_term(node.store, 8), 0);
+    assert_int_equal(store_set_vote(node.store, 8, 0), 0);
     for (unsigned i = 0; i < 120; i++) {
         node_append(&node, 8, 500 + i, 100, &done);
         node_settle(&node);

@@ -238,7 +238,7 @@ static void a_truncation_is_ordered_between_the_appends_around_it(void **state) 
     for (unsigned i = 2; i <= 10; i++)
         node_append(&node, 1, 100 + i, 500, NULL);
     assert_int_equal(store_truncate(node.store, 6), 0);
-    assert_int_equal(store_set_term(node.store, 2), 0);
+    assert_int_equal(store_set_vote(node.store, 2, 0), 0);
     for (unsigned i = 6; i <= 8; i++)
         node_append(&node, 2, 200 + i, 500, NULL);
     node_settle(&node);
@@ -256,17 +256,17 @@ static void term_and_vote_survive_a_crash_at_once(void **state) {
     (void)state;
     struct node node = fresh();
     node_bootstrap(&node);
-    assert_int_equal(store_set_term(node.store, 9), 0);
+    assert_int_equal(store_set_vote(node.store, 9, 0), 0);
     node_crash(&node);
     assert_true(node_start(&node));
     assert_int_equal(node.term, 9);
     assert_int_equal(node.voted_for, 0);
-    assert_int_equal(store_set_vote(node.store, 3), 0);
+    assert_int_equal(store_set_vote(node.store, 9, 3), 0);
     node_crash(&node);
     assert_true(node_start(&node));
     assert_int_equal(node.term, 9);
     assert_int_equal(node.voted_for, 3);
-    assert_int_equal(store_set_term(node.store, 10), 0);
+    assert_int_equal(store_set_vote(node.store, 10, 0), 0);
     node_crash(&node);
     assert_true(node_start(&node));
     assert_int_equal(node.voted_for, 0);
@@ -336,7 +336,7 @@ static void an_install_drops_the_whole_log(void **state) {
     int status;
     node_bootstrap(&node);
     fill(&node, 2, 40, 1500);
-    assert_int_equal(store_set_term(node.store, 4), 0);
+    assert_int_equal(store_set_vote(node.store, 4, 0), 0);
     node_snapshot(&node, 500, 4, 0, 77, 9000, &status);
     node_settle(&node);
     assert_int_equal(status, 0);
@@ -383,7 +383,7 @@ static void a_damaged_only_snapshot_that_the_log_does_not_reach_is_refused(void 
     struct node node = fresh();
     int status;
     node_bootstrap(&node);
-    assert_int_equal(store_set_term(node.store, 4), 0);
+    assert_int_equal(store_set_vote(node.store, 4, 0), 0);
     node_snapshot(&node, 500, 4, 0, 77, 9000, &status);
     node_settle(&node);
     node_stop(&node);

@@ -90,7 +90,7 @@ static void do_append(struct world *w) {
 static void do_vote(struct world *w, uint64_t term, uint64_t vote) {
     w->tried_term = term;
     w->tried_vote = vote;
-    int rv = vote ? store_set_vote(w->node.store, vote) : store_set_term(w->node.store, term);
+    int rv = store_set_vote(w->node.store, term, vote);
     if (rv != 0) return;
     w->term = term;
     w->vote = vote;

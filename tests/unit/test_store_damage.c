@@ -197,8 +197,8 @@ static struct node rich(void) {
     struct node n = fresh();
     int status;
     fill(&n, 2, 8, 2500);
-    assert_int_equal(store_set_term(n.store, 3), 0);
-    assert_int_equal(store_set_vote(n.store, 2), 0);
+    assert_int_equal(store_set_vote(n.store, 3, 0), 0);
+    assert_int_equal(store_set_vote(n.store, 3, 2), 0);
     node_snapshot(&n, 5, 1, 10, 50, 700, &status);
     node_settle(&n);
     fill(&n, 9, 14, 900);
@@ -468,7 +468,7 @@ static void an_old_copy_of_the_vote_file_is_refused(void **state) {
     (void)state;
     struct node n = fresh();
     struct node old = clone(&n, 1);
-    assert_int_equal(store_set_vote(n.store, 3), 0); /* same term: only the version tells */
+    assert_int_equal(store_set_vote(n.store, n.term, 3), 0); /* same term: only the version tells */
     fill(&n, 2, 3, 100);
     node_stop(&n);
     file_put(&n, VOTE_FILE, &old);
@@ -487,7 +487,7 @@ static void a_log_that_has_lost_its_end_is_refused(void **state) {
     fill(&n, 2, 3, 100);
     struct node old = clone(&n, 1);
     fill(&n, 4, 4, 100);
-    assert_int_equal(store_set_term(n.store, 2), 0);
+    assert_int_equal(store_set_vote(n.store, 2, 0), 0);
     node_stop(&n);
     file_put(&n, "log-0000000000000001", &old);
     assert_false(node_start(&n));

@@ -13,7 +13,6 @@
 #define SOFT_SNAPSHOTS 2u
 #define HARD_SEGMENTS  2u
 #define HARD_SNAPSHOTS 1u
-#define VOTE_SYNCS     2u /* durable writes in one change of the vote file */
 
 _Static_assert((int)WAL_COMMAND == RAFT_COMMAND, "record types are libraft's entry types");
 _Static_assert((int)WAL_BARRIER == RAFT_BARRIER, "record types are libraft's entry types");
@@ -149,14 +148,9 @@ static int vote_change(struct store *s, uint64_t term, uint64_t voted_for) {
     return vote_put(s, next);
 }
 
-int store_set_term(struct store *s, raft_term term) {
+int store_set_vote(struct store *s, raft_term term, raft_id voted_for) {
     CHECK(s->loaded && term >= s->vote.term);
-    return vote_change(s, term, 0);
-}
-
-int store_set_vote(struct store *s, raft_id voted_for) {
-    CHECK(s->loaded);
-    return vote_change(s, s->vote.term, voted_for);
+    return vote_change(s, term, voted_for);
 }
 
 uint64_t store_non_voting(const struct store *s) {
@@ -337,7 +331,7 @@ void store_stats(const struct store *s, struct store_stats *ret) {
     *ret = (struct store_stats){.first_index = 1,
                                 .term = s->vote.term,
                                 .voted_for = s->vote.voted_for,
-                                .syncs = s->vote_writes * VOTE_SYNCS,
+                                .syncs = s->vote_writes * STORE_VOTE_SYNCS,
                                 .torn_bytes = s->torn_bytes,
                                 .snapshots_damaged = s->n_damaged,
                                 .vote_repaired = s->vote_repaired,

@@ -3,8 +3,8 @@
  * with functions that call these; nothing here knows of the network, of time or of the Raft core's struct.
  *
  * After any crash, store_load finds every write that completed with status 0. That includes successful calls of
- * store_set_term, store_set_vote and store_bootstrap. It finds nothing else, except perhaps entries at the end whose
- * completion was pending. If data is missing, it fails, and store_error names file, offset and remedy.
+ * store_set_vote and store_bootstrap. It finds nothing else, except perhaps entries at the end whose completion was
+ * pending. If data is missing, it fails, and store_error names file, offset and remedy.
  *
  * A write that fails is never reported upward: `fatal` is called, and from then on nothing completes. Restart is the
  * recovery. The only exception is a snapshot of ours (trailing > 0) that finds no space: it completes with
@@ -77,9 +77,9 @@ int store_load(struct store *s, raft_term *ret_term, raft_id *ret_voted_for, str
  * entry, snapshot, vote or later term. Called before store_load. */
 int store_bootstrap(struct store *s, const struct raft_configuration *configuration);
 
-/* Durable on return. set_term forgets the vote. */
-int store_set_term(struct store *s, raft_term term);
-int store_set_vote(struct store *s, raft_id voted_for);
+/* Term and vote (0: none) in one change, which takes STORE_VOTE_SYNCS durable writes. Durable on return. */
+#define STORE_VOTE_SYNCS 2u
+int store_set_vote(struct store *s, raft_term term, raft_id voted_for);
 
 /* The term up to which the node is non-voting (reinstall.h), 0: it is not. Valid after store_load. */
 uint64_t store_non_voting(const struct store *s);

@@ -72,7 +72,7 @@ void peer_ping_encode(uint64_t number, const struct peer_health *health, uint8_t
         memcpy(ret + 32 + 24 * i, health->marks[i].hash, 16);
     }
     store_u32(ret + 96, health->status);
-    store_u32(ret + 100, 0);
+    store_u32(ret + 100, health->sync_us);
     store_u64(ret + 104, health->held.index);
     store_u64(ret + 112, health->held.term);
     store_u64(ret + 120, health->memory_bytes);
@@ -90,6 +90,7 @@ int peer_ping_decode(const uint8_t *data, size_t len, uint64_t *ret_number, stru
         memcpy(ret->marks[i].hash, data + 32 + 24 * i, 16);
     }
     ret->status = load_u32(data + 96);
+    ret->sync_us = load_u32(data + 100);
     ret->held = (struct log_place){load_u64(data + 104), load_u64(data + 112)};
     ret->memory_bytes = load_u64(data + 120);
     ret->wall_ms = load_u64(data + 128);

@@ -118,6 +118,7 @@ struct peer_health {
     uint64_t free_bytes; /* on the disk of its data directory */
     struct peer_mark marks[PEER_MARKS];
     uint32_t status;       /* bits PEER_STATUS_* */
+    uint32_t sync_us;      /* what its recent durable writes took, at least 1; 0: an older program */
     struct log_place held; /* committed entries up to here are on its disk */
     uint64_t memory_bytes; /* that the process may use; 0: not known */
     uint64_t wall_ms;      /* its wall clock */

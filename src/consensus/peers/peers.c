@@ -50,6 +50,7 @@ static void tick_peer(struct peer *peer, uint64_t now_ms, const uint8_t ping[PEE
     if (peer->transfer) transfer_tick(peer->transfer, now_ms);
     if (!peer->welcomed) return;
     unsigned silent_ms = p->config.election_ms * 4 < 2000 ? 2000 : p->config.election_ms * 4;
+    silent_ms += 3 * (peer->sync_ms + peer->round_trip_ms);
     if (peer->pings * PEERS_PING_MS >= silent_ms) {
         p->counters.silent++;
         log_event(LOG_WARN, "peer_silent", "peer=%" PRIu64 " ms=%u", peer->id, silent_ms);
@@ -161,6 +162,7 @@ int peers_member_set(struct peers *p, uint64_t id, const char *address, struct e
     peer->program_level = 0;
     peer->program_version[0] = '\0';
     peer->contact_ms = 0;
+    peer->trips = peer->round_trip_ms = peer->sync_ms = 0;
     peer->attempts = 0;
     peer->refused = peer->failure_logged = false;
     peer->fault[0] = '\0';
@@ -263,6 +265,14 @@ bool peers_status(const struct peers *p, uint64_t id, struct peers_status *ret) 
         return true;
     }
     return false;
+}
+
+int64_t peers_round_trip_ms(const struct peers *p, uint64_t id) {
+    for (unsigned i = 0; id != 0 && i < PEERS_MAX; i++) {
+        const struct peer *peer = &p->slots[i];
+        if (peer->id == id) return peer->welcomed && peer->trips > 0 ? (int64_t)peer->round_trip_ms : -1;
+    }
+    return -1;
 }
 
 const struct peers_counters *peers_counters(const struct peers *p) {

@@ -23,8 +23,8 @@
  *
  * Bounds: 16 MiB of messages waiting for a peer, then they are refused (the core sends again); one snapshot at a time
  * to each peer, and one from all of them (the newest term's); a sender is at most PEERS_SNAPSHOT_WINDOW bytes ahead of
- * what its receiver has dealt with; a peer that does not answer a PING for max(2 s, 4 x election timeout) is dialled
- * anew; a snapshot that makes no progress for 10 s has failed.
+ * what its receiver has dealt with; a peer that does not answer a PING for max(2 s, 4 x election timeout), plus three
+ * of its syncs and round trips, is dialled anew; a snapshot that makes no progress for 10 s has failed.
  *
  * Everything runs on the loop of `net`. */
 #ifndef CONCLAVE_CONSENSUS_PEERS_H
@@ -152,6 +152,10 @@ struct peers_status {
 };
 /* false: not a member. */
 bool peers_status(const struct peers *peers, uint64_t id, struct peers_status *ret);
+
+/* The shortest of the last few round trips to a member: a process that is busy or waits for its disk makes single ones
+ * longer. -1: it is not connected, or has answered no PING yet. */
+int64_t peers_round_trip_ms(const struct peers *peers, uint64_t id);
 
 struct peers_counters {
     uint64_t sent, received;  /* messages */

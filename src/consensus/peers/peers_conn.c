@@ -151,6 +151,18 @@ static void refused(struct peer *peer, const uint8_t *payload, size_t len) {
     if (index != 0 && p->config.on_removed) p->config.on_removed(p->config.ctx, peer->id, index);
 }
 
+static unsigned pace_bounded(uint64_t ms) {
+    return ms < PEERS_PACE_MAX_MS ? (unsigned)ms : PEERS_PACE_MAX_MS;
+}
+
+/* The number of a PING is the time at which it was sent. */
+static void pong(struct peer *peer, uint64_t sent_ms) {
+    peer->pings = 0;
+    peer->round_trip_ms = peer->trips_ms[peer->trips++ % PEERS_TRIPS] = pace_bounded(peer->contact_ms - sent_ms);
+    for (unsigned i = 0; i < PEERS_TRIPS && i < peer->trips; i++)
+        if (peer->trips_ms[i] < peer->round_trip_ms) peer->round_trip_ms = peer->trips_ms[i];
+}
+
 static void on_out_frame(void *ctx, struct link *link, uint16_t type, const uint8_t *payload, size_t len) {
     struct peer *peer = ctx;
     if (peer->out != link) return;
@@ -160,7 +172,7 @@ static void on_out_frame(void *ctx, struct link *link, uint16_t type, const uint
     } else if (type == PEER_FRAME_REFUSED && !peer->welcomed) {
         refused(peer, payload, len);
     } else if (type == PEER_FRAME_PONG && peer->welcomed && len == 8) {
-        peer->pings = 0;
+        pong(peer, load_u64(payload));
     } else {
         peer->peers->counters.malformed++;
         link_close(link);
@@ -218,8 +230,8 @@ void peer_dial(struct peer *peer) {
     peers_link_options(p, &options, PEERS_QUEUE_BYTES);
     options.tls_peer.node = peer->id;
     /* The first dials time out quickly, because an exiting process may drop a SYN, which the kernel repeats only after
-     * a second. The timeout doubles, so a later dial succeeds on a slow network. */
-    unsigned patience = PEERS_CONNECT_MIN_MS << peer->attempts;
+     * a second. The timeout doubles, so a later dial succeeds on a network whose round trip is not known. */
+    unsigned patience = (PEERS_CONNECT_MIN_MS << peer->attempts) + 3 * peer->round_trip_ms / 2;
     peer->hasty = patience < options.connect_timeout_ms;
     if (peer->hasty) options.connect_timeout_ms = patience;
     if (peer->attempts < ATTEMPTS_MAX) peer->attempts++;
@@ -371,6 +383,7 @@ static void inbound_ping(struct inbound *in, const uint8_t *payload, size_t len)
         return;
     }
     health.process = in->peer->nonce;
+    in->peer->sync_ms = pace_bounded(health.sync_us / 1000);
     (void)link_send(in->link, LINK_CONTROL, PEER_FRAME_PONG, payload, sizeof number, NULL, 0);
     if (p->config.on_health) p->config.on_health(p->config.ctx, in->peer->id, &health);
 }

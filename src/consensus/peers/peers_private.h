@@ -15,6 +15,8 @@
 #include "net/link_body.h"
 
 #define PEERS_MAGIC 0x50454552u
+#define PEERS_TRIPS       8u     /* round trips that are remembered */
+#define PEERS_PACE_MAX_MS 10000u /* a longer sync or round trip counts as this long */
 
 struct transfer;
 
@@ -32,6 +34,10 @@ struct peer {
     bool welcomed;               /* it has answered our hello on `out` */
     uint64_t opened_ms;          /* when `out` was welcomed */
     unsigned pings;              /* sent on `out` and not answered */
+    unsigned trips_ms[PEERS_TRIPS]; /* the latest round trips, in turn */
+    uint64_t trips;              /* how many were measured */
+    unsigned round_trip_ms;      /* the shortest of them; it outlasts the connection */
+    unsigned sync_ms;            /* as its last PING has said */
     bool refused;                /* the last dial was refused by a living host */
     bool failure_logged;         /* since the last welcome */
     bool tls_logged;             /* and the last of them was one of TLS */

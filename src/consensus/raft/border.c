@@ -105,6 +105,7 @@ static const char *broken(const struct border *b) {
     if (core_term(core) < b->seen_term) return "the term went back";
     if (core_term(core) != b->disk->term) return "the term differs from the disk's";
     if (core->voted_for != b->disk->vote) return "the vote differs from the disk's";
+    if (b->disk->unstored && core->state != RAFT_CANDIDATE) return "term and vote are not stored";
     if (commit < b->seen_commit) return "the commit index went back";
     if (applied < b->seen_applied) return "the applied index went back";
     if (applied > commit) return "more is applied than committed";

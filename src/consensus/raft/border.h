@@ -11,6 +11,7 @@
 #include "consensus/raft/core.h"
 #include "consensus/raft/corrections.h"
 #include "consensus/raft/guard.h"
+#include "consensus/raft/waits.h"
 
 #define BORDER_PEERS_MAX (GUARD_MEMBERS_MAX + 1u)
 
@@ -27,7 +28,9 @@ struct border_request {
 /* What is on our disk. writes.c keeps it. */
 struct border_disk {
     uint64_t term, vote;
-    uint64_t last; /* the last durable entry */
+    bool unstored;    /* those two are only on their way to it (writes_store_vote) */
+    uint64_t vote_ms; /* when they were last stored; 0: not by this process */
+    uint64_t last;    /* the last durable entry */
 };
 
 /* Every module of the guard reads these fields. Only border.c changes them, except that each module counts. */
@@ -36,6 +39,7 @@ struct border {
     const struct guard_config *config;
     struct raft_io *outer, *inner;
     const struct border_disk *disk;
+    const struct waits *waits;
     void (*settle)(void *owner); /* does everything that waited for the core to return */
     void *owner;
 

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "consensus/raft/election.h"
 
+#include <limits.h>
+
 #include "base/check.h"
+
+#define WON_AFTER_MAX_MS (4u * WAITS_PACE_MAX_MS)
 
 /* When the last leader was ourselves we come last: we have just failed to lead. */
 static unsigned rank(const struct election *e) {
@@ -16,44 +20,75 @@ static unsigned rank(const struct election *e) {
     return e->last_leader == core->id ? others : below;
 }
 
+/* A step lets the request of one rank reach the next before that begins. */
 static unsigned spread(const struct election *e) {
-    const struct guard_config *config = e->border->config;
-    return rank(e) * GUARD_RANK_MS + (unsigned)(config->rng(config->ctx) % (GUARD_JITTER_MS + 1));
+    unsigned step = GUARD_RANK_MS + e->border->waits->round_trip_ms / 2;
+    return rank(e) * step + (unsigned)(e->random % (GUARD_JITTER_MS + 1));
 }
 
-unsigned election_timeout(struct election *e) {
-    return e->border->config->election_ms + spread(e);
+static unsigned timeout(const struct election *e) {
+    return waits_election_ms(e->border->waits);
 }
 
-/* The running timer of a follower was set when the state began, perhaps before this leader was known. */
-static void refresh_timer(struct election *e) {
+static uint64_t timer_start(const struct election *e) {
+    uint64_t start = e->border->core->election_timer_start, stored = e->border->disk->vote_ms;
+    return stored > start ? stored : start;
+}
+
+void election_timer_begins(struct election *e) {
+    e->random = e->border->config->rng(e->border->config->ctx);
+}
+
+unsigned election_fresh_ms(const struct election *e) {
+    return timeout(e) + 2 * e->won_after_ms;
+}
+
+static void wind_follower(struct election *e) {
     struct raft *core = e->border->core;
-    if (core->state != RAFT_FOLLOWER) return;
-    if (e->hurry && core->follower_state.current_leader.id != 0) {
-        e->hurry = false;
-        e->timer_leader = 0;
+    uint64_t end = core->election_timer_start + (e->hurry ? 0 : timeout(e)) + spread(e);
+    if (end < e->yield_until_ms) end = e->yield_until_ms;
+    core->follower_state.randomized_election_timeout = (unsigned)(end - core->election_timer_start);
+}
+
+/* After a lost round the core would raise its term at once. That costs every voter a write and discards the votes that
+ * are on their way, and a candidate that is cut off would depose the next leader with that term. */
+static void wind_candidate(struct election *e) {
+    struct raft *core = e->border->core;
+    unsigned *ms = &core->candidate_state.randomized_election_timeout;
+    if (core->candidate_state.in_pre_vote) {
+        *ms = timeout(e) + spread(e);
+        return;
     }
-    bool same = e->timer_leader == e->last_leader && e->timer_members == core_members(core)->n &&
-                e->timer_config == core_members_index(core);
-    if (same || e->hurry) return;
-    e->timer_leader = e->last_leader;
-    e->timer_members = core_members(core)->n;
-    e->timer_config = core_members_index(core);
-    core->follower_state.randomized_election_timeout = election_timeout(e);
+    unsigned wait = waits_votes_ms(e->border->waits, e->lost, e->random >> 8) + spread(e);
+    bool over = border_now(e->border) - core->election_timer_start >= wait;
+    *ms = over ? 0 : UINT_MAX; /* the core reads the clock a moment later, and must not decide otherwise */
+    if (!over) return;
+    e->lost++;
+    core->candidate_state.in_pre_vote = true;
+    core->candidate_state.disrupt_leader = false;
+}
+
+void election_wind(struct election *e, bool fresh) {
+    struct raft *core = e->border->core;
+    core->election_timer_start = timer_start(e);
+    raft_set_election_timeout(core, core_leads(core) && fresh ? election_fresh_ms(e) : timeout(e));
+    if (core->state == RAFT_FOLLOWER) wind_follower(e);
+    if (core->state == RAFT_CANDIDATE) wind_candidate(e);
 }
 
 /* ---- giving way ---- */
 
 /* Two simultaneous candidates would both win the pre-vote and then split the votes, which costs a timeout. So a
  * candidate ignores one of higher rank whose log is no better, and a node that grants a pre-vote yields briefly. Both
- * stop GUARD_DEFER_MAX_MS after the first time, so that nobody yields for ever to a node that cannot win. */
+ * stop GUARD_DEFER_MAX_MS and a few round trips after the first time, so that nobody yields for ever to a node that
+ * cannot win. */
 static bool may_defer(struct election *e) {
     uint64_t now = border_now(e->border);
     if (!e->deferring) {
         e->deferring = true;
         e->defer_since_ms = now;
     }
-    return now - e->defer_since_ms < GUARD_DEFER_MAX_MS;
+    return now - e->defer_since_ms < GUARD_DEFER_MAX_MS + 2 * e->border->waits->round_trip_ms;
 }
 
 static void forget_leader(struct raft *core) {
@@ -69,14 +104,31 @@ static void forget_leader(struct raft *core) {
 static void doubt_leader(struct election *e) {
     struct raft *core = e->border->core;
     if (core->state != RAFT_FOLLOWER || core->follower_state.current_leader.id == 0) return;
-    if (border_now(e->border) - core->election_timer_start < e->border->config->election_ms) return;
+    if (border_now(e->border) - timer_start(e) < timeout(e)) return;
     forget_leader(core);
     e->border->count.leaders_doubted++;
 }
 
+/* We have voted for another within the last `ms`, and have not heard who has won. */
+static bool awaits_winner(const struct election *e, unsigned ms) {
+    const struct raft *core = e->border->core;
+    if (core->state != RAFT_FOLLOWER || core->voted_for == 0 || core->voted_for == core->id) return false;
+    if (election_leader_of(e, core_term(core)) != 0) return false;
+    return e->border->disk->vote_ms != 0 && border_now(e->border) - e->border->disk->vote_ms < ms;
+}
+
+bool election_vote_missed(const struct election *e, const struct raft_request_vote *args) {
+    const struct raft *core = e->border->core;
+    bool next = args->pre_vote && args->candidate_id == core->voted_for && args->term == core_term(core) + 1;
+    return next && awaits_winner(e, waits_votes_ms(e->border->waits, 0, 0));
+}
+
 bool election_request(struct election *e, const struct raft_request_vote *args) {
     const struct raft *core = e->border->core;
+    e->granted = false;
     doubt_leader(e);
+    /* Pre-votes pile up while a slow disk stores a vote. Granting them would depose the leader that it makes. */
+    if (args->pre_vote && args->candidate_id != core->voted_for && awaits_winner(e, timeout(e))) return false;
     if (!args->pre_vote || core->state != RAFT_CANDIDATE || args->candidate_id < core->id) return true;
     uint64_t last = core_last_index(core), term = core_term_at(core, last);
     bool better = args->last_log_term > term || (args->last_log_term == term && args->last_log_index > last);
@@ -85,22 +137,50 @@ bool election_request(struct election *e, const struct raft_request_vote *args) 
     return false;
 }
 
-bool election_answer(const struct election *e, const struct raft_request_vote_result *args) {
+uint64_t election_term_ahead(const struct election *e, const struct raft_request_vote *args) {
     const struct raft *core = e->border->core;
-    bool ours = core->state == RAFT_CANDIDATE && core->candidate_state.in_pre_vote;
-    return !ours || args->pre_vote != raft_tribool_true || border_now(e->border) >= e->yield_until_ms;
+    if (args->term <= core_term(core) || !waits_too_hasty(e->border->waits, args->candidate_id)) return 0;
+    if (args->pre_vote) return e->granted ? args->term : 0;
+    bool ran_past = core->voted_for == args->candidate_id && election_leader_of(e, core_term(core)) == 0;
+    return ran_past ? args->term + 1 : 0;
+}
+
+/* Notes the vote of `id`, and returns whether we have a majority with it. */
+static bool vote_count(struct election *e, uint64_t id) {
+    const struct raft *core = e->border->core;
+    unsigned place = 0, votes = 0;
+    for (unsigned i = 0; i < core_members(core)->n; i++) {
+        const struct raft_server *server = &core_members(core)->servers[i];
+        if (server->role != RAFT_VOTER) continue;
+        if (server->id == id || server->id == core->id) e->votes |= 1u << place;
+        votes += e->votes >> place++ & 1;
+    }
+    return votes > place / 2;
+}
+
+/* We are still a candidate of that term, with the same log and the same voters. Only the core has stopped counting. */
+static void round_resume(struct election *e) {
+    struct raft *core = e->border->core;
+    core->candidate_state.in_pre_vote = false;
+    for (unsigned place = 0; place < core_voters(core); place++)
+        core->candidate_state.votes[place] = e->votes >> place & 1;
+}
+
+bool election_answer(struct election *e, uint64_t id, const struct raft_request_vote_result *args) {
+    const struct raft *core = e->border->core;
+    if (core->state != RAFT_CANDIDATE) return true;
+    if (args->pre_vote == raft_tribool_true)
+        return !core->candidate_state.in_pre_vote || border_now(e->border) >= e->yield_until_ms;
+    bool vote = args->vote_granted && args->term == e->stood_term && args->term == core_term(core);
+    if (vote && vote_count(e, id) && core->candidate_state.in_pre_vote) round_resume(e);
+    return true;
 }
 
 void election_grants(struct election *e) {
-    struct raft *core = e->border->core;
-    uint64_t now = border_now(e->border);
-    if (core_leads(core) || !may_defer(e)) return;
+    e->granted = true;
+    if (core_leads(e->border->core) || !may_defer(e)) return;
     e->border->count.votes_deferred++;
-    e->yield_until_ms = now + GUARD_YIELD_MS;
-    if (core->state != RAFT_FOLLOWER) return;
-    unsigned timeout = core->follower_state.randomized_election_timeout;
-    if (core->election_timer_start + timeout >= now + GUARD_YIELD_MS) return;
-    core->follower_state.randomized_election_timeout = (unsigned)(now - core->election_timer_start) + GUARD_YIELD_MS;
+    e->yield_until_ms = border_now(e->border) + GUARD_YIELD_MS + 3 * e->border->waits->round_trip_ms / 2;
 }
 
 /* ---- who leads ---- */
@@ -131,6 +211,19 @@ static struct guard_view view_of(const struct election *e) {
     return view;
 }
 
+static void follow_candidacy(struct election *e, const struct guard_view *view) {
+    uint64_t now = border_now(e->border);
+    if (view->role == GUARD_CANDIDATE && e->stood_term != view->term) {
+        e->stood_term = view->term;
+        e->stood_ms = now;
+        e->votes = 0;
+    } else if (view->role != GUARD_CANDIDATE && view->role != GUARD_PRE_CANDIDATE) {
+        uint64_t took = e->stood_term == view->term ? now - e->stood_ms : 0;
+        e->won_after_ms = took < WON_AFTER_MAX_MS ? (unsigned)took : WON_AFTER_MAX_MS;
+        e->stood_term = 0;
+    }
+}
+
 bool election_settle(struct election *e) {
     struct raft *core = e->border->core;
     if (core_leads(core)) election_heard(e, core_term(core), core->id);
@@ -140,17 +233,19 @@ bool election_settle(struct election *e) {
         e->cause = core_leads(core) ? "it had led before, and had lost its majority" : "the last leader was silent";
         e->deferring = false;
         e->yield_until_ms = 0;
+        e->lost = 0;
     }
     if (core->state == RAFT_CANDIDATE && core->candidate_state.disrupt_leader) e->cause = "the last leader handed over";
     view.cause = e->cause;
-    if (core->state != RAFT_FOLLOWER) e->hurry = false;
-    /* A split vote: the core would wait a whole election timeout before the next round. */
-    if (view.role == GUARD_CANDIDATE && (e->view.role != GUARD_CANDIDATE || e->view.term != view.term))
-        core->candidate_state.randomized_election_timeout = e->border->config->election_ms / 2 + spread(e);
-    refresh_timer(e);
     bool same = view.role == e->view.role && view.term == e->view.term;
+    if (!same || view.leader_id != 0) e->hurry = false;
     if (same && view.leader_id == e->view.leader_id) return false;
-    if (!same) e->since_ms = border_now(e->border);
+    if (view.term != e->view.term) e->deferring = false;
+    if (!same) {
+        follow_candidacy(e, &view);
+        e->since_ms = border_now(e->border);
+        e->repeats = 0;
+    }
     e->view = view;
     return true;
 }
@@ -163,7 +258,7 @@ bool election_peer_dead(struct election *e, uint64_t id) {
     struct raft *core = e->border->core;
     if (id == 0 || core->state != RAFT_FOLLOWER || core->follower_state.current_leader.id != id) return false;
     forget_leader(core);
-    core->follower_state.randomized_election_timeout = spread(e);
+    election_timer_begins(e);
     core->election_timer_start = border_now(e->border);
     e->hurry = true;
     e->cause = "the process of the last leader ended";
@@ -206,11 +301,22 @@ static void repeat_requests(struct election *e) {
     election_asks(e);
 }
 
+/* Two followers last heard from their leader a moment apart, so the first pre-votes come close after one another. A
+ * request for a vote is repeated only when its answer is overdue, because an older program stores its vote anew for
+ * each one, after four syncs for the first. */
+static uint64_t repeat_due_ms(const struct election *e) {
+    const struct waits *w = e->border->waits;
+    if (!e->border->core->candidate_state.in_pre_vote) {
+        unsigned doublings = e->repeats < WAITS_DOUBLINGS_MAX ? e->repeats : WAITS_DOUBLINGS_MAX;
+        return e->asked_ms + ((GUARD_VOTE_REPEAT_MS + w->round_trip_ms + 5 * w->sync_ms) << doublings);
+    }
+    return e->asked_ms + (e->asked_ms < e->since_ms + GUARD_VOTE_REPEAT_MS ? GUARD_TICK_MS : GUARD_VOTE_REPEAT_MS);
+}
+
 void election_tick(struct election *e) {
     const struct raft *core = e->border->core;
     if (core->state != RAFT_CANDIDATE || !core->candidate_state.votes) return;
-    uint64_t now = border_now(e->border);
-    /* Two followers last heard from their leader a moment apart, so the first rounds come close after one another. */
-    bool fresh = now - e->since_ms <= GUARD_VOTE_REPEAT_MS;
-    if (now - e->asked_ms >= (fresh ? GUARD_TICK_MS : GUARD_VOTE_REPEAT_MS)) repeat_requests(e);
+    if (border_now(e->border) < repeat_due_ms(e)) return;
+    repeat_requests(e);
+    e->repeats++;
 }

@@ -20,6 +20,7 @@ struct guard {
     uint32_t magic;
     struct guard_config config;
     struct border border;
+    struct waits waits;
     struct first_entry first;
     struct writes writes;
     struct chunks chunks;
@@ -43,6 +44,7 @@ static void view_changed(struct guard *g, const struct guard_view *before) {
 /* One round of everything that waited for the core to return. Returns whether there may be more. */
 static bool settle_once(struct guard *g) {
     struct border *b = &g->border;
+    if (b->core->state != RAFT_CANDIDATE) writes_store_vote(&g->writes);
     outgoing_flush(&g->outgoing);
     border_check(b);
     if (b->dead) return false;
@@ -88,11 +90,15 @@ static void on_tick(struct raft_io *io) {
     struct guard *g = io->data;
     CHECK_MAGIC(g, GUARD_MAGIC);
     if (border_silent(&g->border) || !g->border.started) return;
+    writes_store_vote(&g->writes);
+    if (g->border.dead) return;
+    waits_measure(&g->waits, g->border.core);
     /* QUIET_CAMPAIGN: we withhold ticks during writes, because a campaign would claim entries that are not durable yet.
      * A leader still gets ticks, because it must step down when nobody answers. */
     if (CORRECTS(QUIET_CAMPAIGN) && !core_leads(g->border.core) && writes_unfinished(&g->writes)) {
         g->border.count.ticks_withheld++;
     } else {
+        election_wind(&g->election, !first_entry_committed(&g->first));
         border_enter(&g->border, NULL);
         g->core_tick(g->border.outer);
         border_leave(&g->border);
@@ -169,11 +175,11 @@ static raft_time io_time(struct raft_io *io) {
     return border_now(&guard_of(io)->border);
 }
 
-/* The core asks for random numbers only to set its election timer, so that is what it gets, whatever its range. */
+/* The core asks for random numbers only when it begins an election timer. election_wind decides when that ends. */
 static int io_random(struct raft_io *io, int min, int max) {
-    (void)min;
     (void)max;
-    return (int)election_timeout(&guard_of(io)->election);
+    election_timer_begins(&guard_of(io)->election);
+    return min;
 }
 
 static int io_async_work(struct raft_io *io, struct raft_io_async_work *req, raft_io_async_work_cb cb) {
@@ -183,7 +189,14 @@ static int io_async_work(struct raft_io *io, struct raft_io_async_work *req, raf
 
 static int io_send(struct raft_io *io, struct raft_io_send *req, const struct raft_message *message,
                    raft_io_send_cb cb) {
-    return outgoing_send(&guard_of(io)->outgoing, req, message, cb);
+    struct guard *g = guard_of(io);
+    const struct raft_request_vote_result *result = &message->request_vote_result;
+    bool ballot = message->type == RAFT_IO_REQUEST_VOTE || message->type == RAFT_IO_REQUEST_VOTE_RESULT;
+    bool vote = message->type == RAFT_IO_REQUEST_VOTE_RESULT && result->vote_granted &&
+                result->pre_vote != raft_tribool_true;
+    /* A candidate's requests leave at the end of the loop's turn, so it must not wait for its disk within that turn. */
+    if (!ballot || vote || g->border.core->state != RAFT_CANDIDATE) writes_store_vote(&g->writes);
+    return outgoing_send(&g->outgoing, req, message, cb);
 }
 
 static int io_load(struct raft_io *io, raft_term *term, raft_id *voted_for, struct raft_snapshot **snapshot,
@@ -225,7 +238,7 @@ static int io_snapshot_get(struct raft_io *io, struct raft_io_snapshot_get *req,
 
 struct guard *guard_new(struct raft_io *outer, struct raft_io *inner, const struct guard_config *config) {
     CHECK(config->heartbeat_ms > 0 && config->election_ms >= 2 * config->heartbeat_ms);
-    CHECK(config->now_ms && config->rng && config->first_entry && config->fatal);
+    CHECK(config->now_ms && config->rng && config->store_vote && config->first_entry && config->fatal);
     struct guard *g = raft_calloc(1, sizeof *g);
     if (!g) return NULL;
     g->magic = GUARD_MAGIC;
@@ -233,6 +246,8 @@ struct guard *guard_new(struct raft_io *outer, struct raft_io *inner, const stru
     struct border *b = &g->border;
     *b = (struct border){
         .config = &g->config, .outer = outer, .inner = inner, .disk = &g->writes.disk, .settle = settle_cb, .owner = g};
+    b->waits = &g->waits;
+    g->waits.config = &g->config;
     g->first = (struct first_entry){.border = b};
     g->writes = (struct writes){.border = b, .first = &g->first};
     g->chunks.border = g->election.border = b;
@@ -392,6 +407,10 @@ void guard_status(struct guard *g, struct guard_status *ret) {
                                  .unfinished_writes = writes_count(&g->writes)};
     for (unsigned i = 0; i < members->n && ret->peer_count < GUARD_MEMBERS_MAX; i++)
         if (members->servers[i].id != core->id) peer_status(g, &members->servers[i], &ret->peers[ret->peer_count++]);
+}
+
+unsigned guard_election_ms(const struct guard *g) {
+    return waits_election_ms(&g->waits);
 }
 
 const struct guard_counters *guard_counters(const struct guard *g) {

@@ -11,6 +11,7 @@
  *     read_index   linearizable reads               chunks     AppendEntries in pieces
  *     writes       the disk                         election   who leads, and when to campaign
  *     first_entry  the first entry of our term
+ *     waits        timeouts that follow from syncs and round trips
  *     border       in and out of the core, and what must hold there
  *     core         reads struct raft
  *
@@ -71,14 +72,24 @@ struct guard_view {
     const char *cause;  /* of a candidate: why it campaigns, as static text; NULL: it has known no leader */
 };
 
+/* What is known of a voter's disk and of the way to it. 0: fast, or not known. */
+struct guard_pace {
+    unsigned sync_ms, round_trip_ms;
+    bool older; /* its program has fixed timers */
+};
+
 struct guard_config {
     void *ctx;                    /* first argument of all callbacks */
-    unsigned election_ms;         /* 300; at least 2 x heartbeat_ms */
+    unsigned election_ms;         /* 300; at least 2 x heartbeat_ms. See guard_election_ms */
     unsigned heartbeat_ms;        /* 50 */
     unsigned install_snapshot_ms; /* 2,000: until an unanswered snapshot is sent again */
     /* Monotonic milliseconds, and 64 uniformly random bits. */
     uint64_t (*now_ms)(void *ctx);
     uint64_t (*rng)(void *ctx);
+    /* Stores term and vote (0: none) in one change, durable on return. Returns 0 or a RAFT_* code. */
+    int (*store_vote)(void *ctx, uint64_t term, uint64_t voted_for);
+    /* Is asked at each tick about every voter, ourselves included. May be NULL. */
+    struct guard_pace (*pace)(void *ctx, uint64_t id);
     /* Writes the first entry of a term that we lead: memory of raft_malloc, a multiple of 8 bytes. It becomes the
      * core's. Returns 0; anything else is fatal (GUARD_FATAL_UNAVAILABLE). Called outside the core. */
     int (*first_entry)(void *ctx, uint64_t term, struct raft_buffer *ret);
@@ -95,8 +106,7 @@ struct guard_config {
  * functions it fills in; give `outer` to raft_init. Config is copied. Returns NULL without memory.
  *
  * What the guard needs of `inner`, beyond the contract in raft.h:
- *  - init, close, load, start, bootstrap, recover, set_term, set_vote: as in raft.h. set_term and set_vote are durable
- *    on return. start is asked for a tick every GUARD_TICK_MS.
+ *  - init, close, load, start, bootstrap, recover: as in raft.h. start is asked for a tick every GUARD_TICK_MS.
  *  - send(inner, req, message, cb): takes its own copy (encodes) before it returns; nothing of `message` is valid
  *    after. `req` and `cb` are NULL, except for RAFT_IO_INSTALL_SNAPSHOT: there the data stays valid until cb(req,
  *    status), called later exactly once if send returned 0. Any non-zero return means "not sent" and is taken as a lost
@@ -110,7 +120,7 @@ struct guard_config {
  *  - truncate: ordered before every later append and after every earlier one.
  *  - snapshot_put, snapshot_get: as in raft.h; a failed install (trailing 0) is fatal as well.
  *  - close: completes outstanding appends, sends and snapshot requests first.
- *  - time, random: never called; may be NULL. async_work: passed on if version is 2. */
+ *  - set_term, set_vote, time, random: never called; may be NULL. async_work: passed on if version is 2. */
 struct guard *guard_new(struct raft_io *outer, struct raft_io *inner, const struct guard_config *config);
 /* After raft_close's callback, or instead of it if the process ends. */
 void guard_free(struct guard *g);
@@ -156,7 +166,8 @@ void guard_introduce(struct guard *g, const uint64_t *ids, unsigned n);
 struct guard_read {
     void *data; /* the caller's */
     /* status 0: apply up to `index`, then answer. Else ERR_NOT_LEADER (also: leadership lost), ERR_TIMEOUT (no majority
-     * answered within election_ms) or ERR_CLOSED. Called outside the core, possibly before guard_read_index returns. */
+     * answered within the election timeout) or ERR_CLOSED. Called outside the core, possibly before guard_read_index
+     * returns. */
     void (*cb)(struct guard_read *read, int status, uint64_t index);
     struct queue link;    /* private, as all below */
     uint64_t round;       /* first probe round that counts; a follower's: its number at the leader */
@@ -226,6 +237,8 @@ struct guard_status {
     struct guard_peer_status peers[GUARD_MEMBERS_MAX];
 };
 void guard_status(struct guard *g, struct guard_status *ret);
+/* The election timeout in force: the configured one, or more if disks are slow or masters are far apart (waits.h). */
+unsigned guard_election_ms(const struct guard *g);
 const struct guard_counters *guard_counters(const struct guard *g);
 
 /* It has called `fatal`, and does and answers nothing any more. */

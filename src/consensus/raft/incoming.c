@@ -265,7 +265,7 @@ static void hold_result(struct incoming *in, const struct raft_message *m) {
     /* A held result still counts as contact, because a leader that waits for its own disk has not lost its quorum. This
      * has a time limit, so that a leader whose first write hangs steps down. */
     struct raft_progress *progress = core_progress(in->border->core, m->server_id);
-    uint64_t patience = (uint64_t)GUARD_FIRST_PATIENCE * in->border->config->election_ms;
+    uint64_t patience = (GUARD_FIRST_PATIENCE - 1) * in->border->config->election_ms + election_fresh_ms(in->election);
     if (progress && first_entry_fresh(in->first, patience)) progress->recent_recv = true;
     struct held *held = held_new(in, m);
     if (!held) return;
@@ -305,11 +305,47 @@ static void deliver_vote_request(struct incoming *in, struct raft_message *m) {
     border_leave(in->border);
 }
 
+/* The core votes as if the request of `term` had come. Its answer goes to nobody. */
+static void vote_ahead(struct incoming *in, const struct raft_message *m, uint64_t term) {
+    struct raft_message ahead = *m;
+    ahead.server_address = NULL;
+    ahead.request_vote.term = term;
+    ahead.request_vote.pre_vote = false;
+    deliver_vote_request(in, &ahead);
+}
+
+static void vote_again(struct incoming *in, const struct raft_message *m) {
+    struct raft_message again = *m;
+    again.request_vote.term = core_term(in->border->core);
+    again.request_vote.pre_vote = false;
+    again.request_vote.disrupt_leader = true; /* after a transfer the core still names the leader of the last term */
+    deliver_vote_request(in, &again);
+}
+
 static void on_vote_request(struct incoming *in, struct raft_message *m) {
-    if (second_vote(in->border, &m->request_vote))
+    const struct raft_request_vote *args = &m->request_vote;
+    if (second_vote(in->border, args)) {
         in->border->count.votes_refused++;
-    else if (election_request(in->election, &m->request_vote))
+        return;
+    }
+    if (election_vote_missed(in->election, args)) {
+        vote_again(in, m);
+        return;
+    }
+    if (!election_request(in->election, args)) return;
+    if (args->pre_vote) deliver_vote_request(in, m);
+    uint64_t ahead = election_term_ahead(in->election, args);
+    if (ahead != 0)
+        vote_ahead(in, m, ahead);
+    else if (!args->pre_vote)
         deliver_vote_request(in, m);
+}
+
+/* A candidate counts its own vote with the others, so that one must be durable first. */
+static void on_vote_result(struct incoming *in, struct raft_message *m) {
+    const struct raft_request_vote_result *result = &m->request_vote_result;
+    if (result->vote_granted && result->pre_vote != raft_tribool_true) writes_store_vote(in->writes);
+    if (!in->border->dead && election_answer(in->election, m->server_id, result)) deliver(in, m, NULL);
 }
 
 /* QUIET_CAMPAIGN: one that arrives while we still write would start an election on entries that are not stored. The
@@ -377,7 +413,7 @@ void incoming_receive(struct incoming *in, struct raft_message *m) {
         on_vote_request(in, m);
         break;
     case RAFT_IO_REQUEST_VOTE_RESULT:
-        if (election_answer(in->election, &m->request_vote_result)) deliver(in, m, NULL);
+        on_vote_result(in, m);
         break;
     case RAFT_IO_TIMEOUT_NOW:
         on_timeout_now(in, m);

@@ -40,7 +40,7 @@ void read_index_fail(struct read_index *r, int status) {
 
 static void add(struct read_index *r, struct queue *reads, struct guard_read *read) {
     CHECK(read->cb && r->count < GUARD_READS_MAX);
-    read->deadline_ms = border_now(r->border) + r->border->config->election_ms;
+    read->deadline_ms = border_now(r->border) + waits_election_ms(r->border->waits);
     queue_push(reads, &read->link);
     r->count++;
 }
@@ -133,7 +133,8 @@ void read_index_tick(struct read_index *r) {
     take_late(&r->own, now, &late);
     take_late(&r->asked, now, &late);
     finish(r, &late, ERR_TIMEOUT);
-    if (!queue_empty(&r->own) && r->round > r->confirmed && now - r->probed_ms >= GUARD_VOTE_REPEAT_MS) send_probes(r);
+    bool overdue = now - r->probed_ms >= GUARD_VOTE_REPEAT_MS + r->border->waits->round_trip_ms;
+    if (!queue_empty(&r->own) && r->round > r->confirmed && overdue) send_probes(r);
 }
 
 int read_index_lead(struct read_index *r, struct guard_read *read) {

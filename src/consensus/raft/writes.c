@@ -132,6 +132,7 @@ static struct write *write_new(struct writes *w, struct raft_io_append *req, uin
 int writes_append(struct writes *w, struct raft_io_append *req, const struct raft_entry entries[], unsigned n,
                   raft_io_append_cb cb) {
     struct border *b = w->border;
+    writes_store_vote(w);
     if (b->dead) return 0;
     CHECK(n > 0);
     /* append is not told its index: the core has put the entries at the end of its log already. */
@@ -184,6 +185,7 @@ static uint64_t change_below(const struct writes *w, uint64_t index) {
 
 int writes_truncate(struct writes *w, raft_index index) {
     struct border *b = w->border;
+    writes_store_vote(w);
     if (b->dead) return 0;
     CHECK(index > 0);
     if (CORRECTS(INVARIANTS) && index <= core_commit_index(b->core)) {
@@ -228,6 +230,7 @@ static void on_snapshot_put(struct raft_io_snapshot_put *req, int status) {
 int writes_snapshot_put(struct writes *w, unsigned trailing, struct raft_io_snapshot_put *req,
                         const struct raft_snapshot *snapshot, raft_io_snapshot_put_cb cb) {
     struct border *b = w->border;
+    writes_store_vote(w);
     if (b->dead) return RAFT_IOERR;
     CHECK(!w->snapshot.active);
     w->snapshot = (struct write_snapshot){.active = true, .core_req = req, .cb = cb};
@@ -297,11 +300,7 @@ int writes_set_term(struct writes *w, raft_term term) {
         border_fail(b, GUARD_FATAL_BREACH, "term %llu after term %" PRIu64, term, w->disk.term);
         return 0;
     }
-    int rc = b->inner->set_term(b->inner, term);
-    if (rc != 0) {
-        border_fail(b, GUARD_FATAL_DISK, "storing term %llu failed: %s", term, raft_strerror(rc));
-        return 0;
-    }
+    w->disk.unstored = true;
     w->disk.term = term;
     w->disk.vote = 0;
     return 0;
@@ -315,11 +314,20 @@ int writes_set_vote(struct writes *w, raft_id id) {
                     w->disk.vote, id);
         return 0;
     }
-    int rc = b->inner->set_vote(b->inner, id);
-    if (rc != 0) {
-        border_fail(b, GUARD_FATAL_DISK, "storing a vote failed: %s", raft_strerror(rc));
-        return 0;
-    }
+    if (w->disk.vote != id) w->disk.unstored = true;
     w->disk.vote = id;
     return 0;
+}
+
+void writes_store_vote(struct writes *w) {
+    struct border *b = w->border;
+    if (b->dead || !w->disk.unstored) return;
+    int rc = b->config->store_vote(b->config->ctx, w->disk.term, w->disk.vote);
+    if (rc != 0) {
+        border_fail(b, GUARD_FATAL_DISK, "storing term %" PRIu64 " and its vote failed: %s", w->disk.term,
+                    raft_strerror(rc));
+        return;
+    }
+    w->disk.unstored = false;
+    w->disk.vote_ms = border_now(b);
 }

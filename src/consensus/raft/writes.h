@@ -49,6 +49,14 @@ bool writes_release(struct writes *w, bool all);
 /* Drops our entries from `index` on, on disk only, and ends the process, so that it begins anew from there. */
 void writes_cut_and_restart(struct writes *w, uint64_t index, const char *why);
 
+/* Makes term and vote durable, in one change, unless they are. writes_set_term and writes_set_vote only note them.
+ * This must come before any write of the log and any message, and before the core's next entry.
+ *
+ * A candidate is the exception. It asks for votes first and stores its own meanwhile, at its next tick or before it
+ * counts a vote. Its request promises nothing but a log that is durable already, and the others learn of it before a
+ * slow disk gives them time to stand as well. */
+void writes_store_vote(struct writes *w);
+
 /* The outer raft_io's functions of the same names. */
 int writes_load(struct writes *w, raft_term *term, raft_id *voted_for, struct raft_snapshot **snapshot,
                 raft_index *start_index, struct raft_entry *entries[], size_t *n_entries);

@@ -29,12 +29,31 @@ uint32_t disk_stall_status(const struct disk_stall *s) {
 
 /* ---- handing over ---- */
 
-/* A master with a full disk would hand back at once. */
-static bool leads_better(const struct disk_stall *s, uint64_t id) {
+static bool hangs(const struct disk_stall *s) {
+    return s->waited_ms >= HUNG_MS + s->slow_write_ms;
+}
+
+/* Whether `id` would store an entry much sooner than we do. */
+static bool syncs_faster(const struct disk_stall *s, uint64_t id) {
     const struct peer_health *health = peer_healths_of(s->healths, id);
     if (!health || !member_change_is_level(s->change, id) || (health->status & PEER_STATUS_NON_VOTING)) return false;
-    if (s->waited_ms >= HUNG_MS + s->slow_write_ms) return true;
-    return !(health->status & PEER_STATUS_SLOW_WRITES) && health->space < REPLICA_SPACE_HARD;
+    if (hangs(s)) return true;
+    uint64_t ours_ms = s->waited_ms > s->slow_write_ms ? s->waited_ms : s->slow_write_ms;
+    return !(health->status & PEER_STATUS_SLOW_WRITES) && health->sync_us / 1000 < ours_ms / 2;
+}
+
+/* A majority must store each entry. If it needs us or a disk like ours for that, another leader is no faster. */
+static bool fast_majority(const struct disk_stall *s) {
+    const struct raft_configuration *members = core_members(&s->local->core);
+    unsigned fast = 0;
+    for (unsigned i = 0; i < members->n; i++)
+        fast += members->servers[i].role == RAFT_VOTER && syncs_faster(s, members->servers[i].id);
+    return fast > core_voters(&s->local->core) / 2;
+}
+
+/* A master with a full disk would hand back at once. */
+static bool leads_better(const struct disk_stall *s, uint64_t id) {
+    return syncs_faster(s, id) && (hangs(s) || peer_healths_of(s->healths, id)->space < REPLICA_SPACE_HARD);
 }
 
 /* Returns the voter that has stored most, or 0. It must have all that we have, and more if our disk hangs. */
@@ -52,7 +71,7 @@ static uint64_t heir(const struct disk_stall *s) {
 }
 
 static void hand_over(struct disk_stall *s, uint64_t now_ms) {
-    if (!local_leads(s->local) || now_ms - s->handed_ms < DISK_STALL_MS) return;
+    if (!local_leads(s->local) || now_ms - s->handed_ms < DISK_STALL_MS || !fast_majority(s)) return;
     struct replica_change change = {.type = REPLICA_TRANSFER, .id = heir(s)};
     if (change.id != 0 && member_change_ask(s->change, &change, NULL, NULL, NULL) == 0) s->handed_ms = now_ms;
 }
@@ -105,7 +124,7 @@ void disk_stall_alarms(const struct disk_stall *s, struct alarms *ret) {
                    "its disk has finished no write of the log for %" PRIu64 " s: %s", s->waited_ms / 1000, s->disk);
     else if (s->slow_since_ms != 0)
         alarms_add(ret, "DISK_SLOW", s->slow_since_ms,
-                   "check that disk (dmesg, iostat) and other work on it; a master with a faster one leads, if there "
-                   "is any",
+                   "check that disk (dmesg, iostat) and other work on it; another master leads if a majority has "
+                   "faster ones",
                    "its disk takes %" PRIu64 " ms for a write of the log: %s", s->slow_write_ms, s->disk);
 }

@@ -6,7 +6,7 @@
  *
  * Slow writes add their time to a debt, and each fast one takes a quarter off. The disk is slow from a debt that one
  * write alone cannot cause. Every master tells the others whether it has any debt to speak of, and a slow leader
- * hands over only to one that has none. Followers store the same entries, so if all disks are slow, it stays. */
+ * hands over only if a majority of the voters has none. Otherwise each commit would still wait for a slow disk. */
 #ifndef CONCLAVE_CONSENSUS_DISK_STALL_H
 #define CONCLAVE_CONSENSUS_DISK_STALL_H
 

@@ -45,14 +45,6 @@ static int recover_cb(struct raft_io *io, const struct raft_configuration *conf)
     return RAFT_INVALID; /* it would write a wrong term; recovery is an offline tool's */
 }
 
-static int set_term_cb(struct raft_io *io, raft_term term) {
-    return store_set_term(store_of(io), term);
-}
-
-static int set_vote_cb(struct raft_io *io, raft_id id) {
-    return store_set_vote(store_of(io), id);
-}
-
 static int append_cb(struct raft_io *io, struct raft_io_append *req, const struct raft_entry entries[], unsigned n,
                      raft_io_append_cb cb) {
     return store_append(store_of(io), req, entries, n, cb);
@@ -77,11 +69,12 @@ static int send_cb(struct raft_io *io, struct raft_io_send *req, const struct ra
     struct local *l = of(io)->local;
     if (message->type == RAFT_IO_INSTALL_SNAPSHOT) {
         /* The core resends a snapshot after a timeout that starts now. The timeout grows with the file, and allows a
-         * slow 5 MB/s for sending, loading and writing. The peers abandon a transfer that makes no progress. */
+         * slow 5 MB/s for sending, loading and writing, and a dozen slow syncs. The peers abandon a transfer that
+         * makes no progress. */
         const struct raft_buffer *data = &message->install_snapshot.data;
         struct snapshot_manifest m = {.file_size = 0};
         (void)snapshot_manifest_decode(data->base, data->len, &m);
-        unsigned ms = INNER_IO_INSTALL_MS + (unsigned)(m.file_size / 5000);
+        unsigned ms = INNER_IO_INSTALL_MS + (unsigned)(m.file_size / 5000) + 4 * local_slowness_ms(l);
         raft_set_install_snapshot_timeout(&l->core, ms);
     }
     return peers_send(l->peers, message, req, cb);
@@ -93,7 +86,7 @@ static int send_cb(struct raft_io *io, struct raft_io_send *req, const struct ra
  * others may soon elect another leader: the first such gap is told at once, the following ones once a minute. */
 static void watch(struct inner_io *io, uint64_t now_us) {
     uint64_t gap_us = io->ticked_us ? now_us - io->ticked_us : 0, now_ms = now_us / 1000;
-    unsigned election_ms = io->local->config.election_ms;
+    unsigned election_ms = guard_election_ms(io->local->guard);
     if (io->ticked_us) latency_add(&io->gaps, gap_us);
     io->ticked_us = now_us;
     if (gap_us / 1000 >= election_ms / 2) {
@@ -178,8 +171,6 @@ void inner_io_init(struct inner_io *inner, struct local *local, uv_loop_t *loop)
                                  .start = start_cb,
                                  .bootstrap = bootstrap_cb,
                                  .recover = recover_cb,
-                                 .set_term = set_term_cb,
-                                 .set_vote = set_vote_cb,
                                  .send = send_cb,
                                  .append = append_cb,
                                  .truncate = truncate_cb,

@@ -50,3 +50,7 @@ bool local_runs(const struct local *l) {
 bool local_leads(const struct local *l) {
     return l->view.role == GUARD_LEADER;
 }
+
+unsigned local_slowness_ms(const struct local *l) {
+    return guard_election_ms(l->guard) - l->config.election_ms;
+}

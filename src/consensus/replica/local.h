@@ -49,5 +49,7 @@ void local_fail(struct local *l, int exit_status, const char *fmt, ...) __attrib
 /* Neither closing nor failed: callbacks of the layers below may be acted upon. */
 bool local_runs(const struct local *l);
 bool local_leads(const struct local *l);
+/* What slow disks and distance add to the election timeout, and so to other waits for the cluster. Usually 0. */
+unsigned local_slowness_ms(const struct local *l);
 
 #endif

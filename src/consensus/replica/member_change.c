@@ -33,6 +33,7 @@ bool member_change_hands_over(const struct member_change *c) {
 /* ---- the members, as a leader sees them ---- */
 
 struct members_view {
+    const struct peers *peers;
     struct guard_status guard;
     unsigned voters, alive; /* voters, and those of them that were heard lately */
     uint64_t patience_ms;
@@ -46,7 +47,9 @@ static const struct guard_peer_status *view_peer(const struct members_view *v, u
 
 static bool view_alive(const struct members_view *v, uint64_t id) {
     const struct guard_peer_status *peer = view_peer(v, id);
-    return peer && peer->last_contact_ms >= 0 && (uint64_t)peer->last_contact_ms < v->patience_ms;
+    struct peers_status link;
+    if (!peer || !peers_status(v->peers, id, &link) || !link.connected) return false;
+    return peer->last_contact_ms >= 0 && (uint64_t)peer->last_contact_ms < v->patience_ms;
 }
 
 /* Tells whether the peer has nearly caught up. During a transfer the core takes no proposals until the peer has all
@@ -60,6 +63,8 @@ static void view_take(const struct local *l, struct members_view *ret) {
     const struct raft_configuration *members = core_members(&l->core);
     guard_status(l->guard, &ret->guard);
     ret->patience_ms = l->config.election_ms * 4u > ALIVE_MIN_MS ? l->config.election_ms * 4u : ALIVE_MIN_MS;
+    ret->patience_ms += local_slowness_ms(l);
+    ret->peers = l->peers;
     ret->voters = ret->alive = 0;
     for (unsigned i = 0; i < members->n; i++) {
         const struct raft_server *server = &members->servers[i];
@@ -268,6 +273,8 @@ int member_change_ask(struct member_change *c, const struct replica_change *chan
     int rc = check(c, change, &id, err ? err : &ours);
     if (rc != 0) return rc;
     change_open(c, change->type, id);
+    bool leaves = change->type == REPLICA_REMOVE || change->type == REPLICA_DEMOTE;
+    if (leaves && !change->force && core_is_voter(&c->local->core, id)) c->step = CHANGE_CONFIRM;
     (void)snprintf(c->address, sizeof c->address, "%s", change->address ? change->address : "");
     c->done = done;
     c->ctx = ctx;
@@ -385,6 +392,28 @@ static void move_open(struct member_change *c) {
     if (moved != 0) change_open(c, REPLICA_MOVE, moved);
 }
 
+/* What was sent before the request has arrived after a round trip, so only later messages count. */
+static bool heard_since_asked(const struct member_change *c, const struct guard_peer_status *peer, uint64_t waited_ms) {
+    int64_t round_trip_ms = peers_round_trip_ms(c->local->peers, peer->id);
+    int64_t after_ms = (round_trip_ms > 0 ? round_trip_ms : 0) + GUARD_TICK_MS;
+    return peer->last_contact_ms >= 0 && peer->last_contact_ms + after_ms < (int64_t)waited_ms;
+}
+
+static void confirm(struct member_change *c) {
+    struct members_view view;
+    view_take(c->local, &view);
+    uint64_t waited_ms = clock_mono_ms() - c->since_ms;
+    unsigned heard = 1;
+    for (unsigned i = 0; i < view.guard.peer_count; i++) {
+        const struct guard_peer_status *peer = &view.guard.peers[i];
+        heard += peer->voter && peer->id != c->id && heard_since_asked(c, peer, waited_ms);
+    }
+    if (heard > (view.voters - 1) / 2)
+        begin(c);
+    else if (waited_ms >= ALIVE_MIN_MS + guard_election_ms(c->local->guard))
+        end(c, ERR_NO_QUORUM, "fewer than a majority of the remaining voters answer: start the others, or say force");
+}
+
 void member_change_turn(struct member_change *c) {
     bool leads = local_leads(c->local) && core_leads(&c->local->core);
     if (leads && !c->busy) add_resume(c);
@@ -394,8 +423,10 @@ void member_change_turn(struct member_change *c) {
         if (c->answered) core_answered(c);
     } else if (!leads) { /* not begun */
         end(c, c->type == REPLICA_TRANSFER ? 0 : ERR_NOT_LEADER, "another node leads");
+    } else if (c->step == CHANGE_CONFIRM) {
+        confirm(c);
     } else if (c->step == CHANGE_BEGIN || proposals_idle(c->proposals) ||
-               clock_mono_ms() - c->since_ms >= REPLICA_DRAIN_MS) {
+               clock_mono_ms() - c->since_ms >= REPLICA_DRAIN_MS + local_slowness_ms(c->local)) {
         begin(c);
     }
 }

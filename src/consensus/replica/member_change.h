@@ -7,8 +7,12 @@
  * (spare), and then it is made a learner (standby). A new leader that finds a spare writes the second entry.
  * A leader that finds members at other addresses (moves.h) writes all of those in one entry.
  *
- * Handing over: new proposals are refused and what is under way is committed first, for at most REPLICA_DRAIN_MS.
- * Then the other gets the rest of the log, and TimeoutNow. Only what is still uncommitted has an unknown outcome. */
+ * Handing over: new proposals are refused and what is under way is committed first, for at most REPLICA_DRAIN_MS
+ * plus what slow disks and distance add to the election timeout. Then the other gets the rest of the log, and
+ * TimeoutNow. Only what is still uncommitted has an unknown outcome.
+ *
+ * A voter leaves only when a majority of the remaining ones has been heard since the request. A master that stopped a
+ * moment ago still seems alive, and without it the new configuration might never commit. */
 #ifndef CONCLAVE_CONSENSUS_MEMBER_CHANGE_H
 #define CONCLAVE_CONSENSUS_MEMBER_CHANGE_H
 
@@ -30,7 +34,8 @@ struct member_change {
     const struct peer_healths *healths;
     const struct proposals *proposals;
     bool busy; /* one is under way; all below is about it, or about the last one */
-    enum { CHANGE_BEGIN, CHANGE_DRAIN, CHANGE_CORE } step; /* to be begun; waiting for proposals; the core has it */
+    /* To be begun; waiting to hear the remaining voters; waiting for proposals; the core has it. */
+    enum { CHANGE_BEGIN, CHANGE_CONFIRM, CHANGE_DRAIN, CHANGE_CORE } step;
     bool learner_next; /* ADD: the node is in the configuration, and is made a learner next */
     bool answered;     /* by the core: `status` is its RAFT_* code */
     int status;

@@ -36,7 +36,8 @@ void reads_init(struct reads *r, struct local *local, const struct applier *appl
 void reads_add(struct reads *r, void (*cb)(void *ctx, int status), void *ctx) {
     struct reader *reader = malloc(sizeof *reader);
     CHECK(reader);
-    *reader = (struct reader){.cb = cb, .ctx = ctx, .deadline_ms = clock_mono_ms() + READ_MS};
+    uint64_t deadline_ms = clock_mono_ms() + READ_MS + local_slowness_ms(r->local);
+    *reader = (struct reader){.cb = cb, .ctx = ctx, .deadline_ms = deadline_ms};
     queue_push(&r->fresh, &reader->queue);
     local_wake(r->local);
 }
@@ -45,7 +46,7 @@ static void answer(struct queue *readers, int status, uint64_t before_ms) {
     for (struct queue *q = readers->next, *next; q != readers; q = next) {
         next = q->next;
         struct reader *reader = QUEUE_ENTRY(q, struct reader, queue);
-        if (before_ms != 0 && reader->deadline_ms > before_ms) return; /* they are in order of their deadlines */
+        if (before_ms != 0 && reader->deadline_ms > before_ms) return; /* those behind it came later */
         queue_remove(q);
         reader->cb(reader->ctx, status);
         free(reader);

@@ -1,7 +1,7 @@
 # A cluster of real replicas in one thread. The linker puts the simulator between the replica and its store, and takes
 # its event loop, clocks, peers and disk instead of the real ones (cluster.h).
 add_library(conclave_cluster OBJECT agent.c cluster.c client.c copies.c exchange.c fates.c harm.c harm_agents.c host.c judge.c links.c
-  order.c mutants_order.c
+  order.c mutants_order.c conditions.c
   batches_judge.c batches_owner.c mutants_batches.c
   kept_agent.c kept_judge.c kept_owner.c restore.c mutants_volumes.c judge_pool.c mutants_pool.c ../../lib/pool_oracle.c ../../lib/pool_judged.c
   maintenance.c mutants_maintenance.c networks.c
@@ -11,7 +11,7 @@ add_library(conclave_cluster OBJECT agent.c cluster.c client.c copies.c exchange
   ../../lib/child_run.c ../../lib/event_queue.c ../../lib/sim_disk.c ../../lib/command_make.c ../../lib/command_random.c)
 target_include_directories(conclave_cluster PUBLIC ../../lib)
 target_link_libraries(conclave_cluster PUBLIC conclave_scheduler_test conclave_agent conclave_options)
-foreach(symbol store_append store_truncate store_set_term store_set_vote store_bootstrap store_load store_snapshot_put
+foreach(symbol store_append store_truncate store_set_vote store_bootstrap store_load store_snapshot_put
                store_snapshot_begin replica_open state_new rng_seed_system abort
                spec_read slot_step copy_ready job_clock placement_awaits_return replica_clock_agreed # mutants_services.c
                slot_home slot_may_start_at slot_earlier_writer volume_awaits_seal found_is_news # mutants_volumes.c
@@ -37,6 +37,7 @@ target_link_libraries(conclave_sim PRIVATE conclave_cluster conclave_replica_mut
 set_target_properties(conclave_sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
 
 conclave_test(test_cluster SOURCES test_cluster.c LIBS conclave_cluster conclave_replica_mutants conclave_state_mutants LABEL sim TIMEOUT 300)
+conclave_test(test_conditions SOURCES test_conditions.c LIBS conclave_cluster conclave_replica_mutants conclave_state_mutants LABEL sim TIMEOUT 300)
 
 # A few seeds among the unit tests: whoever changes what the simulator stands in for hears of it at once.
 add_test(NAME sim_smoke COMMAND conclave_sim --seeds 1..4 --mode b --voters 3)

@@ -12,6 +12,7 @@
  *   judge.c    the invariants, judged from outside, after every step
  *   nemesis.c  the faults; modes.c the ways to combine them; members.c changes of the membership; harm.c data that is
  *              lost for good
+ *   conditions.c  slow disks, distances and a broken link, which last, and the progress that is due under them
  *   shrink.c   a red seed with as few faults as still make it red
  *
  * In mode d whole masters run, with agents and frameworks around them: world.h.
@@ -212,11 +213,17 @@ struct host {
     uint64_t rate_ppm;              /* 1,000,000: true */
     uint64_t busy_us, last_us;
     uint64_t paused_until_us;
+    uint64_t blocked_until_us; /* its loop waits for a sync: what it does meanwhile happens only then */
     uint64_t wall_ahead_ms; /* of true time, in mode e */
     /* its disk */
     struct sim_disk *disk;
     struct shadow *shadow;
     uint64_t slow_us; /* added to every operation, at most */
+    struct host_write { /* of the log, under way */
+        disk_write_cb cb;
+        void *data;
+        uint64_t takes_us;
+    } write;
     bool sick;        /* a fault was planted: the process may end for it */
     /* harm.c: what has become of its data. WIPED: it runs on an empty disk, its own is kept and put back later.
      * DAMAGED: it must not start before it is reinstalled. */
@@ -233,6 +240,7 @@ struct host {
     unsigned seen_voter_count;
     bool seen_leader, seen_candidate;
     uint64_t candidate_term;
+    uint64_t pre_vote_term; /* for which it has last asked */
     struct guard_counters counters; /* of finished lives */
     /* mode d (world.h) */
     struct queue pipes; /* connections of its process */
@@ -291,6 +299,13 @@ struct cluster {
     unsigned late_permille, loss_permille, dup_permille;
     uint64_t queue_max; /* bytes on the way between two */
     uint64_t queued[HOSTS_MAX][HOSTS_MAX], arrived[HOSTS_MAX][HOSTS_MAX];
+
+    struct { /* conditions.h; by places in `hosts` */
+        uint64_t sync_us[HOSTS_MAX], way_us[HOSTS_MAX][HOSTS_MAX];
+        unsigned loss_permille;
+        bool breaks;        /* the seed has a broken link */
+        unsigned broken[2]; /* its ends; the same: none is broken now */
+    } lasting;
 
     /* knobs of the seed */
     uint64_t snapshot_bytes, segment_bytes;
@@ -354,6 +369,8 @@ extern struct host *shim_host;
 struct host *shim_enter(struct host *h); /* returns who ran before */
 uint64_t shim_now_us(struct host *h);    /* by its own clock */
 void shim_rate(struct host *h, uint64_t ppm);
+void shim_block(struct host *h, uint64_t us); /* its loop stands still for so long */
+uint64_t shim_blocked_us(const struct host *h); /* what is left of that */
 void shim_forget(struct host *h);            /* the process is gone */
 void shim_timer(struct host *h, void *data); /* EVENT_TIMER */
 void shim_turn(struct host *h);              /* end of a loop turn */
@@ -465,7 +482,8 @@ void nemesis_disks(struct cluster *c);
 void nemesis_clocks(struct cluster *c);
 void nemesis_pause(struct cluster *c);
 void nemesis_transfer(struct cluster *c);
-/* Heals everything and demands that a new entry is applied everywhere within 60 election timeouts. */
+/* Heals all faults and the broken link, and demands that a new entry is applied everywhere within 60 election
+ * timeouts. Disks stay slow, and masters far apart. */
 void nemesis_heal(struct cluster *c);
 
 /* A finished run, small enough for a pipe. */

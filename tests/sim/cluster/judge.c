@@ -7,6 +7,7 @@
  *   two-leaders      A term has one leader.
  *   election-quorum  A leader has the durable votes of a majority of its voters.
  *   two-votes        A node votes once in a term.
+ *   term-unasked     A candidate raises its term only after a pre-vote for that term, or when the leader hands over.
  *   commit-diverged  A committed index has one term for ever.
  *   commit-quorum    What a leader commits is on the disks of a majority of its voters.
  *   claim            What a node says it has is on its disk, and is its leader's.
@@ -267,6 +268,10 @@ void judge_sent(struct host *h, const struct raft_message *m) {
         break;
     case RAFT_IO_REQUEST_VOTE:
         judge_claim(h, 0, 0, m->request_vote.last_log_index);
+        if (m->request_vote.pre_vote) h->pre_vote_term = m->request_vote.term;
+        if (h->pre_vote_term != m->request_vote.term && !m->request_vote.disrupt_leader)
+            cluster_red(h->c, "term-unasked", "node %" PRIu64 " stands in term %llu without a pre-vote", h->id,
+                        m->request_vote.term);
         break;
     case RAFT_IO_REQUEST_VOTE_RESULT: {
         const struct raft_request_vote_result *result = &m->request_vote_result;

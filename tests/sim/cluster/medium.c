@@ -2,7 +2,10 @@
  * The disk of a host: disk_file.h over simulated sectors, and the shadow. The shadow sees what the replica gives to the
  * store and what the store says is durable (the linker puts __wrap_store_* in between), and after a restart it holds
  * what comes back against that: nothing that was durable may be missing or changed, and nothing may come back that was
- * never written. A red seed names store-lost, store-changed, store-hole, store-invented or vote-lost. */
+ * never written. A red seed names store-lost, store-changed, store-hole, store-invented or vote-lost.
+ *
+ * A change of the vote file stops the event loop for two syncs, so none may be wasted: term and vote are one change
+ * (vote-split), and what is stored is not stored again (vote-rewritten). */
 #include "cluster.h"
 
 #include <stdlib.h>
@@ -30,6 +33,7 @@ struct shadow {
     uint64_t snapshot;                         /* newest that is known durable */
     uint64_t installing;                       /* index of the install under way, 0 none */
     uint64_t term, vote, next_term, next_vote; /* the second pair: being written */
+    uint64_t vote_step;                        /* in which the first pair was stored */
     struct queue appends;                      /* under way */
     uint64_t *ever; /* open addressing: every (index, term, hash) that was ever written here */
     size_t ever_cap, ever_count;
@@ -53,7 +57,39 @@ static void notify(void *data, uint64_t id, enum sim_disk_kind kind, size_t len)
     uint64_t us = kind == SIM_DISK_JOB ? rng_between(&c->rng, 200, 8000) : rng_between(&c->rng, 100, 1000);
     (void)len;
     if (h->slow_us > 0) us += rng_below(&c->rng, h->slow_us);
-    cluster_at(c, us, EVENT_DISK, (unsigned)h->id - 1, h->life, (void *)(uintptr_t)id);
+    us += c->lasting.sync_us[h->id - 1];
+    if (kind == SIM_DISK_WRITE) h->write.takes_us = us;
+    cluster_at(c, shim_blocked_us(h) + us, EVENT_DISK, (unsigned)h->id - 1, h->life, (void *)(uintptr_t)id);
+}
+
+static const struct disk_ops *timeless; /* of sim_disk.h */
+
+static void on_written(void *data, const struct err *err, uint64_t took_us) {
+    const struct host *h = data;
+    (void)took_us;
+    h->write.cb(h->write.data, err, h->write.takes_us);
+}
+
+static void timed_write(struct disk *d, const char *name, uint64_t offset, const void *buf, size_t len,
+                        disk_write_cb cb, void *data) {
+    shim_host->write = (struct host_write){.cb = cb, .data = data};
+    timeless->write(d, name, offset, buf, len, on_written, shim_host);
+}
+
+static int timed_write_sync(struct disk *d, const char *name, uint64_t offset, const void *buf, size_t len,
+                            struct err *err) {
+    struct host *h = shim_host; /* harm.c also writes, while no process runs */
+    if (h != NULL && h->up && d == sim_disk_face(h->disk)) shim_block(h, h->c->lasting.sync_us[h->id - 1]);
+    return timeless->write_sync(d, name, offset, buf, len, err);
+}
+
+static void time_give(struct disk *face) {
+    static struct disk_ops timed;
+    timeless = face->ops;
+    timed = *timeless;
+    timed.write = timed_write;
+    timed.write_sync = timed_write_sync;
+    face->ops = &timed;
 }
 
 int disk_file_open(const char *path, uv_loop_t *loop, struct disk **ret, struct err *err) {
@@ -71,6 +107,7 @@ void medium_event(struct host *h, void *data) {
 
 void medium_new(struct host *h) {
     h->disk = sim_disk_new(h->c->cfg.seed * 64 + h->id + 7919u * h->life);
+    time_give(sim_disk_face(h->disk));
     sim_disk_set_notify(h->disk, notify, h);
     sim_disk_set_forgetful(h->disk, MUTANT(LOG_UNSYNCED));
     h->shadow = calloc(1, sizeof *h->shadow);
@@ -297,10 +334,8 @@ int __wrap_store_append(struct store *s, struct raft_io_append *req, const struc
                         raft_io_append_cb cb);
 int __real_store_truncate(struct store *s, raft_index index);
 int __wrap_store_truncate(struct store *s, raft_index index);
-int __real_store_set_term(struct store *s, raft_term term);
-int __wrap_store_set_term(struct store *s, raft_term term);
-int __real_store_set_vote(struct store *s, raft_id voted_for);
-int __wrap_store_set_vote(struct store *s, raft_id voted_for);
+int __real_store_set_vote(struct store *s, raft_term term, raft_id voted_for);
+int __wrap_store_set_vote(struct store *s, raft_term term, raft_id voted_for);
 int __real_store_bootstrap(struct store *s, const struct raft_configuration *configuration);
 int __wrap_store_bootstrap(struct store *s, const struct raft_configuration *configuration);
 int __real_store_load(struct store *s, raft_term *term, raft_id *vote, struct raft_snapshot **snapshot,
@@ -354,27 +389,24 @@ int __wrap_store_truncate(struct store *s, raft_index index) {
     return __real_store_truncate(s, index);
 }
 
-static int vote_result(struct shadow *s, int rv) {
-    if (rv != 0) return rv; /* either pair may come back */
-    s->term = s->next_term;
-    s->vote = s->next_vote;
-    return 0;
-}
-
-int __wrap_store_set_term(struct store *s, raft_term term) {
-    struct shadow *shadow = shim_host->shadow;
+int __wrap_store_set_vote(struct store *s, raft_term term, raft_id voted_for) {
+    struct host *h = shim_host;
+    struct shadow *shadow = h->shadow;
+    if (term == shadow->term && voted_for == shadow->vote)
+        cluster_red(h->c, "vote-rewritten", "node %llu stores term %llu and vote %llu again", (unsigned long long)h->id,
+                    term, voted_for);
+    if (term == shadow->term && shadow->vote_step == h->c->steps)
+        cluster_red(h->c, "vote-split", "node %llu stores term %llu, and then its vote", (unsigned long long)h->id,
+                    term);
     shadow->next_term = term;
-    shadow->next_vote = 0;
-    return vote_result(shadow, __real_store_set_term(s, term));
-}
-
-int __wrap_store_set_vote(struct store *s, raft_id voted_for) {
-    struct shadow *shadow = shim_host->shadow;
-    shadow->next_term = shadow->term;
     shadow->next_vote = voted_for;
-    int rv = vote_result(shadow, __real_store_set_vote(s, voted_for));
-    if (rv == 0) judge_vote(shim_host, shadow->term, voted_for);
-    return rv;
+    int rv = __real_store_set_vote(s, term, voted_for);
+    if (rv != 0) return rv; /* either pair may come back */
+    shadow->term = term;
+    shadow->vote = voted_for;
+    shadow->vote_step = h->c->steps;
+    if (voted_for != 0) judge_vote(h, term, voted_for);
+    return 0;
 }
 
 int __wrap_store_bootstrap(struct store *s, const struct raft_configuration *configuration) {

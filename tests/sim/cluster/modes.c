@@ -19,6 +19,7 @@
 #include "../../lib/child_run.h"
 #include "../../mutants/mutant.h"
 #include "batches.h"
+#include "conditions.h"
 #include "kept.h"
 
 #define RUN_MS 31000u
@@ -146,6 +147,7 @@ static void knobs(struct cluster *c) {
 
 static void nemesis_run(struct cluster *c) {
     knobs(c);
+    conditions_draw(c);
     if (c->cfg.mode >= MODE_TASKS) world_new(c);
     if (c->cfg.mode == MODE_SERVICES) owner_new(c);
     if (c->cfg.mode == MODE_BATCHES) batches_new(c);
@@ -193,6 +195,7 @@ static void seed_here(const struct cluster_config *cfg, struct verdict *ret) {
         if (c.world != NULL) world_calm(&c);
         if (!c.red) nemesis_heal(&c);
         if (!c.red && c.world != NULL) world_heal(&c);
+        if (!c.red) conditions_judge(&c);
         judge_end(&c);
     }
     c.inside = false;

@@ -9,8 +9,7 @@
 
 #include "../../lib/sim_disk.h"
 #include "base/check.h"
-
-#define LIVENESS_MS (60u * ELECTION_MS)
+#include "conditions.h"
 
 uint64_t nemesis_pick(struct cluster *c, uint64_t lo, uint64_t hi) {
     return rng_between(&c->nemesis, lo, hi);
@@ -86,6 +85,7 @@ void nemesis_island(struct cluster *c) {
             bool a = i == l || i == friend, b = j == l || j == friend;
             c->cut[i][j] = a != b;
         }
+    conditions_keep_broken(c);
 }
 
 void nemesis_one_way(struct cluster *c) {
@@ -262,17 +262,19 @@ static void not_everywhere(struct cluster *c) {
 }
 
 void nemesis_heal(struct cluster *c) {
+    const uint64_t liveness_ms = 60 * conditions_election_ms(c);
+    c->lasting.broken[0] = c->lasting.broken[1] = 0; /* a member behind it would never get the log */
     wire_heal(c);
     c->loss_permille = c->late_permille = c->dup_permille = 0;
     disks_heal(c, true);
     members_retire(c, cluster_chance(c, 500));
     for (unsigned i = 0; i < c->host_count; i++) {
         shim_rate(&c->hosts[i], 1000000);
-        c->hosts[i].paused_until_us = 0;
+        c->hosts[i].paused_until_us = c->hosts[i].blocked_until_us;
     }
     nemesis_restart(c, true);
-    harm_heal(c, LIVENESS_MS);
-    uint64_t before = c->acked, end = cluster_ms(c) + LIVENESS_MS;
+    harm_heal(c, liveness_ms);
+    uint64_t before = c->acked, end = cluster_ms(c) + liveness_ms;
     while (!c->red && c->acked == before && cluster_ms(c) < end) {
         struct host *leader = nemesis_leader(c);
         if (leader != NULL && leader->tickets == 0) host_propose(leader, 1, 0);

@@ -43,6 +43,16 @@ void shim_rate(struct host *h, uint64_t ppm) {
     h->rate_ppm = ppm;
 }
 
+uint64_t shim_blocked_us(const struct host *h) {
+    return h->blocked_until_us > h->c->now_us ? h->blocked_until_us - h->c->now_us : 0;
+}
+
+void shim_block(struct host *h, uint64_t us) {
+    h->blocked_until_us = h->c->now_us + shim_blocked_us(h) + us;
+    if (h->paused_until_us < h->blocked_until_us) h->paused_until_us = h->blocked_until_us;
+    h->busy_us += us * h->rate_ppm / 1000000u;
+}
+
 uint64_t clock_mono_us(void) {
     struct host *h = shim_host;
     CHECK(h != NULL);
@@ -305,5 +315,6 @@ void shim_forget(struct host *h) {
     h->check_cb = NULL;
     h->idle = NULL;
     h->turn_planned = false;
+    h->blocked_until_us = 0;
     memset(h->timers, 0, sizeof h->timers);
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "conditions.h"
 #include "consensus/peers/peer_codec.h"
 #include "net/net_pace.h"
 #include "wire_private.h"
@@ -26,6 +27,12 @@ bool peers_status(const struct peers *p, uint64_t id, struct peers_status *ret) 
     if (wire_member((struct peers *)p, id) == NULL) return false;
     ret->connected = ret->heard = wire_linked(p, &p->h->c->hosts[id - 1]);
     return true;
+}
+
+int64_t peers_round_trip_ms(const struct peers *p, uint64_t id) {
+    const struct cluster *c = p->h->c;
+    if (!wire_linked(p, &c->hosts[id - 1])) return -1;
+    return (int64_t)(2 * (c->lasting.way_us[p->h->id - 1][id - 1] + c->delay_min_us) / MS);
 }
 
 const struct peers_counters *peers_counters(const struct peers *p) {
@@ -79,11 +86,12 @@ uint64_t wire_delay(struct cluster *c) {
 static void launch(struct cluster *c, struct wire_message *w) {
     w->order = c->seq;
     c->queued[w->from][w->to] += w->size;
-    cluster_at(c, wire_delay(c), EVENT_DELIVER, w->to, 0, w);
+    uint64_t us = shim_blocked_us(&c->hosts[w->from]) + c->lasting.way_us[w->from][w->to] + wire_delay(c);
+    cluster_at(c, us, EVENT_DELIVER, w->to, 0, w);
 }
 
 bool wire_launch(struct cluster *c, struct wire_message *w) {
-    bool lost = cluster_chance(c, c->loss_permille);
+    bool lost = cluster_chance(c, c->loss_permille + c->lasting.loss_permille);
     if (lost) c->struck[STRIKE_LOSS] = true;
     if (lost || c->cut[w->from][w->to]) {
         free(w);
@@ -214,6 +222,7 @@ void wire_forget(struct host *h) {
 void wire_heal(struct cluster *c) {
     for (unsigned i = 0; i < HOSTS_MAX; i++)
         memset(c->cut[i], 0, HOSTS_MAX * sizeof c->cut[i][0]);
+    conditions_keep_broken(c);
 }
 
 void wire_isolate(struct cluster *c, unsigned host) {

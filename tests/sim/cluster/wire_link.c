@@ -65,6 +65,11 @@ static void ping(struct host *h, struct wire_member *m) {
     wire_dial(h->peers, m, PEERS_PING_MS * MS);
 }
 
+void peers_note(struct peers *p, uint64_t id, const uint8_t *data, size_t len) {
+    const struct wire_member *m = wire_member(p, id);
+    if (m != NULL && wire_linked(p, &p->h->c->hosts[id - 1])) say_more(p->h, id, WIRE_NOTE, 0, m->life, data, len);
+}
+
 void peers_members_show(struct peers *p, const struct peer_members *members) {
     p->members_told = *members;
 }
@@ -136,6 +141,9 @@ void wire_greet(struct host *h, const struct wire_message *w) {
         p->config.on_health(p->config.ctx, m->id, &health);
         return;
     }
+    case WIRE_NOTE:
+        p->config.on_note(p->config.ctx, m->id, w->bytes, w->size);
+        return;
     case WIRE_DISOWNED:
         p->config.on_disowned(p->config.ctx, m->id, (enum peer_refusal)w->number);
         return;
@@ -196,7 +204,8 @@ void wire_gone(struct host *h) {
         uint64_t *who = malloc(sizeof *who);
         CHECK(who != NULL);
         *who = h->id;
-        cluster_at(c, rng_between(&c->rng, 500, 20 * MS), EVENT_DEAD, i, other->life, who);
+        uint64_t us = 3 * c->lasting.way_us[id][i] + rng_between(&c->rng, 500, 20 * MS); /* its end, and a dial */
+        cluster_at(c, us, EVENT_DEAD, i, other->life, who);
     }
 }
 

@@ -29,7 +29,8 @@ enum {
     WIRE_WELCOME = -2,
     WIRE_DISOWNED = -3,
     WIRE_NOT_MEMBER = -4,
-    WIRE_PING = -5
+    WIRE_PING = -5,
+    WIRE_NOTE = -6
 }; /* beside the types of raft_message */
 
 struct wire_message {
