@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/queue.h"
 #include "net/credential.h"
 #include "net/http_client.h"
 #include "net/http_upload.h"
@@ -14,6 +15,7 @@
 #define FORWARDED        "Conclave-Forwarded"
 #define PATIENCE_MS      10000
 #define READ_MS          1500     /* is short, because this master can answer instead */
+#define DEPOSED_MS       500      /* in which a former leader that is alive has answered */
 #define LONG_MS          120000   /* for a change of the members, and for whatever the admin socket asks */
 #define EXEC_MS          86400000 /* for a command in a task to end, or to take its input */
 #define RELAYS_MAX       64u      /* of each kind */
@@ -26,12 +28,16 @@
 
 struct relays { /* how many of each kind are under way */
     unsigned reads, changes, local, execs, volumes;
+    struct queue at_leader; /* the changes that relays_tick may give up */
 };
 
 struct relay {
     struct call call; /* its arena is gone */
     struct http_client *client;
-    unsigned *count; /* of its kind */
+    unsigned *count;        /* of its kind */
+    uint64_t leader_id;     /* to which a change has gone; 0: it is not in `at_leader` */
+    uint64_t deposed_ms;    /* since when another master is known to lead, or 0 */
+    struct queue at_leader;
     void (*failed)(struct relay *r, const struct http_client_answer *answer);
     void (*here)(struct call *call);
     char host[128];                            /* of an agent's file */
@@ -42,7 +48,9 @@ struct relay {
 };
 
 struct relays *relays_new(void) {
-    return calloc(1, sizeof(struct relays));
+    struct relays *relays = calloc(1, sizeof *relays);
+    if (relays) queue_init(&relays->at_leader);
+    return relays;
 }
 
 void relays_free(struct relays *relays) {
@@ -51,6 +59,7 @@ void relays_free(struct relays *relays) {
 
 static void relay_free(struct relay *r) {
     --*r->count;
+    if (r->leader_id) queue_remove(&r->at_leader);
     free(r);
 }
 
@@ -142,6 +151,7 @@ static bool relay_start(const struct relay *wanted, const struct http_client_req
         return false;
     }
     ++*r->count;
+    if (r->leader_id) queue_push(&r->call.modules->relays->at_leader, &r->at_leader);
     http_exchange_on_closed(r->call.x, on_closed, r);
     return true;
 }
@@ -164,8 +174,12 @@ bool relay_brought(const struct http_request *request) {
 void relay_change(const struct call *call, const char *leader) {
     const struct http_request *r = call->request;
     bool marathon = !strncmp(r->path, "/v2/", 4); /* its errors are JSON too, and it has a limit of its own */
-    const struct relay relay = {
-        .call = *call, .count = &call->modules->relays->changes, .failed = change_failed, .typed = marathon};
+    bool members = strstr(r->path, "/v1/members"); /* such a change may itself end in another leader */
+    const struct relay relay = {.call = *call,
+                                .count = &call->modules->relays->changes,
+                                .leader_id = members ? 0 : call->lead->leader_id,
+                                .failed = change_failed,
+                                .typed = marathon};
     const struct http_client_request request = {.address = leader,
                                                 .method = r->method,
                                                 .target = r->target,
@@ -173,7 +187,7 @@ void relay_change(const struct call *call, const char *leader) {
                                                 .field_n = 2,
                                                 .body = r->body,
                                                 .body_len = r->body_len,
-                                                .timeout_ms = strstr(r->path, "/v1/members") ? LONG_MS : PATIENCE_MS,
+                                                .timeout_ms = members ? LONG_MS : PATIENCE_MS,
                                                 .answer_bytes_max = CHANGE_MAX};
     if (relay_brought(r))
         reply_unavailable(call->x, "No leader elected");
@@ -182,6 +196,19 @@ void relay_change(const struct call *call, const char *leader) {
         call_reply_text(call, 413, "The request is larger than 256 KiB");
     else if (!relay_start(&relay, &request))
         reply_unavailable(call->x, "Too many changes wait for the leader: try again");
+}
+
+void relays_tick(struct relays *relays, uint64_t leader_id, uint64_t now_ms) {
+    for (struct queue *q = relays->at_leader.next, *next; q != &relays->at_leader; q = next) {
+        next = q->next;
+        struct relay *r = QUEUE_ENTRY(q, struct relay, at_leader);
+        if (r->deposed_ms == 0 && leader_id != 0 && leader_id != r->leader_id) r->deposed_ms = now_ms;
+        if (r->deposed_ms == 0 || now_ms - r->deposed_ms < DEPOSED_MS) continue;
+        http_exchange_on_closed(r->call.x, NULL, NULL);
+        http_client_stop(r->client);
+        reply_outcome_unknown(r->call.x);
+        relay_free(r);
+    }
 }
 
 static void read_failed(struct relay *r, const struct http_client_answer *answer) {

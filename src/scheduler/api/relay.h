@@ -18,6 +18,9 @@ bool relay_brought(const struct http_request *request);
 /* Hands a change to the leader. It is 503 if the leader does not answer, and the text says whether it may have
  * happened. A request is handed on at most once. */
 void relay_change(const struct call *call, const char *leader);
+/* Gives up the changes that wait for a former leader, with an unknown outcome. One that is frozen or cut off would keep
+ * their clients waiting long after `leader_id` has taken over. */
+void relays_tick(struct relays *relays, uint64_t leader_id, uint64_t now_ms);
 /* Hands a read to the leader. Calls `here` instead, now or later, if this master leads or no leader answers. */
 void relay_read(struct call *call, void (*here)(struct call *call));
 /* Gets `target` from another master in this master's own name, which has the right to view; or answers 502. */
