@@ -7,15 +7,14 @@ Cases that must outlast agent_timeout_ms set it to 5 s. With CONCLAVE_TEST_TIMES
 import concurrent.futures
 import json
 import os
-import signal
-import threading
 import time
 
 import pytest
 from apart import enter, needs_root
-from cluster import request, wait_until
+from cluster import wait_until
 from images import tool
 from rig import PATIENCE, WHERE
+from run_cli import run_cli
 from silent_site import Site, broken, throttled
 from stack_hosts import Hosts, Load, who
 
@@ -32,6 +31,7 @@ services:
     deploy: {placement: {constraints: [node.hostname == a2]}, update_config: {monitor: 0s}}
 """
 CASES = {}
+NO_BRAKE = ("--agent-brake-percent", "100") if "--agent-brake" in run_cli("master", "--help").stdout else ()
 
 
 def case(function):
@@ -117,31 +117,15 @@ def followers_vouch_where_they_cannot_relay():
 
 @case
 def a_starved_new_leader_gives_nobody_up():
-    with Site(40, 5, "--election-ms", "10000") as site:
+    """The brake is off, because it would hide the fault. The handshakes of TLS take the leader longer than the timeout."""
+    with Site(40, 5, "--election-ms", "10000", *NO_BRAKE, tls=True) as site:
         successor = next(master for master in site.masters if master is not site.leading())
-        for agent in site.agents:  # so that all of them come at once, as in a large cluster
-            agent.kill(signal.SIGSTOP)
-        site.must("members", "transfer", site.masters.index(successor) + 1)
         with throttled(successor):
-            for agent in site.agents:
-                agent.kill(signal.SIGCONT)
-            flood = [threading.Thread(target=keep_busy, args=(successor.host, 25)) for _ in range(4)]
-            for thread in flood:
-                thread.start()
-            for thread in flood:
-                thread.join()
+            site.conclave("members", "transfer", site.masters.index(successor) + 1)
+            site.until("it leads", lambda: "leader_ready" in successor.log.read_text())
+            time.sleep(25)
         site.all_connected()
         assert site.marks() == []
-
-
-def keep_busy(host: str, seconds: float) -> None:
-    """Uses up a throttled master's CPU, as the agents of a large cluster would."""
-    end = time.monotonic() + seconds
-    while time.monotonic() < end:
-        try:
-            request(host, "GET", "/metrics", timeout=2)
-        except OSError:
-            continue
 
 
 @case
@@ -198,7 +182,7 @@ def nothing_changes_while_all_agents_are_cut_off():
 
 @case
 def without_the_brake_copies_stay_listed_and_tasks_are_taken_back():
-    all_agents_are_cut_off("--agent-brake-percent", "100", marked=4)
+    all_agents_are_cut_off(*NO_BRAKE, marked=4)
 
 
 @case
@@ -219,15 +203,19 @@ def a_service_is_whole_25_s_after_a_machine_has_lost_power():
 
 
 @pytest.fixture(scope="module")
-def results():
+def results(request):
+    selected = {item.callspec.params["name"] for item in request.session.items}
     enter("test_lost_machines")
     (WHERE / "resolv.conf").write_text("")
     tool("mount", "--bind", WHERE / "resolv.conf", "/etc/resolv.conf")
     with Hosts(masters=3) as hosts, concurrent.futures.ThreadPoolExecutor(len(CASES) + 1) as pool:
-        begun = {"database_behind_a_broken_link": pool.submit(database_behind_a_broken_link, hosts)}
+        begun = {}
+        if "database_behind_a_broken_link" in selected:
+            begun["database_behind_a_broken_link"] = pool.submit(database_behind_a_broken_link, hosts)
         for name, function in CASES.items():
-            begun[name] = pool.submit(function)
-            time.sleep(1)
+            if name in selected:
+                begun[name] = pool.submit(function)
+                time.sleep(1)
         yield begun
 
 
