@@ -177,7 +177,7 @@ int master_config_read(int argc, char **argv, struct master_config *ret, enum lo
          "while more of the agents are silent, none becomes unreachable (55); 100: no brake"},
         {"agent-brake-ms", FLAG_U64, &f.brake_ms, 0, 604800000, false, "MS",
          "the longest that this brake delays an agent's timeout (600000)"},
-        {"agent-removal-interval-ms", FLAG_U64, &f.removal_interval_ms, 0, 86400000, false, "MS",
+        {"agent-removal-interval-ms", FLAG_U64, &f.removal_interval_ms, 0, 604800000, false, "MS",
          "between two agents that become unreachable (0)"},
         {"framework-reregister-timeout-ms", FLAG_U64, &f.framework_timeout_ms, 1000, 604800000, false, "MS",
          "for frameworks after a change of leader (600000); seeds the configuration"},

@@ -25,6 +25,7 @@ VALUES = {
     "containerizers": "docker", "isolation": "cgroups/mem", "gc_delay": "1days", "fetcher_cache_size": "1GB",
     "executor_registration_timeout": "5mins", "docker_config": "/c.json", "network_cni_config_dir": "/cni",
     "network_cni_plugins_dir": "/bin", "default_role": "*", "nvidia_gpu_devices": "0",
+    "recovery_agent_removal_limit": "20%", "agent_removal_rate_limit": "1/10mins",
 }  # fmt: skip
 # They change no setting with that value; other tests show their effect.
 WITHOUT_SETTING = {"quorum", "hadoop_home", "default_role", "advertise_port", "version"}
@@ -153,6 +154,8 @@ def test_the_line_wins_over_variables_and_files_give_values(programs, tmp_path):
         (MASTER, ["--ip=127.0.0.14", THREE], "none of its hosts is this one"),
         (MASTER, ["--masters=127.0.0.12:5050"], "without ports"),
         (MASTER, ["--advertise_port=80"], "make it --port"),
+        (MASTER, ["--recovery_agent_removal_limit=20"], "is no share from 0% to 100%"),
+        (MASTER, ["--agent_removal_rate_limit=0/1mins"], "is not AGENTS/DURATION"),
         (MASTER, ["--weights=a=0"], "is not ROLE=WEIGHT"),
     ],
 )
@@ -166,6 +169,11 @@ def test_all_refusals_come_at_once_and_defaults_pass_without_a_word(programs):
     usual = "--recover=reconnect", "--authorizer=local", "--switch_user", "--isolation=cgroups/cpu,cgroups/mem"
     assert programs.tried(AGENT, *usual).stderr == ""
     assert "without effect: cgroups/blkio" in programs.tried(AGENT, "--isolation=cgroups/mem,cgroups/blkio").stderr
+
+
+def test_the_limits_on_removals_set_the_brake(programs):
+    settings = programs.settings(MASTER, "--recovery_agent_removal_limit=12.5%", "--agent_removal_rate_limit=4/10mins")
+    assert (settings["agent-brake-percent"], settings["agent-removal-interval-ms"]) == ("12", "150000")
 
 
 def test_tasks_are_limited_only_where_mesos_limited_them(programs):
