@@ -160,6 +160,7 @@ def test_it_leaves_at_a_power_off_but_not_when_only_its_agent_stops(cloud):
     assert "a1 has left the cluster: its machine was shut down" in cloud.must("events", "--type", "agent_left")
 
 
+@pytest.mark.parametrize("flags", [("--agent-brake-ms", "1000")])
 def test_a_vanished_agent_leaves_but_not_while_the_masters_may_be_cut_off(cloud):
     busy = cloud.add("--ephemeral")
     cloud.serve("web")

@@ -19,6 +19,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from certificates import Certificates  # noqa: E402
 from claims import check, run  # noqa: E402
 from cluster import BINARY, LINK, PEERS, TOP, USUAL_ELECTIONS, Cluster, Node, wait_until  # noqa: E402
+from hostile import frame  # noqa: E402
 
 WHERE = TOP / "build" / "tls-run" / os.urandom(3).hex()
 
@@ -86,6 +87,15 @@ class Tls:
         except OSError as error:
             return str(error) or type(error).__name__
 
+    def _answer(self, flags: list, *frames: bytes) -> bytes:
+        """What the leader's port for agents says to these frames, until it closes the connection."""
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        context.load_cert_chain(flags[3], flags[5])
+        with socket.create_connection((self.cluster.leading().host, LINK), timeout=30) as raw, context.wrap_socket(raw) as sock:
+            sock.sendall(b"".join(frames))
+            return b"".join(iter(lambda: sock.recv(65536), b""))
+
     # ---- claims ----
 
     def a_cluster_with_certificates_serves_and_says_so(self) -> None:
@@ -104,11 +114,27 @@ class Tls:
             master, agent = self.certificates.master(node), self.certificates.agent()
             check(not self.shake(PEERS, master, ca), "a master's certificate is refused on the peers' port")
             check(not self.shake(LINK, agent, ca), "an agent's certificate is refused on the agents' port")
-            for port, flags, what in ((PEERS, agent, "an agent's on the peers' port"), (LINK, master, "a master's on the agents' port"),
+            for port, flags, what in ((PEERS, agent, "an agent's on the peers' port"),
                                       (PEERS, [], "none on the peers' port"), (LINK, [], "none on the agents' port"),
                                       (PEERS, self.foreign.master(2), "another CA's on the peers' port"),
                                       (LINK, self.foreign.agent(), "another CA's on the agents' port")):
                 check(self.shake(port, flags), f"let in: {what}")
+
+    def only_a_member_relays_and_no_master_is_an_agent(self) -> None:
+        def relay(node: int, role: str = "agent") -> bytes:
+            name = f"conclave://{self.cluster.cluster_id}/{role}".encode()
+            return frame(100, bytes([8, node, 0x12, 3]) + b"::1" + bytes([0x1A, len(name)]) + name)
+
+        hello, master = frame(1, b""), self.certificates.master
+        with self.unharmed():
+            for flags, frames, words in ((master(2), [hello], b"its certificate is a master's"),
+                                         (master(2), [relay(2, "master/2"), hello], b"its certificate is a master's"),
+                                         (master(2), [relay(2), hello], b"uuid"),
+                                         (master(2), [relay(3)], b"only a master of this cluster"),
+                                         (master(9), [relay(9)], b"only a master of this cluster"),
+                                         (self.certificates.agent(), [relay(2)], b"only a master of this cluster")):
+                said = self._answer(flags, *frames)
+                check(words in said, f"{frames}: {said}")
 
     def processes_with_unfit_files_do_not_start(self) -> None:
         with self.unharmed():
