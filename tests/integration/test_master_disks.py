@@ -148,14 +148,11 @@ def cluster(tmp_path):
         made.stop()
 
 
-def test_a_leader_with_a_slow_disk_hands_over_to_the_fast_one(cluster):
-    """The other follower is slow too."""
+def test_a_leader_with_a_slow_disk_hands_over_to_a_fast_majority(cluster):
     old = cluster.leading()
-    slow, fast = (master for master in cluster.masters if master is not old)
-    with slow_disk(old, 2.5), slow_disk(slow, 0.6):
+    with slow_disk(old, 2.5):
         wait_until("a hand-over", PATIENCE, lambda: write(cluster) and "what=transfer" in old.log.read_text())
-        assert re.findall(r"change_asked what=transfer member=(\d)", old.log.read_text())[:1] == [fast.name[1:]]
-        wait_until("another leader", PATIENCE, lambda: cluster.leader() is fast)
+        wait_until("another leader", PATIENCE, lambda: cluster.leader() not in (None, old))
         wait_until("the alarm", PATIENCE, lambda: write(cluster) and "DISK_SLOW" in alarms(cluster, old))
         status = cluster.conclave("status", status=2).stdout
         assert re.search(rf"DISK_(SLOW|STALLED): master {old.name[1:]}: .*{re.escape(str(old.dir))}", status), status

@@ -51,10 +51,12 @@ static bool has_finished(struct cluster *c, uint64_t batch, uint32_t place) {
     return found;
 }
 
-static unsigned live_count(struct cluster *c, uint64_t batch) {
+/* An attempt on an unreachable machine has left its place, and is lost with the launch of the next one. */
+static unsigned live_count(struct cluster *c, const struct state *state, uint64_t batch) {
     unsigned count = 0;
     EACH_OF(a, c, batch) {
-        count += !a->over;
+        const struct task *task = a->over ? NULL : state_task(state, a->task);
+        count += task != NULL && task->state != TASK_UNREACHABLE && task->state != TASK_LOST;
     }
     return count;
 }
@@ -64,7 +66,7 @@ static bool is_met(struct cluster *c, const struct state *state, const Conclave_
     const struct batch *earlier = state_batch(state, after->batch);
     if (after->condition == AFTER(SAME_INDEX)) return has_finished(c, after->batch, place);
     if (after->condition == AFTER(ENDED))
-        return live_count(c, after->batch) == 0 && (earlier == NULL || earlier->ended_wall_ms > 0);
+        return live_count(c, state, after->batch) == 0 && (earlier == NULL || earlier->ended_wall_ms > 0);
     for (uint32_t i = 0; i < (earlier == NULL ? 1 : earlier->count); i++)
         if (!has_finished(c, after->batch, i)) return false;
     return true;
@@ -78,7 +80,7 @@ static void launch_note(struct cluster *c, const struct state *state, const stru
     for (size_t i = 0; i < terms->n_after; i++)
         due = due && is_met(c, state, terms->after[i], of.place);
     if (!due) cluster_red(c, "too-early", "%s is launched, and has to wait", task->id);
-    if (terms->max_running > 0 && live_count(c, of.batch->number) >= terms->max_running)
+    if (terms->max_running > 0 && live_count(c, state, of.batch->number) >= terms->max_running)
         cluster_red(c, "too-many", "%s is one task too many", task->id);
     CHECK(all->count < ATTEMPTS_MAX);
     struct attempt *a = &all->items[all->count++];

@@ -11,6 +11,9 @@
 #include "net/net_pace.h"
 #include "wire_private.h"
 
+/* A long way is never empty. With no more than this on it, it takes one message of any size. */
+#define HEARTBEATS_BYTES 4096u
+
 int peers_open(const struct peers_config *config, struct peers **ret, struct err *err) {
     (void)err;
     struct peers *p = calloc(1, sizeof *p);
@@ -177,7 +180,7 @@ int peers_send(struct peers *p, const struct raft_message *m, struct raft_io_sen
     }
     if (m->type == RAFT_IO_INSTALL_SNAPSHOT) return file_send(p, m, req, cb);
     struct wire_message *w = encoded(h, to, m);
-    if (c->queued[from][to] > 0 && c->queued[from][to] + w->size > c->queue_max) {
+    if (c->queued[from][to] > HEARTBEATS_BYTES && c->queued[from][to] + w->size > c->queue_max) {
         free(w);
         return RAFT_BUSY;
     }
