@@ -12,7 +12,7 @@
 
 #define CONCEALED "(hidden)"
 
-/* Whether a label, variable or flag of this name holds a credential: "DB_PASSWORD", "--api-key". */
+/* Whether a label, variable or flag of this name holds a credential: "password", "--api-key". */
 bool conceal_name(const char *name, size_t len);
 /* Whether the text is such a flag without its value, which is then the next argument. */
 bool conceal_next_argument(const char *text);

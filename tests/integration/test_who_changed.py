@@ -149,7 +149,8 @@ def test_events_and_history_name_the_user(site):
     assert [one["user"] for one in history["versions"]] == ["bob", "ada"]
     changes = [("scale", "bob"), ("rollback", "ada"), ("update", "bob"), ("create", "ada")]
     assert [(one["action"], one["user"]) for one in history["changes"]] == changes
-    assert re.search(r"version 2 .* by bob\n.*Z +bob +scale +1 +0\n", site.must("history", "web"), re.DOTALL)
+    table = site.must("history", "web")
+    assert re.search(r"version 2 .* by bob\n.*\n\nCHANGED .*Z +bob +scale +1 +0\n", table, re.DOTALL), table
     assert [one["user"] for one in site.rows("history", "/team/app")["versions"]] == ["bob", "ada"]
 
 

@@ -7,7 +7,7 @@
 
 #include "cli/log/parts.h"
 #include "compose/conceal.h"
-#include "scheduler/state/service_history.h"
+#include "services/service_history.h"
 #include "wire/arena.h"
 
 /* Gives each required field a value, and with `all` every field. A text is the name of its field. */

@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "compose/diff.h"
-#include "scheduler/state/service_history.h"
+#include "services/service_history.h"
 #include "wire/json.h"
 #include "wire/protobuf.h"
 

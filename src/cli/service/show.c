@@ -396,8 +396,8 @@ static void changes_print(const struct service_client *c, const ServiceView *vie
     for (size_t i = 0; i < view->n_changes; i++)
         if (view->changes[i]->user && (int)strlen(view->changes[i]->user) > width)
             width = (int)strlen(view->changes[i]->user);
-    service_say(c, "\n%-20s  %-*s  %-8s  %-7s%s", "CHANGED", width, "BY", "ACTION", "VERSION",
-                s->job ? "" : "  COPIES");
+    (void)putchar('\n');
+    service_say(c, "%-20s  %-*s  %-8s  %-7s%s", "CHANGED", width, "BY", "ACTION", "VERSION", s->job ? "" : "  COPIES");
     for (size_t i = 0; i < view->n_changes; i++) {
         const Conclave__Catalog__PastChange *change = view->changes[i];
         service_say(c, "%-20s  %-*s  %-8s  %-*" PRIu64 "%s", service_time_text(change->wall_ms, when), width,

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "scheduler/state/service_history.h"
+#include "services/service_history.h"
 
 #include <inttypes.h>
 #include <stdio.h>

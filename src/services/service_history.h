@@ -3,8 +3,8 @@
  * last changes, also those that make no version. Only readers use them. Pure.
  *
  *   changes   "WALL_MS:ACTION:ORDINAL:COUNT:USER ...", the newest first */
-#ifndef CONCLAVE_SCHEDULER_STATE_SERVICE_HISTORY_H
-#define CONCLAVE_SCHEDULER_STATE_SERVICE_HISTORY_H
+#ifndef CONCLAVE_SERVICES_SERVICE_HISTORY_H
+#define CONCLAVE_SERVICES_SERVICE_HISTORY_H
 
 #include <stdbool.h>
 #include <stddef.h>
