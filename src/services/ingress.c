@@ -2,6 +2,7 @@
 #include "services/ingress.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/check.h"
 #include "services/proxy_labels.h"
@@ -29,6 +30,14 @@ void ingress_read(const Conclave__Services__Spec *spec, struct ingress *ret) {
     ret->ports = ret->count;
     for (size_t len; (len = proxy_host_next(spec, &walk, &host));)
         key_add(ret, &room, proxy_host_hash(host, len) | HOST_KEY);
+}
+
+void ingress_copy(struct ingress *ret, const struct ingress *from) {
+    *ret = *from;
+    if (!from->count) return;
+    ret->keys = malloc(from->count * sizeof *ret->keys);
+    CHECK(ret->keys);
+    memcpy(ret->keys, from->keys, from->count * sizeof *ret->keys);
 }
 
 void ingress_done(struct ingress *ingress) {

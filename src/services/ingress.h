@@ -17,6 +17,7 @@ struct ingress {
 
 /* Passes over what is not valid. */
 void ingress_read(const Conclave__Services__Spec *spec, struct ingress *ret);
+void ingress_copy(struct ingress *ret, const struct ingress *from);
 void ingress_done(struct ingress *ingress);
 
 #endif

@@ -7,11 +7,13 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/hash.h"
 #include "base/number.h"
 #include "services/spec_app.h"
 #include "services/spec_networks.h"
 #include "services/spec_order.h"
 #include "services/spec_rules.h"
+#include "wire/container_request.h"
 #include "wire/health_check.h"
 #include "wire/container_values.h"
 #include "wire/task_labels.h"
@@ -53,10 +55,10 @@ static unsigned choice_read(struct reading *r, const char *key, const char *word
 }
 
 int service_name_check(const char *name, struct err *err) {
-    size_t len = strlen(name);
-    if (len > 0 && len <= SERVICE_NAME_MAX && strspn(name, LOWER_DIGITS "-") == len && name[0] != '-' &&
-        name[len - 1] != '-')
-        return 0;
+    size_t len = 0; /* strspn would first make a table of these characters, for each of many names */
+    while ((name[len] >= 'a' && name[len] <= 'z') || (name[len] >= '0' && name[len] <= '9') || name[len] == '-')
+        len++;
+    if (len > 0 && len <= SERVICE_NAME_MAX && !name[len] && name[0] != '-' && name[len - 1] != '-') return 0;
     return err_set(err, ERR_INVALID,
                    "the name of a service is also its name in DNS: use 1 to %d lower-case letters, digits and inner "
                    "hyphens, as in my-app",
@@ -318,25 +320,66 @@ static void need_read(struct reading *r, const Conclave__Services__Spec *spec, s
     if (spec->stack || (spec->image && spec->memory_unstated)) resources_compose_unlimit(ret->limits);
 }
 
+/* ---- volumes ---- */
+
+struct name {
+    const char *text;
+    uint32_t len, hash;
+};
+
+struct name_list { /* so short that to pass over its hashes is the quickest search */
+    size_t count;
+    struct name items[CONTAINER_LIST_MAX];
+};
+
+static struct name name_of(const char *text, size_t len) {
+    return (struct name){text, (uint32_t)len, (uint32_t)hash64_of(text, len)};
+}
+
+static void name_append(struct name_list *list, struct name name) {
+    CHECK(list->count < CONTAINER_LIST_MAX);
+    list->items[list->count++] = name;
+}
+
+static void names_list(char *const *texts, size_t count, struct name_list *ret) {
+    ret->count = 0;
+    for (size_t i = 0; i < count; i++)
+        name_append(ret, name_of(texts[i], strlen(texts[i])));
+}
+
+/* Returns list->count if the list lacks it. */
+static size_t name_place(const struct name_list *list, struct name name) {
+    size_t i = 0;
+    while (i < list->count && (list->items[i].hash != name.hash || list->items[i].len != name.len ||
+                               memcmp(list->items[i].text, name.text, name.len) != 0))
+        i++;
+    return i;
+}
+
 static bool names_volume(const char *volume, const char *name) {
     size_t len = strlen(name);
     return *volume != '/' && strncmp(volume, name, len) == 0 && volume[len] == ':';
 }
 
-static bool is_among(char *const *names, size_t count, const char *volume) {
-    for (size_t i = 0; i < count; i++)
-        if (names_volume(volume, names[i])) return true;
+/* Whether one of the names is what stands before a colon of the volume. */
+static bool is_among(const struct name_list *names, const char *volume) {
+    for (const char *colon = volume; names->count && (colon = strchr(colon, ':')); colon++)
+        if (name_place(names, name_of(volume, (size_t)(colon - volume))) < names->count) return true;
     return false;
 }
 
 static void volume_names_read(struct reading *r, const Conclave__Services__Spec *spec, const char *key,
                               char *const *names, size_t count) {
+    struct name_list sources;
     r->section = "";
     require(r, count <= spec->n_volumes, key, "has more names than the service has volumes");
+    sources.count = 0;
+    for (size_t k = 0; r->rc == 0 && count && k < spec->n_volumes; k++)
+        if (*spec->volumes[k] != '/') name_append(&sources, name_of(spec->volumes[k], strcspn(spec->volumes[k], ":")));
     for (size_t i = 0; r->rc == 0 && i < count; i++) {
-        bool mounted = false;
-        for (size_t k = 0; k < spec->n_volumes; k++)
-            mounted |= names_volume(spec->volumes[k], names[i]);
+        bool mounted = name_place(&sources, name_of(names[i], strlen(names[i]))) < sources.count;
+        for (size_t k = 0; !mounted && k < spec->n_volumes; k++) /* a name may also go on to the path */
+            mounted = names_volume(spec->volumes[k], names[i]);
         require(r, mounted, key, "may only have the names of volumes that the service mounts");
     }
 }
@@ -376,24 +419,27 @@ bool stack_key_valid(const char *key) {
     return len > 0 && len <= STACK_KEY_MAX && strspn(key, LOWER_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZ._-") == len;
 }
 
-/* Each volume is SOURCE:/PATH[:MODE], as spec_container_check has seen. */
+/* Each volume is SOURCE:/PATH[:MODE], and they are at most CONTAINER_LIST_MAX, as spec_container_check has seen. */
 static void mounts_read(const Conclave__Services__Spec *spec, struct policy *ret) {
+    struct name_list caches, per_copy, mounts;
+    names_list(spec->caches, spec->n_caches, &caches);
+    names_list(spec->per_copy, spec->n_per_copy, &per_copy);
+    mounts.count = 0;
     for (size_t i = 0; i < spec->n_volumes; i++) {
         const char *volume = spec->volumes[i];
-        if (*volume == '/' || is_among(spec->caches, spec->n_caches, volume)) continue;
+        const struct name name = name_of(volume, strcspn(volume, ":"));
+        if (*volume == '/' || is_among(&caches, volume)) continue;
         if (!ret->mounts) ret->mounts = calloc(spec->n_volumes, sizeof *ret->mounts);
         CHECK(ret->mounts);
-        struct spec_mount *mount = ret->mounts;
-        while (mount->name && !names_volume(volume, mount->name))
-            mount++;
+        struct spec_mount *mount = &ret->mounts[name_place(&mounts, name)];
         if (!mount->name) {
-            size_t len = strcspn(volume, ":");
-            mount->name = calloc(1, len + 1);
+            mount->name = calloc(1, name.len + 1);
             CHECK(mount->name);
-            memcpy(mount->name, volume, len);
+            memcpy(mount->name, volume, name.len);
+            name_append(&mounts, name);
             ret->mount_count++;
         }
-        mount->shared = spec->stack && !spec->global && !is_among(spec->per_copy, spec->n_per_copy, volume);
+        mount->shared = spec->stack && !spec->global && !is_among(&per_copy, volume);
         mount->writes |= strcmp(strrchr(volume, ':'), ":ro") != 0;
         ret->writes |= mount->writes;
     }

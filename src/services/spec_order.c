@@ -25,6 +25,7 @@ enum condition dependency_condition(const Conclave__Services__Dependency *depend
 }
 
 int spec_order_check(const Conclave__Services__Spec *spec, struct err *err) {
+    uint64_t hashes[SPEC_DEPENDENCIES_MAX];
     if (spec_is_awaited(spec) && spec->schedule->cron)
         return err_set(err, ERR_INVALID,
                        "x-schedule.awaited: such a job runs once for each version, so it has no cron");
@@ -39,8 +40,9 @@ int spec_order_check(const Conclave__Services__Spec *spec, struct err *err) {
                            "depends_on.%s.condition: '%.40s' is not one of service_started, service_healthy, "
                            "service_completed_successfully",
                            d->service, d->condition);
+        hashes[i] = hash64_of(d->service, strlen(d->service));
         for (size_t before = 0; before < i; before++)
-            if (!strcmp(spec->depends_on[before]->service, d->service))
+            if (hashes[before] == hashes[i] && !strcmp(spec->depends_on[before]->service, d->service))
                 return err_set(err, ERR_INVALID, "depends_on: %s is named twice", d->service);
     }
     return 0;

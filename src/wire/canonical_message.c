@@ -86,12 +86,21 @@ static inline uint64_t key_of(const ProtobufCFieldDescriptor *field) {
     return (uint64_t)field->id << 3 | (content ? 2 : 0);
 }
 
+/* Takes the key if it is the next. */
+static inline bool key_take(struct canonical *c, uint64_t key) {
+    if (key < 0x80) return canonical_has(c, (uint8_t)key);
+    struct canonical ahead = *c;
+    if (canonical_varint(&ahead) != key) return false;
+    *c = ahead;
+    return true;
+}
+
 /* Texts or messages, which follow each other. The key of the first has been taken. */
 static void list_read(struct place *at, const ProtobufCFieldDescriptor *field, size_t *ret_count, void ***ret) {
     uint64_t key = key_of(field);
     struct place ahead = *at;
     size_t count = 0;
-    if (key >= 0x80 || (field->type != PROTOBUF_C_TYPE_STRING && field->type != PROTOBUF_C_TYPE_MESSAGE)) {
+    if (field->type != PROTOBUF_C_TYPE_STRING && field->type != PROTOBUF_C_TYPE_MESSAGE) {
         at->c.bad = true;
         return;
     }
@@ -99,14 +108,14 @@ static void list_read(struct place *at, const ProtobufCFieldDescriptor *field, s
         size_t len = length_take(&ahead);
         ahead.c.p += len;
         count++;
-    } while (canonical_has(&ahead.c, (uint8_t)key));
+    } while (key_take(&ahead.c, key));
     void **list = ahead.c.bad ? NULL : take(at, count * sizeof *list);
     if (!list) {
         at->c.bad = true;
         return;
     }
     for (size_t i = 0; i < count && !at->c.bad; i++) {
-        if (i > 0) canonical_key(&at->c, (uint8_t)key);
+        if (i > 0 && !key_take(&at->c, key)) at->c.bad = true;
         value_read(at, field, &list[i]);
     }
     *ret_count = count;

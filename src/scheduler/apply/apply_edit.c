@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * ServicePutAll: puts and edits of several services. All are judged before the first one changes anything. */
+#include <stdlib.h>
+
+#include "base/check.h"
 #include "scheduler/apply/apply_role.h"
 #include "scheduler/apply/apply_services.h"
 #include "scheduler/state/wishes.h"
@@ -88,39 +91,56 @@ static void wishes_survey(const struct state *state, const Conclave__Log__Servic
     ingress_survey(state, ret, c->n_puts + c->n_edits);
 }
 
-static enum outcome_code all_judge(struct apply *a, const Conclave__Log__ServicePutAll *c,
-                                   struct ingress_wish wishes[2 * SERVICE_PUTS_MAX]) {
+struct judgement {
+    struct ingress_wish wishes[2 * SERVICE_PUTS_MAX];
+    struct judged_put *puts;
+    size_t count; /* of `puts` */
+};
+
+static enum outcome_code all_judge(struct apply *a, const Conclave__Log__ServicePutAll *c, struct judgement *ret) {
+    ret->puts = NULL;
+    ret->count = 0;
     if (c->n_edits > SERVICE_PUTS_MAX) return apply_refuse(a, "A command has at most %d edits", SERVICE_PUTS_MAX);
     if (c->n_puts > SERVICE_PUTS_MAX) return apply_refuse(a, "A command has at most %d services", SERVICE_PUTS_MAX);
-    wishes_survey(a->state, c, wishes);
-    enum outcome_code code = puts_judge(a, c->puts, c->n_puts, wishes);
+    ret->puts = calloc(c->n_puts + 1, sizeof *ret->puts);
+    ret->count = c->n_puts;
+    CHECK(ret->puts);
+    wishes_survey(a->state, c, ret->wishes);
+    enum outcome_code code = puts_judge(a, c->puts, c->n_puts, ret->wishes, ret->puts);
     for (size_t i = 0; code == OUTCOME_OK && i < c->n_edits; i++) {
-        a->uncontested = wishes[c->n_puts + i].spec;
+        a->uncontested = ret->wishes[c->n_puts + i].spec;
         code = edit_judge(a, c->edits[i]);
     }
     return code;
+}
+
+static void judgement_done(struct judgement *j) {
+    for (size_t i = 0; i < j->count; i++)
+        judged_put_done(&j->puts[i]);
+    free(j->puts);
 }
 
 enum outcome_code service_puts_judge(const struct state *state, Conclave__Log__ServicePut *const *puts, size_t count,
                                      struct outcome *ret) {
     struct apply a = {.state = (struct state *)(uintptr_t)state, .outcome = ret}; /* the checks only read it */
     const Conclave__Log__ServicePutAll all = {.n_puts = count, .puts = (Conclave__Log__ServicePut **)(uintptr_t)puts};
-    struct ingress_wish wishes[2 * SERVICE_PUTS_MAX];
-    ret->code = all_judge(&a, &all, wishes);
+    struct judgement j;
+    ret->code = all_judge(&a, &all, &j);
+    judgement_done(&j);
     sums_done(&a);
     return ret->code;
 }
 
 enum outcome_code apply_service_put_all(struct apply *a, const Conclave__Log__ServicePutAll *c) {
-    struct ingress_wish wishes[2 * SERVICE_PUTS_MAX];
-    enum outcome_code code = all_judge(a, c, wishes);
+    struct judgement j;
+    enum outcome_code code = all_judge(a, c, &j);
     bool changed = false;
-    if (code != OUTCOME_OK) return code;
-    for (size_t i = 0; i < c->n_puts + c->n_edits; i++) {
+    for (size_t i = 0; code == OUTCOME_OK && i < c->n_puts + c->n_edits; i++) {
         const Conclave__Log__ServiceEdit *edit = i < c->n_puts ? NULL : c->edits[i - c->n_puts];
         sums_subject_set(a, edit ? edit->name : c->puts[i]->name);
-        a->uncontested = wishes[i].spec;
-        changed |= edit ? edit_apply(a, edit) : put_apply(a, c->puts[i]) == OUTCOME_OK;
+        a->uncontested = j.wishes[i].spec;
+        changed |= edit ? edit_apply(a, edit) : put_apply(a, c->puts[i], &j.puts[i]) == OUTCOME_OK;
     }
-    return changed ? OUTCOME_OK : OUTCOME_NO_CHANGE;
+    judgement_done(&j);
+    return code != OUTCOME_OK ? code : changed ? OUTCOME_OK : OUTCOME_NO_CHANGE;
 }

@@ -19,38 +19,58 @@ struct owned {
     uint64_t key, owner;
 };
 
-/* It is asked for every key of the state, which struct map is too slow for. */
+/* It is asked for every key of the state, which struct map is too slow for. A sparse filter spares most of them the
+ * search: it has 0 where no key is, else the mark of the keys there, or ANY_MARK if they differ. */
 struct owners {
     struct owned *places;
+    uint8_t *filter;
     unsigned shift;
 };
 
+#define FILTER_BITS 3 /* more than the places have */
+#define ANY_MARK    255
+#define SPREAD(key) ((key)*UINT64_C(0x9e3779b97f4a7c15))
+
 static struct owners owners_new(size_t keys) {
-    unsigned bits = 10; /* Few keys leave most places empty, so that a miss is foreseen. */
+    unsigned bits = 8;
     while (((size_t)1 << bits) < keys + keys / 2)
         bits++;
-    const struct owners ret = {calloc((size_t)1 << bits, sizeof *ret.places), 64 - bits};
-    CHECK(ret.places);
+    const struct owners ret = {calloc((size_t)1 << bits, sizeof *ret.places),
+                               calloc((size_t)1 << (bits + FILTER_BITS), 1), 64 - bits};
+    CHECK(ret.places && ret.filter);
     return ret;
+}
+
+static void owners_done(struct owners t) {
+    free(t.places);
+    free(t.filter);
+}
+
+static uint8_t *filter_of(struct owners t, uint64_t key) {
+    return &t.filter[SPREAD(key) >> (t.shift - FILTER_BITS)];
 }
 
 /* Returns the key's place, whose `key` is 0 if it has not been added. */
 static struct owned *place_of(struct owners t, uint64_t key) {
-    uint64_t at = (key * UINT64_C(0x9e3779b97f4a7c15)) >> t.shift;
+    uint64_t at = SPREAD(key) >> t.shift;
     while (t.places[at].key && t.places[at].key != key)
         at = (at + 1) & (UINT64_MAX >> t.shift);
     return &t.places[at];
 }
 
-static void keys_add(struct owners t, const struct ingress *ingress) {
-    for (uint32_t i = 0; i < ingress->count; i++)
+/* `mark` is that of the host names, from 1. */
+static void keys_add(struct owners t, const struct ingress *ingress, uint64_t mark) {
+    for (uint32_t i = 0; i < ingress->count; i++) {
+        uint8_t *at = filter_of(t, ingress->keys[i]);
+        *at = i < ingress->ports || mark > ANY_MARK || (*at && *at != mark) ? ANY_MARK : (uint8_t)mark;
         place_of(t, ingress->keys[i])->key = ingress->keys[i];
+    }
 }
 
 /* Returns the first of these keys that the table has, or 0. */
 static uint64_t key_shared(struct owners t, const struct ingress *other, uint32_t from, uint32_t end) {
     for (uint32_t i = from; i < end; i++)
-        if (place_of(t, other->keys[i])->key) return other->keys[i];
+        if (*filter_of(t, other->keys[i]) && place_of(t, other->keys[i])->key) return other->keys[i];
     return 0;
 }
 
@@ -68,13 +88,13 @@ static struct check check_begin(struct apply *a, const char *name, const char *r
     struct check c = {.a = a, .name = name, .role = role, .spec = spec};
     ingress_read(spec, &c.own);
     c.keys = owners_new(c.own.count);
-    keys_add(c.keys, &c.own);
+    keys_add(c.keys, &c.own, ANY_MARK);
     return c;
 }
 
 static enum outcome_code check_end(struct check *c, enum outcome_code code) {
     ingress_done(&c->own);
-    free(c->keys.places);
+    owners_done(c->keys);
     return code;
 }
 
@@ -189,6 +209,8 @@ static bool owner_enter(const struct survey *s, const char *role_name, const Spe
     uint64_t role = name_number(s, role_name), stack = name_number(s, spec->stack);
     bool contested = false;
     for (uint32_t i = 0; i < ingress->count; i++) {
+        uint8_t mark = *filter_of(s->keys, ingress->keys[i]);
+        if (!mark || (!of_command && mark == role && mark != ANY_MARK)) continue; /* no other role wants it */
         struct owned *place = place_of(s->keys, ingress->keys[i]);
         if (!place->key) continue;
         bool port = i < ingress->ports;
@@ -215,7 +237,7 @@ void ingress_survey(const struct state *state, struct ingress_wish *wishes, size
     }
     s.keys = owners_new(keys);
     for (size_t i = 0; i < count; i++)
-        keys_add(s.keys, &own[i]);
+        keys_add(s.keys, &own[i], name_number(&s, wishes[i].role));
     for (const struct service *other = NULL; keys && (other = state_service_next(state, other ? other->number : 0));)
         for (unsigned i = 0; (v = serving_version(state, other, i)); i++)
             if (v->ingress.count) (void)owner_enter(&s, service_role(state, other), v->parsed, &v->ingress, false);
@@ -223,7 +245,7 @@ void ingress_survey(const struct state *state, struct ingress_wish *wishes, size
         if (own[i].count && owner_enter(&s, wishes[i].role, wishes[i].spec, &own[i], true)) wishes[i].spec = NULL;
         ingress_done(&own[i]);
     }
-    free(s.keys.places);
+    owners_done(s.keys);
     map_done(&s.names);
     free(s.list);
     free(own);

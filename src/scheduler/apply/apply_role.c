@@ -18,6 +18,8 @@ struct draft {
     const Conclave__Log__RoleTerms *terms; /* NULL: the command does not name it */
     const struct quota *quota;
     uint32_t weight_milli, counts[QUOTA_COUNTS];
+    /* For each of the plan's names, its place in the guarantee and in the limit, from 1; 0: it is not there. */
+    uint8_t in_guarantee[QUOTA_NAMES_MAX], in_limit[QUOTA_NAMES_MAX];
     struct draft *above; /* the nearest among the drafts */
     int64_t below;       /* of the resource that is being judged: what the roles below it are guaranteed */
 };
@@ -110,24 +112,30 @@ static enum outcome_code drafts_make(struct plan *p, const Conclave__Log__RoleSe
 
 /* ---- whether they are sound ---- */
 
-static bool names_add(struct plan *p, const struct resources_amounts *amounts) {
-    for (uint32_t i = 0; i < amounts->count; i++) {
-        uint32_t at = 0;
-        while (at < p->name_count && strcmp(p->names[at], amounts->items[i].name) != 0)
-            at++;
-        if (at == QUOTA_NAMES_MAX) return false;
-        if (at == p->name_count) p->names[p->name_count++] = amounts->items[i].name;
+/* Most roles name the same resources in the same order, so the search begins behind the name before. */
+static bool names_add(struct plan *p, const struct resources_amounts *amounts, uint8_t ret[QUOTA_NAMES_MAX]) {
+    for (uint32_t i = 0, at = 0; i < amounts->count; i++, at++) {
+        uint32_t tried = 0;
+        for (; tried < p->name_count; tried++, at++)
+            if (!strcmp(p->names[at %= p->name_count], amounts->items[i].name)) break;
+        if (tried == QUOTA_NAMES_MAX) return false;
+        if (tried == p->name_count) p->names[at = p->name_count++] = amounts->items[i].name;
+        if (!ret[at]) ret[at] = (uint8_t)(i + 1);
     }
     return true;
+}
+
+static int64_t amount_at(const struct resources_amounts *amounts, uint8_t place) {
+    return place ? amounts->items[place - 1].milli : -1;
 }
 
 static enum outcome_code room_judge(struct plan *p) {
     const struct state *state = p->a->state;
     uint64_t set = 0, records = 0;
-    for (const struct draft *d = p->drafts; d < p->drafts + p->count; d++) {
+    for (struct draft *d = p->drafts; d < p->drafts + p->count; d++) {
         set += draft_is_set(d);
         if (d->terms && draft_is_set(d) && !role_find(state, d->name)) records += role_depth(d->name);
-        if (!names_add(p, &d->quota->guarantee) || !names_add(p, &d->quota->limit))
+        if (!names_add(p, &d->quota->guarantee, d->in_guarantee) || !names_add(p, &d->quota->limit, d->in_limit))
             return apply_refuse(p->a, "All limits and guarantees together name at most %d resources", QUOTA_NAMES_MAX);
     }
     if (set > QUOTA_ROLES_MAX)
@@ -144,14 +152,15 @@ static int64_t sum_of(int64_t a, int64_t b) {
 }
 
 /* A role without a guarantee of the resource stands for those below it. *ret is what the whole tree is guaranteed. */
-static enum outcome_code tree_judge(struct plan *p, const char *name, int64_t *ret) {
+static enum outcome_code tree_judge(struct plan *p, uint32_t resource, int64_t *ret) {
+    const char *name = p->names[resource];
     *ret = 0;
     for (size_t i = 0; i < p->count; i++)
         p->drafts[i].below = 0;
     for (size_t i = p->count; i-- > 0;) {
         const struct draft *d = &p->drafts[i];
-        int64_t own = resources_amounts_get(&d->quota->guarantee, name), whole = own < 0 ? d->below : own;
-        int64_t limit = resources_amounts_get(&d->quota->limit, name), *sum = d->above ? &d->above->below : ret;
+        int64_t own = amount_at(&d->quota->guarantee, d->in_guarantee[resource]), whole = own < 0 ? d->below : own;
+        int64_t limit = amount_at(&d->quota->limit, d->in_limit[resource]), *sum = d->above ? &d->above->below : ret;
         if (whole < d->below)
             return apply_refuse(p->a, "The roles below %.40s would be guaranteed more %s than it is itself", d->name,
                                 name);
@@ -235,7 +244,7 @@ static enum outcome_code plan_judge(struct plan *p) {
     int64_t guaranteed[QUOTA_NAMES_MAX] = {0};
     enum outcome_code code = room_judge(p);
     for (uint32_t i = 0; i < p->name_count && code == OUTCOME_OK; i++)
-        code = tree_judge(p, p->names[i], &guaranteed[i]);
+        code = tree_judge(p, i, &guaranteed[i]);
     if (p->force) return code;
     for (const struct draft *d = p->drafts; d < p->drafts + p->count && code == OUTCOME_OK; d++) {
         const struct role *role = d->terms && d->terms->limit ? role_find(p->a->state, d->name) : NULL;

@@ -7,8 +7,12 @@
 #include "scheduler/apply/apply.h"
 #include "scheduler/state/quota.h"
 
-/* Judges the puts together. One that is not valid is passed over, because its own check refuses it. */
-enum outcome_code role_puts_check(struct apply *a, const Conclave__Log__ServicePut *const *puts, size_t count);
+/* A put that is not valid is passed over, because its own check refuses it. */
+enum outcome_code role_put_check(struct apply *a, const Conclave__Log__ServicePut *c);
+/* Judges valid puts together. */
+struct judged_put;
+enum outcome_code role_puts_check(struct apply *a, Conclave__Log__ServicePut *const *puts,
+                                  const struct judged_put *judged, size_t count);
 enum outcome_code role_scale_check(struct apply *a, const struct service *service, uint32_t count);
 
 #endif

@@ -44,16 +44,14 @@ static enum outcome_code tallies_judge(struct apply *a, struct slab_table *talli
     return code;
 }
 
-static enum outcome_code put_tally(struct apply *a, const Conclave__Log__ServicePut *c, struct slab_table *tallies) {
+static enum outcome_code put_tally(struct apply *a, const Conclave__Log__ServicePut *c, const struct policy *policy,
+                                   struct slab_table *tallies) {
     const struct state *state = a->state;
     const struct service *known = state_service_by_name(state, c->name);
     const struct role *role = role_nearest(state, known ? service_role(state, known) : c->role ? c->role : "*");
-    struct policy policy;
-    struct err err;
-    if (!role || spec_read(c->spec, &policy, &err)) return OUTCOME_OK;
-    bool stated = spec_states_memory(c->spec, &policy);
-    int64_t copies = c->spec->schedule ? policy.keep : c->has_count ? c->count : known ? known->count : 1;
-    policy_done(&policy);
+    if (!role) return OUTCOME_OK;
+    bool stated = spec_states_memory(c->spec, policy);
+    int64_t copies = c->spec->schedule ? policy->keep : c->has_count ? c->count : known ? known->count : 1;
     if (!stated && quota_limits_memory(state, role))
         return apply_refuse(a,
                             "The role of %.40s has a memory limit, so it must state its memory: give --mem, or "
@@ -63,15 +61,25 @@ static enum outcome_code put_tally(struct apply *a, const Conclave__Log__Service
     return OUTCOME_OK;
 }
 
-enum outcome_code role_puts_check(struct apply *a, const Conclave__Log__ServicePut *const *puts, size_t count) {
+enum outcome_code role_puts_check(struct apply *a, Conclave__Log__ServicePut *const *puts,
+                                  const struct judged_put *judged, size_t count) {
     struct slab_table tallies;
     slab_init(&tallies, sizeof(struct tally));
     for (size_t i = 0; i < count && state_quota_roles(a->state) > 0; i++) {
-        if (put_tally(a, puts[i], &tallies) == OUTCOME_OK) continue;
+        if (put_tally(a, puts[i], &judged[i].policy, &tallies) == OUTCOME_OK) continue;
         slab_done(&tallies);
         return OUTCOME_REFUSED;
     }
     return tallies_judge(a, &tallies);
+}
+
+enum outcome_code role_put_check(struct apply *a, const Conclave__Log__ServicePut *c) {
+    Conclave__Log__ServicePut *put = (Conclave__Log__ServicePut *)(uintptr_t)c; /* it is only read */
+    struct judged_put judged = {0};
+    if (state_quota_roles(a->state) == 0 || spec_read(c->spec, &judged.policy, NULL)) return OUTCOME_OK;
+    enum outcome_code code = role_puts_check(a, &put, &judged, 1);
+    policy_done(&judged.policy);
+    return code;
 }
 
 enum outcome_code role_scale_check(struct apply *a, const struct service *service, uint32_t count) {

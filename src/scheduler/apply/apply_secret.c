@@ -6,28 +6,28 @@
 #include "base/check.h"
 #include "scheduler/apply/apply_services.h"
 #include "scheduler/state/bounds.h"
+#include "services/stored_spec.h"
 
-/* Packs the service's wanted specification with the new version of the secret. Returns no bytes if that is too
- * large. *ret_values is the size of all its values. */
-static struct bytes spec_follow(const struct state *state, const struct service *service,
-                                const Conclave__Log__SecretSet *c, uint8_t packed[SPEC_PACKED_MAX],
-                                uint64_t *ret_values) {
-    const struct bytes before = state_version(state, service->version)->spec;
-    Conclave__Services__Spec *spec = conclave__services__spec__unpack(NULL, before.len, before.data);
-    Conclave__Services__SecretUse *use;
-    struct bytes ret = {packed, 0};
-    CHECK(spec);
-    *ret_values = 0;
-    for (size_t i = 0; (use = spec_secret(spec, i)); i++) {
-        bool follows = !use->seed && !strcmp(use->name, c->name);
-        if (follows) use->version = (uint32_t)c->version;
-        *ret_values += follows ? c->sealed.len - SECRET_SEAL_BYTES
-                               : secret_bytes(state_secret(state, c->role, use->name, use->version));
-    }
-    if (conclave__services__spec__get_packed_size(spec) <= SPEC_PACKED_MAX)
-        ret.len = conclave__services__spec__pack(spec, packed);
-    conclave__services__spec__free_unpacked(spec, NULL);
-    return ret;
+/* Returns the service's wanted specification with the new version of the secret, and packs it into `ret`. That gets no
+ * bytes if it is too large. */
+static Conclave__Services__Spec *spec_follow(const struct state *state, const struct service *service,
+                                             const Conclave__Log__SecretSet *c, struct bytes *ret) {
+    const struct version *before = state_version(state, service->version);
+    Conclave__Services__Spec *spec = stored_spec_with_secret(before->parsed, c->name, (uint32_t)c->version);
+    ret->len = stored_spec_repack(spec, before->spec.data, before->spec.len, ret->data);
+    return spec;
+}
+
+/* Returns the size of all values that the service will have. */
+static uint64_t values_bytes(const struct state *state, const struct service *service,
+                             const Conclave__Log__SecretSet *c) {
+    const Conclave__Services__SecretUse *use;
+    uint64_t bytes = 0;
+    for (size_t i = 0; (use = spec_secret(state_version(state, service->version)->parsed, i)); i++)
+        bytes += !use->seed && !strcmp(use->name, c->name)
+                     ? c->sealed.len - SECRET_SEAL_BYTES
+                     : secret_bytes(state_secret(state, c->role, use->name, use->version));
+    return bytes;
 }
 
 static const struct service *follower_after(const struct state *state, const struct service *service,
@@ -38,17 +38,18 @@ static const struct service *follower_after(const struct state *state, const str
 }
 
 static enum outcome_code room_check(struct apply *a, const Conclave__Log__SecretSet *c) {
-    uint64_t bytes = bounds_count(RECORD_SECRET, c->sealed.len), services = 0, jobs = 0, values;
+    uint64_t bytes = bounds_count(RECORD_SECRET, c->sealed.len), services = 0, jobs = 0;
     uint8_t packed[SPEC_PACKED_MAX];
+    struct bytes spec = {.data = packed};
     if (state_secret_count(a->state) >= STATE_SECRETS_MAX)
         return apply_refuse(a, "There are %d versions of secrets already: remove some with conclave secret rm",
                             STATE_SECRETS_MAX);
     for (const struct service *service = NULL; (service = follower_after(a->state, service, c));) {
-        const struct bytes spec = spec_follow(a->state, service, c, packed, &values);
+        stored_spec_free(spec_follow(a->state, service, c, &spec));
         if (++services > SERVICE_PUTS_MAX)
             return apply_refuse(a, "More than %d services mount it: give --no-update, and update them yourself",
                                 SERVICE_PUTS_MAX);
-        if (spec.len == 0 || values > SECRETS_OF_TASK_BYTES)
+        if (spec.len == 0 || values_bytes(a->state, service, c) > SECRETS_OF_TASK_BYTES)
             return apply_refuse(a, "%s would be too large: the secrets and configs of one copy have at most 1,500 KB",
                                 service->name);
         bytes += bounds_count(RECORD_VERSION, spec.len);
@@ -82,9 +83,11 @@ enum outcome_code apply_secret_set(struct apply *a, const Conclave__Log__SecretS
     secret->created_wall_ms = a->wall_ms;
     secret_join(a->state, secret);
     uint8_t packed[SPEC_PACKED_MAX];
-    uint64_t values;
-    for (const struct service *service = NULL; (service = follower_after(a->state, service, c));)
-        service_respecify(a, service, spec_follow(a->state, service, c, packed, &values));
+    struct bytes spec = {.data = packed};
+    for (const struct service *service = NULL; (service = follower_after(a->state, service, c));) {
+        Conclave__Services__Spec *parsed = spec_follow(a->state, service, c, &spec);
+        service_respecify(a, service, parsed, spec);
+    }
     return OUTCOME_OK;
 }
 

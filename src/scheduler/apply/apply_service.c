@@ -12,6 +12,7 @@
 #include "scheduler/state/builds.h"
 #include "scheduler/state/order.h"
 #include "scheduler/state/silence.h"
+#include "services/stored_spec.h"
 #include "wire/container_values.h"
 #include "wire/task_labels.h"
 
@@ -80,18 +81,22 @@ static bool keeps_image_volumes(const struct service *service, const Conclave__S
     return spec->stack && spec->image && !service->job && !spec->global && (service->count <= 1 || has_some);
 }
 
-/* Unless `pull` is set, it keeps the build of the wanted version if the image has the same name. */
-static struct version *version_add(struct apply *a, struct service *service, struct bytes spec, bool pull) {
-    const struct version *before = state_version(a->state, service->version);
+/* Makes a version that has only its bytes. The caller derives `parsed`, `policy` and `ingress`, and then adds it. */
+static struct version *version_begin(struct apply *a, struct bytes spec) {
     struct version *version = version_put(a->state, ++a->state->version_last);
+    bytes_set(&version->spec, spec.data, spec.len);
+    return version;
+}
+
+/* Unless `pull` is set, it keeps the build of the wanted version if the image has the same name. */
+static void version_add(struct apply *a, struct service *service, struct version *version, bool pull) {
+    const struct version *before = state_version(a->state, service->version);
     version->service = service->number;
     version->from = service->previous ? service->previous : service->version;
     version->ordinal = 1;
     for (const struct version *other = NULL; (other = service_version_after(service, other));)
         version->ordinal = other->ordinal + 1;
     version->created_wall_ms = a->wall_ms;
-    bytes_set(&version->spec, spec.data, spec.len);
-    CHECK(version_parse(version));
     version->keeps_image_volumes = keeps_image_volumes(service, version->parsed);
     version->replaces_early = state_knows_silence(a->state) && !service->job;
     version->pins = can_pin(a->state, version->parsed);
@@ -101,13 +106,21 @@ static struct version *version_add(struct apply *a, struct service *service, str
     version_want(a, service, version, SERVICE_UPDATING);
     versions_trim(a->state, service, true); /* failed versions go first, because a rollback needs the others */
     versions_trim(a->state, service, false);
-    return version;
 }
 
-void service_respecify(struct apply *a, const struct service *known, struct bytes spec) {
-    bool root_right = state_version(a->state, known->version)->root_right;
+void service_respecify(struct apply *a, const struct service *known, Conclave__Services__Spec *parsed,
+                       struct bytes spec) {
+    const struct version *before = state_version(a->state, known->version);
+    bool root_right = before->root_right;
     struct service *service = service_revise(a, known->number);
-    struct version *version = version_add(a, service, spec, false);
+    struct version *version = version_begin(a, spec);
+    version->parsed = parsed;
+    ingress_copy(&version->ingress, &before->ingress);
+    if (*before->image_volumes)
+        CHECK(spec_read(parsed, &version->policy, NULL) == 0);
+    else
+        policy_copy(&version->policy, &before->policy);
+    version_add(a, service, version, false);
     version->root_right = root_right;
     if (spec_is_awaited(version->parsed) && !service->stopped) job_run_now(a, service);
 }
@@ -154,20 +167,25 @@ static bool revives(const struct state *state, const Conclave__Log__ServicePut *
 }
 
 /* Checks what does not depend on other services. */
-static enum outcome_code fields_check(struct apply *a, const Conclave__Log__ServicePut *c) {
-    struct policy policy;
+static enum outcome_code fields_check(struct apply *a, const Conclave__Log__ServicePut *c, struct judged_put *ret) {
+    uint8_t packed[SPEC_PACKED_MAX];
     struct err err;
     bool job = c->spec->schedule != NULL;
-    if (service_name_check(c->name, &err) || spec_read(c->spec, &policy, &err)) return apply_refuse(a, "%s", err.text);
-    bool retries = policy.update.retries;
-    policy_done(&policy);
-    if (retries && state_config(a->state)->level < 2)
+    if (service_name_check(c->name, &err) || spec_read(c->spec, &ret->policy, &err))
+        return apply_refuse(a, "%s", err.text);
+    bytes_set(&ret->spec, packed, conclave__services__spec__pack(c->spec, packed));
+    if (ret->policy.update.retries && state_config(a->state)->level < 2)
         return apply_refuse(a, "deploy.update_config.failure_action: retry needs feature level 2");
     if (c->spec->stop_signal && !label_signal_released(c->spec->stop_signal) && state_config(a->state)->level < 2)
         return apply_refuse(a, "stop_signal: below feature level 2 it must be one of " LABEL_SIGNALS_RELEASED);
     if (c->source && strlen(c->source) > SERVICE_SOURCE_MAX)
         return apply_refuse(a, "The source of a service has at most %d bytes", SERVICE_SOURCE_MAX);
     return c->has_count && c->count > 1 ? count_check(a, job, c->count) : OUTCOME_OK;
+}
+
+void judged_put_done(struct judged_put *judged) {
+    policy_done(&judged->policy);
+    bytes_done(&judged->spec);
 }
 
 /* The put has passed fields_check. */
@@ -209,12 +227,21 @@ static const struct service *service_make(struct apply *a, const Conclave__Log__
     return service;
 }
 
-enum outcome_code put_apply(struct apply *a, const Conclave__Log__ServicePut *c) {
+static struct version *version_of_put(struct apply *a, struct judged_put *judged) {
+    struct version *version = version_begin(a, judged->spec);
+    version->parsed = stored_spec_unpack(version->spec.data, version->spec.len);
+    CHECK(version->parsed);
+    ingress_read(version->parsed, &version->ingress);
+    version->policy = judged->policy;
+    judged->policy = (struct policy){0};
+    return version;
+}
+
+enum outcome_code put_apply(struct apply *a, const Conclave__Log__ServicePut *c, struct judged_put *judged) {
     const struct service *known = state_service_by_name(a->state, c->name);
-    uint8_t packed[SPEC_PACKED_MAX];
     enum outcome_code code = put_check(a, c, known);
     if (code != OUTCOME_OK) return code;
-    const struct bytes spec = {packed, conclave__services__spec__pack(c->spec, packed)};
+    const struct bytes spec = judged->spec;
     bool revived = revives(a->state, c, known);
     bool same = known && !revived && spec_equal(spec, state_version(a->state, known->version)->spec);
     bool differs = !same || (c->pull && can_pin(a->state, c->spec));
@@ -230,7 +257,8 @@ enum outcome_code put_apply(struct apply *a, const Conclave__Log__ServicePut *c)
     struct service *service = service_revise(a, known->number);
     if (counts) service->count = c->count;
     if (differs) {
-        struct version *version = version_add(a, service, spec, c->pull || revived);
+        struct version *version = version_of_put(a, judged);
+        version_add(a, service, version, c->pull || revived);
         version->if_new = same;
         version->root_right = c->root_right;
     }
@@ -243,8 +271,11 @@ enum outcome_code put_apply(struct apply *a, const Conclave__Log__ServicePut *c)
 }
 
 enum outcome_code apply_service_put(struct apply *a, const Conclave__Log__ServicePut *c) {
-    if (role_puts_check(a, &c, 1) != OUTCOME_OK || fields_check(a, c) != OUTCOME_OK) return OUTCOME_REFUSED;
-    return put_apply(a, c);
+    struct judged_put judged = {0};
+    bool passes = role_put_check(a, c) == OUTCOME_OK && fields_check(a, c, &judged) == OUTCOME_OK;
+    enum outcome_code code = passes ? put_apply(a, c, &judged) : OUTCOME_REFUSED;
+    judged_put_done(&judged);
+    return code;
 }
 
 /* ---- several puts ---- */
@@ -256,20 +287,19 @@ struct put_load { /* what the puts so far would add to the state */
 
 /* Checks puts[i] as if those before it had been applied. */
 static enum outcome_code put_judge(struct apply *a, Conclave__Log__ServicePut *const *puts, size_t i,
-                                   struct put_load *load) {
+                                   struct put_load *load, struct judged_put *judged) {
     const Conclave__Log__ServicePut *c = puts[i];
     const struct state *state = a->state;
     const struct service *known = state_service_by_name(state, c->name);
-    uint8_t packed[SPEC_PACKED_MAX];
     bool role_made = known || name_set_find(&load->role_names, role_of(c));
     if (!name_set_add(&load->names, c->name)) return apply_refuse(a, "It is named twice");
     if (c->role) (void)name_set_add(&load->role_names, c->role);
-    enum outcome_code code = fields_check(a, c);
+    enum outcome_code code = fields_check(a, c, judged);
     if (code == OUTCOME_OK) code = put_check(a, c, known);
     if (code == OUTCOME_OK) code = ingress_puts_check(a, puts, i);
     if (code == OUTCOME_OK) code = network_address_check(a, c, &load->addresses);
     if (code != OUTCOME_OK) return code;
-    const struct bytes spec = {packed, conclave__services__spec__pack(c->spec, packed)};
+    const struct bytes spec = judged->spec;
     if (known && !known->removed && !c->pull && spec_equal(spec, state_version(state, known->version)->spec) &&
         !runs_again(state, known))
         return OUTCOME_OK;
@@ -285,20 +315,20 @@ static enum outcome_code put_judge(struct apply *a, Conclave__Log__ServicePut *c
 }
 
 enum outcome_code puts_judge(struct apply *a, Conclave__Log__ServicePut *const *puts, size_t count,
-                             const struct ingress_wish *wishes) {
+                             const struct ingress_wish *wishes, struct judged_put *ret) {
     enum outcome_code code = OUTCOME_OK;
     struct put_load load = {0};
     char reason[sizeof a->outcome->reason];
     for (size_t i = 0; i < count && code == OUTCOME_OK; i++) {
         a->uncontested = wishes[i].spec;
-        code = put_judge(a, puts, i, &load);
+        code = put_judge(a, puts, i, &load, &ret[i]);
         if (code == OUTCOME_OK || count == 1) continue;
         memcpy(reason, a->outcome->reason, sizeof reason);
         (void)apply_refuse(a, "%.63s: %s", puts[i]->name, reason);
     }
     map_done(&load.names);
     map_done(&load.role_names);
-    return code == OUTCOME_OK ? role_puts_check(a, (const Conclave__Log__ServicePut *const *)puts, count) : code;
+    return code == OUTCOME_OK ? role_puts_check(a, puts, ret, count) : code;
 }
 
 /* ---- the others ---- */
@@ -335,7 +365,9 @@ enum outcome_code apply_service_restart(struct apply *a, const Conclave__Log__Se
     bool root_right = c->root_right || (c->keep_build && wanted->root_right); /* a new build is the caller's */
     struct service *service = service_revise(a, known->number);
     bool cleared = wanted->cleared; /* a restart does not wait for what the service depends on */
-    struct version *version = version_add(a, service, wanted->spec, !c->keep_build);
+    struct version *version = version_begin(a, wanted->spec);
+    CHECK(version_parse(version));
+    version_add(a, service, version, !c->keep_build);
     version->root_right = root_right;
     version->cleared = cleared;
     version->rebalance = c->rebalance;

@@ -33,6 +33,11 @@ static inline bool networks_are_bounded(const struct state *state) {
     return slab_count(&state->agents) > NETWORK_MACHINES_MAX;
 }
 
+struct judged_put { /* what judging a put has made, and applying it takes over */
+    struct policy policy;
+    struct bytes spec;
+};
+
 struct ingress_wish { /* a command gives a service of that role this specification */
     const char *role;
     const Conclave__Services__Spec *spec; /* NULL: none, or a contested one */
@@ -43,13 +48,16 @@ static inline bool spec_equal(struct bytes a, struct bytes b) {
 }
 
 /* ---- apply_service.c ---- */
-/* Judges the puts as one. `wishes` has been surveyed, and begins with theirs. */
+/* Judges the puts as one. `wishes` has been surveyed, and begins with theirs. `ret` has zeros for each put, and what it
+ * gets is for judged_put_done. */
 enum outcome_code puts_judge(struct apply *a, Conclave__Log__ServicePut *const *puts, size_t count,
-                             const struct ingress_wish *wishes);
+                             const struct ingress_wish *wishes, struct judged_put *ret);
+void judged_put_done(struct judged_put *judged);
 /* Applies a put that puts_judge has passed. */
-enum outcome_code put_apply(struct apply *a, const Conclave__Log__ServicePut *c);
-/* Updates the service to a specification that differs from the wanted one only in the versions of secrets. */
-void service_respecify(struct apply *a, const struct service *service, struct bytes spec);
+enum outcome_code put_apply(struct apply *a, const Conclave__Log__ServicePut *c, struct judged_put *judged);
+/* Updates the service to what stored_spec_with_secret has made of its wanted specification. It takes `parsed` over. */
+void service_respecify(struct apply *a, const struct service *service, Conclave__Services__Spec *parsed,
+                       struct bytes spec);
 
 /* ---- apply_wish.c ---- */
 /* Records the wishes of this command, and those that have come true. state_apply calls it after copies_follow. */

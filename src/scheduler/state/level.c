@@ -61,6 +61,9 @@ static void need_raise(struct level_need *need, uint32_t level, const char *mess
 
 void level_need_add(void *need, const ProtobufCMessage *message) {
     const ProtobufCMessageDescriptor *type = message->descriptor;
+#define LEVEL_TYPE(package, message, field, level) || type == &conclave__##package##__##message##__descriptor
+    if (!(false LEVEL_FIELDS(LEVEL_TYPE))) return; /* The compiler compares each type only once. */
+#undef LEVEL_TYPE
     for (size_t i = 0; i < sizeof newer / sizeof *newer; i++) {
         if (newer[i].type != type) continue;
         const ProtobufCFieldDescriptor *field = protobuf_c_message_descriptor_get_field(type, newer[i].field);

@@ -22,15 +22,13 @@ static uint32_t port_parse(const char *text, size_t len) {
     return number_parse(text, len, UINT16_MAX, &port) ? (uint32_t)port : 0;
 }
 
-/* Reads a list such as "80,1024-65535". Returns false if it is none. */
-static bool ports_have(const char *text, uint32_t port, bool *ret) {
-    *ret = false;
+/* Whether it is a list such as "80,1024-65535". */
+static bool ports_valid(const char *text) {
     for (;; text++) {
         size_t len = strcspn(text, ","), first = strcspn(text, ",-");
         uint32_t from = port_parse(text, first),
                  to = first < len ? port_parse(text + first + 1, len - first - 1) : from;
         if (!from || to < from) return false;
-        *ret |= port >= from && port <= to;
         text += len;
         if (!*text) return true;
     }
@@ -50,8 +48,7 @@ bool config_port_valid(const char *text) {
 }
 
 bool config_ports_valid(const char *text) {
-    bool has;
-    return !*text || (config_text_valid(text) && ports_have(text, 0, &has));
+    return !*text || (config_text_valid(text) && ports_valid(text));
 }
 
 struct network_settings network_settings_of(const struct config_record *config) {
@@ -74,13 +71,27 @@ const char *network_config_fault(const struct config_record *config) {
                : NULL;
 }
 
+/* The list is valid. This is asked for each port of a command. */
+static bool ports_have(const char *text, uint32_t port) {
+    for (uint32_t from = 0, number = 0;; text++) {
+        if (*text >= '0' && *text <= '9') {
+            number = number * 10 + (uint32_t)(*text - '0');
+            continue;
+        }
+        if (*text != '-' && port >= (from ? from : number) && port <= number) return true;
+        if (!*text) return false;
+        from = *text == '-' ? number : 0;
+        number = 0;
+    }
+}
+
 enum port_verdict public_port_judge(const struct config_record *config, struct public_port port) {
     const char *tunnel = tunnel_port_of(config);
-    bool listed; /* The TCP ports are those of net/ports.h, but apply must decide the same if one of those moves. */
+    /* The TCP ports are those of net/ports.h, but apply must decide the same if one of those moves. */
     if (port.udp ? port.port == port_parse(tunnel, strlen(tunnel))
                  : port.port == 5050 || port.port == 5051 || port.port == 5060 || port.port == 5061)
         return PORT_OF_CONCLAVE;
-    return ports_have(public_ports_of(config), port.port, &listed) && listed ? PORT_ALLOWED : PORT_NOT_LISTED;
+    return ports_have(public_ports_of(config), port.port) ? PORT_ALLOWED : PORT_NOT_LISTED;
 }
 
 /* ---- indexes ---- */

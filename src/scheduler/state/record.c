@@ -12,6 +12,7 @@
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/config.h"
 #include "scheduler/state/state_private.h"
+#include "services/stored_spec.h"
 #include "wire/canonical.h"
 
 /* A field number that is used twice becomes a duplicate case, and does not compile. A table needs no other check. */
@@ -557,7 +558,7 @@ void service_done(struct service *r) {
 
 void version_done(struct version *r) {
     VERSION_RECORD(DONE)
-    conclave__services__spec__free_unpacked(r->parsed, NULL);
+    stored_spec_free(r->parsed);
     policy_done(&r->policy);
     ingress_done(&r->ingress);
 }

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "scheduler/state/silence.h"
 #include "scheduler/state/volume_change.h"
+#include "services/stored_spec.h"
 
 /* ---- counters ---- */
 
@@ -120,7 +121,7 @@ struct slot *slot_put(struct state *state, uint64_t number) {
 bool version_parse(struct version *version) {
     const struct bytes spec = version->spec;
     if (spec.len == 0 || spec.len > SPEC_PACKED_MAX) return false;
-    version->parsed = conclave__services__spec__unpack(NULL, spec.len, spec.data);
+    version->parsed = stored_spec_unpack(spec.data, spec.len);
     if (!version->parsed || spec_read(version->parsed, &version->policy, NULL) != 0) return false;
     ingress_read(version->parsed, &version->ingress);
     if (!version->keeps_image_volumes) return !*version->image_volumes;

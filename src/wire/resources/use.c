@@ -145,7 +145,7 @@ const char *resources_amounts_text(const struct resources_amounts *amounts, char
 
 int64_t resources_amounts_get(const struct resources_amounts *amounts, const char *name) {
     for (uint32_t i = 0; i < amounts->count; i++)
-        if (!strcmp(amounts->items[i].name, name)) return amounts->items[i].milli;
+        if (*amounts->items[i].name == *name && !strcmp(amounts->items[i].name, name)) return amounts->items[i].milli;
     return -1;
 }
 
