@@ -295,6 +295,12 @@ uint32_t pattern_cost(const struct pattern *pattern) {
     return pattern->cost;
 }
 
+uint32_t pattern_source_cost(const char *source, uint32_t cost_max) {
+    struct rewriter r = {.at = source, .cost_max = cost_max};
+    uint32_t cost = rewrite(&r);
+    return stopped(&r) ? 0 : cost;
+}
+
 bool pattern_matches(const struct pattern *pattern, const char *text) {
     wchar_t wide[PATTERN_TEXT_MAX + 3] = {'<'};
     size_t len = strlen(text);

@@ -21,6 +21,8 @@ int pattern_compile(const char *source, uint32_t cost_max, struct pattern **ret,
 void pattern_free(struct pattern *pattern);
 /* The size of its automaton. Matching takes at most so many steps for each byte. */
 uint32_t pattern_cost(const struct pattern *pattern);
+/* The same without compiling it. Returns 0 for one that pattern_compile would refuse at once. */
+uint32_t pattern_source_cost(const char *source, uint32_t cost_max);
 bool pattern_matches(const struct pattern *pattern, const char *text);
 
 #endif

@@ -3,6 +3,7 @@
 
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/private.h"
+#include "scheduler/planner/weight.h"
 #include "scheduler/state/domains.h"
 #include "scheduler/state/drain.h"
 
@@ -115,7 +116,8 @@ uint64_t census_take(struct planner *p, struct service_note *note, const struct 
     if (!service_is_global(p->view.state, service) || service->stopped) return UINT64_MAX;
     if (p->now.agents_return || note->commands) return p->now.mono_ms + POLL_MS;
     if (p->now.mono_ms < census->next_ms) return census->next_ms;
-    for (unsigned n = 0; n < PASS_ITEMS; n++, p->work -= 2) {
+    uint32_t weight = judgement_weight(state_version(p->view.state, service->version)->parsed);
+    for (unsigned n = 0; n < PASS_ITEMS; n += weight, p->work -= 2 * (int64_t)weight) {
         if (pass_go_on(p, &census->pass, service)) continue;
         *count = pass_end(p, census, service);
         bits_add_all(&note->changed, &census->allowed);

@@ -6,6 +6,7 @@
  * sees those resources as free, and every master has the rooms. A slot that writes a volume has homes_keep_room. */
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/private.h"
+#include "scheduler/planner/weight.h"
 #include "scheduler/state/drain.h"
 
 /* The version that the service returns to if its update fails, or is returning to; NULL: none. */
@@ -75,7 +76,7 @@ void room_follow(struct planner *p, uint64_t number) {
         has_copy_there = beside_copy(state, slot, agent, &need);
     else if (agent)
         between_copies(p, slot, agent, &need);
-    p->work -= agent ? WORK_MACHINE : 0;
+    if (agent) p->work -= WORK_MACHINE * (int64_t)judgement_weight(state_version(state, slot->version)->parsed);
     if (agent && !resources_empty(&need.amounts))
         pool_room_keep(p->view.pool, number, has_copy_there ? 0 : slot->service, agent->number, &need);
     else

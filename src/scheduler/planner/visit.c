@@ -5,6 +5,7 @@
 #include "scheduler/planner/job_clock.h"
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/private.h"
+#include "scheduler/planner/weight.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/order.h"
 #include "scheduler/state/quota.h"
@@ -89,10 +90,14 @@ static bool fits_after_all(const struct visit *v, const struct slot *slot, const
                                 old && old->agent == agent->number ? old : NULL);
 }
 
+static void judgement_count(const struct visit *v, const struct slot *slot) {
+    v->planner->work -= WORK_MACHINE * (int64_t)judgement_weight(state_version(v->state, slot->version)->parsed);
+}
+
 static bool fits_in_old_place(const struct visit *v, const struct slot *slot) {
     const struct task *old = slot->old_stop_ms ? NULL : state_task(v->state, slot->old_task);
     if (!old || placement_flees(v->state, slot)) return false;
-    v->planner->work -= WORK_MACHINE;
+    judgement_count(v, slot);
     const struct agent *agent = state_agent(v->state, old->agent);
     const struct version *version = state_version(v->state, slot->version);
     return fits_after_all(v, slot, agent, placement_judge(v->state, version, agent, places_of(v, old->agent) > 0, old));
@@ -101,7 +106,7 @@ static bool fits_in_old_place(const struct visit *v, const struct slot *slot) {
 static bool home_takes(struct visit *v, const struct slot *slot, const struct home *home) {
     if (home->kind != HOME_AT) return false;
     bool ready = home->agent && places_of(v, home->agent->number) > 0;
-    v->planner->work -= WORK_MACHINE;
+    judgement_count(v, slot);
     return fits_after_all(v, slot, home->agent, placement_at_home(v->state, slot, home, ready));
 }
 

@@ -13,6 +13,7 @@
 #include "scheduler/planner/copy_launch.h"
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/private.h"
+#include "scheduler/planner/weight.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/builds.h"
 #include "scheduler/state/service_steps.h"
@@ -197,6 +198,7 @@ static struct want *want_new(struct planner *p, struct service_note *note, const
     const struct demand_terms terms = {.framework = state_service(p->view.state, note->number)->framework,
                                        .need = &w->version->policy.need,
                                        .constraints = placement_constraints_hash(w->version->parsed),
+                                       .weight = judgement_weight(w->version->parsed),
                                        .packed = placement_states_size(&w->version->policy),
                                        .claim = w->claim,
                                        .room = w->own,

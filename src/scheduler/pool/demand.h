@@ -39,6 +39,7 @@ struct demand_terms {
     uint32_t framework; /* the inner one of the role */
     const struct resources_need *need;
     uint64_t constraints; /* equal for equal constraints; 0: there are none */
+    uint32_t weight;      /* of `meets`, in plain calls of it; 0 counts as 1 */
     bool packed;          /* false: the need is only a guess, so the copy goes where the measured use is lowest */
     /* With a claim it has the first turn on that agent, also if that is held, and may use the room of that number. */
     uint32_t claim;

@@ -283,7 +283,7 @@ struct shape {
     struct resources_need need;
     struct resources_size size;
     struct bits met, unmet; /* agents, by the constraints */
-    uint32_t uses;
+    uint32_t uses, weight;
     struct queue demands; /* struct demand.in_turn: those that wait, the next one first */
     struct queue in_turn, in_constrained;
 };

@@ -61,6 +61,7 @@ struct shape *shape_use(struct pool *pool, const struct demand_terms *terms) {
         *shape = (struct shape){.leaf = services_use(pool, terms->framework),
                                 .hash = hash,
                                 .constraints = terms->constraints,
+                                .weight = terms->weight ? terms->weight : 1,
                                 .size = size};
         resources_need_raise(&shape->need, terms->need);
         queue_init(&shape->demands);
@@ -96,7 +97,7 @@ static enum answer shape_meets(struct pool *pool, const struct demand *demand, c
     if (!shape->constraints || bits_has(&shape->met, m->number)) return ANSWER_YES;
     if (bits_has(&shape->unmet, m->number)) return ANSWER_NO;
     if (pool->judging <= 0) return ANSWER_LATER;
-    pool->judging -= WORK_JUDGE;
+    pool->judging -= WORK_JUDGE * (int64_t)shape->weight;
     bool met = demand->owner->meets(demand->ctx, machine_agent(pool, m));
     (void)bits_add(met ? &shape->met : &shape->unmet, m->number);
     return met ? ANSWER_YES : ANSWER_NO;

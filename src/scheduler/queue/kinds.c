@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "scheduler/planner/placement.h"
+#include "scheduler/planner/weight.h"
 #include "scheduler/queue/private.h"
 #include "wire/resources_use.h"
 
@@ -123,6 +124,7 @@ static struct kind *kind_new(struct batch_queue *q, const struct kind_key *key, 
     const struct demand_terms terms = {.framework = batch->framework,
                                        .need = &batch->policy.need,
                                        .constraints = key->constraints,
+                                       .weight = judgement_weight(batch->parsed->spec),
                                        .packed = placement_states_size(&batch->policy),
                                        .service = BATCH_TAG(key->own),
                                        .batch = {.priority = batch->parsed->priority,

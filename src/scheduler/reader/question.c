@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "scheduler/frameworks/events.h"
+#include "scheduler/planner/weight.h"
 #include "scheduler/state/batches/batches.h"
 
 #define SHORT_ROWS   100   /* written; a row of an agent or task has some 650 bytes */
@@ -179,6 +180,15 @@ static uint64_t open_batches_count(const struct state *state) {
     return n;
 }
 
+/* What patterns add to judging a machine for that service, or else for each. The caller knows that there are few. */
+static uint64_t services_weight(const struct state *state, const struct service *one) {
+    uint64_t weight = 0;
+    for (const struct service *s = one ? one : state_service_next(state, 0); s;
+         s = one ? NULL : state_service_next(state, s->number))
+        weight += judgement_weight(state_version(state, s->version)->parsed) - 1;
+    return weight;
+}
+
 /* Any service may have a copy that waits, and then its reason needs a verdict on every machine. */
 static bool services_are_short(const struct question *q, const struct state *state, uint64_t agents) {
     const struct service *one = *q->service ? state_service_by_name(state, q->service) : NULL;
@@ -196,7 +206,8 @@ static bool services_are_short(const struct question *q, const struct state *sta
         for (const struct version *v = NULL; written <= SHORT_ROWS && (v = service_version_after(one, v));)
             written += 1 + v->spec.len / 256; /* it is written twice */
     }
-    return written <= SHORT_ROWS && 4 * slots + COMPARED * agents * (services + 1) <= SHORT_PASSED;
+    return written <= SHORT_ROWS &&
+           4 * slots + COMPARED * agents * (services + services_weight(state, one) + 1) <= SHORT_PASSED;
 }
 
 /* Whoever waits for a batch asks for its counts many times a second. That must never start the reader's copy. */
@@ -208,7 +219,8 @@ static bool batches_are_short(const struct question *q, const struct state *stat
         return (batches <= SHORT_ROWS || q->limit <= SHORT_ROWS) &&
                batches * (q->restricted || *q->search ? COMPARED : 1) <= SHORT_PASSED;
     if (!batch || q->batch.brief || q->kind == QUESTION_BATCH_TASK) return true;
-    if (q->kind == QUESTION_BATCH_WHY) return COMPARED * agents + batches <= SHORT_PASSED;
+    if (q->kind == QUESTION_BATCH_WHY)
+        return COMPARED * agents * judgement_weight(batch->parsed->spec) + batches <= SHORT_PASSED;
     if (q->batch.state == TASKS_KEPT && completed + batch->running > SHORT_PASSED) return false;
     if (q->kind == QUESTION_BATCH_TASKS) return batch->count <= SHORT_ROWS || q->limit <= SHORT_ROWS;
     return batch->loss_notes <= 4 * SHORT_ROWS && batch->failed <= SHORT_PASSED;
