@@ -21,10 +21,10 @@
 #include "conclave/admin.pb-c.h"
 #include "scheduler/api/access.h"
 #include "scheduler/agents/agents.h"
+#include "scheduler/api/call_parse.h"
 #include "scheduler/node/exposure.h"
 #include "scheduler/state/config.h"
 #include "scheduler/state/level.h"
-#include "wire/json.h"
 
 /* ---- reading ---- */
 
@@ -237,9 +237,7 @@ static bool change_allowed(struct call *call, const Conclave__Log__Config *confi
     return false;
 }
 
-static void config_put(struct call *call) {
-    ProtobufCMessage *message = NULL;
-    struct err err = {0};
+static void config_put(struct call *call, ProtobufCMessage *message) {
     char expected[48], force[8] = "";
     Conclave__Log__Position position = CONCLAVE__LOG__POSITION__INIT;
     int has_if = http_query_get(call->request->query, "if", expected, sizeof expected);
@@ -250,11 +248,6 @@ static void config_put(struct call *call) {
     int has_force = http_query_get(call->request->query, "force", force, sizeof force);
     if (has_force != ERR_NOT_FOUND && (has_force || (strcmp(force, "true") && strcmp(force, "false")))) {
         call_reply_text(call, 400, "force: wants true or false");
-        return;
-    }
-    if (json_parse(&conclave__log__config__descriptor, call->request->body, call->request->body_len, call->arena,
-                   &message, &err)) {
-        call_reply_text(call, 400, err.text);
         return;
     }
     Conclave__Log__Config *config = (Conclave__Log__Config *)message;
@@ -275,7 +268,7 @@ void admin_config(struct call *call) {
     if (!strcmp(method, "GET"))
         config_get(call);
     else if (!strcmp(method, "PUT") || !strcmp(method, "POST"))
-        config_put(call);
+        call_parse_json(call, &conclave__log__config__descriptor, false, config_put);
     else
         call_reply_text(call, 405, "GET, or PUT a Config in JSON");
 }

@@ -7,10 +7,10 @@
 #include "base/clock.h"
 #include "conclave/join.pb-c.h"
 #include "net/join_token.h"
+#include "scheduler/api/call_parse.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/frameworks/events.h"
 #include "scheduler/state/join_tokens.h"
-#include "wire/json.h"
 
 #define DAY_MS       UINT64_C(86400000)
 #define VALID_MAX_MS (366 * DAY_MS)
@@ -84,16 +84,9 @@ static void propose(struct call *call, const struct command *command, const stru
     call_reply_not_proposed(call, rc);
 }
 
-static void token_create(struct call *call) {
+static void token_create(struct call *call, ProtobufCMessage *message) {
     const struct tls_authority *ca = call->parts->issuer.ca;
     struct token_call c = {.lead = call->lead, .x = call->x};
-    ProtobufCMessage *message = NULL;
-    struct err err;
-    if (json_parse_exact(&conclave__join__token_request__descriptor, call->request->body, call->request->body_len,
-                         call->arena, &message, &err)) {
-        call_reply_text(call, 400, err.text);
-        return;
-    }
     const Conclave__Join__TokenRequest *asked = (const Conclave__Join__TokenRequest *)message;
     uint64_t valid_ms = asked->has_valid_ms ? asked->valid_ms : asked->user_data ? USER_DATA_MS : DAY_MS;
     uint64_t expires_ms = clock_wall_ms() + valid_ms,
@@ -126,7 +119,7 @@ void admin_join_tokens(struct call *call) {
     if (!strcmp(method, "GET"))
         tokens_reply(call->x, call->lead->state);
     else if (!strcmp(method, "POST"))
-        token_create(call);
+        call_parse_json(call, &conclave__join__token_request__descriptor, true, token_create);
     else if (!strcmp(method, "DELETE"))
         token_revoke(call);
     else

@@ -18,10 +18,10 @@
 #include "base/check.h"
 #include "conclave/admin.pb-c.h"
 #include "net/ports.h"
+#include "scheduler/api/call_parse.h"
 #include "scheduler/frameworks/events.h"
 #include "scheduler/node/keyring.h"
 #include "scheduler/node/members.h"
-#include "wire/json.h"
 
 /* A change under way. */
 struct member_call {
@@ -155,16 +155,10 @@ static bool type_take(const char *verb, enum replica_change_type *ret) {
     return false;
 }
 
-static void members_post(struct call *call) {
+static void members_post(struct call *call, ProtobufCMessage *message) {
     struct arena *arena = call->arena;
-    ProtobufCMessage *message = NULL;
     struct err err = {0};
     struct leader *lead = call->lead;
-    if (json_parse(&conclave__admin__member_change__descriptor, call->request->body, call->request->body_len, arena,
-                   &message, &err)) {
-        call_reply_text(call, 400, err.text);
-        return;
-    }
     Conclave__Admin__MemberChange *asked = (Conclave__Admin__MemberChange *)message;
     struct replica_change change = {.id = asked->id, .force = asked->force};
     if (!type_take(asked->verb, &change.type)) {
@@ -269,7 +263,7 @@ void admin_members(struct call *call) {
     if (!strcmp(call->request->method, "GET"))
         members_get(call);
     else if (!strcmp(call->request->method, "POST"))
-        members_post(call);
+        call_parse_json(call, &conclave__admin__member_change__descriptor, false, members_post);
     else
         call_reply_text(call, 405, "GET, or POST a MemberChange in JSON");
 }

@@ -13,7 +13,7 @@
 
 #include "conclave/admin.pb-c.h"
 #include "scheduler/agents/agents.h"
-#include "wire/json.h"
+#include "scheduler/api/call_parse.h"
 
 static const struct operator_command {
     const char *name;
@@ -61,23 +61,24 @@ static void operation_begin(struct call *call, const struct command *command) {
     call_reply_not_proposed(call, rc);
 }
 
-void command_serve(struct call *call, enum command_type type) {
-    const struct http_request *r = call->request;
+static const ProtobufCFieldDescriptor *field_of(enum command_type type) {
+    return protobuf_c_message_descriptor_get_field_by_name(&conclave__log__command__descriptor, command_name(type));
+}
+
+static void command_parsed(struct call *call, ProtobufCMessage *body) {
     Conclave__Log__Command message = CONCLAVE__LOG__COMMAND__INIT;
-    ProtobufCMessage *body = NULL;
-    struct err err = {0};
-    if (strcmp(r->method, "POST")) {
+    enum command_type kind = COMMAND_NONE + 1;
+    while (field_of(kind)->descriptor != body->descriptor)
+        kind++;
+    memcpy((uint8_t *)&message + field_of(kind)->offset, &body, sizeof body);
+    operation_begin(call, &(struct command){.type = kind, .message = &message});
+}
+
+void command_serve(struct call *call, enum command_type type) {
+    if (strcmp(call->request->method, "POST"))
         call_reply_text(call, 405, "POST the command's fields in JSON");
-        return;
-    }
-    const ProtobufCFieldDescriptor *field =
-        protobuf_c_message_descriptor_get_field_by_name(message.base.descriptor, command_name(type));
-    if (json_parse_exact(field->descriptor, r->body, r->body_len, call->arena, &body, &err)) {
-        call_reply_text(call, 400, err.text);
-        return;
-    }
-    memcpy((uint8_t *)&message + field->offset, &body, sizeof body);
-    operation_begin(call, &(struct command){.type = type, .message = &message});
+    else
+        call_parse_json(call, field_of(type)->descriptor, true, command_parsed);
 }
 
 void admin_command(struct call *call) {

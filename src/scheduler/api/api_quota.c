@@ -181,8 +181,9 @@ void remove_quota(struct call *call, const struct operator_call *op) {
 }
 
 static bool body_fits(const struct call *call) {
-    if (call->request->body_len > BODY_BYTES_MAX) call_reply_text(call, 413, "The body is larger than 256 KiB");
-    return call->request->body_len <= BODY_BYTES_MAX;
+    if (call->request->body_len <= BODY_BYTES_MAX) return true;
+    call_reply_text(call, 413, "The body is larger than 256 KiB"); /* which frees the request */
+    return false;
 }
 
 void roles_change(struct call *call) {

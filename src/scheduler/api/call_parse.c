@@ -8,6 +8,8 @@
 
 #define ARENA_MAX  (32u << 20) /* memory of one message */
 #define HERE_MAX   (64u << 10) /* bytes of a body that is parsed at once: less than a millisecond */
+/* The largest change of an operator, a schedule of 2,000 windows, takes a third of it. */
+#define BODY_ARENA_MAX (4u << 20)
 
 struct parse {
     struct aside aside;
@@ -45,4 +47,41 @@ void call_parse(const struct call *call, enum encoding encoding, call_parsed on_
     p->encoding = encoding;
     p->on_parsed = on_parsed;
     aside_run(&p->aside, call->request->body_len > HERE_MAX, parse, finish);
+}
+
+struct body {
+    struct aside aside;
+    const ProtobufCMessageDescriptor *type;
+    bool exact;
+    body_parsed on_parsed;
+    ProtobufCMessage *message;
+    int rc;
+    struct err err;
+};
+
+static void body_parse(struct aside *aside) {
+    struct body *b = (struct body *)aside;
+    const struct http_request *r = aside->call.request;
+    b->rc = (b->exact ? json_parse_exact : json_parse)(b->type, r->body, r->body_len, &aside->arena, &b->message,
+                                                       &b->err);
+}
+
+static void body_finish(struct aside *aside) {
+    struct body *b = (struct body *)aside;
+    if (b->rc == ERR_LIMIT)
+        call_reply_text(&aside->call, 413, "The body has too many values: send it in several requests");
+    else if (b->rc)
+        call_reply_text(&aside->call, 400, b->err.text);
+    else
+        b->on_parsed(&aside->call, b->message);
+}
+
+void call_parse_json(const struct call *call, const ProtobufCMessageDescriptor *type, bool exact,
+                     body_parsed on_parsed) {
+    struct body *b = aside_new(call, sizeof *b, BODY_ARENA_MAX);
+    if (!b) return;
+    b->type = type;
+    b->exact = exact;
+    b->on_parsed = on_parsed;
+    aside_run(&b->aside, call->request->body_len > HERE_MAX, body_parse, body_finish);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The calls of frameworks, from their bodies. A RECONCILE of 20,000 names takes 10 ms, so large bodies are parsed
+ * Messages from the bodies of changes. A RECONCILE of 20,000 names takes 10 ms, so large bodies are parsed
  * aside (aside.h). */
 #ifndef CONCLAVE_SCHEDULER_API_CALL_PARSE_H
 #define CONCLAVE_SCHEDULER_API_CALL_PARSE_H
@@ -13,5 +13,10 @@ typedef void (*call_parsed)(struct call *call, Mesos__V1__Scheduler__Call *messa
 /* Parses the body and hands it on, now or later, while we lead. Answers the call itself when it is malformed, and when
  * another one leads by then. */
 void call_parse(const struct call *call, enum encoding encoding, call_parsed on_parsed);
+
+/* The same for a body in JSON of an operator. With `exact` a field that the type does not have is refused. */
+typedef void (*body_parsed)(struct call *call, ProtobufCMessage *message);
+void call_parse_json(const struct call *call, const ProtobufCMessageDescriptor *type, bool exact,
+                     body_parsed on_parsed);
 
 #endif

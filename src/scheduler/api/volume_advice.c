@@ -204,6 +204,15 @@ static int wish_check(const struct wish *w, struct volume_notes *ret, struct err
     return 0;
 }
 
+/* Only a service from another file, or from none, can make a put fail. */
+static bool has_strangers(const struct wish *w) {
+    for (size_t i = 0; i < w->spec->n_volumes; i++) {
+        const struct volume_use *use = *w->spec->volumes[i] == '/' ? NULL : volume_use_of(w->users, w->role, w->spec->volumes[i]);
+        if (use && (stranger_among(w, &use->writers) || stranger_among(w, &use->cachers))) return true;
+    }
+    return false;
+}
+
 static int put_check(const struct state *state, const Conclave__Log__ServicePut *put, const struct volume_users *users,
                      struct volume_notes *ret, struct err *err) {
     const struct service *known = state_service_by_name(state, put->name);
@@ -211,7 +220,7 @@ static int put_check(const struct state *state, const Conclave__Log__ServicePut 
     w.role = volume_role_of(state, put);
     w.source = put->source ? put->source : known ? known->source : "";
     w.count = put->has_count ? put->count : known ? known->count : 1;
-    if (!put->spec->n_volumes && !(ret && known && wanted_of(state, known)->writes)) return 0;
+    if (ret ? !put->spec->n_volumes && !(known && wanted_of(state, known)->writes) : !has_strangers(&w)) return 0;
     if (spec_read(put->spec, &w.policy, NULL)) return 0; /* apply says what is wrong */
     int rc = wish_check(&w, ret, err);
     policy_done(&w.policy);

@@ -76,7 +76,7 @@ void volume_users_find(const struct state *state, Conclave__Log__ServicePut *con
 }
 
 const struct volume_use *volume_use_of(const struct volume_users *users, const char *role, const char *name) {
-    const struct volume_use *use = use_find(users, role, name, strlen(name));
+    const struct volume_use *use = use_find(users, role, name, strcspn(name, ":"));
     CHECK(use);
     return use;
 }

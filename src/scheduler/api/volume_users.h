@@ -27,7 +27,7 @@ struct volume_users {
  * first one that is neither a given service nor of a given source. */
 void volume_users_find(const struct state *state, Conclave__Log__ServicePut *const *puts, size_t count, bool whole,
                        struct volume_users *ret);
-/* The name is that of a volume of one of the puts. */
+/* The name is that of a volume of one of the puts, and ends at its first colon. */
 const struct volume_use *volume_use_of(const struct volume_users *users, const char *role, const char *name);
 void volume_users_done(struct volume_users *users);
 /* Returns the role in which the put's volumes are. */

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * GET /v2/events. A reader that falls behind is cut off, so applying a command never waits for one. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -50,25 +51,58 @@ static void stream_send(struct stream *s, const struct buf *text) {
     if (text->failed || (text->len > 0 && http_stream_chunk(s->x, text->data, text->len) != 0)) stream_cut(s);
 }
 
-static bool hear_the_same(const struct app_listener *a, const struct app_listener *b) {
-    return a->types == b->types && !strcmp(a->caller->name, b->caller->name) &&
-           !strcmp(a->caller->rights, b->caller->rights);
+static bool see_the_same(const struct app_listener *a, const struct app_listener *b) {
+    return !strcmp(a->caller->name, b->caller->name) && !strcmp(a->caller->rights, b->caller->rights);
 }
 
-/* Neighbours that hear the same share one text, as the load balancers of one cluster do. */
-void app_streams_follow(struct app_streams *all, const struct state *state) {
-    struct buf text;
-    bool written = false;
-    buf_init(&text, EVENTS_BYTES);
-    for (struct queue *at = all->open.next, *next; at != &all->open; at = next) {
-        struct stream *s = QUEUE_ENTRY(at, struct stream, in_all);
-        next = at->next;
-        if (!written) buf_clear(&text), app_events_append(state, &s->listener, &text);
-        written =
-            next != &all->open && hear_the_same(&s->listener, &QUEUE_ENTRY(next, struct stream, in_all)->listener);
-        stream_send(s, &text);
+/* Appends those of the events that have these types. Each has three lines, and the first is "event: TYPE". */
+static void events_pick(const struct buf *events, uint32_t types, struct buf *ret) {
+    char type[64];
+    for (const char *at = (const char *)events->data, *next, *end = at + events->len; at < end; at = next) {
+        const char *name = at + strlen("event: ");
+        next = at;
+        for (int line = 0; line < 3; line++)
+            next = (const char *)memchr(next, '\n', (size_t)(end - next)) + 1;
+        (void)snprintf(type, sizeof type, "%.*s", (int)((const char *)memchr(name, '\r', (size_t)(end - name)) - name),
+                       name);
+        if (app_event_type(type) & types) (void)buf_append(ret, at, (size_t)(next - at));
     }
-    buf_done(&text);
+}
+
+/* Serves the first of the streams and all that see the same, and sets their places to NULL. The events that any of them
+ * wants are written once. */
+static void streams_serve(struct stream **streams, size_t count, const struct state *state) {
+    struct stream *same[STREAMS_MAX];
+    struct app_listener together = streams[0]->listener;
+    struct buf events, own;
+    size_t same_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (!streams[i] || !see_the_same(&together, &streams[i]->listener)) continue;
+        together.types |= streams[i]->listener.types;
+        same[same_count++] = streams[i];
+        streams[i] = NULL;
+    }
+    buf_init(&events, EVENTS_BYTES);
+    buf_init(&own, EVENTS_BYTES);
+    app_events_append(state, &together, &events);
+    for (size_t i = 0; (events.len || events.failed) && i < same_count; i++) {
+        bool all = same[i]->listener.types == together.types;
+        buf_clear(&own);
+        if (!all && events.failed) app_events_append(state, &same[i]->listener, &own);
+        if (!all && !events.failed) events_pick(&events, same[i]->listener.types, &own);
+        stream_send(same[i], all ? &events : &own);
+    }
+    buf_done(&events);
+    buf_done(&own);
+}
+
+void app_streams_follow(struct app_streams *all, const struct state *state) {
+    struct stream *streams[STREAMS_MAX];
+    size_t count = 0;
+    for (struct queue *at = all->open.next; at != &all->open; at = at->next)
+        streams[count++] = QUEUE_ENTRY(at, struct stream, in_all);
+    for (size_t i = 0; i < count; i++)
+        if (streams[i]) streams_serve(streams + i, count - i, state);
 }
 
 void app_streams_tick(struct app_streams *all, uint64_t now_ms) {

@@ -2,6 +2,7 @@
 #include "scheduler/marathon/submission.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "scheduler/marathon/planned.h"
 
@@ -15,9 +16,40 @@ static void body_drop(struct submission *s) {
     group_done(&s->group);
 }
 
+struct remains {
+    uv_work_t request;
+    json_t *body;
+    struct group group;
+};
+
+static void remains_drop(uv_work_t *request) {
+    struct remains *remains = (struct remains *)request;
+    json_decref(remains->body);
+    group_done(&remains->group);
+}
+
+static void remains_dropped(uv_work_t *request, int status) {
+    (void)status; /* nobody cancels it */
+    free(request);
+}
+
+/* To free a large body takes as long as to parse it. */
+static void body_drop_aside(struct submission *s) {
+    struct remains *remains = malloc(sizeof *remains);
+    if (!remains) return;
+    *remains = (struct remains){.body = s->body, .group = s->group};
+    if (uv_queue_work(s->aside.call.parts->loop, &remains->request, remains_drop, remains_dropped)) {
+        free(remains);
+        return;
+    }
+    s->body = NULL;
+    s->group = (struct group){0};
+}
+
 static void release(struct aside *aside) {
     struct submission *s = (struct submission *)aside;
     deploy_done(&s->d);
+    if (s->large && s->body) body_drop_aside(s);
     body_drop(s);
     json_decref(s->ids);
 }
@@ -38,7 +70,7 @@ static void ordered(struct aside *aside) {
 static void define(struct aside *aside) {
     struct submission *s = (struct submission *)aside;
     planned_define(&s->d);
-    body_drop(s); /* freeing a large one takes long too */
+    body_drop(s);
 }
 
 static void defined(struct aside *aside) {
@@ -82,5 +114,6 @@ void submission_begin(const struct call *call, const char *id, void (*prepare)(s
     s->collect = collect;
     (void)snprintf(s->id, sizeof s->id, "%s", id);
     deploy_init(&s->d, &s->aside.call);
-    aside_run(&s->aside, call->request->body_len > HERE_BYTES, parse, parsed);
+    s->large = call->request->body_len > HERE_BYTES;
+    aside_run(&s->aside, s->large, parse, parsed);
 }

@@ -18,6 +18,7 @@ struct submission {
     /* private */
     void (*prepare)(struct submission *s), (*collect)(struct submission *s);
     json_t *ids;
+    bool large; /* its body */
 };
 
 /* `prepare` may be NULL, and reads no state. `collect` says what is to change, and the rest follows from that. */

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/number.h"
 #include "base/log.h"
 #include "base/rng.h"
 #include "base/version.h"
@@ -279,7 +280,11 @@ bool leader_known(const struct leader *lead, const char **ret_http, const char *
     return true;
 }
 
+/* It is asked for each id of an offer in a call, and printf would take ten times as long. */
 void leader_master_id(const struct leader *lead, char *ret, size_t size) {
-    (void)snprintf(ret, size, "%s-%" PRIu32 "-%" PRIu64, state_cluster_name(lead->state),
-                   state_incarnation(lead->state), lead->term);
+    const char *name = state_cluster_name(lead->state);
+    CHECK(strlen(name) + sizeof "-4294967295-18446744073709551615" <= size);
+    char *at = stpcpy(stpcpy(ret, name), "-");
+    at = stpcpy(at + number_print(state_incarnation(lead->state), at), "-");
+    at[number_print(lead->term, at)] = '\0';
 }
