@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""bench.py commit|failover|snapshot|reads|catchup|soak|handover|start|page|access|volume|logs|batch|nomad|headline: measures Conclave beside etcd and Nomad on this machine's disk; see docs/CAMPAIGNS.md.
+"""bench.py commit|failover|snapshot|reads|catchup|soak|handover|start|page|access|volume|logs|batch|inputs|nomad|headline: measures Conclave beside etcd and Nomad on this machine's disk; see docs/CAMPAIGNS.md.
 
 Exit 0: measured. Exit 1: could not run, or a correctness counter is not 0.
 """
@@ -25,7 +25,7 @@ PEERS = ("conclave", "etcd")
 
 def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./dev bench", description=__doc__.split("\n", 1)[0])
-    parser.add_argument("bench", choices=("commit", "failover", "snapshot", "reads", "catchup", "soak", "handover", "start", "page", "access", "volume", "logs", "batch", "nomad", "headline"))
+    parser.add_argument("bench", choices=("commit", "failover", "snapshot", "reads", "catchup", "soak", "handover", "start", "page", "access", "volume", "logs", "batch", "inputs", "nomad", "headline"))
     parser.add_argument("--json", action="store_true", help="JSON Lines on stdout")
     parser.add_argument("--rounds", type=int, help="failover: kills (100); commit: turns (3); access, logs: turns (7); handover: hand-overs (50); start: tasks each (200); volume, nomad, headline: turns (3); batch: turns (1)")
     parser.add_argument("--freezes", type=int, help="failover: SIGSTOPs (20); headline: the same (9)")
@@ -40,6 +40,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--standing", type=int, default=commit.STANDING_TASKS, help="commit: tasks standing in the state")
     parser.add_argument("--copies", type=int, default=150, help="nomad, headline: of the service (150, for which Nomad needs about 8 GB)")
     parser.add_argument("--nomad", type=os.path.abspath, metavar="BINARY", help="nomad, headline: this program, instead of one that micromamba fetches")
+    parser.add_argument("--cases", default="*", metavar="PATTERN,...", help="inputs: only the cases with these names")
     parser.add_argument("--only", choices=PEERS, help="measure one cluster alone")
     parser.add_argument("--dir", type=os.path.abspath, default=str(TOP / "build" / "bench"), help="where the data goes: a directory on a disk")
     parser.add_argument("--against", metavar="BINARY|COMMIT", help="start, commit: another program or a release, in turns with ours")
@@ -148,6 +149,11 @@ def run_batch(options: argparse.Namespace, _names: list, printer: Printer) -> in
     return batch.run(options, printer)
 
 
+def run_inputs(options: argparse.Namespace, _names: list, printer: Printer) -> int:
+    import inputs     # of our own master
+    return inputs.run(options, printer)
+
+
 def run_volume(options: argparse.Namespace, _names: list, printer: Printer) -> int:
     import volume     # of our own cluster
     return volume.run(options, printer)
@@ -173,7 +179,7 @@ def main() -> int:
         names = [options.only] if options.only else list(PEERS)
         return {"failover": run_failover, "commit": run_commit, "snapshot": run_snapshot, "reads": run_reads, "catchup": run_endurance,
                 "soak": run_endurance, "handover": run_handover, "start": run_start, "page": run_page, "access": run_access,
-                "volume": run_volume, "logs": run_logs, "batch": run_batch, "nomad": run_nomad, "headline": run_headline}[options.bench](options, names, printer)
+                "volume": run_volume, "logs": run_logs, "batch": run_batch, "inputs": run_inputs, "nomad": run_nomad, "headline": run_headline}[options.bench](options, names, printer)
     except (CannotMeasure, TimeoutError) as error:
         talk(f"./dev bench: {error}")
         return 1

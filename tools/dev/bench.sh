@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# ./dev bench commit|failover|snapshot|reads|catchup|soak|handover|start|page|access|volume|logs|batch|nomad|headline [--json] [ARG...]: figures beside etcd and Nomad, on this machine's disk; tests/bench/bench.py.
+# ./dev bench commit|failover|snapshot|reads|catchup|soak|handover|start|page|access|volume|logs|batch|inputs|nomad|headline [--json] [ARG...]: figures beside etcd and Nomad, on this machine's disk; tests/bench/bench.py.
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
 bash tools/dev/deps.sh build unit bench

@@ -1,0 +1,45 @@
+# SPDX-License-Identifier: Apache-2.0
+"""All that takes input, as the tables in the source have it, and why some of it has no case."""
+
+import re
+
+from machine import TOP
+
+TABLES = {  # kind: the file below src/scheduler, and what a row looks like
+    "route": ("api/routes.c", r'^    \{"(/[^"]*)",'),
+    "operator": ("api/api_operator.c", r'^    \{"([A-Z_]+)", RIGHT'),
+    "scheduler": ("api/api_scheduler.c", r"(?:case |== )CALL\(([A-Z_]+)\)"),
+    "marathon": ("marathon/routes.c", r'\{"([a-z]+)", \w+_serve,'),
+    "command": ("state/command.h", r"^    X\((\w+), [A-Z]\w+, \d\)"),
+}
+
+REASONS = {
+    "It is proposed while the state is made, in pieces whose size the leader chooses, and that time is printed.": """
+        command:leader_started command:agent_register command:task_report command:agent_inventory""",
+    "The leader proposes it for one record, and it has only numbers and ids.": """
+        command:framework_disconnected command:framework_expire command:task_vanished command:agent_returned
+        command:agent_unreachable command:agent_expire command:agent_evict command:agent_shutdown command:agent_network
+        command:agent_silent command:agent_leave
+        command:agent_vacate command:job_run command:task_evict command:member_promoted""",
+    "It names one master, of at most 32, and would change who leads. Its route has a case.": """
+        command:member_add command:member_join command:member_remove command:member_request""",
+    "It names one record by an id or a number. Its route has a case with the largest body.": """
+        command:join_token_add command:join_token_revoke command:agent_forget command:agent_revoke
+        command:operation_acknowledge""",
+    "It names one volume by its number. Its route has a case with the largest body.": """
+        command:volume_move command:volume_stay command:volume_choose command:volume_abandon command:volume_remove""",
+}
+
+
+def names(kind: str) -> list[str]:
+    path, row = TABLES[kind]
+    return sorted(set(re.findall(row, (TOP / "src" / "scheduler" / path).read_text(), re.MULTILINE)))
+
+
+def faults(cases: list) -> list[str]:
+    """What has neither a case nor a reason, and what a case or a reason names in vain."""
+    known = {f"{kind}:{name}" for kind in TABLES for name in names(kind)}
+    named = {name for case in cases for name in case.covers} | set(" ".join(REASONS.values()).split())
+    return [f"{name} has no case in tests/bench/inputs, and no reason in surface.py" for name in sorted(known - named)] + [
+        f"{name} is named in tests/bench/inputs, and the source has none" for name in sorted(named - known)
+    ]
