@@ -14,7 +14,7 @@
 #include "net/link.h"
 #include "net/link_body.h"
 
-#define PEERS_MAGIC 0x50454552u
+#define PEERS_MAGIC       0x50454552u
 #define PEERS_TRIPS       8u     /* round trips that are remembered */
 #define PEERS_PACE_MAX_MS 10000u /* a longer sync or round trip counts as this long */
 
@@ -29,23 +29,23 @@ struct peer {
     char text[PEER_ADDRESS_MAX];   /* the address that is dialled */
     struct address address;
     uv_timer_t redial;
-    unsigned attempts;           /* dials since the last connection that lasted */
-    struct link *out;            /* ours to it: connecting, or open; NULL between two dials */
-    bool welcomed;               /* it has answered our hello on `out` */
-    uint64_t opened_ms;          /* when `out` was welcomed */
-    unsigned pings;              /* sent on `out` and not answered */
+    unsigned attempts;              /* dials since the last connection that lasted */
+    struct link *out;               /* ours to it: connecting, or open; NULL between two dials */
+    bool welcomed;                  /* it has answered our hello on `out` */
+    uint64_t opened_ms;             /* when `out` was welcomed */
+    unsigned pings;                 /* sent on `out` and not answered */
     unsigned trips_ms[PEERS_TRIPS]; /* the latest round trips, in turn */
-    uint64_t trips;              /* how many were measured */
-    unsigned round_trip_ms;      /* the shortest of them; it outlasts the connection */
-    unsigned sync_ms;            /* as its last PING has said */
-    bool refused;                /* the last dial was refused by a living host */
-    bool failure_logged;         /* since the last welcome */
-    bool tls_logged;             /* and the last of them was one of TLS */
-    uint32_t refusal_logged;     /* why it refused us, as logged since the last welcome; 0 not */
-    char fault[PEERS_FAULT_MAX]; /* why it and we do not accept each other, since the last welcome; "": not known */
-    bool hasty;                  /* the dial under way has a shortened timeout */
-    uint64_t nonce;              /* of the process we know under this id; 0 = none, or told dead */
-    uint32_t program_level;      /* of that process */
+    uint64_t trips;                 /* how many were measured */
+    unsigned round_trip_ms;         /* the shortest of them; it outlasts the connection */
+    unsigned sync_ms;               /* as its last PING has said */
+    bool refused;                   /* the last dial was refused by a living host */
+    bool failure_logged;            /* since the last welcome */
+    bool tls_logged;                /* and the last of them was one of TLS */
+    uint32_t refusal_logged;        /* why it refused us, as logged since the last welcome; 0 not */
+    char fault[PEERS_FAULT_MAX];    /* why it and we do not accept each other, since the last welcome; "": not known */
+    bool hasty;                     /* the dial under way has a shortened timeout */
+    uint64_t nonce;                 /* of the process we know under this id; 0 = none, or told dead */
+    uint32_t program_level;         /* of that process */
     char program_version[PEER_VERSION_BYTES];
     uint64_t contact_ms;       /* last frame from it, 0 never */
     struct inbound *in;        /* its message connection to us, or NULL */

@@ -192,8 +192,8 @@ static int io_send(struct raft_io *io, struct raft_io_send *req, const struct ra
     struct guard *g = guard_of(io);
     const struct raft_request_vote_result *result = &message->request_vote_result;
     bool ballot = message->type == RAFT_IO_REQUEST_VOTE || message->type == RAFT_IO_REQUEST_VOTE_RESULT;
-    bool vote = message->type == RAFT_IO_REQUEST_VOTE_RESULT && result->vote_granted &&
-                result->pre_vote != raft_tribool_true;
+    bool vote =
+        message->type == RAFT_IO_REQUEST_VOTE_RESULT && result->vote_granted && result->pre_vote != raft_tribool_true;
     /* A candidate's requests leave at the end of the loop's turn, so it must not wait for its disk within that turn. */
     if (!ballot || vote || g->border.core->state != RAFT_CANDIDATE) writes_store_vote(&g->writes);
     return outgoing_send(&g->outgoing, req, message, cb);

@@ -34,9 +34,9 @@ struct relays { /* how many of each kind are under way */
 struct relay {
     struct call call; /* its arena is gone */
     struct http_client *client;
-    unsigned *count;        /* of its kind */
-    uint64_t leader_id;     /* to which a change has gone; 0: it is not in `at_leader` */
-    uint64_t deposed_ms;    /* since when another master is known to lead, or 0 */
+    unsigned *count;     /* of its kind */
+    uint64_t leader_id;  /* to which a change has gone; 0: it is not in `at_leader` */
+    uint64_t deposed_ms; /* since when another master is known to lead, or 0 */
     struct queue at_leader;
     void (*failed)(struct relay *r, const struct http_client_answer *answer);
     void (*here)(struct call *call);
@@ -173,7 +173,7 @@ bool relay_brought(const struct http_request *request) {
 
 void relay_change(const struct call *call, const char *leader) {
     const struct http_request *r = call->request;
-    bool marathon = !strncmp(r->path, "/v2/", 4); /* its errors are JSON too, and it has a limit of its own */
+    bool marathon = !strncmp(r->path, "/v2/", 4);  /* its errors are JSON too, and it has a limit of its own */
     bool members = strstr(r->path, "/v1/members"); /* such a change may itself end in another leader */
     const struct relay relay = {.call = *call,
                                 .count = &call->modules->relays->changes,

@@ -214,17 +214,17 @@ struct host {
     uint64_t busy_us, last_us;
     uint64_t paused_until_us;
     uint64_t blocked_until_us; /* its loop waits for a sync: what it does meanwhile happens only then */
-    uint64_t wall_ahead_ms; /* of true time, in mode e */
+    uint64_t wall_ahead_ms;    /* of true time, in mode e */
     /* its disk */
     struct sim_disk *disk;
     struct shadow *shadow;
-    uint64_t slow_us; /* added to every operation, at most */
+    uint64_t slow_us;   /* added to every operation, at most */
     struct host_write { /* of the log, under way */
         disk_write_cb cb;
         void *data;
         uint64_t takes_us;
     } write;
-    bool sick;        /* a fault was planted: the process may end for it */
+    bool sick; /* a fault was planted: the process may end for it */
     /* harm.c: what has become of its data. WIPED: it runs on an empty disk, its own is kept and put back later.
      * DAMAGED: it must not start before it is reinstalled. */
     enum harm { HARM_NONE, HARM_WIPED, HARM_DAMAGED } harm;
@@ -240,7 +240,7 @@ struct host {
     unsigned seen_voter_count;
     bool seen_leader, seen_candidate;
     uint64_t candidate_term;
-    uint64_t pre_vote_term; /* for which it has last asked */
+    uint64_t pre_vote_term;         /* for which it has last asked */
     struct guard_counters counters; /* of finished lives */
     /* mode d (world.h) */
     struct queue pipes; /* connections of its process */
@@ -369,12 +369,12 @@ extern struct host *shim_host;
 struct host *shim_enter(struct host *h); /* returns who ran before */
 uint64_t shim_now_us(struct host *h);    /* by its own clock */
 void shim_rate(struct host *h, uint64_t ppm);
-void shim_block(struct host *h, uint64_t us); /* its loop stands still for so long */
+void shim_block(struct host *h, uint64_t us);   /* its loop stands still for so long */
 uint64_t shim_blocked_us(const struct host *h); /* what is left of that */
-void shim_forget(struct host *h);            /* the process is gone */
-void shim_timer(struct host *h, void *data); /* EVENT_TIMER */
-void shim_turn(struct host *h);              /* end of a loop turn */
-void shim_work(struct host *h, void *data);  /* EVENT_WORK */
+void shim_forget(struct host *h);               /* the process is gone */
+void shim_timer(struct host *h, void *data);    /* EVENT_TIMER */
+void shim_turn(struct host *h);                 /* end of a loop turn */
+void shim_work(struct host *h, void *data);     /* EVENT_WORK */
 
 /* medium.c */
 void medium_new(struct host *h);
