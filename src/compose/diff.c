@@ -135,12 +135,12 @@ static int sides_compare(const struct compose_comparison *c, struct side before,
 
 int compose_compare(const struct compose_comparison *c, const struct compose_service *before,
                     const struct compose_service *after) {
-    return sides_compare(c, (struct side){.service = before}, (struct side){.service = after});
+    return sides_compare(c, (struct side){before, NULL}, (struct side){after, NULL});
 }
 
 int compose_batch_compare(const struct compose_comparison *c, const struct compose_batch *before,
                           const struct compose_batch *after) {
-    return sides_compare(c, (struct side){.batch = before}, (struct side){.batch = after});
+    return sides_compare(c, (struct side){NULL, before}, (struct side){NULL, after});
 }
 
 static void on_line(void *ctx, const struct compose_change *change) {

@@ -172,6 +172,7 @@ def test_a_diff_has_the_keys_also_of_a_rollback_and_of_a_batch(site):
     table = site.must("state", "diff", site.updated, site.end)
     assert re.search(r"rollback at \S+ by ada\n  scale at \S+ by bob\n", table), table
     assert "  ~ deploy.replicas: 1 -> 0\n" in table
+    assert "crc32c" not in table
 
 
 @pytest.mark.parametrize("form", ["table", "json"])
@@ -179,7 +180,7 @@ def test_no_secret_appears(site, form):
     said = "".join(site.must(*words.split(), "-o", form) for words in ("log ls", "events -n 999", "state diff 1 now"))
     said += site.must("history", "web") + site.must("history", "/team/app")
     hashes = [one["record"]["secret_hash"] for one in site.rows("state", "show", "principals")]
-    assert [word for word in (HUSH, "crc32c", *hashes, *site.users.values()) if word in said] == []
+    assert [word for word in (HUSH, *hashes, *site.users.values()) if word in said] == []
 
 
 def test_a_stranger_learns_no_user_and_a_viewer_no_variable(site):

@@ -127,7 +127,7 @@ class Screens:
         self.page.locator(".events li", has_text="now has version 2").first.get_by_role("button", name="From").click()
         self.page.locator(".events li", has_text="updated to version 4").get_by_role("button", name="To").click()
         self.tab.sees("version2→4phasesteady→updating")
-        self.tab.sees("update by (anonymous)")
+        self.tab.sees("restart by (anonymous)")
         self.tab.sees("By (anonymous).", ".events")
         self.tab.go("service?id=shop")
 

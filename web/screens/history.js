@@ -42,7 +42,8 @@ const whoChanged = (changes = []) => changes.toReversed().map(({ action, user = 
   <p class="dim">${timeText(when)}: ${action} by ${user}</p>`);
 
 function withTimes({ field, before, after }) {
-  const shown = (value) => (field.endsWith('wall_ms') && value > 0 ? timeText(Number(value)) : value);
+  const shown = (value) =>
+    (field.endsWith('wall_ms') && value > 0 ? timeText(Number(value)) : value?.replace(/, crc32c \w{8}$/, ''));
   return { field: field.replace(/_wall_ms$/, ''), before: shown(before), after: shown(after) };
 }
 

@@ -18,7 +18,7 @@ struct record_changes {
 
 void record_changes_init(struct record_changes *c);
 void record_changes_done(struct record_changes *c);
-/* Adds one field. This is a record_change_cb whose ctx is a struct record_changes. */
+/* Adds one field. This is the `on_change` of a record_listener whose ctx is a struct record_changes. */
 void on_record_change(void *ctx, const char *field, const char *before, const char *after);
 
 #endif

@@ -268,23 +268,22 @@ static bool is_idle_mark(const struct record *record, const struct record_field 
            value_of(record, field).number == 0;
 }
 
-/* A hash or a checksum helps to guess the secret that it was made of. `text` lies in `room`. */
-static const char *discreet_text(const struct record *record, const struct record_field *field, const char *text,
-                                 struct buf *room) {
+/* A hash helps to guess the secret that it was made of. `text` lies in `room`. */
+static const char *shown_text(const struct record *record, const struct record_field *field, const char *text,
+                              bool checksums, struct buf *room) {
     if (!text || !*text) return text;
     const struct record_value value = value_of(record, field);
     bool hash =
         strstr(field->name, "secret_hash") || (record->kind == RECORD_JOIN_TOKEN && field->kind == FIELD_BYTES16);
     if (hash || field->kind == FIELD_SEALED) return CONCEALED;
-    if (!record_message_type(field->kind) && field->kind != FIELD_BLOB) return text;
+    if (checksums || (!record_message_type(field->kind) && field->kind != FIELD_BLOB)) return text;
     buf_clear(room);
     if (field->kind == FIELD_TASK_STATUS) message_text(&value, room);
     (void)buf_printf(room, "%zu bytes", value.len);
     return buf_append_byte(room, '\0') || room->failed ? "(too long)" : (const char *)room->data;
 }
 
-void record_diff(const struct record *before, const struct record *after, bool discreet, record_change_cb cb,
-                 void *ctx) {
+void record_diff(const struct record *before, const struct record *after, struct record_listener listener) {
     const bool both = before->data && after->data;
     struct buf a, b;
     buf_init(&a, TEXT_MAX);
@@ -294,8 +293,8 @@ void record_diff(const struct record *before, const struct record *after, bool d
         if (x == y || (x && y && strcmp(x, y) == 0)) continue;
         if (!both && !*(x ? x : y)) continue; /* an empty field of a record that comes or goes is not worth a line */
         if (!both && is_idle_mark(after->data ? after : before, f)) continue;
-        if (discreet) x = discreet_text(before, f, x, &a), y = discreet_text(after, f, y, &b);
-        cb(ctx, f->name, x, y);
+        listener.on_change(listener.ctx, f->name, shown_text(before, f, x, listener.checksums, &a),
+                           shown_text(after, f, y, listener.checksums, &b));
     }
     buf_done(&a);
     buf_done(&b);

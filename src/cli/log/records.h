@@ -31,11 +31,15 @@ int record_json(const struct state *state, const struct record *record, struct b
 /* Appends the most important fields in one line, for a table. */
 int record_summary(const struct record *record, struct buf *ret);
 
-/* Calls cb for each field that differs. One of the records may be missing. `before` or `after` is NULL where the record
- * or an optional field is missing. Messages appear as length and checksum. With `discreet` no checksum appears, and no
- * hash of a secret. Texts are borrowed. */
-typedef void (*record_change_cb)(void *ctx, const char *field, const char *before, const char *after);
-void record_diff(const struct record *before, const struct record *after, bool discreet, record_change_cb cb,
-                 void *ctx);
+/* Hashes of secrets and sealed values are always hidden. Messages and other bytes appear as their length, and with
+ * `checksums` also as the checksum that programs rely on. */
+struct record_listener {
+    void (*on_change)(void *ctx, const char *field, const char *before, const char *after);
+    void *ctx;
+    bool checksums;
+};
+/* Tells each field that differs. One of the records may be missing. `before` or `after` is NULL where the record or an
+ * optional field is missing. Texts are borrowed. */
+void record_diff(const struct record *before, const struct record *after, struct record_listener listener);
 
 #endif

@@ -118,7 +118,7 @@ static void change_print(struct diff *d, const struct record *before, const stru
     buf_init(&id, TEXT_MAX);
     record_id(one, &id);
     record_changes_init(&changes);
-    record_diff(before, after, true, on_record_change, &changes);
+    record_diff(before, after, (struct record_listener){on_record_change, &changes, d->output != OUTPUT_TABLE});
     service_labels_apply(&d->labels, one->kind, &changes);
     Conclave__Tools__StateChange c = CONCLAVE__TOOLS__STATE_CHANGE__INIT;
     c.kind = (char *)(uintptr_t)record_kind_name(one->kind);
