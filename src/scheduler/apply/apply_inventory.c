@@ -265,16 +265,18 @@ bool absence_is_news(const struct volume *v) {
     return absence_ends(v) || (v->made == VOLUME_MARKED && v->found != FOUND(MISSING));
 }
 
-static bool absence_follow(struct apply *a, const struct agent *agent, uint64_t number) {
+static bool absence_follow(struct apply *a, const struct agent *agent, uint64_t number, bool *restock) {
     const struct volume *volume = state_volume(a->state, number);
     if (!volume || volume->tally.touched || volume_agent(a->state, volume) != agent || !absence_is_news(volume))
         return false;
     successor_tell(a, volume);
     if (!resources_empty(&volume->wiped)) volume_tell(a, volume); /* its disk is free */
-    if (absence_ends(volume))
+    if (!absence_ends(volume))
+        volume_change(a->state, volume)->found = FOUND(MISSING);
+    else if (volume_persistent(volume))
         volume_drop(a->state, volume);
     else
-        volume_change(a->state, volume)->found = FOUND(MISSING);
+        *restock |= volume_drop_from_stock(a->state, volume);
     return true;
 }
 
@@ -288,8 +290,10 @@ enum outcome_code apply_agent_inventory(struct apply *a, const Conclave__Log__Ag
         agent_touch(a->state, agent);
         agent->capabilities = c->capabilities;
     }
+    bool restock = false;
     for (size_t i = 0; i < c->n_absent; i++)
-        changed |= absence_follow(a, agent, c->absent[i]);
+        changed |= absence_follow(a, agent, c->absent[i], &restock);
+    if (restock) agent_restock(a->state, agent);
     for (size_t i = 0; i < c->n_found; i++) {
         if (!found_valid(c->found[i]) || !found_is_news(a->state, agent, c->found[i])) continue;
         found_follow(a, agent, c->found[i]);

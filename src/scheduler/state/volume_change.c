@@ -114,7 +114,7 @@ void volume_phase_set(struct state *state, const struct volume *found, enum volu
     volume->arrived = false;
 }
 
-void volume_drop(struct state *state, const struct volume *found) {
+bool volume_drop_from_stock(struct state *state, const struct volume *found) {
     uint64_t number = found->number;
     struct volume *volume = tally_forget(state, RECORD_VOLUME, number);
     CHECK(volume->claim_count == 0);
@@ -123,7 +123,12 @@ void volume_drop(struct state *state, const struct volume *found) {
     volume_leave(state, volume);
     volume_done(volume);
     slab_drop(&state->volumes, number);
-    if (in_stock) agent_restock(state, agent_get(state, home->number));
+    return in_stock;
+}
+
+void volume_drop(struct state *state, const struct volume *volume) {
+    const struct agent *home = volume_agent(state, volume);
+    if (volume_drop_from_stock(state, volume)) agent_restock(state, agent_get(state, home->number));
 }
 
 /* ---- claims ---- */

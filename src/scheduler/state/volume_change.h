@@ -20,6 +20,8 @@ struct volume *volume_change(struct state *state, const struct volume *volume);
 void volume_phase_set(struct state *state, const struct volume *volume, enum volume_phase phase);
 /* Drops a record without claims that this command has not changed. */
 void volume_drop(struct state *state, const struct volume *volume);
+/* The same for one of many. Returns whether the caller must restock its agent. */
+bool volume_drop_from_stock(struct state *state, const struct volume *volume);
 
 /* The slot of that service and index writes this volume from now on. `slot` is its number, or 0 for a dormant claim. */
 void claim_set(struct state *state, const struct volume *volume, const struct service *service, uint64_t index,
