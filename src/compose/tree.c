@@ -9,7 +9,7 @@
 #include "wire/json_lex.h"
 
 #define TAG_DIRECTIVES_MAX 16
-#define FEW_KEYS           16 /* that are compared one by one */
+#define FEW_KEYS           16                   /* that are compared one by one */
 #define CORE_TAGS          "tag:yaml.org,2002:" /* !!str and its like */
 
 struct builder {
@@ -19,7 +19,7 @@ struct builder {
     const uint8_t *text;
     size_t len, items;
     unsigned line;
-    bool documents; /* tree_read_documents */
+    bool documents;   /* tree_read_documents */
     struct map *keys; /* of the map that is being read, once it has more than a few */
     /* JSON */
     struct json_lexer lexer;

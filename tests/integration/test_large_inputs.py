@@ -104,6 +104,14 @@ def test_a_megabyte_for_marathon_is_read_aside(scene: Scene):
     assert app["dependencies"] == ["/one"]
 
 
+def test_too_long_a_list_of_roles_is_refused(scene: Scene):
+    roles = [{"role": f"{'r' * 100}{n}", "limit": ";".join(f"{'x' * 50}{k}:1" for k in range(4))} for n in range(1000)]
+    body = json.dumps({"roles": roles})
+    with scene.undisturbed():
+        status, _, answer = request(scene.cluster.leading().host, "POST", "/conclave/v1/roles", body, timeout=120)
+        assert (status, answer) == (413, b"The body is larger than 256 KiB")
+
+
 def test_wide_mappings_are_read_aside(scene: Scene):
     with scene.undisturbed():
         status, answer = scene.put("blue", SERVICES, {f"m{n}": dict.fromkeys(range(1000), 1) for n in range(99)})

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * A library for LD_PRELOAD that measures the turns of a process's first thread: the CPU time from one wait for events to
- * the next. It keeps its figures in the file that TURN_METER_FILE names, where turn_meter.py reads and clears them. */
+ * A library for LD_PRELOAD that measures the turns of a process's first thread: the CPU time between two waits for
+ * events. It keeps its figures in the file that TURN_METER_FILE names, where turn_meter.py reads and clears them. */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE
 #endif

@@ -6,8 +6,8 @@
 #include "wire/json.h"
 #include "wire/protobuf.h"
 
-#define ARENA_MAX  (32u << 20) /* memory of one message */
-#define HERE_MAX   (64u << 10) /* bytes of a body that is parsed at once: less than a millisecond */
+#define ARENA_MAX (32u << 20) /* memory of one message */
+#define HERE_MAX  (64u << 10) /* bytes of a body that is parsed at once: less than a millisecond */
 /* The largest change of an operator, a schedule of 2,000 windows, takes a third of it. */
 #define BODY_ARENA_MAX (4u << 20)
 
@@ -62,8 +62,8 @@ struct body {
 static void body_parse(struct aside *aside) {
     struct body *b = (struct body *)aside;
     const struct http_request *r = aside->call.request;
-    b->rc = (b->exact ? json_parse_exact : json_parse)(b->type, r->body, r->body_len, &aside->arena, &b->message,
-                                                       &b->err);
+    b->rc =
+        (b->exact ? json_parse_exact : json_parse)(b->type, r->body, r->body_len, &aside->arena, &b->message, &b->err);
 }
 
 static void body_finish(struct aside *aside) {

@@ -207,7 +207,8 @@ static int wish_check(const struct wish *w, struct volume_notes *ret, struct err
 /* Only a service from another file, or from none, can make a put fail. */
 static bool has_strangers(const struct wish *w) {
     for (size_t i = 0; i < w->spec->n_volumes; i++) {
-        const struct volume_use *use = *w->spec->volumes[i] == '/' ? NULL : volume_use_of(w->users, w->role, w->spec->volumes[i]);
+        const struct volume_use *use =
+            *w->spec->volumes[i] == '/' ? NULL : volume_use_of(w->users, w->role, w->spec->volumes[i]);
         if (use && (stranger_among(w, &use->writers) || stranger_among(w, &use->cachers))) return true;
     }
     return false;

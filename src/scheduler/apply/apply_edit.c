@@ -85,8 +85,8 @@ static void wishes_survey(const struct state *state, const Conclave__Log__Servic
     for (size_t i = 0; i < c->n_edits; i++) {
         const struct service *s = state_service_by_name(state, c->edits[i]->name);
         const struct version *target = s && c->edits[i]->what == EDIT(REVERT) ? wish_before(state, s, &count) : NULL;
-        ret[c->n_puts + i] = target ? (struct ingress_wish){service_role(state, s), target->parsed}
-                                    : (struct ingress_wish){0};
+        ret[c->n_puts + i] =
+            target ? (struct ingress_wish){service_role(state, s), target->parsed} : (struct ingress_wish){0};
     }
     ingress_survey(state, ret, c->n_puts + c->n_edits);
 }

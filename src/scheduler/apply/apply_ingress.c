@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * A public port belongs to one stack, and a host name to one role. The check of one specification passes once over all
- * services. So a command with many of them is surveyed first, in one such pass, and only what is contested is checked. */
+ * services. So a command with many is surveyed first, in one such pass, and only what is contested is checked. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -219,7 +219,7 @@ static void shared_ports_note(struct deploy *d, const Conclave__Log__ServicePutA
     bits_clear(&asked);
 }
 
-/* *bytes counts the specifications, so that a request that is too large for the log costs no more than one that fits. */
+/* *bytes counts the specifications, so that a request too large for the log costs no more than one that fits. */
 static void put_add(struct deploy *d, struct planned *p, Conclave__Log__ServicePutAll *all, size_t *bytes) {
     struct err err;
     if (p->kind == PLANNED_WISH) {
@@ -293,8 +293,7 @@ static void steps_reply(const struct deploy *d) {
         if (!action_of(d, p)) continue;
         json_begin_object(&w);
         member_array(&w, "actions");
-        app_action_write(&w, action_of(d, p),
-                         p->known ? app_id(state_of(d), p->known, id) : text_at(p->brief, "id"));
+        app_action_write(&w, action_of(d, p), p->known ? app_id(state_of(d), p->known, id) : text_at(p->brief, "id"));
         json_end_array(&w);
         json_end_object(&w);
     }

@@ -75,8 +75,8 @@ void app_tasks_serve(struct call *call, char *path, const char *task) {
     deploy_end(&d);
 }
 
-/* Replaces the body by two objects, whose keys are the ids and the names of their services. The id of a copy begins with
- * that name. */
+/* Replaces the body by two objects, whose keys are the ids and the names of their services. The id of a copy begins
+ * with that name. */
 static void deletion_prepare(struct submission *s) {
     json_auto_t *body = s->body;
     json_t *list = value_at(body, "ids"), *ids = json_object(), *names = json_object(), *element;

@@ -15,9 +15,9 @@ PLAIN = """/ /page /health /ready /version /redirect /metrics /metrics/snapshot 
     /state-summary /slaves /frameworks /tasks /roles /flags /files/read /files/browse /files/download /files/debug
     /system/stats /logging/toggle /help""".split() + [
     f"{OWN}/{word}"
-    for word in """status agents agents/release-brake frameworks tasks stacks volumes http_sd traefik overview machines frameworks/why demand
-    masters series diff files/read files/browse files/download exec volumes/archive stats whoami audit ca join events
-    hash read snapshots snapshot archive log""".split()
+    for word in """status agents agents/release-brake frameworks tasks stacks volumes http_sd traefik overview machines
+    frameworks/why demand masters series diff files/read files/browse files/download exec volumes/archive stats whoami
+    audit ca join events hash read snapshots snapshot archive log""".split()
 ]
 
 
@@ -98,10 +98,12 @@ def roles_with_quota(s: Scene, size: int) -> None:
     """In the end ten times as many roles have a quota, which is the most that may. The others limit three resources."""
     amounts = "mem:100000000;" + ";".join(f"{word}:1" for word in words(15))
     roles = [f"{s.unique}/{n}" for n in range(10 * size - 20)]
-    fill(s, [idle(deploy={"resources": {"reservations": {"memory": "4M"}}}, **{"x-role": r}) for r in roles[:size]], 1000)
+    deploy = {"resources": {"reservations": {"memory": "4M"}}}
+    fill(s, [idle(deploy=deploy, **{"x-role": r}) for r in roles[:size]], 1000)
     parts = [roles[first : first + size] for first in range(0, len(roles), size)]
     for part in parts[:-1]:
-        s.send("POST", f"{OWN}/roles", {"roles": [{"role": role, "weight": 2, "limit": "mem:9;a:1;b:1"} for role in part[1:]]})
+        limited = [{"role": role, "weight": 2, "limit": "mem:9;a:1;b:1"} for role in part[1:]]
+        s.send("POST", f"{OWN}/roles", {"roles": limited})
     s.ask("POST", f"{OWN}/roles", {"roles": [{"role": role, "limit": amounts} for role in parts[-1]]})
     s.ask("PUT", "/weights", [{"role": role, "weight": 3} for role in parts[0]])
     weights = {"weight_infos": [{"role": role, "weight": 4} for role in parts[0]]}

@@ -68,7 +68,8 @@ def accept_with_many_tasks(s: Scene, size: int) -> None:
     with Framework(s) as f:
         f.launch(size, lambda n: {"command": {"value": "c", "environment": {"variables": variables}}})
         f.launch(size, lambda n: {"resources": [scalar("cpus", 0.001), ports([31000 + n * 2 % 1001])]})
-        f.launch(size, lambda n: {"command": None, "executor": {"executor_id": {"value": f"{'e' * 100}{n}"}, "command": {"value": "c"}}})  # fmt: skip
+        executors = [{"executor_id": {"value": f"{'e' * 100}{n}"}, "command": {"value": "c"}} for n in range(size)]
+        f.launch(size, lambda n: {"command": None, "executor": executors[n]})
         f.launch(size, lambda n: {"resources": [scalar(f"r{k}", 1) for k in range(60)]}, (202, 413))
 
 
@@ -131,7 +132,8 @@ def framework_with_roles_and_constraints(s: Scene, size: int) -> None:
     roles = [f"{s.unique}-{n}" + "/a" * 7 for n in range(size)]
     labels = {"labels": [{"key": word} for word in words(250 * size)]}
     info = {"roles": roles, "capabilities": [{"type": "MULTI_ROLE"}], "labels": labels}
-    tests = [{"text_not_equals": {"value": word}} for word in words(80)] + [{"text_not_matches": {"regex": "(a?b?){3}c"}}]
+    tests = [{"text_not_equals": {"value": word}} for word in words(80)]
+    tests.append({"text_not_matches": {"regex": "(a?b?){3}c"}})
     group = {"attribute_constraints": [{"selector": {"attribute_name": "zone"}, "predicate": one} for one in tests]}
     with Framework(s, **info) as f:
         whole = {"user": "root", "name": f.name, "id": {"value": f.id}, **info}
@@ -150,7 +152,8 @@ def teardown_of_many_tasks(s: Scene, size: int) -> None:
 
 @case(BODY_MAX, "route:/api/v1/scheduler")
 def hostile_calls_of_frameworks(s: Scene, size: int) -> None:
-    s.ask("POST", SCHEDULER, b'{"type":"REQUEST","request":{"requests":[' + b"{}," * (size // 3 - 20) + b"{}]}}", ANSWERED)
+    requests = b"{}," * (size // 3 - 20) + b"{}"
+    s.ask("POST", SCHEDULER, b'{"type":"REQUEST","request":{"requests":[' + requests + b"]}}", ANSWERED)
     s.ask("POST", SCHEDULER, b"\x0a\x02\x0a\x00" * (size // 4), ANSWERED, {"Content-Type": "application/x-protobuf"})
 
 
@@ -232,7 +235,8 @@ def maintenance_of_many_machines(s: Scene, size: int) -> None:
     """The machines that go down have no agent. machines_go_down has the others."""
     never = {"start": {"nanoseconds": 1 << 62}}
     machines, unknown = ([{"hostname": f"{letter}{n + 1}"} for n in range(size)] for letter in "eu")
-    s.ask("POST", "/maintenance/schedule", {"windows": [{"machine_ids": [m], "unavailability": never} for m in machines]})
+    windows = [{"machine_ids": [m], "unavailability": never} for m in machines]
+    s.ask("POST", "/maintenance/schedule", {"windows": windows})
     for path in ("/maintenance/schedule", "/maintenance/status", f"{OWN}/maintenance"):
         s.ask("GET", path)
     s.ask("POST", f"{OWN}/maintenance/cancel", {"machines": machines})

@@ -40,6 +40,6 @@ def faults(cases: list) -> list[str]:
     """What has neither a case nor a reason, and what a case or a reason names in vain."""
     known = {f"{kind}:{name}" for kind in TABLES for name in names(kind)}
     named = {name for case in cases for name in case.covers} | set(" ".join(REASONS.values()).split())
-    return [f"{name} has no case in tests/bench/inputs, and no reason in surface.py" for name in sorted(known - named)] + [
-        f"{name} is named in tests/bench/inputs, and the source has none" for name in sorted(named - known)
-    ]
+    missing = [f"{name} has no case in tests/bench/inputs, and no reason in surface.py" for name in known - named]
+    stale = [f"{name} is named in tests/bench/inputs, and the source has none" for name in named - known]
+    return sorted(missing) + sorted(stale)
