@@ -229,7 +229,8 @@ static const struct verb commands[] = {
      .like = "agents node nodes host hosts machines sinfo slaves zone zones region regions"},
     {"agent", "demand", agent_demand_main, .help = "show what waits for room, and which machines are empty",
      .like = "autoscale autoscaler"},
-    {"agent", "release-brake", agent_release_brake_main, .help = "replace the tasks of agents that fell silent together",
+    {"agent", "release-brake", agent_release_brake_main,
+     .help = "replace the tasks of agents that fell silent together",
      .about = "While most agents are silent, the masters suspect their own network, and give none of them up.\n"
               "The alarm AGENTS_BRAKE says so. Release the brake if you know that those machines are lost.",
      .like = "brake"},

@@ -38,8 +38,8 @@ static struct {
     void *ctx;
     struct ticket *tickets[4 * AGENTS]; /* of proposals, in their order */
     size_t proposed;
-    uint64_t skipped_ms;  /* by which the clock is ahead */
-    uint64_t handed_to;   /* the master that was last asked to take over */
+    uint64_t skipped_ms; /* by which the clock is ahead */
+    uint64_t handed_to;  /* the master that was last asked to take over */
     unsigned hand_overs;
 } fake;
 

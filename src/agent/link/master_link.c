@@ -27,8 +27,8 @@
 #define WATCH_REFUSED_MS 30000
 #define CROWDED_PING_MS  1000 /* a leader pings more slowly only if it has thousands of agents */
 #define CROWDED_PART     4    /* of that interval, over which those come back */
-#define DIRECT_FIRST_MS 5000 /* after which a relayed agent tries its leader; twice as long for each relay of a term */
-#define DIRECT_MAX_MS   600000
+#define DIRECT_FIRST_MS  5000 /* after which a relayed agent tries its leader; twice as long for each relay of a term */
+#define DIRECT_MAX_MS    600000
 #define SILENT_PINGS     5
 #define REFUSED_FIRST_MS 500 /* a refusal that may pass is waited out, twice as long each time */
 #define REFUSED_MAX_MS   30000
@@ -63,8 +63,8 @@ struct master_link {
     uint64_t dead_term;   /* `dead` was lost as the leader of this term, */
     uint64_t dead_ms;     /* at this time */
     struct address dead;
-    bool relayed;           /* the last Welcome came through a follower */
-    struct address direct;  /* of the leader that sent it */
+    bool relayed;          /* the last Welcome came through a follower */
+    struct address direct; /* of the leader that sent it */
     uint64_t direct_wait_ms;
     struct fence fence; /* of the last Welcome */
     uint32_t ping_ms;

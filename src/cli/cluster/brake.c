@@ -27,7 +27,8 @@ int agent_release_brake_main(int argc, char **argv) {
     if (rc == 0 && o.output != OUTPUT_TABLE)
         print_row(message);
     else if (agents)
-        printf("The brake is released for %" PRIu32 " silent agents. Their tasks are replaced when their time is over.\n",
+        printf("The brake is released for %" PRIu32
+               " silent agents. Their tasks are replaced when their time is over.\n",
                agents);
     else if (rc == 0)
         printf("The brake does not hold, so nothing has changed.\n");

@@ -22,9 +22,9 @@
 #include "scheduler/state/shutdown.h"
 #include "scheduler/state/silence.h"
 
-#define LOOK_MS     250 /* between two looks at all agents: no time limit is shorter than a second */
-#define CHANGES_MAX 500 /* commands that one tick proposes */
-#define SEARCH_PINGS 6 /* within so many intervals, an agent without its leader has turned to a follower */
+#define LOOK_MS      250 /* between two looks at all agents: no time limit is shorter than a second */
+#define CHANGES_MAX  500 /* commands that one tick proposes */
+#define SEARCH_PINGS 6   /* within so many intervals, an agent without its leader has turned to a follower */
 
 struct absence { /* its command is in the log */
     struct agents *a;

@@ -105,7 +105,8 @@ void agents_brake_alarms(const struct agents *a, struct alarms *ret) {
                    "replaced for up to %" PRIu64 " s beyond the timeout",
                    h->silent, h->counted, a->lead->config->brake.hold_ms / 1000);
     if (a->listening.starved && h->direct + h->indirect < h->counted)
-        alarms_add(ret, "LEADER_STARVED", 0, "give that master more CPU, or let another lead: conclave members transfer",
+        alarms_add(ret, "LEADER_STARVED", 0,
+                   "give that master more CPU, or let another lead: conclave members transfer",
                    "the leader on %.100s gets too little CPU to tell whether agents are silent, so it gives none up",
                    a->lead->config->hostname);
 }

@@ -124,11 +124,11 @@ struct agent_link {
     enum link_state state;
     unsigned uses; /* proposals that will come back to us */
     bool watch_only;
-    bool ephemeral; /* of its Hello */
-    bool has_zone;  /* likewise */
-    bool merging;   /* its complete list is awaited: no launch or kill goes out before that is merged */
-    uint32_t agent; /* number; 0 until known */
-    uint64_t term;  /* of its welcome, or of the Hello that waits */
+    bool ephemeral;             /* of its Hello */
+    bool has_zone;              /* likewise */
+    bool merging;               /* its complete list is awaited: no launch or kill goes out before that is merged */
+    uint32_t agent;             /* number; 0 until known */
+    uint64_t term;              /* of its welcome, or of the Hello that waits */
     struct relay *relay;        /* on a follower, while it is LINK_RELAYED */
     struct link_origin *origin; /* on the leader; NULL: the agent itself is at the other end */
     struct link_pings pings;

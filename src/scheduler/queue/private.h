@@ -73,7 +73,7 @@ struct batch_queue {
     struct bits unswept;     /* batches that wait until fewer sweeps are */
     struct bits victims;     /* whose TaskEvict has to be proposed */
     uint64_t evict_ms;       /* but not before then */
-    uint64_t back_ms;       /* when the first machine came back from the last outage; 0: none has */
+    uint64_t back_ms;        /* when the first machine came back from the last outage; 0: none has */
     uint32_t blames;
 };
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "scheduler/state/service_change.h"
+#include "scheduler/state/silence.h"
 #include "scheduler/state/slot_phase.h"
 
 const struct service *state_service(const struct state *state, uint64_t number) {
@@ -172,6 +173,29 @@ const struct task *slot_endpoint(const struct state *state, const struct slot *s
     if (phase_old_serves(slot_phase(slot)) && slot_copy_ready(state, slot, true))
         return state_task(state, slot->old_task);
     return slot_copy_phase(slot) == SLOT_SERVING ? state_task(state, slot->task) : NULL;
+}
+
+bool slot_copy_served(const struct state *state, const struct slot *slot, bool old) {
+    const struct task *copy = state_task(state, old ? slot->old_task : slot->task);
+    if (!copy || copy->state != TASK_UNREACHABLE || copy->latest_state != TASK_RUNNING || copy->kill_wanted)
+        return false;
+    const Conclave__Services__Spec *spec = state_version(state, old ? slot->old_version : slot->version)->parsed;
+    return !(old ? slot->old_stop_ms : slot->stop_ms) && (copy->healthy || !spec->health) &&
+           ((old ? slot->old_checked : slot->checked) || !spec->readiness);
+}
+
+bool slot_lost_serves(const struct state *state, const struct slot *slot) {
+    const struct task *lost = state_task(state, slot->lost_task);
+    if (!lost || lost->completed || lost->latest_state != TASK_RUNNING) return false;
+    if (lost->number != slot->end0 && lost->number != slot->end1 && lost->number != slot->end2) return false;
+    return !slot->ready_ms && slot->lost_version == slot->version && !agent_heard(state_agent(state, lost->agent));
+}
+
+const struct task *slot_listed(const struct state *state, const struct slot *slot) {
+    const struct task *endpoint = slot_endpoint(state, slot);
+    if (endpoint || !slot_wanted(state_service(state, slot->service), slot)) return endpoint;
+    if (slot_copy_served(state, slot, true)) return state_task(state, slot->old_task);
+    return state_task(state, slot_copy_served(state, slot, false) ? slot->task : slot->lost_task);
 }
 
 const struct task *slot_end(const struct state *state, const struct slot *slot, unsigned i) {

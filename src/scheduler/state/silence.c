@@ -23,30 +23,8 @@ uint64_t copy_early_ms(const struct state *state, const struct task *task) {
     const struct slot *slot = task->in_slot ? state_slot_of_task(state, task->number) : NULL;
     if (!slot || (task->number != slot->task && task->number != slot->old_task)) return UINT64_MAX;
     if (task->state == TASK_UNREACHABLE || task_state_terminal(task->latest_state)) return UINT64_MAX;
-    const struct version *version = state_version(state, task->number == slot->task ? slot->version : slot->old_version);
+    const struct version *version =
+        state_version(state, task->number == slot->task ? slot->version : slot->old_version);
     if (version->policy.restart.unreachable_after_ms) return version->policy.restart.unreachable_after_ms;
     return has_default(state, version) && is_cheap(state, slot, version) ? SILENCE_EARLY_MS : UINT64_MAX;
-}
-
-bool slot_copy_served(const struct state *state, const struct slot *slot, bool old) {
-    const struct task *copy = state_task(state, old ? slot->old_task : slot->task);
-    if (!copy || copy->state != TASK_UNREACHABLE || copy->latest_state != TASK_RUNNING || copy->kill_wanted)
-        return false;
-    const Conclave__Services__Spec *spec = state_version(state, old ? slot->old_version : slot->version)->parsed;
-    return !(old ? slot->old_stop_ms : slot->stop_ms) && (copy->healthy || !spec->health) &&
-           ((old ? slot->old_checked : slot->checked) || !spec->readiness);
-}
-
-bool slot_lost_serves(const struct state *state, const struct slot *slot) {
-    const struct task *lost = state_task(state, slot->lost_task);
-    if (!lost || lost->completed || lost->latest_state != TASK_RUNNING) return false;
-    if (lost->number != slot->end0 && lost->number != slot->end1 && lost->number != slot->end2) return false;
-    return !slot->ready_ms && slot->lost_version == slot->version && !agent_heard(state_agent(state, lost->agent));
-}
-
-const struct task *slot_listed(const struct state *state, const struct slot *slot) {
-    const struct task *endpoint = slot_endpoint(state, slot);
-    if (endpoint || !slot_wanted(state_service(state, slot->service), slot)) return endpoint;
-    if (slot_copy_served(state, slot, true)) return state_task(state, slot->old_task);
-    return state_task(state, slot_copy_served(state, slot, false) ? slot->task : slot->lost_task);
 }
