@@ -23,7 +23,9 @@ def broken(these: list, those: list):
     table = f"cut{next(_numbers)}"
     one, other = ("{" + ",".join(node.host for node in nodes) + "}" for nodes in (these, those))
     rules = f"ip saddr {one} ip daddr {other} drop; ip saddr {other} ip daddr {one} drop;"
-    chains = " ".join(f"chain c{hook} {{ type filter hook {hook} priority 0; {rules} }};" for hook in ("input", "forward"))
+    chains = " ".join(
+        f"chain c{hook} {{ type filter hook {hook} priority 0; {rules} }};" for hook in ("input", "forward")
+    )
     tool("nft", f"table ip {table} {{ {chains} }}")
     try:
         yield
@@ -103,7 +105,9 @@ class Site(Cluster):
         return self.get("status")["agents"].get("unreachable", 0)
 
     def all_connected(self) -> None:
-        self.until("all agents are connected", lambda: all(row.get("connected") for row in self.get("agents")["agents"]))
+        self.until(
+            "all agents are connected", lambda: all(row.get("connected") for row in self.get("agents")["agents"])
+        )
 
     def marks(self) -> list:
         """The entries of the log that have marked an agent."""

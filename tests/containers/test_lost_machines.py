@@ -117,7 +117,7 @@ def followers_vouch_where_they_cannot_relay():
 
 @case
 def a_starved_new_leader_gives_nobody_up():
-    """The brake is off, because it would hide the fault. The handshakes of TLS take the leader longer than the timeout."""
+    """The brake is off, because it would hide the fault. The handshakes take the leader longer than the timeout."""
     with Site(40, 5, "--election-ms", "10000", *NO_BRAKE, tls=True) as site:
         successor = next(master for master in site.masters if master is not site.leading())
         with throttled(successor):
@@ -196,8 +196,11 @@ def a_service_is_whole_25_s_after_a_machine_has_lost_power():
         lost, before = next(agent for agent in site.agents if agent.name == host), site.running()
         with broken(site.masters, [lost]):
             site.power_off(lost)
-            site.until("three copies run elsewhere", lambda: set((web := site.running("web")).values()) - {host}
-                       == set(web.values()) and len(web) == 3, 25)
+            site.until(
+                "three copies run elsewhere",
+                lambda: set((web := site.running("web")).values()) - {host} == set(web.values()) and len(web) == 3,
+                25,
+            )
             assert site.running("single").keys() | site.running("patient").keys() <= before.keys()
             assert (len(site.running()), site.unreachable()) == (7, 0)
 

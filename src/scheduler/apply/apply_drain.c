@@ -5,22 +5,6 @@
 #include "scheduler/apply/apply.h"
 #include "scheduler/state/volume_change.h"
 
-bool agent_drains(const struct agent *agent) {
-    return agent->drained || agent->down;
-}
-
-bool agent_sheds_copies(const struct agent *agent, bool of_global) {
-    return (agent->drained && !agent->keep_copies) || (agent->vacating && !of_global);
-}
-
-bool agent_evict_due(const struct agent *agent, uint64_t cluster_ms) {
-    return agent->evict_ms != 0 && !agent->evicted && agent->evict_ms <= cluster_ms;
-}
-
-bool agent_gone_due(const struct agent *agent) {
-    return agent->mark_gone && agent->task_count == 0 && !agent_given_up(agent);
-}
-
 /* A repeated drain keeps the agent's deadline, unless the command gives a new one. */
 enum outcome_code apply_agent_drain(struct apply *a, const Conclave__Log__AgentDrain *c) {
     enum outcome_code code = OUTCOME_OK;

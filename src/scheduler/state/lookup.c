@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "scheduler/state/drain.h"
 #include "scheduler/state/state_private.h"
 
 /* ---- indexes ---- */
@@ -266,4 +267,22 @@ int framework_role(const struct framework *framework, const char *role) {
 
 bool agent_given_up(const struct agent *agent) {
     return agent->status == AGENT_GONE_STATUS || agent->status == AGENT_FORGOTTEN_STATUS;
+}
+
+/* ---- drain.h ---- */
+
+bool agent_drains(const struct agent *agent) {
+    return agent->drained || agent->down;
+}
+
+bool agent_sheds_copies(const struct agent *agent, bool of_global) {
+    return (agent->drained && !agent->keep_copies) || (agent->vacating && !of_global);
+}
+
+bool agent_evict_due(const struct agent *agent, uint64_t cluster_ms) {
+    return agent->evict_ms != 0 && !agent->evicted && agent->evict_ms <= cluster_ms;
+}
+
+bool agent_gone_due(const struct agent *agent) {
+    return agent->mark_gone && agent->task_count == 0 && !agent_given_up(agent);
 }
