@@ -124,6 +124,17 @@ void conditions_calm(struct cluster *c, uint64_t ms) {
                     leader->id, term);
 }
 
+void conditions_slow_leader(struct cluster *c, uint64_t ms) {
+    const struct host *leader = nemesis_leader(c);
+    unsigned left = members_voters(leader) - members_voters(leader) / 2;
+    for (unsigned i = 0; left > 0; i++) {
+        unsigned place = (host_place(leader) + i) % c->host_count;
+        if (!members_is_voter(leader, place + 1)) continue;
+        c->lasting.sync_us[place] = ms * MS;
+        left--;
+    }
+}
+
 struct host *conditions_failover(struct cluster *c, bool freeze) {
     struct host *leader = nemesis_leader(c);
     if (c->red || leader == NULL) return NULL;
@@ -184,6 +195,9 @@ void conditions_judge(struct cluster *c) {
         settle(c);
     } else if (c->world == NULL && rng_below(&c->rng, 4) == 0) { /* nobody has measured these */
         conditions_set_syncs(c, slow_syncs_ms[rng_below(&c->rng, 5)]);
+    } else if (c->world == NULL && rng_below(&c->rng, 12) == 0) {
+        conditions_slow_leader(c, DISK_SLOW_WRITE_MS);
+        conditions_calm(c, 7000);
     }
     conditions_failover(c, slow || rng_below(&c->rng, 2) == 0);
 }

@@ -15,6 +15,8 @@ void conditions_draw(struct cluster *c);
 /* The same for all masters. */
 void conditions_set_syncs(struct cluster *c, uint64_t ms);
 void conditions_set_distance(struct cluster *c, uint64_t round_trip_ms, unsigned loss_permille);
+/* Slows the syncs of the leader, and of just enough voters that no majority is fast. */
+void conditions_slow_leader(struct cluster *c, uint64_t ms);
 /* Cuts the broken link again, after the faults of the network have changed. */
 void conditions_keep_broken(struct cluster *c);
 /* The election timeout that the conditions justify. */

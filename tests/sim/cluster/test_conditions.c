@@ -110,9 +110,7 @@ static void everybody_reads(struct cluster *c, const struct scene *scene) {
 }
 
 static void leader_and_follower_slow(struct cluster *c, const struct scene *scene) {
-    uint64_t leader = nemesis_leader(c)->id - 1;
-    for (unsigned i = 0; i <= c->host_count / 2; i++)
-        c->lasting.sync_us[(leader + i) % c->host_count] = scene->sync_ms * MS;
+    conditions_slow_leader(c, scene->sync_ms);
     conditions_calm(c, 15000);
     conditions_await_write(c, NULL, "a calm time");
 }
