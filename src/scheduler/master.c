@@ -24,6 +24,7 @@
 #include "scheduler/api/access.h"
 #include "scheduler/api/api.h"
 #include "scheduler/events/watch.h"
+#include "scheduler/node/chosen_timeout.h"
 #include "scheduler/node/exposure.h"
 #include "scheduler/frameworks/frameworks.h"
 #include "scheduler/frameworks/inverse_offers.h"
@@ -40,6 +41,7 @@ struct master {
     struct master_parts parts;
     struct frameworks frameworks;
     struct region_seed region_seed;
+    struct chosen_timeout chosen_timeout;
     struct master_process process;
     struct api *api;
     struct pool *pool;              /* of parts.offers */
@@ -412,6 +414,7 @@ void master_tick(struct master *m, uint64_t now_ms) {
     sessions_tick(p->sessions, now_ms);
     inverse_offers_tick(p->inverse_offers, now_ms);
     region_seed_tick(&m->region_seed, &m->lead, now_ms);
+    chosen_timeout_tick(&m->chosen_timeout, &m->lead, now_ms);
     if (members_tick(p->members, now_ms)) agents_members_changed(p->agents);
     frameworks_tick(&m->frameworks);
 }

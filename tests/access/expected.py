@@ -85,6 +85,7 @@ principal    404 DELETE volumes/999
 principal    404 POST   volumes/999/move,volumes/999/cancel,volumes/999/choose,volumes/999/abandon
 operate      200 PUT    config {"history_tasks": 9000}
 operate      404 POST   commands/agent_drain,commands/agent_undrain,commands/agent_forget,commands/agent_gone,commands/agent_revoke {"agent_id": "none"}
+operate      200 POST   agents/release-brake {}
 operate      404 POST   commands/task_kill {"framework_id": "none", "task_id": "none"}
 operate      404 POST   commands/framework_teardown {"framework_id": "none"}
 operate      400 POST   /teardown

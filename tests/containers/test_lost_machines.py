@@ -205,6 +205,15 @@ def a_service_is_whole_25_s_after_a_machine_has_lost_power():
             assert (len(site.running()), site.unreachable()) == (7, 0)
 
 
+@case
+def a_timeout_that_a_flag_has_chosen_comes_before_the_early_replacement():
+    with Site(2, 75) as site:
+        site.serve("web", 2)
+        site.runs(2)
+        site.agents[0].kill()
+        site.until("why names the timeout", lambda: "has lasted 75 s" in site.conclave("why", "web").stdout)
+
+
 @pytest.fixture(scope="module")
 def results(request):
     selected = {item.callspec.params["name"] for item in request.session.items}

@@ -8,8 +8,6 @@
 #include "scheduler/state/config.h"
 #include "scheduler/state/silence.h"
 
-#define AGENT_TIMEOUT_USUAL_MS 75000 /* below SILENCE_LEVEL, only another value shows that an operator has set it */
-
 /* Other agents are remote now (domains.h). */
 static void regions_follow(struct apply *a) {
     for (const struct agent *agent = NULL; (agent = state_agent_next(a->state, agent ? agent->number : 0));)
@@ -26,8 +24,9 @@ static enum outcome_code config_merge(struct apply *a, const Conclave__Log__Conf
     CONFIG_KEYS(CONFIG_MERGE)
 #undef CONFIG_MERGE
     if (c->has_level) merged.level = c->level;
-    if (merged.level >= SILENCE_LEVEL && (c->has_agent_timeout_ms || merged.agent_timeout_ms != AGENT_TIMEOUT_USUAL_MS))
-        merged.agent_timeout_chosen = true;
+    /* A seed always has the key, and lower levels do not record who has set it. There only the value can tell. */
+    bool chosen = (merged.set && c->has_agent_timeout_ms) || merged.agent_timeout_ms != AGENT_TIMEOUT_USUAL_MS;
+    if (chosen && merged.level >= SILENCE_LEVEL) merged.agent_timeout_chosen = true;
     if (merged.level < a->state->config.level) return apply_refuse(a, "The feature level only grows");
     if (config_check(c, &err)) return apply_refuse(a, "%s", err.text);
     if (c->n_http_names && config_names_join(c->n_http_names, c->http_names, merged.http_names, &err))

@@ -14,6 +14,7 @@
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/level.h"
 #include "scheduler/state/service_steps.h"
+#include "scheduler/state/silence.h"
 
 #define SPARE_TICKETS_MAX 4096 /* kept for re-use */
 
@@ -187,11 +188,10 @@ void leader_proposed(struct leader *lead, struct ticket *ticket, int status, con
 void leader_first_command(struct leader *lead, uint64_t term, struct buf *ret) {
     const struct master_config *c = lead->config;
     Conclave__Log__Config seed = CONCLAVE__LOG__CONFIG__INIT;
-    seed.has_framework_reregister_timeout_ms = seed.has_history_tasks = seed.has_level = 1;
-    seed.has_agent_timeout_ms = c->agent_timeout_ms != 0;
+    seed.has_framework_reregister_timeout_ms = seed.has_agent_timeout_ms = seed.has_history_tasks = seed.has_level = 1;
     seed.level = c->level ? (uint32_t)c->level : level_max();
     seed.framework_reregister_timeout_ms = c->framework_reregister_timeout_ms;
-    seed.agent_timeout_ms = c->agent_timeout_ms;
+    seed.agent_timeout_ms = c->agent_timeout_ms ? c->agent_timeout_ms : AGENT_TIMEOUT_USUAL_MS;
     seed.history_tasks = (uint32_t)c->history_tasks;
     seed.has_history_bytes = lead->history_bytes != 0;
     seed.history_bytes = lead->history_bytes;

@@ -11,8 +11,9 @@
 
 #include "scheduler/state/services.h"
 
-#define SILENCE_LEVEL    3
-#define SILENCE_EARLY_MS 15000
+#define SILENCE_LEVEL          3
+#define SILENCE_EARLY_MS       15000
+#define AGENT_TIMEOUT_USUAL_MS 75000 /* as in CONFIG_KEYS */
 
 static inline bool state_knows_silence(const struct state *state) {
     return state_config(state)->level >= SILENCE_LEVEL;
