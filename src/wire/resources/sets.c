@@ -60,6 +60,9 @@ static bool part_contains(const struct resource *whole, const struct resource *p
 
 static uint32_t place_search(const struct resources *r, uint32_t from, const struct resource *part, bool *ret_found) {
     int order = 1;
+    for (uint32_t stride = 64; stride > 1; stride /= 8) /* only reservations and volumes make a set that long */
+        while (from + stride < r->count && resource_compare(&r->parts[from + stride], part) < 0)
+            from += stride;
     while (from < r->count && (order = resource_compare(&r->parts[from], part)) < 0)
         from++;
     *ret_found = from < r->count && order == 0;
