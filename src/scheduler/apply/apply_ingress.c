@@ -167,7 +167,7 @@ enum outcome_code ingress_puts_check(struct apply *a, Conclave__Log__ServicePut 
     enum outcome_code code = OUTCOME_OK;
     struct ingress other;
     for (size_t k = 0; k < 2 * i && code == OUTCOME_OK; k++) { /* all ports, and then all names */
-        const Conclave__Log__ServicePut *before = puts[k % i];
+        const Conclave__Log__ServicePut *before = puts[k < i ? k : k - i];
         ingress_read(before->spec, &other);
         if (k < i)
             code = ports_compare(&c, &other, before->name);
