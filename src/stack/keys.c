@@ -4,16 +4,21 @@
 #include "stack/key_rows.h"
 #include "wire/resources_task.h"
 
-#define WINDOWS   "it is for Windows, so remove it"
-#define NO_SWAP   "swap never adds to the limit of memory"
-#define NO_GPUS   "ask for GPUs under deploy.resources.reservations.x-resources"
-#define NO_HOOKS  "put the command into the entrypoint, or into a service that others await with depends_on"
-#define NO_MODELS "run the model's server as a service"
+#define WINDOWS    "it is for Windows, so remove it"
+#define NO_SWAP    "swap never adds to the limit of memory"
+#define NO_GPUS    "ask for GPUs under deploy.resources.reservations.x-resources"
+#define NO_HOOKS   "put the command into the entrypoint, or into a service that others await with depends_on"
+#define ONLY_PLAIN "only a plain file can have this key; see docs/COMPOSE.md"
+#define NO_MODELS  "run the model's server as a service"
 
 static const struct stack_key health[] = {
     READ("test", stack_test_read),
     SAME("x-http"),
     READ("x-tcp", stack_same_switch_read),
+    READ("x-https", stack_same_switch_read),
+    SAME("x-port"),
+    SAME("x-port-index"),
+    NOTED("x-also", NULL, ONLY_PLAIN),
     READ("interval", stack_timing_read),
     READ("timeout", stack_timing_read),
     READ("start_period", stack_timing_read),
@@ -41,6 +46,7 @@ static const struct stack_key resources[] = {GROUP("limits", limits), GROUP("res
 static const struct stack_key placement[] = {
     READ("constraints", stack_constraints_read),
     SAME("max_replicas_per_node"),
+    NOTED("x-rules", NULL, ONLY_PLAIN),
     NOTED("preferences", NULL, "copies are always spread over the machines"),
     {0},
 };
@@ -50,6 +56,11 @@ static const struct stack_key restart_policy[] = {
     READ("delay", stack_timing_read),
     SAME("max_attempts"),
     READ("window", stack_timing_read),
+    SAME("x-growth-percent"),
+    SAME("x-max-delay"),
+    SAME("x-unreachable-after"),
+    SAME("x-unreachable-delay"),
+    READ("x-unreachable-kept", stack_same_switch_read),
     {0},
 };
 
@@ -60,6 +71,8 @@ static const struct stack_key rollout[] = {
     SAME("delay"),
     READ("failure_action", stack_failure_action_read),
     SAME("x-deadline"),
+    SAME("x-min-healthy-percent"),
+    SAME("x-max-over-percent"),
     NOTED("max_failure_ratio", "|0|0.0|", "one failed copy fails the update"),
     {0},
 };
@@ -124,6 +137,9 @@ const struct stack_key stack_service_keys[] = {
     LOOKED_UP("mem_reservation"),
     SAME("x-drain"),
     SAME("x-stop-scope"),
+    NOTED("x-readiness", NULL, ONLY_PLAIN),
+    NOTED("x-fetch", NULL, ONLY_PLAIN),
+    NOTED("x-options", NULL, ONLY_PLAIN),
     SAME("x-role"),
     READ("x-host", stack_same_switch_read),
     READ("x-confined", stack_same_switch_read),

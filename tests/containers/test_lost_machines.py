@@ -152,6 +152,7 @@ def an_operator_releases_the_brake():
         with broken(site.masters, site.agents[1:]):
             site.until("the alarm", lambda: site.alarm("AGENTS_BRAKE"))
             assert json.loads(site.must("agent", "release-brake", "-o", "json")) == {"agents": 3}
+            assert json.loads(site.must("agent", "release-brake", "-o", "json")).get("agents", 0) == 0
             site.until("all copies are on a1", lambda: list(site.running().values()) == ["a1"] * 8, 200)
 
 
@@ -203,6 +204,7 @@ def a_service_is_whole_25_s_after_a_machine_has_lost_power():
             )
             assert site.running("single").keys() | site.running("patient").keys() <= before.keys()
             assert (len(site.running()), site.unreachable()) == (7, 0)
+            assert host in site.until("the alarm", lambda: site.alarm("AGENTS_SILENT"))["text"]
 
 
 @case

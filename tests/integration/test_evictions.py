@@ -28,6 +28,7 @@ def says(user, name: str, words: str, seconds: float = SLACK_S) -> None:
         return " ".join(user.cli("why", name, status=None).stdout.split())
 
     wait_until(f"why {name} says '{words}'", seconds, lambda: words in said(), 0.1)
+    assert "nothing is ended" not in said()
 
 
 def starts_by(deadline: float, path, count: int) -> None:

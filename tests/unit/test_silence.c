@@ -132,6 +132,18 @@ static void an_early_copy_without_a_replacement_stays_listed_and_is_taken_back(v
     assert_ptr_equal(slot_endpoint(rig.w.state, first_slot(WEB)), copy);
 }
 
+static void a_time_beyond_the_timeout_counts_too(void **unused) {
+    (void)unused;
+    const struct task *copy = serve(WEB, 2, SPEC(",'restart':{'unreachable_after_ms':100000}"));
+    rig.silent = copy->agent;
+    assert_int_equal(rig_apply(&rig, make_unreachable(copy->agent, state_agent(rig.w.state, copy->agent)->since)),
+                     OUTCOME_OK);
+    rig_run(&rig, 24000);
+    assert_int_equal(copy->state, TASK_UNREACHABLE);
+    rig_run(&rig, 2000);
+    assert_int_equal(copy->state, TASK_LOST);
+}
+
 /* Returns a healthy copy whose replacement runs, and has not passed its check. */
 static const struct task *replace_slowly(void) {
     const struct task *copy = serve(WEB, 2, CHECKED);
@@ -184,6 +196,7 @@ int main(void) {
         TEST_AT_LEVEL_2(a_timeout_from_before_the_level_comes_first_too),
         TEST(an_early_copy_is_replaced_while_its_neighbours_wait),
         TEST(an_early_copy_without_a_replacement_stays_listed_and_is_taken_back),
+        TEST(a_time_beyond_the_timeout_counts_too),
         TEST(a_lost_copy_is_listed_until_its_replacement_serves),
         TEST(a_lost_copy_is_not_listed_once_its_machine_is_back),
         TEST(nor_once_its_machine_is_given_up),

@@ -88,6 +88,17 @@ static void assert_refused(const char *const *all, const char *parts) {
     assert_has(remarks_text(&stack.mistakes), parts);
 }
 
+static void our_own_keys_below_deploy_count_too(void **state) {
+    (void)state;
+    assert_means("services: {a: {image: i, deploy: {restart_policy: {x-unreachable-after: 8s, x-max-delay: 9s}}}}",
+                 "x-unreachable-after: 8s\nx-max-delay: 9s");
+    assert_means("services: {a: {image: i, deploy: {restart_policy: {x-unreachable-kept: true}, "
+                 "update_config: {x-max-over-percent: 50}}}}",
+                 "x-unreachable-kept: true\nx-max-over-percent: 50");
+    assert_refused(FILES("services: {a: {image: i, deploy: {restart_policy: {x-unreachable-after: banana}}}}"),
+                   "x-unreachable-after");
+}
+
 static void names_begin_with_the_stacks(void **state) {
     (void)state;
     char name[SERVICE_NAME_MAX + 1], other[SERVICE_NAME_MAX + 1];
@@ -399,6 +410,7 @@ static void a_port_with_a_public_side_is_published(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(our_own_keys_below_deploy_count_too),
         cmocka_unit_test(names_begin_with_the_stacks),
         cmocka_unit_test(a_command_becomes_words_for_the_entrypoint),
         cmocka_unit_test(a_service_joins_its_networks),

@@ -31,7 +31,7 @@ int agent_release_brake_main(int argc, char **argv) {
                " silent agents. Their tasks are replaced when their time is over.\n",
                agents);
     else if (rc == 0)
-        printf("The brake does not hold, so nothing has changed.\n");
+        printf("The brake does not hold, or was released already, so nothing has changed.\n");
     arena_done(&arena);
     return rc ? fail(&err) : 0;
 }

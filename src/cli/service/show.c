@@ -376,7 +376,8 @@ static void version_print(const struct service_client *c, const ServiceView *vie
     const struct compose_service before = {.spec = base ? base->stored : NULL}, after = {.spec = v->stored};
     bool rebuilt = base && v->digest && (!base->digest || strcmp(base->digest, v->digest) != 0);
     if (!compose_diff(base ? &before : NULL, &after, c->show_values, &changes) && base && !rebuilt)
-        service_say(c, "  the same as version %" PRIu64 "%s", base->version,
+        service_say(c, "  the same as version %" PRIu64 "%s%s", base->version,
+                    v->environment_hidden || base->environment_hidden ? ", but for variables that you may not see" : "",
                     v->same_build  ? "; its image had no new build, so no copy was replaced"
                     : v->rebalance ? "; a rebalance"
                                    : "");
@@ -510,7 +511,8 @@ static void why_print(struct service_client *c, const ServiceView *view, const C
         if (!strcmp(s->misfits[i]->kind, "full")) {
             (void)putchar('\n');
             service_say(c,
-                        "What is freed goes to the role with the smallest share, and nothing is ended to make room. "
+                        "What is freed goes to the role with the smallest share. Only tasks of batches and revocable "
+                        "tasks are ended to make room. "
                         "The role of %s is %s; conclave role ls shows the shares.",
                         s->name, s->role);
             break;

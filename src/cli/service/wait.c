@@ -208,6 +208,7 @@ static enum outcome start_give_up(const struct watch *w, const ServiceView *view
     service_last_output(w->c, s, s->reason_task, stderr);
     if (t->has_failed && s->count > 1 && !service_wanted(view).spec->n_port_names)
         (void)give_up(w, "if it is a server, let it listen on $PORT, and put the command in single quotes");
+    if (s->ready > 0 && !t->gave_up) return give_up(w, "the masters keep trying; conclave why %s says more", s->name);
     return give_up(w, "%s; conclave why %s says more, and conclave down %s removes it",
                    t->gave_up ? "its restart policy allows no more attempts" : "the masters keep trying", s->name,
                    s->name);

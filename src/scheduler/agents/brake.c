@@ -10,7 +10,6 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "base/log.h"
 #include "scheduler/agents/private.h"
 #include "scheduler/state/silence.h"
 
@@ -65,6 +64,8 @@ void agents_brake_count(struct agents *a, const struct agent *agent, const struc
         zone_note(h, zone);
         return;
     }
+    h->unreleased += since_ms > a->released_ms;
+    if (agent->silent && h->marked++ == 0) h->first_marked = agent->number;
     h->silent_zone = h->silent++ == 0 || h->silent_zone == zone ? zone : 0;
     h->braked += holds(a) && silent_ms >= smaller(SILENCE_EARLY_MS, timeout_ms) && covers(a, since_ms, timeout_ms);
 }
@@ -84,11 +85,11 @@ bool agents_brake_passes(struct agents *a, const struct agent *agent, uint64_t w
 }
 
 uint32_t agents_brake_release(struct agents *a) {
-    if (!holds(a) || !a->lead->config->brake.hold_ms) return 0;
+    uint32_t count = holds(a) && a->lead->config->brake.hold_ms ? a->hearing.unreleased : 0;
+    if (count == 0) return 0;
     a->released_ms = a->listening.now_ms;
-    a->hearing.braked = 0;
-    log_event(LOG_WARN, "brake_released", "agents=%" PRIu32, a->hearing.silent);
-    return a->hearing.silent;
+    a->hearing.braked = a->hearing.unreleased = 0;
+    return count;
 }
 
 struct agents_reach agents_reach(const struct agents *a) {
@@ -97,6 +98,11 @@ struct agents_reach agents_reach(const struct agents *a) {
 
 void agents_brake_alarms(const struct agents *a, struct alarms *ret) {
     const struct agents_hearing *h = &a->hearing;
+    const struct agent *marked = state_agent(a->lead->state, h->first_marked);
+    if (marked)
+        alarms_add(ret, "AGENTS_SILENT", 0, "start each again, or mend its network; conclave agent ls names them",
+                   "no master hears %" PRIu32 " of the agents, such as %.60s, so copies that ran there are replaced",
+                   h->marked, marked->hostname);
     if (h->braked)
         alarms_add(ret, "AGENTS_BRAKE", 0,
                    "check the network between masters and agents; if those machines are really lost: conclave agent "

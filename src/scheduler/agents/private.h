@@ -188,6 +188,8 @@ struct impostor {
 /* How the active agents are heard. Each look for absent agents counts that anew. */
 struct agents_hearing {
     uint32_t counted, silent, braked; /* of brake.c; without machines that are known to be off */
+    uint32_t unreleased;              /* of the silent ones */
+    uint32_t marked, first_marked;    /* by AgentSilent */
     uint64_t silent_zone;             /* hash of the one zone of all silent agents; 0: they have none, or several */
     uint64_t heard_zones[3];          /* the first zones in which an agent is heard */
     uint32_t direct, indirect;        /* of vouch.c */

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/log.h"
 #include "conclave/admin.pb-c.h"
 #include "scheduler/agents/agents.h"
 #include "scheduler/api/call_parse.h"
@@ -100,5 +101,7 @@ void admin_brake(struct call *call) {
         return;
     }
     answer.agents = agents_brake_release(call->parts->agents);
+    if (answer.agents)
+        log_event(LOG_WARN, "brake_released", "agents=%" PRIu32 " by=%s", answer.agents, call->principal);
     reply_message(call->x, &answer.base);
 }

@@ -430,7 +430,7 @@ static void say_silence_over(const struct exam *e, const struct slot *slot) {
         return;
     }
     SAY(e, " elsewhere when the silence has lasted ");
-    say_seconds(e, (early_ms < timeout_ms ? early_ms : timeout_ms) / 1000);
+    say_seconds(e, (early_ms == UINT64_MAX ? timeout_ms : early_ms) / 1000);
     SAY(e, "; such a copy stays in DNS until then, because it serves on if only its agent is down");
 }
 
