@@ -32,7 +32,7 @@ def growth(quarter: Cost, whole: Cost) -> float:
 def measure(scene: Scene, case: Case) -> tuple[Cost, float]:
     quarter = scene.run(case, case.largest // 4) if case.largest >= 4 else None
     whole = scene.run(case, case.largest)
-    for _ in range(TRIES - 1):
+    for _ in range(TRIES - 1 if case.repeats else 0):
         if whole.turn_ms >= 4 * TURN_MS or (whole.turn_ms < TURN_MS and growth(quarter or whole, whole) <= GROWTH):
             break
         again = scene.run(case, case.largest)

@@ -246,10 +246,10 @@ def maintenance_of_many_machines(s: Scene, size: int) -> None:
     operate(s, "STOP_MAINTENANCE", {"machines": unknown})
 
 
-@case(2000, "route:/machine/down route:/machine/up command:maintenance_down command:maintenance_up")
+@case(2000, "route:/machine/down route:/machine/up command:maintenance_down command:maintenance_up", repeats=False)
 def machines_go_down(s: Scene, size: int) -> None:
     """Their tasks are lost, and start again elsewhere."""
-    machines = [{"hostname": f"e{n + 1}"} for n in range(size)]
+    machines = [{"hostname": f"e{size + n}"} for n in range(size)]
     schedule = {"windows": [{"machine_ids": machines, "unavailability": {"start": {"nanoseconds": 1 << 62}}}]}
     s.send("POST", "/maintenance/schedule", schedule)
     s.ask("POST", "/machine/down", machines)

@@ -40,16 +40,17 @@ class Case:
     largest: int
     covers: list[str]
     play: Callable
+    repeats: bool  # false if it uses up a part of the state
 
 
 CASES: list[Case] = []
 
 
-def case(largest: int, covers: str):
+def case(largest: int, covers: str, repeats: bool = True):
     """Adds play(scene, size) as a case. Below a size of 4 its input cannot grow. `covers` has names of surface.py."""
 
     def add(play: Callable) -> Callable:
-        CASES.append(Case(play.__name__, largest, covers.split(), play))
+        CASES.append(Case(play.__name__, largest, covers.split(), play, repeats))
         return play
 
     return add
