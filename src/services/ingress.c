@@ -27,7 +27,7 @@ void ingress_read(const Conclave__Services__Spec *spec, struct ingress *ret) {
     *ret = (struct ingress){0};
     for (size_t i = 0; i < spec->n_public_ports; i++)
         if (public_port_parse(spec->public_ports[i], &port)) key_add(ret, &room, public_port_key(port));
-    ret->ports = ret->count;
+    ret->port_count = ret->count;
     for (size_t len; (len = proxy_host_next(spec, &walk, &host));)
         key_add(ret, &room, proxy_host_hash(host, len) | HOST_KEY);
 }

@@ -8,11 +8,11 @@
 
 #include "conclave/services.pb-c.h"
 
-/* The first `ports` keys are those of public_port_key, in the order of the specification. The others are hashes of host
- * names, which equal no port's key. Two names may have one hash. No key is 0. */
+/* The first `port_count` keys are those of public_port_key, in the order of the specification. The others are hashes
+ * of host names, which equal no port's key. Two names may have one hash. No key is 0. */
 struct ingress {
     uint64_t *keys;
-    uint32_t ports, count;
+    uint32_t port_count, count;
 };
 
 /* Passes over what is not valid. */

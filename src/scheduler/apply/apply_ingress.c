@@ -62,7 +62,7 @@ static struct owned *place_of(struct owners t, uint64_t key) {
 static void keys_add(struct owners t, const struct ingress *ingress, uint64_t mark) {
     for (uint32_t i = 0; i < ingress->count; i++) {
         uint8_t *at = filter_of(t, ingress->keys[i]);
-        *at = i < ingress->ports || mark > ANY_MARK || (*at && *at != mark) ? ANY_MARK : (uint8_t)mark;
+        *at = i < ingress->port_count || mark > ANY_MARK || (*at && *at != mark) ? ANY_MARK : (uint8_t)mark;
         place_of(t, ingress->keys[i])->key = ingress->keys[i];
     }
 }
@@ -99,7 +99,7 @@ static enum outcome_code check_end(struct check *c, enum outcome_code code) {
 }
 
 static enum outcome_code ports_compare(const struct check *c, const struct ingress *other, const char *owner) {
-    uint64_t key = key_shared(c->keys, other, 0, other->ports);
+    uint64_t key = key_shared(c->keys, other, 0, other->port_count);
     if (!key) return OUTCOME_OK;
     return apply_refuse(c->a, "The public port %u%s belongs to %.63s: publish another port, or remove it there",
                         (unsigned)(key >> 1), key & 1 ? "/udp" : "", owner);
@@ -107,7 +107,8 @@ static enum outcome_code ports_compare(const struct check *c, const struct ingre
 
 static enum outcome_code hosts_compare(const struct check *c, const struct ingress *other, const Spec *spec) {
     const char *host = NULL;
-    size_t len = key_shared(c->keys, other, other->ports, other->count) ? proxy_host_shared(c->spec, spec, &host) : 0;
+    size_t len =
+        key_shared(c->keys, other, other->port_count, other->count) ? proxy_host_shared(c->spec, spec, &host) : 0;
     if (!len) return OUTCOME_OK;
     return apply_refuse(c->a, "The host name %.*s belongs to another role: choose another one, or remove it there",
                         len < 70 ? (int)len : 70, host);
@@ -123,9 +124,9 @@ static const struct version *serving_version(const struct state *state, const st
 static enum outcome_code port_owners_check(const struct check *c) {
     const struct state *state = c->a->state;
     const struct version *v;
-    for (const struct service *s = NULL; c->own.ports && (s = state_service_next(state, s ? s->number : 0));)
+    for (const struct service *s = NULL; c->own.port_count && (s = state_service_next(state, s ? s->number : 0));)
         for (unsigned i = 0; (v = serving_version(state, s, i)); i++) {
-            if (!v->ingress.ports || !strcmp(s->name, c->name)) continue;
+            if (!v->ingress.port_count || !strcmp(s->name, c->name)) continue;
             if (!strcmp(v->parsed->stack, c->spec->stack) && !strcmp(service_role(state, s), c->role)) continue;
             if (ports_compare(c, &v->ingress, s->name) != OUTCOME_OK) return OUTCOME_REFUSED;
         }
@@ -135,7 +136,7 @@ static enum outcome_code port_owners_check(const struct check *c) {
 static enum outcome_code host_owners_check(const struct check *c) {
     const struct state *state = c->a->state;
     const struct version *v;
-    bool any = c->own.count > c->own.ports;
+    bool any = c->own.count > c->own.port_count;
     for (const struct service *s = NULL; any && (s = state_service_next(state, s ? s->number : 0));)
         for (unsigned i = 0; (v = serving_version(state, s, i)) && strcmp(service_role(state, s), c->role) != 0; i++)
             if (hosts_compare(c, &v->ingress, v->parsed) != OUTCOME_OK) return OUTCOME_REFUSED;
@@ -213,7 +214,7 @@ static bool owner_enter(const struct survey *s, const char *role_name, const Spe
         if (!mark || (!of_command && mark == role && mark != ANY_MARK)) continue; /* no other role wants it */
         struct owned *place = place_of(s->keys, ingress->keys[i]);
         if (!place->key) continue;
-        bool port = i < ingress->ports;
+        bool port = i < ingress->port_count;
         uint64_t owner = !role || (port && !stack) ? SEVERAL : port ? role << 32 | stack : role;
         bool other = place->owner != NOBODY && place->owner != owner;
         place->owner = other || (port && of_command) ? SEVERAL : owner;
