@@ -9,8 +9,9 @@
  *
  * A connection is accepted only when both certificates are valid now and come from the given CA; system CAs are never
  * asked. Both must name the same cluster and the role that the port is for, and the node id where it is known
- * beforehand. Host names and addresses prove nothing and are not checked. The CA's key is the cluster's identity: its
- * holder can make any certificate. HTTPS uses the same certificates, but its clients need none (tls_conn.h).
+ * beforehand; the agents' port also takes masters, which may relay. Host names and addresses prove nothing and are not
+ * checked. The CA's key is the cluster's identity: its holder can make any certificate. HTTPS uses the same
+ * certificates, but its clients need none (tls_conn.h).
  *
  * Certificates are read again when their files change. That is checked every TLS_POLL_MS, and at once after SIGHUP. New
  * connections use the new ones, and open ones go on. Files that cannot be used leave the old ones in place, and that is

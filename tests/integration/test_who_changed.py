@@ -195,7 +195,7 @@ def test_a_stranger_learns_no_user_and_a_viewer_no_variable(site):
     site.http_as("ada", "POST", "/v2/apps", {**APP, "id": "/boxed", "container": {"type": "DOCKER", "docker": docker}})
     assert HUSH not in site.must("history", "/boxed", "-o", "json", secret=site.users["vic"])
     assert HUSH not in site.must("history", "/boxed")
-    site.must("update", "web2", "-e", "B=1", secret=site.users["ada"])
+    site.must("update", "web2", "--detach", "-e", "B=1", secret=site.users["ada"])
     assert "but for variables that you may not see" in site.must("history", "web2", secret=site.users["vic"])
 
 

@@ -95,7 +95,7 @@ struct host_use agents_use_sum(const struct agents *a);
 uint32_t agents_here_count(const struct agents *a);
 uint32_t agents_links_count(const struct agents *a);
 
-struct agents_reach { /* how the active agents are heard; all 0 unless this master is current */
+struct agents_reach {  /* how the active agents are heard; all 0 unless this master is current */
     uint32_t indirect; /* only by followers, which relay their links or vouch for them */
     uint32_t braked;   /* by no master, and the brake keeps them from being marked */
 };

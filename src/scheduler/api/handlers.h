@@ -86,7 +86,7 @@ void admin_join(struct call *call);        /* api_join.c */
 void admin_join_tokens(struct call *call); /* api_join_tokens.c */
 void admin_members(struct call *call);     /* api_members.c */
 void admin_command(struct call *call);     /* api_operate.c */
-void admin_brake(struct call *call);
+void admin_brake(struct call *call);       /* api_operate.c */
 void admin_users(struct call *call);       /* api_users.c */
 void admin_whoami(struct call *call);
 void admin_audit(struct call *call);

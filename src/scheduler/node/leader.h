@@ -38,12 +38,12 @@ struct master_config { /* of the process, for its life */
     char link_advertise[REPLICA_ADDRESS_MAX];
     char hostname[256];
     struct fault_domain domain;
-    const char *webui_dir;     /* NULL: none */
-    struct webui *webui;       /* its files: api/webui.h */
-    struct tls_files tls;      /* none: links without TLS */
-    const char *ca_key;        /* path; NULL: the operator renews certificates (issuer.h) */
-    int64_t certificate_s;     /* lifetime of the certificates that this master signs */
-    struct {                   /* of the marks on silent agents: agents/brake.c */
+    const char *webui_dir; /* NULL: none */
+    struct webui *webui;   /* its files: api/webui.h */
+    struct tls_files tls;  /* none: links without TLS */
+    const char *ca_key;    /* path; NULL: the operator renews certificates (issuer.h) */
+    int64_t certificate_s; /* lifetime of the certificates that this master signs */
+    struct {               /* of the marks on silent agents: agents/brake.c */
         uint64_t percent, hold_ms, interval_ms;
     } brake;
     uint64_t agent_timeout_ms; /* seeds of the configuration record; this one is 0 unless an operator gave it */

@@ -144,6 +144,16 @@ bool slot_wanted(const struct service *service, const struct slot *slot);
 /* Returns the one copy of the slot to which clients are sent, or NULL. A new copy takes the place of the old one when
  * it has been healthy for the time of `monitor`. A slot that was scaled away serves until STEP_retire. */
 const struct task *slot_endpoint(const struct state *state, const struct slot *slot);
+/* Whether the slot's copy, or its old one, is unreachable and served when it was last heard of. */
+bool slot_copy_served(const struct state *state, const struct slot *slot, bool old);
+/* Whether `lost_task` may still serve, and the slot has nothing better. */
+bool slot_lost_serves(const struct state *state, const struct slot *slot);
+/* Returns the copy of the slot that clients are told of: slot_endpoint, or else one that is unreachable. Or NULL. */
+const struct task *slot_listed(const struct state *state, const struct slot *slot);
+/* Whether a listed copy is on a machine that the masters do not hear. */
+static inline bool listed_in_doubt(const struct task *copy) {
+    return copy->state != TASK_RUNNING;
+}
 /* Returns the i-th last task that has ended in the slot or was lost, from 0; or NULL. */
 const struct task *slot_end(const struct state *state, const struct slot *slot, unsigned i);
 /* Says what apply would decide about these puts in one command, and changes nothing (apply_edit.c). OUTCOME_OK: it

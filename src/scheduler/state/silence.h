@@ -5,7 +5,7 @@
  * for that. AgentSilent makes them unreachable earlier, while the agent stays active and has the mark `silent`.
  *
  * A machine that the masters do not hear may still serve its clients. So an unreachable copy stays listed in discovery
- * and in its virtual address until another one serves in its slot. */
+ * and in its virtual address until another one serves in its slot: slot_listed in services.h. */
 #ifndef CONCLAVE_SCHEDULER_STATE_SILENCE_H
 #define CONCLAVE_SCHEDULER_STATE_SILENCE_H
 
@@ -27,16 +27,5 @@ static inline bool agent_heard(const struct agent *agent) {
 /* Returns after how much silence of its machine the task becomes unreachable before its agent does. UINT64_MAX: it
  * waits for agent_timeout_ms, or is unreachable already. */
 uint64_t copy_early_ms(const struct state *state, const struct task *task);
-
-/* Whether the slot's copy, or its old one, is unreachable and served when it was last heard of. */
-bool slot_copy_served(const struct state *state, const struct slot *slot, bool old);
-/* Whether `lost_task` may still serve, and the slot has nothing better. */
-bool slot_lost_serves(const struct state *state, const struct slot *slot);
-/* Returns the copy of the slot that clients are told of: slot_endpoint, or else one that is unreachable. Or NULL. */
-const struct task *slot_listed(const struct state *state, const struct slot *slot);
-/* Whether a listed copy is on a machine that the masters do not hear. */
-static inline bool listed_in_doubt(const struct task *copy) {
-    return copy->state != TASK_RUNNING;
-}
 
 #endif
