@@ -10,16 +10,14 @@
 #include "consensus/log/crash_mark.h"
 #include "consensus/log/entry.h"
 
-#define LOOK_EVERY 8u /* commands between two looks at the clock */
-
 /* A committed entry: a step without `run`, which may take several turns. */
 struct entry_step {
     struct applier_step step;
     uint64_t term;
     struct proposal_batch *batch; /* its tickets, NULL: none are ours */
-    bool begun;                   /* `iter` is valid */
-    struct entry_iter iter;
-    uint32_t next; /* ordinal of the next command */
+    bool begun;                   /* `iter` and `unadmitted` are valid */
+    struct entry_iter iter, unadmitted;
+    uint32_t next, admitted; /* ordinals of the next command of each */
     size_t len;
     uint8_t data[];
 };
@@ -75,17 +73,18 @@ void applier_add_tickets(struct applier *a, uint64_t index, struct proposal_batc
     entry->batch = batch;
 }
 
-/* Nothing of an entry is applied by a program that cannot apply all of it. */
-static bool entry_admitted(struct applier *a, const struct entry_step *entry) {
+/* Nothing of an entry is applied by a program that cannot apply all of it. False: it has failed, or needs a turn. */
+static bool entry_admitted(struct applier *a, struct entry_step *entry) {
     const struct replica_app *app = &a->local->app;
-    struct entry_iter iter = entry->iter;
+    struct entry_iter iter = entry->unadmitted;
     const uint8_t *command;
     size_t len;
-    for (uint32_t n = 0; app->admit && entry_iter_next(&iter, &command, &len); n++) {
+    for (; app->admit && entry_iter_next(&iter, &command, &len); entry->unadmitted = iter, entry->admitted++) {
         struct err err = {0};
-        crash_mark_begin(a->crash_mark, entry->step.index, n); /* decoding may end the program as well */
-        if (app->admit(app->ctx, command, len, &err) == 0) continue;
-        local_fail(a->local, 4, "entry %" PRIu64 ": %s", entry->step.index, err.text);
+        crash_mark_begin(a->crash_mark, entry->step.index, entry->admitted); /* decoding may end the program as well */
+        int rc = app->admit(app->ctx, command, len, &err);
+        if (rc == 0) continue;
+        if (rc != ERR_BUSY) local_fail(a->local, 4, "entry %" PRIu64 ": %s", entry->step.index, err.text);
         return false;
     }
     return true;
@@ -101,9 +100,10 @@ static bool entry_apply(struct applier *a, struct entry_step *entry, uint64_t un
             return false;
         }
         CHECK(!entry->batch || entry->batch->count == entry->iter.count); /* a ticket for each command */
-        if (!entry_admitted(a, entry)) return false;
+        entry->unadmitted = entry->iter;
         entry->begun = true;
     }
+    if (!entry_admitted(a, entry)) return false;
     const uint8_t *command;
     size_t len;
     while (entry_iter_next(&entry->iter, &command, &len)) {
@@ -111,7 +111,7 @@ static bool entry_apply(struct applier *a, struct entry_step *entry, uint64_t un
         void *ticket = entry->batch ? batch_ticket(entry->batch, n) : NULL;
         crash_mark_begin(a->crash_mark, index, n);
         app->apply(app->ctx, entry->term, (struct position){.index = index, .n = n}, command, len, ticket);
-        if (n % LOOK_EVERY == LOOK_EVERY - 1 && clock_mono_us() >= until_us && entry->iter.left > 0) return false;
+        if (entry->iter.left > 0 && clock_mono_us() >= until_us) return false;
     }
     app->entry_applied(app->ctx, index);
     return true;

@@ -107,7 +107,10 @@ static void change_done(void *x, int status, const struct outcome *outcome) {
 /* The command was made in the call's arena. */
 static void change_propose(const struct call *call, const struct command *command) {
     int rc = call->arena->error;
-    if (rc == 0) rc = leader_propose(call->lead, call->principal, command, change_done, call->x);
+    if (rc == 0 && command->type == COMMAND_maintenance_down)
+        rc = machines_down_propose(call, command, change_done, call->x);
+    else if (rc == 0)
+        rc = leader_propose(call->lead, call->principal, command, change_done, call->x);
     if (rc) call_reply_not_proposed(call, rc);
 }
 

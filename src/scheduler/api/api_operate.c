@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "conclave/admin.pb-c.h"
 #include "scheduler/agents/agents.h"
+#include "scheduler/api/maintenance.h"
 #include "scheduler/api/call_parse.h"
 
 static const struct operator_command {
@@ -56,7 +57,11 @@ static void operation_done(void *ctx, int status, const struct outcome *outcome)
 static void operation_begin(struct call *call, const struct command *command) {
     struct operation *operation = malloc(sizeof *operation);
     if (operation) *operation = (struct operation){.lead = call->lead, .x = call->x};
-    int rc = operation ? leader_propose(call->lead, call->principal, command, operation_done, operation) : ERR_NOMEM;
+    int rc = ERR_NOMEM;
+    if (operation && command->type == COMMAND_maintenance_down)
+        rc = machines_down_propose(call, command, operation_done, operation);
+    else if (operation)
+        rc = leader_propose(call->lead, call->principal, command, operation_done, operation);
     if (rc == 0) return;
     free(operation);
     call_reply_not_proposed(call, rc);

@@ -23,4 +23,7 @@ struct scheduled_agent {
  * full. */
 const struct scheduled_agent *scheduled_agents(const struct state *state, struct arena *arena);
 
+/* machines_down.c: as leader_propose, for a MaintenanceDown of any size. */
+int machines_down_propose(const struct call *call, const struct command *command, proposal_done done, void *ctx);
+
 #endif

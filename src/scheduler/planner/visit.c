@@ -84,7 +84,7 @@ static void steps_propose(struct visit *v) {
 static bool fits_after_all(const struct visit *v, const struct slot *slot, const struct agent *agent,
                            struct placement why) {
     const struct task *old = state_task(v->state, slot->old_task);
-    if (why.misfit != MISFIT_FULL) return why.misfit == MISFIT_NONE;
+    if (why.misfit != MISFIT_FULL || !agent) return why.misfit == MISFIT_NONE;
     return pool_could_make_room(v->planner->view.pool, v->service->framework,
                                 &state_version(v->state, slot->version)->policy.need, agent->number,
                                 old && old->agent == agent->number ? old : NULL);

@@ -252,5 +252,6 @@ def machines_go_down(s: Scene, size: int) -> None:
     machines = [{"hostname": f"e{size + n}"} for n in range(size)]
     schedule = {"windows": [{"machine_ids": machines, "unavailability": {"start": {"nanoseconds": 1 << 62}}}]}
     s.send("POST", "/maintenance/schedule", schedule)
+    s.ask("POST", "/machine/down", [*machines, machines[0]], 400)  # None goes down then.
     s.ask("POST", "/machine/down", machines)
     s.ask("POST", "/machine/up", machines)
