@@ -23,6 +23,7 @@
 #include "net/net_pace.h"
 #include "scheduler/api/access.h"
 #include "scheduler/api/api.h"
+#include "scheduler/apply/prepared_puts.h"
 #include "scheduler/events/watch.h"
 #include "scheduler/node/chosen_timeout.h"
 #include "scheduler/node/exposure.h"
@@ -35,6 +36,7 @@
 #include "scheduler/state/principals.h"
 
 #define MASTER_LINGER_MS 60 /* a leader that has handed over stays so long, to redirect its clients */
+#define PREPARE_SLICE_US 3000
 
 struct master {
     struct leader lead;
@@ -46,6 +48,8 @@ struct master {
     struct api *api;
     struct pool *pool;              /* of parts.offers */
     struct command_batch *admitted; /* the commands of the entry that is being applied */
+    struct queue prepared;          /* struct prepared_puts of those among them that have many puts */
+    bool preparing;                 /* the last of these is not complete */
     struct outcome outcome;         /* scratch of apply */
     struct effects effects;         /* scratch of apply */
     struct event_watch watch;       /* fills the ring of events */
@@ -184,9 +188,36 @@ static void master_event(void *ctx, const struct cluster_event *event) {
     if (parts->lead->current) parts->tallies.events[event->type]++;
 }
 
-static int master_admit(void *ctx, const uint8_t *command, size_t len, struct err *err) {
+/* What needs no state is done for the puts of a command in slices, so that applying it is short. */
+static int master_admit(void *ctx, const uint8_t *data, size_t len, struct err *err) {
     struct master *m = ctx;
-    return state_admit(m->lead.state, m->admitted, command, len, err);
+    if (!m->preparing) {
+        int rc = state_admit(m->lead.state, m->admitted, data, len, err);
+        const Conclave__Log__ServicePutAll *all = rc ? NULL : command_batch_last(m->admitted)->message->service_put_all;
+        if (!all || all->n_puts == 0) return rc;
+        queue_push(&m->prepared, &prepared_puts_new(all->puts, all->n_puts)->link);
+    }
+    struct prepared_puts *last = QUEUE_ENTRY(m->prepared.prev, struct prepared_puts, link);
+    uint64_t until_us = clock_mono_us() + PREPARE_SLICE_US;
+    while ((m->preparing = prepared_puts_step(last)))
+        if (clock_mono_us() >= until_us) return ERR_BUSY;
+    return 0;
+}
+
+static struct prepared_puts *prepared_take(struct master *m) {
+    struct prepared_puts *first = QUEUE_ENTRY(m->prepared.next, struct prepared_puts, link);
+    queue_remove(&first->link);
+    return first;
+}
+
+static int command_apply(struct master *m, struct position at, const struct command *command, struct err *err) {
+    const Conclave__Log__ServicePutAll *all = command->message->service_put_all;
+    if (!all || all->n_puts == 0)
+        return state_apply(m->lead.state, at.index, at.n, command, &m->outcome, &m->effects, err);
+    struct prepared_puts *prepared = prepared_take(m);
+    int rc = state_apply_prepared(m->lead.state, at.index, at.n, command, prepared, &m->outcome, &m->effects, err);
+    prepared_puts_free(prepared);
+    return rc;
 }
 
 static void master_apply(void *ctx, uint64_t term, struct position at, const uint8_t *data, size_t len, void *ticket) {
@@ -197,7 +228,7 @@ static void master_apply(void *ctx, uint64_t term, struct position at, const uin
     struct err err = {0};
     uint64_t leader_before = state_leader(m->lead.state)->index;
     event_watch_before(&m->watch, m->lead.state, command->message);
-    int rc = state_apply(m->lead.state, at.index, at.n, command, &m->outcome, &m->effects, &err);
+    int rc = command_apply(m, at, command, &err);
     if (rc) {
         log_event(LOG_ERROR, "apply_refused", "index=%" PRIu64 ".%" PRIu32 " why=%s", at.index, at.n, err.text);
         master_fatal(m, 4, err.text);
@@ -529,6 +560,7 @@ int master_open(const struct master_config *config, const struct master_process 
     m->lead.state = state_new();
     m->lead.keyring = keyring_new(&m->lead);
     m->admitted = command_batch_new();
+    queue_init(&m->prepared);
     p->net = net_open(loop);
     if (!m->lead.state || !p->net) return err_set(err, ERR_NOMEM, "out of memory");
     int rc = net_pace(p->net, err);
@@ -580,6 +612,8 @@ void master_free(struct master *m) {
     reader_free(m->parts.reader);
     members_free(m->parts.members);
     effects_done(&m->effects);
+    while (!queue_empty(&m->prepared))
+        prepared_puts_free(prepared_take(m));
     command_batch_free(m->admitted);
     tls_close(m->parts.tls);
     keyring_free(m->lead.keyring);

@@ -29,9 +29,14 @@ static bool specs_equal(const Conclave__Services__Spec *a, const Conclave__Servi
     return memcmp(first, second, len) == 0;
 }
 
+static bool is_marked(const Conclave__Services__Spec *spec) {
+    return spec->has_image_defaults || spec->has_memory_unstated;
+}
+
 void spec_defaults_settle(Conclave__Services__Spec *spec, const Conclave__Services__Spec *stored, uint32_t level) {
     Conclave__Services__Spec older = *spec;
     older.has_image_defaults = older.image_defaults = false;
     unstated_set(&older, false);
-    if (level < SPEC_DEFAULTS_LEVEL || (stored && specs_equal(&older, stored))) *spec = older;
+    bool may_equal = is_marked(spec) && stored && !is_marked(stored);
+    if (level < SPEC_DEFAULTS_LEVEL || (may_equal && specs_equal(&older, stored))) *spec = older;
 }

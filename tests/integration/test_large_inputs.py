@@ -5,6 +5,7 @@ What is judged is the CPU time of each turn of each master's state thread, so ot
 `./dev bench inputs` does the same for every route, against a large state.
 """
 
+import concurrent.futures
 import contextlib
 import json
 import pathlib
@@ -87,6 +88,26 @@ def test_one_foreign_name_among_thousands_is_found(scene: Scene):
         for path, body in (("/thief", thief), ("", {"services": {"fine": routed("blue", hosts("f")), "thief": thief}})):
             status, answer = scene.put("blue", SERVICES + path, body)
             assert status == 409 and f"The host name {last} belongs to another role" in answer, answer
+
+
+def test_files_at_the_same_time_each_get_their_own_result(scene: Scene):
+    """Each takes several turns to prepare, and they follow each other in the log."""
+
+    def put(letter: str) -> tuple[int, str]:
+        names = [[f"{letter}{n}-{name}" for name in hosts("")[:1500]] for n in range(12)]
+        if letter == "v":
+            names[-1].append(hosts("g")[0])
+        return scene.put(
+            "blue", SERVICES, {"services": {f"{letter}{n}": routed("blue", own) for n, own in enumerate(names)}}
+        )
+
+    with scene.undisturbed(), concurrent.futures.ThreadPoolExecutor(4) as threads:
+        answers = dict(zip("uvwx", threads.map(put, "uvwx"), strict=True))
+    assert [status for status, _ in answers.values()] == [200, 409, 200, 200], answers
+    assert "v11: The host name g000 belongs to another role" in answers["v"][1]
+    for letter in "uvwx":
+        status, _, answer = request(scene.cluster.leading().host, "GET", f"{SERVICES}/{letter}7")
+        assert status == 404 if letter == "v" else f"`{letter}7-000`".encode() in answer, answer[:300]
 
 
 def test_a_megabyte_for_marathon_is_read_aside(scene: Scene):

@@ -34,7 +34,8 @@ struct replica_app {
     void (*first_command)(void *ctx, uint64_t term, struct buf *ret);
     /* Whether the program can apply the command. Asked for all commands of an entry, in order, before the first of them
      * is applied; not 0 is fatal with status 4, and nothing of the entry is applied. The bytes are borrowed until
-     * entry_applied, and apply gets the same: so the program may decode them here, once. May be NULL. */
+     * entry_applied, and apply gets the same: so the program may decode them here, once. If that takes long, it may
+     * return ERR_BUSY, and is asked about the same command again in the next turn. May be NULL. */
     int (*admit)(void *ctx, const uint8_t *command, size_t len, struct err *err);
     /* One committed command (borrowed bytes). `ticket` is what this node gave to replica_propose for it in this run
      * of the process, or NULL. There is no error: a bad command is an outcome. The application may stop the process. */

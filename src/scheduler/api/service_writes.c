@@ -11,6 +11,7 @@
 #include "scheduler/api/confinement.h"
 #include "scheduler/api/put_links.h"
 #include "scheduler/api/volume_advice.h"
+#include "scheduler/apply/prepared_puts.h"
 #include "scheduler/planner/constraint_advice.h"
 #include "scheduler/planner/global.h"
 #include "scheduler/state/builds.h"
@@ -61,8 +62,10 @@ static void refusal_reply(struct http_exchange *x, const struct outcome *outcome
     http_reply_text(x, status, outcome->reason);
 }
 
-/* Asks all that could refuse these puts after the checks of this file. False: the call is answered. */
-static bool puts_would_pass(const struct call *call, Conclave__Log__ServicePut **puts, size_t count) {
+/* Asks all that could refuse these puts after the checks of this file. `prepared` may be NULL. False: the call is
+ * answered. */
+static bool puts_would_pass(const struct call *call, Conclave__Log__ServicePut **puts, size_t count,
+                            struct prepared_puts *prepared) {
     int rc = 0;
     for (size_t i = 0; i < count && rc == 0; i++)
         rc = leader_would_propose(call->lead, COMMAND_OF(service_put, puts[i]));
@@ -72,7 +75,8 @@ static bool puts_would_pass(const struct call *call, Conclave__Log__ServicePut *
     }
     struct outcome *outcome = malloc(sizeof *outcome);
     CHECK(outcome);
-    bool passes = service_puts_judge(call->lead->state, puts, count, outcome) == OUTCOME_OK;
+    bool passes = (prepared ? prepared_puts_judge(call->lead->state, prepared, outcome)
+                            : service_puts_judge(call->lead->state, puts, count, outcome)) == OUTCOME_OK;
     if (!passes) refusal_reply(call->x, outcome);
     free(outcome);
     return passes;
@@ -173,7 +177,7 @@ static void propose(const struct call *call, struct change *c, const struct comm
     if (put) fixed_port_note(call->lead->state, put->spec, &c->notes);
     if (put) constraints_note(call->lead->state, put->spec, &c->notes);
     if (c->dry_run) {
-        if (!put || puts_would_pass(call, &put, 1)) changed_reply(c, false);
+        if (!put || puts_would_pass(call, &put, 1, NULL)) changed_reply(c, false);
         return;
     }
     struct change *kept = malloc(sizeof *kept);
@@ -332,14 +336,16 @@ static void on_batch_applied(void *ctx, int status, const struct outcome *outcom
     free(b);
 }
 
-static void batch_propose(const struct call *call, Conclave__Log__ServicePut **puts, size_t count, bool dry_run) {
+/* With `dry_run` it only says what would happen. */
+static void batch_propose(const struct call *call, Conclave__Log__ServicePut **puts, size_t count,
+                          struct prepared_puts *dry_run) {
     const struct command *command = COMMAND(service_put_all, .n_puts = count, .puts = puts);
     struct put_group *b = malloc(sizeof *b + count * sizeof *b->names);
     CHECK(b);
     *b = (struct put_group){.lead = call->lead, .x = call->x, .count = count};
     for (size_t i = 0; i < count; i++)
         (void)snprintf(b->names[i], sizeof *b->names, "%s", puts[i]->name);
-    if (dry_run && puts_would_pass(call, puts, count)) {
+    if (dry_run && puts_would_pass(call, puts, count, dry_run)) {
         bool fits = conclave__log__command__get_packed_size(command->message) + ENVELOPE_BYTES <= COMMAND_BYTES_MAX;
         batch_reply(b, fits && leader_would_propose(call->lead, command) == 0, false);
     } else if (!dry_run) {
@@ -376,6 +382,8 @@ struct bodies {
     char source[SERVICE_SOURCE_MAX + 1];
     bool dry_run;
     struct compose_file file;
+    Conclave__Log__ServicePut *puts[SERVICE_PUTS_MAX];
+    struct prepared_puts *prepared; /* of a dry run */
     int rc;
     struct err err;
 };
@@ -386,10 +394,34 @@ static void bodies_read(struct aside *aside) {
     b->rc = compose_bodies_read(r->body, r->body_len, &aside->arena, &b->file, &b->err);
 }
 
+static void bodies_prepare(struct aside *aside) {
+    while (prepared_puts_step(((struct bodies *)aside)->prepared))
+        continue;
+}
+
+static void bodies_judge(struct aside *aside) {
+    struct bodies *b = (struct bodies *)aside;
+    batch_propose(&aside->call, b->puts, b->file.count, b->prepared);
+}
+
+static void bodies_release(struct aside *aside) {
+    prepared_puts_free(((struct bodies *)aside)->prepared);
+}
+
+/* rights_check may have named a role by the state's own text, which does not outlast the turn. */
+static int roles_keep(struct bodies *b) {
+    for (size_t i = 0; i < b->file.count; i++) {
+        char **role = &b->puts[i]->role;
+        if (*role && !(*role = arena_strndup(&b->aside.arena, *role, strlen(*role))))
+            return err_set(&b->err, ERR_LIMIT, "The body is too large");
+    }
+    return 0;
+}
+
 static void bodies_propose(struct aside *aside) {
     struct bodies *b = (struct bodies *)aside;
     const struct call *call = &aside->call;
-    Conclave__Log__ServicePut *puts[SERVICE_PUTS_MAX];
+    Conclave__Log__ServicePut **puts = b->puts;
     size_t count = b->file.count;
     int rc = b->rc;
     for (size_t i = 0; i < count && rc == 0; i++) {
@@ -402,10 +434,16 @@ static void bodies_propose(struct aside *aside) {
         put_secrets_settle(call->lead->state, puts[i], b->dry_run);
     if (rc == 0) puts_ports_settle(call->lead->state, puts, count);
     if (rc == 0) rc = puts_order_check(call->lead->state, puts, count, &b->err);
-    if (rc)
+    if (rc == 0 && b->dry_run) rc = roles_keep(b);
+    if (rc) {
         call_reply_text(call, err_http_status(rc), b->err.text);
-    else
-        batch_propose(call, puts, count, b->dry_run);
+    } else if (b->dry_run) {
+        b->prepared = prepared_puts_new(puts, count);
+        aside->release = bodies_release;
+        aside_run(aside, true, bodies_prepare, bodies_judge);
+    } else {
+        batch_propose(call, puts, count, NULL);
+    }
 }
 
 /* Even a short body is read aside, because its aliases may stand for much. */

@@ -72,7 +72,7 @@ void effects_done(struct effects *effects) {
     *effects = (struct effects){0};
 }
 
-static enum outcome_code dispatch(struct apply *a, const struct command *command) {
+static enum outcome_code dispatch(struct apply *a, const struct command *command, struct prepared_puts *prepared) {
     const Conclave__Log__Command *message = command->message;
     uint32_t level = a->state->config.level;
     if (command->need.level > level) { /* no leader proposes such; all programs that know it decide the same */
@@ -81,6 +81,7 @@ static enum outcome_code dispatch(struct apply *a, const struct command *command
     }
     if (command->type != COMMAND_leader_started && !a->state->cluster_set)
         return apply_refuse(a, "The cluster has had no leader yet");
+    if (prepared) return prepared_puts_apply(a, message->service_put_all, prepared);
     switch (command->type) {
 #define APPLY_CASE(field, type, level)                                                                                 \
     case COMMAND_##field:                                                                                              \
@@ -100,6 +101,12 @@ static bool position_after(const struct state *state, uint64_t index, uint32_t n
 
 int state_apply(struct state *state, uint64_t index, uint32_t n, const struct command *command, struct outcome *outcome,
                 struct effects *effects, struct err *err) {
+    return state_apply_prepared(state, index, n, command, NULL, outcome, effects, err);
+}
+
+int state_apply_prepared(struct state *state, uint64_t index, uint32_t n, const struct command *command,
+                         struct prepared_puts *prepared, struct outcome *outcome, struct effects *effects,
+                         struct err *err) {
     const Conclave__Log__Command *message = command->message;
     CHECK(command->need.level >= 1 && command->need.level <= level_max()); /* it was admitted */
     *outcome->reason = '\0';
@@ -114,7 +121,7 @@ int state_apply(struct state *state, uint64_t index, uint32_t n, const struct co
     struct apply a = {
         .state = state, .index = index, .n = n, .wall_ms = message->wall_ms, .outcome = outcome, .effects = effects};
     const uint64_t version_last = state->version_last;
-    outcome->code = dispatch(&a, command);
+    outcome->code = dispatch(&a, command, prepared);
     sums_done(&a);
     if (message->principal && *message->principal) audit_note(&a, command);
     copies_follow(&a);

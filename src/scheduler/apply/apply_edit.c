@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
  * ServicePutAll: puts and edits of several services. All are judged before the first one changes anything. */
-#include <stdlib.h>
-
 #include "base/check.h"
 #include "scheduler/apply/apply_role.h"
 #include "scheduler/apply/apply_services.h"
@@ -35,7 +33,7 @@ static enum outcome_code edit_judge(struct apply *a, const Conclave__Log__Servic
     const struct version *target = wish_before(a->state, service, &count);
     const char *role = service_role(a->state, service);
     if (!target) return apply_refuse(a, "%s has no earlier version to return to", service->name);
-    if (public_ports_check(a, service->name, role, target->parsed) != OUTCOME_OK ||
+    if (public_ports_check(a, service->name, role, target->parsed, &target->ingress) != OUTCOME_OK ||
         (count > service->count && network_size_check(a, service->name, role, target->parsed, count) != OUTCOME_OK))
         return OUTCOME_REFUSED;
     return role_scale_check(a, service, count);
@@ -78,69 +76,78 @@ static bool edit_apply(struct apply *a, const Conclave__Log__ServiceEdit *edit) 
 }
 
 /* `ret` gets a wish for each put, and then one for each edit. */
-static void wishes_survey(const struct state *state, const Conclave__Log__ServicePutAll *c, struct ingress_wish *ret) {
+static void wishes_survey(const struct state *state, const Conclave__Log__ServicePutAll *c,
+                          const struct prepared_puts *prepared, struct ingress_wish *ret) {
+    struct ingress_keys *keys = prepared->keys;
     uint32_t count;
     for (size_t i = 0; i < c->n_puts; i++)
-        ret[i] = (struct ingress_wish){put_role(state, c->puts[i]), c->puts[i]->spec};
+        ret[i] = (struct ingress_wish){put_role(state, c->puts[i]), c->puts[i]->spec, &prepared->items[i].ingress};
     for (size_t i = 0; i < c->n_edits; i++) {
         const struct service *s = state_service_by_name(state, c->edits[i]->name);
         const struct version *target = s && c->edits[i]->what == EDIT(REVERT) ? wish_before(state, s, &count) : NULL;
-        ret[c->n_puts + i] =
-            target ? (struct ingress_wish){service_role(state, s), target->parsed} : (struct ingress_wish){0};
+        ret[c->n_puts + i] = target ? (struct ingress_wish){service_role(state, s), target->parsed, &target->ingress}
+                                    : (struct ingress_wish){0};
+        if (target) keys = NULL;
     }
-    ingress_survey(state, ret, c->n_puts + c->n_edits);
+    ingress_survey(state, ret, c->n_puts + c->n_edits, keys);
 }
 
-struct judgement {
-    struct ingress_wish wishes[2 * SERVICE_PUTS_MAX];
-    struct judged_put *puts;
-    size_t count; /* of `puts` */
-};
-
-static enum outcome_code all_judge(struct apply *a, const Conclave__Log__ServicePutAll *c, struct judgement *ret) {
-    ret->puts = NULL;
-    ret->count = 0;
+static enum outcome_code all_judge(struct apply *a, const Conclave__Log__ServicePutAll *c,
+                                   struct prepared_puts *prepared, struct ingress_wish ret[2 * SERVICE_PUTS_MAX]) {
     if (c->n_edits > SERVICE_PUTS_MAX) return apply_refuse(a, "A command has at most %d edits", SERVICE_PUTS_MAX);
     if (c->n_puts > SERVICE_PUTS_MAX) return apply_refuse(a, "A command has at most %d services", SERVICE_PUTS_MAX);
-    ret->puts = calloc(c->n_puts + 1, sizeof *ret->puts);
-    ret->count = c->n_puts;
-    CHECK(ret->puts);
-    wishes_survey(a->state, c, ret->wishes);
-    enum outcome_code code = puts_judge(a, c->puts, c->n_puts, ret->wishes, ret->puts);
+    CHECK(prepared->puts == c->puts && prepared->count == c->n_puts);
+    while (prepared_puts_step(prepared))
+        continue;
+    wishes_survey(a->state, c, prepared, ret);
+    enum outcome_code code = puts_judge(a, prepared, ret);
     for (size_t i = 0; code == OUTCOME_OK && i < c->n_edits; i++) {
-        a->uncontested = ret->wishes[c->n_puts + i].spec;
+        a->uncontested = ret[c->n_puts + i].spec;
         code = edit_judge(a, c->edits[i]);
     }
     return code;
 }
 
-static void judgement_done(struct judgement *j) {
-    for (size_t i = 0; i < j->count; i++)
-        judged_put_done(&j->puts[i]);
-    free(j->puts);
-}
-
-enum outcome_code service_puts_judge(const struct state *state, Conclave__Log__ServicePut *const *puts, size_t count,
-                                     struct outcome *ret) {
+static enum outcome_code dry_run(const struct state *state, size_t count, struct prepared_puts *prepared,
+                                 struct outcome *ret) {
     struct apply a = {.state = (struct state *)(uintptr_t)state, .outcome = ret}; /* the checks only read it */
-    const Conclave__Log__ServicePutAll all = {.n_puts = count, .puts = (Conclave__Log__ServicePut **)(uintptr_t)puts};
-    struct judgement j;
-    ret->code = all_judge(&a, &all, &j);
-    judgement_done(&j);
+    const Conclave__Log__ServicePutAll all = {.n_puts = count,
+                                              .puts = (Conclave__Log__ServicePut **)(uintptr_t)prepared->puts};
+    struct ingress_wish wishes[2 * SERVICE_PUTS_MAX];
+    ret->code = all_judge(&a, &all, prepared, wishes);
     sums_done(&a);
     return ret->code;
 }
 
-enum outcome_code apply_service_put_all(struct apply *a, const Conclave__Log__ServicePutAll *c) {
-    struct judgement j;
-    enum outcome_code code = all_judge(a, c, &j);
+enum outcome_code prepared_puts_judge(const struct state *state, struct prepared_puts *prepared, struct outcome *ret) {
+    return dry_run(state, prepared->count, prepared, ret);
+}
+
+enum outcome_code service_puts_judge(const struct state *state, Conclave__Log__ServicePut *const *puts, size_t count,
+                                     struct outcome *ret) {
+    struct prepared_puts *prepared = prepared_puts_new(puts, count);
+    enum outcome_code code = dry_run(state, count, prepared, ret);
+    prepared_puts_free(prepared);
+    return code;
+}
+
+enum outcome_code prepared_puts_apply(struct apply *a, const Conclave__Log__ServicePutAll *c,
+                                      struct prepared_puts *prepared) {
+    struct ingress_wish wishes[2 * SERVICE_PUTS_MAX];
+    enum outcome_code code = all_judge(a, c, prepared, wishes);
     bool changed = false;
     for (size_t i = 0; code == OUTCOME_OK && i < c->n_puts + c->n_edits; i++) {
         const Conclave__Log__ServiceEdit *edit = i < c->n_puts ? NULL : c->edits[i - c->n_puts];
         sums_subject_set(a, edit ? edit->name : c->puts[i]->name);
-        a->uncontested = j.wishes[i].spec;
-        changed |= edit ? edit_apply(a, edit) : put_apply(a, c->puts[i], &j.puts[i]) == OUTCOME_OK;
+        a->uncontested = wishes[i].spec;
+        changed |= edit ? edit_apply(a, edit) : put_apply(a, c->puts[i], &prepared->items[i]) == OUTCOME_OK;
     }
-    judgement_done(&j);
     return code != OUTCOME_OK ? code : changed ? OUTCOME_OK : OUTCOME_NO_CHANGE;
+}
+
+enum outcome_code apply_service_put_all(struct apply *a, const Conclave__Log__ServicePutAll *c) {
+    struct prepared_puts *prepared = prepared_puts_new(c->puts, c->n_puts);
+    enum outcome_code code = prepared_puts_apply(a, c, prepared);
+    prepared_puts_free(prepared);
+    return code;
 }

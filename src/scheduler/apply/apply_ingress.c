@@ -21,54 +21,67 @@ struct owned {
 
 /* It is asked for every key of the state, which struct map is too slow for. A sparse filter spares most of them the
  * search: it has 0 where no key is, else the mark of the keys there, or ANY_MARK if they differ. */
-struct owners {
+struct ingress_keys {
     struct owned *places;
     uint8_t *filter;
-    unsigned shift;
+    unsigned shift, filter_shift;
 };
 
-#define FILTER_BITS 3 /* more than the places have */
+#define CACHED_BITS 19 /* of a filter that stays in the processor's cache; a smaller one is made sparser */
 #define ANY_MARK    255
+#define AHEAD       8 /* keys, whose memory is fetched while this one is dealt with */
 #define SPREAD(key) ((key)*UINT64_C(0x9e3779b97f4a7c15))
 
-static struct owners owners_new(size_t keys) {
+struct ingress_keys *ingress_keys_new(size_t count) {
+    struct ingress_keys *t = malloc(sizeof *t);
     unsigned bits = 8;
-    while (((size_t)1 << bits) < keys + keys / 2)
+    while (((size_t)1 << bits) < count + count / 2)
         bits++;
-    const struct owners ret = {calloc((size_t)1 << bits, sizeof *ret.places),
-                               calloc((size_t)1 << (bits + FILTER_BITS), 1), 64 - bits};
-    CHECK(ret.places && ret.filter);
-    return ret;
+    unsigned filter_bits = bits + 2;
+    while (filter_bits < CACHED_BITS && filter_bits < bits + 6)
+        filter_bits++;
+    CHECK(t);
+    *t = (struct ingress_keys){calloc((size_t)1 << bits, sizeof *t->places), calloc((size_t)1 << filter_bits, 1),
+                               64 - bits, 64 - filter_bits};
+    CHECK(t->places && t->filter);
+    return t;
 }
 
-static void owners_done(struct owners t) {
-    free(t.places);
-    free(t.filter);
+void ingress_keys_free(struct ingress_keys *t) {
+    if (!t) return;
+    free(t->places);
+    free(t->filter);
+    free(t);
 }
 
-static uint8_t *filter_of(struct owners t, uint64_t key) {
-    return &t.filter[SPREAD(key) >> (t.shift - FILTER_BITS)];
+static uint8_t *filter_of(struct ingress_keys t, uint64_t key) {
+    return &t.filter[SPREAD(key) >> t.filter_shift];
 }
 
 /* Returns the key's place, whose `key` is 0 if it has not been added. */
-static struct owned *place_of(struct owners t, uint64_t key) {
+static struct owned *place_of(struct ingress_keys t, uint64_t key) {
     uint64_t at = SPREAD(key) >> t.shift;
     while (t.places[at].key && t.places[at].key != key)
         at = (at + 1) & (UINT64_MAX >> t.shift);
     return &t.places[at];
 }
 
+void ingress_keys_add(struct ingress_keys *t, const struct ingress *ingress) {
+    for (uint32_t i = 0; i < ingress->count; i++)
+        place_of(*t, ingress->keys[i])->key = ingress->keys[i];
+}
+
 /* `mark` is that of the host names, from 1. */
-static void keys_add(struct owners t, const struct ingress *ingress, uint64_t mark) {
+static void keys_mark(struct ingress_keys t, const struct ingress *ingress, uint64_t mark) {
     for (uint32_t i = 0; i < ingress->count; i++) {
         uint8_t *at = filter_of(t, ingress->keys[i]);
+        if (i + AHEAD < ingress->count) __builtin_prefetch(filter_of(t, ingress->keys[i + AHEAD]));
         *at = i < ingress->port_count || mark > ANY_MARK || (*at && *at != mark) ? ANY_MARK : (uint8_t)mark;
-        place_of(t, ingress->keys[i])->key = ingress->keys[i];
     }
 }
 
 /* Returns the first of these keys that the table has, or 0. */
-static uint64_t key_shared(struct owners t, const struct ingress *other, uint32_t from, uint32_t end) {
+static uint64_t key_shared(struct ingress_keys t, const struct ingress *other, uint32_t from, uint32_t end) {
     for (uint32_t i = from; i < end; i++)
         if (*filter_of(t, other->keys[i]) && place_of(t, other->keys[i])->key) return other->keys[i];
     return 0;
@@ -80,26 +93,25 @@ struct check {
     struct apply *a;
     const char *name, *role;
     const Spec *spec;
-    struct ingress own;
-    struct owners keys; /* of `own` */
+    const struct ingress *own;
+    struct ingress_keys *keys; /* of `own` */
 };
 
-static struct check check_begin(struct apply *a, const char *name, const char *role, const Spec *spec) {
-    struct check c = {.a = a, .name = name, .role = role, .spec = spec};
-    ingress_read(spec, &c.own);
-    c.keys = owners_new(c.own.count);
-    keys_add(c.keys, &c.own, ANY_MARK);
+static struct check check_begin(struct apply *a, const char *name, const char *role, const Spec *spec,
+                                const struct ingress *own) {
+    const struct check c = {a, name, role, spec, own, ingress_keys_new(own->count)};
+    ingress_keys_add(c.keys, own);
+    keys_mark(*c.keys, own, ANY_MARK);
     return c;
 }
 
 static enum outcome_code check_end(struct check *c, enum outcome_code code) {
-    ingress_done(&c->own);
-    owners_done(c->keys);
+    ingress_keys_free(c->keys);
     return code;
 }
 
 static enum outcome_code ports_compare(const struct check *c, const struct ingress *other, const char *owner) {
-    uint64_t key = key_shared(c->keys, other, 0, other->port_count);
+    uint64_t key = key_shared(*c->keys, other, 0, other->port_count);
     if (!key) return OUTCOME_OK;
     return apply_refuse(c->a, "The public port %u%s belongs to %.63s: publish another port, or remove it there",
                         (unsigned)(key >> 1), key & 1 ? "/udp" : "", owner);
@@ -108,7 +120,7 @@ static enum outcome_code ports_compare(const struct check *c, const struct ingre
 static enum outcome_code hosts_compare(const struct check *c, const struct ingress *other, const Spec *spec) {
     const char *host = NULL;
     size_t len =
-        key_shared(c->keys, other, other->port_count, other->count) ? proxy_host_shared(c->spec, spec, &host) : 0;
+        key_shared(*c->keys, other, other->port_count, other->count) ? proxy_host_shared(c->spec, spec, &host) : 0;
     if (!len) return OUTCOME_OK;
     return apply_refuse(c->a, "The host name %.*s belongs to another role: choose another one, or remove it there",
                         len < 70 ? (int)len : 70, host);
@@ -124,7 +136,7 @@ static const struct version *serving_version(const struct state *state, const st
 static enum outcome_code port_owners_check(const struct check *c) {
     const struct state *state = c->a->state;
     const struct version *v;
-    for (const struct service *s = NULL; c->own.port_count && (s = state_service_next(state, s ? s->number : 0));)
+    for (const struct service *s = NULL; c->own->port_count && (s = state_service_next(state, s ? s->number : 0));)
         for (unsigned i = 0; (v = serving_version(state, s, i)); i++) {
             if (!v->ingress.port_count || !strcmp(s->name, c->name)) continue;
             if (!strcmp(v->parsed->stack, c->spec->stack) && !strcmp(service_role(state, s), c->role)) continue;
@@ -136,16 +148,17 @@ static enum outcome_code port_owners_check(const struct check *c) {
 static enum outcome_code host_owners_check(const struct check *c) {
     const struct state *state = c->a->state;
     const struct version *v;
-    bool any = c->own.count > c->own.port_count;
+    bool any = c->own->count > c->own->port_count;
     for (const struct service *s = NULL; any && (s = state_service_next(state, s ? s->number : 0));)
         for (unsigned i = 0; (v = serving_version(state, s, i)) && strcmp(service_role(state, s), c->role) != 0; i++)
             if (hosts_compare(c, &v->ingress, v->parsed) != OUTCOME_OK) return OUTCOME_REFUSED;
     return OUTCOME_OK;
 }
 
-enum outcome_code public_ports_check(struct apply *a, const char *name, const char *role, const Spec *spec) {
-    for (size_t i = 0; i < spec->n_public_ports; i++) {
-        const struct public_port port = spec_public_port(spec, i);
+enum outcome_code public_ports_check(struct apply *a, const char *name, const char *role, const Spec *spec,
+                                     const struct ingress *ingress) {
+    for (uint32_t i = 0; i < ingress->port_count; i++) {
+        const struct public_port port = {.port = (uint16_t)(ingress->keys[i] >> 1), .udp = ingress->keys[i] & 1};
         enum port_verdict verdict = public_port_judge(&a->state->config, port);
         if (verdict == PORT_OF_CONCLAVE)
             return apply_refuse(a, "The port %u%s is Conclave's own: publish another one", port.port,
@@ -157,24 +170,24 @@ enum outcome_code public_ports_check(struct apply *a, const char *name, const ch
                                 port.port);
     }
     if (!spec->n_networks || spec == a->uncontested) return OUTCOME_OK;
-    struct check c = check_begin(a, name, role, spec);
+    struct check c = check_begin(a, name, role, spec, ingress);
     enum outcome_code code = port_owners_check(&c);
     return check_end(&c, code == OUTCOME_OK ? host_owners_check(&c) : code);
 }
 
-enum outcome_code ingress_puts_check(struct apply *a, Conclave__Log__ServicePut *const *puts, size_t i) {
+enum outcome_code ingress_puts_check(struct apply *a, const struct prepared_puts *prepared, size_t i) {
+    Conclave__Log__ServicePut *const *puts = prepared->puts;
     if (!puts[i]->spec->n_networks || puts[i]->spec == a->uncontested) return OUTCOME_OK;
-    struct check c = check_begin(a, puts[i]->name, put_role(a->state, puts[i]), puts[i]->spec);
+    struct check c =
+        check_begin(a, puts[i]->name, put_role(a->state, puts[i]), puts[i]->spec, &prepared->items[i].ingress);
     enum outcome_code code = OUTCOME_OK;
-    struct ingress other;
     for (size_t k = 0; k < 2 * i && code == OUTCOME_OK; k++) { /* all ports, and then all names */
         const Conclave__Log__ServicePut *before = puts[k < i ? k : k - i];
-        ingress_read(before->spec, &other);
+        const struct ingress *other = &prepared->items[k < i ? k : k - i].ingress;
         if (k < i)
-            code = ports_compare(&c, &other, before->name);
+            code = ports_compare(&c, other, before->name);
         else if (strcmp(put_role(a->state, before), c.role) != 0)
-            code = hosts_compare(&c, &other, before->spec);
-        ingress_done(&other);
+            code = hosts_compare(&c, other, before->spec);
     }
     return check_end(&c, code);
 }
@@ -182,7 +195,7 @@ enum outcome_code ingress_puts_check(struct apply *a, Conclave__Log__ServicePut 
 /* ---- the survey ---- */
 
 struct survey {
-    struct owners keys;
+    struct ingress_keys keys;
     struct map names; /* the roles and stacks of the command */
     size_t name_count;
     const char **list; /* the same; the place of a name here, from 1, stands for it */
@@ -208,11 +221,14 @@ static void name_add(struct survey *s, const char *name) {
 static bool owner_enter(const struct survey *s, const char *role_name, const Spec *spec, const struct ingress *ingress,
                         bool of_command) {
     uint64_t role = name_number(s, role_name), stack = name_number(s, spec->stack);
+    const struct ingress_keys t = s->keys;
+    const uint64_t *keys = ingress->keys;
     bool contested = false;
-    for (uint32_t i = 0; i < ingress->count; i++) {
-        uint8_t mark = *filter_of(s->keys, ingress->keys[i]);
-        if (!mark || (!of_command && mark == role && mark != ANY_MARK)) continue; /* no other role wants it */
-        struct owned *place = place_of(s->keys, ingress->keys[i]);
+    for (uint32_t i = 0, count = ingress->count; i < count; i++) {
+        if (of_command && i + AHEAD < count) __builtin_prefetch(&t.places[SPREAD(keys[i + AHEAD]) >> t.shift]);
+        uint8_t mark = of_command ? ANY_MARK : *filter_of(t, keys[i]);
+        if (!mark || (mark == role && mark != ANY_MARK)) continue; /* no other role wants it */
+        struct owned *place = place_of(t, keys[i]);
         if (!place->key) continue;
         bool port = i < ingress->port_count;
         uint64_t owner = !role || (port && !stack) ? SEVERAL : port ? role << 32 | stack : role;
@@ -223,31 +239,33 @@ static bool owner_enter(const struct survey *s, const char *role_name, const Spe
     return contested;
 }
 
-void ingress_survey(const struct state *state, struct ingress_wish *wishes, size_t count) {
-    struct ingress *own = calloc(count + 1, sizeof *own);
-    struct survey s = {.list = calloc(2 * count + 1, sizeof *s.list)};
+/* Only a specification with networks has keys. */
+static bool has_keys(const struct ingress_wish *wish) {
+    return wish->spec && wish->ingress->count;
+}
+
+void ingress_survey(const struct state *state, struct ingress_wish *wishes, size_t count, struct ingress_keys *keys) {
     const struct version *v;
-    size_t keys = 0;
-    CHECK(own && s.list);
+    size_t key_count = 0;
+    for (size_t i = 0; i < count; i++)
+        key_count += has_keys(&wishes[i]) ? wishes[i].ingress->count : 0;
+    if (!key_count) return;
+    struct ingress_keys *own = keys ? NULL : ingress_keys_new(key_count);
+    struct survey s = {.keys = keys ? *keys : *own, .list = calloc(2 * count, sizeof *s.list)};
+    CHECK(s.list);
     for (size_t i = 0; i < count; i++) {
-        if (!wishes[i].spec || !wishes[i].spec->n_networks) continue;
-        ingress_read(wishes[i].spec, &own[i]);
-        keys += own[i].count;
+        if (!has_keys(&wishes[i])) continue;
         name_add(&s, wishes[i].role);
         name_add(&s, wishes[i].spec->stack);
+        if (own) ingress_keys_add(own, wishes[i].ingress);
+        keys_mark(s.keys, wishes[i].ingress, name_number(&s, wishes[i].role));
     }
-    s.keys = owners_new(keys);
-    for (size_t i = 0; i < count; i++)
-        keys_add(s.keys, &own[i], name_number(&s, wishes[i].role));
-    for (const struct service *other = NULL; keys && (other = state_service_next(state, other ? other->number : 0));)
+    for (const struct service *other = NULL; (other = state_service_next(state, other ? other->number : 0));)
         for (unsigned i = 0; (v = serving_version(state, other, i)); i++)
             if (v->ingress.count) (void)owner_enter(&s, service_role(state, other), v->parsed, &v->ingress, false);
-    for (size_t i = 0; i < count; i++) {
-        if (own[i].count && owner_enter(&s, wishes[i].role, wishes[i].spec, &own[i], true)) wishes[i].spec = NULL;
-        ingress_done(&own[i]);
-    }
-    owners_done(s.keys);
+    for (struct ingress_wish *w = wishes; w < wishes + count; w++)
+        if (has_keys(w) && owner_enter(&s, w->role, w->spec, w->ingress, true)) w->spec = NULL;
+    ingress_keys_free(own);
     map_done(&s.names);
     free(s.list);
-    free(own);
 }

@@ -37,14 +37,15 @@ static enum outcome_code addresses_refuse(struct apply *a) {
     return apply_refuse(a, "service_pool has no free address: remove a stack with conclave down");
 }
 
-enum outcome_code network_put_check(struct apply *a, const Conclave__Log__ServicePut *c, const struct service *known) {
+enum outcome_code network_put_check(struct apply *a, const Conclave__Log__ServicePut *c, const struct ingress *ingress,
+                                    const struct service *known) {
     if (!c->spec->n_networks) return OUTCOME_OK;
     const char *role = put_role(a->state, c);
     for (const struct version *v = NULL; known && (v = service_version_after(known, v));)
         if (v->parsed->n_networks && !text_same(v->parsed->stack, c->spec->stack))
             return apply_refuse(a, "It has its address in the stack %.63s: remove it there first", v->parsed->stack);
     if (lacks_address(a->state, c) && addresses_left(a->state) == 0) return addresses_refuse(a);
-    enum outcome_code code = public_ports_check(a, c->name, role, c->spec);
+    enum outcome_code code = public_ports_check(a, c->name, role, c->spec, ingress);
     uint32_t count = c->has_count ? c->count : known ? known->count : 1;
     return code != OUTCOME_OK ? code : network_size_check(a, c->name, role, c->spec, count);
 }

@@ -10,9 +10,9 @@
 /* A put that is not valid is passed over, because its own check refuses it. */
 enum outcome_code role_put_check(struct apply *a, const Conclave__Log__ServicePut *c);
 /* Judges valid puts together. */
-struct judged_put;
+struct prepared_put;
 enum outcome_code role_puts_check(struct apply *a, Conclave__Log__ServicePut *const *puts,
-                                  const struct judged_put *judged, size_t count);
+                                  const struct prepared_put *prepared, size_t count);
 enum outcome_code role_scale_check(struct apply *a, const struct service *service, uint32_t count);
 
 #endif

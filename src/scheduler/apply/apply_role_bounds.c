@@ -62,11 +62,11 @@ static enum outcome_code put_tally(struct apply *a, const Conclave__Log__Service
 }
 
 enum outcome_code role_puts_check(struct apply *a, Conclave__Log__ServicePut *const *puts,
-                                  const struct judged_put *judged, size_t count) {
+                                  const struct prepared_put *prepared, size_t count) {
     struct slab_table tallies;
     slab_init(&tallies, sizeof(struct tally));
     for (size_t i = 0; i < count && state_quota_roles(a->state) > 0; i++) {
-        if (put_tally(a, puts[i], &judged[i].policy, &tallies) == OUTCOME_OK) continue;
+        if (put_tally(a, puts[i], &prepared[i].policy, &tallies) == OUTCOME_OK) continue;
         slab_done(&tallies);
         return OUTCOME_REFUSED;
     }
@@ -75,10 +75,10 @@ enum outcome_code role_puts_check(struct apply *a, Conclave__Log__ServicePut *co
 
 enum outcome_code role_put_check(struct apply *a, const Conclave__Log__ServicePut *c) {
     Conclave__Log__ServicePut *put = (Conclave__Log__ServicePut *)(uintptr_t)c; /* it is only read */
-    struct judged_put judged = {0};
-    if (state_quota_roles(a->state) == 0 || spec_read(c->spec, &judged.policy, NULL)) return OUTCOME_OK;
-    enum outcome_code code = role_puts_check(a, &put, &judged, 1);
-    policy_done(&judged.policy);
+    struct prepared_put prepared = {0};
+    if (state_quota_roles(a->state) == 0 || spec_read(c->spec, &prepared.policy, NULL)) return OUTCOME_OK;
+    enum outcome_code code = role_puts_check(a, &put, &prepared, 1);
+    policy_done(&prepared.policy);
     return code;
 }
 

@@ -8,14 +8,32 @@
 #include "scheduler/state/bounds.h"
 #include "services/stored_spec.h"
 
-/* Returns the service's wanted specification with the new version of the secret, and packs it into `ret`. That gets no
- * bytes if it is too large. */
-static Conclave__Services__Spec *spec_follow(const struct state *state, const struct service *service,
-                                             const Conclave__Log__SecretSet *c, struct bytes *ret) {
+struct follower { /* a service, and its wanted specification with the new version of the secret */
+    const struct service *service;
+    Conclave__Services__Spec *parsed;
+    struct bytes spec; /* empty if it is too large */
+};
+
+struct followers {
+    size_t count;
+    struct follower items[SERVICE_PUTS_MAX];
+};
+
+static struct follower follower_make(const struct state *state, const struct service *service,
+                                     const Conclave__Log__SecretSet *c) {
     const struct version *before = state_version(state, service->version);
-    Conclave__Services__Spec *spec = stored_spec_with_secret(before->parsed, c->name, (uint32_t)c->version);
-    ret->len = stored_spec_repack(spec, before->spec.data, before->spec.len, ret->data);
-    return spec;
+    struct follower ret = {.service = service,
+                           .parsed = stored_spec_with_secret(before->parsed, c->name, (uint32_t)c->version)};
+    uint8_t packed[SPEC_PACKED_MAX];
+    bytes_set(&ret.spec, packed, stored_spec_repack(ret.parsed, before->spec.data, before->spec.len, packed));
+    return ret;
+}
+
+static void followers_drop(struct followers *followers) {
+    for (size_t i = 0; i < followers->count; i++) {
+        stored_spec_free(followers->items[i].parsed);
+        bytes_done(&followers->items[i].spec);
+    }
 }
 
 /* Returns the size of all values that the service will have. */
@@ -37,18 +55,18 @@ static const struct service *follower_after(const struct state *state, const str
     return NULL;
 }
 
-static enum outcome_code room_check(struct apply *a, const Conclave__Log__SecretSet *c) {
-    uint64_t bytes = bounds_count(RECORD_SECRET, c->sealed.len), services = 0, jobs = 0;
-    uint8_t packed[SPEC_PACKED_MAX];
-    struct bytes spec = {.data = packed};
+static enum outcome_code room_check(struct apply *a, const Conclave__Log__SecretSet *c, struct followers *ret) {
+    uint64_t bytes = bounds_count(RECORD_SECRET, c->sealed.len), jobs = 0;
+    ret->count = 0;
     if (state_secret_count(a->state) >= STATE_SECRETS_MAX)
         return apply_refuse(a, "There are %d versions of secrets already: remove some with conclave secret rm",
                             STATE_SECRETS_MAX);
     for (const struct service *service = NULL; (service = follower_after(a->state, service, c));) {
-        stored_spec_free(spec_follow(a->state, service, c, &spec));
-        if (++services > SERVICE_PUTS_MAX)
+        if (ret->count == SERVICE_PUTS_MAX)
             return apply_refuse(a, "More than %d services mount it: give --no-update, and update them yourself",
                                 SERVICE_PUTS_MAX);
+        ret->items[ret->count] = follower_make(a->state, service, c);
+        const struct bytes spec = ret->items[ret->count++].spec;
         if (spec.len == 0 || values_bytes(a->state, service, c) > SECRETS_OF_TASK_BYTES)
             return apply_refuse(a, "%s would be too large: the secrets and configs of one copy have at most 1,500 KB",
                                 service->name);
@@ -70,7 +88,11 @@ enum outcome_code apply_secret_set(struct apply *a, const Conclave__Log__SecretS
     }
     if (before && secret_kind_differs(before, c->kind))
         return apply_refuse(a, SECRET_OTHER_KIND, c->name, before->kind);
-    if (room_check(a, c) != OUTCOME_OK) return OUTCOME_REFUSED;
+    struct followers followers;
+    if (room_check(a, c, &followers) != OUTCOME_OK) {
+        followers_drop(&followers);
+        return OUTCOME_REFUSED;
+    }
     if (before) secret_leave(a->state, before->number);
     struct secret *secret = secret_put(a->state, ++a->state->secret_last);
     text_set(&secret->role, c->role);
@@ -82,12 +104,8 @@ enum outcome_code apply_secret_set(struct apply *a, const Conclave__Log__SecretS
     secret->of_file = c->of_file;
     secret->created_wall_ms = a->wall_ms;
     secret_join(a->state, secret);
-    uint8_t packed[SPEC_PACKED_MAX];
-    struct bytes spec = {.data = packed};
-    for (const struct service *service = NULL; (service = follower_after(a->state, service, c));) {
-        Conclave__Services__Spec *parsed = spec_follow(a->state, service, c, &spec);
-        service_respecify(a, service, parsed, spec);
-    }
+    for (const struct follower *f = followers.items; f < followers.items + followers.count; f++)
+        service_respecify(a, f->service, f->parsed, f->spec);
     return OUTCOME_OK;
 }
 

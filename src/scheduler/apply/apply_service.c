@@ -81,10 +81,12 @@ static bool keeps_image_volumes(const struct service *service, const Conclave__S
     return spec->stack && spec->image && !service->job && !spec->global && (service->count <= 1 || has_some);
 }
 
-/* Makes a version that has only its bytes. The caller derives `parsed`, `policy` and `ingress`, and then adds it. */
+/* Makes a version that has only its bytes, which it takes over. The caller derives `parsed`, `policy` and `ingress`,
+ * and then adds it. */
 static struct version *version_begin(struct apply *a, struct bytes spec) {
     struct version *version = version_put(a->state, ++a->state->version_last);
-    bytes_set(&version->spec, spec.data, spec.len);
+    bytes_done(&version->spec);
+    version->spec = spec;
     return version;
 }
 
@@ -167,14 +169,11 @@ static bool revives(const struct state *state, const Conclave__Log__ServicePut *
 }
 
 /* Checks what does not depend on other services. */
-static enum outcome_code fields_check(struct apply *a, const Conclave__Log__ServicePut *c, struct judged_put *ret) {
-    uint8_t packed[SPEC_PACKED_MAX];
-    struct err err;
+static enum outcome_code fields_check(struct apply *a, const Conclave__Log__ServicePut *c,
+                                      const struct prepared_put *prepared) {
     bool job = c->spec->schedule != NULL;
-    if (service_name_check(c->name, &err) || spec_read(c->spec, &ret->policy, &err))
-        return apply_refuse(a, "%s", err.text);
-    bytes_set(&ret->spec, packed, conclave__services__spec__pack(c->spec, packed));
-    if (ret->policy.update.retries && state_config(a->state)->level < 2)
+    if (prepared->fault) return apply_refuse(a, "%s", prepared->fault->text);
+    if (prepared->policy.update.retries && state_config(a->state)->level < 2)
         return apply_refuse(a, "deploy.update_config.failure_action: retry needs feature level 2");
     if (c->spec->stop_signal && !label_signal_released(c->spec->stop_signal) && state_config(a->state)->level < 2)
         return apply_refuse(a, "stop_signal: below feature level 2 it must be one of " LABEL_SIGNALS_RELEASED);
@@ -183,13 +182,9 @@ static enum outcome_code fields_check(struct apply *a, const Conclave__Log__Serv
     return c->has_count && c->count > 1 ? count_check(a, job, c->count) : OUTCOME_OK;
 }
 
-void judged_put_done(struct judged_put *judged) {
-    policy_done(&judged->policy);
-    bytes_done(&judged->spec);
-}
-
 /* The put has passed fields_check. */
-static enum outcome_code put_check(struct apply *a, const Conclave__Log__ServicePut *c, const struct service *known) {
+static enum outcome_code put_check(struct apply *a, const Conclave__Log__ServicePut *c,
+                                   const struct prepared_put *prepared, const struct service *known) {
     bool job = c->spec->schedule != NULL;
     if (!known && state_service_count(a->state) >= STATE_SERVICES_MAX)
         return apply_refuse(a, "There are %d services and jobs already: remove some with conclave down",
@@ -201,7 +196,7 @@ static enum outcome_code put_check(struct apply *a, const Conclave__Log__Service
                             known->job ? "job" : "service");
     if (known && c->role && strcmp(c->role, service_role(a->state, known)) != 0)
         return apply_refuse(a, "The role of %s cannot change: remove it first with conclave down", known->name);
-    if (network_put_check(a, c, known) != OUTCOME_OK) return OUTCOME_REFUSED;
+    if (network_put_check(a, c, &prepared->ingress, known) != OUTCOME_OK) return OUTCOME_REFUSED;
     if (secrets_check(a, known ? service_role(a->state, known) : c->role ? c->role : "*", c->spec) != OUTCOME_OK)
         return OUTCOME_REFUSED;
     return revision_check(a, known && known->removed ? NULL : known, EXPECTED(c));
@@ -227,21 +222,20 @@ static const struct service *service_make(struct apply *a, const Conclave__Log__
     return service;
 }
 
-static struct version *version_of_put(struct apply *a, struct judged_put *judged) {
-    struct version *version = version_begin(a, judged->spec);
-    version->parsed = stored_spec_unpack(version->spec.data, version->spec.len);
-    CHECK(version->parsed);
-    ingress_read(version->parsed, &version->ingress);
-    version->policy = judged->policy;
-    judged->policy = (struct policy){0};
+static struct version *version_of_put(struct apply *a, struct prepared_put *prepared) {
+    struct version *version = version_begin(a, prepared->spec);
+    version->parsed = prepared->parsed;
+    version->ingress = prepared->ingress;
+    version->policy = prepared->policy;
+    *prepared = (struct prepared_put){0};
     return version;
 }
 
-enum outcome_code put_apply(struct apply *a, const Conclave__Log__ServicePut *c, struct judged_put *judged) {
+enum outcome_code put_apply(struct apply *a, const Conclave__Log__ServicePut *c, struct prepared_put *prepared) {
     const struct service *known = state_service_by_name(a->state, c->name);
-    enum outcome_code code = put_check(a, c, known);
+    enum outcome_code code = put_check(a, c, prepared, known);
     if (code != OUTCOME_OK) return code;
-    const struct bytes spec = judged->spec;
+    const struct bytes spec = prepared->spec;
     bool revived = revives(a->state, c, known);
     bool same = known && !revived && spec_equal(spec, state_version(a->state, known->version)->spec);
     bool differs = !same || (c->pull && can_pin(a->state, c->spec));
@@ -257,7 +251,7 @@ enum outcome_code put_apply(struct apply *a, const Conclave__Log__ServicePut *c,
     struct service *service = service_revise(a, known->number);
     if (counts) service->count = c->count;
     if (differs) {
-        struct version *version = version_of_put(a, judged);
+        struct version *version = version_of_put(a, prepared);
         version_add(a, service, version, c->pull || revived);
         version->if_new = same;
         version->root_right = c->root_right;
@@ -271,10 +265,11 @@ enum outcome_code put_apply(struct apply *a, const Conclave__Log__ServicePut *c,
 }
 
 enum outcome_code apply_service_put(struct apply *a, const Conclave__Log__ServicePut *c) {
-    struct judged_put judged = {0};
-    bool passes = role_put_check(a, c) == OUTCOME_OK && fields_check(a, c, &judged) == OUTCOME_OK;
-    enum outcome_code code = passes ? put_apply(a, c, &judged) : OUTCOME_REFUSED;
-    judged_put_done(&judged);
+    struct prepared_put prepared;
+    prepared_put_make(c, &prepared);
+    bool passes = role_put_check(a, c) == OUTCOME_OK && fields_check(a, c, &prepared) == OUTCOME_OK;
+    enum outcome_code code = passes ? put_apply(a, c, &prepared) : OUTCOME_REFUSED;
+    prepared_put_done(&prepared);
     return code;
 }
 
@@ -286,20 +281,20 @@ struct put_load { /* what the puts so far would add to the state */
 };
 
 /* Checks puts[i] as if those before it had been applied. */
-static enum outcome_code put_judge(struct apply *a, Conclave__Log__ServicePut *const *puts, size_t i,
-                                   struct put_load *load, struct judged_put *judged) {
-    const Conclave__Log__ServicePut *c = puts[i];
+static enum outcome_code put_judge(struct apply *a, const struct prepared_puts *all, size_t i, struct put_load *load) {
+    const Conclave__Log__ServicePut *c = all->puts[i];
+    const struct prepared_put *prepared = &all->items[i];
     const struct state *state = a->state;
     const struct service *known = state_service_by_name(state, c->name);
     bool role_made = known || name_set_find(&load->role_names, role_of(c));
     if (!name_set_add(&load->names, c->name)) return apply_refuse(a, "It is named twice");
     if (c->role) (void)name_set_add(&load->role_names, c->role);
-    enum outcome_code code = fields_check(a, c, judged);
-    if (code == OUTCOME_OK) code = put_check(a, c, known);
-    if (code == OUTCOME_OK) code = ingress_puts_check(a, puts, i);
+    enum outcome_code code = fields_check(a, c, prepared);
+    if (code == OUTCOME_OK) code = put_check(a, c, prepared, known);
+    if (code == OUTCOME_OK) code = ingress_puts_check(a, all, i);
     if (code == OUTCOME_OK) code = network_address_check(a, c, &load->addresses);
     if (code != OUTCOME_OK) return code;
-    const struct bytes spec = judged->spec;
+    const struct bytes spec = prepared->spec;
     if (known && !known->removed && !c->pull && spec_equal(spec, state_version(state, known->version)->spec) &&
         !runs_again(state, known))
         return OUTCOME_OK;
@@ -314,21 +309,22 @@ static enum outcome_code put_judge(struct apply *a, Conclave__Log__ServicePut *c
     return inner_framework_check(a, role_of(c), &load->roles, &load->bytes);
 }
 
-enum outcome_code puts_judge(struct apply *a, Conclave__Log__ServicePut *const *puts, size_t count,
-                             const struct ingress_wish *wishes, struct judged_put *ret) {
+enum outcome_code puts_judge(struct apply *a, const struct prepared_puts *prepared, const struct ingress_wish *wishes) {
+    Conclave__Log__ServicePut *const *puts = prepared->puts;
+    size_t count = prepared->count;
     enum outcome_code code = OUTCOME_OK;
     struct put_load load = {0};
     char reason[sizeof a->outcome->reason];
     for (size_t i = 0; i < count && code == OUTCOME_OK; i++) {
         a->uncontested = wishes[i].spec;
-        code = put_judge(a, puts, i, &load, &ret[i]);
+        code = put_judge(a, prepared, i, &load);
         if (code == OUTCOME_OK || count == 1) continue;
         memcpy(reason, a->outcome->reason, sizeof reason);
         (void)apply_refuse(a, "%.63s: %s", puts[i]->name, reason);
     }
     map_done(&load.names);
     map_done(&load.role_names);
-    return code == OUTCOME_OK ? role_puts_check(a, puts, ret, count) : code;
+    return code == OUTCOME_OK ? role_puts_check(a, puts, prepared->items, count) : code;
 }
 
 /* ---- the others ---- */
@@ -365,7 +361,9 @@ enum outcome_code apply_service_restart(struct apply *a, const Conclave__Log__Se
     bool root_right = c->root_right || (c->keep_build && wanted->root_right); /* a new build is the caller's */
     struct service *service = service_revise(a, known->number);
     bool cleared = wanted->cleared; /* a restart does not wait for what the service depends on */
-    struct version *version = version_begin(a, wanted->spec);
+    struct bytes spec = {0};
+    bytes_set(&spec, wanted->spec.data, wanted->spec.len);
+    struct version *version = version_begin(a, spec);
     CHECK(version_parse(version));
     version_add(a, service, version, !c->keep_build);
     version->root_right = root_right;
@@ -407,7 +405,8 @@ enum outcome_code apply_service_rollback(struct apply *a, const Conclave__Log__S
         return apply_refuse(a, "%s has no %s version to return to: conclave history lists its versions", known->name,
                             c->has_version ? "such" : "earlier");
     if (target->number == known->version) return OUTCOME_NO_CHANGE;
-    if (public_ports_check(a, known->name, service_role(a->state, known), target->parsed) != OUTCOME_OK)
+    if (public_ports_check(a, known->name, service_role(a->state, known), target->parsed, &target->ingress) !=
+        OUTCOME_OK)
         return OUTCOME_REFUSED;
     update_abandon(a, known, "an operator rolled the update back");
     version_want(a, service_revise(a, known->number), target, SERVICE_ROLLING_BACK);

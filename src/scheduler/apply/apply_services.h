@@ -19,6 +19,7 @@
 #include <string.h>
 
 #include "scheduler/apply/apply.h"
+#include "scheduler/apply/prepared_puts.h"
 #include "scheduler/state/service_change.h"
 #include "scheduler/state/service_steps.h"
 
@@ -33,29 +34,27 @@ static inline bool networks_are_bounded(const struct state *state) {
     return slab_count(&state->agents) > NETWORK_MACHINES_MAX;
 }
 
-struct judged_put { /* what judging a put has made, and applying it takes over */
-    struct policy policy;
-    struct bytes spec;
-};
-
 struct ingress_wish { /* a command gives a service of that role this specification */
     const char *role;
     const Conclave__Services__Spec *spec; /* NULL: none, or a contested one */
+    const struct ingress *ingress;        /* of that specification */
 };
 
 static inline bool spec_equal(struct bytes a, struct bytes b) {
     return a.len == b.len && memcmp(a.data, b.data, a.len) == 0;
 }
 
+/* ---- apply_edit.c ---- */
+enum outcome_code prepared_puts_apply(struct apply *a, const Conclave__Log__ServicePutAll *c,
+                                      struct prepared_puts *prepared);
+
 /* ---- apply_service.c ---- */
-/* Judges the puts as one. `wishes` has been surveyed, and begins with theirs. `ret` has zeros for each put, and what it
- * gets is for judged_put_done. */
-enum outcome_code puts_judge(struct apply *a, Conclave__Log__ServicePut *const *puts, size_t count,
-                             const struct ingress_wish *wishes, struct judged_put *ret);
-void judged_put_done(struct judged_put *judged);
+/* Judges the puts as one. `wishes` has been surveyed, and begins with theirs. */
+enum outcome_code puts_judge(struct apply *a, const struct prepared_puts *prepared, const struct ingress_wish *wishes);
 /* Applies a put that puts_judge has passed. */
-enum outcome_code put_apply(struct apply *a, const Conclave__Log__ServicePut *c, struct judged_put *judged);
-/* Updates the service to what stored_spec_with_secret has made of its wanted specification. It takes `parsed` over. */
+enum outcome_code put_apply(struct apply *a, const Conclave__Log__ServicePut *c, struct prepared_put *prepared);
+/* Updates the service to what stored_spec_with_secret has made of its wanted specification. It takes `parsed` and
+ * `spec` over. */
 void service_respecify(struct apply *a, const struct service *service, Conclave__Services__Spec *parsed,
                        struct bytes spec);
 
@@ -103,7 +102,8 @@ enum build_verdict build_report_take(struct apply *a, const struct slot *slot, c
 /* These three refuse, or return OUTCOME_OK. The specification must have been checked. */
 enum outcome_code network_size_check(struct apply *a, const char *name, const char *role,
                                      const Conclave__Services__Spec *spec, uint32_t count);
-enum outcome_code network_put_check(struct apply *a, const Conclave__Log__ServicePut *c, const struct service *known);
+enum outcome_code network_put_check(struct apply *a, const Conclave__Log__ServicePut *c, const struct ingress *ingress,
+                                    const struct service *known);
 /* *addresses counts those that the command's puts need. */
 enum outcome_code network_address_check(struct apply *a, const Conclave__Log__ServicePut *c, uint64_t *addresses);
 /* Both give an address if the version is on a network. The checks have seen that there is one. */
@@ -118,11 +118,16 @@ enum outcome_code network_config_take(struct apply *a, const struct config_recor
 
 /* These two refuse, or return OUTCOME_OK. The first compares with the state, and the second with the puts before. */
 enum outcome_code public_ports_check(struct apply *a, const char *name, const char *role,
-                                     const Conclave__Services__Spec *spec);
-enum outcome_code ingress_puts_check(struct apply *a, Conclave__Log__ServicePut *const *puts, size_t i);
+                                     const Conclave__Services__Spec *spec, const struct ingress *ingress);
+enum outcome_code ingress_puts_check(struct apply *a, const struct prepared_puts *prepared, size_t i);
+/* A table with room for so many public ports and host names. */
+struct ingress_keys *ingress_keys_new(size_t count);
+void ingress_keys_add(struct ingress_keys *keys, const struct ingress *ingress);
+void ingress_keys_free(struct ingress_keys *keys); /* may be NULL */
 /* Takes the specification out of each wish that may clash with the state or with a wish before it. One that stays may
- * be made a->uncontested, which spares it those two comparisons. The specifications need not have been checked. */
-void ingress_survey(const struct state *state, struct ingress_wish *wishes, size_t count);
+ * be made a->uncontested, which spares it those two comparisons. `keys` is NULL, or has the keys of all wishes and has
+ * served no other survey. */
+void ingress_survey(const struct state *state, struct ingress_wish *wishes, size_t count, struct ingress_keys *keys);
 
 /* ---- apply_sums.c ---- */
 

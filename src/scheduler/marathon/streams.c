@@ -76,6 +76,7 @@ static void streams_serve(struct stream **streams, size_t count, const struct st
     struct app_listener together = streams[0]->listener;
     struct buf events, own;
     size_t same_count = 0;
+    uint32_t own_types = 0; /* that `own` has */
     for (size_t i = 0; i < count; i++) {
         if (!streams[i] || !see_the_same(&together, &streams[i]->listener)) continue;
         together.types |= streams[i]->listener.types;
@@ -86,11 +87,14 @@ static void streams_serve(struct stream **streams, size_t count, const struct st
     buf_init(&own, EVENTS_BYTES);
     app_events_append(state, &together, &events);
     for (size_t i = 0; (events.len || events.failed) && i < same_count; i++) {
-        bool all = same[i]->listener.types == together.types;
-        buf_clear(&own);
-        if (!all && events.failed) app_events_append(state, &same[i]->listener, &own);
-        if (!all && !events.failed) events_pick(&events, same[i]->listener.types, &own);
-        stream_send(same[i], all ? &events : &own);
+        uint32_t types = same[i]->listener.types;
+        if (types != together.types && types != own_types) {
+            own_types = types;
+            buf_clear(&own);
+            if (events.failed) app_events_append(state, &same[i]->listener, &own);
+            if (!events.failed) events_pick(&events, types, &own);
+        }
+        stream_send(same[i], types == together.types ? &events : &own);
     }
     buf_done(&events);
     buf_done(&own);

@@ -18,13 +18,14 @@ static void body_drop(struct submission *s) {
 
 struct remains {
     uv_work_t request;
-    json_t *body;
+    json_t *body, *briefs;
     struct group group;
 };
 
 static void remains_drop(uv_work_t *request) {
     struct remains *remains = (struct remains *)request;
     json_decref(remains->body);
+    json_decref(remains->briefs);
     group_done(&remains->group);
 }
 
@@ -37,8 +38,13 @@ static void remains_dropped(uv_work_t *request, int status) {
 static void body_drop_aside(struct submission *s) {
     struct remains *remains = malloc(sizeof *remains);
     if (!remains) return;
-    *remains = (struct remains){.body = s->body, .group = s->group};
+    *remains = (struct remains){.body = s->body, .briefs = json_array(), .group = s->group};
+    for (struct planned *p = s->d.planned; p < s->d.planned + s->d.count; p++) {
+        (void)json_array_append_new(remains->briefs, p->brief); /* which frees it if it fails */
+        p->brief = NULL;
+    }
     if (uv_queue_work(s->aside.call.parts->loop, &remains->request, remains_drop, remains_dropped)) {
+        json_decref(remains->briefs);
         free(remains);
         return;
     }
@@ -48,8 +54,8 @@ static void body_drop_aside(struct submission *s) {
 
 static void release(struct aside *aside) {
     struct submission *s = (struct submission *)aside;
+    if (s->large) body_drop_aside(s);
     deploy_done(&s->d);
-    if (s->large && s->body) body_drop_aside(s);
     body_drop(s);
     json_decref(s->ids);
 }

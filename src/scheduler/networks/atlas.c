@@ -94,19 +94,38 @@ static void network_mark(struct atlas *atlas, const char *name, const struct ser
     struct chart *chart = chart_find(atlas, name);
     if (joins && !chart) chart = chart_new(atlas, name);
     if (joins) number_set_add(&chart->candidates, service->number);
-    if (chart && number_set_has(&chart->candidates, service->number)) chart_mark(atlas, chart);
+    if (joins || (chart && number_set_has(&chart->candidates, service->number))) chart_mark(atlas, chart);
 }
 
-/* Versions that are out of use count too, because the service may just have left their networks. */
-static void service_mark(struct atlas *atlas, const struct service *service) {
+static bool networks_equal(const Conclave__Services__Spec *a, const Conclave__Services__Spec *b) {
+    size_t i = 0;
+    while (a->n_networks == b->n_networks && i < a->n_networks && !strcmp(a->networks[i], b->networks[i]))
+        i++;
+    return i == a->n_networks && i == b->n_networks;
+}
+
+/* Reading all labels is slow. A version that shares them with `seen` is public only if that one is, and then the
+ * service is a candidate already. */
+static bool may_be_public(const struct atlas *atlas, const struct version *v, const struct version *seen) {
+    const Conclave__Services__Spec *a = v->parsed, *b = seen ? seen->parsed : NULL;
+    if (!b || a->labels != b->labels || a->deploy_labels != b->deploy_labels || a->public_ports != b->public_ports)
+        return version_is_public(v);
+    return atlas->public && number_set_has(&atlas->public->candidates, v->service) && version_is_public(v);
+}
+
+/* Versions that are out of use count too, because the service may just have left their networks. `seen` is NULL, or
+ * the version that the service wanted before this command. */
+static void service_mark(struct atlas *atlas, const struct service *service, const struct version *seen) {
+    const struct version *wanted = state_version(atlas->state, service->version);
     char key[NETWORK_KEY_BYTES];
     for (const struct version *v = NULL; (v = service_version_after(service, v));) {
         bool used = version_in_use(service, v);
-        for (size_t i = 0; i < v->parsed->n_networks; i++) {
+        bool repeats = v != wanted && !service->removed && networks_equal(v->parsed, wanted->parsed);
+        for (size_t i = 0; !repeats && i < v->parsed->n_networks; i++) {
             network_key(atlas->state, service, v->parsed->networks[i], key);
             network_mark(atlas, key, service, used);
         }
-        if (version_is_public(v)) network_mark(atlas, NETWORK_PUBLIC, service, used);
+        if (may_be_public(atlas, v, seen)) network_mark(atlas, NETWORK_PUBLIC, service, used);
     }
 }
 
@@ -114,7 +133,7 @@ static void agent_mark(struct atlas *atlas, const struct agent *agent) {
     const struct state *state = atlas->state;
     for (const struct task *task = agent_task_first(agent); task; task = agent_task_after(agent, task)) {
         const struct slot *slot = copy_address(state, task->number) ? state_slot_of_task(state, task->number) : NULL;
-        if (slot) service_mark(atlas, state_service(state, slot->service));
+        if (slot) service_mark(atlas, state_service(state, slot->service), NULL);
     }
 }
 
@@ -138,10 +157,13 @@ void atlas_follow(struct atlas *atlas, const struct effects *effects) {
     const struct touched_record *touched = state_changed(atlas->state, &count);
     config_follow(atlas);
     for (size_t i = 0; i < count; i++) {
-        uint64_t number = touched[i].kind == RECORD_SERVICE ? ((const struct service *)touched[i].record)->number
-                          : touched[i].kind == RECORD_SLOT  ? ((const struct slot *)touched[i].record)->service
-                                                            : last;
-        if (number != last) service_mark(atlas, state_service(atlas->state, number));
+        const struct service *s = touched[i].kind == RECORD_SERVICE ? touched[i].record : NULL;
+        const struct version *seen =
+            s && !s->before.removed && !atlas->indexing ? state_version(atlas->state, s->before.version) : NULL;
+        uint64_t number = s                                ? s->number
+                          : touched[i].kind == RECORD_SLOT ? ((const struct slot *)touched[i].record)->service
+                                                           : last;
+        if (number != last) service_mark(atlas, state_service(atlas->state, number), seen);
         last = number;
     }
     for (size_t i = 0; i < effects->count; i++) {
@@ -179,7 +201,7 @@ static void index_work(struct atlas *atlas, int64_t *budget) {
         service = state_service_next(atlas->state, atlas->indexed);
         atlas->indexing = service != NULL;
         if (!service) return;
-        service_mark(atlas, service);
+        service_mark(atlas, service, NULL);
         atlas->indexed = service->number;
     }
 }

@@ -79,7 +79,12 @@ struct draft {
 
 void network_key(const struct state *state, const struct service *service, const char *name,
                  char ret[NETWORK_KEY_BYTES]) {
-    (void)snprintf(ret, NETWORK_KEY_BYTES, "%s@%s", name, service_role(state, service));
+    const char *role = service_role(state, service); /* printf is too slow for each network of a large command */
+    size_t len = strnlen(name, NETWORK_NAME_MAX), role_len = strnlen(role, NETWORK_KEY_BYTES - len - 2);
+    memcpy(ret, name, len);
+    ret[len] = '@';
+    memcpy(ret + len + 1, role, role_len);
+    ret[len + 1 + role_len] = '\0';
 }
 
 bool version_is_public(const struct version *version) {

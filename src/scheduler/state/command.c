@@ -217,6 +217,11 @@ const struct command *command_batch_next(struct command_batch *batch) {
     return &batch->items[batch->next++];
 }
 
+const struct command *command_batch_last(const struct command_batch *batch) {
+    CHECK(batch->count > 0);
+    return &batch->items[batch->count - 1];
+}
+
 void command_batch_clear(struct command_batch *batch) {
     command_arena_clear(&batch->arena);
     batch->count = batch->next = 0;

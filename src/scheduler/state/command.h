@@ -239,6 +239,7 @@ int command_batch_add(struct command_batch *batch, const uint8_t *data, size_t l
                       struct err *err);
 /* The next in the order in which they were added. There must be one. */
 const struct command *command_batch_next(struct command_batch *batch);
+const struct command *command_batch_last(const struct command_batch *batch); /* the one that was added last */
 /* Forgets all of them; some of the memory is kept for the next entry. */
 void command_batch_clear(struct command_batch *batch);
 

@@ -48,7 +48,8 @@ def marathon_group_of_apps(s: Scene, size: int) -> None:
 def marathon_dependencies(s: Scene, size: int) -> None:
     apps = [app(f"a{n}", dependencies=[f"/d{k}" for k in range(256)]) for n in range(size)]
     s.ask("PUT", f"/v2/groups/{s.unique}", {"apps": apps}, 422)
-    apps = [app(f"a{n}", dependencies=[f"a{k}" for k in range(max(0, n - 40), n)]) for n in range(size)]
+    names = [f"/g0/a{k}" for k in range(40)] + [f"a{n}" for n in range(size)]
+    apps = [app(f"a{n}", dependencies=names[n : n + 40]) for n in range(size)]
     s.ask("PUT", f"/v2/groups/{s.unique}", {"apps": apps})
 
 
