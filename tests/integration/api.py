@@ -496,6 +496,33 @@ def stale_offers(c: World) -> None:
 
 
 @claim
+def large_accepts(c: World) -> None:
+    """an ACCEPT that is checked in several turns spends its offer once, also against another one at the same time"""
+    slow = [{"name": "ports", "type": "RANGES", "ranges": {"range": [{"begin": 2 * n, "end": 2 * n}]}} for n in range(1000, 0, -1)]
+    with Framework(c) as f:
+        offer, statuses, states = f.offer(), [], {}
+
+        def accept(name: str) -> None:
+            between = [task(offer, f"{name}{n}", resources=slow) for n in range(30)]
+            statuses.append(f.accept(offer, task(offer, f"{name}-first", cpus=3), *between, task(offer, f"{name}-last", cpus=3)))
+        threads = [threading.Thread(target=accept, args=(name,)) for name in "ab"]
+        for thread in threads:
+            thread.start()
+        for thread in threads:
+            thread.join()
+        equal(statuses, [202, 202])
+        while len(states) < 64:
+            status = f.next("UPDATE")["status"]
+            f.acknowledge(status)
+            if status["state"] != "TASK_STARTING":
+                states[status["task_id"]["value"]] = status["state"], status.get("message", "")
+        won, lost = "ab" if states["a-first"][0] == "TASK_RUNNING" else "ba"
+        equal(states[f"{won}-first"][0], "TASK_RUNNING")
+        equal(states[f"{won}-last"], ("TASK_ERROR", "Task uses more cpus than the offers have left after the tasks before it"))
+        equal({one for name, one in states.items() if name[0] == lost}, {("TASK_LOST", "Task launched with invalid offers")})
+
+
+@claim
 def kill(c: World) -> None:
     """KILL ends a running task and one that is being launched; of another agent's or an unknown task as documented"""
     with Framework(c) as f:

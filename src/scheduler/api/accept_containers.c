@@ -36,6 +36,9 @@ struct draft { /* of one container; functions on it leave a lack of memory in ar
     Conclave__Log__Container *container;
     struct err refusal; /* of all its tasks; code 0: none */
     bool revocable;     /* its one task is */
+    size_t task_n;
+    struct resources pool_before; /* with an executor: what a refusal puts back */
+    const struct new_executor *executors_before;
 };
 
 bool accept_offer_add(struct accept *accept, const struct offer *offer) {
@@ -52,6 +55,7 @@ bool accept_offer_add(struct accept *accept, const struct offer *offer) {
 void accept_done(struct accept *accept) {
     resources_done(&accept->pool);
     resources_done(&accept->revocable);
+    if (accept->draft) resources_done(&accept->draft->pool_before);
 }
 
 static ProtobufCBinaryData packed(const ProtobufCMessage *message, struct arena *arena) {
@@ -248,6 +252,7 @@ static Conclave__Log__TaskLaunch *launch_make(struct draft *d, Mesos__V1__TaskIn
     l->task_id = t->task_id->value;
     l->name = t->name;
     l->has_revocable = l->revocable = d->revocable;
+    if (d->refusal.code) resources_done(&wanted); /* Apply does not read those of a refused task. */
     l->resources = resources_to_log(&wanted, &d->arena->allocator);
     resources_done(&wanted);
     l->has_view = !d->refusal.code && task_view_of(t, &view);
@@ -269,23 +274,24 @@ static void container_refuse(struct draft *d) {
     }
 }
 
-/* What is refused takes nothing of the offers. */
-static void container_make(struct draft *d, size_t task_n) {
+static void container_begin(struct draft *d) {
     Conclave__Log__Container *c = ARENA_MESSAGE(d->arena, Conclave__Log__Container, CONCLAVE__LOG__CONTAINER__INIT);
-    const struct new_executor *executors = d->accept->executors;
-    struct resources pool = {0};
-    if (!c || !(c->tasks = arena_alloc(d->arena, task_n * sizeof *c->tasks))) return;
+    if (!c || !(c->tasks = arena_alloc(d->arena, d->task_n * sizeof *c->tasks))) return;
     d->container = c;
-    if (d->executor) resources_copy(&pool, &d->accept->pool);
+    d->executors_before = d->accept->executors;
+    if (d->executor) resources_copy(&d->pool_before, &d->accept->pool);
     if (d->executor && !d->refusal.code) executor_make(d);
-    for (; c->n_tasks < task_n; c->n_tasks++)
-        c->tasks[c->n_tasks] = launch_make(d, d->tasks[c->n_tasks]);
+}
+
+/* What is refused takes nothing of the offers. */
+static void container_end(struct draft *d) {
     if (d->refusal.code) container_refuse(d);
     if (d->refusal.code && d->executor) {
-        resources_copy(&d->accept->pool, &pool);
-        d->accept->executors = executors;
+        resources_copy(&d->accept->pool, &d->pool_before);
+        d->accept->executors = d->executors_before;
     }
-    resources_done(&pool);
+    resources_done(&d->pool_before);
+    d->container = NULL;
 }
 
 /* The tasks of one operation; its type says what it is, whatever other members are set. */
@@ -362,25 +368,61 @@ static void conversion_make(struct accept *a, const Mesos__V1__Offer__Operation 
     resources_done(&to);
 }
 
-int accept_containers(struct accept *accept, const Mesos__V1__Offer__Operation *op, struct arena *arena,
-                      Conclave__Log__Operation *ret) {
-    Mesos__V1__TaskInfo **tasks;
-    bool group = op->type == OPERATION(LAUNCH_GROUP);
-    size_t n = operation_tasks(op, &tasks), each = group ? n : 1;
-    ret->containers = arena_alloc(arena, (n + 1) * sizeof *ret->containers);
+/* ---- one step ---- */
+
+static void operation_begin(struct accept *accept, const Mesos__V1__Offer__Operation *op, size_t task_n,
+                            struct arena *arena, Conclave__Log__Accept *ret) {
+    Conclave__Log__Operation *o = ARENA_MESSAGE(arena, Conclave__Log__Operation, CONCLAVE__LOG__OPERATION__INIT);
+    if (!o) return;
+    o->type = op->has_type ? (uint32_t)op->type : 0;
+    o->id = op->id ? op->id->value : NULL;
+    o->containers = arena_alloc(arena, (task_n + 1) * sizeof *o->containers);
     if (accept->role && conversion_name(op->type) && state_reserves(accept->state))
-        conversion_make(accept, op, arena, ret);
-    for (size_t i = 0; i < n && !arena->error; i += each) {
-        struct draft d = {.accept = accept,
-                          .arena = arena,
-                          .tasks = tasks + i,
-                          .executor = group ? op->launch_group->executor : tasks[i]->executor};
-        if (group) d.group = (struct task_group){accept->groups++, (unsigned)n};
-        if (each > TASK_GROUP_MAX)
-            (void)err_set(&d.refusal, ERR_INVALID, "A task group has at most %d tasks", TASK_GROUP_MAX);
-        if (op->id) (void)refuse(&d, "An operation that launches tasks must not have an id");
-        container_make(&d, each);
-        ret->containers[ret->n_containers++] = d.container;
+        conversion_make(accept, op, arena, o);
+    ret->operations[ret->n_operations++] = o;
+}
+
+/* `tasks` are the `n` that the operation has left. */
+static void task_step(struct accept *accept, const Mesos__V1__Offer__Operation *op, Mesos__V1__TaskInfo **tasks,
+                      size_t n, struct arena *arena, Conclave__Log__Operation *ret) {
+    bool group = op->type == OPERATION(LAUNCH_GROUP);
+    struct draft *d = accept->draft;
+    if (!d->container) {
+        *d = (struct draft){.accept = accept,
+                            .arena = arena,
+                            .tasks = tasks,
+                            .task_n = group ? n : 1,
+                            .executor = group ? op->launch_group->executor : tasks[0]->executor};
+        if (group) d->group = (struct task_group){accept->groups++, (unsigned)n};
+        if (d->task_n > TASK_GROUP_MAX)
+            (void)err_set(&d->refusal, ERR_INVALID, "A task group has at most %d tasks", TASK_GROUP_MAX);
+        if (op->id) (void)refuse(d, "An operation that launches tasks must not have an id");
+        container_begin(d);
+        if (!d->container) return;
+        ret->containers[ret->n_containers++] = d->container;
+    }
+    Conclave__Log__Container *c = d->container;
+    c->tasks[c->n_tasks] = launch_make(d, tasks[0]);
+    if (++c->n_tasks == d->task_n) container_end(d);
+}
+
+int accept_step(struct accept *accept, const Mesos__V1__Scheduler__Call__Accept *a, struct arena *arena,
+                Conclave__Log__Accept *ret) {
+    static const struct draft none;
+    const Mesos__V1__Offer__Operation *op = a->operations[accept->operation];
+    Mesos__V1__TaskInfo **tasks;
+    size_t n = operation_tasks(op, &tasks);
+    if (!accept->draft) {
+        accept->draft = arena_message(arena, sizeof none, &none);
+        ret->operations = arena_alloc(arena, (a->n_operations + 1) * sizeof *ret->operations);
+    }
+    if (!accept->draft || !ret->operations) return ERR_LIMIT;
+    if (accept->task == 0) operation_begin(accept, op, n, arena, ret);
+    if (arena->error) return ERR_LIMIT;
+    if (n) task_step(accept, op, tasks + accept->task, n - accept->task, arena, ret->operations[accept->operation]);
+    if (++accept->task >= n) {
+        accept->task = 0;
+        accept->operation++;
     }
     return arena->error ? ERR_LIMIT : 0;
 }

@@ -24,6 +24,8 @@ struct accept {
     unsigned groups;                      /* so far */
     struct resources pool;                /* what is left of them while tasks are taken out */
     struct resources revocable;           /* the part of that which only revocable tasks may take */
+    size_t operation, task;               /* the next ones; `task` counts within the operation */
+    struct draft *draft;                  /* of the container that is being made; NULL: none was yet */
 };
 
 /* Adds an offer to the pool. False: the sum is over a bound. */
@@ -32,9 +34,10 @@ void accept_done(struct accept *accept);
 
 /* Counts the tasks, and the operations that are no launches. */
 size_t accept_size(const Mesos__V1__Scheduler__Call__Accept *a);
-/* Makes a container for each task of a LAUNCH, or one for a LAUNCH_GROUP; or what another operation takes and makes.
- * ERR_LIMIT: the arena is full. */
-int accept_containers(struct accept *accept, const Mesos__V1__Offer__Operation *op, struct arena *arena,
-                      Conclave__Log__Operation *ret);
+/* Checks the next task, or the next operation without tasks, and adds it to `ret`. Each task of a LAUNCH gets a
+ * container, and a LAUNCH_GROUP gets one. The work is complete when accept->operation has reached a->n_operations.
+ * Between two steps the state may change and the offers may become invalid. ERR_LIMIT: the arena is full. */
+int accept_step(struct accept *accept, const Mesos__V1__Scheduler__Call__Accept *a, struct arena *arena,
+                Conclave__Log__Accept *ret);
 
 #endif

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "net/http_overlap.h"
 #include "scheduler/api/subscription.h"
@@ -28,6 +29,7 @@
 #define CALL(name)          MESOS__V1__SCHEDULER__CALL__TYPE__##name
 #define ACCEPT_TASKS_MAX    OUTCOME_TASKS_MAX
 #define ACCEPT_OFFERS_MAX   1000
+#define ACCEPT_SLICE_US     5000  /* of the checks of a large one, in one turn */
 #define RECONCILE_TASKS_MAX 20000 /* named in one call */
 
 /* What a durable call remembers while its command is in the log. */
@@ -124,34 +126,29 @@ static bool accept_gather(struct call *call, const Mesos__V1__Scheduler__Call__A
     return true;
 }
 
-static int accept_make(const struct call *call, const Mesos__V1__Scheduler__Call__Accept *a, struct accept *accept,
-                       const struct framework *f, struct arena *arena, Conclave__Log__Accept *ret) {
+/* An ACCEPT whose command is being made. It is in the arena of its call. */
+struct making {
+    const Mesos__V1__Scheduler__Call *message;
+    struct accept accept;
+    Conclave__Log__Accept body;
+};
+
+/* Sets all that points into the state, which holds for one turn. */
+static void making_bind(const struct call *call, struct making *m, const struct framework *f) {
+    struct accept *accept = &m->accept;
     const struct agent *agent = accept->agent ? state_agent(call->lead->state, accept->agent) : NULL;
     uint32_t role = accept->valid ? accept->offers[0]->role : f->role_count;
-    int rc = 0;
     accept->agent_id = agent ? agent->id : NULL;
-    ret->framework = f->number;
-    ret->has_agent = accept->agent != 0;
-    ret->agent = accept->agent;
-    ret->offers_valid = accept->valid;
-    ret->role = role < f->role_count ? f->roles[role] : NULL;
+    m->body.framework = f->number;
+    m->body.has_agent = accept->agent != 0;
+    m->body.agent = accept->agent;
+    m->body.offers_valid = accept->valid;
+    m->body.role = role < f->role_count ? f->roles[role] : NULL;
     accept->caller = call->caller;
-    accept->role = ret->role;
+    accept->role = m->body.role;
     accept->state = call->lead->state;
     accept->framework = f;
     accept->keeps_volumes = agent && agents_keep_volumes(call->parts->agents, agent);
-    ret->operations = arena_alloc(arena, (a->n_operations + 1) * sizeof *ret->operations);
-    if (!ret->operations) return ERR_LIMIT;
-    for (size_t i = 0; rc == 0 && i < a->n_operations; i++) {
-        const Mesos__V1__Offer__Operation *op = a->operations[i];
-        Conclave__Log__Operation *o = ARENA_MESSAGE(arena, Conclave__Log__Operation, CONCLAVE__LOG__OPERATION__INIT);
-        rc = o ? accept_containers(accept, op, arena, o) : ERR_LIMIT;
-        if (rc) break;
-        o->type = op->has_type ? (uint32_t)op->type : 0;
-        o->id = op->id ? op->id->value : NULL;
-        ret->operations[ret->n_operations++] = o;
-    }
-    return rc;
 }
 
 /* The command is applied: what it used is in the state now, the rest of its offers is free again. */
@@ -242,10 +239,73 @@ static int pending_fill(struct pending *p, const struct accept *accept, const Co
     return rc;
 }
 
-static void call_accept(struct call *call, const Mesos__V1__Scheduler__Call__Accept *a, const struct framework *f,
+static void making_propose(struct call *call, const struct making *m, const struct framework *f) {
+    const struct accept *accept = &m->accept;
+    Conclave__Log__Accept body = m->body;
+    struct pending *p = pending_new(call, f->number);
+    int rc = p ? pending_fill(p, accept, &body) : ERR_BUSY;
+    if (p) p->subscribed = f->subscribed;
+    if (p) p->refuse_ms = accept->valid ? validate_refuse_ms(m->message->accept->filters) : 0;
+    if (rc == 0) rc = leader_propose(call->lead, call->principal, COMMAND_OF(accept, &body), done_accept, p);
+    if (rc == 0) {
+        for (size_t i = 0; i < accept->offer_count; i++)
+            offers_accept(call->parts->offers, accept->offers[i]);
+        launching_begin(&call->lead->launches, &p->launching, f->number, p->task_ids, p->task_count);
+        http_overlap(call->x);
+        return;
+    }
+    if (p) pending_free(p);
+    reply_proposal_refused(call->x, rc);
+}
+
+static void making_release(void *ctx) {
+    accept_done(&((struct making *)ctx)->accept);
+}
+
+static void making_resume(struct call *call, void *ctx);
+static const struct framework *call_framework(struct call *call, const Mesos__V1__Scheduler__Call *c);
+
+static void making_run(struct call *call, struct making *m, const struct framework *f) {
+    const Mesos__V1__Scheduler__Call__Accept *a = m->message->accept;
+    const uint64_t until_us = call_is_large(call) ? clock_mono_us() + ACCEPT_SLICE_US : 0;
+    int rc = 0;
+    making_bind(call, m, f);
+    while (rc == 0 && m->accept.operation < a->n_operations) {
+        rc = accept_step(&m->accept, a, call->arena, &m->body);
+        if (rc || !until_us || clock_mono_us() < until_us) continue;
+        call_continue(call, making_resume, making_release, m);
+        return;
+    }
+    if (rc)
+        reply_proposal_refused(call->x, rc);
+    else
+        making_propose(call, m, f);
+    accept_done(&m->accept);
+}
+
+/* Nothing holds the offers between two turns. If one has ended, the call counts as having come after that. */
+static void making_resume(struct call *call, void *ctx) {
+    struct making *m = ctx;
+    struct accept now;
+    const struct framework *f = call_framework(call, m->message);
+    if (!f) return;
+    if (!accept_gather(call, m->message->accept, f->number, call->arena, &now)) {
+        call_reply_text(call, 413, "The call needs too much memory");
+        return;
+    }
+    m->accept.offers = now.offers;
+    m->accept.offer_count = now.offer_count;
+    m->accept.agent = now.agent;
+    m->accept.valid &= now.valid;
+    accept_done(&now);
+    making_run(call, m, f);
+}
+
+static void call_accept(struct call *call, const Mesos__V1__Scheduler__Call *c, const struct framework *f,
                         struct arena *arena) {
-    struct accept accept;
-    uint64_t refuse_ms = validate_refuse_ms(a->filters);
+    const Mesos__V1__Scheduler__Call__Accept *a = c->accept;
+    struct making *m = arena_alloc(arena, sizeof *m);
+    if (m) *m = (struct making){.message = c, .body = CONCLAVE__LOG__ACCEPT__INIT};
     if (a->n_operations > OUTCOME_OPERATIONS_MAX || accept_size(a) > ACCEPT_TASKS_MAX) {
         call_reply_text(call, 413, "Too many tasks or operations in one ACCEPT");
         return;
@@ -254,34 +314,18 @@ static void call_accept(struct call *call, const Mesos__V1__Scheduler__Call__Acc
         call_reply_text(call, 413, "Too many offers in one ACCEPT");
         return;
     }
-    if (!accept_gather(call, a, f->number, arena, &accept)) {
+    if (!m || !accept_gather(call, a, f->number, arena, &m->accept)) {
         call_reply_text(call, 413, "The call needs too much memory");
         return;
     }
-    if (accept_size(a) == 0) { /* a decline in other words */
-        for (size_t i = 0; i < accept.offer_count; i++)
-            offers_return(call->parts->offers, accept.offers[i], refuse_ms);
-        accept_done(&accept);
-        reply_accepted(call->x);
+    if (accept_size(a) > 0) {
+        making_run(call, m, f);
         return;
     }
-    Conclave__Log__Accept body = CONCLAVE__LOG__ACCEPT__INIT;
-    struct pending *p = pending_new(call, f->number);
-    int rc = accept_make(call, a, &accept, f, arena, &body);
-    if (rc == 0) rc = p ? pending_fill(p, &accept, &body) : ERR_BUSY;
-    if (p) p->subscribed = f->subscribed;
-    if (p) p->refuse_ms = accept.valid ? refuse_ms : 0;
-    if (rc == 0) rc = leader_propose(call->lead, call->principal, COMMAND_OF(accept, &body), done_accept, p);
-    accept_done(&accept);
-    if (rc == 0) {
-        for (size_t i = 0; i < accept.offer_count; i++)
-            offers_accept(call->parts->offers, accept.offers[i]);
-        launching_begin(&call->lead->launches, &p->launching, f->number, p->task_ids, p->task_count);
-        http_overlap(call->x);
-        return;
-    }
-    if (p) pending_free(p);
-    reply_proposal_refused(call->x, rc);
+    for (size_t i = 0; i < m->accept.offer_count; i++) /* a decline in other words */
+        offers_return(call->parts->offers, m->accept.offers[i], validate_refuse_ms(a->filters));
+    accept_done(&m->accept);
+    reply_accepted(call->x);
 }
 
 static void call_decline(struct call *call, const Mesos__V1__Scheduler__Call__Decline *d, uint32_t framework) {
@@ -477,7 +521,7 @@ static void call_dispatch(struct call *call, Mesos__V1__Scheduler__Call *c, cons
     switch (c->type) {
     case CALL(ACCEPT):
         offers_answered(call->parts->offers, f->number);
-        call_accept(call, c->accept, f, arena);
+        call_accept(call, c, f, arena);
         return;
     case CALL(DECLINE):
         offers_answered(call->parts->offers, f->number);

@@ -18,7 +18,12 @@ struct parse {
     Mesos__V1__Scheduler__Call *message;
     int rc;
     struct err err;
+    void (*next)(struct call *call, void *ctx), (*release)(void *ctx), *ctx; /* of call_continue */
 };
+
+bool call_is_large(const struct call *call) {
+    return call->request->body_len > HERE_MAX;
+}
 
 static void parse(struct aside *aside) {
     struct parse *p = (struct parse *)aside;
@@ -46,7 +51,31 @@ void call_parse(const struct call *call, enum encoding encoding, call_parsed on_
     p->aside.redirects = true;
     p->encoding = encoding;
     p->on_parsed = on_parsed;
-    aside_run(&p->aside, call->request->body_len > HERE_MAX, parse, finish);
+    aside_run(&p->aside, call_is_large(call), parse, finish);
+}
+
+static void nothing_do(struct aside *aside) {
+    (void)aside;
+}
+
+static void next_call(struct aside *aside) {
+    struct parse *p = (struct parse *)aside;
+    p->next(&aside->call, p->ctx);
+}
+
+static void release_call(struct aside *aside) {
+    struct parse *p = (struct parse *)aside;
+    p->release(p->ctx);
+}
+
+void call_continue(struct call *call, void (*next)(struct call *call, void *ctx), void (*release)(void *ctx),
+                   void *ctx) {
+    struct parse *p = (struct parse *)call; /* The call is the first member of its aside. */
+    p->next = next;
+    p->release = release;
+    p->ctx = ctx;
+    p->aside.release = release_call;
+    aside_run(&p->aside, true, nothing_do, next_call);
 }
 
 struct body {
@@ -83,5 +112,5 @@ void call_parse_json(const struct call *call, const ProtobufCMessageDescriptor *
     b->type = type;
     b->exact = exact;
     b->on_parsed = on_parsed;
-    aside_run(&b->aside, call->request->body_len > HERE_MAX, body_parse, body_finish);
+    aside_run(&b->aside, call_is_large(call), body_parse, body_finish);
 }

@@ -14,7 +14,14 @@ typedef void (*call_parsed)(struct call *call, Mesos__V1__Scheduler__Call *messa
  * another one leads by then. */
 void call_parse(const struct call *call, enum encoding encoding, call_parsed on_parsed);
 
-/* The same for a body in JSON of an operator. With `exact` a field that the type does not have is refused. */
+/* For a call_parsed whose work is long. Whether its body is large enough to be worked on in several turns. */
+bool call_is_large(const struct call *call);
+/* Keeps the message and its arena, and calls `next` in a later turn unless the call ends before that. `next` may do the
+ * same with the same `ctx`. `release` is called once, when the call has ended. */
+void call_continue(struct call *call, void (*next)(struct call *call, void *ctx), void (*release)(void *ctx),
+                   void *ctx);
+
+/* The same as call_parse for a body in JSON of an operator. With `exact` an unknown field is refused. */
 typedef void (*body_parsed)(struct call *call, ProtobufCMessage *message);
 void call_parse_json(const struct call *call, const ProtobufCMessageDescriptor *type, bool exact,
                      body_parsed on_parsed);

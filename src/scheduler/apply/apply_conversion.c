@@ -27,16 +27,24 @@ static bool gives_back(const struct change *c) {
 
 /* ---- deciding ---- */
 
-static const char *free_refusal(const struct change *c) {
+/* An ACCEPT may have a thousand operations, so the usual ones are judged without a copy of the stock. */
+static bool is_free(const struct change *c) {
     const struct resources *stock = agent_stock(c->agent);
     struct resources free_now = {0};
-    if (!gives_back(c) && agent_overcommitted(c->agent))
-        return "The agent has less than its tasks and reservations hold: give it what it had, or release some";
+    if (!resources_have_volumes(&c->from) && resources_range_count(&c->from) == 0)
+        return resources_fit(stock, &c->agent->used, &c->from);
     resources_copy(&free_now, stock);
     resources_remain(&free_now, &c->agent->used);
-    bool is_free = resources_contains(&free_now, &c->from);
+    bool contains = resources_contains(&free_now, &c->from);
     resources_done(&free_now);
-    if (is_free) return NULL;
+    return contains;
+}
+
+static const char *free_refusal(const struct change *c) {
+    const struct resources *stock = agent_stock(c->agent);
+    if (!gives_back(c) && agent_overcommitted(c->agent))
+        return "The agent has less than its tasks and reservations hold: give it what it had, or release some";
+    if (is_free(c)) return NULL;
     if (resources_contains(stock, &c->from)) return "Tasks use these resources: end them first";
     if (resources_have_volumes(&c->from))
         return "The agent has no such volume and disk: the id, the size and the reservations must be as it shows them";
@@ -45,14 +53,23 @@ static const char *free_refusal(const struct change *c) {
                : "The agent has not so much that is unreserved";
 }
 
-/* Computes the agent's dynamic reservations afterwards. False: they are over a limit. */
-static bool reserved_after(const struct change *c, struct resources *ret) {
+/* Makes the agent's dynamic reservations into those afterwards. False: they are over a limit. */
+static bool reserved_change(const struct change *c, struct resources *reserved) {
     struct resources part = {0};
-    resources_copy(ret, &c->agent->reserved);
     resources_map(&c->from, RESOURCES_DYNAMIC, &part);
-    resources_remain(ret, &part);
+    resources_remain(reserved, &part);
     resources_map(&c->to, RESOURCES_DYNAMIC, &part);
-    bool fits = resources_add(ret, &part) == 0;
+    bool fits = resources_add(reserved, &part) == 0;
+    resources_done(&part);
+    return fits;
+}
+
+/* Whether the dynamic reservations have room for the change, and keep their ranges. False: that has to be tried. */
+static bool reserved_fit_surely(const struct change *c) {
+    struct resources part = {0};
+    if (resources_range_count(&c->from) || resources_range_count(&c->to)) return false;
+    resources_map(&c->to, RESOURCES_DYNAMIC, &part);
+    bool fits = resources_can_add(&c->agent->reserved, &part);
     resources_done(&part);
     return fits;
 }
@@ -61,8 +78,11 @@ static bool reserved_after(const struct change *c, struct resources *ret) {
 static const char *room_refusal(const struct state *state, const struct change *c) {
     struct resources stock = {0}, reserved = {0};
     resources_copy(&stock, agent_stock(c->agent));
-    bool fits =
-        resources_sub(&stock, &c->from) == 0 && resources_add(&stock, &c->to) == 0 && reserved_after(c, &reserved);
+    bool fits = resources_sub(&stock, &c->from) == 0 && resources_add(&stock, &c->to) == 0;
+    if (fits && (gives_back(c) || !reserved_fit_surely(c))) {
+        resources_copy(&reserved, &c->agent->reserved);
+        fits = reserved_change(c, &reserved);
+    }
     uint32_t ranges = resources_range_count(&reserved);
     bool grows = !gives_back(c) || resources_count(&stock) > resources_count(agent_stock(c->agent)) ||
                  resources_count(&reserved) > resources_count(&c->agent->reserved);
@@ -154,11 +174,8 @@ static void volumes_destroy(struct apply *a, const struct change *c) {
 /* `offered`: it was taken from the offers of one framework, so no other offer has any of it, but for a shared
  * volume. */
 static void change_make(struct apply *a, const struct change *c, bool offered) {
-    struct resources reserved = {0};
     agent_touch(a->state, c->agent);
-    (void)reserved_after(c, &reserved);
-    resources_done(&c->agent->reserved);
-    c->agent->reserved = reserved;
+    (void)reserved_change(c, &c->agent->reserved);
     if (c->type == CONVERSION_DESTROY)
         volumes_destroy(a, c);
     else

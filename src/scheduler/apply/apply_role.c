@@ -32,6 +32,7 @@ struct plan {
     struct quota *quotas; /* one for each of the terms */
     const char *names[QUOTA_NAMES_MAX];
     uint32_t name_count;
+    bool guaranteed[QUOTA_NAMES_MAX]; /* to any role */
     struct slab_table unstated; /* by role: the number of its first service that states no memory, or of one below */
     bool unstated_known;
 };
@@ -137,6 +138,8 @@ static enum outcome_code room_judge(struct plan *p) {
         if (d->terms && draft_is_set(d) && !role_find(state, d->name)) records += role_depth(d->name);
         if (!names_add(p, &d->quota->guarantee, d->in_guarantee) || !names_add(p, &d->quota->limit, d->in_limit))
             return apply_refuse(p->a, "All limits and guarantees together name at most %d resources", QUOTA_NAMES_MAX);
+        for (uint32_t i = 0; d->quota->guarantee.count && i < p->name_count; i++)
+            p->guaranteed[i] |= d->in_guarantee[i] != 0;
     }
     if (set > QUOTA_ROLES_MAX)
         return apply_refuse(p->a, "At most %d roles have a weight or a quota: conclave role reset frees one",
@@ -155,6 +158,7 @@ static int64_t sum_of(int64_t a, int64_t b) {
 static enum outcome_code tree_judge(struct plan *p, uint32_t resource, int64_t *ret) {
     const char *name = p->names[resource];
     *ret = 0;
+    if (!p->guaranteed[resource]) return OUTCOME_OK;
     for (size_t i = 0; i < p->count; i++)
         p->drafts[i].below = 0;
     for (size_t i = p->count; i-- > 0;) {
@@ -187,7 +191,7 @@ static bool guarantee_grows(const struct plan *p, const char *name) {
 static enum outcome_code capacity_judge(struct plan *p, const char *name, int64_t guaranteed) {
     char texts[2][RESOURCES_AMOUNT_BYTES];
     int64_t total = 0;
-    if (!guarantee_grows(p, name)) return OUTCOME_OK;
+    if (guaranteed == 0 || !guarantee_grows(p, name)) return OUTCOME_OK;
     for (const struct agent *g = NULL; total < guaranteed && (g = state_agent_next(p->a->state, g ? g->number : 0));)
         if (!agent_given_up(g)) total = sum_of(total, resources_amount(&g->total, name));
     if (total >= guaranteed) return OUTCOME_OK;
@@ -285,9 +289,10 @@ static bool plan_carry_out(struct plan *p) {
     bool changed = false, added = false;
     for (unsigned pass = 0; pass < 3; pass++)
         for (const struct draft *d = p->drafts; d < p->drafts + p->count; d++) {
-            struct role *role = d->terms ? role_find(state, d->name) : NULL;
+            if (!d->terms) continue;
+            struct role *role = role_find(state, d->name);
             bool was_set = role && role->quota;
-            if (pass == 0 && d->terms && !was_set && draft_is_set(d)) added = role_use(state, d->name) != NULL;
+            if (pass == 0 && !was_set && draft_is_set(d)) added = role_use(state, d->name) != NULL;
             if (pass == 1 && was_set && !draft_is_set(d)) {
                 role_leave(state, role->number);
                 changed = true;

@@ -12,6 +12,7 @@
 #include "base/slab.h"
 #include "scheduler/offers/queueing.h"
 #include "scheduler/offers/rest.h"
+#include "scheduler/state/quota.h"
 
 #define GAP_MS           2   /* between two pieces of work, so that an event carries several offers */
 #define BUSY_PAUSE       2   /* times the last piece: the pool takes a third of the thread at most */
@@ -28,7 +29,8 @@ struct offers {
     struct pool *pool;
     struct queueing queueing;
     uv_timer_t timer;
-    bool planned, closed;
+    bool planned, closed, yielded;
+    uint64_t quota_changes; /* of the state, at the last piece */
     uint64_t next_ms; /* the next piece does not begin earlier */
     uint64_t audit_ms;
     int64_t first_ms;
@@ -136,8 +138,20 @@ static uint64_t gap_ms(const struct offers *o, bool offered, bool placed) {
     return !is_busy(o) ? 0 : placed ? 1 : GAP_MS;
 }
 
+/* A change of quota and the pool's new ledger each take time for every role, so they do not share a turn. */
+static bool yields(struct offers *o) {
+    uint64_t changes = state_quota_changes(o->lead->state);
+    o->yielded = !o->yielded && changes != o->quota_changes;
+    o->quota_changes = changes;
+    return o->yielded;
+}
+
 static void on_timer(uv_timer_t *timer) {
     struct offers *o = timer->data;
+    if (yields(o)) {
+        (void)uv_timer_start(timer, on_timer, 1, 0);
+        return;
+    }
     uint64_t begun_us = clock_mono_us(), first = pool_next_offer(o->pool);
     o->planned = false;
     o->budget.steps = RULES_STEPS;

@@ -173,6 +173,8 @@ static int ledger_check(const struct pool *pool, struct err *err) {
     struct ledger anew;
     struct account **account;
     accounts_derive(pool, &anew);
+    for (uint64_t role = 0; slab_next(&kept->accounts, role, &role); role++)
+        (void)ledger_account(&anew, pool->view.state, (uint32_t)role);
     int rc = anew.count == kept->count && slab_count(&anew.accounts) == slab_count(&kept->accounts)
                  ? 0
                  : broken(err, "ledger", 0, "it has other accounts than the roles");

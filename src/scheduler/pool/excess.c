@@ -108,7 +108,7 @@ static uint64_t portion_share(struct pool *pool, struct portion *portion) {
 }
 
 /* Returns what those below the role divide. It recurses as deep as the role's name has parts. */
-static uint64_t divided_below(const struct pool *pool, uint32_t role) {
+static uint64_t divided_below(struct pool *pool, uint32_t role) {
     const struct standing *s = slab_get(&pool->standings, role);
     if (s->depth == 0) return SHARE_ONE;
     const struct standing *above = slab_get(&pool->standings, s->above);

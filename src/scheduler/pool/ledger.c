@@ -16,54 +16,69 @@ static int64_t amount_of(ledger_sum sum) {
 
 /* ---- accounts ---- */
 
+/* Returns l->count if there is none. Most roles name the same resources, so the search begins at a likely line. */
+static uint32_t line_find(const struct ledger *l, const char *name, uint32_t likely) {
+    for (uint32_t tried = 0, at = likely; tried < l->count; tried++, at++) {
+        if (at >= l->count) at = 0;
+        if (*l->names[at] == *name && !strcmp(l->names[at], name)) return at;
+    }
+    return l->count;
+}
+
 static void names_add(struct ledger *l, const struct resources_amounts *amounts) {
-    for (uint32_t i = 0; i < amounts->count; i++) {
-        uint32_t at = 0;
-        while (at < l->count && strcmp(l->names[at], amounts->items[i].name) != 0)
-            at++;
-        if (at < l->count || at == QUOTA_NAMES_MAX) continue; /* apply allows no more */
+    for (uint32_t i = 0, at = 0; i < amounts->count && l->count < QUOTA_NAMES_MAX; i++, at++) { /* as apply allows */
+        at = line_find(l, amounts->items[i].name, at);
+        if (at < l->count) continue;
         memcpy(l->names[at], amounts->items[i].name, sizeof l->names[at]);
         l->least[l->count++] = resources_least_offered(l->names[at]);
     }
 }
 
-static void account_make(struct ledger *l, const struct role *role) {
+static struct account *account_make(struct ledger *l, const struct state *state, const struct role *role) {
     struct account *account = calloc(1, sizeof *account + l->count * sizeof *account->lines);
     CHECK(account);
     account->role = role->number;
+    account->above = ledger_account(l, state, role->above);
     queue_init(&account->watchers);
-    for (uint32_t i = 0; i < l->count; i++) {
-        int64_t limit = resources_amounts_get(&role->quota->limit, l->names[i]);
-        account->lines[i].limit = limit < 0 ? UNLIMITED : limit;
-        account->lines[i].guarantee = amount_of(resources_amounts_get(&role->quota->guarantee, l->names[i]));
-    }
-    l->guarantees |= role->quota->guarantee.count > 0;
+    const struct resources_amounts *limit = &role->quota->limit, *guarantee = &role->quota->guarantee;
+    for (uint32_t i = 0; i < l->count; i++)
+        account->lines[i].limit = UNLIMITED;
+    for (uint32_t i = 0, at = 0; i < limit->count; i++, at++)
+        if ((at = line_find(l, limit->items[i].name, at)) < l->count) account->lines[at].limit = limit->items[i].milli;
+    for (uint32_t i = 0, at = 0; i < guarantee->count; i++, at++)
+        if ((at = line_find(l, guarantee->items[i].name, at)) < l->count)
+            account->lines[at].guarantee = guarantee->items[i].milli;
     *(struct account **)slab_put(&l->accounts, role->number) = account;
+    return account;
 }
 
-struct account *ledger_account(const struct ledger *l, const struct state *state, uint32_t role) {
+struct account *ledger_account(struct ledger *l, const struct state *state, uint32_t role) {
     for (const struct role *r = l->count ? state_role(state, role) : NULL; r; r = state_role(state, r->above)) {
         struct account **found = slab_get(&l->accounts, r->number);
         if (found) return *found;
+        if (r->quota && role_has_quota(r)) return account_make(l, state, r);
     }
     return NULL;
 }
 
+/* Then it counts in no sum, and its account is made when somebody asks for it. */
+static bool is_blank(const struct role *role) {
+    return !*role->guarantee && resources_empty(&role->used) && resources_empty(&role->reserved);
+}
+
 void ledger_open(struct ledger *l, const struct state *state) {
-    struct account **account;
     *l = (struct ledger){0};
     slab_init(&l->accounts, sizeof(struct account *));
     if (state_quota_roles(state) == 0) return;
     for (const struct role *r = NULL; (r = state_role_next(state, r ? r->number : 0));) {
-        if (r->quota) names_add(l, &r->quota->guarantee);
-        if (r->quota) names_add(l, &r->quota->limit);
+        if (!r->quota) continue;
+        names_add(l, &r->quota->guarantee);
+        names_add(l, &r->quota->limit);
+        l->guarantees |= r->quota->guarantee.count > 0;
     }
     for (const struct role *r = NULL; (r = state_role_next(state, r ? r->number : 0));)
-        if (r->quota && role_has_quota(r)) account_make(l, r);
-    for (uint64_t role = 0; (account = slab_next(&l->accounts, role, &role)); role++)
-        (*account)->above = ledger_account(l, state, state_role(state, (uint32_t)role)->above);
-    for (uint64_t role = 0; (account = slab_next(&l->accounts, role, &role)); role++)
-        (void)ledger_follow(l, state, *account);
+        if (r->quota && !is_blank(r) && role_has_quota(r))
+            (void)ledger_follow(l, state, ledger_account(l, state, r->number));
 }
 
 void ledger_done(struct ledger *l) {

@@ -48,8 +48,9 @@ struct ledger {
 /* Makes the accounts of the state as it is. Nothing is free, lent or kept at first. */
 void ledger_open(struct ledger *ledger, const struct state *state);
 void ledger_done(struct ledger *ledger);
-/* Returns the account of the role, or else the nearest above it. NULL: there is none, which every function takes. */
-struct account *ledger_account(const struct ledger *ledger, const struct state *state, uint32_t role);
+/* Returns the account of the role, or else the nearest above it. NULL: there is none, which every function takes.
+ * That of a role which consumes nothing and has no guarantee is made only here, because there may be 10,000. */
+struct account *ledger_account(struct ledger *ledger, const struct state *state, uint32_t role);
 
 /* Reads anew what the account and those above it consume. Returns whether any of it has become less. */
 bool ledger_follow(struct ledger *ledger, const struct state *state, struct account *account);

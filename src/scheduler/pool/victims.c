@@ -39,7 +39,7 @@ bool role_gives_way(struct pool *pool, uint32_t role, const struct node *service
            !ledger_shelters(&pool->ledger, ledger_account(&pool->ledger, pool->view.state, role), services->account);
 }
 
-static struct account *account_of(const struct pool *pool, const struct borrower *b) {
+static struct account *account_of(struct pool *pool, const struct borrower *b) {
     return ledger_account(&pool->ledger, pool->view.state, b->role);
 }
 

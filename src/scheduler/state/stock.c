@@ -156,12 +156,15 @@ static struct derived derive(const struct state *state, const struct agent *agen
 }
 
 /* Most reservations of a role are alike on all its agents. */
-static void stock_follow(const struct state *state, struct agent *agent) {
-    for (uint32_t i = 0; i < resources_count(&agent->stock); i++) {
-        const struct resources_part part = resources_part(&agent->stock, i);
+static void samples_share(const struct state *state, struct resources *r) {
+    for (uint32_t i = 0; i < resources_count(r); i++) {
+        const struct resources_part part = resources_part(r, i);
         struct role *role = part.role && !part.volume && !part.labelled ? role_find(state, part.role) : NULL;
-        if (role) resources_share_sample(&agent->stock, i, &role->sample);
+        if (role) resources_share_sample(r, i, &role->sample);
     }
+}
+
+static void stock_follow(struct agent *agent) {
     resources_share_terms(&agent->reserved, &agent->stock);
     agent_use_follow(agent);
 }
@@ -175,7 +178,8 @@ void agent_restock(struct state *state, struct agent *agent) {
     agent->wiping = d.wiping;
     agent->uncovered = d.uncovered;
     agent->stock_counted = !agent_given_up(agent);
-    stock_follow(state, agent);
+    samples_share(state, &agent->stock);
+    stock_follow(agent);
 }
 
 void agent_convert(struct state *state, struct agent *agent, const struct resources *from, const struct resources *to) {
@@ -185,10 +189,14 @@ void agent_convert(struct state *state, struct agent *agent, const struct resour
         agent_restock(state, agent);
         return;
     }
-    CHECK(resources_add(&agent->stock, to) == 0);
+    struct resources made = {0};
     roles_follow(state, from, to);
+    resources_copy(&made, to);
+    samples_share(state, &made);
+    CHECK(resources_add(&agent->stock, &made) == 0);
+    resources_done(&made);
     if (destroys) (void)resources_add(&agent->wiping, to);
-    stock_follow(state, agent);
+    stock_follow(agent);
 }
 
 void agent_unstock(struct state *state, struct agent *agent) {
@@ -196,16 +204,22 @@ void agent_unstock(struct state *state, struct agent *agent) {
     agent->stock_counted = false;
 }
 
+/* Only an agent that has more than the bound of something is looked at part by part. */
 static const char *amounts_refusal(const struct resources *stock) {
-    struct resources sum = {0};
+    struct resources sum = {0}, all = {0};
     const char *refusal = NULL;
-    for (uint32_t i = 0; !refusal && i < resources_count(stock); i++) {
+    bool much = false;
+    resources_sum_add(&all, stock);
+    for (uint32_t i = 0; i < resources_count(&all); i++)
+        much |= resources_amount(&all, resources_part(&all, i).name) > RESERVED_MILLI_MAX;
+    for (uint32_t i = 0; much && !refusal && i < resources_count(stock); i++) {
         const struct resources_part part = resources_part(stock, i);
         if (part.role) resources_sum_add(&sum, &part.alone);
         if (part.role && resources_amount(&sum, part.name) > RESERVED_MILLI_MAX)
             refusal = "At most 4e9 of one resource can be reserved on an agent";
     }
     resources_done(&sum);
+    resources_done(&all);
     return refusal;
 }
 
@@ -215,9 +229,12 @@ const char *stock_refusal(const struct state *state, const struct resources *sto
     if (resources_count(stock) > RESOURCES_RESERVED_PARTS_MAX ||
         resources_bytes_size(stock) > RESOURCES_RESERVED_BYTES_MAX)
         return "An agent has at most 512 reserved resources and volumes, of 256 KiB together: release some";
-    for (uint32_t i = 0; i < resources_count(stock); i++) {
+    const char *before = "";
+    for (uint32_t i = 0, more = 0; i < resources_count(stock); i++) {
         const char *role = resources_part(stock, i).role;
-        uint32_t more = role && !role_find(state, role) ? role_depth(role) : 0;
+        if (!role) continue;
+        if (strcmp(role, before) != 0) more = role_find(state, role) ? 0 : role_depth(role);
+        before = role;
         if (more && ((roles += more) > STATE_ROLES_USED_MAX || state->role_next > UINT32_MAX - roles))
             return "The cluster has as many roles as it can hold: reserve for one that is in use";
     }

@@ -2,7 +2,6 @@
 #include "wire/resources_mesos.h"
 
 #include <math.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "wire/json.h"
@@ -60,7 +59,7 @@ static int part_from_mesos(const Mesos__V1__Resource *m, struct resources *ret, 
     if (m->type != MESOS__V1__VALUE__TYPE__SCALAR || !m->scalar)
         return err_set(err, ERR_INVALID, "resource %s: wants a scalar, ranges or a set, as its type says", shown);
     int64_t milli = 0;
-    (void)snprintf(what, sizeof what, "resource %s", shown);
+    (void)stpcpy(stpcpy(what, "resource "), shown);
     int rc = scalar_to_milli(m->scalar->value, what, &milli, err);
     if (rc || milli == 0) return rc; /* An amount of 0 is left out, whatever its name. */
     return resources_put_scalar(ret, m->name, len, (uint64_t)milli, err);

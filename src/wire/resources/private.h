@@ -37,6 +37,7 @@ struct terms {
     int64_t size;                /* of a volume, which cannot be taken in pieces; else 0 */
     uint64_t role_bit;           /* resources_roles_mask */
     Conclave__Log__Resource *is; /* the same as a message, without name and amount */
+    struct resources_part facts; /* what `is` says of every part under them, in one place */
     uint8_t bytes[];             /* the end of the part's canonical bytes */
 };
 

@@ -66,6 +66,10 @@ static bool same_name(const char *a, const char *b) {
     return a[0] == b[0] && strcmp(a, b) == 0;
 }
 
+static bool same_names(const struct resource *a, const struct resource *b) {
+    return resource_name_head(a) == resource_name_head(b) && strcmp(a->name, b->name) == 0;
+}
+
 static const struct rule *rule_of(const char *name) {
     for (size_t i = 0; i < sizeof rules / sizeof *rules; i++)
         if (same_name(rules[i].name, name)) return &rules[i];
@@ -95,7 +99,7 @@ static int key_make(const struct resources *r, const char *name, size_t len, enu
         return err_set(err, ERR_INVALID, "resource %s: wants %s", ret->name, wants[(*ret_rule)->kind]);
     uint32_t plain = 0;
     for (uint32_t i = 0; i < r->count; plain += !r->parts[i].terms, i++)
-        if (same_name(r->parts[i].name, ret->name) && (!r->parts[i].terms || r->parts[i].kind != kind))
+        if (same_names(&r->parts[i], ret) && (!r->parts[i].terms || r->parts[i].kind != kind))
             return err_set(err, ERR_INVALID, "resource %s: is given twice", ret->name);
     if (plain >= RESOURCES_PARTS_MAX)
         return err_set(err, ERR_LIMIT, "resource %s: is one more than %d", ret->name, RESOURCES_PARTS_MAX);
@@ -172,8 +176,10 @@ int resources_put_items(struct resources *r, const char *name, size_t len, const
 static int terms_check(const struct resources *r, const struct resource *part, struct err *err) {
     if (resource_is_volume(part) && strcmp(part->name, "disk") != 0)
         return err_set(err, ERR_INVALID, "resource %s: only disk can be a persistent volume", part->name);
-    for (uint32_t i = 0; i < r->count; i++)
-        if (same_name(r->parts[i].name, part->name) &&
+    /* Most parts come in order. Then only one of another kind, which stands before, can be in the way. */
+    bool last = r->count > 0 && resource_compare(&r->parts[r->count - 1], part) < 0;
+    for (uint32_t i = 0; i < r->count && !(last && r->parts[i].kind == part->kind); i++)
+        if (same_names(&r->parts[i], part) &&
             (r->parts[i].kind != part->kind || terms_compare(r->parts[i].terms, part->terms) == 0))
             return err_set(err, ERR_INVALID, "resource %s: is given twice", part->name);
     if (r->count < RESOURCES_RESERVED_PARTS_MAX) return 0;

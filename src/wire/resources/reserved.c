@@ -17,17 +17,9 @@ struct resources resources_alone(const struct resources *r, uint32_t i) {
 struct resources_part resources_part(const struct resources *r, uint32_t i) {
     CHECK(i < r->count);
     const struct terms *terms = r->parts[i].terms;
-    struct resources_part ret = {.alone = {&r->parts[i], 1}, .name = r->parts[i].name};
-    if (!terms) return ret;
-    size_t depth = terms->is->n_reservations;
-    ret.last = terms_last(terms);
-    ret.role = ret.last->role;
-    ret.refined_from = depth > 1 ? terms->is->reservations[depth - 2]->role : NULL;
-    ret.volume = terms->is->disk ? terms->is->disk->volume : NULL;
-    ret.dynamic = !ret.last->from_agent;
-    ret.shared = terms->is->shared;
-    for (size_t k = 0; k < depth; k++)
-        ret.labelled |= terms->is->reservations[k]->n_labels > 0;
+    struct resources_part ret = terms ? terms->facts : (struct resources_part){0};
+    ret.alone = (struct resources){&r->parts[i], 1};
+    ret.name = r->parts[i].name;
     return ret;
 }
 

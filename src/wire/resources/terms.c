@@ -128,6 +128,20 @@ static void draft_make(struct draft *d, const Conclave__Log__Resource *m) {
     d->part.has_shared = d->part.shared = m->shared != 0;
 }
 
+static struct resources_part facts_of(const Conclave__Log__Resource *is) {
+    size_t depth = is->n_reservations;
+    const Conclave__Log__Reservation *last = is->reservations[depth - 1];
+    struct resources_part facts = {.last = last,
+                                   .role = last->role,
+                                   .refined_from = depth > 1 ? is->reservations[depth - 2]->role : NULL,
+                                   .volume = is->disk ? is->disk->volume : NULL,
+                                   .dynamic = !last->from_agent,
+                                   .shared = is->shared};
+    for (size_t k = 0; k < depth; k++)
+        facts.labelled |= is->reservations[k]->n_labels > 0;
+    return facts;
+}
+
 /* `bytes` are those of a draft, and begin with its name. */
 static struct terms *terms_new(const uint8_t *bytes, size_t len, int64_t size) {
     struct terms *terms = malloc(sizeof *terms + len);
@@ -142,7 +156,8 @@ static struct terms *terms_new(const uint8_t *bytes, size_t len, int64_t size) {
                             .key_len = (uint32_t)key_len,
                             .size = is->disk ? size : 0,
                             .role_bit = role_bit(role, strlen(role)),
-                            .is = is};
+                            .is = is,
+                            .facts = facts_of(is)};
     memcpy(terms->bytes, bytes + NAME_BYTES, len);
     return terms;
 }

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "wire/resources_use.h"
 
-#include <inttypes.h>
-#include <stdio.h>
-
 #include "wire/resources/private.h"
 
 #define CPUS_LEAST 10    /* 0.01 cpus */
@@ -123,13 +120,22 @@ int resources_amounts_parse(const char *text, struct resources_amounts *ret, str
                                     : 0;
 }
 
+/* One command may write tens of thousands of them, for which printf is too slow. */
 const char *resources_amount_text(const char *name, int64_t milli, char ret[RESOURCES_AMOUNT_BYTES]) {
-    (void)snprintf(ret, RESOURCES_AMOUNT_BYTES, "%.31s:%" PRId64 ".%03u", name, milli / 1000,
-                   (unsigned)((uint64_t)milli % 1000));
-    char *end = ret + strlen(ret);
-    while (end[-1] == '0')
-        end--;
-    end[end[-1] == '.' ? -1 : 0] = '\0';
+    char digits[20];
+    size_t count = 0, zeros = 0, len = strnlen(name, RESOURCES_NAME_MAX);
+    for (uint64_t rest = milli < 0 ? -(uint64_t)milli : (uint64_t)milli; rest || count < 4; rest /= 10)
+        digits[count++] = (char)('0' + rest % 10);
+    while (zeros < 3 && digits[zeros] == '0')
+        zeros++;
+    memcpy(ret, name, len);
+    ret[len++] = ':';
+    if (milli < 0) ret[len++] = '-';
+    while (count > zeros) {
+        if (count == 3) ret[len++] = '.';
+        ret[len++] = digits[--count];
+    }
+    ret[len] = '\0';
     return ret;
 }
 
