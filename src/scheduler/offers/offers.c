@@ -31,7 +31,7 @@ struct offers {
     uv_timer_t timer;
     bool planned, closed, yielded;
     uint64_t quota_changes; /* of the state, at the last piece */
-    uint64_t next_ms; /* the next piece does not begin earlier */
+    uint64_t next_ms;       /* the next piece does not begin earlier */
     uint64_t audit_ms;
     int64_t first_ms;
     struct latency rounds;
