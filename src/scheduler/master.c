@@ -23,7 +23,6 @@
 #include "net/net_pace.h"
 #include "scheduler/api/access.h"
 #include "scheduler/api/api.h"
-#include "scheduler/apply/prepared_puts.h"
 #include "scheduler/events/watch.h"
 #include "scheduler/node/chosen_timeout.h"
 #include "scheduler/node/exposure.h"
@@ -33,6 +32,7 @@
 #include "scheduler/node/members.h"
 #include "scheduler/node/region.h"
 #include "scheduler/state/level.h"
+#include "scheduler/state/prepared_puts.h"
 #include "scheduler/state/principals.h"
 
 #define MASTER_LINGER_MS 60 /* a leader that has handed over stays so long, to redirect its clients */
@@ -48,7 +48,7 @@ struct master {
     struct api *api;
     struct pool *pool;              /* of parts.offers */
     struct command_batch *admitted; /* the commands of the entry that is being applied */
-    struct queue prepared;          /* struct prepared_puts of those among them that have many puts */
+    struct queue prepared;          /* struct prepared_puts of those among them that change many services */
     bool preparing;                 /* the last of these is not complete */
     struct outcome outcome;         /* scratch of apply */
     struct effects effects;         /* scratch of apply */
@@ -188,14 +188,15 @@ static void master_event(void *ctx, const struct cluster_event *event) {
     if (parts->lead->current) parts->tallies.events[event->type]++;
 }
 
-/* What needs no state is done for the puts of a command in slices, so that applying it is short. */
+/* The specifications of a command are prepared in slices, so that applying it is short. */
 static int master_admit(void *ctx, const uint8_t *data, size_t len, struct err *err) {
     struct master *m = ctx;
     if (!m->preparing) {
         int rc = state_admit(m->lead.state, m->admitted, data, len, err);
-        const Conclave__Log__ServicePutAll *all = rc ? NULL : command_batch_last(m->admitted)->message->service_put_all;
-        if (!all || all->n_puts == 0) return rc;
-        queue_push(&m->prepared, &prepared_puts_new(all->puts, all->n_puts)->link);
+        struct prepared_puts *begun =
+            rc ? NULL : prepared_puts_of(m->lead.state, command_batch_last(m->admitted)->message);
+        if (!begun) return rc;
+        queue_push(&m->prepared, &begun->link);
     }
     struct prepared_puts *last = QUEUE_ENTRY(m->prepared.prev, struct prepared_puts, link);
     uint64_t until_us = clock_mono_us() + PREPARE_SLICE_US;
@@ -211,8 +212,7 @@ static struct prepared_puts *prepared_take(struct master *m) {
 }
 
 static int command_apply(struct master *m, struct position at, const struct command *command, struct err *err) {
-    const Conclave__Log__ServicePutAll *all = command->message->service_put_all;
-    if (!all || all->n_puts == 0)
+    if (!command_is_prepared(command->message))
         return state_apply(m->lead.state, at.index, at.n, command, &m->outcome, &m->effects, err);
     struct prepared_puts *prepared = prepared_take(m);
     int rc = state_apply_prepared(m->lead.state, at.index, at.n, command, prepared, &m->outcome, &m->effects, err);

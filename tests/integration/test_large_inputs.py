@@ -110,6 +110,21 @@ def test_files_at_the_same_time_each_get_their_own_result(scene: Scene):
         assert status == 404 if letter == "v" else f"`{letter}7-000`".encode() in answer, answer[:300]
 
 
+def test_a_changed_secret_reaches_all_its_large_services(scene: Scene):
+    secret = "/conclave/v1/secrets/key?role=blue"
+    spec = routed("blue", ["keyed"]) | {"secrets": [{"source": "key"}], "environment": {"LARGE": "v" * 20_000}}
+    assert scene.put("blue", secret, {"text": "one"})[0] == 200
+    for part in range(5):
+        status, answer = scene.put("blue", SERVICES, {"services": {f"keyed-{part}-{n}": spec for n in range(40)}})
+        assert status == 200, answer
+    with scene.undisturbed():
+        status, answer = scene.put("blue", secret, {"text": "two"})
+        assert status == 200, answer
+    for name in ("keyed-0-0", "keyed-4-39"):
+        status, answer = scene.put("blue", f"{SERVICES}/{name}?dry_run=1", spec)
+        assert status == 200 and json.loads(answer)["version"] == 2, answer
+
+
 def test_a_megabyte_for_marathon_is_read_aside(scene: Scene):
     def group(**fields) -> dict:
         app = {"cmd": "serve", "role": "blue", "user": "root", "tasks": [{}] * 1500, **fields}

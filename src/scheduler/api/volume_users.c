@@ -7,6 +7,7 @@
 #include "base/check.h"
 
 #define SHORT_LIST 6
+#define AHEAD      4 /* mounts, whose names are fetched while this one is looked up */
 
 static bool is_use(const void *uses, const void *key, uint64_t number) {
     const struct volume_use *a = slab_get(uses, number), *b = key;
@@ -49,6 +50,7 @@ static void service_enter(const struct state *state, struct volume_users *users,
     struct volume_use *use;
     for (uint32_t i = 0; i < version->policy.mount_count; i++) {
         const struct spec_mount *mount = &version->policy.mounts[i];
+        if (i + AHEAD < version->policy.mount_count) __builtin_prefetch(mount[AHEAD].name);
         if (mount->writes && (use = use_find(users, role, mount->name, strlen(mount->name))))
             list_add(&use->writers, s, whole);
     }

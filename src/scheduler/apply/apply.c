@@ -81,6 +81,7 @@ static enum outcome_code dispatch(struct apply *a, const struct command *command
     }
     if (command->type != COMMAND_leader_started && !a->state->cluster_set)
         return apply_refuse(a, "The cluster has had no leader yet");
+    if (prepared && prepared->secret) return prepared_secret_apply(a, message->secret_set, prepared);
     if (prepared) return prepared_puts_apply(a, message->service_put_all, prepared);
     switch (command->type) {
 #define APPLY_CASE(field, type, level)                                                                                 \

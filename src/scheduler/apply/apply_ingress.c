@@ -27,7 +27,7 @@ struct ingress_keys {
     unsigned shift, filter_shift;
 };
 
-#define CACHED_BITS 19 /* of a filter that stays in the processor's cache; a smaller one is made sparser */
+#define CACHED_BITS 18 /* of a filter that stays in the processor's cache; a smaller one is made sparser */
 #define ANY_MARK    255
 #define AHEAD       8 /* keys, whose memory is fetched while this one is dealt with */
 #define SPREAD(key) ((key)*UINT64_C(0x9e3779b97f4a7c15))

@@ -21,25 +21,28 @@ static void tallies_add(const struct state *state, struct slab_table *tallies, c
     }
 }
 
+static enum outcome_code tally_judge(struct apply *a, const struct role *role, const struct tally *tally) {
+    static const char *const nouns[] = {[COUNT_SERVICES] = "services", [COUNT_COPIES] = "copies"};
+    for (enum quota_count c = COUNT_SERVICES; c < COUNT_VOLUMES; c++) {
+        uint32_t most = role_count_max(role, c);
+        if (most == 0 || tally->more[c] <= 0) continue;
+        const struct role_sum has = sums_of_role(a, role);
+        int64_t after = (c == COUNT_SERVICES ? has.services : has.copies) + tally->more[c];
+        if (after <= most) continue;
+        return apply_refuse(a,
+                            "The role %.40s would have %" PRId64 " %s, and may have %" PRIu32
+                            ": remove some, or raise it (conclave role set --max-%s)",
+                            role->name, after, nouns[c], most, nouns[c]);
+    }
+    return OUTCOME_OK;
+}
+
 /* Also frees the tallies. */
 static enum outcome_code tallies_judge(struct apply *a, struct slab_table *tallies) {
-    static const char *const nouns[] = {[COUNT_SERVICES] = "services", [COUNT_COPIES] = "copies"};
     enum outcome_code code = OUTCOME_OK;
     const struct tally *tally;
-    for (uint64_t number = 0; code == OUTCOME_OK && (tally = slab_next(tallies, number, &number)); number++) {
-        const struct role *role = state_role(a->state, (uint32_t)number);
-        for (enum quota_count c = COUNT_SERVICES; c < COUNT_VOLUMES && code == OUTCOME_OK; c++) {
-            uint32_t most = role_count_max(role, c);
-            if (most == 0 || tally->more[c] <= 0) continue;
-            const struct role_sum has = sums_of_role(a, role);
-            int64_t after = (c == COUNT_SERVICES ? has.services : has.copies) + tally->more[c];
-            if (after <= most) continue;
-            code = apply_refuse(a,
-                                "The role %.40s would have %" PRId64 " %s, and may have %" PRIu32
-                                ": remove some, or raise it (conclave role set --max-%s)",
-                                role->name, after, nouns[c], most, nouns[c]);
-        }
-    }
+    for (uint64_t number = 0; code == OUTCOME_OK && (tally = slab_next(tallies, number, &number)); number++)
+        code = tally_judge(a, state_role(a->state, (uint32_t)number), tally);
     slab_done(tallies);
     return code;
 }
@@ -83,9 +86,10 @@ enum outcome_code role_put_check(struct apply *a, const Conclave__Log__ServicePu
 }
 
 enum outcome_code role_scale_check(struct apply *a, const struct service *service, uint32_t count) {
-    struct slab_table tallies;
-    slab_init(&tallies, sizeof(struct tally));
-    tallies_add(a->state, &tallies, role_find(a->state, service_role(a->state, service)), 0,
-                (int64_t)count - service->count);
-    return tallies_judge(a, &tallies);
+    const struct tally tally = {.more[COUNT_COPIES] = (int64_t)count - service->count};
+    const struct role *refused = NULL; /* as in tallies_judge, the reason names the role with the lowest number */
+    for (const struct role *role = role_find(a->state, service_role(a->state, service)); role;
+         role = state_role(a->state, role->above))
+        if ((!refused || role->number < refused->number) && tally_judge(a, role, &tally) != OUTCOME_OK) refused = role;
+    return refused ? OUTCOME_REFUSED : OUTCOME_OK;
 }

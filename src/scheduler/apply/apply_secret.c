@@ -55,7 +55,30 @@ static const struct service *follower_after(const struct state *state, const str
     return NULL;
 }
 
-static enum outcome_code room_check(struct apply *a, const Conclave__Log__SecretSet *c, struct followers *ret) {
+bool secret_follower_prepare(struct prepared_puts *p) {
+    const struct service *last = p->made ? state_service(p->state, p->items[p->made - 1].service) : NULL;
+    const struct service *service = p->made < p->count ? follower_after(p->state, last, p->secret) : NULL;
+    if (!service) return false;
+    const struct follower f = follower_make(p->state, service, p->secret);
+    p->items[p->made++] = (struct prepared_put){
+        .spec = f.spec, .parsed = f.parsed, .service = service->number, .version = service->version};
+    return true;
+}
+
+/* *at passes over what is prepared, which is in the order of the services. */
+static struct follower follower_take(const struct state *state, const struct service *service,
+                                     const Conclave__Log__SecretSet *c, struct prepared_puts *p, size_t *at) {
+    while (p && *at < p->made && p->items[*at].service < service->number)
+        ++*at;
+    if (!p || *at == p->made || p->items[*at].version != service->version) return follower_make(state, service, c);
+    const struct follower ret = {service, p->items[*at].parsed, p->items[*at].spec};
+    p->items[(*at)++] = (struct prepared_put){0};
+    return ret;
+}
+
+static enum outcome_code room_check(struct apply *a, const Conclave__Log__SecretSet *c, struct prepared_puts *prepared,
+                                    struct followers *ret) {
+    size_t at = 0;
     uint64_t bytes = bounds_count(RECORD_SECRET, c->sealed.len), jobs = 0;
     ret->count = 0;
     if (state_secret_count(a->state) >= STATE_SECRETS_MAX)
@@ -65,7 +88,7 @@ static enum outcome_code room_check(struct apply *a, const Conclave__Log__Secret
         if (ret->count == SERVICE_PUTS_MAX)
             return apply_refuse(a, "More than %d services mount it: give --no-update, and update them yourself",
                                 SERVICE_PUTS_MAX);
-        ret->items[ret->count] = follower_make(a->state, service, c);
+        ret->items[ret->count] = follower_take(a->state, service, c, prepared, &at);
         const struct bytes spec = ret->items[ret->count++].spec;
         if (spec.len == 0 || values_bytes(a->state, service, c) > SECRETS_OF_TASK_BYTES)
             return apply_refuse(a, "%s would be too large: the secrets and configs of one copy have at most 1,500 KB",
@@ -79,6 +102,11 @@ static enum outcome_code room_check(struct apply *a, const Conclave__Log__Secret
 }
 
 enum outcome_code apply_secret_set(struct apply *a, const Conclave__Log__SecretSet *c) {
+    return prepared_secret_apply(a, c, NULL);
+}
+
+enum outcome_code prepared_secret_apply(struct apply *a, const Conclave__Log__SecretSet *c,
+                                        struct prepared_puts *prepared) {
     const char *fault = secret_fields_fault(c->role, c->name, c->kind, c->sealed.len);
     if (fault || c->key_id.len != 16) return apply_refuse(a, "%s", fault ? fault : "The id of a key has 16 bytes");
     const struct secret *before = state_secret(a->state, c->role, c->name, 0);
@@ -89,7 +117,7 @@ enum outcome_code apply_secret_set(struct apply *a, const Conclave__Log__SecretS
     if (before && secret_kind_differs(before, c->kind))
         return apply_refuse(a, SECRET_OTHER_KIND, c->name, before->kind);
     struct followers followers;
-    if (room_check(a, c, &followers) != OUTCOME_OK) {
+    if (room_check(a, c, prepared, &followers) != OUTCOME_OK) {
         followers_drop(&followers);
         return OUTCOME_REFUSED;
     }

@@ -19,7 +19,7 @@
 #include <string.h>
 
 #include "scheduler/apply/apply.h"
-#include "scheduler/apply/prepared_puts.h"
+#include "scheduler/state/prepared_puts.h"
 #include "scheduler/state/service_change.h"
 #include "scheduler/state/service_steps.h"
 
@@ -43,6 +43,13 @@ struct ingress_wish { /* a command gives a service of that role this specificati
 static inline bool spec_equal(struct bytes a, struct bytes b) {
     return a.len == b.len && memcmp(a.data, b.data, a.len) == 0;
 }
+
+/* ---- apply_secret.c ---- */
+/* Prepares the next service that follows p->secret. Returns false if there is none. */
+bool secret_follower_prepare(struct prepared_puts *p);
+/* Uses what has been prepared of versions that are still wanted, and makes the rest. `prepared` may be NULL. */
+enum outcome_code prepared_secret_apply(struct apply *a, const Conclave__Log__SecretSet *c,
+                                        struct prepared_puts *prepared);
 
 /* ---- apply_edit.c ---- */
 enum outcome_code prepared_puts_apply(struct apply *a, const Conclave__Log__ServicePutAll *c,

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "scheduler/apply/prepared_puts.h"
+#include "scheduler/state/prepared_puts.h"
 
 #include <stdlib.h>
 
@@ -40,7 +40,24 @@ struct prepared_puts *prepared_puts_new(Conclave__Log__ServicePut *const *puts, 
     return p;
 }
 
+bool command_is_prepared(const Conclave__Log__Command *command) {
+    const Conclave__Log__SecretSet *secret = command->secret_set;
+    return secret ? secret->update && secret->version > 1
+                  : command->service_put_all && command->service_put_all->n_puts;
+}
+
+struct prepared_puts *prepared_puts_of(const struct state *state, const Conclave__Log__Command *command) {
+    const Conclave__Log__ServicePutAll *all = command->service_put_all;
+    if (!command_is_prepared(command)) return NULL;
+    if (all) return prepared_puts_new(all->puts, all->n_puts);
+    struct prepared_puts *p = prepared_puts_new(NULL, SERVICE_PUTS_MAX);
+    p->secret = command->secret_set;
+    p->state = state;
+    return p;
+}
+
 bool prepared_puts_step(struct prepared_puts *p) {
+    if (p->secret) return secret_follower_prepare(p);
     if (p->made < p->count) {
         prepared_put_make(p->puts[p->made], &p->items[p->made]);
         p->key_count += p->items[p->made++].ingress.count;
