@@ -60,7 +60,7 @@ bool planned_have_dependencies(const struct deploy *d) {
 }
 
 void planned_order(struct deploy *d, json_t *ids) {
-    for (struct planned *p = d->planned; p < d->planned + d->count; p++)
+    for (struct planned *p = d->planned; p < d->planned + d->count && !deploy_is_refused(d); p++)
         if (needs_order(p))
             app_order_set(p->service.spec, value_at(p->brief, "dependencies"), ids, d->call->arena, &d->report);
 }
