@@ -55,7 +55,7 @@ void ingress_keys_free(struct ingress_keys *t) {
 }
 
 static uint8_t *filter_of(struct ingress_keys t, uint64_t key) {
-    return &t.filter[SPREAD(key) >> t.filter_shift];
+    return t.filter + (SPREAD(key) >> t.filter_shift);
 }
 
 /* Returns the key's place, whose `key` is 0 if it has not been added. */
@@ -63,7 +63,7 @@ static struct owned *place_of(struct ingress_keys t, uint64_t key) {
     uint64_t at = SPREAD(key) >> t.shift;
     while (t.places[at].key && t.places[at].key != key)
         at = (at + 1) & (UINT64_MAX >> t.shift);
-    return &t.places[at];
+    return t.places + at;
 }
 
 void ingress_keys_add(struct ingress_keys *t, const struct ingress *ingress) {
