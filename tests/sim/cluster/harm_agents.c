@@ -114,11 +114,19 @@ static void one_cut(struct cluster *c) {
     c->struck[STRIKE_LINK_CUT] = true;
 }
 
+/* One link between an agent and a master is a condition of the seed, and never heals. */
+static void link_keep_broken(struct cluster *c) {
+    unsigned master = (unsigned)(c->cfg.seed % c->cfg.voters);
+    unsigned place = host_place(machine_at(c, c->cfg.seed / c->cfg.voters)->h);
+    if (c->cfg.voters >= 3) c->cut[master][place] = c->cut[place][master] = true;
+}
+
 static void links_heal(struct cluster *c, bool all) {
     uint64_t mask = nemesis_pick(c, 0, 1u << (AGENTS_MAX + FRAMEWORKS_MAX));
     for (unsigned place = HOSTS_MAX; place < MACHINES_MAX; place++)
         for (unsigned i = 0; (all || (mask >> (place - HOSTS_MAX) & 1) != 0) && i < HOSTS_MAX; i++)
             c->cut[i][place] = c->cut[place][i] = false;
+    link_keep_broken(c);
 }
 
 static void clocks_drift(struct cluster *c) {
