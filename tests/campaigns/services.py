@@ -161,7 +161,11 @@ class Services:
             return {life.task for life in self.world.ledger.running() if life.service not in self.updating}
         before = resting()
         self.world.partition(*self.world.agents)
-        until("every machine is unreachable", lambda: self.world.status().get("agents", {}).get("unreachable") == MACHINES)
+
+        def all_unreachable() -> bool:
+            self.world.command("agent", "release-brake")
+            return self.world.status().get("agents", {}).get("unreachable") == MACHINES
+        until("every machine is unreachable", all_unreachable)
         self.world.heal()
         self.settle()
         return [f"not-taken-back: {task} began or ended after all machines were cut off" for task in before ^ resting()]

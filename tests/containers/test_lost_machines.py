@@ -156,6 +156,14 @@ def an_operator_releases_the_brake():
             site.until("all copies are on a1", lambda: list(site.running().values()) == ["a1"] * 8, 200)
 
 
+@case
+def an_agent_can_be_forgotten_while_the_brake_holds():
+    with Site(3, 5) as site, broken(site.masters, site.agents):
+        site.until("the alarm", lambda: site.alarm("AGENTS_BRAKE"))
+        site.until("a1 is forgotten", lambda: site.conclave("agent", "forget", "a1").returncode == 0)
+        assert len(site.marks()) == 1
+
+
 def all_agents_are_cut_off(*flags: str, marked: int) -> None:
     with Site(4, TIMEOUT_S, *flags) as site:
         site.serve("web", 8)

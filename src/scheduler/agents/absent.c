@@ -131,6 +131,14 @@ static bool absence_look(struct agents *a, const struct agent *agent, uint64_t n
     return true;
 }
 
+void agents_mark_if_overdue(struct agents *a, const char *agent_id) {
+    const struct agent *agent = a->lead->current ? state_agent_by_id(a->lead->state, agent_id) : NULL;
+    const struct agent_soft *soft = agent && agent->status == AGENT_ACTIVE ? agents_soft(a, agent->number) : NULL;
+    if (!soft || soft->here || soft->proposing) return;
+    if (a->listening.now_ms < agents_away_since(a, soft) + state_config(a->lead->state)->agent_timeout_ms) return;
+    absence_propose(a, agent->number, COMMAND(agent_unreachable, .agent = agent->number, .since = agent->since));
+}
+
 static void look_end(struct agents *a) {
     a->hearing = a->hearing_next;
     a->hearing_next = (struct agents_hearing){0};

@@ -66,6 +66,9 @@ void agents_tick(struct agents *a, uint64_t now_ms);
 bool agents_note_take(struct agents *a, uint64_t master, const uint8_t *data, size_t len);
 /* Lets the agents that are silent now become unreachable although the brake holds. Returns how many they are. */
 uint32_t agents_brake_release(struct agents *a);
+/* An operator forgets the agent, and so knows that it is lost. If only the brake keeps it active, this proposes the
+ * mark that must come before. */
+void agents_mark_if_overdue(struct agents *a, const char *agent_id);
 
 /* Each sends one order. Without a welcomed link it is dropped: the state still owes it, and the next Hello settles
  * that. */

@@ -58,6 +58,8 @@ static void operation_begin(struct call *call, const struct command *command) {
     struct operation *operation = malloc(sizeof *operation);
     if (operation) *operation = (struct operation){.lead = call->lead, .x = call->x};
     int rc = ERR_NOMEM;
+    if (command->type == COMMAND_agent_forget)
+        agents_mark_if_overdue(call->parts->agents, command->message->agent_forget->agent_id);
     if (operation && command->type == COMMAND_maintenance_down)
         rc = machines_down_propose(call, command, operation_done, operation);
     else if (operation)
@@ -103,6 +105,10 @@ void admin_brake(struct call *call) {
     Conclave__Admin__BrakeReleased answer = CONCLAVE__ADMIN__BRAKE_RELEASED__INIT;
     if (strcmp(call->request->method, "POST")) {
         call_reply_text(call, 405, "POST here to release the brake; the alarm AGENTS_BRAKE says whether it holds");
+        return;
+    }
+    if (!call->lead->current) {
+        call_reply_not_proposed(call, ERR_NOT_LEADER);
         return;
     }
     answer.agents = agents_brake_release(call->parts->agents);

@@ -57,7 +57,7 @@ static const struct route routes[] = {
 
     {"/conclave/v1/status", ROUTE_EXACT, RIGHT_VIEW_OWN, RIGHT_NONE, admin_status},
     {"/conclave/v1/agents", ROUTE_EXACT, RIGHT_VIEW_OWN, RIGHT_NONE, admin_agents},
-    {"/conclave/v1/agents/release-brake", ROUTE_EXACT | ROUTE_LEADER, RIGHT_OPERATE, RIGHT_OPERATE, admin_brake},
+    {"/conclave/v1/agents/release-brake", ROUTE_EXACT, RIGHT_OPERATE, RIGHT_OPERATE, admin_brake},
     {"/conclave/v1/frameworks", ROUTE_EXACT, RIGHT_VIEW_OWN, RIGHT_NONE, admin_frameworks},
     {"/conclave/v1/tasks", ROUTE_EXACT, RIGHT_VIEW_OWN, RIGHT_NONE, admin_tasks},
     {"/conclave/v1/services", ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_RUN, admin_services},

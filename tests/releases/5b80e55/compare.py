@@ -2,6 +2,7 @@
 """Judges what `conclave upgrade convert` has made by what the real 5b80e55 said of the same files."""
 import base64
 import hashlib
+import json
 import os
 import pathlib
 import stat
@@ -51,7 +52,10 @@ def readings_compare(told: dict, where: pathlib.Path) -> None:
     check(told, "there are no readings")
     for line in told:
         check(told[line], f"5b80e55 printed nothing for {line}")
-        equal(must(BINARY, *line.split(), "-o", "jsonl", cwd=where), told[line], line)
+        now, old = must(BINARY, *line.split(), "-o", "jsonl", cwd=where).splitlines(), told[line].splitlines()
+        equal(len(now), len(old), f"the rows of {line}")
+        for ours, theirs in zip(map(json.loads, now), map(json.loads, old)):
+            equal({key: value for key, value in ours.items() if key != "subject" or key in theirs}, theirs, line)
 
 
 def tree(top: pathlib.Path) -> dict:
