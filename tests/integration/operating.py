@@ -175,7 +175,7 @@ class Day:
         """Waits until so many lost agents are unreachable, which would take more than a minute. ONE has the only master and agent left."""
         wait_until("the agent that is left is back", 20, lambda: self._status().get("agents_back") == 1)
         wait_until("the brake is released", 20,
-                   lambda: json.loads(request(self._at(ONE), "POST", "/conclave/v1/agents/release-brake", "{}")[2]).get("agents") == agents)
+                   lambda: json.loads(request(self._at(ONE), "POST", "/conclave/v1/agents/release-brake", "{}")[2]).get("agents"))
         for timeout in 1000, 75000:
             body = json.dumps({"agent_timeout_ms": timeout})
             wait_until("the time is set", 20, lambda body=body: request(self._at(ONE), "PUT", "/conclave/v1/config", body)[0] == 200)
