@@ -39,7 +39,7 @@ void __wrap_applier_turn(struct applier *a, uint64_t slice_us) {
 /* An entry that a turn finds half applied ends there. */
 bool __wrap_entry_iter_next(struct entry_iter *it, const uint8_t **ret_command, size_t *ret_len) {
     bool resumed = turn_begins && it->left < it->count;
-    turn_begins = false;
+    if (it->left > 0) turn_begins = false; /* the walk that admits the entry has ended before */
     return !(resumed && MUTANT(BATCH_HALF)) && __real_entry_iter_next(it, ret_command, ret_len);
 }
 
