@@ -33,11 +33,20 @@ static bool hangs(const struct disk_stall *s) {
     return s->waited_ms >= HUNG_MS + s->slow_write_ms;
 }
 
+static bool has_stored_ours(const struct disk_stall *s, uint64_t id) {
+    struct guard_status status;
+    guard_status(s->local->guard, &status);
+    for (unsigned i = 0; i < status.peer_count; i++)
+        if (status.peers[i].id == id) return status.peers[i].match_index >= status.stored_index;
+    return false;
+}
+
 /* Whether `id` would store an entry much sooner than we do. */
 static bool syncs_faster(const struct disk_stall *s, uint64_t id) {
     const struct peer_health *health = peer_healths_of(s->healths, id);
     if (!health || !member_change_is_level(s->change, id) || (health->status & PEER_STATUS_NON_VOTING)) return false;
     if (hangs(s)) return true;
+    if (!has_stored_ours(s, id)) return false; /* what it tells of its disk may be from before it fell behind */
     uint64_t ours_ms = s->waited_ms > s->slow_write_ms ? s->waited_ms : s->slow_write_ms;
     return !(health->status & PEER_STATUS_SLOW_WRITES) && health->sync_us / 1000 < ours_ms / 2;
 }
