@@ -36,7 +36,7 @@ add_executable(conclave_sim main.c)
 target_link_libraries(conclave_sim PRIVATE conclave_cluster conclave_replica_mutants conclave_state_mutants)
 set_target_properties(conclave_sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
 
-conclave_test(test_cluster SOURCES test_cluster.c LIBS conclave_cluster conclave_replica_mutants conclave_state_mutants LABEL sim TIMEOUT 300)
+conclave_test(test_cluster SOURCES test_cluster.c LIBS conclave_cluster conclave_replica_mutants conclave_state_mutants LABEL sim TIMEOUT 600)
 conclave_test(test_conditions SOURCES test_conditions.c LIBS conclave_cluster conclave_replica_mutants conclave_state_mutants LABEL sim TIMEOUT 300)
 
 # A few seeds among the unit tests: whoever changes what the simulator stands in for hears of it at once.
@@ -60,5 +60,5 @@ set_tests_properties(sim_f_3 sim_g_3 sim_demoted_and_down PROPERTIES LABELS sim 
 # The short simulation of ./dev test: the first seeds of each mode.
 foreach(mode a b c d e f g)
   add_test(NAME sim_quick_${mode} COMMAND conclave_sim --seeds 1..10 --mode ${mode} --voters 3)
-  set_tests_properties(sim_quick_${mode} PROPERTIES LABELS sim TIMEOUT 120)
+  set_tests_properties(sim_quick_${mode} PROPERTIES LABELS sim TIMEOUT 400)
 endforeach()

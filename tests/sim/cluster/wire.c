@@ -9,6 +9,7 @@
 #include "conditions.h"
 #include "consensus/peers/peer_codec.h"
 #include "net/net_pace.h"
+#include "scheduler/state/state.h"
 #include "wire_private.h"
 
 /* A long way is never empty. With no more than this on it, it takes one message of any size. */
@@ -29,6 +30,8 @@ bool peers_status(const struct peers *p, uint64_t id, struct peers_status *ret) 
     *ret = (struct peers_status){.contact_ms = -1};
     if (wire_member((struct peers *)p, id) == NULL) return false;
     ret->connected = ret->heard = wire_linked(p, &p->h->c->hosts[id - 1]);
+    if (ret->connected && !p->h->c->cut[id - 1][p->h->id - 1]) ret->contact_ms = 0;
+    ret->program_level = STATE_LEVEL_MAX;
     return true;
 }
 
