@@ -247,6 +247,7 @@ struct host {
     struct listen listens[PORTS];
     bool dark;                    /* without power: no packet is answered */
     struct replica_app scheduler; /* of a master: what the replica would call if nobody judged */
+    bool has_relayed_agents;      /* since it leads, an agent has reached it only through a follower */
 };
 
 struct position_hash {

@@ -117,7 +117,7 @@ void conditions_calm(struct cluster *c, uint64_t ms) {
         return;
     }
     uint64_t term = core_term(&leader->replica->local.core);
-    bool may_go = should_hand_over(c, leader);
+    bool may_go = should_hand_over(c, leader) || leader->has_relayed_agents;
     nemesis_traffic(c, ms);
     if (!may_go && (nemesis_leader(c) != leader || core_term(&leader->replica->local.core) != term))
         cluster_red(c, "needless-election", "node %" PRIu64 " has not kept term %" PRIu64 ", and nothing has failed",

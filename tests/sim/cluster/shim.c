@@ -107,6 +107,8 @@ void log_event(enum log_level level, const char *event, const char *fmt, ...) {
     char text[256];
     va_list ap;
     if (h == NULL) return;
+    if (strcmp(event, "role") == 0) h->has_relayed_agents = false;
+    if (strcmp(event, "agent_relayed") == 0) h->has_relayed_agents = true;
     bool breach = strcmp(event, "guard_breach") == 0;
     if (h->c->cfg.trace == NULL && !breach) return;
     va_start(ap, fmt);
