@@ -137,20 +137,22 @@ static bool agents_directory(const char *dir) {
     return !has_file(dir, "identity") && has_file(dir, "meta/agent.uuid");
 }
 
+static const struct master_flags flag_defaults = {.http_port = MASTER_HTTP_PORT,
+                                                  .link_port = MASTER_LINK_PORT,
+                                                  .zk_path = "/mesos",
+                                                  .heartbeat_ms = 50,
+                                                  .election_ms = 300,
+                                                  .brake_percent = 55,
+                                                  .brake_ms = 600000,
+                                                  .framework_timeout_ms = 600000,
+                                                  .history_tasks = 10000,
+                                                  .history_keep_ms = UINT64_C(7) * 86400000,
+                                                  .history_mb = 4096,
+                                                  .certificate_ms = TLS_LIFETIME_S * 1000,
+                                                  .segment_mb = 64};
+
 int master_config_read(int argc, char **argv, struct master_config *ret, enum log_level *ret_level, struct err *err) {
-    struct master_flags f = {.http_port = MASTER_HTTP_PORT,
-                             .link_port = MASTER_LINK_PORT,
-                             .zk_path = "/mesos",
-                             .heartbeat_ms = 50,
-                             .election_ms = 300,
-                             .brake_percent = 55,
-                             .brake_ms = 600000,
-                             .framework_timeout_ms = 600000,
-                             .history_tasks = 10000,
-                             .history_keep_ms = UINT64_C(7) * 86400000,
-                             .history_mb = 4096,
-                             .certificate_ms = TLS_LIFETIME_S * 1000,
-                             .segment_mb = 64};
+    struct master_flags f = flag_defaults;
     const struct flag table[] = {
         {"data-dir", FLAG_STRING, &f.data_dir, 0, 0, true, "DIR", "where the log is kept; made if it is not there"},
         {"cluster-id", FLAG_STRING, &f.cluster_id, 0, 64, true, "HEX", "32 digits, the same on all masters"},

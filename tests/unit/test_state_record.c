@@ -94,6 +94,14 @@ static void batches_meet(unsigned (*met)[FIELDS_MAX]) {
     }
 }
 
+static void assert_all_met(unsigned (*met)[FIELDS_MAX]) {
+    for (enum record_kind kind = RECORD_GLOBALS; kind <= RECORD_LAST; kind++) {
+        const struct record_field *fields = record_fields(kind);
+        for (unsigned i = 0; kind != RECORD_END && fields[i].number; i++)
+            if (met[kind][i] == 0) fail_msg("%s of a %s was never written", fields[i].name, record_kind_name(kind));
+    }
+}
+
 static void every_field_of_every_record_is_written_sometime(void **unused) {
     (void)unused;
     static unsigned met[RECORD_LAST + 1][FIELDS_MAX];
@@ -169,11 +177,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     text_set(&role->limit, "cpus:2");
     state_records(w.state, once, met);
     secrets_and_order_meet(met);
-    for (enum record_kind kind = RECORD_GLOBALS; kind <= RECORD_LAST; kind++) {
-        const struct record_field *fields = record_fields(kind);
-        for (unsigned i = 0; kind != RECORD_END && fields[i].number; i++)
-            if (met[kind][i] == 0) fail_msg("%s of a %s was never written", fields[i].name, record_kind_name(kind));
-    }
+    assert_all_met(met);
     world_close(&w);
 }
 

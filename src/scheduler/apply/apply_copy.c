@@ -261,8 +261,9 @@ bool copy_wanted(const struct state *state, const Conclave__Log__Accept *accept,
 
 void copy_launched(struct apply *a, const Conclave__Log__CopyOf *of, const struct task *task) {
     struct task *unreachable = slab_get(&a->state->tasks, state_slot(a->state, of->slot)->task);
-    bool listed = state_knows_silence(a->state) && slot_copy_served(a->state, state_slot(a->state, of->slot), false);
+    bool listed = false;
     if (unreachable) { /* invariant copies_are_taken_back */
+        listed = state_knows_silence(a->state) && slot_copy_served(a->state, state_slot(a->state, of->slot), false);
         copy_give_up(a, unreachable->number);
         copy_follow(a, unreachable);
     }
