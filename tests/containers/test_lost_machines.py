@@ -2,8 +2,7 @@
 """A machine is given up only if no master hears it, and then quickly. The cases mostly wait, so they run side by side,
 each with a cluster of its own.
 
-Cases that must outlast agent_timeout_ms set it to 5 s. With CONCLAVE_TEST_TIMES=1 they have the default of 75 s,
-and the bounds of 25 s and 30 s are judged too. Those need a machine that is not crowded."""
+Cases that must outlast agent_timeout_ms set it to 5 s. With CONCLAVE_TEST_TIMES=1 they have the default of 75 s."""
 
 import concurrent.futures
 import json
@@ -20,8 +19,7 @@ from silent_site import Site, broken, throttled
 from stack_hosts import Hosts, Load, who
 
 pytestmark = needs_root
-TIMED = bool(os.environ.get("CONCLAVE_TEST_TIMES"))
-TIMEOUT_S = None if TIMED else 5
+TIMEOUT_S = None if os.environ.get("CONCLAVE_TEST_TIMES") else 5
 DATABASE = """
 services:
   db:
@@ -94,7 +92,7 @@ def a_leader_that_is_cut_from_all_agents_hands_over_once():
         leader = site.leading()
         with broken([leader], site.agents):
             site.serve("web", 3)
-            site.runs(3, seconds=30 if TIMED else PATIENCE)
+            site.runs(3, seconds=30)
             successor = site.until("another master leads", lambda: (now := site.leader()) is not leader and now)
             site.all_connected()
             term = site.get("status")["term"]
@@ -210,7 +208,7 @@ def a_service_is_whole_25_s_after_a_machine_has_lost_power():
             site.until(
                 "three copies run elsewhere",
                 lambda: set((web := site.running("web")).values()) - {host} == set(web.values()) and len(web) == 3,
-                25 if TIMED else PATIENCE,
+                25,
             )
             assert site.running("single").keys() | site.running("patient").keys() <= before.keys()
             assert (len(site.running()), site.unreachable()) == (7, 0)
