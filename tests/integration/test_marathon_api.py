@@ -246,6 +246,24 @@ def test_a_kill_with_scale_says_when_another_task_ends_too(m):
         assert (status, "Conclave-Notes" in headers) == (200, noted)
 
 
+def test_a_list_of_tasks_kills_those_that_it_names_and_that_live(m):
+    for name in "web", "db":
+        call(m, "POST", "/v2/apps", {"id": name, "instances": 2, **SLEEPER}, 201)
+    deployed(m)
+
+    def living():
+        return {task["id"] for task in call(m, "GET", "/v2/tasks")["tasks"]}
+
+    ids = sorted(living())
+    named = [ids[0], ids[-1]]
+    killed = call(m, "POST", "/v2/tasks/delete", {"ids": [*named, named[0], "web.9.9", "none.1.1"]})["tasks"]
+    assert sorted(task["id"] for task in killed) == named
+    wait_until("they have ended", WAIT_S, lambda: not living() & set(named), 0.2)
+    assert call(m, "POST", "/v2/tasks/delete", {"ids": named})["tasks"] == []
+    call(m, "DELETE", f"/v2/apps/web/tasks/{ids[1]}", status=404)  # It is a task of db.
+    assert set(ids[1:-1]) <= living()
+
+
 def test_a_deleted_app_is_posted_again_at_once(m):
     slow = {"id": "web", "cmd": "trap '' TERM; echo deaf; sleep 900", "taskKillGracePeriodSeconds": 900, **SMALL}
     call(m, "POST", "/v2/apps", slow, 201)

@@ -9,12 +9,32 @@
 struct victims {
     const char *host; /* NULL: any */
     json_t *ids;      /* as keys; NULL: any */
+    void *next_id;
 };
 
-static bool is_victim(const struct victims *which, const struct app_task *t) {
-    const char *host = which->host;
-    return (!which->ids || json_object_get(which->ids, t->at.task->id)) &&
-           (!host || !strcmp(host, "*") || !strcmp(host, t->at.address) || !strcmp(host, t->at.agent->hostname));
+/* Named tasks are looked up, so that a request costs what it names, however many copies their services have. */
+static bool named_next(const struct state *state, const struct service *service, struct victims *which,
+                       struct app_task *t) {
+    while (which->next_id) {
+        const struct task *task = state_task_by_id(state, service->framework, json_object_iter_key(which->next_id));
+        const struct slot *slot = task ? state_slot_of_task(state, task->number) : NULL;
+        which->next_id = json_object_iter_next(which->ids, which->next_id);
+        if (slot && slot->service == service->number &&
+            (task->number == slot->task || task->number == slot->old_task) && app_task_find(state, slot, task, t))
+            return true;
+    }
+    return false;
+}
+
+static bool is_on_host(const struct app_task *t, const char *host) {
+    return !host || !strcmp(host, "*") || !strcmp(host, t->at.address) || !strcmp(host, t->at.agent->hostname);
+}
+
+static bool victim_next(const struct state *state, const struct service *service, struct victims *which,
+                        struct app_task *t) {
+    while (which->ids ? named_next(state, service, which, t) : app_task_next(state, service, t))
+        if (is_on_host(t, which->host)) return true;
+    return false;
 }
 
 static void kills_begin(struct deploy *d, enum deploy_answer answer) {
@@ -26,12 +46,12 @@ static void kills_begin(struct deploy *d, enum deploy_answer answer) {
 }
 
 /* Returns how many it kills. A task that is ending anyway does not lower the count. */
-static uint32_t kills_add(struct deploy *d, const struct service *service, const struct victims *which) {
+static uint32_t kills_add(struct deploy *d, const struct service *service, const char *host, json_t *ids) {
     const struct state *state = d->call->lead->state;
+    struct victims which = {host, ids, json_object_iter(ids)};
     uint32_t found = 0, count = app_wish(state, service).count;
     uint64_t lowest = UINT64_MAX; /* of their slots */
-    for (struct app_task t = {0}; !deploy_is_refused(d) && app_task_next(state, service, &t);) {
-        if (!is_victim(which, &t)) continue;
+    for (struct app_task t = {0}; !deploy_is_refused(d) && victim_next(state, service, &which, &t);) {
         deploy_kill(d, service, t.at.task);
         found++;
         const struct slot *slot = state_slot_of_task(state, t.at.task->number);
@@ -70,18 +90,18 @@ void app_tasks_serve(struct call *call, char *path, const char *task) {
     deploy_init(&d, call);
     kills_begin(&d, task ? ANSWER_TASK : ANSWER_TASKS);
     service = deploy_find(&d, id, true);
-    if (service && !kills_add(&d, service, &(struct victims){*host ? host : NULL, ids}) && task)
+    if (service && !kills_add(&d, service, *host ? host : NULL, ids) && task)
         deploy_refuse(&d, 404, "Task '%.300s' does not exist", task);
     deploy_end(&d);
 }
 
-/* Replaces the body by two objects, whose keys are the ids and the names of their services. The id of a copy begins
- * with that name. */
+/* Replaces the body by an object that has the ids of each service as keys, under its name. The id of a copy begins with
+ * that name. */
 static void deletion_prepare(struct submission *s) {
     json_auto_t *body = s->body;
-    json_t *list = value_at(body, "ids"), *ids = json_object(), *names = json_object(), *element;
+    json_t *list = value_at(body, "ids"), *element;
     struct deploy *d = &s->d;
-    s->body = json_pack("{soso}", "ids", ids, "names", names);
+    s->body = json_object();
     kills_begin(d, ANSWER_TASKS);
     if (!json_is_array(list)) d->report.mistyped = true, report_fault(&d->report, "/ids", "error.expected.jsarray");
     VALUE_EACH(element, list, i) {
@@ -91,21 +111,21 @@ static void deletion_prepare(struct submission *s) {
             break;
         }
         json_auto_t *service = value_format("%.*s", (int)strcspn(id, "."), id);
-        (void)json_object_set_new(ids, id, json_true());
-        (void)json_object_set_new(names, json_string_value(service), json_true());
+        const char *name = json_string_value(service);
+        if (!json_object_get(s->body, name)) (void)json_object_set_new(s->body, name, json_object());
+        (void)json_object_set_new(json_object_get(s->body, name), id, json_true());
     }
 }
 
 static void deletion_collect(struct submission *submission) {
     const struct call *call = submission->d.call;
     const struct state *state = call->lead->state;
-    const struct victims which = {.ids = value_at(submission->body, "ids")};
-    json_t *names = value_at(submission->body, "names"), *unused;
+    json_t *ids;
     const char *name;
-    json_object_foreach(names, name, unused) {
+    json_object_foreach(submission->body, name, ids) {
         const struct service *s = state_service_by_name(state, name);
         if (s && !s->job && !s->removed && caller_sees_framework(call->caller, state_framework(state, s->framework)))
-            (void)kills_add(&submission->d, s, &which);
+            (void)kills_add(&submission->d, s, NULL, ids);
     }
 }
 
