@@ -33,7 +33,7 @@
 #include "net/http_upload.h"
 #include "net/own_address.h"
 #include "net/tls_clock.h"
-#include "operator/files.h"
+#include "net/operator/files.h"
 #include "wire/resources_use.h"
 #include "wire/task_state.h"
 

@@ -12,11 +12,11 @@
 #include "base/flag_values.h"
 #include "base/flags.h"
 #include "base/hex.h"
-#include "dns/message.h"
+#include "agent/dns/message.h"
 #include "net/host_file.h"
 #include "net/own_address.h"
 #include "net/tls_cert.h"
-#include "operator/domain.h"
+#include "net/operator/domain.h"
 #include "wire/resources_use.h"
 
 #define MEM_RESERVE_MB  1024u

@@ -13,7 +13,7 @@
 #include "cli/service/client.h"
 #include "cli/service/volume_find.h"
 #include "scheduler/events/event.h"
-#include "compose/keys.h"
+#include "services/body/keys.h"
 
 #define CLUSTER_WAIT_S 2 /* for ids; the shell takes no key meanwhile */
 

@@ -1,1 +1,4 @@
-conclave_directory(conclave_services LIBS conclave_wire conclave_pattern)
+add_subdirectory(spec)
+add_subdirectory(body)
+add_subdirectory(compose)
+add_subdirectory(marathon)

@@ -15,3 +15,6 @@ conclave_library(conclave_wire
           prometheus.c protobuf.c recordio.c order.c report.c resources/compose.c resources/mesos.c task_fields.c task_view.c
           resources/mesos_terms.c resources/mounts.c resources/operation.c volume_stream.c
   LIBS conclave_base conclave_container_request conclave_resources conclave_proto m)
+
+add_subdirectory(overlay)
+add_subdirectory(secrets)

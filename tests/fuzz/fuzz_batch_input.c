@@ -3,7 +3,7 @@
  * unchanged when the CLI sends it. */
 #include "base/check.h"
 #include "cli/batch/lines.h"
-#include "compose/batch.h"
+#include "services/body/batch.h"
 #include "conclave/batch_api.pb-c.h"
 #include "scheduler/state/batches/batches.h"
 #include "wire/json.h"

@@ -14,7 +14,7 @@
 #include "cli/backup/plan_file.h"
 #include "consensus/log/archive.h"
 #include "scheduler/peers_parse.h"
-#include "services/service_history.h"
+#include "services/spec/service_history.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,7 +3,7 @@
  * bytes.
  * What follows the first byte 0x01 is the content of every env_file. */
 #include "base/check.h"
-#include "compose/compose.h"
+#include "services/body/compose.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

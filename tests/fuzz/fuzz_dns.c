@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "dns/domain.h"
-#include "dns/resolv_conf.h"
+#include "agent/dns/domain.h"
+#include "agent/dns/resolv_conf.h"
 #include "wire/protobuf.h"
 #include "fuzz_text.h"
 

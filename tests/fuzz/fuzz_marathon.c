@@ -2,11 +2,11 @@
  * Definitions of Marathon, label selectors, rules and probes. An app that is taken reads back as its normal form, makes
  * a task, and changes nothing when that form is applied to it. Every other text is refused with a fault. */
 #include "base/check.h"
-#include "marathon/app.h"
-#include "marathon/file.h"
-#include "marathon/selector.h"
-#include "services/spec_rules.h"
-#include "services/spec_task.h"
+#include "services/marathon/app.h"
+#include "services/marathon/file.h"
+#include "services/marathon/selector.h"
+#include "services/spec/spec_rules.h"
+#include "services/spec/spec_task.h"
 #include "wire/health_check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

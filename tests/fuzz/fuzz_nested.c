@@ -3,7 +3,7 @@
 #include "agent/api/nested_frames.h"
 #include "base/check.h"
 #include "net/http_conn.h"
-#include "operator/call.h"
+#include "net/operator/call.h"
 
 struct rig {
     struct http_exchange *x; /* of an upload that is not answered yet */

@@ -10,7 +10,7 @@
 #include "base/check.h"
 #include "fuzz_text.h"
 #include "scheduler/state/networks.h"
-#include "services/proxy_labels.h"
+#include "services/spec/proxy_labels.h"
 
 #define HOST 0x0a000001
 

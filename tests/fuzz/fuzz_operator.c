@@ -10,7 +10,7 @@
 #include "net/http_accept.h"
 #include "net/http_conn.h"
 #include "net/http_guard.h"
-#include "operator/call.h"
+#include "net/operator/call.h"
 #include "wire/json.h"
 #include "wire/protobuf.h"
 

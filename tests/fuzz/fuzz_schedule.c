@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "services/calendar.h"
-#include "services/cron.h"
+#include "services/spec/calendar.h"
+#include "services/spec/cron.h"
 #include "fuzz_text.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len);

@@ -6,7 +6,7 @@
 #include "agent/shim/secrets.h"
 #include "base/check.h"
 #include "fuzz_text.h"
-#include "parcel/tree.h"
+#include "wire/secrets/tree.h"
 #include "scheduler/node/keys.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len);

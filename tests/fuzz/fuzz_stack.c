@@ -2,7 +2,7 @@
  * The files of a stack, in any encoding. Each service that is read reaches the masters as the same bytes.
  * The byte 0x01 parts the input into compose.yaml, .env, the override file, and the content of every other file. */
 #include "base/check.h"
-#include "stack/stack.h"
+#include "services/compose/stack.h"
 
 #define PARTS 4
 

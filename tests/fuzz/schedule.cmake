@@ -1,1 +1,1 @@
-conclave_fuzzer(fuzz_schedule SOURCES fuzz_schedule.c LIBS conclave_services)
+conclave_fuzzer(fuzz_schedule SOURCES fuzz_schedule.c LIBS conclave_spec)

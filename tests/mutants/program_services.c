@@ -7,10 +7,10 @@
  *   CONCLAVE_MUTANT=restore-repeats ./dev campaign jobs --short --part restore       twice
  *   CONCLAVE_MUTANT=drain-skipped ./dev campaign updates --part good                 failed-request */
 #include "consensus/replica.h"
-#include "dns/cache.h"
+#include "agent/dns/cache.h"
 #include "program.h"
 #include "scheduler/state/state.h"
-#include "services/spec.h"
+#include "services/spec/spec.h"
 
 bool __real_replica_clock_agreed(const struct replica *replica, uint64_t wall_ms);
 bool __wrap_replica_clock_agreed(const struct replica *replica, uint64_t wall_ms);

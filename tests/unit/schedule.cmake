@@ -1,2 +1,2 @@
-conclave_test(test_zone SOURCES test_zone.c LIBS conclave_services)
-conclave_test(test_cron SOURCES test_cron.c LIBS conclave_services)
+conclave_test(test_zone SOURCES test_zone.c LIBS conclave_spec)
+conclave_test(test_cron SOURCES test_cron.c LIBS conclave_spec)

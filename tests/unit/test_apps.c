@@ -3,7 +3,7 @@
  * unreachableStrategy, and the wishes that its deployments are. */
 #include "../lib/cmocka_all.h"
 
-#include "marathon/app.h"
+#include "services/marathon/app.h"
 #include "mesos/v1/mesos.pb-c.h"
 #include "planner_rig.h"
 #include "scheduler/planner/groups.h"

@@ -6,7 +6,7 @@
 
 #include "cli/batch/lines.h"
 #include "cli/batch/progress.h"
-#include "compose/batch_array.h"
+#include "services/body/batch_array.h"
 #include "scheduler/state/batches/batches.h"
 
 static void indices_are_sorted_and_joined_or_refused(void **unused) {

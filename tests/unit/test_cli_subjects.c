@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "cli/log/parts.h"
-#include "compose/conceal.h"
-#include "services/service_history.h"
+#include "services/body/conceal.h"
+#include "services/spec/service_history.h"
 #include "wire/arena.h"
 
 /* Gives each required field a value, and with `all` every field. A text is the name of its field. */

@@ -3,7 +3,7 @@
  * JSON is written with backticks for its quotes here. */
 #include "../lib/cmocka_all.h"
 
-#include "compose/compose.h"
+#include "services/body/compose.h"
 
 #define WEB  "services:\n web:\n"
 #define WEB3 WEB "  command: x\n" /* the next line is the fourth */

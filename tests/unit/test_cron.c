@@ -7,8 +7,8 @@
 #include <time.h>
 
 #include "base/rng.h"
-#include "services/calendar.h"
-#include "services/zones.h"
+#include "services/spec/calendar.h"
+#include "services/spec/zones.h"
 
 static struct cron entry(const char *text) {
     struct cron cron = {0};

@@ -4,8 +4,8 @@
 
 #include <resolv.h>
 
-#include "dns/domain.h"
-#include "dns/resolv_conf.h"
+#include "agent/dns/domain.h"
+#include "agent/dns/resolv_conf.h"
 
 #define COPIES 100
 #define BY_TCP 1 /* in place of an EDNS size */

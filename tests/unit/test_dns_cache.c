@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "dns/cache.h"
+#include "agent/dns/cache.h"
 
 #define T0   100000
 #define HOUR 3600000

@@ -2,11 +2,11 @@
  * Definitions of Marathon as services, and back. */
 #include "../lib/cmocka_all.h"
 
-#include "marathon/file.h"
-#include "marathon/group.h"
-#include "marathon/selector.h"
-#include "services/spec_options.h"
-#include "services/spec_task.h"
+#include "services/marathon/file.h"
+#include "services/marathon/group.h"
+#include "services/marathon/selector.h"
+#include "services/spec/spec_options.h"
+#include "services/spec/spec_task.h"
 #include "wire/container_request.h"
 
 static struct arena arena;

@@ -9,7 +9,7 @@
 #include "scheduler/reader/answer.h"
 #include "scheduler/reader/diagnosis.h"
 #include "scheduler/state/service_steps.h"
-#include "compose/compose.h"
+#include "services/body/compose.h"
 #include "state_world.h"
 #include "wire/json.h"
 

@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "base/saved_text.h"
-#include "stack/keys.h"
+#include "services/compose/keys.h"
 
 #define WEB "services:\n web:\n  image: i\n" /* the next line is the fourth */
 

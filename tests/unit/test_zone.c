@@ -8,8 +8,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "services/calendar.h"
-#include "services/zones.h"
+#include "services/spec/calendar.h"
+#include "services/spec/zones.h"
 
 #define ZONEINFO "/usr/share/zoneinfo/"
 #define YEAR_S   INT64_C(31556952)

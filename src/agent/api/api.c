@@ -9,7 +9,7 @@
 #include "agent/api/metrics.h"
 #include "agent/api/routes.h"
 #include "base/check.h"
-#include "operator/routes.h"
+#include "net/operator/routes.h"
 #include "wire/legacy_json.h"
 #include "wire/prometheus.h"
 #include "wire/volume_stream.h"

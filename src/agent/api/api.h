@@ -20,7 +20,7 @@
 #include "agent/link/master_link.h"
 #include "agent/link/permits.h"
 #include "agent/volumes/volumes.h"
-#include "dns/dns.h"
+#include "agent/dns/dns.h"
 #include "net/http.h"
 
 struct agent_api; /* opaque */

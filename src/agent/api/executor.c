@@ -5,7 +5,7 @@
 
 #include "agent/api/routes.h"
 #include "agent/engine/executor_calls.h"
-#include "operator/call.h"
+#include "net/operator/call.h"
 
 #define ARENA_BYTES_MAX (16u << 20)
 #define CALL(name)      MESOS__V1__EXECUTOR__CALL__TYPE__##name

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Finds the files of sandboxes under the paths of Mesos' agent, for operator/files.h.
+ * Finds the files of sandboxes under the paths of Mesos' agent, for net/operator/files.h.
  *
  * A task may put links, pipes and devices into its sandbox, and swap them while they are looked at. So a path is opened
  * once, by openat2 with RESOLVE_BENEATH, and no name or link leads out. The opened file is checked and read through the

@@ -4,7 +4,7 @@
 #define CONCLAVE_AGENT_API_FILES_H
 
 #include "agent/api/api.h"
-#include "operator/files.h"
+#include "net/operator/files.h"
 
 /* Returns the sandboxes and the log, as files to serve. */
 struct file_source files_source(const struct agent_api_options *o);

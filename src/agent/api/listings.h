@@ -7,7 +7,7 @@
 #include <uv.h>
 
 #include "agent/api/inventory.h"
-#include "operator/call.h"
+#include "net/operator/call.h"
 
 #define LISTINGS_MAX 64 /* that wait; further ones are answered 503 */
 

@@ -4,7 +4,7 @@
 #define CONCLAVE_AGENT_API_METRICS_H
 
 #include "agent/api/api.h"
-#include "operator/process.h"
+#include "net/operator/process.h"
 
 /* Appends the text of /metrics. */
 void metrics_write(const struct agent_api_options *o, struct buf *ret);

@@ -7,7 +7,7 @@
 #include <uv.h>
 
 #include "agent/api/nested_files.h"
-#include "operator/call.h"
+#include "net/operator/call.h"
 #include "wire/nested_call.h"
 
 struct nested_order {

@@ -7,7 +7,7 @@
 #include "agent/api/listings.h"
 #include "agent/api/pace.h"
 #include "net/http_guard.h"
-#include "operator/call.h"
+#include "net/operator/call.h"
 
 struct agent_api {
     struct agent_api_options options;

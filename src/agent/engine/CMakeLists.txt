@@ -1,1 +1,1 @@
-conclave_directory(conclave_agent_engine LIBS conclave_agent_lifecycle conclave_parcel)
+conclave_directory(conclave_agent_engine LIBS conclave_agent_lifecycle conclave_wire_secrets)

@@ -9,7 +9,7 @@
 
 #include "agent/host/spawn.h"
 #include "agent/shim/shim.h"
-#include "parcel/task_secrets.h"
+#include "wire/secrets/task_secrets.h"
 #include "wire/protobuf.h"
 
 #define PARCEL_ARENA (8u << 20)

@@ -11,7 +11,7 @@
 #include "agent/names/relay.h"
 #include "base/log.h"
 #include "base/text_file.h"
-#include "dns/resolv_conf.h"
+#include "agent/dns/resolv_conf.h"
 
 static int resolv_conf_give(const char *server, const struct store *store, struct containment *containment,
                             struct err *err) {

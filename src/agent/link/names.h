@@ -5,7 +5,7 @@
 
 #include "agent/host/containment.h"
 #include "agent/store/store.h"
-#include "dns/dns.h"
+#include "agent/dns/dns.h"
 
 /* Returns the server, or NULL if its port is 0 or it cannot listen. With `for_tasks`, the containment is changed so
  * that tasks use the server. What fails is logged, and the agent goes on. */

@@ -18,7 +18,7 @@
 #include "agent/link/master_link.h"
 #include "agent/link/permits.h"
 #include "agent/volumes/volumes.h"
-#include "dns/dns.h"
+#include "agent/dns/dns.h"
 
 struct uplink; /* opaque */
 

@@ -24,9 +24,9 @@
 #include "base/log.h"
 #include "base/queue.h"
 #include "base/text_file.h"
-#include "dns/dns.h"
-#include "dns/message.h"
-#include "dns/resolv_conf.h"
+#include "agent/dns/dns.h"
+#include "agent/dns/message.h"
+#include "agent/dns/resolv_conf.h"
 
 #define TICK_MS         500
 #define HOST_SOCKETS    1024 /* for the tasks in the host's network together */

@@ -8,7 +8,7 @@
 
 #include "agent/network/names.h"
 #include "base/log.h"
-#include "dns/forwarder.h"
+#include "agent/dns/forwarder.h"
 
 #define TTL_S        1 /* A copy that leaves must be forgotten within its time of x-drain. */
 #define CLIENTS_MAX  8

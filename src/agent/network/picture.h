@@ -7,7 +7,7 @@
 #include "agent/network/kernel/interfaces.h"
 #include "base/queue.h"
 #include "base/slab.h"
-#include "overlay/netview.h"
+#include "wire/overlay/netview.h"
 #include "wire/container_request.h"
 
 #define PICTURE_NETWORKS_MAX 20000

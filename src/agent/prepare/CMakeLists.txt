@@ -13,7 +13,7 @@ add_executable(conclave_preparer preparer.c bundle.c cni.c etc_files.c image_sto
   fetcher_program.c gpu_files.c image_disk.c image_layers.c image_manifest.c image_pull.c image_registry.c
   link_local.c relay_request.c seccomp.c secret_files.c stack_network.c sysctl.c volumes.c)
 target_link_libraries(conclave_preparer PRIVATE conclave_prepare_common conclave_volume_disk conclave_network_kernel
-  conclave_parcel PkgConfig::JANSSON)
+  conclave_wire_secrets PkgConfig::JANSSON)
 add_dependencies(conclave_preparer conclave_fetcher)
 set_source_files_properties(fetcher_program.c PROPERTIES
   COMPILE_DEFINITIONS "FETCHER_PATH=\"${CMAKE_CURRENT_BINARY_DIR}/conclave_fetcher\""

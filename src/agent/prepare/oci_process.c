@@ -5,7 +5,7 @@
 #include <sys/prctl.h>
 
 #include "agent/prepare/gpu_files.h"
-#include "parcel/task_secrets.h"
+#include "wire/secrets/task_secrets.h"
 #include "wire/container_values.h"
 #include "wire/tty_info.h"
 

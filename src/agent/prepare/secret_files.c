@@ -15,7 +15,7 @@
 #include "agent/prepare/paths.h"
 #include "agent/shim/shim.h"
 #include "base/buf.h"
-#include "parcel/tree.h"
+#include "wire/secrets/tree.h"
 
 #define VALUE      "value" /* in the tmpfs */
 #define TMPFS_SIZE "16m"   /* holds the largest tree, and what a task adds to a writable one */

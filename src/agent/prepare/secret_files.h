@@ -4,7 +4,7 @@
 #define CONCLAVE_AGENT_PREPARE_SECRET_FILES_H
 
 #include "agent/prepare/job.h"
-#include "parcel/task_secrets.h"
+#include "wire/secrets/task_secrets.h"
 
 /* Sets job->parcel, which stays NULL for a task without secrets. */
 int secrets_read(struct job *job, struct err *err);

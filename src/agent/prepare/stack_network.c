@@ -13,7 +13,7 @@
 #include "agent/network/kernel/netlink.h"
 #include "base/number.h"
 #include "base/text_file.h"
-#include "overlay/layout.h"
+#include "wire/overlay/layout.h"
 
 #define INNER           "eth0"
 #define PAUSE_MS        10

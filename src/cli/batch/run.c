@@ -14,9 +14,9 @@
 #include "cli/service/role_hints.h"
 #include "cli/slurm/script.h"
 #include "cli/term/interrupt.h"
-#include "compose/batch.h"
-#include "compose/batch_array.h"
-#include "compose/duration.h"
+#include "services/body/batch.h"
+#include "services/body/batch_array.h"
+#include "services/body/duration.h"
 #include "scheduler/state/batches/batches.h"
 #include "wire/resources_compose.h"
 

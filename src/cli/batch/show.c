@@ -6,7 +6,7 @@
 #include "cli/batch/commands.h"
 #include "cli/batch/progress.h"
 #include "cli/service/volume_find.h"
-#include "compose/duration.h"
+#include "services/body/duration.h"
 
 #define OUTPUT_LINES 10 /* of an example */
 #define LINE_BYTES   10000

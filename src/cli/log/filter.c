@@ -5,7 +5,7 @@
 
 #include "base/number.h"
 #include "scheduler/state/command.h"
-#include "services/service_history.h"
+#include "services/spec/service_history.h"
 
 int log_position_parse(const char *text, struct log_position *ret, struct err *err) {
     const char *dot = strchr(text, '.');

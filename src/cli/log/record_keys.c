@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "compose/diff.h"
-#include "services/service_history.h"
+#include "services/body/diff.h"
+#include "services/spec/service_history.h"
 #include "wire/json.h"
 #include "wire/protobuf.h"
 

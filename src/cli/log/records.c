@@ -7,7 +7,7 @@
 
 #include "base/crc32c.h"
 #include "cli/log/old_json.h"
-#include "compose/conceal.h"
+#include "services/body/conceal.h"
 #include "mesos/v1/scheduler.pb-c.h"
 #include "wire/arena.h"
 #include "wire/canonical.h"

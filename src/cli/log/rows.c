@@ -7,7 +7,7 @@
 
 #include "cli/log/context.h"
 #include "conclave/admin.pb-c.h"
-#include "services/service_history.h"
+#include "services/spec/service_history.h"
 #include "wire/arena.h"
 
 #define SUBJECT_MAX  8192

@@ -5,7 +5,7 @@
 
 #include "cli/client/client.h"
 #include "mesos/v1/scheduler.pb-c.h"
-#include "services/spec_task.h"
+#include "services/spec/spec_task.h"
 #include "wire/json.h"
 #include "wire/resources_mesos.h"
 #include "wire/resources_use.h"

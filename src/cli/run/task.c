@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "services/spec_defaults.h"
+#include "services/spec/spec_defaults.h"
 
 static void *memory(struct arena *arena, size_t size) {
     void *ret = arena_alloc(arena, size);

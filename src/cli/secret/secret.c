@@ -13,8 +13,8 @@
 #include "cli/term/list.h"
 #include "cli/term/plain.h"
 #include "cli/term/print.h"
-#include "parcel/tree.h"
-#include "services/spec_secrets.h"
+#include "wire/secrets/tree.h"
+#include "services/spec/spec_secrets.h"
 
 #define ROLE_FLAG(role, help)                                                                                          \
     { "role", FLAG_STRING, &(role), 0, 255, false, "ROLE", help }

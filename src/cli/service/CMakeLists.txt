@@ -1,1 +1,1 @@
-conclave_directory(conclave_cli_service LIBS conclave_parcel conclave_cli_client conclave_stack conclave_marathon conclave_core)
+conclave_directory(conclave_cli_service LIBS conclave_wire_secrets conclave_cli_client conclave_compose conclave_marathon conclave_core)

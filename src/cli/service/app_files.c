@@ -9,8 +9,8 @@
 #include "cli/client/options.h"
 #include "cli/service/commands.h"
 #include "cli/service/project.h"
-#include "marathon/app.h"
-#include "marathon/file.h"
+#include "services/marathon/app.h"
+#include "services/marathon/file.h"
 
 #define IMPORT_ARENA (1u << 30)
 

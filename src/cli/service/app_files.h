@@ -3,7 +3,7 @@
 #ifndef CONCLAVE_CLI_SERVICE_APP_FILES_H
 #define CONCLAVE_CLI_SERVICE_APP_FILES_H
 
-#include "compose/compose.h"
+#include "services/body/compose.h"
 
 /* Reads all apps, and prints their faults, and with `notes` also what has no effect. ERR_PARSE if one is refused. */
 int app_files_read(const struct buf *text, const char *path, bool notes, struct arena *arena, struct compose_file *ret,

@@ -6,7 +6,7 @@
 
 #include "cli/client/client.h"
 #include "conclave/catalog.pb-c.h"
-#include "compose/compose.h"
+#include "services/body/compose.h"
 
 #define SERVICES_PATH    "/conclave/v1/services"
 #define SERVICE_ROWS_MAX 10000 /* services or slots that one command reads */

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "services/spec_defaults.h"
+#include "services/spec/spec_defaults.h"
 #include "wire/resources_use.h"
 #include "wire/utf8.h"
 

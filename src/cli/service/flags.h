@@ -4,7 +4,7 @@
 #define CONCLAVE_CLI_SERVICE_FLAGS_H
 
 #include "base/flags.h"
-#include "compose/compose.h"
+#include "services/body/compose.h"
 #include "wire/resources_compose.h"
 
 #define SERVICE_FLAGS_MAX 32

@@ -13,7 +13,7 @@
 #include "cli/service/log_lines.h"
 #include "cli/service/names.h"
 #include "scheduler/state/state.h"
-#include "compose/tree.h"
+#include "services/body/tree.h"
 
 #define SLOTS_MAX     100              /* whose output is shown */
 #define SOURCES_MAX   (10 * SLOTS_MAX) /* two copies and three ends of each slot, in two looks */

@@ -9,7 +9,7 @@
 #include "base/nearest.h"
 #include "cli/service/project.h"
 #include "conclave/batch_api.pb-c.h"
-#include "marathon/app.h"
+#include "services/marathon/app.h"
 
 #define HINT_MS 10000
 

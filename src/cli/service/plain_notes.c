@@ -5,8 +5,8 @@
 #include <unistd.h>
 
 #include "cli/term/plain.h"
-#include "compose/variables.h"
-#include "stack/stack.h"
+#include "services/body/variables.h"
+#include "services/compose/stack.h"
 
 struct subject {
     const struct compose_file *file;

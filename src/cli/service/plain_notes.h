@@ -3,8 +3,8 @@
 #ifndef CONCLAVE_CLI_SERVICE_PLAIN_NOTES_H
 #define CONCLAVE_CLI_SERVICE_PLAIN_NOTES_H
 
-#include "compose/compose.h"
-#include "compose/tree.h"
+#include "services/body/compose.h"
+#include "services/body/tree.h"
 
 /* Prints one note for each kind of difference, or with `brief` one for all. An override file that is passed over has
  * its own. `by_default`: the command line has named no file. */

@@ -13,9 +13,9 @@
 #include "cli/service/stack_values.h"
 #include "cli/service/volume_find.h"
 #include "cli/term/plain.h"
-#include "compose/tree.h"
-#include "compose/variables.h"
-#include "marathon/file.h"
+#include "services/body/tree.h"
+#include "services/body/variables.h"
+#include "services/marathon/file.h"
 
 /* ---- files ---- */
 

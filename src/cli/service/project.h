@@ -4,7 +4,7 @@
 #define CONCLAVE_CLI_SERVICE_PROJECT_H
 
 #include "cli/service/client.h"
-#include "stack/stack.h"
+#include "services/compose/stack.h"
 
 #define PROJECT_DEFAULTS_MAX 1024
 

@@ -6,7 +6,7 @@
 #include "cli/service/commands.h"
 #include "cli/service/role_hints.h"
 #include "cli/term/print.h"
-#include "services/spec_defaults.h"
+#include "services/spec/spec_defaults.h"
 
 bool service_compare(const struct service_client *c, struct compose_service *service, const ServiceView *before,
                      struct buf *ret) {

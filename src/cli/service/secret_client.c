@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "services/spec_secrets.h"
+#include "services/spec/spec_secrets.h"
 #include "wire/json.h"
 
 #define PATH_BYTES 2048

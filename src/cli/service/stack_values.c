@@ -10,7 +10,7 @@
 
 #include "base/check.h"
 #include "cli/service/secret_client.h"
-#include "services/spec_secrets.h"
+#include "services/spec/spec_secrets.h"
 
 struct planned_value {
     struct planned_value *next;

@@ -5,7 +5,7 @@
 #define CONCLAVE_CLI_SERVICE_STACK_VALUES_H
 
 #include "cli/service/client.h"
-#include "stack/stack.h"
+#include "services/compose/stack.h"
 
 struct values_plan { /* begins as all zeros, and lives in the client's arena */
     struct planned_value *first;

@@ -14,7 +14,7 @@
 #include "cli/service/volume_find.h"
 #include "cli/service/volume_notes.h"
 #include "cli/term/plain.h"
-#include "services/spec_order.h"
+#include "services/spec/spec_order.h"
 #include "wire/names.h"
 
 struct up {

@@ -11,7 +11,7 @@
 #include "cli/term/print.h"
 #include "cli/service/logs.h"
 #include "cli/service/show.h"
-#include "services/spec_order.h"
+#include "services/spec/spec_order.h"
 
 #define WAIT_MS         10000
 #define LOOK_MS         200

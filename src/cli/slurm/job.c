@@ -8,7 +8,7 @@
 #include "base/number.h"
 #include "cli/slurm/directives.h"
 #include "cli/slurm/values.h"
-#include "compose/batch_array.h"
+#include "services/body/batch_array.h"
 #include "scheduler/state/batches/terms.h"
 
 #define ARENA_BYTES      (16u << 20)

@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "base/number.h"
-#include "services/spec_task.h"
+#include "services/spec/spec_task.h"
 #include "wire/canonical.h"
 #include "wire/task_labels.h"
 

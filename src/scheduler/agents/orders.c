@@ -15,7 +15,7 @@
 #include "scheduler/state/builds.h"
 #include "scheduler/state/obligations.h"
 #include "scheduler/state/services.h"
-#include "services/spec_options.h"
+#include "services/spec/spec_options.h"
 #include "wire/executor_info.h"
 #include "wire/order.h"
 #include "wire/protobuf.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "parcel/task_secrets.h"
+#include "wire/secrets/task_secrets.h"
 #include "scheduler/state/batches/batches.h"
 #include "wire/executor_info.h"
 #include "wire/protobuf.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The old addresses of Mesos' master, which its tools read. */
-#include "operator/process.h"
+#include "net/operator/process.h"
 #include "scheduler/api/answer.h"
 #include "scheduler/api/handlers.h"
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "mesos/v1/master.pb-c.h"
-#include "operator/process.h"
+#include "net/operator/process.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/maintenance.h"
 #include "scheduler/frameworks/events.h"

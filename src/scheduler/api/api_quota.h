@@ -3,7 +3,7 @@
 #ifndef CONCLAVE_SCHEDULER_API_API_QUOTA_H
 #define CONCLAVE_SCHEDULER_API_API_QUOTA_H
 
-#include "operator/process.h"
+#include "net/operator/process.h"
 #include "scheduler/api/call.h"
 
 void get_weights(struct call *call, const struct operator_call *op);

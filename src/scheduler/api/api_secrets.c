@@ -14,7 +14,7 @@
 #include "scheduler/state/batches/batches.h"
 #include "scheduler/state/sight.h"
 #include "wire/json.h"
-#include "parcel/tree.h"
+#include "wire/secrets/tree.h"
 
 #define USERS_SHOWN 100
 #define NAME_BYTES  130 /* a longer name stays too long */

@@ -6,7 +6,7 @@
 #include "base/queue.h"
 #include "net/http.h"
 #include "net/http_accept.h"
-#include "operator/files.h"
+#include "net/operator/files.h"
 #include "scheduler/agents/agents.h"
 #include "scheduler/frameworks/sessions.h"
 #include "scheduler/node/parts.h"

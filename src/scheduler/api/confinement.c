@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "services/spec_task.h"
+#include "services/spec/spec_task.h"
 #include "wire/container_request.h"
 #include "wire/resources_mesos.h"
 #include "wire/task_container.h"

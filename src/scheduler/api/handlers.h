@@ -3,7 +3,7 @@
 #ifndef CONCLAVE_SCHEDULER_API_HANDLERS_H
 #define CONCLAVE_SCHEDULER_API_HANDLERS_H
 
-#include "operator/call.h"
+#include "net/operator/call.h"
 #include "scheduler/api/call.h"
 
 void api_scheduler(struct call *call); /* api_scheduler.c: the calls of frameworks */

@@ -4,7 +4,7 @@
 #ifndef CONCLAVE_SCHEDULER_API_MAINTENANCE_H
 #define CONCLAVE_SCHEDULER_API_MAINTENANCE_H
 
-#include "operator/call.h"
+#include "net/operator/call.h"
 #include "scheduler/api/call.h"
 
 /* api_maintenance_mesos.c: calls of the operator API. */

@@ -3,7 +3,7 @@
 #ifndef CONCLAVE_SCHEDULER_API_METRICS_H
 #define CONCLAVE_SCHEDULER_API_METRICS_H
 
-#include "operator/process.h"
+#include "net/operator/process.h"
 
 /* `call` is the struct call that asks. */
 void master_figures(struct figures *figures, const void *call);

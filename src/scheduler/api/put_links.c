@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/bits.h"
-#include "marathon/app.h"
+#include "services/marathon/app.h"
 #include "scheduler/state/order.h"
 #include "scheduler/state/secrets.h"
 

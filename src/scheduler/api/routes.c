@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "operator/routes.h"
+#include "net/operator/routes.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/marathon.h"
 #include "wire/volume_stream.h"

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "services/spec_options.h"
+#include "services/spec/spec_options.h"
 #include "wire/container_request.h"
 #include "wire/task_labels.h"
 

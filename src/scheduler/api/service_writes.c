@@ -16,9 +16,9 @@
 #include "scheduler/state/builds.h"
 #include "scheduler/state/prepared_puts.h"
 #include "scheduler/state/services.h"
-#include "compose/compose.h"
-#include "services/spec_defaults.h"
-#include "services/zones.h"
+#include "services/body/compose.h"
+#include "services/spec/spec_defaults.h"
+#include "services/spec/zones.h"
 #include "wire/json.h"
 
 #define CHANGE_BYTES   1024 /* of the body of a verb */

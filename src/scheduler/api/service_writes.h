@@ -3,7 +3,7 @@
 #ifndef CONCLAVE_SCHEDULER_API_SERVICE_WRITES_H
 #define CONCLAVE_SCHEDULER_API_SERVICE_WRITES_H
 
-#include "compose/compose.h"
+#include "services/body/compose.h"
 #include "scheduler/api/call.h"
 
 /* `name` is valid, and `verb` is what follows it in the path, or "". The answer follows the commit. */

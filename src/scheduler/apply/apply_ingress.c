@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "scheduler/apply/apply_services.h"
-#include "services/proxy_labels.h"
+#include "services/spec/proxy_labels.h"
 
 typedef Conclave__Services__Spec Spec;
 

@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "scheduler/apply/apply_services.h"
 #include "scheduler/state/bounds.h"
-#include "services/stored_spec.h"
+#include "services/spec/stored_spec.h"
 
 struct follower { /* a service, and its wanted specification with the new version of the secret */
     const struct service *service;

@@ -12,7 +12,7 @@
 #include "scheduler/state/builds.h"
 #include "scheduler/state/order.h"
 #include "scheduler/state/silence.h"
-#include "services/stored_spec.h"
+#include "services/spec/stored_spec.h"
 #include "wire/container_values.h"
 #include "wire/task_labels.h"
 

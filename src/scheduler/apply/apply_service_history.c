@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/apply/apply_service_history.h"
 
-#include "services/service_history.h"
+#include "services/spec/service_history.h"
 
 /* Returns SERVICE_ACTIONS if nothing that people want of the service has changed. */
 static enum service_action action_of(const struct service *s, const Conclave__Log__Command *c, bool new_version) {

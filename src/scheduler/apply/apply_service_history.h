@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Notes who has changed a service (services/service_history.h), whichever command did it. */
+ * Notes who has changed a service (services/spec/service_history.h), whichever command did it. */
 #ifndef CONCLAVE_SCHEDULER_APPLY_SERVICE_HISTORY_H
 #define CONCLAVE_SCHEDULER_APPLY_SERVICE_HISTORY_H
 

@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "scheduler/apply/apply_services.h"
-#include "services/stored_spec.h"
+#include "services/spec/stored_spec.h"
 
 void prepared_put_make(const Conclave__Log__ServicePut *put, struct prepared_put *ret) {
     uint8_t packed[SPEC_PACKED_MAX];

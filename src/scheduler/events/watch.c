@@ -9,7 +9,7 @@
 #include "scheduler/state/builds.h"
 #include "scheduler/state/homes.h"
 #include "scheduler/state/quota.h"
-#include "services/service_history.h"
+#include "services/spec/service_history.h"
 #include "wire/canonical.h"
 #include "wire/resources_reserved.h"
 

@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "marathon/app.h"
+#include "services/marathon/app.h"
 #include "scheduler/reader/app_rows.h"
 #include "scheduler/reader/app_tasks.h"
 #include "scheduler/reader/deployments.h"

@@ -4,7 +4,7 @@
 #ifndef CONCLAVE_SCHEDULER_MARATHON_DEPLOY_H
 #define CONCLAVE_SCHEDULER_MARATHON_DEPLOY_H
 
-#include "marathon/group.h"
+#include "services/marathon/group.h"
 #include "scheduler/marathon/request.h"
 
 #define DEPLOY_DEFINITIONS_MAX 250 /* in one request */

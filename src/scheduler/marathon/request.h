@@ -9,7 +9,7 @@
 #ifndef CONCLAVE_SCHEDULER_MARATHON_REQUEST_H
 #define CONCLAVE_SCHEDULER_MARATHON_REQUEST_H
 
-#include "marathon/app.h"
+#include "services/marathon/app.h"
 #include "scheduler/api/call.h"
 #include "scheduler/reader/apps.h"
 

@@ -8,7 +8,7 @@
 #include "base/check.h"
 #include "base/slab.h"
 #include "scheduler/state/silence.h"
-#include "services/proxy_labels.h"
+#include "services/spec/proxy_labels.h"
 
 #define SERVICE_COST 8 /* units of work, beside its slots */
 #define VERSIONS_MAX 4 /* that serve public ports at a time */

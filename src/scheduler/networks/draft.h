@@ -6,7 +6,7 @@
 #ifndef CONCLAVE_SCHEDULER_NETWORKS_DRAFT_H
 #define CONCLAVE_SCHEDULER_NETWORKS_DRAFT_H
 
-#include "overlay/netview.h"
+#include "wire/overlay/netview.h"
 #include "scheduler/state/networks.h"
 
 struct number_set {  /* All zeros are an empty one. */

@@ -5,7 +5,7 @@
 
 #include "scheduler/offers/offers.h"
 #include "scheduler/planner/planner.h"
-#include "services/zones.h"
+#include "services/spec/zones.h"
 
 struct planning; /* opaque */
 

@@ -4,7 +4,7 @@
 #ifndef CONCLAVE_SCHEDULER_PLANNER_CONSTRAINT_ADVICE_H
 #define CONCLAVE_SCHEDULER_PLANNER_CONSTRAINT_ADVICE_H
 
-#include "services/spec.h"
+#include "services/spec/spec.h"
 #include "scheduler/state/state.h"
 
 #define CONSTRAINT_ADVICE_AGENTS 1000 /* a budget that holds up no thread */

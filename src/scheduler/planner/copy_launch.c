@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "scheduler/state/builds.h"
 #include "scheduler/state/wishes.h"
-#include "services/spec_task.h"
+#include "services/spec/spec_task.h"
 #include "wire/task_view.h"
 
 static void *memory(struct arena *arena, size_t size) {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Follows the rules of placement (services/spec_rules.h). Pure.
+ * Follows the rules of placement (services/spec/spec_rules.h). Pure.
  *
  * A rule counts only the copies of one version, as in Marathon, so the copies that an update replaces are not in the
  * way of their successors. The planner keeps its counts as slots change, and a reader takes them from the state. */
@@ -8,7 +8,7 @@
 
 #include "scheduler/planner/headcount.h"
 #include "scheduler/state/services.h"
-#include "services/spec_rules.h"
+#include "services/spec/spec_rules.h"
 
 struct group_keys {
     uint64_t of_rule[SPEC_RULES_MAX]; /* 0: the machine is in no group, or the rule does not count */

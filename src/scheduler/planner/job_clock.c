@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
-#include "services/calendar.h"
+#include "services/spec/calendar.h"
 
 static void label_write(uint64_t due_s, char ret[SLOT_LABEL_MAX + 1]) {
     struct date date = calendar_date((int64_t)(due_s / DAY_S));

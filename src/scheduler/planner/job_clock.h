@@ -4,7 +4,7 @@
 #define CONCLAVE_SCHEDULER_PLANNER_JOB_CLOCK_H
 
 #include "scheduler/state/services.h"
-#include "services/cron.h"
+#include "services/spec/cron.h"
 
 #define JOB_LATE_S     5    /* a run that begins more than this after its due time is marked late */
 #define JOB_MISSED_MAX 1000 /* missed runs are counted up to here */

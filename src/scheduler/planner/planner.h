@@ -21,7 +21,7 @@
 #include "scheduler/pool/pool.h"
 #include "scheduler/state/command.h"
 #include "scheduler/state/services.h"
-#include "services/zone.h"
+#include "services/spec/zone.h"
 
 #define PLANNER_UNDER_WAY_MAX 1000  /* commands; then it waits for their outcomes */
 #define PLANNER_PATIENCE_MS   1000  /* a new copy waits so long for a machine before its old copy makes room */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/planner/weight.h"
 
-#include "services/spec_rules.h"
+#include "services/spec/spec_rules.h"
 #include "wire/pattern.h"
 
 #define PLAIN_COST 25 /* To compile a pattern of this cost takes about as long as a judgement without one may. */

@@ -3,8 +3,8 @@
 #ifndef CONCLAVE_SCHEDULER_READER_APP_QUESTION_H
 #define CONCLAVE_SCHEDULER_READER_APP_QUESTION_H
 
-#include "marathon/selector.h"
-#include "services/spec_app.h"
+#include "services/marathon/selector.h"
+#include "services/spec/spec_app.h"
 
 enum app_answer {
     APPS_ALL,            /* /v2/apps */

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "marathon/app.h"
+#include "services/marathon/app.h"
 #include "scheduler/reader/app_tasks.h"
 #include "scheduler/reader/deployments.h"
 #include "scheduler/reader/diagnosis.h"

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "marathon/app.h"
+#include "services/marathon/app.h"
 
 char *app_id(const struct state *state, const struct service *service, char ret[APP_ID_BYTES]) {
     return app_id_of(service->name, app_spec(state, service), ret);

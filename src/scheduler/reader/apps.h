@@ -4,10 +4,10 @@
 #ifndef CONCLAVE_SCHEDULER_READER_APPS_H
 #define CONCLAVE_SCHEDULER_READER_APPS_H
 
-#include "compose/compose.h"
+#include "services/body/compose.h"
 #include "scheduler/state/sight.h"
 #include "scheduler/state/wishes.h"
-#include "services/app_variables.h"
+#include "services/spec/app_variables.h"
 
 #define DEPLOYMENT_ID_BYTES 37
 

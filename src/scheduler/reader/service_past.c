@@ -5,7 +5,7 @@
 
 #include "scheduler/reader/view.h"
 #include "scheduler/state/principals.h"
-#include "services/service_history.h"
+#include "services/spec/service_history.h"
 
 static bool makes_versions(const char *action) {
     return !strcmp(action, "service_put") || !strcmp(action, "service_put_all") || !strcmp(action, "service_restart") ||

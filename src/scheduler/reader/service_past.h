@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Writes who has changed a service (services/service_history.h). */
+ * Writes who has changed a service (services/spec/service_history.h). */
 #ifndef CONCLAVE_SCHEDULER_READER_SERVICE_PAST_H
 #define CONCLAVE_SCHEDULER_READER_SERVICE_PAST_H
 

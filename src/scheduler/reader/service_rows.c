@@ -16,8 +16,8 @@
 #include "scheduler/reader/shares.h"
 #include "scheduler/reader/volume_rows.h"
 #include "scheduler/state/builds.h"
-#include "compose/compose.h"
-#include "compose/conceal.h"
+#include "services/body/compose.h"
+#include "services/body/conceal.h"
 #include "wire/prometheus.h"
 
 #define LISTED_SLOTS 10000 /* in the list of all services */

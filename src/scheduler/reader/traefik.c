@@ -10,9 +10,9 @@
 #include <string.h>
 #include <strings.h>
 
-#include "overlay/netview.h"
+#include "wire/overlay/netview.h"
 #include "scheduler/state/networks.h"
-#include "services/proxy_labels.h"
+#include "services/spec/proxy_labels.h"
 
 #define ARENA_BYTES (256u << 20)
 #define TEXT_BYTES  1024

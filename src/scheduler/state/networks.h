@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The addresses of stacks as records of the state. Pure.
  *
- *   block   is a part of network_pool that one machine has, until the machine is forgotten (overlay/layout.h).
+ *   block   is a part of network_pool that one machine has, until the machine is forgotten (wire/overlay/layout.h).
  *   lease   is one address. That of a copy lies in a block of its machine, and ends when its task is completed. The
  *           virtual address of a service lies in service_pool, and ends with the last service of its stack.
  *
@@ -12,9 +12,9 @@
 #ifndef CONCLAVE_SCHEDULER_STATE_NETWORKS_H
 #define CONCLAVE_SCHEDULER_STATE_NETWORKS_H
 
-#include "overlay/layout.h"
+#include "wire/overlay/layout.h"
 #include "scheduler/state/services.h"
-#include "services/spec_networks.h"
+#include "services/spec/spec_networks.h"
 
 #define NETWORKS_LEVEL            2
 #define CAPABILITY_JOINS_NETWORKS 512 /* as in link.proto */

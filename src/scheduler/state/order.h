@@ -12,7 +12,7 @@
 #define CONCLAVE_SCHEDULER_STATE_ORDER_H
 
 #include "scheduler/state/services.h"
-#include "services/spec_order.h"
+#include "services/spec/spec_order.h"
 
 enum order_state {
     ORDER_MET,

@@ -7,7 +7,7 @@
 #define CONCLAVE_SCHEDULER_STATE_PREPARED_PUTS_H
 
 #include "scheduler/state/services.h"
-#include "services/ingress.h"
+#include "services/spec/ingress.h"
 
 struct prepared_put { /* applying the put takes these over */
     struct policy policy;

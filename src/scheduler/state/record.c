@@ -12,7 +12,7 @@
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/config.h"
 #include "scheduler/state/state_private.h"
-#include "services/stored_spec.h"
+#include "services/spec/stored_spec.h"
 #include "wire/canonical.h"
 
 /* A field number that is used twice becomes a duplicate case, and does not compile. A table needs no other check. */

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "scheduler/state/services.h"
-#include "services/spec_secrets.h"
+#include "services/spec/spec_secrets.h"
 
 #define STATE_SECRETS_MAX        20000 /* versions */
 #define SECRET_SEAL_BYTES        28    /* that sealing adds: a nonce and a tag */

@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "scheduler/state/silence.h"
 #include "scheduler/state/volume_change.h"
-#include "services/stored_spec.h"
+#include "services/spec/stored_spec.h"
 
 /* ---- counters ---- */
 

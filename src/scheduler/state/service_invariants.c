@@ -4,7 +4,7 @@
 
 #include "scheduler/state/order.h"
 #include "scheduler/state/service_change.h"
-#include "services/service_history.h"
+#include "services/spec/service_history.h"
 #include "scheduler/state/silence.h"
 #include "scheduler/state/slot_phase.h"
 #include "scheduler/state/wishes.h"

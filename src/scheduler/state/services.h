@@ -13,8 +13,8 @@
 #include "base/map.h"
 #include "conclave/log.pb-c.h"
 #include "scheduler/state/state.h"
-#include "services/ingress.h"
-#include "services/spec.h"
+#include "services/spec/ingress.h"
+#include "services/spec/spec.h"
 
 #define STATE_SERVICES_MAX 10000
 #define STATE_SLOTS_MAX    1000000

@@ -12,7 +12,7 @@
 #include <stdio.h>
 
 #include "agent/network/kernel/netlink.h"
-#include "overlay/layout.h"
+#include "wire/overlay/layout.h"
 
 #define MAKE       (NLM_F_CREATE | NLM_F_REPLACE)
 #define MAC_TUNNEL 0x63 /* the second byte of a hardware address; the last four are an IPv4 address */

@@ -6,7 +6,7 @@
 
 #include "scheduler/api/run_rights.h"
 #include "scheduler/state/batches/batches.h"
-#include "services/spec_secrets.h"
+#include "services/spec/spec_secrets.h"
 
 static bool spec_names(const Conclave__Services__Spec *spec, const char *name) {
     const Conclave__Services__SecretUse *use;

@@ -7,7 +7,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/hash.h"
-#include "compose/batch.h"
+#include "services/body/batch.h"
 #include "conclave/batch_api.pb-c.h"
 #include "scheduler/api/confinement.h"
 #include "scheduler/reader/batches/answers.h"

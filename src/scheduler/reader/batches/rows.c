@@ -2,8 +2,8 @@
  * The list of batches, and one batch. */
 #include <stdlib.h>
 
-#include "compose/batch.h"
-#include "compose/conceal.h"
+#include "services/body/batch.h"
+#include "services/body/conceal.h"
 #include "scheduler/reader/batches/tasks.h"
 #include "scheduler/reader/copy_rows.h"
 

@@ -4,7 +4,7 @@
 #define CONCLAVE_SCHEDULER_STATE_BATCHES_TERMS_H
 
 #include "conclave/batches.pb-c.h"
-#include "services/spec.h"
+#include "services/spec/spec.h"
 
 #define BATCH_TASKS_MAX      10000000
 #define BATCH_TEXT_MAX       128 /* bytes of a name, a key or an owner */

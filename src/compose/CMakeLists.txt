@@ -1,1 +1,0 @@
-conclave_directory(conclave_compose LIBS conclave_services PkgConfig::YAML)

@@ -1,1 +1,0 @@
-conclave_directory(conclave_marathon LIBS conclave_compose PkgConfig::JANSSON)

@@ -1,2 +1,0 @@
-# The preparer links this too, so it must not link conclave_wire.
-conclave_directory(conclave_parcel LIBS conclave_container_request)

@@ -1,0 +1,1 @@
+conclave_directory(conclave_body LIBS conclave_spec PkgConfig::YAML)

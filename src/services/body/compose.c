@@ -1,0 +1,740 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Reads services from the tree of a document (tree.h) by the table of keys (keys.h). */
+#include "services/body/compose.h"
+
+#include <stdio.h>
+#include <strings.h>
+
+#include "base/nearest.h"
+#include "base/number.h"
+#include "services/body/keys.h"
+#include "services/body/duration.h"
+#include "services/body/numbers.h"
+#include "services/body/tree.h"
+#include "services/body/variables.h"
+#include "services/spec/spec_defaults.h"
+#include "wire/resources_compose.h"
+#include "wire/utf8.h"
+
+#define TEXTS_MAX (4 * SPEC_PACKED_MAX) /* bytes that are read for one service, however often aliases repeat them */
+
+typedef Conclave__Services__Pair Pair;
+
+struct reader {
+    const struct compose_host *host; /* NULL for a body or for flags */
+    struct arena *arena;
+    struct err *err;
+    struct compose_service *service;
+    size_t text_bytes;
+    unsigned mistakes; /* that the host has got, of the whole file */
+    unsigned line;     /* of the key that is being read; 0 for flags */
+    char path[128];    /* of that key */
+    bool of_stack;     /* the service has x-stack */
+    bool of_app;       /* or x-marathon */
+    bool of_batch;     /* it is the task of a batch */
+    bool trial, unset; /* compose_file_is_plain reads; the last text has used a variable that is not set */
+};
+
+/* ---- errors ---- */
+
+/* Puts the line and the key before the text of an error. */
+static int locate(const struct reader *r, int rc) {
+    if (rc == 0) return 0;
+    if (r->path[0]) (void)err_wrap(r->err, "%s", r->path);
+    if (r->line) (void)err_wrap(r->err, "line %u", r->line);
+    return r->err->code = rc == ERR_LIMIT ? ERR_LIMIT : ERR_PARSE;
+}
+
+/* Returns 0 if the host takes the mistake, so that reading goes on. */
+static int pass_over(struct reader *r, int rc) {
+    if (r->trial && rc == ERR_NOT_FOUND) return 0; /* of an env_file */
+    if (rc == 0 || rc == ERR_LIMIT || !r->host || !r->host->mistake || r->mistakes == COMPOSE_MISTAKES_MAX) return rc;
+    (void)locate(r, rc);
+    r->host->mistake(r->host->arg, r->err->text);
+    r->mistakes++;
+    return 0;
+}
+
+static int refuse(const struct reader *r, const char *why) {
+    return err_set(r->err, ERR_PARSE, "%s", why);
+}
+
+static int too_large(const struct reader *r) {
+    return err_set(r->err, ERR_LIMIT, "the service is too large; it may have %d bytes", SPEC_PACKED_MAX);
+}
+
+/* Returns the length of the path before. After an error nobody leaves, so the reader still knows where it was. */
+static size_t enter(struct reader *r, const char *key, unsigned line) {
+    size_t len = strlen(r->path);
+    (void)snprintf(r->path + len, sizeof r->path - len, "%s%.60s", len ? "." : "", key);
+    r->line = line;
+    return len;
+}
+
+static bool key_allowed(const struct reader *r, const struct compose_key *key) {
+    return !key->of_stack || r->of_stack || (key->of_app && r->of_app) ||
+           (r->of_batch && !strcmp(key->name, "secrets"));
+}
+
+/* Returns NULL, with the error set, for a key that is unknown or refused. */
+static const struct compose_key *key_find(const struct reader *r, const struct compose_key *keys, const char *name) {
+    const struct compose_key *key = keys;
+    const char *meant = NULL;
+    while (key->name && strcmp(key->name, name) != 0)
+        key++;
+    for (unsigned best = NEAREST_FAR; !key->name && keys->name; keys++) {
+        unsigned distance = nearest_distance(name, strlen(name), keys->name, strlen(keys->name));
+        if (!strncmp(keys->name, "x-", 2) && !strcmp(keys->name + 2, name)) distance = 0;
+        if (distance < best && keys->kind != KEY_REFUSED && key_allowed(r, keys)) best = distance, meant = keys->name;
+    }
+    if (key->name && !key_allowed(r, key)) {
+        (void)refuse(r, "only a stack has this key; apply the file with conclave up -p NAME");
+        return NULL;
+    }
+    if (key->name && key->kind != KEY_REFUSED) return key;
+    if (meant)
+        (void)err_set(r->err, ERR_PARSE, "there is no such key; did you mean %s?", meant);
+    else
+        (void)refuse(r, key->name ? key->field : "this key is not supported; docs/COMPOSE.md lists those that are");
+    return NULL;
+}
+
+/* ---- single values ---- */
+
+static int text_keep(struct reader *r, const char *text, size_t len, char **ret) {
+    r->text_bytes += len;
+    if (r->text_bytes > TEXTS_MAX || !(*ret = arena_strndup(r->arena, text, len))) return too_large(r);
+    return utf8_text_valid((const uint8_t *)*ret, len) ? 0 : refuse(r, "the text is not UTF-8");
+}
+
+static int text_read(struct reader *r, const struct tree *node, char **ret) {
+    struct buf text;
+    if (node->kind != TREE_TEXT) return refuse(r, "a single value is expected here; put quotes around a text");
+    size_t len = strlen(node->text);
+    r->unset = false;
+    if (!r->host || !strchr(node->text, '$')) return text_keep(r, node->text, len, ret);
+    r->text_bytes += len;
+    buf_init(&text, SPEC_PACKED_MAX);
+    int rc = variables_replace(node->text, r->host, r->trial ? &r->unset : NULL, &text, r->err);
+    if (rc == 0) rc = text.failed ? too_large(r) : text_keep(r, (const char *)text.data, text.len, ret);
+    buf_done(&text);
+    return rc;
+}
+
+static int number_read(const struct reader *r, const char *text, uint32_t max, uint32_t *ret) {
+    uint64_t number;
+    if (!compose_whole_read(text, max, &number))
+        return err_set(r->err, ERR_PARSE, "'%.40s' is not a whole number from 0 to %u", text, max);
+    *ret = (uint32_t)number;
+    return 0;
+}
+
+static int switch_read(const struct reader *r, const char *text, protobuf_c_boolean *ret) {
+    *ret = !strcasecmp(text, "true");
+    if (*ret || !strcasecmp(text, "false")) return 0;
+    return err_set(r->err, ERR_PARSE, "'%.40s' is neither true nor false", text);
+}
+
+static int field_read(const struct reader *r, enum key_kind kind, char *text, struct key_place place) {
+    if (place.field->type == PROTOBUF_C_TYPE_STRING) {
+        *(char **)place.value = text;
+        return 0;
+    }
+    *(protobuf_c_boolean *)place.quantifier = true;
+    if (kind == KEY_NUMBER) return number_read(r, text, UINT32_MAX, place.value);
+    if (kind == KEY_SWITCH) return switch_read(r, text, place.value);
+    if (compose_time_read(text, place.value)) return 0;
+    return err_set(r->err, ERR_PARSE, "'%.40s' is not a duration such as 500ms, 10s or 1m30s", text);
+}
+
+/* Takes the words of docker run too. spec_read refuses an unknown one. */
+static int restart_read(struct reader *r, char *text) {
+    Conclave__Services__Spec *spec = r->service->spec;
+    if (!spec->restart && (spec->restart = arena_alloc(r->arena, sizeof *spec->restart)))
+        conclave__services__restart__init(spec->restart);
+    if (!spec->restart) return too_large(r);
+    if (!strcmp(text, "always") || !strcmp(text, "unless-stopped")) text = (char *)"any";
+    if (!strcmp(text, "no") || !strcmp(text, "never")) text = (char *)"none";
+    bool counted = !strncmp(text, "on-failure:", strlen("on-failure:"));
+    spec->restart->has_max_attempts = false; /* the short form says it all, so an earlier limit goes */
+    spec->restart->max_attempts = 0;
+    spec->restart->condition = counted ? (char *)"on-failure" : text;
+    return counted ? field_read(r, KEY_NUMBER, text + strlen("on-failure:"),
+                                key_place(&spec->restart->base, "max_attempts"))
+                   : 0;
+}
+
+/* `text` NULL restores the default. */
+static int amount_set(struct reader *r, const char *name, const char *text) {
+    spec_memory_note(r->service->spec, resources_compose_is_memory(name), text != NULL);
+    return resources_compose_set(&r->service->spec->resources, name, text, r->arena, r->err);
+}
+
+/* Options are sorted by their key, so that the order in which they were set makes no new version. */
+static int option_add(struct reader *r, const char *option, char *value) {
+    return compose_option_add(r->service->spec, option, value, r->arena) ? 0 : too_large(r);
+}
+
+static void options_remove(Conclave__Services__Spec *spec, const char *option) {
+    size_t kept = 0;
+    for (size_t i = 0; i < spec->n_options; i++)
+        if (strcmp(spec->options[i]->key, option) != 0) spec->options[kept++] = spec->options[i];
+    spec->n_options = kept;
+}
+
+bool compose_option_add(Conclave__Services__Spec *spec, const char *option, const char *value, struct arena *arena) {
+    Pair *pair = ARENA_MESSAGE(arena, Pair, CONCLAVE__SERVICES__PAIR__INIT);
+    if (spec->n_options == 0) spec->options = arena_alloc(arena, SPEC_LIST_MAX * sizeof *spec->options);
+    if (!pair || !spec->options || spec->n_options == SPEC_LIST_MAX) return false;
+    pair->key = (char *)option;
+    pair->value = (char *)value;
+    size_t at = spec->n_options++;
+    for (; at > 0 && strcmp(spec->options[at - 1]->key, option) > 0; at--)
+        spec->options[at] = spec->options[at - 1];
+    spec->options[at] = pair;
+    return true;
+}
+
+static int mode_read(const struct reader *r, const char *text) {
+    Conclave__Services__Spec *spec = r->service->spec;
+    spec->has_global = spec->global = !strcmp(text, "global");
+    if (spec->global || !strcmp(text, "replicated")) return 0;
+    return err_set(r->err, ERR_PARSE, "'%.40s' is neither replicated nor global", text);
+}
+
+static int single_read(struct reader *r, const struct compose_key *key, const struct tree *node, ProtobufCMessage *to) {
+    protobuf_c_boolean disable;
+    char *text = NULL;
+    int rc = text_read(r, node, &text);
+    if (rc || (r->unset && strcmp(key->name, "image") != 0 && strcmp(key->name, "x-http") != 0)) return rc;
+    if ((key->kind == KEY_AMOUNT || key->kind == KEY_LIMIT) && !(text = compose_amount_plain(text, r->arena)))
+        return too_large(r);
+    switch (key->kind) {
+    case KEY_OPTION:
+        options_remove(r->service->spec, key->field);
+        return option_add(r, key->field, text);
+    case KEY_MODE:
+        return mode_read(r, text);
+    case KEY_AMOUNT:
+        return amount_set(r, key->field, text);
+    case KEY_RESOURCES:
+        spec_memory_note(r->service->spec, true, true);
+        return field_read(r, key->kind, text, key_place(to, key->field));
+    case KEY_COUNT:
+        r->service->has_count = true;
+        return number_read(r, text, SERVICE_COUNT_MAX, &r->service->count);
+    case KEY_ROLE:
+        r->service->role = text;
+        return strlen(text) > TREE_KEY_MAX ? refuse(r, "a role has at most 255 bytes") : 0;
+    case KEY_RESTART:
+        return restart_read(r, text);
+    case KEY_DISABLE:
+        rc = switch_read(r, text, &disable);
+        if (disable) r->service->spec->health = NULL;
+        return rc;
+    default:
+        return field_read(r, key->kind, text, key_place(to, key->field));
+    }
+}
+
+/* ---- lists ---- */
+
+static int port_read(struct reader *r, const struct tree *node, char **ret) {
+    if (node->kind == TREE_MAP) return refuse(r, "only the short form is supported, as in \"8080\" or \"53/udp\"");
+    return text_read(r, node, ret);
+}
+
+static int list_read(struct reader *r, enum key_kind kind, const struct tree *node, struct key_place place) {
+    if (node->kind != TREE_LIST) return refuse(r, "a list is expected here, as in [a, b]");
+    char **texts = arena_alloc(r->arena, node->count * sizeof *texts);
+    if (!texts) return too_large(r);
+    *(char ***)place.value = texts;
+    *(size_t *)place.quantifier = 0; /* the reader goes on after a mistake, so only whole entries count */
+    int rc = 0;
+    for (const struct tree_item *item = node->first; item && rc == 0; item = item->next) {
+        r->line = item->line;
+        rc = kind == KEY_PORTS ? port_read(r, item->value, texts++) : text_read(r, item->value, texts++);
+        *(size_t *)place.quantifier += rc == 0;
+    }
+    return rc;
+}
+
+static int options_read(struct reader *r, const char *option, const struct tree *node) {
+    int rc = node->kind == TREE_LIST ? 0 : refuse(r, "a list is expected here, as in [a, b]");
+    options_remove(r->service->spec, option);
+    for (const struct tree_item *item = node->first; item && rc == 0; item = item->next) {
+        char *text = NULL;
+        rc = text_read(r, item->value, &text);
+        if (rc == 0) rc = option_add(r, option, text);
+    }
+    return rc;
+}
+
+/* An empty value becomes one empty word, which clears the image's entrypoint. */
+static int words_read(struct reader *r, const struct tree *node, struct key_place place) {
+    static char *nothing[] = {(char *)""};
+    char *line = NULL;
+    int rc = node->kind == TREE_LIST ? list_read(r, KEY_LIST, node, place) : text_read(r, node, &line);
+    if (rc == 0 && line && !words_split(line, r->arena, place.value, place.quantifier))
+        return refuse(r, "no shell reads this line; write a list, as in [sh, -c, LINE]");
+    if (rc == 0 && *(size_t *)place.quantifier == 0) *(char ***)place.value = nothing, *(size_t *)place.quantifier = 1;
+    return rc;
+}
+
+static void field_unset(struct key_place place) {
+    if (place.field->label == PROTOBUF_C_LABEL_REPEATED)
+        *(size_t *)place.quantifier = 0;
+    else if (place.field->quantifier_offset)
+        *(protobuf_c_boolean *)place.quantifier = false;
+    else
+        *(void **)place.value = NULL;
+    if (place.field->type == PROTOBUF_C_TYPE_BOOL) *(protobuf_c_boolean *)place.value = false;
+}
+
+static int command_read(struct reader *r, const struct tree *node, ProtobufCMessage *to) {
+    struct key_place line = key_place(to, "command"), words = key_place(to, "arguments");
+    field_unset(line);
+    field_unset(words);
+    if (node->kind == TREE_NULL) return 0;
+    return node->kind == TREE_LIST ? list_read(r, KEY_LIST, node, words) : text_read(r, node, line.value);
+}
+
+static int test_read(struct reader *r, const struct tree *node, ProtobufCMessage *to) {
+    if (node->kind != TREE_LIST) return command_read(r, node, to);
+    const char *form = node->first ? node->first->value->text : NULL;
+    if (form && node->count == 1 && !strcmp(form, "NONE")) {
+        r->service->spec->health = NULL;
+        return 0;
+    }
+    if (form && node->count == 2 && !strcmp(form, "CMD-SHELL")) return command_read(r, node->first->next->value, to);
+    if (form && node->count >= 2 && !strcmp(form, "CMD"))
+        return command_read(r, &(struct tree){TREE_LIST, .first = node->first->next, .count = node->count - 1}, to);
+    return refuse(r, "a list must be [CMD, PROGRAM, ARG...], [CMD-SHELL, LINE] or [NONE]");
+}
+
+/* ---- variables and labels ---- */
+
+/* Finds where the key is or belongs. Pairs are sorted, so that another order in a file makes no new version. */
+static bool pair_find(struct key_place place, const char *key, size_t *ret) {
+    Pair **pairs = *(Pair ***)place.value;
+    size_t count = *(size_t *)place.quantifier, end = count;
+    for (*ret = 0; *ret < end;) {
+        size_t middle = (*ret + end) / 2;
+        if (strcmp(pairs[middle]->key, key) < 0)
+            *ret = middle + 1;
+        else
+            end = middle;
+    }
+    return *ret < count && !strcmp(pairs[*ret]->key, key);
+}
+
+/* A variable without a value takes that of the caller's environment, as in Compose. */
+static int pair_put(struct reader *r, enum key_kind kind, const char *key, const char *value, struct key_place place) {
+    Pair ***pairs = place.value;
+    size_t *count = place.quantifier, at;
+    if (!*key || strlen(key) > TREE_KEY_MAX) return refuse(r, "a name must have 1 to 255 bytes");
+    if (!value) value = kind == KEY_LABELS ? "" : r->host ? r->host->variable(r->host->arg, key) : NULL;
+    if (!value && r->trial) value = "";
+    if (!value) return err_set(r->err, ERR_PARSE, "the variable %.60s is not set; give it a value", key);
+    if (!pair_find(place, key, &at)) {
+        if (*count == SPEC_LIST_MAX) return err_set(r->err, ERR_PARSE, "there are more than %d", SPEC_LIST_MAX);
+        if (*count == 0) *pairs = arena_alloc(r->arena, SPEC_LIST_MAX * sizeof **pairs);
+        if (!*pairs) return too_large(r);
+        memmove(*pairs + at + 1, *pairs + at, (*count - at) * sizeof **pairs);
+        ++*count;
+    }
+    Pair *pair = (*pairs)[at] = arena_alloc(r->arena, sizeof *pair);
+    if (!pair) return too_large(r);
+    conclave__services__pair__init(pair);
+    int rc = text_keep(r, key, strlen(key), &pair->key);
+    return rc ? rc : text_keep(r, value, strlen(value), &pair->value);
+}
+
+static int pair_remove(const struct reader *r, const char *key, struct key_place place) {
+    Pair **pairs = *(Pair ***)place.value;
+    size_t *count = place.quantifier, at;
+    if (!pair_find(place, key, &at)) return err_set(r->err, ERR_PARSE, "%.60s is not set", key);
+    --*count;
+    memmove(pairs + at, pairs + at + 1, (*count - at) * sizeof *pairs);
+    return 0;
+}
+
+static int pairs_read(struct reader *r, enum key_kind kind, const struct tree *node, struct key_place place) {
+    int rc = node->kind == TREE_TEXT ? refuse(r, "a mapping is expected here, or a list of KEY=VALUE") : 0;
+    for (const struct tree_item *item = node->first; item && rc == 0; item = item->next) {
+        char *value = NULL;
+        r->line = item->line;
+        if (!item->key || item->value->kind != TREE_NULL) rc = text_read(r, item->value, &value);
+        if (rc) return rc;
+        const char *key = item->key ? item->key : strsep(&value, "=");
+        rc = pair_put(r, kind, key, value, place);
+    }
+    return rc;
+}
+
+static int env_file_read(struct reader *r, const struct tree *node, struct key_place place) {
+    struct buf content;
+    char *path = NULL;
+    if (!r->host) return refuse(r, "only conclave up reads files; give the variables under environment");
+    int rc = text_read(r, node, &path);
+    if (rc) return rc;
+    buf_init(&content, COMPOSE_FILE_MAX);
+    rc = r->host->file(r->host->arg, path, &content, r->err);
+    if (rc == 0 && buf_append_byte(&content, '\0')) rc = too_large(r);
+    if (rc == 0 && memchr(content.data, '\0', content.len - 1)) rc = refuse(r, "the file is not UTF-8 text");
+    struct env_line line = {.rest = (char *)content.data};
+    while (rc == 0 && (rc = variables_line_next(&line, r->err)) == 1)
+        rc = pair_put(r, KEY_VARIABLES, line.key, line.value, place);
+    buf_done(&content);
+    return rc && line.number ? err_wrap(r->err, "%.80s", path) : rc;
+}
+
+static int env_files_read(struct reader *r, const struct tree *node, struct key_place place) {
+    int rc = 0;
+    if (node->kind != TREE_LIST) return env_file_read(r, node, place);
+    for (const struct tree_item *item = node->first; item && rc == 0; item = item->next) {
+        r->line = item->line;
+        rc = env_file_read(r, item->value, place);
+    }
+    return rc;
+}
+
+/* ---- keys ---- */
+
+/* Returns the message that has the fields of the key's own keys, and makes it if it is missing. NULL: no room. */
+static ProtobufCMessage *message_below(struct reader *r, const struct compose_key *key, ProtobufCMessage *outer) {
+    if (key->kind == KEY_GROUP) return outer;
+    struct key_place place = key_place(outer, key->field);
+    const ProtobufCMessageDescriptor *type = place.field->descriptor;
+    void **inner = place.value;
+    if (!*inner && (*inner = arena_alloc(r->arena, type->sizeof_message))) protobuf_c_message_init(type, *inner);
+    return *inner;
+}
+
+static int keys_read(struct reader *r, const struct compose_key *keys, const struct tree *node, ProtobufCMessage *to);
+
+static int records_read(struct reader *r, const struct compose_key *key, const struct tree *node,
+                        struct key_place place) {
+    const ProtobufCMessageDescriptor *type = place.field->descriptor;
+    if (node->kind != TREE_LIST) return refuse(r, "a list of mappings is expected here");
+    ProtobufCMessage **records = arena_alloc(r->arena, node->count * sizeof *records);
+    int rc = records ? 0 : too_large(r);
+    *(ProtobufCMessage ***)place.value = records;
+    *(size_t *)place.quantifier = 0;
+    for (const struct tree_item *item = node->first; item && rc == 0; item = item->next) {
+        ProtobufCMessage *record = arena_alloc(r->arena, type->sizeof_message);
+        if (!record) return too_large(r);
+        protobuf_c_message_init(type, record);
+        records[(*(size_t *)place.quantifier)++] = record;
+        r->line = item->line;
+        rc = keys_read(r, key->keys, item->value, record);
+        if (rc == 0 && !protobuf_c_message_check(record)) rc = refuse(r, "an entry lacks a key that it needs");
+    }
+    return rc;
+}
+
+static int key_read(struct reader *r, const struct compose_key *key, const struct tree *node, ProtobufCMessage *to) {
+    switch (key->kind) {
+    case KEY_LIST:
+    case KEY_PORTS:
+        return list_read(r, key->kind, node, key_place(to, key->field));
+    case KEY_OPTIONS:
+        return options_read(r, key->field, node);
+    case KEY_RECORDS:
+        return records_read(r, key, node, key_place(to, key->field));
+    case KEY_WORDS:
+        return words_read(r, node, key_place(to, key->field));
+    case KEY_VARIABLES:
+    case KEY_LABELS:
+        return pairs_read(r, key->kind, node, key_place(to, key->field));
+    case KEY_ENV_FILE:
+        return env_files_read(r, node, key_place(to, key->field));
+    case KEY_COMMAND:
+        return command_read(r, node, to);
+    case KEY_TEST:
+        return test_read(r, node, to);
+    case KEY_MESSAGE:
+    case KEY_GROUP:
+        to = message_below(r, key, to);
+        return to ? keys_read(r, key->keys, node, to) : too_large(r);
+    default:
+        return single_read(r, key, node, to);
+    }
+}
+
+static int keys_read(struct reader *r, const struct compose_key *keys, const struct tree *node, ProtobufCMessage *to) {
+    if (node->kind != TREE_MAP)
+        return err_set(r->err, ERR_PARSE, "a mapping is expected here, with keys such as %s", keys->name);
+    for (const struct tree_item *item = node->first; item; item = item->next) {
+        size_t len = enter(r, item->key, item->line);
+        if (!key_find(r, keys, item->key) && pass_over(r, ERR_PARSE)) return ERR_PARSE;
+        r->path[len] = '\0';
+    }
+    for (const struct compose_key *key = keys; key->name; key++) {
+        const struct tree_item *item = tree_find(node, key->name);
+        if (!item || item->value->kind == TREE_NULL || key->kind == KEY_REFUSED || !key_allowed(r, key)) continue;
+        size_t len = enter(r, key->name, item->line);
+        int rc = pass_over(r, key_read(r, key, item->value, to));
+        if (rc) return rc;
+        r->path[len] = '\0';
+    }
+    return 0;
+}
+
+/* ---- services ---- */
+
+/* Returns the line of the key with which the text of an error begins, or of the nearest key above it. */
+static unsigned error_line(const struct tree_item *item, const char *text) {
+    char path[128];
+    (void)snprintf(path, sizeof path, "%.*s", (int)strcspn(text, ":[ "), text);
+    for (char *rest = path; rest;) {
+        const struct tree_item *inner = tree_find(item->value, strsep(&rest, "."));
+        if (!inner) break;
+        item = inner;
+    }
+    return item->line;
+}
+
+static int service_read(struct reader *r, const struct tree_item *item) {
+    Conclave__Services__Spec *spec = r->service->spec = arena_alloc(r->arena, sizeof *spec);
+    if (!spec) return too_large(r);
+    conclave__services__spec__init(spec);
+    unsigned before = r->mistakes;
+    const struct tree_item *stack = tree_find(item->value, "x-stack");
+    r->of_stack = stack && stack->value->kind != TREE_NULL;
+    const struct tree_item *app = tree_find(item->value, "x-marathon");
+    r->of_app = app && app->value->kind != TREE_NULL;
+    if (tree_find(item->value, "id") && (tree_find(item->value, "cmd") || tree_find(item->value, "container")))
+        return refuse(r, COMPOSE_MARATHON);
+    int rc = keys_read(r, compose_keys, item->value, &spec->base);
+    if (rc || r->mistakes > before) return rc;
+    rc = compose_finish(r->service, r->arena, r->err);
+    if (rc) r->line = error_line(item, r->err->text);
+    return rc;
+}
+
+int compose_body_read(const void *text, size_t len, struct arena *arena, struct compose_service *ret, struct err *err) {
+    static const struct tree_bounds bounds = {COMPOSE_BODY_MAX, 5 * SPEC_LIST_MAX, SPEC_LIST_MAX + 1};
+    struct compose_service service = {.line = 1};
+    struct reader r = {.arena = arena, .err = err, .service = &service, .line = 1};
+    struct tree_item top = {.line = 1};
+    int rc = tree_read(text, len, &bounds, arena, &top.value, err);
+    if (rc == 0) rc = locate(&r, service_read(&r, &top));
+    if (rc == 0) *ret = service;
+    return rc;
+}
+
+int compose_task_read(const struct tree_item *item, struct arena *arena, struct compose_service *ret, struct err *err) {
+    struct reader r = {.arena = arena, .err = err, .service = ret, .of_batch = true};
+    *ret = (struct compose_service){.line = item->line};
+    (void)enter(&r, item->key, item->line);
+    return locate(&r, service_read(&r, item));
+}
+
+/* Reads a key beside `services`, which has a number for some of them. */
+static int numbers_read(const struct tree_item *key, struct compose_file *file, struct err *err) {
+    bool pull = !strcmp(key->key, "pull");
+    if ((!pull && strcmp(key->key, "if_revision") != 0) || key->value->kind != TREE_MAP)
+        return err_set(err, ERR_PARSE, "%.60s: beside services there may only be the mappings if_revision and pull",
+                       key->key);
+    for (const struct tree_item *item = key->value->first; item; item = item->next) {
+        struct compose_service *s = file->services;
+        while (s < file->services + file->count && strcmp(s->name, item->key) != 0)
+            s++;
+        if (s == file->services + file->count || item->value->kind != TREE_TEXT ||
+            !number_parse(item->value->text, strlen(item->value->text), UINT64_MAX, pull ? &s->pull : &s->revision))
+            return err_set(err, ERR_PARSE, "%s.%.63s: it must name one of the services, and be a number", key->key,
+                           item->key);
+        s->has_revision |= !pull;
+    }
+    return 0;
+}
+
+int compose_bodies_read(const void *text, size_t len, struct arena *arena, struct compose_file *ret, struct err *err) {
+    static const struct tree_bounds bounds = {COMPOSE_FILE_MAX, 100 * COMPOSE_FILE_SERVICES, COMPOSE_FILE_SERVICES};
+    const struct tree *top = NULL;
+    int rc = tree_read(text, len, &bounds, arena, &top, err);
+    if (rc) return rc;
+    const struct tree_item *services = tree_find(top, "services");
+    if (!services || services->value->kind != TREE_MAP || !services->value->count)
+        return err_set(err, ERR_PARSE, "line 1: the body needs the key services, with the name of a service below it");
+    struct compose_file file = {.services = arena_alloc(arena, services->value->count * sizeof *file.services)};
+    size_t text_bytes = 0; /* aliases may repeat texts; the values of pairs count twice */
+    if (!file.services) return err_set(err, ERR_LIMIT, "the body is too large");
+    for (const struct tree_item *item = services->value->first; item; item = item->next) {
+        struct reader r = {.arena = arena, .err = err, .service = &file.services[file.count++], .line = item->line};
+        *r.service = (struct compose_service){.name = item->key, .line = item->line};
+        rc = service_name_check(item->key, err);
+        if (locate(&r, rc ? rc : service_read(&r, item))) return err_wrap(err, "%.63s", item->key);
+        text_bytes += r.text_bytes;
+        if (text_bytes > 2 * (size_t)COMPOSE_FILE_MAX) return err_set(err, ERR_LIMIT, "the body is too large");
+    }
+    for (const struct tree_item *key = top->first; key && rc == 0; key = key->next)
+        if (key != services) rc = numbers_read(key, &file, err);
+    if (rc == 0) *ret = file;
+    return rc;
+}
+
+/* A named volume is made when it is first used, so x-keep is all that its declaration can say. */
+static bool declares_volumes(const struct tree_item *item) {
+    if (strcmp(item->key, "volumes") != 0 || item->value->kind != TREE_MAP) return false;
+    for (const struct tree_item *volume = item->value->first; volume; volume = volume->next)
+        if (volume->value->kind == TREE_TEXT || volume->value->count > (tree_find(volume->value, "x-keep") != NULL))
+            return false;
+    return true;
+}
+
+/* Returns 0 with *ret set, also for a volume that says nothing. */
+static int keep_read(struct reader *r, const struct tree_item *volume, protobuf_c_boolean *ret) {
+    const struct tree_item *keep = volume ? tree_find(volume->value, "x-keep") : NULL;
+    *ret = true;
+    if (!keep) return 0;
+    (void)snprintf(r->path, sizeof r->path, "volumes.%.60s.x-keep", volume->key);
+    r->line = keep->line;
+    return switch_read(r, keep->value->kind == TREE_TEXT ? keep->value->text : "", ret);
+}
+
+static int keeps_check(struct reader *r, const struct tree_item *volumes) {
+    protobuf_c_boolean keep;
+    int rc = 0;
+    if (!volumes || !declares_volumes(volumes)) return 0;
+    for (const struct tree_item *volume = volumes->value->first; volume && rc == 0; volume = volume->next)
+        rc = pass_over(r, keep_read(r, volume, &keep));
+    return locate(r, rc);
+}
+
+/* Each service that mounts a volume with `x-keep: false` has it among its x-caches. */
+static int caches_add(const struct reader *r, const struct tree_item *volumes) {
+    Conclave__Services__Spec *spec = r->service->spec;
+    struct reader quiet = {.arena = r->arena};
+    if (!volumes || !spec->n_volumes) return 0;
+    char **caches = arena_alloc(r->arena, (spec->n_caches + spec->n_volumes) * sizeof *caches);
+    if (!caches) return too_large(r);
+    for (size_t i = 0; i < spec->n_caches; i++)
+        caches[i] = spec->caches[i];
+    spec->caches = caches;
+    for (size_t i = 0; i < spec->n_volumes; i++) {
+        char *name = arena_strndup(r->arena, spec->volumes[i], strcspn(spec->volumes[i], ":"));
+        protobuf_c_boolean keep;
+        size_t known = 0;
+        if (!name) return too_large(r);
+        while (known < spec->n_caches && strcmp(caches[known], name) != 0)
+            known++;
+        if (known == spec->n_caches && keep_read(&quiet, tree_find(volumes->value, name), &keep) == 0 && !keep)
+            caches[spec->n_caches++] = name;
+    }
+    return 0;
+}
+
+/* Compose itself ignores `version`, and keys with x- are where files keep their anchors. */
+static int services_find(struct reader *r, const struct tree *top, const struct tree **ret) {
+    struct err *err = r->err;
+    const struct tree_item *services = tree_find(top, "services");
+    if (!services && tree_find(top, "id")) return refuse(r, COMPOSE_MARATHON);
+    if (!services || services->value->kind != TREE_MAP || !services->value->count)
+        return err_set(err, ERR_PARSE, "line %u: the file needs the key services, with the name of a service below it",
+                       services ? services->line : 1);
+    for (const struct tree_item *item = top->first; item; item = item->next)
+        if (item != services && !declares_volumes(item) && strcmp(item->key, "version") && strcmp(item->key, "name") &&
+            strncmp(item->key, "x-", 2) &&
+            pass_over(r, err_set(err, ERR_PARSE,
+                                 "line %u: %.60s: this key is not supported; a file has only services and bare volumes",
+                                 item->line, item->key)))
+            return ERR_PARSE;
+    *ret = services->value;
+    return 0;
+}
+
+static int file_read(const void *text, size_t len, const struct compose_host *host, bool trial, struct arena *arena,
+                     struct compose_file *ret, struct err *err) {
+    static const struct tree_bounds bounds = {COMPOSE_FILE_MAX, 100 * COMPOSE_FILE_SERVICES, COMPOSE_FILE_SERVICES};
+    const struct tree *top = NULL, *services = NULL;
+    int rc = tree_read(text, len, &bounds, arena, &top, err);
+    struct reader r = {.host = host, .err = err};
+    if (rc == 0) rc = services_find(&r, top, &services);
+    if (rc == 0) rc = keeps_check(&r, tree_find(top, "volumes"));
+    if (rc) return rc;
+    struct compose_file file = {.services = arena_alloc(arena, services->count * sizeof *file.services)};
+    if (!file.services) return err_set(err, ERR_LIMIT, "the file is too large");
+    for (const struct tree_item *item = services->first; item; item = item->next) {
+        r = (struct reader){
+            host, arena, err, &file.services[file.count++], .mistakes = r.mistakes, .line = item->line, .trial = trial};
+        *r.service = (struct compose_service){.name = item->key, .line = item->line};
+        rc = service_name_check(item->key, err);
+        if (rc == 0 && host) rc = service_read(&r, item);
+        if (rc == 0 && host) rc = caches_add(&r, tree_find(top, "volumes"));
+        if (pass_over(&r, rc)) return locate(&r, rc);
+    }
+    if (r.mistakes)
+        return err_set(err, ERR_PARSE, "%u %s to be changed", r.mistakes, r.mistakes == 1 ? "line has" : "lines have");
+    const struct tree_item *name = tree_find(top, "name");
+    if (name && name->value->kind == TREE_TEXT && *name->value->text) file.name = name->value->text;
+    *ret = file;
+    return 0;
+}
+
+int compose_file_read(const void *text, size_t len, const struct compose_host *host, struct arena *arena,
+                      struct compose_file *ret, struct err *err) {
+    return file_read(text, len, host, false, arena, ret, err);
+}
+
+bool compose_file_is_plain(const void *text, size_t len, const struct compose_host *host) {
+    const struct compose_host quiet = {host->arg, host->variable, host->file, NULL};
+    struct compose_file file;
+    struct arena arena;
+    struct err err;
+    arena_init(&arena, COMPOSE_FILE_ARENA);
+    int rc = file_read(text, len, &quiet, true, &arena, &file, &err);
+    arena_done(&arena);
+    return rc == 0;
+}
+
+int compose_file_names(const void *text, size_t len, struct arena *arena, struct compose_file *ret, struct err *err) {
+    return compose_file_read(text, len, NULL, arena, ret, err);
+}
+
+/* ---- one key ---- */
+
+static int key_unset(struct reader *r, const struct compose_key *key, ProtobufCMessage *from) {
+    int rc = 0;
+    if (key->kind == KEY_COMMAND || key->kind == KEY_TEST) return command_read(r, &(struct tree){0}, from);
+    if (key->kind == KEY_AMOUNT) return amount_set(r, key->field, NULL);
+    if (key->kind == KEY_OPTION || key->kind == KEY_OPTIONS) return options_remove(r->service->spec, key->field), 0;
+    for (const struct compose_key *inner = key->keys; key->kind == KEY_GROUP && inner->name && rc == 0; inner++)
+        rc = key_unset(r, inner, from);
+    if (key->field && key->kind != KEY_REFUSED && key->kind != KEY_ENV_FILE) field_unset(key_place(from, key->field));
+    return rc;
+}
+
+static int key_set(struct reader *r, const struct compose_key *key, const char *const *values, size_t count,
+                   ProtobufCMessage *to) {
+    struct tree *texts = arena_alloc(r->arena, count * sizeof *texts);
+    struct tree_item *items = arena_alloc(r->arena, count * sizeof *items);
+    if (!texts || !items) return too_large(r);
+    for (size_t i = 0; i < count; i++) {
+        texts[i] = (struct tree){TREE_TEXT, .text = values[i]};
+        items[i] = (struct tree_item){.next = i + 1 < count ? &items[i + 1] : NULL, .value = &texts[i]};
+    }
+    const struct tree list = {TREE_LIST, .first = items, .count = count};
+    bool many = key->kind == KEY_LIST || key->kind == KEY_PORTS || key->kind == KEY_OPTIONS ||
+                key->kind == KEY_VARIABLES || key->kind == KEY_LABELS;
+    return key_read(r, key, many || count > 1 ? &list : texts, to);
+}
+
+int compose_set(struct compose_service *service, const char *path, const char *const *values, size_t count,
+                struct arena *arena, struct err *err) {
+    struct reader r = {.arena = arena, .err = err, .service = service, .of_stack = service->spec->stack != NULL};
+    ProtobufCMessage *to = &service->spec->base;
+    char *rest = arena_strndup(arena, path, strlen(path));
+    for (const struct compose_key *key = compose_keys; rest && to; key = key->keys) {
+        key = key_find(&r, key, strsep(&rest, "."));
+        if (!key) return ERR_PARSE;
+        if (!rest) return count ? key_set(&r, key, values, count, to) : key_unset(&r, key, to);
+        if (!count && (key->kind == KEY_VARIABLES || key->kind == KEY_LABELS))
+            return pair_remove(&r, rest, key_place(to, key->field));
+        if (!key->keys) return err_set(err, ERR_PARSE, "%s has no keys below it", key->name);
+        if (!count && key->kind == KEY_MESSAGE && !*(void **)key_place(to, key->field).value) return 0;
+        to = message_below(&r, key, to);
+    }
+    return too_large(&r);
+}

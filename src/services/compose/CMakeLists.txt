@@ -1,0 +1,1 @@
+conclave_directory(conclave_compose LIBS conclave_body conclave_wire_secrets)

@@ -1,0 +1,173 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The keys that say how many copies run, where, and with what resources. */
+#include <inttypes.h>
+#include <strings.h>
+
+#include "services/body/numbers.h"
+#include "services/compose/keys.h"
+#include "wire/resources_task.h"
+
+#define MEGABYTE        (UINT64_C(1) << 20)
+#define USUAL_MEGABYTES 32  /* what a copy reserves unless it says otherwise */
+#define USUAL_MILLI     100 /* the same of processors */
+
+void stack_schedule_read(struct stack_reader *r, const struct tree_item *item) {
+    (void)item;
+    if (r->spec->schedule) return;
+    r->spec->schedule = stack_alloc(r, sizeof *r->spec->schedule);
+    conclave__services__schedule__init(r->spec->schedule);
+}
+
+void stack_mode_read(struct stack_reader *r, const struct tree_item *item) {
+    const char *text = stack_text(r, item);
+    if (!text || stack_is_among(text, "||replicated|")) return;
+    if (!strcmp(text, "replicated-job"))
+        stack_schedule_read(r, item);
+    else if (!strcmp(text, "global-job"))
+        stack_mistake(r, item,
+                      "a job is one task; write replicated-job, and a service for each machine with a constraint");
+    else
+        (void)stack_set(r, item, "deploy.mode", text);
+}
+
+void stack_replicas_read(struct stack_reader *r, const struct tree_item *item) {
+    uint32_t count;
+    if (!stack_number(r, item, SERVICE_COUNT_MAX, &count)) return;
+    if (r->spec->global)
+        stack_note(r, item, "this has no effect, because a global service has one copy on each machine");
+    if (r->service->has_count && r->service->count != count)
+        stack_mistake(r, item, "it differs from scale; give only one of them");
+    r->service->has_count = true;
+    r->service->count = count;
+}
+
+/* YAML 1.1 reads a bare `no` as false, and so files that programs wrote have that. */
+void stack_restart_read(struct stack_reader *r, const struct tree_item *item) {
+    const char *text = stack_text(r, item);
+    if (text && !stack_is_among(text, "||no|false|always|unless-stopped|on-failure|") &&
+        strncmp(text, "on-failure:", 11) != 0)
+        stack_mistake(r, item, "'%.40s' is not one of no, always, unless-stopped and on-failure[:N]", text);
+    else if (text && *text)
+        (void)stack_set(r, item, "restart", strcasecmp(text, "false") ? text : "no");
+}
+
+void stack_condition_read(struct stack_reader *r, const struct tree_item *item) {
+    const char *text = stack_text(r, item);
+    if (!text || !*text) return;
+    (void)stack_set(r, item, r->path,
+                    stack_is_among(text, "|always|unless-stopped|") ? "any"
+                    : !strcmp(text, "no")                           ? "none"
+                                                                    : text);
+}
+
+void stack_failure_action_read(struct stack_reader *r, const struct tree_item *item) {
+    if (item->value->kind == TREE_TEXT && !strcmp(item->value->text, "continue"))
+        stack_note(r, item, "'continue' has no effect, because an update that has failed never goes on by itself");
+    else
+        stack_same_read(r, item);
+}
+
+/* ---- constraints ---- */
+
+/* Returns the constraint in our words, or NULL if every machine meets it. Swarm ignores the case of its subject. */
+static const char *constraint_of(struct stack_reader *r, const struct tree_item *item, const char *text) {
+    static const char *const labels[] = {"node.labels.", "engine.labels."};
+    text += strspn(text, " ");
+    const char *sign = text + strcspn(text, "=!"), *value = *sign && sign[1] ? sign + 2 + strspn(sign + 2, " ") : "";
+    const char *subject = stack_format(r, "%.*s", (int)strcspn(text, " =!"), text);
+    for (size_t i = 0; i < sizeof labels / sizeof *labels; i++)
+        if (!strncasecmp(text, labels[i], strlen(labels[i])))
+            return stack_format(r, "node.labels.%s", text + strlen(labels[i]));
+    if (!strcasecmp(subject, "node.role")) {
+        stack_note(
+            r, item,
+            "node.role has no effect, because all agents are alike; an attribute of the agents can tell them apart");
+        return NULL;
+    }
+    if (!strcasecmp(subject, "node.platform.os")) {
+        if (!strcasecmp(value, "linux") != (*sign == '='))
+            stack_mistake(r, item, "all machines run Linux, so none would take a copy");
+        return NULL;
+    }
+    if (strcasecmp(subject, "node.platform.arch") != 0) return text;
+    stack_mistake(r, item, "node.platform.arch is not known; give the agents an attribute, and write node.labels.NAME");
+    return NULL;
+}
+
+void stack_constraints_read(struct stack_reader *r, const struct tree_item *item) {
+    for (const struct tree_item *entry = stack_list(r, item); entry; entry = entry->next) {
+        const char *text = stack_text(r, entry) ? constraint_of(r, entry, entry->value->text) : NULL;
+        struct constraint parsed;
+        struct err err;
+        if (text && constraint_read(text, &parsed, &err))
+            stack_mistake(r, entry, "%s", err.text);
+        else if (text)
+            STACK_APPEND(r, r->spec, constraints, (char *)text);
+    }
+}
+
+/* ---- resources ---- */
+
+/* Returns megabytes, or thousandths of a processor. 0 means none, as in Docker. */
+static uint64_t amount_read(struct stack_reader *r, const struct tree_item *item, bool memory) {
+    const char *text = item ? stack_text(r, item) : NULL;
+    uint64_t amount = 0;
+    if (!text || stack_is_among(text, "||-1|")) return 0;
+    size_t entered = stack_enter(r, item->key);
+    /* A size with the unit M has the precision that thousandths need. */
+    if (!compose_size_read(memory ? text : stack_format(r, "%sM", text), &amount) ||
+        (!memory && amount > UINT64_MAX / 2000)) {
+        stack_mistake(r, item, "'%.40s' is not %s", text, memory ? "a size such as 256M" : "a number such as 0.5");
+        amount = 0;
+    }
+    stack_leave(r, entered);
+    if (memory) return (amount + MEGABYTE - 1) / MEGABYTE;
+    return amount && amount < MEGABYTE / 1000 ? 1 : (amount * 1000 + MEGABYTE / 2) / MEGABYTE;
+}
+
+static const char *amount_text(struct stack_reader *r, uint64_t amount, bool memory) {
+    if (memory) return stack_format(r, "%" PRIu64 "M", amount);
+    char *text = stack_format(r, "%" PRIu64 ".%03" PRIu64, amount / 1000, amount % 1000), *end = text + strlen(text);
+    while (end[-1] == '0')
+        end--;
+    end[end[-1] == '.' ? -1 : 0] = '\0';
+    return text;
+}
+
+static uint64_t quota_read(struct stack_reader *r) {
+    const struct tree_item *quota = stack_find(r->definition, "cpu_quota"),
+                           *period = stack_find(r->definition, "cpu_period");
+    uint32_t quota_us = 0, period_us = 0;
+    if (quota && quota->value->kind == TREE_TEXT && !strcmp(quota->value->text, "-1")) return 0;
+    if ((quota && !stack_number(r, quota, INT32_MAX, &quota_us)) ||
+        (period && !stack_number(r, period, INT32_MAX, &period_us)))
+        return 0;
+    return (uint64_t)quota_us * 1000 / (period_us ? period_us : 100000);
+}
+
+/* A limit below the usual reservation lowers that, because nobody has asked for it. */
+static void amounts_read(struct stack_reader *r, bool memory) {
+    const char *key = memory ? "memory" : RESOURCES_CPUS_OPTION;
+    const struct tree_item *all = stack_find(stack_find(r->definition, "deploy"), "resources");
+    const struct tree_item *limit = stack_find(stack_find(all, "limits"), key);
+    const struct tree_item *reserved = stack_find(stack_find(all, "reservations"), key);
+    if (!limit) limit = stack_find(r->definition, memory ? "mem_limit" : RESOURCES_CPUS_OPTION);
+    if (!reserved && memory) reserved = stack_find(r->definition, "mem_reservation");
+    uint64_t most = amount_read(r, limit, memory), least = amount_read(r, reserved, memory);
+    if (!most && !memory) most = quota_read(r);
+    if (!least && most < (memory ? USUAL_MEGABYTES : USUAL_MILLI)) least = most;
+    if (most)
+        (void)stack_set(r, limit ? limit : r->definition, stack_format(r, "deploy.resources.limits.%s", key),
+                        amount_text(r, most, memory));
+    if (least)
+        (void)stack_set(r, reserved ? reserved : r->definition,
+                        stack_format(r, "deploy.resources.reservations.%s", key), amount_text(r, least, memory));
+}
+
+void stack_resources_step(struct stack_reader *r) {
+    for (size_t i = 0; i < r->stack->file.count; i++) {
+        stack_service_enter(r, &r->stack->file.services[i]);
+        amounts_read(r, false);
+        amounts_read(r, true);
+    }
+}

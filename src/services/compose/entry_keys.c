@@ -1,0 +1,146 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The keys inside the entries of lists and mappings, such as a mount, a network or a port. */
+#include "services/compose/key_rows.h"
+
+static const struct stack_key bind_keys[] = {
+    REFUSED("propagation", "|private|rprivate|", "mounts do not propagate, so remove it"),
+    NOTED("create_host_path", NO, "a path of the machine must exist"),
+    REFUSED("recursive", "|enabled|", "mounts below the path always come along, so remove it"),
+    NOTED("selinux", NULL, "nothing is labelled for SELinux"),
+    {0},
+};
+
+#define NO_SUBPATH "give that directory a volume of its own"
+
+static const struct stack_key volume_mount_keys[] = {
+    LOOKED_UP("nocopy"),
+    NOTED("labels", NULL, "volumes have no labels"),
+    REFUSED("subpath", NULL, NO_SUBPATH),
+    {0},
+};
+
+static const struct stack_key tmpfs_keys[] = {LOOKED_UP("size"), LOOKED_UP("mode"), {0}};
+
+const struct stack_key stack_mount_keys[] = {
+    LOOKED_UP("type"),
+    LOOKED_UP("source"),
+    LOOKED_UP("target"),
+    LOOKED_UP("read_only"),
+    GROUP("bind", bind_keys),
+    GROUP("volume", volume_mount_keys),
+    GROUP("tmpfs", tmpfs_keys),
+    NOTED("consistency", NULL, "it is for Docker Desktop"),
+    REFUSED("image", NULL, "copy the files into the service's own image"),
+    {0},
+};
+
+const struct stack_key stack_volume_keys[] = {
+    LOOKED_UP("name"),
+    LOOKED_UP("external"),
+    LOOKED_UP("driver_opts"),
+    LOOKED_UP("x-keep"),
+    LOOKED_UP("x-per-copy"),
+    NOTED("labels", NULL, "volumes have no labels"),
+    REFUSED("driver", "|local|",
+            "remove it for a volume on one machine, or mount the storage on the machines and name that path"),
+    {0},
+};
+
+#define OWN_ADDRESSES "the cluster gives out the addresses, so remove it and use the service's name"
+
+static void network_options_read(struct stack_reader *r, const struct tree_item *item) {
+    const struct tree_item *encrypted = tree_find(item->value, "encrypted");
+    const struct tree *value = encrypted ? encrypted->value : NULL;
+    if (value && !(value->kind == TREE_TEXT && stack_is_among(value->text, NO)))
+        stack_mistake(r, encrypted,
+                      "the tunnels are not encrypted; remove this, and let the agents advertise addresses of a VPN");
+    else
+        stack_note(r, item, "this has no effect, because all networks are built in the same way");
+}
+
+const struct stack_key stack_network_keys[] = {
+    LOOKED_UP("name"),
+    LOOKED_UP("external"),
+    LOOKED_UP("internal"),
+    NOTED_BY("driver_opts", network_options_read),
+    NOTED("attachable", "|true|yes|y|on|", "every stack of the role may join a network by its name"),
+    NOTED("enable_ipv6", NO, "copies have only IPv4 addresses"),
+    NOTED("ipam", NULL, "the addresses come from the cluster's network_pool"),
+    NOTED("labels", NULL, "networks have no labels"),
+    REFUSED("driver", "|bridge|overlay|default|", "remove it, or name a CNI network under network_mode"),
+    REFUSED("enable_ipv4", "|true|yes|y|on|", "copies have only IPv4 addresses, so remove it"),
+    {0},
+};
+
+const struct stack_key stack_attachment_keys[] = {
+    LOOKED_UP("aliases"),
+    NOTED("driver_opts", NULL, "all networks are built in the same way"),
+    NOTED("gw_priority", "|0|", "a copy has one interface for all its networks"),
+    NOTED("priority", "|0|", "a copy has one interface for all its networks"),
+    REFUSED("interface_name", "|eth0|", "a copy has the one interface eth0, so remove it"),
+    REFUSED("ipv4_address", NULL, OWN_ADDRESSES),
+    REFUSED("ipv6_address", NULL, OWN_ADDRESSES),
+    REFUSED("link_local_ips", NULL, OWN_ADDRESSES),
+    REFUSED("mac_address", NULL, OWN_ADDRESSES),
+    {0},
+};
+
+const struct stack_key stack_port_keys[] = {
+    LOOKED_UP("target"),
+    LOOKED_UP("published"),
+    LOOKED_UP("host_ip"),
+    LOOKED_UP("protocol"),
+    LOOKED_UP("mode"),
+    NOTED("app_protocol", NULL, "packets are passed on as they are"),
+    NOTED("name", NULL, "a port is known by its number"),
+    {0},
+};
+
+const struct stack_key stack_need_keys[] = {
+    LOOKED_UP("condition"),
+    LOOKED_UP("required"),
+    NOTED("restart", NO, "the other service keeps its address when it is updated"),
+    {0},
+};
+
+#define NO_DRIVERS   "only the masters keep secrets, so use file, environment or external"
+#define NO_LABELS    "nothing is selected by them"
+#define NO_TEMPLATES "templates are not filled in, so write the values out"
+
+const struct stack_key stack_secret_keys[] = {
+    LOOKED_UP("file"),
+    LOOKED_UP("environment"),
+    LOOKED_UP("external"),
+    LOOKED_UP("name"),
+    NOTED("labels", NULL, NO_LABELS),
+    REFUSED("driver", NULL, NO_DRIVERS),
+    REFUSED("driver_opts", NULL, NO_DRIVERS),
+    REFUSED("template_driver", NULL, NO_TEMPLATES),
+    {0},
+};
+
+const struct stack_key stack_config_keys[] = {
+    LOOKED_UP("file"),
+    LOOKED_UP("environment"),
+    LOOKED_UP("content"),
+    LOOKED_UP("external"),
+    LOOKED_UP("name"),
+    NOTED("labels", NULL, NO_LABELS),
+    REFUSED("template_driver", NULL, NO_TEMPLATES),
+    {0},
+};
+
+const struct stack_key stack_use_keys[] = {
+    LOOKED_UP("source"), LOOKED_UP("target"), LOOKED_UP("uid"), LOOKED_UP("gid"), LOOKED_UP("mode"), {0},
+};
+
+const struct stack_key stack_device_keys[] = {
+    LOOKED_UP("source"),
+    LOOKED_UP("target"),
+    REFUSED("permissions", "|rw|rwm|mrw|", "no control group restricts devices, so remove it"),
+    {0}};
+const struct stack_key stack_ulimit_keys[] = {LOOKED_UP("soft"), LOOKED_UP("hard"), {0}};
+const struct stack_key stack_env_file_keys[] = {LOOKED_UP("path"), LOOKED_UP("required"), LOOKED_UP("format"), {0}};
+const struct stack_key stack_extends_keys[] = {LOOKED_UP("service"), LOOKED_UP("file"), {0}};
+const struct stack_key stack_include_keys[] = {
+    LOOKED_UP("path"), LOOKED_UP("project_directory"), LOOKED_UP("env_file"), {0}};

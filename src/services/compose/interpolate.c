@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Replaces $V, ${V} and ${V:-default} with its relatives, as Docker Compose does. */
+#include <stdio.h>
+
+#include "services/compose/load.h"
+
+#define NESTING_MAX 16
+#define NAME_BYTES  256
+
+struct replacing {
+    struct stack_reader *r;
+    const struct scope *scope;
+    const struct tree_item *item;
+    struct buf out;
+};
+
+static bool range_replace(struct replacing *p, const char *at, const char *end, unsigned depth);
+
+static size_t name_len(const char *at, const char *end) {
+    size_t len = strspn(at, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_");
+    return *at >= '0' && *at <= '9' ? 0 : len < (size_t)(end - at) ? len : (size_t)(end - at);
+}
+
+/* Returns the brace that closes the one at `open`, or NULL. It lies on the same line. Compose passes over the
+ * character behind each opening brace, and takes the line's last brace if they do not pair up. */
+static const char *brace_end(const char *open, const char *end) {
+    const char *last = NULL;
+    size_t depth = 0;
+    for (const char *at = open; at < end && *at != '\n'; at++) {
+        if (*at == '}') last = at;
+        if (*at == '}' && --depth == 0) break;
+        if (*at != '{') continue;
+        depth++;
+        if (at + 1 < end && at[1] != '\n' && *++at == '}') last = at;
+    }
+    return last;
+}
+
+static void unset_note(struct replacing *p, const char *name) {
+    char path[sizeof p->r->path];
+    memcpy(path, p->r->path, sizeof path);
+    p->r->path[0] = '\0'; /* one note for the variable, wherever it is used */
+    stack_note(p->r, p->item, "the variable %.60s is not set, so it is empty", name);
+    memcpy(p->r->path, path, sizeof path);
+}
+
+static bool missing_refuse(struct replacing *p, const char *name, const char *at, const char *end, unsigned depth) {
+    size_t before = p->out.len;
+    if (!range_replace(p, at, end, depth + 1)) return false;
+    int len = (int)(p->out.len - before < 200 ? p->out.len - before : 200);
+    stack_mistake(p->r, p->item, "the variable %.60s is required%s%.*s", name, len ? ": " : "", len,
+                  len ? (const char *)p->out.data + before : "");
+    return false;
+}
+
+/* `at` to `end` is what follows the name inside the braces. */
+static bool variable_put(struct replacing *p, const char *name, const char *at, const char *end, unsigned depth) {
+    const char *value = stack_variable(p->r, p->scope, name);
+    if (at == end && !value) unset_note(p, name);
+    if (at < end) {
+        if (*at == ':' && value && !*value) value = NULL;
+        at += *at == ':';
+        if (*at == '?' && !value) return missing_refuse(p, name, at + 1, end, depth);
+        if (*at == (value ? '+' : '-')) return range_replace(p, at + 1, end, depth + 1);
+    }
+    if (value) (void)buf_append_str(&p->out, value);
+    return true;
+}
+
+/* Returns the end of ${NAME...}, or NULL if it is none. `at` is behind the name. */
+static const char *braces_read(const char *open, const char *at, const char *end) {
+    if (at == open + 1 || at == end) return NULL;
+    if (*at == '}') return at;
+    at += *at == ':';
+    return at < end && strchr("-+?", *at) ? brace_end(open, end) : NULL;
+}
+
+static bool range_replace(struct replacing *p, const char *at, const char *end, unsigned depth) {
+    if (depth > NESTING_MAX) stack_mistake(p->r, p->item, "the variables are nested too deeply");
+    while (at < end && depth <= NESTING_MAX && !p->out.failed) {
+        bool dollar = *at == '$' && at + 1 < end, braces = dollar && at[1] == '{';
+        const char *begin = at + 1 + braces;
+        size_t len = dollar ? name_len(begin, end) : 0;
+        char name[NAME_BYTES];
+        if (!len && !braces) {
+            (void)buf_append_byte(&p->out, (uint8_t)*at);
+            at += dollar && at[1] == '$' ? 2 : 1;
+            continue;
+        }
+        const char *close = braces ? braces_read(at + 1, begin + len, end) : begin + len;
+        if (!close) {
+            stack_mistake(p->r, p->item, "${ needs a name, and then }, :-, :+ or :?; write $$ for a dollar");
+            return false;
+        }
+        (void)snprintf(name, sizeof name, "%.*s", (int)len, begin);
+        if (!stack_spend(p->r, p->item, NAME_BYTES + (size_t)(close - at))) return false;
+        if (!variable_put(p, name, begin + len, close, depth)) return false;
+        at = close + braces;
+    }
+    return depth <= NESTING_MAX;
+}
+
+const char *stack_interpolate(struct stack_reader *r, const struct scope *scope, const struct tree_item *item,
+                              const char *text) {
+    struct replacing p = {.r = r, .scope = scope, .item = item};
+    if (!strchr(text, '$')) return text;
+    buf_init(&p.out, COMPOSE_FILE_MAX);
+    bool whole = range_replace(&p, text, text + strlen(text), 0) && stack_spend(r, item, p.out.len);
+    if (whole && p.out.failed) stack_mistake(r, item, "with its variables the text has more than 1 MiB");
+    text = whole && !p.out.failed ? stack_format(r, "%.*s", (int)p.out.len, p.out.len ? (char *)p.out.data : "") : NULL;
+    buf_done(&p.out);
+    return text;
+}

@@ -1,0 +1,227 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "services/compose/keys.h"
+
+#include "services/compose/key_rows.h"
+#include "wire/resources_task.h"
+
+#define WINDOWS    "it is for Windows, so remove it"
+#define NO_SWAP    "swap never adds to the limit of memory"
+#define NO_GPUS    "ask for GPUs under deploy.resources.reservations.x-resources"
+#define NO_HOOKS   "put the command into the entrypoint, or into a service that others await with depends_on"
+#define ONLY_PLAIN "only a plain file can have this key; see docs/COMPOSE.md"
+#define NO_MODELS  "run the model's server as a service"
+
+static const struct stack_key health[] = {
+    READ("test", stack_test_read),
+    SAME("x-http"),
+    READ("x-tcp", stack_same_switch_read),
+    READ("x-https", stack_same_switch_read),
+    SAME("x-port"),
+    SAME("x-port-index"),
+    NOTED("x-also", NULL, ONLY_PLAIN),
+    READ("interval", stack_timing_read),
+    READ("timeout", stack_timing_read),
+    READ("start_period", stack_timing_read),
+    READ("start_interval", stack_timing_read),
+    READ("retries", stack_timing_read),
+    LOOKED_UP("disable"),
+    {0},
+};
+
+static const struct stack_key limits[] = {
+    LOOKED_UP(RESOURCES_CPUS_OPTION), LOOKED_UP("memory"), READ("pids", stack_pids_read), {0}};
+
+static const struct stack_key reservations[] = {
+    SAME("x-resources"),
+    LOOKED_UP(RESOURCES_CPUS_OPTION),
+    LOOKED_UP("memory"),
+    SAME("x-disk"),
+    REFUSED("generic_resources", NULL, "list all resources under x-resources, as an agent's --resources has them"),
+    REFUSED("devices", NULL, NO_GPUS),
+    {0},
+};
+
+static const struct stack_key resources[] = {GROUP("limits", limits), GROUP("reservations", reservations), {0}};
+
+static const struct stack_key placement[] = {
+    READ("constraints", stack_constraints_read),
+    SAME("max_replicas_per_node"),
+    NOTED("x-rules", NULL, ONLY_PLAIN),
+    NOTED("preferences", NULL, "copies are always spread over the machines"),
+    {0},
+};
+
+static const struct stack_key restart_policy[] = {
+    READ("condition", stack_condition_read),
+    READ("delay", stack_timing_read),
+    SAME("max_attempts"),
+    READ("window", stack_timing_read),
+    SAME("x-growth-percent"),
+    SAME("x-max-delay"),
+    SAME("x-unreachable-after"),
+    SAME("x-unreachable-delay"),
+    READ("x-unreachable-kept", stack_same_switch_read),
+    {0},
+};
+
+static const struct stack_key rollout[] = {
+    SAME("parallelism"),
+    SAME("order"),
+    SAME("monitor"),
+    SAME("delay"),
+    READ("failure_action", stack_failure_action_read),
+    SAME("x-deadline"),
+    SAME("x-min-healthy-percent"),
+    SAME("x-max-over-percent"),
+    NOTED("max_failure_ratio", "|0|0.0|", "one failed copy fails the update"),
+    {0},
+};
+
+static const struct stack_key deploy[] = {
+    READ("mode", stack_mode_read),
+    READ("replicas", stack_replicas_read),
+    READ("labels", stack_pairs_read),
+    GROUP("resources", resources),
+    GROUP("placement", placement),
+    GROUP("restart_policy", restart_policy),
+    GROUP("update_config", rollout),
+    GROUP("rollback_config", rollout),
+    READ("endpoint_mode", stack_endpoint_mode_read),
+    {0},
+};
+
+static const struct stack_key schedule[] = {SAME("cron"), SAME("zone"),    SAME("overlap"),
+                                            SAME("keep"), SAME("timeout"), {0}};
+
+/* The keys are read in this order, whatever their order in the file is. */
+const struct stack_key stack_service_keys[] = {
+    SAME("image"),
+    NOTED_BY("build", stack_build_read),
+    LOOKED_UP("extends"),
+    LOOKED_UP("profiles"),
+    READ("entrypoint", stack_entrypoint_read),
+    READ("command", stack_command_read),
+    READ("env_file", stack_env_file_read),
+    READ("environment", stack_environment_read),
+    READ("label_file", stack_label_file_read),
+    READ("labels", stack_pairs_read),
+    SAME("user"),
+    SAME("working_dir"),
+    SAME("stop_signal"),
+    SAME("stop_grace_period"),
+    {"healthcheck", STACK_HONOURED, .read = stack_health_read, .keys = health},
+    READ("restart", stack_restart_read),
+    READ("scale", stack_replicas_read),
+    GROUP("deploy", deploy),
+    READ("volumes", stack_mounts_read),
+    LOOKED_UP("volumes_from"),
+    READ("tmpfs", stack_tmpfs_read),
+    READ("read_only", stack_same_switch_read),
+    READ("cap_add", stack_options_read),
+    READ("cap_drop", stack_options_read),
+    READ("devices", stack_devices_read),
+    READ("domainname", stack_option_read),
+    READ("group_add", stack_options_read),
+    READ("hostname", stack_option_read),
+    READ("pids_limit", stack_pids_read),
+    READ("privileged", stack_privileged_read),
+    READ("pull_policy", stack_pull_read),
+    READ("security_opt", stack_security_read),
+    READ("shm_size", stack_option_read),
+    READ("sysctls", stack_sysctls_read),
+    READ("ulimits", stack_ulimits_read),
+    LOOKED_UP(RESOURCES_CPUS_OPTION),
+    LOOKED_UP("cpu_period"),
+    LOOKED_UP("cpu_quota"),
+    LOOKED_UP("mem_limit"),
+    LOOKED_UP("mem_reservation"),
+    SAME("x-drain"),
+    SAME("x-stop-scope"),
+    NOTED("x-readiness", NULL, ONLY_PLAIN),
+    NOTED("x-fetch", NULL, ONLY_PLAIN),
+    NOTED("x-options", NULL, ONLY_PLAIN),
+    SAME("x-role"),
+    READ("x-host", stack_same_switch_read),
+    READ("x-confined", stack_same_switch_read),
+    {"x-schedule", STACK_HONOURED, .read = stack_schedule_read, .keys = schedule},
+
+    READ("configs", stack_values_read),
+    READ("depends_on", stack_depends_on_read),
+    READ("secrets", stack_values_read),
+    READ("x-pull-secret", stack_pull_secret_read),
+
+    READ("container_name", stack_container_name_read),
+    READ("dns", stack_options_read),
+    READ("dns_opt", stack_options_read),
+    READ("dns_search", stack_options_read),
+    LOOKED_UP("expose"),
+    LOOKED_UP("external_links"),
+    LOOKED_UP("extra_hosts"),
+    LOOKED_UP("links"),
+    REFUSED("mac_address", NULL, "the network chooses the addresses, so remove it"),
+    LOOKED_UP("network_mode"),
+    LOOKED_UP("networks"),
+    LOOKED_UP(RESOURCES_PORTS_KEY),
+
+    NOTED("annotations", NULL, "nothing here reads them; labels are shown"),
+    NOTED("attach", NULL, "up follows no output; conclave logs does"),
+    NOTED("cpu_shares", "|0|", "a copy's share follows from the cpus that it reserves"),
+    NOTED("develop", NULL, "no file is watched"),
+    NOTED("device_cgroup_rules", NULL, "no control group restricts devices"),
+    NOTED("init", "|true|yes|y|on|", "every container has an init"),
+    NOTED("logging", NULL, "the output goes to the sandbox, where conclave logs reads it"),
+    NOTED("mem_swappiness", NULL, NO_SWAP),
+    NOTED("memswap_limit", NULL, NO_SWAP),
+    NOTED("oom_kill_disable", NO, "the agent decides which task the kernel kills first"),
+    NOTED("oom_score_adj", "|0|", "the agent decides which task the kernel kills first"),
+    NOTED("platform", "|linux|", "each agent pulls the image for its own processor"),
+    NOTED("pull_refresh_after", NULL, "conclave up --pull looks a tag up anew"),
+    NOTED("stdin_open", NO, "nobody attaches to a copy; conclave task exec opens a shell in it"),
+    NOTED("storage_opt", NULL, "deploy.resources.reservations.x-disk limits a copy's disk"),
+    NOTED("tty", NO, "a copy has no terminal; conclave task exec opens one in it"),
+    NOTED("userns_mode", "|host|", "containers have no user namespace"),
+
+    REFUSED("blkio_config", NULL, "disk traffic has no limits, so remove it"),
+    REFUSED("cgroup", "|private|", "a copy sees only its own control groups; mount /sys/fs/cgroup as a volume"),
+    REFUSED("cgroup_parent", NULL, "the agent makes the control groups, so remove it"),
+    REFUSED("cpu_count", "|0|", WINDOWS),
+    REFUSED("cpu_percent", "|0|", WINDOWS),
+    REFUSED("cpu_rt_period", "|0|", "copies get no share of real time, so remove it"),
+    REFUSED("cpu_rt_runtime", "|0|", "copies get no share of real time, so remove it"),
+    REFUSED("cpuset", NULL, "copies are not bound to processors, so limit them with cpus"),
+    REFUSED("credential_spec", NULL, WINDOWS),
+    REFUSED(RESOURCES_GPUS_OPTION, NULL, NO_GPUS),
+    REFUSED("ipc", "|private|shareable|", "each copy has shared memory of its own, and shm_size gives it more"),
+    REFUSED("isolation", "|default|", WINDOWS),
+    REFUSED("models", NULL, NO_MODELS),
+    REFUSED("pid", NULL, "a copy sees only its own processes; mount the host's /proc as a volume instead"),
+    REFUSED("post_start", NULL, NO_HOOKS),
+    REFUSED("pre_start", NULL, NO_HOOKS),
+    REFUSED("pre_stop", NULL, "let the entrypoint do that when it gets the stop signal"),
+    REFUSED("provider", NULL, "no plug-in of Docker runs here, so make that resource beforehand"),
+    REFUSED("runtime", "|runc|crun|io.containerd.runc.v2|", "the agent's --runtime chooses between crun and runc"),
+    REFUSED("use_api_socket", NO, "there is no Docker daemon; docs/API.md describes the API of the masters"),
+    REFUSED("uts", NULL, "give the copy its name with hostname"),
+    {0},
+};
+
+const struct stack_key stack_top_keys[] = {
+    LOOKED_UP("services"),
+    LOOKED_UP("name"),
+    LOOKED_UP("include"),
+    READ("volumes", stack_volumes_read),
+
+    READ("configs", stack_values_declare),
+    READ("secrets", stack_values_declare),
+
+    READ("networks", stack_networks_read),
+
+    NOTED("version", NULL, "the Compose specification has no versions"),
+    REFUSED("models", NULL, NO_MODELS),
+    {0},
+};
+
+void (*const stack_steps[])(struct stack_reader *r) = {
+    stack_health_step, stack_volumes_from_step, stack_networks_step,  stack_relative_step,
+    stack_beside_step, stack_order_step,        stack_resources_step, NULL,
+};

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Makes one tree of a stack's files. Each function reports its own mistakes (reader.h). */
+#ifndef CONCLAVE_SERVICES_COMPOSE_LOAD_H
+#define CONCLAVE_SERVICES_COMPOSE_LOAD_H
+
+#include "services/compose/reader.h"
+
+#define STACK_WIDTH_MAX 2000 /* items of one mapping, and variables of one file */
+
+/* ---- load.c ---- */
+
+/* Finds the stack's name, and then sets r->top unless only that is asked for. Returns the variables of .env, or NULL
+ * if there is nothing to go on with. */
+const struct scope *stack_load(struct stack_reader *r);
+/* Returns the text of a file as saved_text.h makes it, or NULL. A file that is not required may be missing. */
+const char *stack_file_text(struct stack_reader *r, const struct tree_item *by, const char *path, bool required);
+/* Returns an item that stands for a line of that file in messages. */
+struct tree_item *stack_file_item(struct stack_reader *r, const char *path);
+
+/* ---- interpolate.c ---- */
+
+/* Returns the text with its variables replaced, or NULL. */
+const char *stack_interpolate(struct stack_reader *r, const struct scope *scope, const struct tree_item *item,
+                              const char *text);
+
+/* ---- dotenv.c ---- */
+
+/* Adds the variables of a file such as .env to the scope's own. In a raw one, quotes and dollars mean nothing. */
+void stack_dotenv_read(struct stack_reader *r, const char *path, const char *text, bool raw, struct scope *to);
+
+/* ---- merge.c ---- */
+
+struct tree *stack_tree_new(struct stack_reader *r, enum tree_kind kind, const char *text);
+/* Sets the key of a mapping, or appends to a list if `key` is NULL. `like` has the line. */
+void stack_tree_put(struct stack_reader *r, struct tree *to, const char *key, const struct tree_item *like,
+                    const struct tree *value);
+/* Returns a list of KEY=VALUE as a mapping, in which a name alone has a null. Anything else is returned as it is. */
+const struct tree *stack_pairs_of(struct stack_reader *r, const struct tree_item *item);
+/* Returns what a later file makes of an earlier one. Neither changes. */
+const struct tree_item *stack_merge_files(struct stack_reader *r, const struct tree_item *base,
+                                          const struct tree_item *over);
+/* The same for a service and the one that it extends. */
+const struct tree *stack_merge_services(struct stack_reader *r, const struct tree_item *base,
+                                        const struct tree_item *over);
+/* Returns the service without repeated entries in its lists. Of two mounts at one path, the later one stays. */
+const struct tree *stack_service_tidy(struct stack_reader *r, const struct tree_item *service);
+
+#endif

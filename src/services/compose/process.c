@@ -1,0 +1,237 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The keys that say what a copy runs: command, variables, labels and health check. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "services/body/duration.h"
+#include "services/body/words.h"
+#include "services/compose/keys.h"
+#include "services/compose/load.h"
+
+#define DIGITS "0123456789"
+
+/* An empty value, as an unset variable leaves it, counts as none. */
+void stack_same_read(struct stack_reader *r, const struct tree_item *item) {
+    const char *text = stack_text(r, item);
+    if (text && (*text || !strcmp(r->path, "image"))) (void)stack_set(r, item, r->path, text);
+}
+
+void stack_same_switch_read(struct stack_reader *r, const struct tree_item *item) {
+    bool on;
+    if (stack_switch(r, item, &on) && on) (void)stack_set(r, item, r->path, "true");
+}
+
+void stack_build_read(struct stack_reader *r, const struct tree_item *item) {
+    if (stack_find(r->definition, "image"))
+        stack_note(r, item, "nothing is built here; the agents pull the image, so push it first");
+    else
+        stack_mistake(r, item, "images are not built here; build it, push it to a registry, and name it under image");
+}
+
+/* ---- commands ---- */
+
+/* Returns the words of a list or of a line. */
+static size_t words_of(struct stack_reader *r, const struct tree_item *item, char ***ret) {
+    const char *rest = "";
+    size_t count = 0;
+    struct err err;
+    if (item->value->kind != TREE_TEXT) {
+        *ret = stack_alloc(r, item->value->count * sizeof **ret);
+        for (const struct tree_item *word = stack_list(r, item); word; word = word->next)
+            if (stack_text(r, word)) (*ret)[count++] = (char *)word->value->text;
+    } else if (stack_spend(r, item, sizeof **ret * strlen(item->value->text)) &&
+               words_read_quoted(item->value->text, r->arena, ret, &count, &rest, &err)) {
+        stack_mistake(r, item, "%s", err.text);
+    }
+    if (*rest)
+        stack_note(r, item, "as in Compose, no shell reads the line, so it ends before '%c'; write sh -c 'LINE'",
+                   *rest);
+    return count;
+}
+
+/* One empty word clears the image's entrypoint. */
+void stack_entrypoint_read(struct stack_reader *r, const struct tree_item *item) {
+    r->spec->n_entrypoint = words_of(r, item, &r->spec->entrypoint);
+    if (r->spec->n_entrypoint == 0) STACK_APPEND(r, r->spec, entrypoint, (char *)"");
+}
+
+/* Without an image there is no entrypoint, and a line is for the shell. */
+void stack_command_read(struct stack_reader *r, const struct tree_item *item) {
+    if (!r->spec->image && item->value->kind == TREE_TEXT)
+        r->spec->command = (char *)item->value->text;
+    else
+        r->spec->n_arguments = words_of(r, item, &r->spec->arguments);
+}
+
+/* ---- variables and labels ---- */
+
+/* Writes a number with the fewest digits that tell it from its neighbours, as Go does. */
+static const char *float_text(struct stack_reader *r, double value) {
+    char text[40];
+    int decimals = 0;
+    for (; decimals < 17; decimals++) {
+        (void)snprintf(text, sizeof text, "%.*e", decimals, value);
+        if (strtod(text, NULL) == value) break;
+    }
+    int exponent = (int)strtol(strchr(text, 'e') + 1, NULL, 10);
+    if (exponent < -4 || exponent >= 6) return stack_format(r, "%s", text);
+    return stack_format(r, "%.*f", decimals > exponent ? decimals - exponent : 0, value);
+}
+
+/* Returns the text that Compose makes of a value without quotes, which YAML may read as a truth value or a number. */
+static const char *bare_text(struct stack_reader *r, const char *text) {
+    char digits[64], *end = digits;
+    if (!strcmp(text, "True") || !strcmp(text, "TRUE")) return "true";
+    if (!strcmp(text, "False") || !strcmp(text, "FALSE")) return "false";
+    if (!*text || strlen(text) >= sizeof digits || !strchr(DIGITS "+-.", *text)) return text;
+    for (const char *at = text + (*text == '+' || *text == '-'); *at; at++)
+        if (*at != '_') *end++ = *at;
+    *end = '\0';
+    const char *prefix = digits[0] == '0' && digits[1] ? strchr("xXoObB", digits[1]) : NULL,
+               *own = digits + (prefix ? 2 : 0);
+    int base = !prefix ? (*digits == '0' ? 8 : 10) : strchr("xX", *prefix) ? 16 : strchr("oO", *prefix) ? 8 : 2;
+    uint64_t whole = strtoull(own, &end, base);
+    if (*own && !*end && whole < UINT64_MAX && !own[strspn(own, DIGITS "abcdefABCDEF")])
+        return stack_format(r, "%s%" PRIu64, *text == '-' && whole ? "-" : "", whole);
+    double value = strtod(digits, &end);
+    if (!*digits || *end || !strchr(DIGITS ".", *digits) || digits[strspn(digits, DIGITS ".eE+-")] || value > 1e308)
+        return text;
+    return float_text(r, *text == '-' ? -value : value);
+}
+
+/* Returns the value of an entry of a mapping, or NULL. */
+static const char *pair_value(struct stack_reader *r, const struct tree_item *pair) {
+    const char *text = stack_text(r, pair), *meant = text && pair->value->bare ? bare_text(r, text) : text;
+    if (text && strcmp(text, meant) != 0 && !stack_is_among(text, "|true|false|"))
+        stack_note(r, pair, "as in Compose, YAML takes %.60s for a number and rewrites it; quotes keep it as it is",
+                   pair->key);
+    return meant;
+}
+
+static const struct tree_item *pairs_first(struct stack_reader *r, const struct tree_item *item) {
+    if (item->value->kind != TREE_TEXT) return stack_pairs_of(r, item)->first;
+    stack_mistake(r, item, "a mapping is expected here, or a list of KEY=VALUE");
+    return NULL;
+}
+
+static void pair_set(struct stack_reader *r, const char *path, const struct tree_item *pair, const char *value) {
+    if (strchr(pair->key, '='))
+        stack_mistake(r, pair, "the name %.60s contains '='", pair->key);
+    else if (value && stack_spend(r, pair, strlen(value)))
+        (void)stack_set(r, pair, path, stack_format(r, "%s=%s", pair->key, value));
+}
+
+void stack_pairs_read(struct stack_reader *r, const struct tree_item *item) {
+    for (const struct tree_item *pair = pairs_first(r, item); pair; pair = pair->next)
+        if (pair->value->tag != TAG_RESET)
+            pair_set(r, r->path, pair, pair->value->kind == TREE_NULL ? "" : pair_value(r, pair));
+}
+
+/* A name alone takes the caller's variable. If that is not set, the copy has none, not even from an env_file. */
+void stack_environment_read(struct stack_reader *r, const struct tree_item *item) {
+    for (const struct tree_item *pair = pairs_first(r, item); pair; pair = pair->next) {
+        if (pair->value->tag == TAG_RESET) continue;
+        bool alone = pair->value->kind == TREE_NULL;
+        const char *value = alone ? stack_variable(r, pair->origin->variables, pair->key) : pair_value(r, pair);
+        if (value)
+            pair_set(r, "environment", pair, value);
+        else
+            (void)compose_set(r->service, stack_format(r, "environment.%s", pair->key), NULL, 0, r->arena, NULL);
+    }
+}
+
+static void variables_file_read(struct stack_reader *r, const struct tree_item *entry, struct scope *to) {
+    const struct tree_item *path = entry->value->kind == TREE_TEXT ? entry : stack_find(entry, "path");
+    const struct tree_item *required = stack_find(entry, "required"), *format = stack_find(entry, "format");
+    bool needed = true;
+    if ((path != entry && !stack_keys_read(r, stack_env_file_keys, entry)) ||
+        (required && !stack_switch(r, required, &needed)))
+        return;
+    if (!path) stack_mistake(r, entry, "it needs the key path");
+    if (!path || !stack_text(r, path) || (format && !stack_text(r, format))) return;
+    if (format && strcmp(format->value->text, "raw") != 0) stack_mistake(r, format, "the only format is raw");
+    const char *whole = stack_path(r, path, path->value->text), *text = stack_file_text(r, path, whole, needed);
+    if (text) stack_dotenv_read(r, whole, text, format != NULL, to);
+}
+
+/* `known` has the variables that the files may use beside their own. */
+static void variables_files_read(struct stack_reader *r, const struct tree_item *item, const struct scope *known,
+                                 const char *path) {
+    struct scope found = {.outer = known, .own.kind = TREE_MAP};
+    for (const struct tree_item *entry = stack_list(r, item); entry; entry = entry->next)
+        variables_file_read(r, entry, &found);
+    for (const struct tree_item *pair = found.own.first; pair; pair = pair->next)
+        pair_set(r, path, pair, pair->value->text);
+}
+
+void stack_env_file_read(struct stack_reader *r, const struct tree_item *item) {
+    const struct tree_item *environment = stack_find(r->definition, "environment");
+    struct scope known = {.outer = item->origin->variables};
+    size_t entered = strlen(r->path);
+    r->path[0] = '\0'; /* so a mistake of that key is worded as its own reader will, and is named once */
+    (void)stack_enter(r, "environment");
+    if (environment) known.own = *stack_pairs_of(r, environment);
+    (void)snprintf(r->path, entered + 1, "%s", item->key);
+    variables_files_read(r, item, &known, "environment");
+}
+
+void stack_label_file_read(struct stack_reader *r, const struct tree_item *item) {
+    variables_files_read(r, item, item->origin->variables, "labels");
+}
+
+/* ---- the health check ---- */
+
+void stack_test_read(struct stack_reader *r, const struct tree_item *item) {
+    char **words = NULL;
+    struct err err;
+    if (item->value->kind == TREE_TEXT) {
+        stack_same_read(r, item);
+        return;
+    }
+    size_t count = words_of(r, item, &words);
+    if (count == 0 || !strcmp(words[0], "NONE")) return;
+    if (count > 2 && !strcmp(words[0], "CMD-SHELL")) { /* Docker hands the others to the shell as $0, $1 and so on */
+        char **longer = stack_alloc(r, (count + 2) * sizeof *longer);
+        memcpy(longer, (const char *[]){"CMD", "/bin/sh", "-c"}, 3 * sizeof *longer);
+        memcpy(longer + 3, words + 1, (count - 1) * sizeof *longer);
+        words = longer, count += 2;
+    }
+    if (count == 1 || !stack_is_among(words[0], "|CMD|CMD-SHELL|"))
+        stack_mistake(r, item, "a list must be [CMD, PROGRAM, ARG...], [CMD-SHELL, LINE] or [NONE]");
+    else if (compose_set(r->service, r->path, (const char *const *)words, count, r->arena, &err))
+        stack_mistake(r, item, "%s", err.text);
+}
+
+/* In Docker, 0 asks for the default. */
+void stack_timing_read(struct stack_reader *r, const struct tree_item *item) {
+    uint64_t ms;
+    if (item->value->kind != TREE_TEXT || !compose_time_read(item->value->text, &ms) || ms > 0)
+        stack_same_read(r, item);
+}
+
+static bool health_is_off(const struct tree_item *health) {
+    const struct tree_item *disable = stack_find(health, "disable"), *test = stack_find(health, "test");
+    const struct tree *first =
+        test && test->value->kind == TREE_LIST && test->value->first ? test->value->first->value : NULL;
+    return (first && first->kind == TREE_TEXT && !strcmp(first->text, "NONE")) ||
+           (disable && disable->value->kind == TREE_TEXT && stack_is_among(disable->value->text, "|true|yes|y|on|"));
+}
+
+void stack_health_read(struct stack_reader *r, const struct tree_item *item) {
+    const struct tree_item *disable = stack_find(item, "disable");
+    bool off;
+    if (disable) (void)stack_switch(r, disable, &off);
+}
+
+/* Without a check of its own, a service has its image's. */
+void stack_health_step(struct stack_reader *r) {
+    for (size_t i = 0; i < r->stack->file.count; i++) {
+        stack_service_enter(r, &r->stack->file.services[i]);
+        const Conclave__Services__Health *own = r->spec->health;
+        if (health_is_off(stack_find(r->definition, "healthcheck")))
+            r->spec->health = NULL;
+        else if (r->spec->image && (!own || (!own->command && !own->n_arguments && !own->http && !own->tcp)))
+            (void)stack_set(r, r->definition, "healthcheck.x-image", "true");
+    }
+}

@@ -1,0 +1,284 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "services/compose/reader.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+
+#include "base/check.h"
+#include "base/nearest.h"
+#include "services/body/numbers.h"
+#include "wire/docker_parameters.h"
+
+#define SPENT_MAX (32u << 20)
+
+/* ---- memory ---- */
+
+void *stack_alloc(struct stack_reader *r, size_t size) {
+    void *ret = arena_alloc(r->arena, size);
+    CHECK(ret);
+    return memset(ret, 0, size);
+}
+
+static char *text_make(struct stack_reader *r, const char *fmt, va_list ap) {
+    char *text = NULL;
+    int len = vasprintf(&text, fmt, ap);
+    CHECK(len >= 0);
+    char *ret = memcpy(stack_alloc(r, (size_t)len + 1), text, (size_t)len);
+    free(text);
+    return ret;
+}
+
+char *stack_format(struct stack_reader *r, const char *fmt, ...) {
+    va_list ap;
+    va_start(ap, fmt);
+    char *text = text_make(r, fmt, ap);
+    va_end(ap);
+    return text;
+}
+
+/* The room of a list is the next power of two. */
+void *stack_grow(struct stack_reader *r, void *list, size_t count) {
+    if (count & (count - 1)) return list;
+    void *grown = stack_alloc(r, (count ? 2 * count : 1) * sizeof(void *));
+    return count ? memcpy(grown, list, count * sizeof(void *)) : grown;
+}
+
+bool stack_spend(struct stack_reader *r, const struct tree_item *item, size_t bytes) {
+    if (r->spent > SPENT_MAX) return false;
+    r->spent += bytes;
+    if (r->spent > SPENT_MAX) stack_mistake(r, item, "the stack is too large with its aliases, variables and files");
+    return r->spent <= SPENT_MAX;
+}
+
+/* ---- messages ---- */
+
+/* Keeps the remarks of a file together, and in the order of their lines. */
+static void remark_add(struct stack_reader *r, struct stack_remarks *to, const struct tree_item *item, char *text) {
+    struct stack_remark made = {.file = item && item->origin ? item->origin->file : "", .line = item ? item->line : 0};
+    struct stack_remark **place = NULL, **at = &to->first;
+    bool in_file = false;
+    made.text = *r->path ? stack_format(r, "%s: %s", r->path, text) : text;
+    for (; *at; at = &(*at)->next) {
+        bool same_file = !strcmp((*at)->file, made.file);
+        if (!strcmp((*at)->text, made.text) && (to == &r->stack->notes || (same_file && (*at)->line == made.line)))
+            return;
+        if (!place && (same_file ? (*at)->line > made.line : in_file)) place = at;
+        in_file |= same_file;
+    }
+    if (!place) place = at;
+    made.next = *place;
+    *place = memcpy(stack_alloc(r, sizeof made), &made, sizeof made);
+    to->count++;
+}
+
+void stack_mistake(struct stack_reader *r, const struct tree_item *item, const char *fmt, ...) {
+    va_list ap;
+    r->faults++;
+    if (r->stack->mistakes.count == STACK_REMARKS_MAX) return;
+    va_start(ap, fmt);
+    remark_add(r, &r->stack->mistakes, item, text_make(r, fmt, ap));
+    va_end(ap);
+}
+
+void stack_note(struct stack_reader *r, const struct tree_item *item, const char *fmt, ...) {
+    va_list ap;
+    if (r->stack->notes.count == STACK_REMARKS_MAX) return;
+    va_start(ap, fmt);
+    remark_add(r, &r->stack->notes, item, text_make(r, fmt, ap));
+    va_end(ap);
+}
+
+size_t stack_enter(struct stack_reader *r, const char *key) {
+    size_t len = strlen(r->path);
+    (void)snprintf(r->path + len, sizeof r->path - len, "%s%.60s", len ? "." : "", key);
+    return len;
+}
+
+void stack_leave(struct stack_reader *r, size_t entered) {
+    r->path[entered] = '\0';
+}
+
+/* ---- values ---- */
+
+bool stack_is_among(const char *word, const char *list) {
+    size_t len = strlen(word);
+    for (const char *at = list; at && at[1]; at = strchr(at + 1, '|'))
+        if (strcspn(at + 1, "|") == len && !strncasecmp(at + 1, word, len)) return true;
+    return false;
+}
+
+const struct tree_item *stack_find(const struct tree_item *item, const char *key) {
+    const struct tree_item *found = item ? tree_find(item->value, key) : NULL;
+    return found && found->value->kind != TREE_NULL ? found : NULL;
+}
+
+const char *stack_text(struct stack_reader *r, const struct tree_item *item) {
+    if (item->value->kind == TREE_TEXT) return item->value->text;
+    stack_mistake(r, item, "a single value is expected here; put quotes around a text");
+    return NULL;
+}
+
+bool stack_switch(struct stack_reader *r, const struct tree_item *item, bool *ret) {
+    const char *text = stack_text(r, item);
+    *ret = text && stack_is_among(text, "|true|yes|y|on|");
+    if (*ret || (text && stack_is_among(text, "|false|no|n|off|"))) return true;
+    if (text) stack_mistake(r, item, "'%.40s' is neither true nor false", text);
+    return false;
+}
+
+bool stack_number(struct stack_reader *r, const struct tree_item *item, uint32_t max, uint32_t *ret) {
+    const char *text = stack_text(r, item);
+    uint64_t number = 0;
+    bool valid = text && compose_whole_read(text, max, &number);
+    if (text && !valid) stack_mistake(r, item, "'%.40s' is not a whole number from 0 to %u", text, max);
+    *ret = (uint32_t)number;
+    return valid;
+}
+
+const struct tree_item *stack_list(struct stack_reader *r, const struct tree_item *item) {
+    if (item->value->kind == TREE_MAP) stack_mistake(r, item, "a list is expected here, as in [a, b]");
+    if (item->value->kind != TREE_TEXT) return item->value->kind == TREE_LIST ? item->value->first : NULL;
+    struct tree_item *one = stack_alloc(r, sizeof *one);
+    *one = (struct tree_item){.line = item->line, .value = item->value, .origin = item->origin};
+    return one;
+}
+
+bool stack_set(struct stack_reader *r, const struct tree_item *item, const char *path, const char *value) {
+    struct err err;
+    if (!stack_spend(r, item, strlen(value))) return false;
+    if (compose_set(r->service, path, &value, 1, r->arena, &err) == 0) return true;
+    stack_mistake(r, item, "%s", err.text);
+    return false;
+}
+
+bool stack_has_image(const struct stack_reader *r) {
+    return tree_find(r->definition->value, "image") || tree_find(r->definition->value, "build");
+}
+
+void stack_option(struct stack_reader *r, const struct tree_item *item, const char *option, const char *value) {
+    struct container_request alone;
+    CHECK(container_request_read(NULL, &alone, NULL) == 0);
+    const char *fault = stack_has_image(r) ? docker_parameter_read(&alone, option, value) : "needs an image";
+    if (!fault && !compose_option_add(r->spec, option, value, r->arena)) fault = "is one too many for a container";
+    if (fault) stack_mistake(r, item, "'%.80s' %s", value, fault);
+}
+
+/* ---- keys ---- */
+
+static void key_check(struct stack_reader *r, const struct stack_key *keys, const struct tree_item *item) {
+    const char *meant = NULL;
+    unsigned best = NEAREST_FAR;
+    for (const struct stack_key *key = keys; key->name; key++) {
+        if (!strcmp(key->name, item->key)) return;
+        unsigned distance = nearest_distance(item->key, strlen(item->key), key->name, strlen(key->name));
+        if (!strncmp(key->name, "x-", 2) && !strcmp(key->name + 2, item->key)) distance = 0;
+        if (distance < best) best = distance, meant = key->name;
+    }
+    size_t entered = stack_enter(r, item->key);
+    if (!strncmp(item->key, "x-", 2)) {
+        if (meant && best <= 1) stack_note(r, item, "this key is passed over; did you mean %s?", meant);
+    } else if (meant) {
+        stack_mistake(r, item, "there is no such key; did you mean %s?", meant);
+    } else {
+        stack_mistake(r, item, "there is no such key here; docs/STACK-KEYS.md lists those that exist");
+    }
+    stack_leave(r, entered);
+}
+
+static bool is_harmless(const struct stack_key *key, const struct tree *value) {
+    return value->kind == TREE_TEXT ? !*value->text || stack_is_among(value->text, key->harmless) : value->count == 0;
+}
+
+static void key_read(struct stack_reader *r, const struct stack_key *key, const struct tree_item *item) {
+    if (key->rule == STACK_HONOURED || key->read) {
+        if (key->keys && !stack_keys_read(r, key->keys, item) && item->value->kind != TREE_MAP) return;
+        if (key->read) key->read(r, item);
+    } else if (is_harmless(key, item->value)) {
+        return;
+    } else if (key->rule == STACK_NOTED) {
+        stack_note(r, item, "this has no effect, because %s", key->text);
+    } else {
+        stack_mistake(r, item, "this is not supported; %s", key->text);
+    }
+}
+
+bool stack_keys_read(struct stack_reader *r, const struct stack_key *keys, const struct tree_item *item) {
+    unsigned before = r->faults;
+    if (item->value->kind == TREE_NULL) return true;
+    if (item->value->kind != TREE_MAP) {
+        stack_mistake(r, item, "a mapping is expected here, with keys such as %s", keys->name);
+        return false;
+    }
+    for (const struct tree_item *inner = item->value->first; inner; inner = inner->next)
+        key_check(r, keys, inner);
+    for (const struct stack_key *key = keys; key->name; key++) {
+        const struct tree_item *inner = stack_find(item, key->name);
+        if (!inner) continue;
+        size_t entered = stack_enter(r, key->name);
+        key_read(r, key, inner);
+        stack_leave(r, entered);
+    }
+    return r->faults == before;
+}
+
+/* ---- the stack ---- */
+
+const struct tree_item *stack_declared(const struct stack_reader *r, const char *section, const char *key) {
+    const struct tree_item *all = tree_find(r->top, section), *found = all ? tree_find(all->value, key) : NULL;
+    return found && found->value->tag != TAG_RESET ? found : NULL;
+}
+
+const char *stack_object_name(struct stack_reader *r, const struct tree_item *declared, bool *ret_external) {
+    const struct tree_item *external = stack_find(declared, "external"), *name = stack_find(declared, "name");
+    const struct tree *flag = external ? external->value : NULL;
+    *ret_external = flag && (flag->kind != TREE_TEXT || stack_is_among(flag->text, "|true|yes|y|on|"));
+    if (!name) name = stack_find(external, "name"); /* the form of version 2 */
+    if (name && name->value->kind == TREE_TEXT && *name->value->text) return name->value->text;
+    return *ret_external ? declared->key : stack_format(r, "%s_%s", r->stack->name, declared->key);
+}
+
+struct compose_service *stack_service(const struct stack_reader *r, const char *key) {
+    const struct compose_file *file = &r->stack->file;
+    for (size_t i = 0; i < file->count; i++)
+        if (!strcmp(file->services[i].spec->stack_service, key)) return &file->services[i];
+    return NULL;
+}
+
+void stack_service_enter(struct stack_reader *r, struct compose_service *service) {
+    r->service = service;
+    r->spec = service ? service->spec : NULL;
+    r->definition = service ? stack_declared(r, "services", service->spec->stack_service) : NULL;
+    r->path[0] = '\0';
+}
+
+const char *stack_variable(const struct stack_reader *r, const struct scope *scope, const char *name) {
+    if (!scope) return r->host->variable(r->host->arg, name);
+    const char *value = stack_variable(r, scope->outer, name);
+    const struct tree_item *own = value ? NULL : tree_find(&scope->own, name);
+    return own && own->value->kind == TREE_TEXT ? own->value->text : value;
+}
+
+char *stack_path_join(struct stack_reader *r, const char *directory, const char *path) {
+    char *rest = stack_format(r, "%s/%s", *path == '/' ? "" : directory, path), *made = rest, *end = rest;
+    rest += *rest == '/';
+    for (const char *part; (part = strsep(&rest, "/"));) {
+        size_t len = strlen(part);
+        if (!strcmp(part, "..")) {
+            while (end > made && *--end != '/')
+                continue;
+        } else if (len && strcmp(part, ".") != 0) {
+            *end++ = '/';
+            end = (char *)memmove(end, part, len) + len;
+        }
+    }
+    if (end == made) *end++ = '/';
+    *end = '\0';
+    return made;
+}
+
+const char *stack_path(struct stack_reader *r, const struct tree_item *item, const char *path) {
+    const char *home = *path == '~' ? r->host->variable(r->host->arg, "HOME") : NULL;
+    if (home && *home == '/') return stack_path_join(r, home, path + 1 + strspn(path + 1, "/"));
+    return stack_path_join(r, item->origin->directory, path);
+}

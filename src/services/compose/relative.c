@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Mounts of what lies beside the Compose file, and so not on the machines (docs/SECRETS.md has the table).
+ *
+ * Whether a filled directory is a config or a volume depends on all services. So each directory begins as a volume,
+ * and stack_relative_step decides. */
+#include <ctype.h>
+#include <string.h>
+
+#include "base/crc32c.h"
+#include "services/compose/keys.h"
+#include "services/compose/values.h"
+
+#define KEY_PATH_BYTES 48
+
+/* Returns the way from the stack's directory, which is the same in every checkout. */
+static const char *path_relative(struct stack_reader *r, const char *path) {
+    const char *base = stack_format(r, "%s/", strcmp(r->directory, "/") ? r->directory : "");
+    const char *whole = stack_format(r, "%s/", path), *up = "";
+    size_t common = 0;
+    for (size_t i = 0; base[i] && base[i] == whole[i]; i++)
+        if (base[i] == '/') common = i + 1;
+    for (const char *at = base + common; (at = strchr(at, '/')); at++)
+        up = stack_format(r, "../%s", up);
+    return stack_format(r, "%s%s", up, common > strlen(path) ? "" : path + common);
+}
+
+/* "conf/site.conf" gives "local_conf__site.conf". Where two paths could give one key, it ends with a checksum. */
+static const char *key_make(struct stack_reader *r, const char *path) {
+    char key[KEY_PATH_BYTES + 2] = "";
+    bool exact = !strstr(path, "__") && !strstr(path, "_/") && !strstr(path, "/_");
+    size_t len = 0;
+    const char *at = path;
+    for (; *at && len < KEY_PATH_BYTES; at++) {
+        bool kept = (isascii(*at) && isalnum((unsigned char)*at)) || strchr("._-", *at);
+        exact = exact && (kept || *at == '/');
+        key[len++] = (char)(kept ? *at : '_');
+        if (*at == '/') key[len++] = '_';
+    }
+    if (exact && !*at) return stack_format(r, "local%s%s", len ? "_" : "", key);
+    return stack_format(r, "local_%s-%08x", key, crc32c(0, path, strlen(path)));
+}
+
+static bool has_config_at(const Conclave__Services__Spec *spec, const char *target) {
+    for (size_t i = 0; i < spec->n_configs; i++)
+        if (!strcmp(spec->configs[i]->target, target)) return true;
+    return false;
+}
+
+static void file_mount(struct stack_reader *r, const struct tree_item *item, const struct stack_value *value,
+                       const char *target, bool read_only) {
+    Conclave__Services__SecretUse *use = stack_use_make(r, value->name, target);
+    use->mode = stack_format(r, "%04o", value->mode);
+    use->has_writable = use->writable = !read_only;
+    STACK_APPEND(r, r->spec, configs, use);
+    stack_note(r, item, "%.80s is shipped as the config %s%s", value->source, value->name,
+               read_only ? "" : "; what a copy writes to it ends with that copy");
+}
+
+void stack_relative_mount(struct stack_reader *r, const struct tree_item *item, const char *source, const char *target,
+                          bool read_only) {
+    const char *path = stack_path(r, item, source),
+               *key = key_make(r, *source == '~' ? source : path_relative(r, path));
+    struct stack_value fresh = {.name = stack_format(r, "%s_%s", r->stack->name, key), .source = source, .item = item};
+    struct stack_value *value = stack_value_find(r->stack, fresh.name);
+    if (has_config_at(r->spec, target)) return; /* it comes by volumes_from, and yields */
+    enum local_kind found = value ? LOCAL_FILE : stack_local_read(r, item, path, &fresh);
+    if (found == LOCAL_BAD) return;
+    if (!value && found >= LOCAL_FILE) value = stack_value_add(r, &fresh);
+    if (value && strcmp(value->kind, SECRET_KIND_DIRECTORY) != 0) {
+        file_mount(r, item, value, target, read_only);
+        return;
+    }
+    (void)stack_volume_mount(r, item, key, target, read_only);
+    if (value) value->written |= !read_only;
+    if (!value)
+        stack_note(r, item, "%.80s is %s, so it becomes the volume %s", source,
+                   found == LOCAL_MISSING ? "missing" : "empty", fresh.name);
+}
+
+/* ---- when all services are read ---- */
+
+static void directories_settle(struct stack_reader *r, Conclave__Services__Spec *spec) {
+    size_t kept = 0;
+    for (size_t i = 0; i < spec->n_volumes; i++) {
+        char *rest = stack_format(r, "%s", spec->volumes[i]);
+        const struct stack_value *value = stack_value_find(r->stack, strsep(&rest, ":"));
+        bool shipped = value && value->item && !strcmp(value->kind, SECRET_KIND_DIRECTORY);
+        if (!shipped || value->written) spec->volumes[kept++] = spec->volumes[i];
+        if (!shipped) continue;
+        Conclave__Services__SecretUse *use = stack_use_make(r, value->name, strsep(&rest, ":"));
+        use->mode = stack_format(r, "%04o", value->mode);
+        use->has_seed = use->seed = value->written;
+        STACK_APPEND(r, spec, configs, use);
+    }
+    spec->n_volumes = kept;
+}
+
+static void volume_forget(struct stack *stack, const char *name) {
+    for (struct stack_volume **at = &stack->volumes; *at; at = &(*at)->next)
+        if (!strcmp((*at)->name, name)) {
+            *at = (*at)->next;
+            return;
+        }
+}
+
+void stack_relative_step(struct stack_reader *r) {
+    for (size_t i = 0; i < r->stack->file.count; i++)
+        directories_settle(r, r->stack->file.services[i].spec);
+    (void)stack_enter(r, "volumes");
+    for (const struct stack_value *value = r->stack->values; value; value = value->next) {
+        if (!value->item || strcmp(value->kind, SECRET_KIND_DIRECTORY) != 0) continue;
+        if (!value->written) volume_forget(r->stack, value->name);
+        if (value->written)
+            stack_note(r, value->item, "%.80s fills the volume %s when that is new; with :ro, each change is shipped",
+                       value->source, value->name);
+        else
+            stack_note(r, value->item, "%.80s is shipped as the config %s", value->source, value->name);
+    }
+}

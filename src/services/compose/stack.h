@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Reads Compose files as a stack, which means what Docker Compose means (docs/STACKS.md). The result is services as the
+ * cluster keeps them, so the masters never read a stack's files. No I/O: variables and files come through callbacks.
+ *
+ *   load.c        reads the files, and follows extends and include
+ *   interpolate.c, dotenv.c, merge.c   variables, and what a later file does to an earlier one
+ *   keys.c        has a row for each key of the Compose specification, with its reader
+ *   reader.h      is what those readers share */
+#ifndef CONCLAVE_SERVICES_COMPOSE_STACK_H
+#define CONCLAVE_SERVICES_COMPOSE_STACK_H
+
+#include "services/body/compose.h"
+
+#define STACK_REMARKS_MAX 200 /* mistakes, and as many notes */
+
+struct stack_entry {
+    enum { STACK_FILE, STACK_DIRECTORY, STACK_OTHER } kind;
+    unsigned mode;
+};
+
+struct stack_host {
+    void *arg;
+    const char *(*variable)(void *arg, const char *name); /* of the caller's environment; NULL: it is not set */
+    /* Appends the bytes of a file. ERR_NOT_FOUND: there is none. */
+    int (*file)(void *arg, const char *path, struct buf *ret, struct err *err);
+    /* Says what a path leads to, or ERR_NOT_FOUND. Unless `names` is NULL, it gets those in a directory, sorted, with a
+     * NUL after each. May be NULL. */
+    int (*look)(void *arg, const char *path, struct stack_entry *ret, struct buf *names, struct err *err);
+};
+
+struct stack_texts {
+    const char *const *items;
+    size_t count;
+};
+
+/* What the command line asks for. */
+struct stack_request {
+    const char *name;             /* -p, or NULL */
+    const char *directory;        /* the current one; absolute */
+    struct stack_texts files;     /* none: COMPOSE_FILE, or the usual file of `directory` and its override file */
+    struct stack_texts env_files; /* none: .env beside the first file */
+    struct stack_texts profiles;  /* none: COMPOSE_PROFILES */
+    struct stack_texts services;  /* none: all that the profiles enable */
+    bool name_only;               /* nothing but the stack's name is read */
+};
+
+struct stack_remark {
+    struct stack_remark *next;
+    const char *file;
+    unsigned line;    /* 0: it is about the whole file */
+    const char *text; /* begins with the key */
+};
+
+struct stack_remarks { /* by file and line */
+    struct stack_remark *first;
+    size_t count;
+};
+
+struct stack_volume { /* a named volume that some service mounts */
+    struct stack_volume *next;
+    const char *key, *name; /* in the file, and in the cluster */
+    bool external;          /* it must exist already */
+};
+
+struct stack_value { /* a secret or a config whose bytes the files have, or what lies beside them */
+    struct stack_value *next;
+    const char *name, *kind; /* in the cluster */
+    const char *source;      /* for people */
+    ProtobufCBinaryData bytes;
+    uint32_t mode;
+    const struct tree_item *item; /* its first relative mount, or NULL */
+    bool written;                 /* one of those is writable */
+};
+
+struct stack {
+    const char *name;
+    struct compose_file file;   /* the services that the profiles enable, under their names in the cluster */
+    bool *chosen;               /* for each: it was named, or one that was named depends on it, or none was named */
+    const char **files;         /* for each: where it is defined */
+    const struct tree *defined; /* all services of the files */
+    struct stack_volume *volumes;
+    struct stack_value *values;
+    struct stack_remarks mistakes, notes;
+    struct arena arena; /* holds all of this */
+};
+
+/* Returns 0, or ERR_PARSE if `mistakes` has any. Either way the result is filled in, and needs stack_done. */
+int stack_read(const struct stack_request *request, const struct stack_host *host, struct stack *ret);
+void stack_done(struct stack *stack);
+struct stack_value *stack_value_find(const struct stack *stack, const char *name); /* or NULL */
+/* Tells whether the files have this service, whether or not a profile enables it. */
+bool stack_has_key(const struct stack *stack, const char *key);
+
+/* The names under which Compose looks for a file, and for the one that overrides it. NULL ends each list. */
+extern const char *const stack_usual_files[], *const stack_override_files[];
+
+/* Writes the name in the cluster of a stack's service: "shop" and "Mail.Out" give "shop-mail-out". */
+void stack_service_name(const char *stack, const char *key, char ret[SERVICE_NAME_MAX + 1]);
+
+#endif

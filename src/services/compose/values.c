@@ -1,0 +1,125 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "services/compose/values.h"
+
+#include <string.h>
+
+#include "wire/secrets/tree.h"
+#include "wire/container_values.h"
+
+#define DEPTH_MAX   32 /* links may lead in a circle */
+#define NAMES_BYTES (1u << 20)
+#define TOO_LARGE                                                                                                      \
+    "has more than the 500 KB that can be shipped; put it into the image, or into a volume (conclave volume load)"
+
+struct stack_value *stack_value_find(const struct stack *stack, const char *name) {
+    struct stack_value *value = stack->values;
+    while (value && strcmp(value->name, name) != 0)
+        value = value->next;
+    return value;
+}
+
+struct stack_value *stack_value_add(struct stack_reader *r, const struct stack_value *value) {
+    struct stack_value *kept = stack_alloc(r, sizeof *kept);
+    *kept = *value;
+    kept->next = r->stack->values;
+    return r->stack->values = kept;
+}
+
+Conclave__Services__SecretUse *stack_use_make(struct stack_reader *r, const char *name, const char *target) {
+    Conclave__Services__SecretUse *use = stack_alloc(r, sizeof *use);
+    conclave__services__secret_use__init(use);
+    use->name = (char *)name;
+    use->target = (char *)target;
+    return use;
+}
+
+struct packing {
+    struct stack_reader *r;
+    const char *top;
+    Conclave__Secrets__Tree tree;
+    size_t bytes;
+    bool filled;
+    struct err err;
+};
+
+static int content_read(struct packing *p, const char *path, ProtobufCBinaryData *ret) {
+    const struct stack_host *host = p->r->host;
+    struct buf content;
+    buf_init(&content, SECRET_BYTES_MAX);
+    int rc = host->file(host->arg, path, &content, &p->err);
+    p->bytes += content.len;
+    if (content.failed || p->bytes > SECRET_BYTES_MAX) rc = err_set(&p->err, ERR_LIMIT, "%.100s " TOO_LARGE, p->top);
+    *ret = (ProtobufCBinaryData){rc ? 0 : content.len, stack_alloc(p->r, (rc ? 0 : content.len) + 1)};
+    if (ret->len) memcpy(ret->data, content.data, ret->len);
+    buf_done(&content);
+    return rc;
+}
+
+/* The bits that a checkout's umask decides would make an update out of another operator's `up`. */
+static uint32_t mode_of(const struct stack_entry *entry) {
+    return entry->mode & 0755;
+}
+
+static int directory_pack(struct packing *p, const char *inner, unsigned depth);
+
+/* What is no file and no directory is passed over, and so is a link to nothing. */
+static int entry_pack(struct packing *p, const char *inner, unsigned depth) {
+    const struct stack_host *host = p->r->host;
+    const char *path = stack_format(p->r, "%s/%s", p->top, inner);
+    struct stack_entry found;
+    int rc = host->look(host->arg, path, &found, NULL, &p->err);
+    if (rc || found.kind == STACK_OTHER) return rc == ERR_NOT_FOUND ? 0 : rc;
+    if (p->tree.n_entries == SECRET_TREE_ENTRIES_MAX || depth == DEPTH_MAX || !container_path_valid(inner))
+        return err_set(&p->err, ERR_LIMIT, "%.100s has more than %d files, or lies too deep; put it into the image",
+                       p->top, SECRET_TREE_ENTRIES_MAX);
+    Conclave__Secrets__Tree__Entry *entry = stack_alloc(p->r, sizeof *entry);
+    conclave__secrets__tree__entry__init(entry);
+    entry->path = (char *)inner;
+    entry->mode = mode_of(&found);
+    entry->has_content = found.kind == STACK_FILE;
+    STACK_APPEND(p->r, &p->tree, entries, entry);
+    return entry->has_content ? content_read(p, path, &entry->content) : directory_pack(p, inner, depth + 1);
+}
+
+static int directory_pack(struct packing *p, const char *inner, unsigned depth) {
+    const struct stack_host *host = p->r->host;
+    struct stack_entry found;
+    struct buf names;
+    buf_init(&names, NAMES_BYTES);
+    int rc =
+        host->look(host->arg, *inner ? stack_format(p->r, "%s/%s", p->top, inner) : p->top, &found, &names, &p->err);
+    if (rc == 0 && names.failed) rc = err_set(&p->err, ERR_LIMIT, "%.100s " TOO_LARGE, p->top);
+    for (size_t at = 0; rc == 0 && at < names.len; at += strlen((const char *)names.data + at) + 1) {
+        const char *name = (const char *)names.data + at;
+        if (!strcmp(name, ".git")) continue;
+        p->filled |= !stack_is_among(name, "|.gitkeep|.gitignore|.keep|.DS_Store|");
+        rc = entry_pack(p, stack_format(p->r, "%s%s%s", inner, *inner ? "/" : "", name), depth);
+    }
+    buf_done(&names);
+    return rc;
+}
+
+static int tree_pack(struct packing *p, ProtobufCBinaryData *ret) {
+    int rc = directory_pack(p, "", 0);
+    size_t len = conclave__secrets__tree__get_packed_size(&p->tree);
+    if (rc || len > SECRET_BYTES_MAX) return rc ? rc : err_set(&p->err, ERR_LIMIT, "%.100s " TOO_LARGE, p->top);
+    ret->data = stack_alloc(p->r, len + 1);
+    ret->len = conclave__secrets__tree__pack(&p->tree, ret->data);
+    return 0;
+}
+
+enum local_kind stack_local_read(struct stack_reader *r, const struct tree_item *item, const char *path,
+                                 struct stack_value *ret) {
+    struct packing p = {.r = r, .top = path, .tree = CONCLAVE__SECRETS__TREE__INIT};
+    struct stack_entry found = {STACK_FILE, 0644}; /* a host that cannot look has only files */
+    int rc = r->host->look ? r->host->look(r->host->arg, path, &found, NULL, &p.err) : 0;
+    if (rc == 0 && found.kind == STACK_OTHER)
+        rc = err_set(&p.err, ERR_INVALID, "%.120s is no file and no directory, so it cannot be shipped", path);
+    if (rc == 0) rc = found.kind == STACK_FILE ? content_read(&p, path, &ret->bytes) : tree_pack(&p, &ret->bytes);
+    if (rc == ERR_NOT_FOUND && !p.tree.n_entries) return LOCAL_MISSING;
+    if (rc) stack_mistake(r, item, "%s", p.err.text);
+    if (!stack_spend(r, item, p.bytes / 16 + 16 * p.tree.n_entries) || rc) return LOCAL_BAD;
+    ret->kind = found.kind == STACK_FILE ? SECRET_KIND_CONFIG : SECRET_KIND_DIRECTORY;
+    ret->mode = mode_of(&found);
+    return found.kind == STACK_FILE ? LOCAL_FILE : p.filled ? LOCAL_DIRECTORY : LOCAL_EMPTY;
+}

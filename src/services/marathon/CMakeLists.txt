@@ -1,0 +1,1 @@
+conclave_directory(conclave_marathon LIBS conclave_body PkgConfig::JANSSON)

@@ -1,0 +1,1 @@
+conclave_directory(conclave_spec LIBS conclave_wire conclave_pattern)

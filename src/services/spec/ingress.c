@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "services/spec/ingress.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "services/spec/proxy_labels.h"
+#include "services/spec/spec_networks.h"
+
+#define HOST_KEY (UINT64_C(1) << 63)
+
+static void key_add(struct ingress *to, size_t *room, uint64_t key) {
+    if (to->count == *room) {
+        *room += *room / 2 + 4;
+        to->keys = realloc(to->keys, *room * sizeof *to->keys);
+        CHECK(to->keys);
+    }
+    to->keys[to->count++] = key;
+}
+
+void ingress_read(const Conclave__Services__Spec *spec, struct ingress *ret) {
+    struct proxy_host_walk walk = {0};
+    struct public_port port;
+    const char *host;
+    size_t room = 0;
+    *ret = (struct ingress){0};
+    for (size_t i = 0; i < spec->n_public_ports; i++)
+        if (public_port_parse(spec->public_ports[i], &port)) key_add(ret, &room, public_port_key(port));
+    ret->port_count = ret->count;
+    for (size_t len; (len = proxy_host_next(spec, &walk, &host));)
+        key_add(ret, &room, proxy_host_hash(host, len) | HOST_KEY);
+}
+
+void ingress_copy(struct ingress *ret, const struct ingress *from) {
+    *ret = *from;
+    if (!from->count) return;
+    ret->keys = malloc(from->count * sizeof *ret->keys);
+    CHECK(ret->keys);
+    memcpy(ret->keys, from->keys, from->count * sizeof *ret->keys);
+}
+
+void ingress_done(struct ingress *ingress) {
+    free(ingress->keys);
+    *ingress = (struct ingress){0};
+}

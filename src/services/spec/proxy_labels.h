@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The labels traefik.* of a service on a stack's networks, which say under which host names a proxy serves it. Pure. */
+#ifndef CONCLAVE_SERVICES_SPEC_PROXY_LABELS_H
+#define CONCLAVE_SERVICES_SPEC_PROXY_LABELS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "conclave/services.pb-c.h"
+
+enum proxy_kind { PROXY_ROUTER, PROXY_SERVICE, PROXY_MIDDLEWARE };
+
+struct proxy_label {      /* traefik.PROTOCOL.KIND.NAME.SETTING=VALUE; all texts are borrowed */
+    const char *protocol; /* "http", "tcp" or "udp" */
+    enum proxy_kind kind;
+    const char *name;
+    size_t name_len;
+    const char *setting, *value;
+};
+
+/* Finds the next such label, also among deploy.labels. *at begins at 0. With traefik.enable=false there is none. */
+bool proxy_label_next(const Conclave__Services__Spec *spec, size_t *at, struct proxy_label *ret);
+const char *proxy_kind_name(enum proxy_kind kind); /* "routers" */
+/* Whether the service is on a network and has such labels. */
+bool spec_is_proxied(const Conclave__Services__Spec *spec);
+
+struct proxy_host_walk { /* begins as all zeros */
+    size_t label;
+    const char *rest; /* of a rule; NULL: the next rule is due */
+    bool inside;      /* the brackets of Host or HostSNI */
+};
+
+/* Finds the next host name that a rule has in Host() or HostSNI(). Returns its length, or 0 at the end. */
+size_t proxy_host_next(const Conclave__Services__Spec *spec, struct proxy_host_walk *walk, const char **ret);
+uint64_t proxy_host_hash(const char *host, size_t len); /* without regard to case */
+/* Finds the first host name of `b` that `a` has too. Returns its length, or 0. */
+size_t proxy_host_shared(const Conclave__Services__Spec *a, const Conclave__Services__Spec *b, const char **ret);
+
+/* Compares without regard to case, and without a locale. */
+bool ascii_same(const char *a, const char *b, size_t len);
+
+#endif

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The defaults of an image that came with feature level 2: no limit of memory unless one is stated, and the stop signal
+ * for the first process alone. A version keeps the meaning with which it was stored, so two fields of the specification
+ * say whether they apply. No key sets them. Pure. */
+#ifndef CONCLAVE_SERVICES_SPEC_SPEC_DEFAULTS_H
+#define CONCLAVE_SERVICES_SPEC_SPEC_DEFAULTS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "conclave/services.pb-c.h"
+
+/* Notes whether memory is stated. Call it before a key or a flag changes `resources`: with `memory` true if that sets
+ * or removes the memory, and `stated` true if it sets it. */
+void spec_memory_note(Conclave__Services__Spec *spec, bool memory, bool stated);
+/* Gives a specification that has all its keys the defaults of today. */
+void spec_defaults_mark(Conclave__Services__Spec *spec);
+/* Takes them back if the cluster's level does not have them, or if they are all that differs from `stored`, which may
+ * be NULL. Applying an unchanged file after an upgrade then replaces no copy. */
+void spec_defaults_settle(Conclave__Services__Spec *spec, const Conclave__Services__Spec *stored, uint32_t level);
+
+#define SPEC_DEFAULTS_LEVEL 2
+
+#endif

@@ -1,0 +1,132 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "services/spec/spec_networks.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "base/number.h"
+#include "wire/overlay/layout.h"
+#include "wire/container_values.h"
+#include "wire/resources_need.h"
+
+static uint16_t port_number(const char *text, size_t len) {
+    uint64_t number;
+    return number_parse(text, len, UINT16_MAX, &number) ? (uint16_t)number : 0;
+}
+
+/* Reads PORT[/udp]. Returns 0 for any other text. */
+static uint16_t inside_parse(const char *text, bool *ret_udp) {
+    size_t len = strcspn(text, "/");
+    *ret_udp = !strcmp(text + len, "/udp");
+    return text[len] && !*ret_udp ? 0 : port_number(text, len);
+}
+
+bool public_port_parse(const char *text, struct public_port *ret) {
+    const char *first = strchr(text, ':'), *last = strrchr(text, ':');
+    struct public_port port = {0};
+    if (!first || (first != last && !ipv4_parse(text, (size_t)(first - text), &port.address))) return false;
+    if (first != last) text = first + 1;
+    port.port = port_number(text, (size_t)(last - text));
+    port.inside = inside_parse(last + 1, &port.udp);
+    if (port.port && port.inside) *ret = port;
+    return port.port && port.inside;
+}
+
+struct public_port spec_public_port(const Conclave__Services__Spec *spec, size_t index) {
+    struct public_port port = {0};
+    CHECK(public_port_parse(spec->public_ports[index], &port));
+    return port;
+}
+
+uint16_t spec_first_inside_port(const Conclave__Services__Spec *spec) {
+    struct public_port port = {0};
+    for (size_t i = 0; i < spec->n_public_ports; i++)
+        if (public_port_parse(spec->public_ports[i], &port) && !port.udp) return port.inside;
+    for (size_t i = 0; i < spec->n_expose; i++)
+        if ((port.inside = inside_parse(spec->expose[i], &port.udp)) && !port.udp) return port.inside;
+    return 0;
+}
+
+static bool on_network(const Conclave__Services__Spec *spec, size_t among, const char *name, size_t len) {
+    for (size_t i = 0; i < among; i++)
+        if (!strncmp(spec->networks[i], name, len) && !spec->networks[i][len]) return true;
+    return false;
+}
+
+bool spec_on_network(const Conclave__Services__Spec *spec, const char *name) {
+    return on_network(spec, spec->n_networks, name, strlen(name));
+}
+
+static int refuse(const char *key, const char *value, const char *rule, struct err *err) {
+    return err_set(err, ERR_INVALID, "%s: '%.80s' %s", key, value, rule);
+}
+
+bool host_name_valid(const char *name) {
+    return container_name_valid(name, NETWORK_HOST_NAMES, NETWORK_HOST_MAX);
+}
+
+static int names_check(const Conclave__Services__Spec *spec, struct err *err) {
+    for (size_t i = 0; i < spec->n_networks; i++) {
+        const char *name = spec->networks[i];
+        if (!container_name_valid(name, "._-", NETWORK_NAME_MAX))
+            return refuse("networks", name, "must consist of at most 128 letters, digits and ._-", err);
+        if (on_network(spec, i, name, strlen(name))) return refuse("networks", name, "is named twice", err);
+    }
+    for (size_t i = 0; i < spec->n_aliases; i++) {
+        const char *alias = spec->aliases[i], *colon = strchr(alias, ':');
+        if (!colon || !on_network(spec, spec->n_networks, alias, (size_t)(colon - alias)))
+            return refuse("x-aliases", alias, "must be NETWORK:NAME, with a network of the service", err);
+        if (!host_name_valid(colon + 1))
+            return refuse("networks.aliases", colon + 1, "must consist of letters, digits and ._-", err);
+    }
+    for (size_t i = 0; i < spec->n_links; i++) {
+        const char *link = spec->links[i], *colon = strchr(link, ':');
+        if (!colon || colon == link || !host_name_valid(colon + 1))
+            return refuse("links", link, "must be SERVICE:NAME, with a name of letters, digits and ._-", err);
+    }
+    return 0;
+}
+
+static int ports_check(const Conclave__Services__Spec *spec, struct err *err) {
+    uint32_t keys[SPEC_PUBLIC_PORTS_MAX];
+    struct public_port port;
+    for (size_t i = 0; i < spec->n_public_ports; i++) {
+        if (!public_port_parse(spec->public_ports[i], &port))
+            return refuse(RESOURCES_PORTS_KEY, spec->public_ports[i], "must be [ADDRESS:]PORT:PORT, or that with /udp",
+                          err);
+        keys[i] = public_port_key(port);
+        for (size_t before = 0; before < i; before++)
+            if (keys[before] == keys[i])
+                return refuse(RESOURCES_PORTS_KEY, spec->public_ports[i], "repeats a public port", err);
+    }
+    for (size_t i = 0; i < spec->n_expose; i++)
+        if (!inside_parse(spec->expose[i], &port.udp))
+            return refuse("expose", spec->expose[i], "must be a port such as 8080 or 53/udp", err);
+    return 0;
+}
+
+int spec_networks_check(const Conclave__Services__Spec *spec, struct err *err) {
+    if (!spec->n_networks &&
+        (spec->n_aliases || spec->n_links || spec->n_public_ports || spec->isolated || spec->direct))
+        return err_set(err, ERR_INVALID, "networks: public ports, aliases and links need a network of the stack");
+    if (spec->n_networks && !spec->stack) return err_set(err, ERR_INVALID, "networks: only a stack has networks");
+    if (spec->n_networks && spec->network_mode)
+        return err_set(err, ERR_INVALID, "network_mode: cannot stand beside networks; remove one of the two");
+    if (spec->network_of && (!spec->stack || !spec->image || spec->n_networks || spec->network_mode ||
+                             spec->n_port_names || !container_name_valid(spec->network_of, "-", 63)))
+        return err_set(err, ERR_INVALID,
+                       "network_mode: a service in another's network needs an image, and has no networks or ports");
+    if (spec->network_of && spec->confined)
+        return err_set(err, ERR_INVALID,
+                       "network_mode: a confined service cannot share another's network; remove this key");
+    if (spec->n_networks > SPEC_NETWORKS_MAX)
+        return err_set(err, ERR_INVALID, "networks: a service joins at most %d", SPEC_NETWORKS_MAX);
+    if (spec->n_aliases > SPEC_ALIASES_MAX || spec->n_links > SPEC_ALIASES_MAX)
+        return err_set(err, ERR_INVALID, "networks: a service has at most %d aliases, and as many links",
+                       SPEC_ALIASES_MAX);
+    if (spec->n_public_ports > SPEC_PUBLIC_PORTS_MAX || spec->n_expose > SPEC_PUBLIC_PORTS_MAX)
+        return err_set(err, ERR_INVALID, "ports: a service has at most %d; for more, use network_mode: host",
+                       SPEC_PUBLIC_PORTS_MAX);
+    int rc = names_check(spec, err);
+    return rc ? rc : ports_check(spec, err);
+}

@@ -1,1 +1,0 @@
-conclave_directory(conclave_stack LIBS conclave_compose conclave_parcel)
