@@ -3,13 +3,13 @@ file(GLOB CONCLAVE_CORE_SOURCES CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOUR
      "${CMAKE_CURRENT_SOURCE_DIR}/state/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/pool/*.c"
      "${CMAKE_CURRENT_SOURCE_DIR}/apply/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/planner/*.c"
      "${CMAKE_CURRENT_SOURCE_DIR}/networks/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/queue/*.c"
-     "${CMAKE_CURRENT_SOURCE_DIR}/state/batches/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/apply/batches/*.c")
+     "${CMAKE_CURRENT_SOURCE_DIR}/state/*/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/apply/*/*.c")
 file(GLOB CONCLAVE_SCHEDULER_SOURCES CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}"
      "${CMAKE_CURRENT_SOURCE_DIR}/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/node/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/agents/*.c"
      "${CMAKE_CURRENT_SOURCE_DIR}/frameworks/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/offers/*.c"
      "${CMAKE_CURRENT_SOURCE_DIR}/events/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/reader/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/api/*.c"
      "${CMAKE_CURRENT_SOURCE_DIR}/marathon/*.c"
-     "${CMAKE_CURRENT_SOURCE_DIR}/reader/batches/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/api/batches/*.c")
+     "${CMAKE_CURRENT_SOURCE_DIR}/reader/*/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/api/*/*.c")
 
 # The pure core: no clock, randomness, I/O or writable global (tools/lint looks for them in its objects).
 conclave_library(conclave_core SOURCES ${CONCLAVE_CORE_SOURCES} LIBS conclave_spec conclave_overlay conclave_proto conclave_resources conclave_base)

@@ -32,7 +32,7 @@
 #include "scheduler/node/members.h"
 #include "scheduler/node/region.h"
 #include "scheduler/state/level.h"
-#include "scheduler/state/prepared_puts.h"
+#include "scheduler/state/services/prepared_puts.h"
 #include "scheduler/state/principals.h"
 
 #define MASTER_LINGER_MS 60 /* a leader that has handed over stays so long, to redirect its clients */

@@ -148,7 +148,7 @@ class Matrix:
         changes = self._covered(table, [one for one in asked if one[0] != "GET"])
         equal({route for route, right in table.items() if right != "RIGHT_NONE"} - changes, set(), "changes without a row")
         verbs = (in_source("scheduler/state/command.h", r'X\((\w+), [a-z]+, [a-z]+, "') + in_source("scheduler/api/api_users.c", r"COMMAND_([a-z_]+)") +
-                 in_source("scheduler/api/service_writes.c", r'strcmp\(verb, "(\w+)"') + in_source("scheduler/api/api_services.c", r'strcmp\(verb, "(\w+)"'))
+                 in_source("scheduler/api/services/service_writes.c", r'strcmp\(verb, "(\w+)"') + in_source("scheduler/api/services/api_services.c", r'strcmp\(verb, "(\w+)"'))
         equal(set(verbs) - {path.split("/")[-1] for _, path in asked}, set(), "commands without a row")
 
     def every_route_of_an_agent_has_a_row(self):

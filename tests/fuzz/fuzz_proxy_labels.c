@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "command_make.h"
 #include "fuzz_text.h"
-#include "scheduler/reader/traefik.h"
+#include "scheduler/reader/services/traefik.h"
 #include "scheduler/state/command.h"
 #include "scheduler/state/networks.h"
 #include "wire/json.h"

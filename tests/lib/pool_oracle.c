@@ -7,7 +7,7 @@
 #include "scheduler/pool/private.h"
 #include "scheduler/state/domains.h"
 #include "scheduler/state/holdings.h"
-#include "scheduler/state/homes.h"
+#include "scheduler/state/volumes/homes.h"
 #include "scheduler/state/stock.h"
 
 #define ROUNDING 1e-9 /* the pool's shares have 40 bits */

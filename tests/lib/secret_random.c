@@ -2,7 +2,7 @@
 #include "secret_random.h"
 
 #include "scheduler/state/command.h"
-#include "scheduler/state/order.h"
+#include "scheduler/state/services/order.h"
 #include "scheduler/state/secrets.h"
 
 #define MAKE(...)       make_packed(COMMAND(__VA_ARGS__)->message)

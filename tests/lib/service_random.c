@@ -6,7 +6,7 @@
 #include "mesos/v1/mesos.pb-c.h"
 #include "scheduler/planner/copy_launch.h"
 #include "scheduler/state/command.h"
-#include "scheduler/state/service_steps.h"
+#include "scheduler/state/services/service_steps.h"
 #include "wire/container_values.h"
 
 #define MAKE(...)       make_packed(COMMAND(__VA_ARGS__)->message)

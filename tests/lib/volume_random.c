@@ -3,7 +3,7 @@
 
 #include "maintenance_random.h"
 #include "scheduler/state/command.h"
-#include "scheduler/state/volumes.h"
+#include "scheduler/state/volumes/volumes.h"
 
 #define MAKE(...)       make_packed(COMMAND(__VA_ARGS__)->message)
 #define ONE_OF(choices) ((char *)(choices)[below(draw, sizeof(choices) / sizeof *(choices))])

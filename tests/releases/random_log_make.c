@@ -7,14 +7,14 @@
 #include "base/rng.h"
 #include "random_log.h"
 #include "scheduler/state/command.h"
-#include "scheduler/state/services.h"
+#include "scheduler/state/services/services.h"
 #include "service_random.h"
 
 #if STATE_LEVEL_MAX >= 2
 #include "batch_random.h"
 #include "network_random.h"
 #include "role_random.h"
-#include "scheduler/state/volumes.h"
+#include "scheduler/state/volumes/volumes.h"
 #include "secret_random.h"
 #include "stock_random.h"
 #endif

@@ -10,7 +10,7 @@
 
 #include "random_log.h"
 #include "scheduler/state/command.h"
-#include "scheduler/state/services.h"
+#include "scheduler/state/services/services.h"
 #include "scheduler/state/snapshot.h"
 #include "state_world.h"
 

@@ -2,7 +2,7 @@
  * Which alarms are only warnings, also in the views of masters that are older than the program that merges them. */
 #include "../lib/cmocka_all.h"
 
-#include "scheduler/reader/volume_reasons.h"
+#include "scheduler/reader/volumes/volume_reasons.h"
 #include "state_world.h"
 #include "wire/alarm_levels.h"
 #include "wire/cluster_view.h"

@@ -7,7 +7,7 @@
 #include "mesos/v1/mesos.pb-c.h"
 #include "planner_rig.h"
 #include "scheduler/planner/groups.h"
-#include "scheduler/state/wishes.h"
+#include "scheduler/state/services/wishes.h"
 
 #define AGENTS     7
 #define EDIT(name) CONCLAVE__LOG__SERVICE_EDIT__WHAT__##name

@@ -11,7 +11,7 @@
 #include "net/http.h"
 #include "scheduler/events/cursor.h"
 #include "scheduler/events/watch.h"
-#include "scheduler/state/services.h"
+#include "scheduler/state/services/services.h"
 #include "service_random.h"
 #include "state_world.h"
 

@@ -7,7 +7,7 @@
 #include "scheduler/agents/volume_orders.h"
 #include "scheduler/planner/copy_launch.h"
 #include "scheduler/planner/placement.h"
-#include "scheduler/state/service_steps.h"
+#include "scheduler/state/services/service_steps.h"
 #include "volume_random.h"
 
 #define DB            (char *)"db"

@@ -7,7 +7,7 @@
 
 #include "planner_rig.h"
 #include "scheduler/state/maintenance.h"
-#include "scheduler/state/slot_phase.h"
+#include "scheduler/state/services/slot_phase.h"
 
 #define WEB          (char *)"web"
 #define SERVER(more) "{'port_names':['http'],'command':'v1'" more "}"

@@ -3,8 +3,8 @@
 #include "../lib/cmocka_all.h"
 
 #include "planner_rig.h"
-#include "scheduler/state/order.h"
-#include "scheduler/state/service_steps.h"
+#include "scheduler/state/services/order.h"
+#include "scheduler/state/services/service_steps.h"
 
 #define NEED(name, condition) "{'service':'" name "','condition':'service_" condition "'}"
 #define SPEC(command, needs)  "{'command':'" command "','update':{'monitor_ms':0},'depends_on':[" needs "]}"

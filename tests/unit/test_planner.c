@@ -3,8 +3,8 @@
 #include "../lib/cmocka_all.h"
 
 #include "planner_rig.h"
-#include "scheduler/state/service_steps.h"
-#include "scheduler/state/slot_phase.h"
+#include "scheduler/state/services/service_steps.h"
+#include "scheduler/state/services/slot_phase.h"
 
 #define WEB          (char *)"web"
 #define SERVER(more) "{'port_names':['http']," more "}"

@@ -7,8 +7,8 @@
 
 #include "conclave/catalog.pb-c.h"
 #include "scheduler/reader/answer.h"
-#include "scheduler/reader/diagnosis.h"
-#include "scheduler/state/service_steps.h"
+#include "scheduler/reader/services/diagnosis.h"
+#include "scheduler/state/services/service_steps.h"
 #include "services/body/compose.h"
 #include "state_world.h"
 #include "wire/json.h"

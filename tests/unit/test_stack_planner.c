@@ -6,8 +6,8 @@
 
 #include "planner_rig.h"
 #include "scheduler/planner/global.h"
-#include "scheduler/state/service_steps.h"
-#include "scheduler/state/volumes.h"
+#include "scheduler/state/services/service_steps.h"
+#include "scheduler/state/volumes/volumes.h"
 
 #define SPEC(more)   "{'stack':'s','stack_service':'k','update':{'monitor_ms':100}," more "}"
 #define GLOBAL(more) SPEC("'global':true," more)

@@ -4,7 +4,7 @@
 
 #include "mesos/v1/mesos.pb-c.h"
 #include "planner_rig.h"
-#include "scheduler/state/builds.h"
+#include "scheduler/state/services/builds.h"
 
 #define WEB          (char *)"web"
 #define SIXTEEN(x)   x x x x x x x x x x x x x x x x

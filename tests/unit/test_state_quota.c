@@ -6,7 +6,7 @@
 #include "planner_rig.h"
 #include "role_random.h"
 #include "scheduler/state/holdings.h"
-#include "scheduler/state/homes.h"
+#include "scheduler/state/volumes/homes.h"
 #include "scheduler/state/quota.h"
 
 #define TERMS(name, ...)                                                                                               \

@@ -12,9 +12,9 @@
 #include "secret_random.h"
 #include "stock_random.h"
 #include "volume_random.h"
-#include "scheduler/state/service_change.h"
+#include "scheduler/state/services/service_change.h"
 #include "scheduler/state/state_private.h"
-#include "scheduler/state/volumes.h"
+#include "scheduler/state/volumes/volumes.h"
 #include "state_world.h"
 #include "wire/canonical.h"
 

@@ -15,7 +15,7 @@
 /* Tasks that are launched together share a look-up. One that comes this much later may follow a push. */
 #define LOOK_UP_SHARED_MS 2000
 
-/* Whether the task looks the tag up for a version of a service (scheduler/state/builds.h). */
+/* Whether the task looks the tag up for a version of a service (scheduler/state/services/builds.h). */
 static bool is_scout(const struct job *job) {
     return job->order->image_digest && !*job->order->image_digest;
 }

@@ -9,7 +9,7 @@
 #include "base/hex.h"
 #include "cli/term/print.h"
 #include "cli/log/records.h"
-#include "scheduler/state/services.h"
+#include "scheduler/state/services/services.h"
 
 #define STATE_BYTES_MAX ((size_t)1 << 30) /* of a back-up or a new incarnation; masters take more */
 

@@ -12,7 +12,7 @@
 #include "cli/term/print.h"
 #include "conclave/roles.pb-c.h"
 #include "scheduler/state/quota.h"
-#include "scheduler/state/volumes.h"
+#include "scheduler/state/volumes/volumes.h"
 #include "wire/json.h"
 
 #define NOT_GIVEN     UINT64_MAX

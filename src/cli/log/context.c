@@ -11,7 +11,7 @@
 #include "cli/log/replay.h"
 #include "cli/log/topic.h"
 #include "cli/term/interrupt.h"
-#include "scheduler/state/volumes.h"
+#include "scheduler/state/volumes/volumes.h"
 
 #define AHEAD_ENTRIES 5000
 #define FAR_ENTRIES   100000 /* from here on, a later snapshot is likely to be the shorter way */

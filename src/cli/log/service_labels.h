@@ -6,7 +6,7 @@
 #include "base/slab.h"
 #include "cli/log/record_changes.h"
 #include "cli/log/records.h"
-#include "scheduler/state/services.h"
+#include "scheduler/state/services/services.h"
 
 struct service_labels { /* private */
     struct slab_table versions, slots;

@@ -9,7 +9,7 @@
 #include "cli/log/parts.h"
 #include "scheduler/state/batches/batches.h"
 #include "scheduler/state/command.h"
-#include "scheduler/state/volumes.h"
+#include "scheduler/state/volumes/volumes.h"
 
 #define MEMBERS_BYTES (256u << 20)
 #define MEMBER_BYTES  (STATE_ID_MAX + 32)

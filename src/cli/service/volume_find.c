@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "cli/client/lookup.h"
-#include "scheduler/state/volumes.h"
+#include "scheduler/state/volumes/volumes.h"
 
 #define PATH_BYTES 4096
 

@@ -7,7 +7,7 @@
 #include "base/check.h"
 #include "cli/term/plain.h"
 #include "cli/service/volume_find.h"
-#include "scheduler/state/volumes.h"
+#include "scheduler/state/volumes/volumes.h"
 
 #define TOLD_MAX 20
 

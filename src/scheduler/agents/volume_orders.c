@@ -7,8 +7,8 @@
 
 #include "base/hex.h"
 #include "net/credential.h"
-#include "scheduler/state/homes.h"
-#include "scheduler/state/service_steps.h"
+#include "scheduler/state/volumes/homes.h"
+#include "scheduler/state/services/service_steps.h"
 #include "scheduler/state/stock.h"
 #include "wire/executor_info.h"
 #include "wire/protobuf.h"

@@ -4,7 +4,7 @@
 #define CONCLAVE_SCHEDULER_AGENTS_VOLUME_ORDERS_H
 
 #include "conclave/link.pb-c.h"
-#include "scheduler/state/volumes.h"
+#include "scheduler/state/volumes/volumes.h"
 #include "wire/arena.h"
 #include "wire/container_request.h"
 

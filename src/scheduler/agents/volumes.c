@@ -10,7 +10,7 @@
 #include "scheduler/agents/private.h"
 #include "scheduler/agents/volume_orders.h"
 #include "scheduler/planner/placement.h"
-#include "scheduler/state/inventory.h"
+#include "scheduler/state/volumes/inventory.h"
 #include "wire/protobuf.h"
 
 #define TARGETS_MAX  256 /* machines that a drain judges at a time */

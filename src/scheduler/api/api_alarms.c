@@ -7,7 +7,7 @@
 #include "base/alarms.h"
 #include "base/clock.h"
 #include "scheduler/api/alarms.h"
-#include "scheduler/api/volume_advice.h"
+#include "scheduler/api/volumes/volume_advice.h"
 #include "scheduler/agents/agents.h"
 #include "scheduler/frameworks/events.h"
 #include "scheduler/node/keyring.h"

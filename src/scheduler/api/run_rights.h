@@ -6,7 +6,7 @@
 #define CONCLAVE_SCHEDULER_API_RUN_RIGHTS_H
 
 #include "mesos/v1/mesos.pb-c.h"
-#include "scheduler/state/services.h"
+#include "scheduler/state/services/services.h"
 #include "wire/rights.h"
 
 int run_rights_framework(const struct caller *caller, const Mesos__V1__FrameworkInfo *info, struct err *err);

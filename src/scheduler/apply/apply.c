@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "scheduler/apply/apply_service_history.h"
-#include "scheduler/apply/apply_services.h"
+#include "scheduler/apply/services/apply_service_history.h"
+#include "scheduler/apply/services/apply_services.h"
 #include "scheduler/apply/batches/batches.h"
 #include "scheduler/state/level.h"
 

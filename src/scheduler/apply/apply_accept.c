@@ -5,10 +5,10 @@
 
 #include "base/check.h"
 #include "scheduler/apply/apply_conversion.h"
-#include "scheduler/apply/apply_services.h"
+#include "scheduler/apply/services/apply_services.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/drain.h"
-#include "scheduler/state/homes.h"
+#include "scheduler/state/volumes/homes.h"
 #include "scheduler/state/executors.h"
 #include "scheduler/state/quota.h"
 

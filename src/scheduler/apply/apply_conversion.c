@@ -8,7 +8,7 @@
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/quota.h"
-#include "scheduler/state/volume_change.h"
+#include "scheduler/state/volumes/volume_change.h"
 
 struct change {
     uint32_t type;

@@ -3,7 +3,7 @@
 #include "scheduler/state/drain.h"
 
 #include "scheduler/apply/apply.h"
-#include "scheduler/state/volume_change.h"
+#include "scheduler/state/volumes/volume_change.h"
 
 /* A repeated drain keeps the agent's deadline, unless the command gives a new one. */
 enum outcome_code apply_agent_drain(struct apply *a, const Conclave__Log__AgentDrain *c) {

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "scheduler/apply/apply_services.h"
+#include "scheduler/apply/services/apply_services.h"
 
 #define SERVICE_LEASES_MAX 65024 /* in a pool of any size, because the end of a stack looks at all of them */
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "scheduler/apply/apply_services.h"
+#include "scheduler/apply/services/apply_services.h"
 #include "scheduler/state/bounds.h"
 #include "services/spec/stored_spec.h"
 

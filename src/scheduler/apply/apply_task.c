@@ -12,7 +12,7 @@
 #include "scheduler/apply/apply.h"
 #include "scheduler/state/batches/change.h"
 #include "scheduler/state/stock.h"
-#include "scheduler/state/volume_change.h"
+#include "scheduler/state/volumes/volume_change.h"
 
 #define UPDATE_REPEAT_MS 10000 /* an unacknowledged update is not shown again earlier, as in Mesos */
 

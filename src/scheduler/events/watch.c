@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "scheduler/state/batches/batches.h"
-#include "scheduler/state/builds.h"
-#include "scheduler/state/homes.h"
+#include "scheduler/state/services/builds.h"
+#include "scheduler/state/volumes/homes.h"
 #include "scheduler/state/quota.h"
 #include "services/spec/service_history.h"
 #include "wire/canonical.h"

@@ -7,9 +7,9 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "services/marathon/app.h"
-#include "scheduler/reader/app_rows.h"
-#include "scheduler/reader/app_tasks.h"
-#include "scheduler/reader/deployments.h"
+#include "scheduler/reader/services/app_rows.h"
+#include "scheduler/reader/services/app_tasks.h"
+#include "scheduler/reader/services/deployments.h"
 
 #define MESSAGE_ARENA (4u << 20)
 

@@ -4,7 +4,7 @@
 #ifndef CONCLAVE_SCHEDULER_MARATHON_APP_EVENTS_H
 #define CONCLAVE_SCHEDULER_MARATHON_APP_EVENTS_H
 
-#include "scheduler/reader/apps.h"
+#include "scheduler/reader/services/apps.h"
 
 struct app_listener {
     const struct caller *caller;

@@ -7,13 +7,13 @@
 
 #include "base/bits.h"
 #include "base/check.h"
-#include "scheduler/api/put_links.h"
+#include "scheduler/api/services/put_links.h"
 #include "scheduler/api/run_rights.h"
-#include "scheduler/api/service_writes.h"
-#include "scheduler/api/volume_advice.h"
+#include "scheduler/api/services/service_writes.h"
+#include "scheduler/api/volumes/volume_advice.h"
 #include "scheduler/marathon/planned.h"
 #include "scheduler/marathon/proposal.h"
-#include "scheduler/reader/deployments.h"
+#include "scheduler/reader/services/deployments.h"
 
 #define LOCKED                                                                                                         \
     "App is locked by one or more deployments. Override with the option '?force=true'. View details at "               \

@@ -6,9 +6,9 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "scheduler/reader/app_rows.h"
-#include "scheduler/reader/app_tasks.h"
-#include "scheduler/reader/deployments.h"
+#include "scheduler/reader/services/app_rows.h"
+#include "scheduler/reader/services/app_tasks.h"
+#include "scheduler/reader/services/deployments.h"
 
 #define NOTES_BYTES  2048
 #define ANSWER_BYTES (4u << 20)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Marathon's REST API, as a second face of services (docs/MARATHON.md). It has no state and no planner of its own: a
- * read is a question for the reader (reader/apps.h), and a change is one command for services (deploy.h).
+ * read is a question for the reader (reader/services/apps.h), and a change is one command for services (deploy.h).
  *
  *   routes.c    the paths, and what is not about apps       app_routes.c, group_routes.c, task_routes.c
  *   streams.c   the readers of /v2/events                   app_events.c  what they are sent
@@ -11,7 +11,7 @@
 
 #include "services/marathon/app.h"
 #include "scheduler/api/call.h"
-#include "scheduler/reader/apps.h"
+#include "scheduler/reader/services/apps.h"
 
 #define MARATHON_PATH_BYTES 1024
 

@@ -6,7 +6,7 @@
 #include "base/version.h"
 #include "scheduler/api/marathon.h"
 #include "scheduler/marathon/deploy.h"
-#include "scheduler/reader/deployments.h"
+#include "scheduler/reader/services/deployments.h"
 
 #define MARATHON_VERSION "1.11.0" /* whose API this is; clients choose their dialect by it */
 #define INFO_BYTES       (64u << 10)

@@ -4,7 +4,7 @@
 #include <strings.h>
 
 #include "scheduler/marathon/submission.h"
-#include "scheduler/reader/app_tasks.h"
+#include "scheduler/reader/services/app_tasks.h"
 
 struct victims {
     const char *host; /* NULL: any */

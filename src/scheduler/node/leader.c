@@ -13,7 +13,7 @@
 #include "base/version.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/level.h"
-#include "scheduler/state/service_steps.h"
+#include "scheduler/state/services/service_steps.h"
 #include "scheduler/state/silence.h"
 
 #define SPARE_TICKETS_MAX 4096 /* kept for re-use */

@@ -2,8 +2,8 @@
 #include "scheduler/planner/copy_launch.h"
 
 #include "base/check.h"
-#include "scheduler/state/builds.h"
-#include "scheduler/state/wishes.h"
+#include "scheduler/state/services/builds.h"
+#include "scheduler/state/services/wishes.h"
 #include "services/spec/spec_task.h"
 #include "wire/task_view.h"
 

@@ -3,7 +3,7 @@
 #ifndef CONCLAVE_SCHEDULER_PLANNER_COPY_LAUNCH_H
 #define CONCLAVE_SCHEDULER_PLANNER_COPY_LAUNCH_H
 
-#include "scheduler/state/services.h"
+#include "scheduler/state/services/services.h"
 #include "wire/arena.h"
 
 #define COPY_LAUNCH_ARENA_BYTES (4u << 20) /* more than the largest specification needs */

@@ -7,7 +7,7 @@
 #ifndef CONCLAVE_SCHEDULER_PLANNER_GLOBAL_H
 #define CONCLAVE_SCHEDULER_PLANNER_GLOBAL_H
 
-#include "scheduler/state/services.h"
+#include "scheduler/state/services/services.h"
 
 bool service_is_global(const struct state *state, const struct service *service);
 /* Whether the slot is of a global service, and its machine needs it no more. It does not count as a missing copy. */

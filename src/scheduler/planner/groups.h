@@ -7,7 +7,7 @@
 #define CONCLAVE_SCHEDULER_PLANNER_GROUPS_H
 
 #include "scheduler/planner/headcount.h"
-#include "scheduler/state/services.h"
+#include "scheduler/state/services/services.h"
 #include "services/spec/spec_rules.h"
 
 struct group_keys {

@@ -3,7 +3,7 @@
 #ifndef CONCLAVE_SCHEDULER_PLANNER_JOB_CLOCK_H
 #define CONCLAVE_SCHEDULER_PLANNER_JOB_CLOCK_H
 
-#include "scheduler/state/services.h"
+#include "scheduler/state/services/services.h"
 #include "services/spec/cron.h"
 
 #define JOB_LATE_S     5    /* a run that begins more than this after its due time is marked late */

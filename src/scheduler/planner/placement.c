@@ -9,7 +9,7 @@
 #include "scheduler/planner/groups.h"
 #include "scheduler/planner/sharing.h"
 #include "scheduler/state/batches/batches.h"
-#include "scheduler/state/builds.h"
+#include "scheduler/state/services/builds.h"
 #include "scheduler/state/domains.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/maintenance.h"

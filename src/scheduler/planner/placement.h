@@ -6,7 +6,7 @@
 #ifndef CONCLAVE_SCHEDULER_PLANNER_PLACEMENT_H
 #define CONCLAVE_SCHEDULER_PLANNER_PLACEMENT_H
 
-#include "scheduler/state/homes.h"
+#include "scheduler/state/volumes/homes.h"
 
 enum misfit {
     MISFIT_NONE,

@@ -5,8 +5,8 @@
 #include "base/check.h"
 #include "scheduler/planner/private.h"
 #include "scheduler/state/quota.h"
-#include "scheduler/state/service_steps.h"
-#include "scheduler/state/volumes.h"
+#include "scheduler/state/services/service_steps.h"
+#include "scheduler/state/volumes/volumes.h"
 
 #define PIECE_WORK     3000
 #define VOLUMES_GAP_MS 50 /* between two looks at all slots that have volumes */

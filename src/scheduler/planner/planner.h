@@ -20,7 +20,7 @@
 
 #include "scheduler/pool/pool.h"
 #include "scheduler/state/command.h"
-#include "scheduler/state/services.h"
+#include "scheduler/state/services/services.h"
 #include "services/spec/zone.h"
 
 #define PLANNER_UNDER_WAY_MAX 1000  /* commands; then it waits for their outcomes */

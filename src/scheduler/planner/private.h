@@ -9,7 +9,7 @@
 #include "scheduler/planner/groups.h"
 #include "scheduler/planner/planner.h"
 #include "scheduler/pool/demand.h"
-#include "scheduler/state/service_steps.h"
+#include "scheduler/state/services/service_steps.h"
 
 /* Work is counted, not timed, so that it is the same in the simulator. A look at one slot counts 1. */
 #define WORK_SERVICE 3

@@ -10,7 +10,7 @@
 #ifndef CONCLAVE_SCHEDULER_PLANNER_SHARING_H
 #define CONCLAVE_SCHEDULER_PLANNER_SHARING_H
 
-#include "scheduler/state/homes.h"
+#include "scheduler/state/volumes/homes.h"
 
 struct sharer { /* a slot, or that of a service that is about to be made */
     const char *role, *service, *source;

@@ -5,7 +5,7 @@
  * been heard since the change. Only the leader knows that, so apply takes STEP_retire whenever it is proposed. */
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/private.h"
-#include "scheduler/state/service_steps.h"
+#include "scheduler/state/services/service_steps.h"
 
 #define PASS_SLOTS   1000 /* in one visit */
 #define SLOTS_PER_MS 50   /* the pause between two passes grows with the service */

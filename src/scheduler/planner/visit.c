@@ -7,10 +7,10 @@
 #include "scheduler/planner/private.h"
 #include "scheduler/planner/weight.h"
 #include "scheduler/state/drain.h"
-#include "scheduler/state/order.h"
+#include "scheduler/state/services/order.h"
 #include "scheduler/state/quota.h"
 #include "scheduler/state/secrets.h"
-#include "scheduler/state/service_steps.h"
+#include "scheduler/state/services/service_steps.h"
 #include "scheduler/state/shutdown.h"
 #include "wire/resources_reserved.h"
 

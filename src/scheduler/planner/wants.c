@@ -15,8 +15,8 @@
 #include "scheduler/planner/private.h"
 #include "scheduler/planner/weight.h"
 #include "scheduler/state/bounds.h"
-#include "scheduler/state/builds.h"
-#include "scheduler/state/service_steps.h"
+#include "scheduler/state/services/builds.h"
+#include "scheduler/state/services/service_steps.h"
 #include "wire/resources_use.h"
 
 #define RANK_ZONE_SHIFT 20

@@ -7,7 +7,7 @@
  * long as a hold would wait. It evicts only if that frees all its seats. */
 #include "scheduler/pool/private.h"
 #include "scheduler/state/drain.h"
-#include "scheduler/state/services.h"
+#include "scheduler/state/services/services.h"
 #include "scheduler/state/stock.h"
 
 #define SURVEY_MS       200    /* between two of one gang, at least */

@@ -7,7 +7,7 @@
  * overtakes the wish. A hold does not move, because each machine needs the time of its longest task; it lapses. */
 #include "base/check.h"
 #include "scheduler/pool/private.h"
-#include "scheduler/state/services.h"
+#include "scheduler/state/services/services.h"
 #include "scheduler/state/stock.h"
 
 #define HELD_PART      50    /* at most one agent in so many is held, but at least one */

@@ -9,9 +9,9 @@
 #include "base/check.h"
 #include "scheduler/pool/private.h"
 #include "scheduler/state/drain.h"
-#include "scheduler/state/homes.h"
+#include "scheduler/state/volumes/homes.h"
 #include "scheduler/state/stock.h"
-#include "scheduler/state/volumes.h"
+#include "scheduler/state/volumes/volumes.h"
 
 /* The classes of each axis: nothing or less than the unit, and then one for each doubling, or each fourfold. */
 #define DEVICE_CLASSES    5

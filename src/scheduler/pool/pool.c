@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "scheduler/pool/excess.h"
 #include "scheduler/pool/private.h"
-#include "scheduler/state/volumes.h"
+#include "scheduler/state/volumes/volumes.h"
 
 /* Each part of a piece has work of its own, so that none can starve another. */
 #define PART_WORK     4000

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "scheduler/frameworks/events.h"
-#include "scheduler/reader/app_rows.h"
+#include "scheduler/reader/services/app_rows.h"
 #include "scheduler/reader/batches/answers.h"
 #include "scheduler/reader/demand.h"
 #include "scheduler/reader/legacy.h"
@@ -17,13 +17,13 @@
 #include "scheduler/reader/reservation_rows.h"
 #include "scheduler/reader/role_rows.h"
 #include "scheduler/reader/rows.h"
-#include "scheduler/reader/discovery.h"
-#include "scheduler/reader/service_rows.h"
-#include "scheduler/reader/stack_rows.h"
+#include "scheduler/reader/services/discovery.h"
+#include "scheduler/reader/services/service_rows.h"
+#include "scheduler/reader/services/stack_rows.h"
 #include "scheduler/reader/shares.h"
 #include "scheduler/reader/summary.h"
-#include "scheduler/reader/traefik.h"
-#include "scheduler/reader/volume_rows.h"
+#include "scheduler/reader/services/traefik.h"
+#include "scheduler/reader/volumes/volume_rows.h"
 #include "wire/prometheus.h"
 
 static void write_slaves(struct json_writer *w, const struct question *q, const struct view *view) {

@@ -6,11 +6,11 @@
 
 #include "scheduler/reader/batches/answers.h"
 #include "scheduler/reader/batches/waits.h"
-#include "scheduler/reader/diagnosis.h"
+#include "scheduler/reader/services/diagnosis.h"
 #include "scheduler/reader/quota_reasons.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/holdings.h"
-#include "scheduler/state/service_steps.h"
+#include "scheduler/state/services/service_steps.h"
 #include "wire/prometheus.h"
 #include "wire/resources_use.h"
 

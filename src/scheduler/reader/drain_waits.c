@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "scheduler/reader/misfits.h"
-#include "scheduler/state/service_steps.h"
+#include "scheduler/state/services/service_steps.h"
 
 #define STATUS_ARENA (4u << 20)
 #define SAY(...)     (void)buf_printf(ret, __VA_ARGS__)

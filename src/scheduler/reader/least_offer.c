@@ -7,7 +7,7 @@
 #include "mesos/v1/mesos.pb-c.h"
 #include "scheduler/reader/quota_reasons.h"
 #include "scheduler/state/drain.h"
-#include "scheduler/state/volumes.h"
+#include "scheduler/state/volumes/volumes.h"
 #include "wire/protobuf.h"
 #include "wire/resources_reserved.h"
 

@@ -7,10 +7,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "scheduler/reader/app_question.h"
-#include "scheduler/state/services.h"
+#include "scheduler/reader/services/app_question.h"
+#include "scheduler/state/services/services.h"
 #include "scheduler/state/sight.h"
-#include "scheduler/state/volumes.h"
+#include "scheduler/state/volumes/volumes.h"
 #include "wire/encoding.h"
 
 enum question_kind {                           /* Mesos' first: their plain form is for the leader alone */

@@ -6,7 +6,7 @@
 #include "scheduler/pool/ledger.h"
 #include "scheduler/state/batches/batches.h"
 #include "scheduler/state/drain.h"
-#include "scheduler/state/volumes.h"
+#include "scheduler/state/volumes/volumes.h"
 
 static void full_say(const struct role *role, const char *name, int64_t consumed, int64_t limit, struct buf *ret) {
     char texts[2][RESOURCES_AMOUNT_BYTES];

@@ -4,7 +4,7 @@
 #define CONCLAVE_SCHEDULER_READER_QUOTA_REASONS_H
 
 #include "scheduler/reader/view.h"
-#include "scheduler/state/services.h"
+#include "scheduler/state/services/services.h"
 
 /* Each returns whether that is what holds, and then appends the reason without a full stop, unless `ret` is NULL. */
 

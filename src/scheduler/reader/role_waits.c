@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "scheduler/reader/batches/waits.h"
-#include "scheduler/reader/diagnosis.h"
+#include "scheduler/reader/services/diagnosis.h"
 #include "scheduler/state/holdings.h"
 #include "scheduler/state/quota.h"
 

@@ -14,7 +14,7 @@
 #include "scheduler/state/drain.h"
 #include "scheduler/state/holdings.h"
 #include "scheduler/state/quota.h"
-#include "scheduler/state/volumes.h"
+#include "scheduler/state/volumes/volumes.h"
 #include "wire/prometheus.h"
 #include "wire/resources_use.h"
 

@@ -6,7 +6,7 @@
 #ifndef CONCLAVE_SCHEDULER_EPHEMERAL_H
 #define CONCLAVE_SCHEDULER_EPHEMERAL_H
 
-#include "scheduler/state/volumes.h"
+#include "scheduler/state/volumes/volumes.h"
 
 #define EPHEMERAL_TIMEOUTS 8 /* a vanished one leaves when it has been unreachable for so many agent_timeout_ms */
 

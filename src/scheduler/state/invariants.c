@@ -9,8 +9,8 @@
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/level.h"
 #include "scheduler/state/quota.h"
-#include "scheduler/state/service_change.h"
-#include "scheduler/state/volume_change.h"
+#include "scheduler/state/services/service_change.h"
+#include "scheduler/state/volumes/volume_change.h"
 
 /* ---- one record ---- */
 

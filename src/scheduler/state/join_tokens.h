@@ -6,7 +6,7 @@
 #ifndef CONCLAVE_SCHEDULER_STATE_JOIN_TOKENS_H
 #define CONCLAVE_SCHEDULER_STATE_JOIN_TOKENS_H
 
-#include "scheduler/state/services.h"
+#include "scheduler/state/services/services.h"
 
 #define JOIN_TOKENS_MAX 256
 

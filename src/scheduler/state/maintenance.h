@@ -17,7 +17,7 @@
 #ifndef CONCLAVE_SCHEDULER_STATE_MAINTENANCE_H
 #define CONCLAVE_SCHEDULER_STATE_MAINTENANCE_H
 
-#include "scheduler/state/services.h"
+#include "scheduler/state/services/services.h"
 
 #define MAINTENANCE_MACHINES_MAX 2000
 #define MAINTENANCE_NAME_MAX     253 /* bytes of a host name */

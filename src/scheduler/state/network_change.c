@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "scheduler/state/service_change.h"
+#include "scheduler/state/services/service_change.h"
 
 /* ---- blocks ---- */
 

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/number.h"
-#include "scheduler/state/service_change.h"
+#include "scheduler/state/services/service_change.h"
 
 /* A machine gets another block before fewer addresses are free, so that one is not used again at once. */
 #define BLOCK_SPARE 8

@@ -13,7 +13,7 @@
 #define CONCLAVE_SCHEDULER_STATE_NETWORKS_H
 
 #include "wire/overlay/layout.h"
-#include "scheduler/state/services.h"
+#include "scheduler/state/services/services.h"
 #include "services/spec/spec_networks.h"
 
 #define NETWORKS_LEVEL            2

@@ -6,7 +6,7 @@
 #ifndef CONCLAVE_SCHEDULER_STATE_PRINCIPALS_H
 #define CONCLAVE_SCHEDULER_STATE_PRINCIPALS_H
 
-#include "scheduler/state/services.h"
+#include "scheduler/state/services/services.h"
 #include "wire/rights.h"
 
 #define STATE_PRINCIPALS_MAX   2000

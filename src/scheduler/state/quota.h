@@ -10,7 +10,7 @@
 #ifndef CONCLAVE_SCHEDULER_QUOTA_H
 #define CONCLAVE_SCHEDULER_QUOTA_H
 
-#include "scheduler/state/services.h"
+#include "scheduler/state/services/services.h"
 #include "wire/resources_use.h"
 
 #define QUOTA_LEVEL     2

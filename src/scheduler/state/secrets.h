@@ -9,7 +9,7 @@
 
 #include <string.h>
 
-#include "scheduler/state/services.h"
+#include "scheduler/state/services/services.h"
 #include "services/spec/spec_secrets.h"
 
 #define STATE_SECRETS_MAX        20000 /* versions */

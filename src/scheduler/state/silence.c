@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/state/silence.h"
 
-#include "scheduler/state/homes.h"
+#include "scheduler/state/volumes/homes.h"
 
 /* Whatever the owner of the service or an operator has said about unreachable machines comes before the default. An
  * app of Marathon always has its unreachableStrategy. */

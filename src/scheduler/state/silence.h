@@ -9,7 +9,7 @@
 #ifndef CONCLAVE_SCHEDULER_STATE_SILENCE_H
 #define CONCLAVE_SCHEDULER_STATE_SILENCE_H
 
-#include "scheduler/state/services.h"
+#include "scheduler/state/services/services.h"
 
 #define SILENCE_LEVEL          3
 #define SILENCE_EARLY_MS       15000

@@ -7,8 +7,8 @@
 #include "base/check.h"
 #include "scheduler/state/batches/change.h"
 #include "scheduler/state/holdings.h"
-#include "scheduler/state/service_change.h"
-#include "scheduler/state/volume_change.h"
+#include "scheduler/state/services/service_change.h"
+#include "scheduler/state/volumes/volume_change.h"
 
 static void state_init(struct state *state) {
     *state = (struct state){.agent_next = 1, .framework_next = 1, .task_next = 1, .role_next = 1, .sequence_next = 1};

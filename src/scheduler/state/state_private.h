@@ -21,10 +21,10 @@
 #include "scheduler/state/networks.h"
 #include "scheduler/state/principals.h"
 #include "scheduler/state/secrets.h"
-#include "scheduler/state/services.h"
+#include "scheduler/state/services/services.h"
 #include "scheduler/state/state.h"
 #include "scheduler/state/stock.h"
-#include "scheduler/state/volumes.h"
+#include "scheduler/state/volumes/volumes.h"
 
 struct end_record { /* the last of a snapshot */
     END_RECORD(RECORD_FIELD_MEMBER)

@@ -14,7 +14,7 @@
 #ifndef CONCLAVE_SCHEDULER_STOCK_H
 #define CONCLAVE_SCHEDULER_STOCK_H
 
-#include "scheduler/state/volumes.h"
+#include "scheduler/state/volumes/volumes.h"
 #include "wire/resources_reserved.h"
 
 #define RESERVATIONS_LEVEL       2

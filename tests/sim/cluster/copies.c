@@ -23,7 +23,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "scheduler/state/slot_phase.h"
+#include "scheduler/state/services/slot_phase.h"
 
 const char *const owned_names[OWNED_ALL] = {"web", "db", "job", "migrate", "app"};
 

@@ -13,7 +13,7 @@
 #define CONCLAVE_TESTS_CLUSTER_COPIES_H
 
 #include "scheduler/state/command.h"
-#include "scheduler/state/services.h"
+#include "scheduler/state/services/services.h"
 #include "world.h"
 
 #define COPIES_DRAIN_MS 300

@@ -12,7 +12,7 @@
 
 #include "agent/volumes/disk/rules.h"
 #include "scheduler/state/command.h"
-#include "scheduler/state/homes.h"
+#include "scheduler/state/volumes/homes.h"
 #include "world.h"
 
 #define KEPT_SLOTS    4 /* indexes of a service's slots; 0 stands for all runs of the job */

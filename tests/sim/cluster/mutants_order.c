@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Planted bugs of the order of services (order.c). The linker puts these functions in front of the real ones. */
 #include "../../mutants/mutant.h"
-#include "scheduler/state/order.h"
+#include "scheduler/state/services/order.h"
 
 __typeof__(order_wait) __real_order_wait, __wrap_order_wait;
 

@@ -5,7 +5,7 @@
 #include "judge_quotas.h"
 #include "scheduler/planner/private.h"
 #include "scheduler/pool/private.h"
-#include "scheduler/state/service_steps.h"
+#include "scheduler/state/services/service_steps.h"
 
 __typeof__(pool_follow) __real_pool_follow, __wrap_pool_follow;
 __typeof__(tree_touch) __real_tree_touch, __wrap_tree_touch;

@@ -4,9 +4,9 @@
 #include "consensus/replica.h"
 #include "scheduler/planner/job_clock.h"
 #include "scheduler/planner/placement.h"
-#include "scheduler/state/order.h"
-#include "scheduler/state/service_steps.h"
-#include "scheduler/state/slot_phase.h"
+#include "scheduler/state/services/order.h"
+#include "scheduler/state/services/service_steps.h"
+#include "scheduler/state/services/slot_phase.h"
 
 __typeof__(spec_read) __real_spec_read, __wrap_spec_read;
 __typeof__(slot_step) __real_slot_step, __wrap_slot_step;

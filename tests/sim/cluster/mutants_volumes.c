@@ -2,8 +2,8 @@
  * Planted bugs of kept volumes. The linker puts these functions in front of the real ones (mutants.c). WRITERS_OVERLAP
  * is in mutants_services.c. */
 #include "../../mutants/mutant.h"
-#include "scheduler/state/homes.h"
-#include "scheduler/state/inventory.h"
+#include "scheduler/state/volumes/homes.h"
+#include "scheduler/state/volumes/inventory.h"
 
 __typeof__(slot_home) __real_slot_home, __wrap_slot_home;
 __typeof__(slot_may_start_at) __real_slot_may_start_at, __wrap_slot_may_start_at;

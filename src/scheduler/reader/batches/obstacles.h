@@ -4,7 +4,7 @@
 #define CONCLAVE_SCHEDULER_READER_BATCHES_OBSTACLES_H
 
 #include "scheduler/reader/view.h"
-#include "scheduler/state/services.h"
+#include "scheduler/state/services/services.h"
 
 /* Appends a clause, if no machine has room for the slot's next copy and one would have without the tasks of batches.
  * Each machine and task that it looks at is taken from the budget. */

@@ -5,7 +5,7 @@
 #include "services/body/batch.h"
 #include "services/body/conceal.h"
 #include "scheduler/reader/batches/tasks.h"
-#include "scheduler/reader/copy_rows.h"
+#include "scheduler/reader/services/copy_rows.h"
 
 #define RESOURCES_BYTES (64u << 10)
 

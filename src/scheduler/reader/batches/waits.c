@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "scheduler/reader/batches/answers.h"
-#include "scheduler/reader/diagnosis.h"
+#include "scheduler/reader/services/diagnosis.h"
 #include "scheduler/reader/quota_reasons.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/holdings.h"

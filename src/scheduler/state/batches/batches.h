@@ -17,7 +17,7 @@
 
 #include "base/bits.h"
 #include "scheduler/state/batches/terms.h"
-#include "scheduler/state/services.h"
+#include "scheduler/state/services/services.h"
 
 #define BATCH_LEVEL            2
 #define STATE_BATCHES_MAX      20000  /* a role with a limit may have a tenth */

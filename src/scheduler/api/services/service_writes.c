@@ -1,0 +1,464 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/api/services/service_writes.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "conclave/catalog.pb-c.h"
+#include "scheduler/api/aside.h"
+#include "scheduler/api/confinement.h"
+#include "scheduler/api/services/put_links.h"
+#include "scheduler/api/volumes/volume_advice.h"
+#include "scheduler/planner/constraint_advice.h"
+#include "scheduler/planner/global.h"
+#include "scheduler/state/services/builds.h"
+#include "scheduler/state/services/prepared_puts.h"
+#include "scheduler/state/services/services.h"
+#include "services/body/compose.h"
+#include "services/spec/spec_defaults.h"
+#include "services/spec/zones.h"
+#include "wire/json.h"
+
+#define CHANGE_BYTES   1024 /* of the body of a verb */
+#define ENVELOPE_BYTES 1024 /* that leader_propose may add to a command */
+_Static_assert(COMPOSE_FILE_SERVICES <= SERVICE_PUTS_MAX, "a file is one command");
+
+struct change {
+    const struct leader *lead;
+    struct http_exchange *x;
+    char name[SERVICE_NAME_MAX + 1];
+    uint64_t if_revision, dry_run, pull, rebalance;
+    bool conditional; /* it has if_revision */
+    bool runs;        /* it may start a run of a job */
+    struct volume_notes notes;
+};
+
+/* The fields that all these commands have. */
+#define OF(c) .name = (c)->name, .has_if_revision = (c)->conditional, .if_revision = (c)->if_revision
+
+static void changed_reply(struct change *c, bool changed) {
+    const struct state *state = c->lead->state;
+    const struct service *service = state_service_by_name(state, c->name);
+    Conclave__Catalog__Changed out = CONCLAVE__CATALOG__CHANGED__INIT;
+    char *notes[VOLUME_NOTES_MAX];
+    for (out.notes = notes; out.n_notes < c->notes.count; out.n_notes++)
+        notes[out.n_notes] = c->notes.texts[out.n_notes];
+    out.name = c->name;
+    out.changed = changed;
+    out.applied = state_applied_index(state);
+    if (service) {
+        out.has_revision = out.has_version = 1;
+        out.revision = service->revision;
+        out.version = state_version(state, service->version)->ordinal;
+        if (changed && c->runs && service->slot_count) out.run = service_slot_last(service)->label;
+    }
+    reply_message(c->x, &out.base);
+}
+
+static void refusal_reply(struct http_exchange *x, const struct outcome *outcome) {
+    int status = outcome->code == OUTCOME_NOT_FOUND ? 404 : outcome->code == OUTCOME_CONFLICT ? 412 : 409;
+    http_reply_text(x, status, outcome->reason);
+}
+
+/* Asks all that could refuse these puts after the checks of this file. `prepared` may be NULL. False: the call is
+ * answered. */
+static bool puts_would_pass(const struct call *call, Conclave__Log__ServicePut **puts, size_t count,
+                            struct prepared_puts *prepared) {
+    int rc = 0;
+    for (size_t i = 0; i < count && rc == 0; i++)
+        rc = leader_would_propose(call->lead, COMMAND_OF(service_put, puts[i]));
+    if (rc) {
+        call_reply_not_proposed(call, rc);
+        return false;
+    }
+    struct outcome *outcome = malloc(sizeof *outcome);
+    CHECK(outcome);
+    bool passes = (prepared ? prepared_puts_judge(call->lead->state, prepared, outcome)
+                            : service_puts_judge(call->lead->state, puts, count, outcome)) == OUTCOME_OK;
+    if (!passes) refusal_reply(call->x, outcome);
+    free(outcome);
+    return passes;
+}
+
+static void on_applied(void *ctx, int status, const struct outcome *outcome) {
+    struct change *c = ctx;
+    if (status)
+        reply_outcome_unknown(c->x);
+    else if (outcome->code == OUTCOME_OK || outcome->code == OUTCOME_NO_CHANGE)
+        changed_reply(c, outcome->code == OUTCOME_OK);
+    else
+        refusal_reply(c->x, outcome);
+    free(c);
+}
+
+/* Checks the caller's rights. A put then names the role that was checked, so apply refuses it if somebody else has
+ * taken the name meanwhile. */
+static int rights_check(const struct call *call, const char *name, const struct command *command, struct err *err) {
+    const struct state *state = call->lead->state;
+    const struct service *known = state_service_by_name(state, name);
+    Conclave__Log__ServicePut *put = command->message->service_put;
+    const char *role = !put ? NULL : put->role ? put->role : known ? service_role(state, known) : "*";
+    const Conclave__Services__Spec *stored = known ? state_version(state, known->version)->parsed : NULL;
+    if (caller_may(call->caller, RIGHT_ADMIN))
+        return put ? confinement_of_spec(call->caller, role, stored, put->spec, err) : 0;
+    if (!known && !put)
+        return err_set(err, ERR_NOT_FOUND, "There is no service or job '%s': conclave ps lists them", name);
+    int rc = known ? run_rights_service(call->caller, state, known, command->type == COMMAND_service_rollback, err) : 0;
+    if (rc || !put) return rc;
+    put->role = (char *)role;
+    rc = confinement_of_spec(call->caller, role, stored, put->spec, err);
+    return rc ? rc : run_rights_spec(call->caller, role, put->spec, err);
+}
+
+void root_right_note(const struct call *call, const char *name, Conclave__Log__Command *command) {
+    const struct state *state = call->lead->state;
+    const struct service *known = state_service_by_name(state, name);
+    Conclave__Log__ServicePut *put = command->service_put;
+    Conclave__Log__ServiceRestart *restart = command->service_restart;
+    if (!state_pins_images(state) || (!put && !(restart && known))) return;
+    const Conclave__Services__Spec *spec = put ? put->spec : state_version(state, known->version)->parsed;
+    const char *role = known ? service_role(state, known) : put->role ? put->role : "*";
+    if (!spec->image || !spec->user || !caller_runs(call->caller, role, "root")) return;
+    if (put) put->has_root_right = put->root_right = true;
+    if (restart) restart->has_root_right = restart->root_right = true;
+}
+
+/* A copy would wait for such a port for ever. */
+static void fixed_port_note(const struct state *state, const Conclave__Services__Spec *spec, struct volume_notes *ret) {
+    const struct agent *agent = state_agent_next(state, 0);
+    struct policy policy;
+    if (!agent || !spec->n_port_names || !spec_port(spec, 0).host || ret->count == VOLUME_NOTES_MAX ||
+        spec_read(spec, &policy, NULL))
+        return;
+    for (; agent; agent = state_agent_next(state, agent->number)) {
+        const char *missing = resources_need_short(&policy.need, &agent->total);
+        if (!missing || strcmp(missing, RESOURCES_PORTS_KEY) != 0) break;
+    }
+    policy_done(&policy);
+    if (agent) return;
+    (void)snprintf(ret->texts[ret->count++], VOLUME_NOTE_BYTES,
+                   "no agent offers the %s %u, so no copy can start; add it to the ports in the agents' --resources%s",
+                   spec->n_port_names > 1 ? "ports that begin with" : "port", spec_port(spec, 0).host,
+                   spec->stack ? "" : ", or publish it from a stack (-p NAME)");
+}
+
+static void constraints_note(const struct state *state, const Conclave__Services__Spec *spec,
+                             struct volume_notes *ret) {
+    int64_t budget = CONSTRAINT_ADVICE_AGENTS;
+    struct constraint_advice advice;
+    for (size_t i = 0; i < spec->n_constraints && ret->count < VOLUME_NOTES_MAX; i++)
+        if (constraint_advise(state, spec->constraints[i], &budget, &advice))
+            (void)snprintf(ret->texts[ret->count++], VOLUME_NOTE_BYTES,
+                           "no machine has %.100s, so '%.80s' %s; %s%.120s%s", advice.lacks, spec->constraints[i],
+                           advice.equal ? "allows none" : "rules none out",
+                           *advice.meant ? "did you mean " : "conclave agent ls -o wide shows what they have",
+                           advice.meant, *advice.meant ? "?" : "");
+}
+
+static void propose(const struct call *call, struct change *c, const struct command *command) {
+    Conclave__Log__ServicePut *put = command->message->service_put;
+    struct err err;
+    if (rights_check(call, c->name, command, &err) ||
+        (put && volume_put_check(call->lead->state, put, &c->notes, &err))) {
+        call_reply_text(call, err_http_status(err.code), err.text);
+        return;
+    }
+    root_right_note(call, c->name, command->message);
+    if (put) put_secrets_settle(call->lead->state, put, c->dry_run);
+    if (put) puts_ports_settle(call->lead->state, &put, 1);
+    if (put && !c->dry_run && puts_order_check(call->lead->state, &put, 1, &err)) { /* a file may reverse an order */
+        call_reply_text(call, 409, err.text);
+        return;
+    }
+    if (command->type == COMMAND_service_scale)
+        volume_scale_notes(call->lead->state, command->message->service_scale, &c->notes);
+    if (put) fixed_port_note(call->lead->state, put->spec, &c->notes);
+    if (put) constraints_note(call->lead->state, put->spec, &c->notes);
+    if (c->dry_run) {
+        if (!put || puts_would_pass(call, &put, 1, NULL)) changed_reply(c, false);
+        return;
+    }
+    struct change *kept = malloc(sizeof *kept);
+    if (kept) *kept = *c;
+    int rc = kept ? leader_propose(call->lead, call->principal, command, on_applied, kept) : ERR_NOMEM;
+    if (rc == 0) return;
+    free(kept);
+    call_reply_not_proposed(call, rc);
+}
+
+static void defaults_settle(const struct state *state, const char *name, Conclave__Services__Spec *spec) {
+    const struct service *known = state_service_by_name(state, name);
+    spec_defaults_settle(spec, known ? state_version(state, known->version)->parsed : NULL, state_config(state)->level);
+}
+
+static void put(const struct call *call, struct change *c) {
+    char role[STATE_ID_MAX + 1] = "", source[SERVICE_SOURCE_MAX + 1] = "";
+    struct compose_service s = {0};
+    struct arena arena;
+    struct err err = {0};
+    if (!call_query_text(call, "role", role, sizeof role) || !call_query_text(call, "source", source, sizeof source))
+        return;
+    arena_init(&arena, COMPOSE_BODY_ARENA);
+    int rc = compose_body_read(call->request->body, call->request->body_len, &arena, &s, &err);
+    if (rc == 0 && *role && s.role && strcmp(role, s.role) != 0)
+        rc = err_set(&err, ERR_INVALID, "role= in the query and x-role in the body differ: give one of them");
+    if (rc == 0 && s.spec->schedule && zones_check(call->parts->zones, s.spec->schedule, &err)) rc = ERR_INVALID;
+    if (rc) {
+        call_reply_text(call, err_http_status(rc), err.text);
+    } else {
+        defaults_settle(call->lead->state, c->name, s.spec);
+        c->runs = s.spec->schedule && !s.spec->schedule->cron;
+        propose(call, c,
+                COMMAND(service_put, OF(c), .spec = s.spec, .source = *source ? source : NULL, .has_count = s.has_count,
+                        .count = s.count, .has_pull = c->pull != 0, .pull = c->pull != 0,
+                        .role = *role ? role : (char *)s.role));
+    }
+    arena_done(&arena);
+}
+
+static int body_read(const struct call *call, const char *verb, Conclave__Catalog__Change *ret, struct err *err) {
+    const struct http_request *r = call->request;
+    ProtobufCMessage *parsed = NULL;
+    if (r->body_len > CHANGE_BYTES) return err_set(err, ERR_LIMIT, "The body has more than %d bytes", CHANGE_BYTES);
+    int rc = r->body_len ? json_parse_exact(ret->base.descriptor, r->body, r->body_len, call->arena, &parsed, err) : 0;
+    if (rc) return rc;
+    if (parsed) *ret = *(Conclave__Catalog__Change *)parsed;
+    if (ret->has_count != !strcmp(verb, "scale"))
+        return err_set(err, ERR_INVALID, "count: scale needs it, and nothing else takes it");
+    if (ret->has_version && strcmp(verb, "rollback") != 0)
+        return err_set(err, ERR_INVALID, "version: only rollback takes it");
+    return 0;
+}
+
+static void verb_serve(const struct call *call, struct change *c, const char *verb) {
+    Conclave__Catalog__Change body = CONCLAVE__CATALOG__CHANGE__INIT;
+    struct err err = {0};
+    int rc = body_read(call, verb, &body, &err);
+    if (body.has_if_revision) c->if_revision = body.if_revision;
+    c->conditional |= body.has_if_revision;
+    c->runs = !strcmp(verb, "run");
+    const struct service *known = state_service_by_name(c->lead->state, c->name);
+    if (rc == 0 && body.has_count && known && service_is_global(c->lead->state, known))
+        rc = err_set(&err, ERR_EXISTS,
+                     "%s is global, so it has one copy on each machine: constraints choose the machines", c->name);
+    if (rc)
+        call_reply_text(call, err_http_status(rc), err.text);
+    else if (!*verb)
+        propose(call, c, COMMAND(service_remove, OF(c)));
+    else if (!strcmp(verb, "scale"))
+        propose(call, c, COMMAND(service_scale, OF(c), .count = body.count));
+    else if (!strcmp(verb, "restart"))
+        propose(call, c,
+                COMMAND(service_restart, OF(c), .has_keep_build = !c->pull, .keep_build = !c->pull,
+                        .has_rebalance = c->rebalance != 0, .rebalance = c->rebalance != 0));
+    else if (!strcmp(verb, "rollback"))
+        propose(call, c, COMMAND(service_rollback, OF(c), .has_version = body.has_version, .version = body.version));
+    else if (!strcmp(verb, "stop"))
+        propose(call, c, COMMAND(service_stop, OF(c)));
+    else if (c->runs)
+        propose(call, c, COMMAND(job_trigger, OF(c)));
+    else
+        call_reply_text(call, 404, "There is no such change: POST to scale, restart, rollback, stop or run");
+}
+
+/* A mistyped dry_run or if_revision must not make the change that it was to prevent. */
+static bool query_has_only(const char *at, const char *const *keys) {
+    for (; at && *at; at += strcspn(at, "&"), at += *at == '&') {
+        const char *const *key = keys;
+        while (*key && strncmp(at, *key, strlen(*key)) != 0)
+            key++;
+        if (*at != '&' && !*key) return false;
+    }
+    return true;
+}
+
+void service_change_serve(struct call *call, const char *name, const char *verb) {
+    static const char *const keys[] = {"role=", "source=", "dry_run=", "if_revision=", "pull=", "rebalance=", NULL};
+    const char *method = call->request->method;
+    struct change c = {.lead = call->lead, .x = call->x, .pull = !strcmp(verb, "restart")};
+    (void)snprintf(c.name, sizeof c.name, "%s", name);
+    c.conditional = http_query_get(call->request->query, "if_revision", (char[1]){0}, 1) != ERR_NOT_FOUND;
+    if (!call_query_u64(call, "if_revision", &c.if_revision) || !call_query_u64(call, "dry_run", &c.dry_run) ||
+        !call_query_u64(call, "pull", &c.pull) || !call_query_u64(call, "rebalance", &c.rebalance))
+        return;
+    if (!query_has_only(call->request->query, keys))
+        call_reply_text(call, 400,
+                        "The query has an unknown key: a change takes role=ROLE, source=FILE, pull=0|1, rebalance=1, "
+                        "dry_run=1 and if_revision=N");
+    else if (!*verb && !strcmp(method, "PUT"))
+        put(call, &c);
+    else if (!strcmp(method, *verb ? "POST" : "DELETE"))
+        verb_serve(call, &c, verb);
+    else
+        call_reply_text(call, 405, "PUT or DELETE services/NAME, or POST to services/NAME/VERB");
+}
+
+/* ---- several services in one command ---- */
+
+struct put_group {
+    const struct leader *lead;
+    struct http_exchange *x;
+    size_t count;
+    char names[][SERVICE_NAME_MAX + 1];
+};
+
+static void batch_reply(const struct put_group *b, bool together, bool changed) {
+    const struct state *state = b->lead->state;
+    Conclave__Catalog__ChangedAll out = CONCLAVE__CATALOG__CHANGED_ALL__INIT;
+    Conclave__Catalog__Changed *rows = calloc(b->count, sizeof *rows), *list[SERVICE_PUTS_MAX];
+    CHECK(rows);
+    for (out.services = list; out.n_services < b->count; out.n_services++) {
+        Conclave__Catalog__Changed *row = list[out.n_services] = &rows[out.n_services];
+        const struct service *service = state_service_by_name(state, b->names[out.n_services]);
+        conclave__catalog__changed__init(row);
+        row->name = (char *)b->names[out.n_services];
+        row->changed = changed;
+        row->applied = state_applied_index(state);
+        row->has_revision = row->has_version = service != NULL;
+        row->revision = service ? service->revision : 0;
+        row->version = service ? state_version(state, service->version)->ordinal : 0;
+    }
+    out.together = together;
+    reply_message(b->x, &out.base);
+    free(rows);
+}
+
+static void on_batch_applied(void *ctx, int status, const struct outcome *outcome) {
+    struct put_group *b = ctx;
+    if (status)
+        reply_outcome_unknown(b->x);
+    else if (outcome->code == OUTCOME_OK || outcome->code == OUTCOME_NO_CHANGE)
+        batch_reply(b, true, outcome->code == OUTCOME_OK);
+    else
+        refusal_reply(b->x, outcome);
+    free(b);
+}
+
+/* With `dry_run` it only says what would happen. */
+static void batch_propose(const struct call *call, Conclave__Log__ServicePut **puts, size_t count,
+                          struct prepared_puts *dry_run) {
+    const struct command *command = COMMAND(service_put_all, .n_puts = count, .puts = puts);
+    struct put_group *b = malloc(sizeof *b + count * sizeof *b->names);
+    CHECK(b);
+    *b = (struct put_group){.lead = call->lead, .x = call->x, .count = count};
+    for (size_t i = 0; i < count; i++)
+        (void)snprintf(b->names[i], sizeof *b->names, "%s", puts[i]->name);
+    if (dry_run && puts_would_pass(call, puts, count, dry_run)) {
+        bool fits = conclave__log__command__get_packed_size(command->message) + ENVELOPE_BYTES <= COMMAND_BYTES_MAX;
+        batch_reply(b, fits && leader_would_propose(call->lead, command) == 0, false);
+    } else if (!dry_run) {
+        int rc = leader_propose(call->lead, call->principal, command, on_batch_applied, b);
+        if (rc == 0) return;
+        call_reply_not_proposed(call, rc);
+    }
+    free(b);
+}
+
+int service_put_make(const struct call *call, const struct compose_service *s, char *source,
+                     Conclave__Log__ServicePut *ret, struct err *err) {
+    defaults_settle(call->lead->state, s->name, s->spec);
+    conclave__log__service_put__init(ret);
+    ret->name = (char *)s->name;
+    ret->spec = s->spec;
+    ret->role = (char *)s->role;
+    ret->source = *source ? source : NULL;
+    ret->has_count = s->has_count;
+    ret->count = s->count;
+    ret->has_if_revision = s->has_revision;
+    ret->if_revision = s->revision;
+    ret->has_pull = ret->pull = s->pull != 0;
+    root_right_note(call, s->name, COMMAND_OF(service_put, ret)->message);
+    if (s->spec->schedule && zones_check(call->parts->zones, s->spec->schedule, err))
+        err->code = ERR_INVALID;
+    else if (!rights_check(call, s->name, COMMAND_OF(service_put, ret), err))
+        return 0;
+    return err_wrap(err, "%s", s->name);
+}
+
+struct bodies {
+    struct aside aside;
+    char source[SERVICE_SOURCE_MAX + 1];
+    bool dry_run;
+    struct compose_file file;
+    Conclave__Log__ServicePut *puts[SERVICE_PUTS_MAX];
+    struct prepared_puts *prepared; /* of a dry run */
+    int rc;
+    struct err err;
+};
+
+static void bodies_read(struct aside *aside) {
+    struct bodies *b = (struct bodies *)aside;
+    const struct http_request *r = aside->call.request;
+    b->rc = compose_bodies_read(r->body, r->body_len, &aside->arena, &b->file, &b->err);
+}
+
+static void bodies_prepare(struct aside *aside) {
+    while (prepared_puts_step(((struct bodies *)aside)->prepared))
+        continue;
+}
+
+static void bodies_judge(struct aside *aside) {
+    struct bodies *b = (struct bodies *)aside;
+    batch_propose(&aside->call, b->puts, b->file.count, b->prepared);
+}
+
+static void bodies_release(struct aside *aside) {
+    prepared_puts_free(((struct bodies *)aside)->prepared);
+}
+
+/* rights_check may have named a role by the state's own text, which does not outlast the turn. */
+static int roles_keep(struct bodies *b) {
+    for (size_t i = 0; i < b->file.count; i++) {
+        char **role = &b->puts[i]->role;
+        if (*role && !(*role = arena_strndup(&b->aside.arena, *role, strlen(*role))))
+            return err_set(&b->err, ERR_LIMIT, "The body is too large");
+    }
+    return 0;
+}
+
+static void bodies_propose(struct aside *aside) {
+    struct bodies *b = (struct bodies *)aside;
+    const struct call *call = &aside->call;
+    Conclave__Log__ServicePut **puts = b->puts;
+    size_t count = b->file.count;
+    int rc = b->rc;
+    for (size_t i = 0; i < count && rc == 0; i++) {
+        puts[i] = arena_alloc(call->arena, sizeof **puts);
+        rc = puts[i] ? service_put_make(call, &b->file.services[i], b->source, puts[i], &b->err)
+                     : err_set(&b->err, ERR_LIMIT, "The body is too large");
+    }
+    if (rc == 0) rc = volume_puts_check(call->lead->state, puts, count, &b->err);
+    for (size_t i = 0; i < count && rc == 0; i++)
+        put_secrets_settle(call->lead->state, puts[i], b->dry_run);
+    if (rc == 0) puts_ports_settle(call->lead->state, puts, count);
+    if (rc == 0) rc = puts_order_check(call->lead->state, puts, count, &b->err);
+    if (rc == 0 && b->dry_run) rc = roles_keep(b);
+    if (rc) {
+        call_reply_text(call, err_http_status(rc), b->err.text);
+    } else if (b->dry_run) {
+        b->prepared = prepared_puts_new(puts, count);
+        aside->release = bodies_release;
+        aside_run(aside, true, bodies_prepare, bodies_judge);
+    } else {
+        batch_propose(call, puts, count, NULL);
+    }
+}
+
+/* Even a short body is read aside, because its aliases may stand for much. */
+void services_put_serve(struct call *call) {
+    static const char *const keys[] = {"source=", "dry_run=", NULL};
+    char source[SERVICE_SOURCE_MAX + 1] = "";
+    uint64_t dry_run = 0;
+    if (!call_query_text(call, "source", source, sizeof source) || !call_query_u64(call, "dry_run", &dry_run)) return;
+    if (!query_has_only(call->request->query, keys)) {
+        call_reply_text(call, 400, "The query has an unknown key: this takes source=FILE and dry_run=1");
+        return;
+    }
+    struct bodies *b = aside_new(call, sizeof *b, COMPOSE_FILE_ARENA);
+    if (!b) return;
+    memcpy(b->source, source, sizeof source);
+    b->dry_run = dry_run != 0;
+    aside_run(&b->aside, true, bodies_read, bodies_propose);
+}

@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * /conclave/v1/volumes/archive: a volume's files as a tar, from or to its agent. The master checks the rights and hands
+ * the request on. The log has no part in it, so any master serves it.
+ *
+ * The client names an agent and never an address, so a master asks only its own agents. */
+#include <string.h>
+
+#include "scheduler/api/handlers.h"
+#include "scheduler/api/relay.h"
+#include "scheduler/state/volumes/volumes.h"
+
+#define TARGET_BYTES 8192
+#define VALUE_BYTES  256
+
+/* Hands a value of the query on to the agent, which checks it. */
+static bool value_pass(const struct call *call, const char *name, struct buf *target) {
+    char value[VALUE_BYTES] = "";
+    if (!call_query_text(call, name, value, sizeof value)) return false;
+    if (*value) (void)buf_printf(target, "&%s=", name);
+    url_component(value, target);
+    return true;
+}
+
+/* Only who may run as root in the role could leave a set-user-ID program in its volumes by a task. */
+static void archive_pass(const struct call *call, const struct agent *agent, const char *role) {
+    static const char *const passed[] = {"name", "live", "load", "offset", "last", "hash"};
+    char name[VALUE_BYTES] = "volume";
+    bool privileges = caller_may(call->caller, RIGHT_ADMIN) || caller_runs(call->caller, role, "root");
+    bool good = call_query_text(call, "name", name, sizeof name - strlen(".tar"));
+    struct buf target;
+    buf_init(&target, TARGET_BYTES);
+    (void)buf_printf(&target, "/volumes/archive?privileges=%s&role=", privileges ? "true" : "false");
+    url_component(role, &target);
+    for (size_t i = 0; good && i < sizeof passed / sizeof *passed; i++)
+        good = value_pass(call, passed[i], &target);
+    memcpy(name + strlen(name), ".tar", sizeof ".tar");
+    if (good && buf_append_byte(&target, '\0'))
+        reply_unavailable(call->x, "Out of memory");
+    else if (good)
+        relay_volume(call, agent, (const char *)target.data, strcmp(call->request->method, "GET") ? NULL : name);
+    buf_done(&target);
+}
+
+void admin_volume_files(struct call *call) {
+    char role[VALUE_BYTES] = "*", id[VALUE_BYTES] = "";
+    const char *method = call->request->method;
+    if (!call_query_text(call, "role", role, sizeof role) || !call_query_text(call, "agent", id, sizeof id)) return;
+    const struct agent *agent = state_agent_by_id(call->lead->state, id);
+    if (strcmp(method, "GET") != 0 && strcmp(method, "POST") != 0 && strcmp(method, "DELETE") != 0)
+        call_reply_text(call, 405, "GET saves a volume, POST loads a piece of one, and DELETE gives a load up");
+    else if (!caller_may(call->caller, RIGHT_ADMIN) && !caller_runs(call->caller, role, NULL))
+        call_reply_format(call, 403,
+                          "%.64s may not read or write the files of this volume: that needs the right 'run %s'",
+                          call->principal, role);
+    else if (call->stale && *call->principal && !call->request->local)
+        reply_unavailable(call->x, "This master hears no leader, so it cannot be sure of your rights: try again");
+    else if (!agent)
+        call_reply_format(call, 404,
+                          "There is no agent with the id '%.100s': give agent= as conclave agent ls shows it", id);
+    else if (!agent_keeps_volumes(agent))
+        call_reply_format(call, 409, "%.64s does not report volumes: conclave upgrade check says what is too old",
+                          agent->hostname);
+    else if (agent->ephemeral && !strcmp(method, "POST"))
+        call_reply_format(call, 409, "%.64s is ephemeral, and a volume would end with it: choose another machine",
+                          agent->hostname);
+    else
+        archive_pass(call, agent, role);
+}

@@ -1,0 +1,338 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/api/volumes/volume_advice.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "scheduler/api/volumes/volume_users.h"
+#include "scheduler/planner/sharing.h"
+#include "scheduler/reader/volumes/volume_reasons.h"
+
+#define LISTED_MAX 8 /* alarms of one code */
+
+static const struct policy *wanted_of(const struct state *state, const struct service *service) {
+    return &state_version(state, service->version)->policy;
+}
+
+/* ---- a put ---- */
+
+static bool writes(const struct policy *policy, const char *name) {
+    const struct spec_mount *mount = policy_mount(policy, name);
+    return mount && mount->writes;
+}
+
+static bool caches(const Conclave__Services__Spec *spec, const char *name) {
+    for (size_t i = 0; i < spec->n_caches; i++)
+        if (strcmp(spec->caches[i], name) == 0) return true;
+    return false;
+}
+
+struct wish {
+    const struct state *state;
+    const struct service *known; /* NULL: the service is new */
+    const char *name, *role, *source;
+    uint32_t count;
+    const Conclave__Services__Spec *spec;
+    struct policy policy;
+    const struct volume_users *users;
+};
+
+/* Returns the first other service of the list that is not from the same file, or NULL. */
+static const struct service *stranger_among(const struct wish *w, const struct service_list *list) {
+    for (size_t i = 0; i < list->count; i++)
+        if (list->items[i] != w->known && (!*w->source || strcmp(list->items[i]->source, w->source) != 0))
+            return list->items[i];
+    return NULL;
+}
+
+#define NOTE(...)                                                                                                      \
+    (ret->count < VOLUME_NOTES_MAX ? (void)snprintf(ret->texts[ret->count++], VOLUME_NOTE_BYTES, __VA_ARGS__) : (void)0)
+
+/* A cache lies where a kept volume of its name would, and its copies go anywhere. A file changes one at a time. */
+static int caches_check(const struct wish *w, struct err *err) {
+    const struct service *s;
+    for (size_t i = 0; i < w->spec->n_caches; i++)
+        if ((s = stranger_among(w, &volume_use_of(w->users, w->role, w->spec->caches[i])->writers)))
+            return err_set(err, ERR_EXISTS, "%.60s keeps its data in the volume %.60s: give your cache another name",
+                           s->name, w->spec->caches[i]);
+    for (const struct spec_mount *m = w->policy.mounts; m && m < w->policy.mounts + w->policy.mount_count; m++)
+        if (m->writes && (s = stranger_among(w, &volume_use_of(w->users, w->role, m->name)->cachers)))
+            return err_set(err, ERR_EXISTS, "%.60s uses the volume %.60s as a cache: give your volume another name",
+                           s->name, m->name);
+    return 0;
+}
+
+/* Returns the volume that the service goes to although one of another file writes that name: sharing.h. */
+static const struct volume *destination_of(const struct wish *w, const char *name) {
+    const struct sharer who = {w->role, w->name, w->source, w->spec->schedule ? 0 : 1, true};
+    const struct volume *own = sharing_own_volume(w->state, &who, name);
+    if (*w->source) return own && !sharing_rival(w->state, own, w->source, true) ? own : NULL;
+    return own ? own : sharing_only_volume(state_family(w->state, w->role, name));
+}
+
+static int foreign_refuse(const struct wish *w, const struct service *other, const char *name, struct err *err) {
+    if (*w->source)
+        return err_set(err, ERR_EXISTS,
+                       "%.30s writes the volume %.30s, and is not from this file: give your volume another name, "
+                       "mount it with :ro, or share it on purpose by a constraint on node.hostname",
+                       other->name, name);
+    return err_set(err, ERR_EXISTS,
+                   "%.30s writes a volume %.30s, and several machines have one: say by conclave volume choose which "
+                   "one counts, or name the machine by a constraint on node.hostname",
+                   other->name, name);
+}
+
+static bool has_current(const struct volume_list *family) {
+    const struct volume *v = NULL;
+    while ((v = family_after(family, v)) && !volume_current(v))
+        continue;
+    return v != NULL;
+}
+
+/* Returns the newest other service that writes the volume and has claimed it, and is not from the same file. */
+static const struct service *writer_beside(const struct wish *w, const struct volume *volume) {
+    const struct service *ret = NULL;
+    for (const struct claim *claim = NULL; (claim = volume_claim_after(volume, claim));) {
+        const struct service *s = state_service_by_name(w->state, claim->service);
+        if (!s || s == w->known || s->removed || (ret && ret->number >= s->number)) continue;
+        if ((*w->source && !strcmp(s->source, w->source)) || strcmp(service_role(w->state, s), w->role) != 0) continue;
+        if (writes(wanted_of(w->state, s), volume->name)) ret = s;
+    }
+    return ret;
+}
+
+/* A volume outlives its service, so the next file that names it gets the data. */
+static void inherited_note(const struct wish *w, const char *name, struct volume_notes *ret) {
+    const struct volume *v = sharing_only_volume(state_family(w->state, w->role, name));
+    const struct claim *former = NULL;
+    for (const struct claim *claim = NULL; v && (claim = volume_claim_after(v, claim)); former = claim)
+        if (strcmp(claim->source, w->source) == 0) return;
+    if (former)
+        NOTE("the volume %.60s on %.64s has the data of %.60s, which is not from this file; give your volume another "
+             "name to begin with an empty one",
+             name, volume_machine(w->state, v), former->service);
+}
+
+/* Services of one file share on purpose. Those without a file may not know of each other. `ret` may be NULL. */
+static int writers_check(const struct wish *w, const char *name, struct volume_notes *ret, struct err *err) {
+    const struct service_list *writers = &volume_use_of(w->users, w->role, name)->writers;
+    const struct service *other = NULL, *foreign = NULL;
+    for (size_t i = 0; i < writers->count; i++) {
+        const struct service *s = writers->items[i];
+        if (s == w->known) return 0;
+        bool differs = strcmp(s->source, w->source) != 0;
+        if (differs && !foreign) foreign = s;
+        if (differs || !*w->source) other = s;
+    }
+    bool noted = ret && ret->count < VOLUME_NOTES_MAX;
+    if ((!foreign && !noted) || (w->known && writes(wanted_of(w->state, w->known), name))) return 0;
+    bool is_sent = w->count <= 1 && !sharing_names_machine(w->spec) && state_keeps_volumes(w->state);
+    const struct volume *to = is_sent ? destination_of(w, name) : NULL;
+    if (foreign && is_sent && !to && (*w->source || has_current(state_family(w->state, w->role, name))))
+        return foreign_refuse(w, foreign, name, err);
+    if (!noted) return 0;
+    const struct service *beside = to && other ? writer_beside(w, to) : NULL;
+    if (beside)
+        NOTE("%s also writes a volume %.60s; this runs on %.64s too, and writes the same directory; :ro only reads it",
+             beside->name, name, volume_machine(w->state, to));
+    else if (other)
+        NOTE("%s also writes a volume %.60s; on one machine both have the same directory", other->name, name);
+    else if (is_sent && *w->source)
+        inherited_note(w, name, ret);
+    return 0;
+}
+
+static void unwritten_note(const struct wish *w, const char *name, struct volume_notes *ret) {
+    if (*w->source || !state_keeps_volumes(w->state) || state_family(w->state, w->role, name)) return;
+    if (stranger_among(w, &volume_use_of(w->users, w->role, name)->writers)) return;
+    NOTE("there is no volume %.60s to read, so it has only the image's files; conclave volume ls lists them", name);
+}
+
+static void left_note(const struct wish *w, struct volume_notes *ret) {
+    const struct version *version = state_version(w->state, w->known->version);
+    const struct policy *old = &version->policy;
+    struct policy learned = {0}; /* the new version will find these in its image again */
+    policy_image_volumes_add(&learned, version->parsed, version->image_volumes);
+    for (const struct spec_mount *mount = old->mounts; mount < old->mounts + old->mount_count; mount++) {
+        if (!mount->writes || policy_mount(&w->policy, mount->name) || policy_mount(&learned, mount->name)) continue;
+        if (caches(w->spec, mount->name))
+            NOTE("the volume %.60s becomes a cache, so a new copy may start on another machine without its files",
+                 mount->name);
+        else
+            NOTE("this version does not mount the volume %.60s; its files stay, and conclave rollback returns to them",
+                 mount->name);
+    }
+    policy_done(&learned);
+}
+
+static const char *first_written(const struct policy *policy) {
+    const struct spec_mount *mount = policy->mounts;
+    while (!mount->writes)
+        mount++;
+    return mount->name;
+}
+
+static void copies_note(const struct policy *policy, struct volume_notes *ret) {
+    if (policy_mount(policy, first_written(policy))->shared) {
+        NOTE("all copies share the volume %.60s, so they run on its machine; x-per-copy: true gives each its own",
+             first_written(policy));
+        return;
+    }
+    NOTE("each machine has a volume %.60s of its own, and copies on one machine all write the same directory; "
+         "max_replicas_per_node: 1 prevents that",
+         first_written(policy));
+}
+
+static int wish_check(const struct wish *w, struct volume_notes *ret, struct err *err) {
+    const struct policy *policy = &w->policy;
+    int rc = caches_check(w, err);
+    if (ret && w->known) left_note(w, ret);
+    for (uint32_t i = 0; rc == 0 && i < policy->mount_count; i++) {
+        if (policy->mounts[i].writes)
+            rc = writers_check(w, policy->mounts[i].name, ret, err);
+        else if (ret)
+            unwritten_note(w, policy->mounts[i].name, ret);
+    }
+    if (rc || !ret || !policy->writes) return rc;
+    if (!state_keeps_volumes(w->state))
+        NOTE("this cluster does not keep the volume %.60s until its feature level is raised; see conclave status",
+             first_written(policy));
+    else if (policy->update.overlaps && !w->spec->schedule)
+        NOTE("with start-first, the old and the new copy both write the volume %.60s during an update",
+             first_written(policy));
+    if (w->count > 1 && policy->max_per_machine != 1) copies_note(policy, ret);
+    return 0;
+}
+
+/* Only a service from another file, or from none, can make a put fail. */
+static bool has_strangers(const struct wish *w) {
+    for (size_t i = 0; i < w->spec->n_volumes; i++) {
+        const struct volume_use *use =
+            *w->spec->volumes[i] == '/' ? NULL : volume_use_of(w->users, w->role, w->spec->volumes[i]);
+        if (use && (stranger_among(w, &use->writers) || stranger_among(w, &use->cachers))) return true;
+    }
+    return false;
+}
+
+static int put_check(const struct state *state, const Conclave__Log__ServicePut *put, const struct volume_users *users,
+                     struct volume_notes *ret, struct err *err) {
+    const struct service *known = state_service_by_name(state, put->name);
+    struct wish w = {.state = state, .known = known, .name = put->name, .spec = put->spec, .users = users};
+    w.role = volume_role_of(state, put);
+    w.source = put->source ? put->source : known ? known->source : "";
+    w.count = put->has_count ? put->count : known ? known->count : 1;
+    if (ret ? !put->spec->n_volumes && !(known && wanted_of(state, known)->writes) : !has_strangers(&w)) return 0;
+    if (spec_read(put->spec, &w.policy, NULL)) return 0; /* apply says what is wrong */
+    int rc = wish_check(&w, ret, err);
+    policy_done(&w.policy);
+    return rc;
+}
+
+int volume_put_check(const struct state *state, Conclave__Log__ServicePut *put, struct volume_notes *ret,
+                     struct err *err) {
+    struct volume_users users;
+    ret->count = 0;
+    volume_users_find(state, &put, 1, true, &users);
+    int rc = put_check(state, put, &users, ret, err);
+    volume_users_done(&users);
+    return rc;
+}
+
+int volume_puts_check(const struct state *state, Conclave__Log__ServicePut *const *puts, size_t count,
+                      struct err *err) {
+    struct volume_users users;
+    int rc = 0;
+    volume_users_find(state, puts, count, false, &users);
+    for (size_t i = 0; i < count && rc == 0; i++)
+        if (put_check(state, puts[i], &users, NULL, err)) rc = err_wrap(err, "%s", puts[i]->name);
+    volume_users_done(&users);
+    return rc;
+}
+
+void volume_scale_notes(const struct state *state, const Conclave__Log__ServiceScale *scale, struct volume_notes *ret) {
+    const struct service *service = state_service_by_name(state, scale->name);
+    const struct version *version = service ? state_version(state, service->version) : NULL;
+    ret->count = 0;
+    if (version && version->policy.writes && version->policy.max_per_machine != 1 && service->count <= 1 &&
+        scale->count > 1)
+        copies_note(&version->policy, ret);
+}
+
+/* ---- alarms ---- */
+
+static void not_kept_alarm(const struct state *state, struct alarms *ret) {
+    char names[100] = "";
+    uint32_t count = 0, named = 0;
+    for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));) {
+        if (s->removed || !wanted_of(state, s)->writes) continue;
+        size_t len = strlen(names);
+        count++;
+        if (len + strlen(s->name) + 2 < sizeof names)
+            (void)snprintf(names + len, sizeof names - len, "%s%s", named++ ? ", " : "", s->name);
+    }
+    if (count == 0) return;
+    alarms_add(ret, "VOLUME_NOT_KEPT", 0,
+               "upgrade all masters and agents, then raise the level as conclave upgrade check says",
+               "at feature level 1 volumes have no home, so %s%s may start on an empty one", names,
+               count > named ? " and others" : "");
+}
+
+/* Returns a directory of the name that no slot has claimed, beside another one. */
+static const struct volume *split_off(const struct volume_list *family) {
+    for (const struct volume *v = NULL; family && family->idle && (v = family_after(family, v));)
+        if (volume_split_from(v)) return v;
+    return NULL;
+}
+
+/* Copies moved freely at level 1, so raising the level finds such directories in a cluster that was healthy. */
+static bool is_left_from_level_1(const struct state *state, const struct volume *volume) {
+    return state_began_without_volumes(state) && volume->made != VOLUME_MARKED;
+}
+
+static void split_alarms(const struct state *state, struct alarms *ret) {
+    const struct volume *listed[LISTED_MAX];
+    unsigned count = 0;
+    for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));) {
+        const struct policy *policy = wanted_of(state, s);
+        for (uint32_t i = 0; i < policy->mount_count && count < LISTED_MAX && !s->removed; i++) {
+            const struct spec_mount *mount = &policy->mounts[i];
+            const struct volume *v =
+                mount->writes ? split_off(state_family(state, service_role(state, s), mount->name)) : NULL;
+            for (unsigned k = 0; k < count; k++)
+                if (listed[k] == v) v = NULL;
+            if (!v) continue;
+            listed[count++] = v;
+            alarms_add(
+                ret, "VOLUME_SPLIT", 0,
+                "conclave volume show lists them; conclave volume choose says which one counts, and conclave "
+                "volume rm deletes one",
+                "the volume %.40s of %.30s lies on %.30s and on %.30s, and each may have data that the other lacks",
+                v->name, s->name, volume_machine(state, volume_split_from(v)), volume_machine(state, v));
+            if (is_left_from_level_1(state, v)) alarms_last_only_warns(ret);
+        }
+    }
+}
+
+static void held_alarms(const struct state *state, struct alarms *ret) {
+    unsigned broken = 0, old = 0;
+    for (const struct volume *v = NULL; (v = state_volume_next(state, v ? v->number : 0));) {
+        if (!v->holders) continue;
+        const struct agent *agent = volume_agent(state, v);
+        if (volume_broken(v) && broken++ < LISTED_MAX)
+            alarms_add(ret, "VOLUME_BROKEN", 0, "conclave volume show says how to go on",
+                       "the directory of the volume %.60s on %.60s %s, so no copy starts on it", v->name,
+                       volume_machine(state, v), v->found == FOUND(MISSING) ? "is missing" : "was replaced");
+        bool too_old = agent && agent->status == AGENT_ACTIVE && agent_too_old_for_volumes(state, agent);
+        if (too_old && old++ < LISTED_MAX)
+            alarms_add(ret, "VOLUME_AGENT_TOO_OLD", 0, "upgrade that agent; its tasks run on meanwhile",
+                       "agent %.50s (%.30s) is too old to keep the volume %.50s, so no new copy starts on it",
+                       agent->hostname, agent->version, v->name);
+    }
+}
+
+void volume_alarms(const struct state *state, struct alarms *ret) {
+    if (!state_keeps_volumes(state)) not_kept_alarm(state, ret);
+    if (state_volume_count(state) == 0) return;
+    split_alarms(state, ret);
+    held_alarms(state, ret);
+}

@@ -1,0 +1,450 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What operators want of services and jobs. These commands only change what is wanted, so each is short whatever the
+ * number of copies. The planner's steps then bring the slots there. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/name_set.h"
+#include "scheduler/apply/apply_role.h"
+#include "scheduler/apply/services/apply_services.h"
+#include "scheduler/state/bounds.h"
+#include "scheduler/state/services/builds.h"
+#include "scheduler/state/services/order.h"
+#include "scheduler/state/silence.h"
+#include "services/spec/stored_spec.h"
+#include "wire/container_values.h"
+#include "wire/task_labels.h"
+
+#define EXPECTED(c) ((c)->has_if_revision ? &(c)->if_revision : NULL)
+
+static enum outcome_code revision_check(struct apply *a, const struct service *service, const uint64_t *expected) {
+    uint64_t revision = service ? service->revision : 0;
+    if (!expected || *expected == revision) return OUTCOME_OK;
+    (void)apply_refuse(a, "The service has revision %" PRIu64 ", not %" PRIu64 ": look at it again, then repeat this",
+                       revision, *expected);
+    return OUTCOME_CONFLICT;
+}
+
+/* Returns the service that a command names; or NULL, and *ret_code says why. */
+static const struct service *service_named(struct apply *a, const char *name, const uint64_t *expected,
+                                           enum outcome_code *ret_code) {
+    const struct service *service = state_service_by_name(a->state, name);
+    if (!service || service->removed) {
+        (void)apply_refuse(a, "There is no service or job '%.63s': conclave ps lists them", name);
+        *ret_code = OUTCOME_NOT_FOUND;
+        return NULL;
+    }
+    *ret_code = revision_check(a, service, expected);
+    return *ret_code == OUTCOME_OK ? service : NULL;
+}
+
+/* ---- versions ---- */
+
+static bool text_equal(const char *a, const char *b) {
+    return strcmp(a ? a : "", b ? b : "") == 0;
+}
+
+static void versions_trim(struct state *state, const struct service *service, bool failed_only) {
+    const struct version *next = service_version_after(service, NULL);
+    for (const struct version *version; (version = next) && service->version_count > SERVICE_VERSIONS;) {
+        next = service_version_after(service, version);
+        if (failed_only && !*version->failure && !version->same_build) continue;
+        bool wanted = version->number == service->version || version->number == service->previous;
+        if (!wanted && version->slots == 0 && version->old_slots == 0) version_drop(state, version->number);
+    }
+}
+
+/* Makes a version the wanted one. Copies that run are replaced in `phase`. */
+static void version_want(struct apply *a, struct service *service, const struct version *version,
+                         enum service_phase phase) {
+    const struct version *before = state_version(a->state, service->version);
+    if (service->job && before) {
+        const Conclave__Services__Schedule *from = before->parsed->schedule, *to = version->parsed->schedule;
+        if (!text_equal(from->cron, to->cron) || !text_equal(from->zone, to->zone)) service->next_due = 0;
+    }
+    if (!service->previous) service->previous = service->version; /* an unfinished update keeps its fallback */
+    service->version = version->number;
+    service_phase_set(a, service,
+                      service->job || service->stopped || service->slot_count == 0 ? SERVICE_STEADY : phase);
+}
+
+static bool can_pin(const struct state *state, const Conclave__Services__Spec *spec) {
+    return state_pins_images(state) && spec->image && image_name_moves(spec->image);
+}
+
+/* Several copies would need a machine each, so they keep these volumes only if the service has some already. */
+static bool keeps_image_volumes(const struct service *service, const Conclave__Services__Spec *spec) {
+    bool has_some = false;
+    for (const struct version *other = NULL; (other = service_version_after(service, other));)
+        has_some |= *other->image_volumes != '\0';
+    return spec->stack && spec->image && !service->job && !spec->global && (service->count <= 1 || has_some);
+}
+
+/* Makes a version that has only its bytes, which it takes over. The caller derives `parsed`, `policy` and `ingress`,
+ * and then adds it. */
+static struct version *version_begin(struct apply *a, struct bytes spec) {
+    struct version *version = version_put(a->state, ++a->state->version_last);
+    bytes_done(&version->spec);
+    version->spec = spec;
+    return version;
+}
+
+/* Unless `pull` is set, it keeps the build of the wanted version if the image has the same name. */
+static void version_add(struct apply *a, struct service *service, struct version *version, bool pull) {
+    const struct version *before = state_version(a->state, service->version);
+    version->service = service->number;
+    version->from = service->previous ? service->previous : service->version;
+    version->ordinal = 1;
+    for (const struct version *other = NULL; (other = service_version_after(service, other));)
+        version->ordinal = other->ordinal + 1;
+    version->created_wall_ms = a->wall_ms;
+    version->keeps_image_volumes = keeps_image_volumes(service, version->parsed);
+    version->replaces_early = state_knows_silence(a->state) && !service->job;
+    version->pins = can_pin(a->state, version->parsed);
+    if (version->pins && !pull && before && text_equal(before->parsed->image, version->parsed->image))
+        text_set(&version->digest, before->digest);
+    version_join(a->state, version);
+    version_want(a, service, version, SERVICE_UPDATING);
+    versions_trim(a->state, service, true); /* failed versions go first, because a rollback needs the others */
+    versions_trim(a->state, service, false);
+}
+
+void service_respecify(struct apply *a, const struct service *known, Conclave__Services__Spec *parsed,
+                       struct bytes spec) {
+    const struct version *before = state_version(a->state, known->version);
+    bool root_right = before->root_right;
+    struct service *service = service_revise(a, known->number);
+    struct version *version = version_begin(a, spec);
+    version->parsed = parsed;
+    ingress_copy(&version->ingress, &before->ingress);
+    if (*before->image_volumes)
+        CHECK(spec_read(parsed, &version->policy, NULL) == 0);
+    else
+        policy_copy(&version->policy, &before->policy);
+    version_add(a, service, version, false);
+    version->root_right = root_right;
+    if (spec_is_awaited(version->parsed) && !service->stopped) job_run_now(a, service);
+}
+
+static enum outcome_code room_check(struct apply *a, struct bytes spec) {
+    const char *full = growth_refusal(a->state, NULL, bounds_count(RECORD_VERSION, spec.len));
+    return full ? apply_refuse(a, "%s", full) : OUTCOME_OK;
+}
+
+/* ---- put ---- */
+
+static enum outcome_code count_check(struct apply *a, bool job, uint32_t count) {
+    if (job) return apply_refuse(a, "A job has one task in each run, so it takes no number of copies");
+    return count > SERVICE_COUNT_MAX ? apply_refuse(a, "A service has at most %d copies", SERVICE_COUNT_MAX)
+                                     : OUTCOME_OK;
+}
+
+static enum outcome_code secrets_check(struct apply *a, const char *role, const Conclave__Services__Spec *spec) {
+    const Conclave__Services__SecretUse *use = spec_secret_missing(a->state, role, spec);
+    const char *missing = use ? use->name : spec->pull_secret;
+    uint64_t bytes = 0;
+    if (missing && !state_secret(a->state, role, missing, 0))
+        return apply_refuse(a, "The role %.40s has no secret %.100s: make it with conclave secret set", role, missing);
+    if (use)
+        return apply_refuse(a, "The secret %.100s has no version %" PRIu32 ": leave x-version out to get the newest",
+                            use->name, use->version);
+    for (size_t i = 0; (use = spec_secret(spec, i)); i++)
+        bytes += secret_bytes(state_secret(a->state, role, use->name, use->version));
+    if (bytes <= SECRETS_OF_TASK_BYTES) return OUTCOME_OK;
+    return apply_refuse(a, "The secrets and configs of one copy have at most 1,500 KB: put some into the image");
+}
+
+/* Whether the same put gives an awaited job another run, because the last one has not succeeded. */
+static bool runs_again(const struct state *state, const struct service *known) {
+    const struct version *wanted = state_version(state, known->version);
+    return spec_is_awaited(wanted->parsed) && !wanted->succeeded && known->open == 0;
+}
+
+/* Marathon lets an app be made again at once after its deletion, so one that is being removed counts as absent for a
+ * put that expects none. Its copies end all the same, and those of the new version follow them. */
+static bool revives(const struct state *state, const Conclave__Log__ServicePut *c, const struct service *known) {
+    return known && known->removed && c->spec->app && c->has_if_revision && c->if_revision == 0 &&
+           state_version(state, known->version)->parsed->app;
+}
+
+/* Checks what does not depend on other services. */
+static enum outcome_code fields_check(struct apply *a, const Conclave__Log__ServicePut *c,
+                                      const struct prepared_put *prepared) {
+    bool job = c->spec->schedule != NULL;
+    if (prepared->fault) return apply_refuse(a, "%s", prepared->fault->text);
+    if (prepared->policy.update.retries && state_config(a->state)->level < 2)
+        return apply_refuse(a, "deploy.update_config.failure_action: retry needs feature level 2");
+    if (c->spec->stop_signal && !label_signal_released(c->spec->stop_signal) && state_config(a->state)->level < 2)
+        return apply_refuse(a, "stop_signal: below feature level 2 it must be one of " LABEL_SIGNALS_RELEASED);
+    if (c->source && strlen(c->source) > SERVICE_SOURCE_MAX)
+        return apply_refuse(a, "The source of a service has at most %d bytes", SERVICE_SOURCE_MAX);
+    return c->has_count && c->count > 1 ? count_check(a, job, c->count) : OUTCOME_OK;
+}
+
+/* The put has passed fields_check. */
+static enum outcome_code put_check(struct apply *a, const Conclave__Log__ServicePut *c,
+                                   const struct prepared_put *prepared, const struct service *known) {
+    bool job = c->spec->schedule != NULL;
+    if (!known && state_service_count(a->state) >= STATE_SERVICES_MAX)
+        return apply_refuse(a, "There are %d services and jobs already: remove some with conclave down",
+                            STATE_SERVICES_MAX);
+    if (known && known->removed && !revives(a->state, c, known))
+        return apply_refuse(a, "%s is being removed: try again when its copies have ended", known->name);
+    if (known && known->job != job)
+        return apply_refuse(a, "%s is a %s: choose another name, or remove it first with conclave down", known->name,
+                            known->job ? "job" : "service");
+    if (known && c->role && strcmp(c->role, service_role(a->state, known)) != 0)
+        return apply_refuse(a, "The role of %s cannot change: remove it first with conclave down", known->name);
+    if (network_put_check(a, c, &prepared->ingress, known) != OUTCOME_OK) return OUTCOME_REFUSED;
+    if (secrets_check(a, known ? service_role(a->state, known) : c->role ? c->role : "*", c->spec) != OUTCOME_OK)
+        return OUTCOME_REFUSED;
+    return revision_check(a, known && known->removed ? NULL : known, EXPECTED(c));
+}
+
+static const char *role_of(const Conclave__Log__ServicePut *c) {
+    return c->role ? c->role : "*";
+}
+
+/* NULL: the role is refused. */
+static const struct service *service_make(struct apply *a, const Conclave__Log__ServicePut *c) {
+    const char *role = role_of(c);
+    uint32_t framework = state_services_framework(a->state, role);
+    if (!framework) framework = apply_inner_framework(a, role);
+    if (!framework) return NULL;
+    struct service *service = service_put(a->state, ++a->state->service_last);
+    text_set(&service->name, c->name);
+    service->framework = framework;
+    service->job = c->spec->schedule != NULL;
+    service->count = service->job ? 0 : 1;
+    service->created_wall_ms = a->wall_ms;
+    service_join(a->state, service);
+    return service;
+}
+
+static struct version *version_of_put(struct apply *a, struct prepared_put *prepared) {
+    struct version *version = version_begin(a, prepared->spec);
+    version->parsed = prepared->parsed;
+    version->ingress = prepared->ingress;
+    version->policy = prepared->policy;
+    *prepared = (struct prepared_put){0};
+    return version;
+}
+
+enum outcome_code put_apply(struct apply *a, const Conclave__Log__ServicePut *c, struct prepared_put *prepared) {
+    const struct service *known = state_service_by_name(a->state, c->name);
+    enum outcome_code code = put_check(a, c, prepared, known);
+    if (code != OUTCOME_OK) return code;
+    const struct bytes spec = prepared->spec;
+    bool revived = revives(a->state, c, known);
+    bool same = known && !revived && spec_equal(spec, state_version(a->state, known->version)->spec);
+    bool differs = !same || (c->pull && can_pin(a->state, c->spec));
+    bool counts = c->has_count && !c->spec->schedule, runs = differs && c->spec->schedule && !c->spec->schedule->cron;
+    runs |= same && runs_again(a->state, known);
+    if (!differs && !runs && !known->stopped && !(counts && c->count != known->count) &&
+        (!c->source || text_equal(c->source, known->source)))
+        return OUTCOME_NO_CHANGE;
+    if (differs && room_check(a, spec) != OUTCOME_OK) return OUTCOME_REFUSED;
+    if (runs && slot_growth_refusal(a->state)) return apply_refuse(a, "%s", slot_growth_refusal(a->state));
+    if (!known) known = service_make(a, c);
+    if (!known) return OUTCOME_REFUSED;
+    struct service *service = service_revise(a, known->number);
+    if (counts) service->count = c->count;
+    if (differs) {
+        struct version *version = version_of_put(a, prepared);
+        version_add(a, service, version, c->pull || revived);
+        version->if_new = same;
+        version->root_right = c->root_right;
+    }
+    service_address_give(a, c);
+    if (c->source) text_set(&service->source, c->source);
+    if (revived) service->created_wall_ms = a->wall_ms;
+    service->stopped = service->removed = false;
+    if (runs) job_run_now(a, service);
+    return OUTCOME_OK;
+}
+
+enum outcome_code apply_service_put(struct apply *a, const Conclave__Log__ServicePut *c) {
+    struct prepared_put prepared;
+    prepared_put_make(c, &prepared);
+    bool passes = role_put_check(a, c) == OUTCOME_OK && fields_check(a, c, &prepared) == OUTCOME_OK;
+    enum outcome_code code = passes ? put_apply(a, c, &prepared) : OUTCOME_REFUSED;
+    prepared_put_done(&prepared);
+    return code;
+}
+
+/* ---- several puts ---- */
+
+struct put_load { /* what the puts so far would add to the state */
+    uint64_t services, roles, runs, bytes, addresses;
+    struct map names, role_names; /* name_set.h */
+};
+
+/* Checks puts[i] as if those before it had been applied. */
+static enum outcome_code put_judge(struct apply *a, const struct prepared_puts *all, size_t i, struct put_load *load) {
+    const Conclave__Log__ServicePut *c = all->puts[i];
+    const struct prepared_put *prepared = &all->items[i];
+    const struct state *state = a->state;
+    const struct service *known = state_service_by_name(state, c->name);
+    bool role_made = known || name_set_find(&load->role_names, role_of(c));
+    if (!name_set_add(&load->names, c->name)) return apply_refuse(a, "It is named twice");
+    if (c->role) (void)name_set_add(&load->role_names, c->role);
+    enum outcome_code code = fields_check(a, c, prepared);
+    if (code == OUTCOME_OK) code = put_check(a, c, prepared, known);
+    if (code == OUTCOME_OK) code = ingress_puts_check(a, all, i);
+    if (code == OUTCOME_OK) code = network_address_check(a, c, &load->addresses);
+    if (code != OUTCOME_OK) return code;
+    const struct bytes spec = prepared->spec;
+    if (known && !known->removed && !c->pull && spec_equal(spec, state_version(state, known->version)->spec) &&
+        !runs_again(state, known))
+        return OUTCOME_OK;
+    if (!known && state_service_count(state) + ++load->services > STATE_SERVICES_MAX)
+        return apply_refuse(a, "There would be more than %d services and jobs: remove some with conclave down",
+                            STATE_SERVICES_MAX);
+    load->bytes += bounds_count(RECORD_VERSION, spec.len);
+    const char *full = growth_refusal(state, NULL, load->bytes);
+    if (!full && c->spec->schedule && !c->spec->schedule->cron) full = slots_growth_refusal(state, ++load->runs);
+    if (full) return apply_refuse(a, "%s", full);
+    if (role_made || state_services_framework(state, role_of(c))) return OUTCOME_OK;
+    return inner_framework_check(a, role_of(c), &load->roles, &load->bytes);
+}
+
+enum outcome_code puts_judge(struct apply *a, const struct prepared_puts *prepared, const struct ingress_wish *wishes) {
+    Conclave__Log__ServicePut *const *puts = prepared->puts;
+    size_t count = prepared->count;
+    enum outcome_code code = OUTCOME_OK;
+    struct put_load load = {0};
+    char reason[sizeof a->outcome->reason];
+    for (size_t i = 0; i < count && code == OUTCOME_OK; i++) {
+        a->uncontested = wishes[i].spec;
+        code = put_judge(a, prepared, i, &load);
+        if (code == OUTCOME_OK || count == 1) continue;
+        memcpy(reason, a->outcome->reason, sizeof reason);
+        (void)apply_refuse(a, "%.63s: %s", puts[i]->name, reason);
+    }
+    map_done(&load.names);
+    map_done(&load.role_names);
+    return code == OUTCOME_OK ? role_puts_check(a, puts, prepared->items, count) : code;
+}
+
+/* ---- the others ---- */
+
+enum outcome_code apply_service_scale(struct apply *a, const Conclave__Log__ServiceScale *c) {
+    enum outcome_code code;
+    const struct service *known = service_named(a, c->name, EXPECTED(c), &code);
+    if (!known) return code;
+    if (count_check(a, known->job, c->count) != OUTCOME_OK) return OUTCOME_REFUSED;
+    if (role_scale_check(a, known, c->count) != OUTCOME_OK) return OUTCOME_REFUSED;
+    if (known->count == c->count && !known->stopped) return OUTCOME_NO_CHANGE;
+    const Conclave__Services__Spec *spec = state_version(a->state, known->version)->parsed;
+    if (c->count > known->count &&
+        network_size_check(a, known->name, service_role(a->state, known), spec, c->count) != OUTCOME_OK)
+        return OUTCOME_REFUSED;
+    struct service *service = service_revise(a, known->number);
+    service->count = c->count;
+    service->stopped = false;
+    return OUTCOME_OK;
+}
+
+enum outcome_code apply_service_restart(struct apply *a, const Conclave__Log__ServiceRestart *c) {
+    enum outcome_code code;
+    const struct service *known = service_named(a, c->name, EXPECTED(c), &code);
+    if (!known) return code;
+    const struct version *wanted = state_version(a->state, known->version);
+    if (known->stopped && (c->keep_build || !can_pin(a->state, wanted->parsed))) {
+        service_revise(a, known->number)->stopped = false;
+        return OUTCOME_OK;
+    }
+    if (known->job && !known->stopped)
+        return apply_refuse(a, "%s is a job, and not stopped: conclave job run starts a run now", known->name);
+    if (room_check(a, wanted->spec) != OUTCOME_OK) return OUTCOME_REFUSED;
+    bool root_right = c->root_right || (c->keep_build && wanted->root_right); /* a new build is the caller's */
+    struct service *service = service_revise(a, known->number);
+    bool cleared = wanted->cleared; /* a restart does not wait for what the service depends on */
+    struct bytes spec = {0};
+    bytes_set(&spec, wanted->spec.data, wanted->spec.len);
+    struct version *version = version_begin(a, spec);
+    CHECK(version_parse(version));
+    version_add(a, service, version, !c->keep_build);
+    version->root_right = root_right;
+    version->cleared = cleared;
+    version->rebalance = c->rebalance;
+    service->stopped = false;
+    return OUTCOME_OK;
+}
+
+/* Goes back the way that the updates came, and passes over versions that a restart has only repeated. */
+static const struct version *rollback_target(const struct state *state, const struct service *service,
+                                             const Conclave__Log__ServiceRollback *c) {
+    const struct version *wanted = state_version(state, service->version), *target = wanted;
+    if (c->has_version) {
+        for (target = NULL; (target = service_version_after(service, target));)
+            if (target->ordinal == c->version) break;
+        return target;
+    }
+    if (service->previous) return state_version(state, service->previous);
+    while (target && spec_equal(target->spec, wanted->spec) &&
+           (!*target->digest || text_equal(target->digest, wanted->digest)))
+        target = state_version(state, target->from);
+    return target;
+}
+
+static void update_abandon(struct apply *a, const struct service *service, const char *why) {
+    if (service->phase == SERVICE_UPDATING) text_set(&version_change(a->state, service->version)->failure, why);
+}
+
+enum outcome_code apply_service_rollback(struct apply *a, const Conclave__Log__ServiceRollback *c) {
+    enum outcome_code code;
+    const struct service *known = service_named(a, c->name, EXPECTED(c), &code);
+    if (!known) return code;
+    if (known->phase == SERVICE_ROLLING_BACK && !c->has_version) /* it could mean "cancel" or "further back" */
+        return apply_refuse(a, "%s is being rolled back already: wait, or name the version that you want with --to",
+                            known->name);
+    const struct version *target = rollback_target(a->state, known, c);
+    if (!target)
+        return apply_refuse(a, "%s has no %s version to return to: conclave history lists its versions", known->name,
+                            c->has_version ? "such" : "earlier");
+    if (target->number == known->version) return OUTCOME_NO_CHANGE;
+    if (public_ports_check(a, known->name, service_role(a->state, known), target->parsed, &target->ingress) !=
+        OUTCOME_OK)
+        return OUTCOME_REFUSED;
+    update_abandon(a, known, "an operator rolled the update back");
+    version_want(a, service_revise(a, known->number), target, SERVICE_ROLLING_BACK);
+    return OUTCOME_OK;
+}
+
+static enum outcome_code service_end(struct apply *a, const char *name, const uint64_t *expected, bool remove) {
+    enum outcome_code code;
+    const struct service *known = service_named(a, name, expected, &code);
+    if (!known) return code;
+    if (known->stopped && !remove) return OUTCOME_NO_CHANGE;
+    struct service *service = service_revise(a, known->number);
+    update_abandon(a, service, "the service was stopped during the update");
+    if (service->previous)
+        service->version = service->previous; /* or a restart would run an untried version on all copies */
+    service->stopped = true;
+    service->removed = remove;
+    service->next_due = 0; /* what is due while a job is stopped is not made up */
+    service_phase_set(a, service, SERVICE_STEADY);
+    return OUTCOME_OK;
+}
+
+enum outcome_code apply_service_stop(struct apply *a, const Conclave__Log__ServiceStop *c) {
+    return service_end(a, c->name, EXPECTED(c), false);
+}
+
+enum outcome_code apply_service_remove(struct apply *a, const Conclave__Log__ServiceRemove *c) {
+    return service_end(a, c->name, EXPECTED(c), true);
+}
+
+enum outcome_code apply_job_trigger(struct apply *a, const Conclave__Log__JobTrigger *c) {
+    enum outcome_code code;
+    const struct service *known = service_named(a, c->name, EXPECTED(c), &code);
+    if (!known) return code;
+    if (!known->job)
+        return apply_refuse(a, "%s is a service, not a job: conclave restart replaces its copies", known->name);
+    if (known->stopped) return apply_refuse(a, "%s is stopped: conclave restart lets it run again", known->name);
+    if (slot_growth_refusal(a->state)) return apply_refuse(a, "%s", slot_growth_refusal(a->state));
+    job_run_now(a, service_revise(a, known->number));
+    return OUTCOME_OK;
+}

@@ -1,0 +1,265 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What operators want of volumes. No command but volume_remove loses data, and none lets a slot start empty but
+ * volume_abandon and volume_remove. */
+#include <string.h>
+
+#include "scheduler/apply/apply_conversion.h"
+#include "scheduler/apply/volumes/apply_volumes.h"
+#include "scheduler/state/drain.h"
+#include "scheduler/state/volumes/homes.h"
+
+void volume_tell(struct apply *a, const struct volume *volume) {
+    const struct agent *home = volume_agent(a->state, volume);
+    const struct agent *target = volume->phase == VOLUME_MOVING ? state_agent_by_uuid(a->state, volume->target) : NULL;
+    if (home) effect_agent(a, EFFECT_VOLUMES_CHANGED, home);
+    if (target) effect_agent(a, EFFECT_VOLUMES_CHANGED, target);
+}
+
+static enum outcome_code not_found(struct apply *a) {
+    (void)apply_refuse(a, "There is no such volume: conclave volume ls lists them");
+    return OUTCOME_NOT_FOUND;
+}
+
+static enum outcome_code refuse_moving(struct apply *a, const struct volume *volume) {
+    return apply_refuse(a, "%.60s is being moved: wait, or end that with conclave volume move --cancel", volume->name);
+}
+
+/* ---- moves ---- */
+
+static enum outcome_code mover_check(struct apply *a, const struct volume *v, const struct agent *target) {
+    if (v->phase == VOLUME_MOVING) return refuse_moving(a, v);
+    if (volume_persistent(v))
+        return apply_refuse(a, "%.60s is a framework's persistent volume, which stays with its reservation", v->name);
+    if (!volume_movable(v))
+        return apply_refuse(a, "%.60s cannot be moved, because its state is %s: conclave volume show says what to do",
+                            v->name, volume_state_name(v));
+    if (volume_awaits_seal(a->state, v))
+        return apply_refuse(a, "The last move of %.60s is not over: conclave volume show says what it waits for",
+                            v->name);
+    if (state_volume_at(a->state, v->role, v->name, target->uuid))
+        return apply_refuse(
+            a, "%.30s already has a directory of %.30s: conclave volume rm %.30s --machine %.30s deletes it",
+            target->hostname, v->name, v->name, target->hostname);
+    const struct task *reader = volume_task_on(a->state, v, target, NULL);
+    if (reader)
+        return apply_refuse(a, "%.40s on %.40s mounts a volume %.30s: stop its service, or choose another machine",
+                            reader->id, target->hostname, v->name);
+    if (volume_arriving_at(a->state, v->role, v->name, target))
+        return apply_refuse(a, "Another directory of %.40s is being moved to %.40s: choose another machine", v->name,
+                            target->hostname);
+    return OUTCOME_OK;
+}
+
+static enum outcome_code agent_check(struct apply *a, const struct agent *agent, const char *machine) {
+    if (!agent || agent->status != AGENT_ACTIVE)
+        return apply_refuse(a, "%.64s cannot be reached, and a move needs both machines: start its agent", machine);
+    if (!agent_keeps_volumes(agent))
+        return apply_refuse(a, "%.50s has not reported its volumes: try again, or upgrade its agent (%.30s)", machine,
+                            agent->version);
+    return OUTCOME_OK;
+}
+
+enum outcome_code apply_volume_move(struct apply *a, const Conclave__Log__VolumeMove *c) {
+    const struct volume *volume = state_volume(a->state, c->volume), *movers[VOLUMES_MOVING_MAX];
+    enum outcome_code code = OUTCOME_OK;
+    if (!volume) return not_found(a);
+    const struct agent *home = volume_agent(a->state, volume), *target = apply_agent_named(a, c->agent_id, &code);
+    if (!target) return code;
+    if (volume->phase == VOLUME_KEPT && home == target) return OUTCOME_NO_CHANGE;
+    if (volume->phase == VOLUME_MOVING && memcmp(volume->target, target->uuid, sizeof target->uuid) == 0)
+        return OUTCOME_NO_CHANGE;
+    if (agent_check(a, home, volume->machine) || agent_check(a, target, target->hostname)) return OUTCOME_REFUSED;
+    if (agent_drains(target))
+        return apply_refuse(a, "%.64s is drained or draining: choose another machine, or undrain it", target->hostname);
+    if (target->ephemeral)
+        return apply_refuse(a, "%.64s is ephemeral, and a volume would end with it: choose another machine",
+                            target->hostname);
+    uint32_t count = volume_companions(a->state, volume, movers);
+    const struct volume_list *there = state_volumes_of(a->state, target);
+    if (count == 0 || slab_count(&a->state->volumes_moving) + count > VOLUMES_MOVING_MAX)
+        return apply_refuse(a, "At most %d volumes move at a time: try again later", VOLUMES_MOVING_MAX);
+    if ((there ? there->count : 0) + count > AGENT_VOLUMES_MAX)
+        return apply_refuse(a, "%.64s has %d volumes: remove some, or choose another machine", target->hostname,
+                            AGENT_VOLUMES_MAX);
+    for (uint32_t i = 0; i < count; i++)
+        if (mover_check(a, movers[i], target)) return OUTCOME_REFUSED;
+    /* The index names the move, and becomes the generation of its copies. */
+    for (const struct volume *v = NULL; (v = state_moving_after(a->state, v));)
+        if (v->move == a->index) return apply_refuse(a, "Another move has begun in the same moment: try again");
+    if (volume->move == a->index) return apply_refuse(a, "Its last move has ended in the same moment: try again");
+    for (uint32_t i = 0; i < count; i++) {
+        struct volume *mover = volume_change(a->state, movers[i]);
+        volume_phase_set(a->state, mover, VOLUME_MOVING);
+        memcpy(mover->target, target->uuid, sizeof mover->target);
+        mover->move = a->index;
+        text_set(&mover->failure, "");
+    }
+    volume_tell(a, volume);
+    return OUTCOME_OK;
+}
+
+void move_end(struct apply *a, uint64_t move, const char *why) {
+    for (const struct volume *v = NULL; (v = state_moving_after(a->state, v));) {
+        if (v->move != move) continue;
+        volume_tell(a, v);
+        volume_phase_set(a->state, v, VOLUME_KEPT);
+        text_set(&volume_change(a->state, v)->failure, why);
+    }
+}
+
+enum outcome_code apply_volume_stay(struct apply *a, const Conclave__Log__VolumeStay *c) {
+    const struct volume *volume = state_volume(a->state, c->volume);
+    if (!volume) return not_found(a);
+    if (!*c->why || strlen(c->why) > VOLUME_FAILURE_MAX)
+        return apply_refuse(a, "The reason has 1 to %d bytes", VOLUME_FAILURE_MAX);
+    if (volume->phase != VOLUME_MOVING || volume->move != c->move) return OUTCOME_NO_CHANGE;
+    move_end(a, c->move, c->why);
+    return OUTCOME_OK;
+}
+
+/* ---- choose ---- */
+
+/* Returns the next service that the choice is for. NULL begins, and is the end. */
+static const struct service *chooser_after(const struct state *state, const struct volume *volume, const char *only,
+                                           const struct service *s) {
+    if (volume_persistent(volume)) return NULL;
+    while ((s = state_service_next(state, s ? s->number : 0))) {
+        const struct spec_mount *mount = policy_mount(&state_version(state, s->version)->policy, volume->name);
+        if (!mount || !mount->writes || !service_single(s) || strcmp(service_role(state, s), volume->role) != 0)
+            continue;
+        if (only ? strcmp(s->name, only) == 0 : !volume_foreign_writer(state, volume, s->source)) break;
+    }
+    return s;
+}
+
+/* Returns the directory that a stray copy was taken from, if that still serves. */
+static const struct volume *source_in_use(const struct state *state, const struct volume *stray) {
+    for (const struct volume *v = NULL; (v = family_after(stray->family, v));) {
+        const struct agent *agent = volume_agent(state, v);
+        if (v->phase == VOLUME_KEPT && memcmp(v->mark, stray->mark, sizeof v->mark) == 0 && v->found &&
+            !volume_broken(v) && agent && agent->status == AGENT_ACTIVE)
+            return v;
+    }
+    return NULL;
+}
+
+static enum outcome_code choice_check(struct apply *a, const struct volume *volume, const char *only) {
+    if (volume->phase == VOLUME_LEFT || volume->phase == VOLUME_MOVED || volume->found == FOUND(MOVED))
+        return apply_refuse(a, "This directory is stale since a move, and never launches again: to use its files, "
+                               "volume save and volume load them");
+    const struct volume *source = volume->phase == VOLUME_STRAY ? source_in_use(a->state, volume) : NULL;
+    if (source)
+        return apply_refuse(a, "This copy may lack what %.40s has written since: use conclave volume move instead",
+                            source->machine);
+    const struct volume *newer = volume->phase == VOLUME_STRAY ? lineage_newer(volume) : NULL;
+    if (newer)
+        return apply_refuse(a, "This copy is older than that on %.40s: to use its files, volume save and load them",
+                            newer->machine);
+    if (volume->phase == VOLUME_REMOVING || volume->found == FOUND(MISSING))
+        return apply_refuse(a, "%.60s cannot be chosen, because its state is %s: conclave volume show says what to do",
+                            volume->name, volume_state_name(volume));
+    const struct agent *agent = volume_agent(a->state, volume);
+    if (agent && agent->ephemeral && !volume->claim_count && volume->phase == VOLUME_KEPT)
+        return apply_refuse(a, "%.64s is ephemeral: first take the directory elsewhere with conclave volume move",
+                            agent->hostname);
+    for (const struct volume *v = NULL; (v = family_after(volume->family, v));)
+        if (v->phase == VOLUME_MOVING) return refuse_moving(a, v);
+    const struct service *first = chooser_after(a->state, volume, only, NULL);
+    if (only && !first)
+        return apply_refuse(a, "%.63s is no job or single copy that writes %.40s: conclave volume show lists its users",
+                            only, volume->name);
+    for (const struct service *s = first; s; s = chooser_after(a->state, volume, only, s))
+        if (strcmp(s->source, first->source) != 0)
+            return apply_refuse(a,
+                                "%.40s and %.40s come from different files: say with --service which one is to use it",
+                                first->name, s->name);
+    return OUTCOME_OK;
+}
+
+static void service_choose(struct apply *a, const struct service *service, const struct volume *volume) {
+    const struct slot *slot = service->job ? service_slot_last(service) : service_slot_after(service, NULL);
+    claim_set(a->state, volume, service, service->job ? 0 : 1, slot ? slot->number : 0);
+}
+
+/* Dormant claims would lead their services back to a directory that was not chosen. */
+enum outcome_code apply_volume_choose(struct apply *a, const Conclave__Log__VolumeChoose *c) {
+    const struct volume *volume = state_volume(a->state, c->volume);
+    if (!volume) return not_found(a);
+    if (choice_check(a, volume, c->service)) return OUTCOME_REFUSED;
+    bool stray = volume->phase == VOLUME_STRAY;
+    volume_phase_set(a->state, volume, VOLUME_KEPT);
+    if (stray) lineage_settle(a, volume);
+    if (volume->found == FOUND(REPLACED)) volume_change(a->state, volume)->made = VOLUME_UNMARKED;
+    for (const struct service *s = NULL; (s = chooser_after(a->state, volume, c->service, s));)
+        service_choose(a, s, volume);
+    for (const struct volume *v = NULL; !volume_persistent(volume) && (v = family_after(volume->family, v));) {
+        if (v == volume || !volume_current(v) || v->holders || volume_persistent(v)) continue;
+        claims_drop(a->state, v);
+        volume_phase_set(a->state, v, v->phase == VOLUME_LEFT ? VOLUME_MOVED : VOLUME_ASIDE);
+    }
+    volume_tell(a, volume);
+    return OUTCOME_OK;
+}
+
+/* ---- abandon and remove ---- */
+
+/* Returns a copy that has the volume open, as far as the masters can tell. */
+static const struct task *running_task(const struct state *state, const struct volume *volume) {
+    const struct task *task = NULL;
+    while ((task = volume_task_after(state, volume, task)) && task->state != TASK_RUNNING)
+        continue;
+    return task;
+}
+
+/* Returns the oldest service that would start on an empty directory if the volume went. */
+static const struct service *wanted_by(const struct state *state, const struct volume *volume) {
+    const struct service *oldest = NULL;
+    for (const struct claim *claim = NULL; (claim = volume_claim_after(volume, claim));) {
+        const struct slot *slot = state_slot(state, claim->slot);
+        const struct service *s = slot ? state_service(state, slot->service) : NULL;
+        if (!s || s->stopped || (!s->job && slot->index > s->count)) continue;
+        if (policy_mount(&state_version(state, s->version)->policy, volume->name) &&
+            (!oldest || s->number < oldest->number))
+            oldest = s;
+    }
+    return oldest;
+}
+
+/* A directory that is not there leaves only its mark to delete, and then its machine can make a new one. */
+enum outcome_code apply_volume_abandon(struct apply *a, const Conclave__Log__VolumeAbandon *c) {
+    const struct volume *volume = state_volume(a->state, c->volume);
+    if (!volume) return not_found(a);
+    if (volume_persistent(volume))
+        return apply_refuse(a, "%.50s is a framework's persistent volume: conclave volume rm destroys it",
+                            volume->name);
+    if (!volume_current(volume)) return OUTCOME_NO_CHANGE;
+    if (volume->phase == VOLUME_MOVING) return refuse_moving(a, volume);
+    const struct task *task = running_task(a->state, volume);
+    if (task) return apply_refuse(a, "%.60s runs on this volume: end it first with conclave stop", task->id);
+    claims_drop(a->state, volume);
+    volume_phase_set(a->state, volume, volume->phase == VOLUME_LEFT ? VOLUME_MOVED : VOLUME_ASIDE);
+    volume_tell(a, volume);
+    return OUTCOME_OK;
+}
+
+enum outcome_code apply_volume_remove(struct apply *a, const Conclave__Log__VolumeRemove *c) {
+    const struct volume *volume = state_volume(a->state, c->volume);
+    if (!volume) return not_found(a);
+    if (volume->phase == VOLUME_MOVING) return refuse_moving(a, volume);
+    const struct service *service = wanted_by(a->state, volume);
+    const struct task *task = volume_task_after(a->state, volume, NULL);
+    const struct agent *agent = volume_agent(a->state, volume);
+    if (service)
+        return apply_refuse(a, "%.63s uses this volume: end it first with conclave stop or down", service->name);
+    if (task) return apply_refuse(a, "%.60s still has this volume open: try again when it has ended", task->id);
+    claims_drop(a->state, volume);
+    if (!agent || agent_given_up(agent)) { /* nobody would delete the directory */
+        volume_drop(a->state, volume);
+        return OUTCOME_OK;
+    }
+    if (volume->phase == VOLUME_REMOVING) return OUTCOME_NO_CHANGE;
+    if (volume_persistent(volume)) persistent_destroy(a, volume);
+    volume_phase_set(a->state, volume, VOLUME_REMOVING);
+    volume_tell(a, volume);
+    return OUTCOME_OK;
+}

@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What the apply functions of volumes share:
+ *
+ *   apply_inventory.c   what agents find
+ *   apply_volume.c      what operators want */
+#ifndef CONCLAVE_SCHEDULER_APPLY_VOLUMES_APPLY_VOLUMES_H
+#define CONCLAVE_SCHEDULER_APPLY_VOLUMES_APPLY_VOLUMES_H
+
+#include "scheduler/apply/apply.h"
+#include "scheduler/state/volumes/volume_change.h"
+
+/* Adds the effect that the volume's agents may need other orders. */
+void volume_tell(struct apply *a, const struct volume *volume);
+/* Ends a move before the home has changed. All of its volumes stay where they are, and note why. */
+void move_end(struct apply *a, uint64_t move, const char *why);
+/* Of all directories with this volume's mark, the newest generation becomes the volume, and all others its past. */
+void lineage_settle(struct apply *a, const struct volume *volume);
+/* Returns the later copy of this directory that lineage_settle would put in its place, or NULL. */
+const struct volume *lineage_newer(const struct volume *volume);
+
+#endif

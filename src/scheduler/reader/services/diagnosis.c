@@ -1,0 +1,564 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/reader/services/diagnosis.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "scheduler/planner/global.h"
+#include "scheduler/reader/batches/obstacles.h"
+#include "scheduler/reader/services/order_reasons.h"
+#include "scheduler/reader/quota_reasons.h"
+#include "scheduler/reader/services/spread.h"
+#include "scheduler/reader/volumes/volume_reasons.h"
+#include "scheduler/state/bounds.h"
+#include "scheduler/state/services/builds.h"
+#include "scheduler/state/holdings.h"
+#include "scheduler/state/quota.h"
+#include "scheduler/state/services/service_steps.h"
+#include "scheduler/state/silence.h"
+#include "scheduler/state/services/slot_phase.h"
+
+#define REASON_BYTES   4096
+#define MESSAGE_BYTES  300
+#define LAUNCH_BYTES   1024
+#define STATUS_ARENA   (4u << 20)
+#define SETTLED_MS     60000   /* a copy that failed repeatedly has left its crash loop when it is ready for so long */
+#define ROLLED_BACK_MS 3600000 /* a failed update counts as trouble for so long */
+#define OVERDUE_S      30
+
+struct finding { /* slots with the same symptom */
+    uint32_t count;
+    const struct slot *example; /* the one with the most failures */
+};
+
+struct exam {
+    const struct view *view;
+    const struct service *service;
+    const struct version *wanted;
+    struct diagnosis *d;
+    int64_t *budget;
+    struct finding unplaced, crashing, unhealthy, given_up, unchecked, silent, unreachable, overdue, homebound, halting,
+        preparing;
+    struct finding due; /* for a launch, with or without a home */
+    struct spread spread;
+    bool has_home; /* a copy on a silent machine has, so it will not start elsewhere */
+    uint32_t alive, finished, resting;
+    uint32_t surplus;              /* copies that were scaled away, and still serve */
+    const struct slot *last_ended; /* the newest run with an end of its own */
+};
+
+/* ---- looking at the slots ---- */
+
+static void finding_add(struct finding *f, const struct slot *slot) {
+    f->count++;
+    if (!f->example || slot->failures > f->example->failures) f->example = slot;
+}
+
+static bool is_running(const struct task *task) {
+    return task && task->state == TASK_RUNNING;
+}
+
+/* Returns a copy of the slot that its agent stops by itself, or NULL. */
+static const struct task *halting_copy(const struct state *state, const struct slot *slot) {
+    const struct task *task = state_task(state, slot->task ? slot->task : slot->old_task);
+    return task && task->state == TASK_KILLING ? task : NULL;
+}
+
+static bool is_crashing(const struct exam *e, const struct slot *slot) {
+    if (!slot->ready_ms) return slot->failures > 0 && !slot->stop_ms;
+    return slot->failures > 1 && e->view->soft->cluster_ms < slot->ready_ms + SETTLED_MS;
+}
+
+uint32_t copies_without_slot(const struct service *service, uint64_t version) {
+    bool grows = !service->stopped && service->count > service->slot_count;
+    return grows && version == (service->proven ? service->version : service->previous)
+               ? service->count - service->slot_count
+               : 0;
+}
+
+bool slot_fits_in_old_place(const struct state *state, const struct slot *slot) {
+    const struct task *old = state_task(state, slot->old_task);
+    return old && slot_may_make_room(state, slot) &&
+           placement_judge(state, state_version(state, slot->version), state_agent(state, old->agent), true, old)
+                   .misfit == MISFIT_NONE;
+}
+
+/* A rollback has nothing to return to, so it does not fail at its deadline. It is only reported as stuck. */
+static bool is_overdue(const struct exam *e, const struct slot *slot) {
+    return e->service->phase == SERVICE_ROLLING_BACK && slot->version == e->service->version && slot->replace_ms &&
+           !slot->move_for && !slot->ready_ms && !slot->old_stop_ms && slot->result != SLOT_FINISHED &&
+           e->view->soft->cluster_ms >= slot->replace_ms + e->wanted->policy.rollback.deadline_ms;
+}
+
+/* Whether the slot needs a new copy, or would stop its old one for it, and its volumes hold that up. */
+static bool is_homebound(const struct exam *e, const struct slot *slot, const struct home *home) {
+    const struct state *state = e->view->state;
+    if (home->kind == HOME_ANY || (slot->task && !copy_unreachable(state, slot->task))) return false;
+    return home_wait_say(e->view, slot, home, NULL) != HOME_WAIT_NONE;
+}
+
+static void slot_examine(struct exam *e, const struct slot *slot) {
+    const struct state *state = e->view->state;
+    const struct task *task = state_task(state, slot->task);
+    e->alive += slot->task || slot->old_task;
+    e->d->running += is_running(task) || is_running(state_task(state, slot->old_task));
+    if (!slot_wanted(e->service, slot)) {
+        e->surplus += slot_endpoint(state, slot) != NULL;
+        return;
+    }
+    if (slot_is_spare(state, slot)) {
+        e->d->count--;
+        return;
+    }
+    if (task && task->state == TASK_STARTING) finding_add(&e->preparing, slot);
+    e->resting += slot->rested && !task;
+    e->d->ready += slot_endpoint(state, slot) != NULL;
+    e->d->updated += slot->version == e->service->version && !phase_replaces(slot_phase(slot));
+    if (is_overdue(e, slot)) finding_add(&e->overdue, slot);
+    if (slot->result != SLOT_OPEN) {
+        e->finished += slot->result == SLOT_FINISHED;
+        if (slot->result != SLOT_SKIPPED) e->last_ended = slot;
+        if (slot->result != SLOT_FINISHED && !e->service->job) finding_add(&e->given_up, slot);
+        return;
+    }
+    const struct home home = placement_home(state, slot);
+    if (is_homebound(e, slot, &home)) {
+        finding_add(&e->homebound, slot);
+        return;
+    }
+    if (copy_unreachable(state, slot->task)) {
+        finding_add(&e->unreachable, slot);
+        return;
+    }
+    bool due = !task && slot_step(state, slot, e->view->soft->cluster_ms) == STEP_launch;
+    if (due) finding_add(&e->due, slot);
+    if (due && home.kind == HOME_ANY && !slot_fits_in_old_place(state, slot)) finding_add(&e->unplaced, slot);
+    if (task && view_agent_silent(e->view, task->agent)) {
+        finding_add(&e->silent, slot);
+        e->has_home |= home.kind != HOME_ANY;
+    }
+    if (halting_copy(state, slot)) finding_add(&e->halting, slot);
+    if (is_crashing(e, slot)) finding_add(&e->crashing, slot);
+    if (is_running(task) && !slot->ready_ms && !task->kill_wanted && !task->healthy)
+        finding_add(task->has_healthy ? &e->unhealthy : &e->unchecked, slot);
+}
+
+/* ---- parts of sentences ---- */
+
+#define SAY(e, ...) (void)buf_printf(&(e)->d->reason, __VA_ARGS__)
+
+static void say_who(const struct exam *e, uint32_t count, const char *one, const char *many) {
+    if (e->service->job)
+        SAY(e, "The run %s", one);
+    else
+        SAY(e, "%" PRIu32 " %s %s", count, count == 1 ? "copy" : "copies", count == 1 ? one : many);
+}
+
+static void say_seconds(const struct exam *e, uint64_t seconds) {
+    if (seconds < 120)
+        SAY(e, "%" PRIu64 " s", seconds);
+    else if (seconds < 7200)
+        SAY(e, "%" PRIu64 " min", seconds / 60);
+    else
+        SAY(e, "%" PRIu64 " h", seconds / 3600);
+}
+
+/* Appends " on HOST (Command exited with status 1)". The task may be NULL. */
+static void say_witness(const struct exam *e, const struct task *task, bool several) {
+    struct arena arena;
+    if (!task) return;
+    arena_init(&arena, STATUS_ARENA);
+    const char *message = view_task_message(e->view, task, &arena);
+    if ((!message || !*message) && task_state_terminal(task->state)) message = task_state_name(task->state);
+    const struct agent *agent = state_agent(e->view->state, task->agent);
+    if (agent) SAY(e, "%s on %.64s", several ? ", one of them" : "", agent->hostname);
+    if (message && *message) SAY(e, " (%.*s)", MESSAGE_BYTES, message);
+    arena_done(&arena);
+    e->d->witness = task;
+}
+
+static void say_failure(const struct exam *e) {
+    SAY(e, ": %s", e->d->failed->failure);
+    say_witness(e, state_task(e->view->state, e->d->failed->failed_task), false);
+}
+
+/* ---- trouble: each returns the status, or NULL if it has nothing to say ---- */
+
+/* A new copy that only needs the old one's part of the limit gets that, so it has no trouble. */
+static const char *quota_trouble(const struct exam *e) {
+    const struct state *state = e->view->state;
+    const struct slot *slot = e->due.example;
+    if (!slot || state_quota_roles(state) == 0) return NULL;
+    const struct version *version = state_version(state, slot->version);
+    const struct role *role = state_role_by_name(state, service_role(state, e->service));
+    const struct task *old = state_task(state, slot->old_task);
+    const struct resources *need = &version->policy.need.amounts;
+    struct resources freed = old ? task_resources(old) : (struct resources){0};
+    bool limited = quota_breach(state, role->number, need, &freed).role != NULL;
+    resources_done(&freed);
+    size_t len = e->d->reason.len;
+    say_who(e, e->due.count + copies_without_slot(e->service, slot->version), "waits: ", "wait: ");
+    if (limited ? limit_say(state, role, need, &e->d->reason)
+                : (e->unplaced.example && volumes_quota_say(state, version, &e->d->reason)) ||
+                      (!old && guarantees_say(e->view, role, need, e->budget, &e->d->reason)))
+        return "waiting";
+    e->d->reason.len = len;
+    return NULL;
+}
+
+static const char *placing_trouble(const struct exam *e) {
+    struct misfits misfits;
+    if (!e->unplaced.example) return NULL;
+    if (*e->budget <= 0) {
+        say_who(e, e->unplaced.count, "waits", "wait");
+        SAY(e, " for a machine: conclave why %s says more", e->service->name);
+        return "waiting";
+    }
+    misfits_count(e->view, state_version(e->view->state, e->unplaced.example->version), true, &misfits);
+    *e->budget -= misfits.machines;
+    if (misfits.fit) return NULL;
+    say_who(e, e->unplaced.count, "cannot be placed: ", "cannot be placed: ");
+    misfits_say(&misfits, &e->d->reason);
+    e->d->misfits = malloc(sizeof misfits);
+    if (e->d->misfits) *e->d->misfits = misfits;
+    return "waiting";
+}
+
+static const char *home_trouble(const struct exam *e) {
+    const struct slot *slot = e->homebound.example;
+    if (!slot) return NULL;
+    const struct home home = placement_home(e->view->state, slot);
+    say_who(e, e->homebound.count, "waits ", "wait for their volumes; one of them waits ");
+    bool stuck = home_wait_say(e->view, slot, &home, &e->d->reason) == HOME_WAIT_STUCK;
+    e->d->stuck = stuck && e->service->phase != SERVICE_STEADY;
+    return "waiting";
+}
+
+static const char *unreachable_trouble(const struct exam *e) {
+    if (!e->unreachable.example) return NULL;
+    say_who(e, e->unreachable.count, "is on an unreachable machine", "are on unreachable machines");
+    SAY(e, ", and will be taken back on return; ");
+    uint64_t from_ms = slot_stand_in_ms(e->view->state, e->unreachable.example);
+    if (from_ms == UINT64_MAX) {
+        SAY(e, "the restart policy keeps such a copy, and conclave agent gone gives a machine up");
+    } else if (view_ms_until(e->view, from_ms) > 0) {
+        SAY(e, "the restart policy allows a replacement in ");
+        say_seconds(e, view_ms_until(e->view, from_ms) / 1000 + 1);
+    } else if (slot_restarts(e->view->state, e->unreachable.example, SLOT_LOST)) {
+        SAY(e, "a replacement needs a machine that has room and has been reachable for ");
+        say_seconds(e, state_config(e->view->state)->agent_timeout_ms / 1000);
+    } else {
+        SAY(e, "the restart policy allows no replacement, and conclave agent gone gives a machine up");
+    }
+    return "waiting";
+}
+
+static const char *outage_trouble(const struct exam *e) {
+    const struct slot *example = e->unhealthy.example;
+    if (!example || e->service->counts.ailing < 2 || !service_in_outage(e->service)) return NULL;
+    say_who(e, e->unhealthy.count, "is unhealthy", "are unhealthy");
+    say_witness(e, state_task(e->view->state, example->task), e->unhealthy.count > 1);
+    SAY(e, "; most copies fail together, so look for a common cause, such as a database or too short a "
+           "healthcheck.start_period; only one at a time is replaced, and the others serve as soon as they pass");
+    return "failing";
+}
+
+static const char *failing_trouble(const struct exam *e) {
+    const struct state *state = e->view->state;
+    if (outage_trouble(e)) return "failing";
+    const struct slot *slot = e->crashing.example;
+    if (slot) {
+        uint64_t wait_ms = view_ms_until(e->view, slot->not_before_ms);
+        say_who(e, e->crashing.count, "has ended", "have ended");
+        if (slot->failures > 1)
+            SAY(e, " %s%" PRIu32 " times in a row", e->crashing.count > 1 ? "up to " : "", slot->failures);
+        if (slot->failures > 1 && e->crashing.count == 1 && slot_end(state, slot, 0)) SAY(e, ", most recently");
+        say_witness(e, slot_end(state, slot, 0), e->crashing.count > 1);
+        if (slot->ready_ms) {
+            SAY(e, "; it is up again, and counts as failing until that has lasted ");
+            say_seconds(e, SETTLED_MS / 1000);
+        } else {
+            SAY(e, "; %s", wait_ms ? "next try in " : "the next try is under way");
+            if (wait_ms) say_seconds(e, (wait_ms + 999) / 1000);
+        }
+        if (e->d->witness && e->d->witness->has_healthy && !e->d->witness->healthy)
+            SAY(e, "; if it only starts slowly, update it with --set healthcheck.start_period=1m");
+    } else if (e->unhealthy.example) {
+        say_who(e, e->unhealthy.count, "is unhealthy", "are unhealthy");
+        say_witness(e, state_task(state, e->unhealthy.example->task), e->unhealthy.count > 1);
+        SAY(e, "; a copy leaves discovery at its first failed check, and healthcheck.retries only delays its kill");
+    } else if (e->given_up.example) {
+        say_who(e, e->given_up.count, "has ended", "have ended");
+        say_witness(e, slot_end(state, e->given_up.example, 0), e->given_up.count > 1);
+        SAY(e, ", and the restart policy allows no further try");
+    } else {
+        return NULL;
+    }
+    return "failing";
+}
+
+/* Only the leader knows why it starts no run, so this tells from the due time that has passed. */
+static const char *clock_trouble(const struct exam *e) {
+    const struct service *job = e->service;
+    uint64_t now = e->view->soft->wall_ms / 1000, since = job->next_due ? job->next_due : job->changed_wall_ms / 1000;
+    if (!job->job || !e->wanted->parsed->schedule->cron || now <= since || now - since <= OVERDUE_S) return NULL;
+    SAY(e, "%s for ", job->next_due ? "A run is overdue" : "No run has been planned");
+    say_seconds(e, now - since);
+    SAY(e, ": conclave status tells whether a leader is missing or the masters' clocks disagree (alarm CLOCK)");
+    return "waiting";
+}
+
+/* A launch holds its specification up to twice. */
+const char *launch_growth_refusal(const struct state *state, const struct version *version) {
+    const struct framework *inner = state_framework(state, state_service(state, version->service)->framework);
+    return growth_refusal(state, inner, 2 * version->spec.len + LAUNCH_BYTES);
+}
+
+static const char *room_trouble(const struct exam *e) {
+    bool grows = e->service->slot_count < e->service->count || e->service->next_due || e->unplaced.count;
+    const char *full = grows ? slot_growth_refusal(e->view->state) : NULL;
+    if (!full && e->unplaced.count) full = launch_growth_refusal(e->view->state, e->wanted);
+    if (!full) return NULL;
+    SAY(e, "%s", full);
+    return "waiting";
+}
+
+static const char *stuck_trouble(const struct exam *e) {
+    struct state_counts counts;
+    if (e->service->phase != SERVICE_STEADY && e->unreachable.count) {
+        state_counts(e->view->state, &counts);
+        e->d->stuck = counts.agents_active == 0;
+        if (e->d->stuck) return unreachable_trouble(e);
+    }
+    if (!e->overdue.count) return NULL;
+    e->d->stuck = true;
+    SAY(e, "The rollback to version %" PRIu64 " has missed its deadline of ", e->wanted->ordinal);
+    say_seconds(e, e->wanted->policy.rollback.deadline_ms / 1000);
+    SAY(e, ": ");
+    if (!quota_trouble(e) && !placing_trouble(e) && !failing_trouble(e))
+        say_who(e, e->overdue.count, "is not healthy yet", "are not healthy yet");
+    return "failing";
+}
+
+static const char *update_trouble(const struct exam *e) {
+    if (!e->d->failed || e->service->phase == SERVICE_STEADY) return NULL;
+    SAY(e, "The update to version %" PRIu64 " has failed and is %s", e->d->failed->ordinal,
+        e->service->phase == SERVICE_PAUSED ? "paused until you roll back or update again" : "being rolled back");
+    say_failure(e);
+    return "failing";
+}
+
+static const char *last_run_trouble(const struct exam *e) {
+    const struct slot *run = e->service->job ? e->last_ended : NULL;
+    if (!run || (run->result != SLOT_FAILED && run->result != SLOT_LOST)) return NULL;
+    SAY(e, "The run %s %s", run->label, run->result == SLOT_LOST ? "was lost" : "has failed");
+    say_witness(e, slot_end(e->view->state, run, 0), false);
+    return e->service->open ? "running" : e->wanted->parsed->schedule->cron ? "failing" : "failed";
+}
+
+static const char *misplaced_trouble(const struct exam *e) {
+    if (!e->spread.misplaced) return NULL;
+    say_who(e, e->spread.misplaced, "runs on", "run on machines such as");
+    SAY(e, " %.64s, which no longer meets %.100s: ", e->spread.misplaced_on->hostname, e->spread.constraint);
+    if (e->wanted->policy.writes)
+        SAY(e, "a copy stays with its volume, which conclave volume move takes elsewhere");
+    else
+        SAY(e, "conclave rebalance %s moves the copies", e->service->name);
+    return "running";
+}
+
+static const char *maintenance_trouble(const struct exam *e) {
+    if (!e->spread.awaiting_window || e->service->replacing) return NULL;
+    say_who(e, e->spread.awaiting_window, "runs on", "run on machines such as");
+    SAY(e, " %.64s, whose maintenance is near: ", e->spread.vacating->hostname);
+    if (e->wanted->policy.writes)
+        SAY(e, "a copy stays with its volume, which conclave volume move takes elsewhere");
+    else
+        SAY(e, "a copy leaves in its turn, and when a machine without such an early window has room");
+    return "running";
+}
+
+static const char *order_trouble(const struct exam *e) {
+    const struct order_wait wait = order_wait(e->view->state, e->wanted);
+    if (wait.state <= ORDER_PENDING) return NULL;
+    order_say(e->view->state, e->service, wait, &e->d->reason);
+    e->d->stuck = e->service->phase != SERVICE_STEADY;
+    return "waiting";
+}
+
+static const char *key_trouble(const struct exam *e) {
+    const struct secret *lost = version_secret_lost(e->view->state, e->wanted, &e->view->soft->keys);
+    if (!lost) return NULL;
+    SAY(e, "No new copy can start, because the key of the %s %s is lost: put the key back, or set the value anew",
+        lost->kind, lost->name);
+    e->d->stuck = e->service->phase != SERVICE_STEADY;
+    return "waiting";
+}
+
+/* ---- without trouble ---- */
+
+static const char *job_status(const struct exam *e) {
+    const struct slot *last = service_slot_last(e->service);
+    bool skipped = last && last->result == SLOT_SKIPPED;
+    e->d->trouble = skipped && e->service->open; /* a run that hangs keeps all later ones away */
+    if (skipped && e->wanted->policy.overlap == OVERLAP_QUEUE)
+        SAY(e, "The run %s was skipped, because the queue of %d runs was full", last->label, JOB_QUEUE_MAX);
+    else if (skipped)
+        SAY(e, "The run %s was skipped, because an earlier one had not ended; --timeout limits later runs",
+            last->label);
+    else if (last && last->missed)
+        SAY(e, "%" PRIu64 " %s missed before the run %s", last->missed, last->missed == 1 ? "run was" : "runs were",
+            last->label);
+    if (e->service->open) return e->d->running ? "running" : "starting";
+    if (e->wanted->parsed->schedule->cron) return "scheduled";
+    return e->last_ended && e->last_ended->result == SLOT_CANCELLED ? "cancelled" : "finished";
+}
+
+static const char *zone_name(const struct agent *agent) {
+    return *agent->zone ? agent->zone : DOMAIN_UNNAMED;
+}
+
+static void say_silence_over(const struct exam *e, const struct slot *slot) {
+    const struct state *state = e->view->state;
+    const struct task *copy = state_task(state, slot->task);
+    uint64_t timeout_ms = state_config(state)->agent_timeout_ms;
+    uint64_t early_ms = copy ? copy_early_ms(state, copy) : UINT64_MAX;
+    if (e->view->soft->braked) {
+        SAY(e, " elsewhere when the brake lets go, which holds because most agents are silent; if those machines are "
+               "lost: conclave agent release-brake");
+        return;
+    }
+    SAY(e, " elsewhere when the silence has lasted ");
+    say_seconds(e, (early_ms == UINT64_MAX ? timeout_ms : early_ms) / 1000);
+    SAY(e, "; such a copy stays in DNS until then, because it serves on if only its agent is down");
+}
+
+static const char *service_status(const struct exam *e) {
+    const struct service *s = e->service;
+    bool complete = e->d->ready + e->finished >= e->d->count;
+    if (s->phase != SERVICE_STEADY) {
+        SAY(e, "The %s to version %" PRIu64 " is under way: %" PRIu32 " of %" PRIu32 " done",
+            s->phase == SERVICE_ROLLING_BACK ? "rollback" : "update", e->wanted->ordinal, e->d->updated, e->d->count);
+    } else if (version_awaits_scout(e->view->state, e->wanted)) {
+        SAY(e, "Its first copy gets the image");
+        say_witness(e, state_task(e->view->state, e->wanted->scout), false);
+        if (s->count > 1) SAY(e, "; the others wait for its digest");
+    } else if (e->halting.example) {
+        say_who(e, e->halting.count, "is being stopped", "are being stopped");
+        say_witness(e, halting_copy(e->view->state, e->halting.example), e->halting.count > 1);
+    } else if (e->has_home) {
+        say_who(e, e->silent.count, "is on a silent machine", "are on silent machines");
+        SAY(e, "; a copy stays with its volume, and serves on if only its agent is down");
+    } else if (e->silent.example) {
+        say_who(e, e->silent.count, "is on a silent machine, and starts", "are on silent machines, and start");
+        say_silence_over(e, e->silent.example);
+    } else if (e->d->failed && complete) {
+        SAY(e, "Version %" PRIu64 " was rolled back", e->d->failed->ordinal);
+        say_failure(e);
+        e->d->trouble = e->view->soft->wall_ms < e->d->failed->created_wall_ms + ROLLED_BACK_MS;
+    } else if (!complete && e->d->ready + e->finished + e->resting >= e->d->count) {
+        say_who(e, e->resting, "has exited with 0, and starts", "have exited with 0, and start");
+        SAY(e, " again after the delay of the restart policy");
+    } else if (!complete && e->unchecked.count && e->wanted->parsed->health) {
+        say_who(e, e->unchecked.count, "has not passed its health check yet", "have not passed their health check yet");
+    } else if (!complete) {
+        say_who(e, e->d->count - e->d->ready - e->finished, "is starting", "are starting");
+        if (e->preparing.example)
+            say_witness(e, state_task(e->view->state, e->preparing.example->task), e->d->count > 1);
+    } else if (e->spread.zone_copies) {
+        SAY(e,
+            "%" PRIu32 " copies are in the zone %s, although %.64s in %s has room: conclave rebalance %s spreads them",
+            e->spread.zone_copies, zone_name(e->spread.crowded), e->spread.roomy->hostname, zone_name(e->spread.roomy),
+            s->name);
+    } else if (e->spread.crowded) {
+        SAY(e, "%" PRIu32 " copies are on %.64s, although %.64s has room: conclave rebalance %s spreads them",
+            service_copies_on(s, e->spread.crowded->number), e->spread.crowded->hostname, e->spread.roomy->hostname,
+            s->name);
+    }
+    return !complete ? "starting" : e->finished && e->finished == e->d->count ? "finished" : "running";
+}
+
+static const char *status_of(const struct exam *e) {
+    static const char *(*const troubles[])(
+        const struct exam *) = {key_trouble,       order_trouble,       home_trouble,  stuck_trouble,
+                                update_trouble,    room_trouble,        quota_trouble, placing_trouble,
+                                failing_trouble,   unreachable_trouble, clock_trouble, last_run_trouble,
+                                misplaced_trouble, maintenance_trouble}; /* the first one that applies is told */
+    if (e->service->removed) return "removing";
+    if (e->service->stopped) return e->alive ? "stopping" : "stopped";
+    for (size_t i = 0; i < sizeof troubles / sizeof *troubles; i++) {
+        const char *status = troubles[i](e);
+        e->d->trouble = status != NULL;
+        if (status) return status;
+    }
+    const struct order_wait wait = order_wait(e->view->state, e->wanted);
+    if (wait.dependency) order_say(e->view->state, e->service, wait, &e->d->reason);
+    if (wait.dependency) return "waiting";
+    return e->service->job ? job_status(e) : service_status(e);
+}
+
+static void avoidance_say(const struct exam *e) {
+    const struct avoidance *avoidance = &e->d->avoidance;
+    const struct task *witness = e->d->witness;
+    SAY(e, "%s keeps away from", e->d->reason.len ? "; it" : "It");
+    for (unsigned i = 0; i < avoidance->count; i++)
+        SAY(e, "%s %.64s", i ? "," : "", avoidance->agents[i]->hostname);
+    SAY(e, ", because %s failed", e->service->job ? "a run has" : "a copy has");
+    if (avoidance->witness)
+        say_witness(e, avoidance->witness, false);
+    else
+        SAY(e, " there");
+    if (witness) e->d->witness = witness;
+    if (e->service->job)
+        SAY(e, "; a later run tries it there again, and so does the next one after an update");
+    else
+        SAY(e, "; when that is mended, conclave restart %s spreads the copies anew", e->service->name);
+}
+
+/* Returns a slot that wants a new copy now, or NULL. */
+static const struct slot *waiting_slot(const struct exam *e) {
+    const struct slot *away = e->unreachable.example;
+    if (e->service->removed || e->service->stopped) return NULL;
+    if (e->due.example || e->homebound.example) return e->due.example ? e->due.example : e->homebound.example;
+    return away && slot_step(e->view->state, away, e->view->soft->cluster_ms) == STEP_launch ? away : NULL;
+}
+
+/* A failure is history after the next change of the service, unless the update is still paused. */
+static const struct version *failed_version(const struct service *service) {
+    const struct version *newest = service_version_before(service, NULL);
+    return *newest->failure && (newest->failed_revision == service->revision || service->phase == SERVICE_PAUSED)
+               ? newest
+               : NULL;
+}
+
+void diagnose(const struct view *view, const struct service *service, int64_t *budget, struct diagnosis *ret) {
+    struct exam e = {
+        .view = view, .service = service, .wanted = state_version(view->state, service->version), .d = ret};
+    e.budget = budget;
+    *ret = (struct diagnosis){.service = service, .failed = failed_version(service), .count = service->count};
+    buf_init(&ret->reason, REASON_BYTES);
+    for (const struct slot *slot = NULL; (slot = service_slot_after(service, slot));)
+        slot_examine(&e, slot);
+    if (e.unplaced.example) e.unplaced.count += copies_without_slot(service, e.unplaced.example->version);
+    e.spread = spread_of(view, service, budget);
+    ret->unbalanced = e.spread.crowded || (e.spread.misplaced && !e.wanted->policy.writes);
+    ret->unhealthy = e.unhealthy.count;
+    ret->status = status_of(&e);
+    ret->waits = !strcmp(ret->status, "waiting");
+    if (waiting_slot(&e)) batch_obstacle_say(view, waiting_slot(&e), budget, &ret->reason);
+    ret->avoidance = avoidance_of(view, service);
+    if (ret->avoidance.count) avoidance_say(&e);
+    if (service->phase != SERVICE_STEADY) ret->status = service_phase_name(service->phase);
+    if (e.surplus) {
+        SAY(&e, "%s", ret->reason.len ? "; " : "");
+        say_who(&e, e.surplus, "that was scaled away serves", "that were scaled away serve");
+        SAY(&e, " until the remaining ones are healthy, and their machines answer");
+    }
+    if (ret->reason.len) (void)buf_append_byte(&ret->reason, '.');
+}
+
+void diagnosis_done(struct diagnosis *d) {
+    buf_done(&d->reason);
+    free(d->misfits);
+}

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/reader/services/order_reasons.h"
+
+#include <inttypes.h>
+
+static void obstacle_say(const struct state *state, struct order_wait wait, struct buf *ret) {
+    const char *name = wait.dependency->service;
+    if (wait.state == ORDER_ABSENT)
+        (void)buf_printf(ret, ", but there is no such service: start it, or take it out of depends_on");
+    else if (wait.state == ORDER_STOPPED)
+        (void)buf_printf(ret, ", but that is stopped: conclave restart %s starts it", name);
+    else if (wait.state == ORDER_NO_JOB)
+        (void)buf_printf(ret, ", but that is a service and no job: remove it with conclave down, and apply the file");
+    else if (wait.state == ORDER_FAILED && state_service_by_name(state, name)->job)
+        (void)buf_printf(ret, ", but its run has not succeeded: conclave job run %s tries again", name);
+    else if (wait.state == ORDER_FAILED)
+        (void)buf_printf(ret, ", but that has failed: conclave why %s says more", name);
+}
+
+void order_say(const struct state *state, const struct service *service, struct order_wait wait, struct buf *ret) {
+    static const char *const goals[] = {"start", "be healthy", "finish"};
+    const struct version *wanted = state_version(state, service->version);
+    if (wanted->ordinal == 1)
+        (void)buf_printf(ret, "It");
+    else
+        (void)buf_printf(ret, "Version %" PRIu64, wanted->ordinal);
+    (void)buf_printf(ret, " waits for %s to %s", wait.dependency->service,
+                     goals[dependency_condition(wait.dependency)]);
+    obstacle_say(state, wait, ret);
+    if (!service->job && service->counts.ready) (void)buf_printf(ret, "; the old copies serve meanwhile");
+}
+
+void order_write(struct json_writer *w, const struct state *state, const struct service *service) {
+    const struct version *wanted = state_version(state, service->version);
+    const struct order_wait wait = order_wait(state, wanted);
+    if (wait.dependency && !service->stopped) member_string(w, "waits_for", wait.dependency->service);
+    member_array(w, "depends_on");
+    for (size_t i = 0; i < wanted->parsed->n_depends_on; i++) {
+        const Conclave__Services__Dependency *dependency = wanted->parsed->depends_on[i];
+        enum order_state found = version_held(wanted) ? order_judge(state, wanted, dependency) : ORDER_MET;
+        json_begin_object(w);
+        member_string(w, "service", dependency->service);
+        member_string(w, "condition", condition_name(dependency_condition(dependency)));
+        member_string(w, "state", found == ORDER_MET ? "met" : found == ORDER_PENDING ? "waiting" : "blocked");
+        json_end_object(w);
+    }
+    json_end_array(w);
+}

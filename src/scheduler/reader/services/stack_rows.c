@@ -1,0 +1,120 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/reader/services/stack_rows.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "scheduler/reader/services/diagnosis.h"
+
+#define REASON_BYTES 8192
+#define VOLUMES_MAX  100 /* that one row names */
+
+struct member {
+    const struct version *version;
+    struct diagnosis d;
+    bool stack_troubled;
+};
+
+static const char *stack_of(const struct member *m) {
+    return m->version->parsed->stack;
+}
+
+/* The higher, the more it says about the whole stack. */
+static int urgency(const struct diagnosis *d) {
+    static const char *const calm[] = {"finished", "stopped", "scheduled", "running"};
+    int rank = 0;
+    while (rank < 4 && strcmp(d->status, calm[rank]) != 0)
+        rank++;
+    return d->trouble ? 5 : rank;
+}
+
+static int member_order(const void *left, const void *right) {
+    const struct member *a = left, *b = right;
+    int order = a->stack_troubled != b->stack_troubled ? b->stack_troubled - a->stack_troubled
+                                                       : strverscmp(stack_of(a), stack_of(b));
+    if (!order) order = urgency(&b->d) - urgency(&a->d);
+    return order ? order : strcmp(a->d.service->name, b->d.service->name);
+}
+
+static const struct member *stack_end(const struct member *first, const struct member *end) {
+    const struct member *m = first;
+    while (m < end && !strcmp(stack_of(m), stack_of(first)))
+        m++;
+    return m;
+}
+
+static void volume_names_write(struct json_writer *w, const struct member *first, const struct member *end) {
+    const char *names[VOLUMES_MAX];
+    size_t count = 0;
+    member_array(w, "volumes");
+    for (const struct member *m = first; m < end; m++)
+        for (uint32_t i = 0; i < m->version->policy.mount_count && count < VOLUMES_MAX; i++) {
+            size_t known = 0;
+            names[count] = m->version->policy.mounts[i].name;
+            while (strcmp(names[known], names[count]) != 0)
+                known++;
+            if (known == count) json_string(w, names[count++]);
+        }
+    json_end_array(w);
+}
+
+static void row_write(struct json_writer *w, const struct member *first, const struct member *end) {
+    const struct diagnosis *worst = &first->d;
+    uint64_t count = 0, ready = 0;
+    struct buf reason;
+    for (const struct member *m = first; m < end; m++) {
+        if (m->d.service->job || m->d.service->stopped || !strcmp(m->d.status, "finished")) continue;
+        count += m->d.count;
+        ready += m->d.ready;
+    }
+    buf_init(&reason, REASON_BYTES);
+    if (worst->reason.len)
+        (void)buf_printf(&reason, "%s: %.*s", worst->service->name, (int)worst->reason.len,
+                         (const char *)worst->reason.data);
+    json_begin_object(w);
+    member_string(w, "name", stack_of(first));
+    member_u64(w, "services", (uint64_t)(end - first));
+    member_u64(w, "count", count);
+    member_u64(w, "ready", ready);
+    member_string(w, "status", worst->status);
+    member_bool(w, "trouble", worst->trouble);
+    member_text(w, "reason", &reason);
+    volume_names_write(w, first, end);
+    member_array(w, "public_ports");
+    for (const struct member *m = first; m < end; m++)
+        for (size_t i = 0; i < m->version->parsed->n_public_ports; i++)
+            json_string(w, m->version->parsed->public_ports[i]);
+    json_end_array(w);
+    json_end_object(w);
+    buf_done(&reason);
+}
+
+void stacks_write(struct json_writer *w, const struct question *q, const struct view *view) {
+    struct member *all = calloc(state_service_count(view->state) + 1, sizeof *all), *end = all;
+    struct page page = question_page(q);
+    int64_t budget = DIAGNOSIS_BUDGET;
+    struct question any = *q;
+    if (!all) {
+        view_fail(w);
+        return;
+    }
+    any.search[0] = '\0'; /* that is for the names of stacks */
+    for (const struct service *s = NULL; view_goes_on(view, w) && (s = question_service_after(&any, view->state, s));) {
+        end->version = state_version(view->state, s->version);
+        if (stack_of(end) && question_finds(q, stack_of(end))) diagnose(view, s, &budget, &end++->d);
+    }
+    qsort(all, (size_t)(end - all), sizeof *all, member_order);
+    for (struct member *m = all; m < end; m++)
+        m->stack_troubled = m->d.trouble || (m > all && m[-1].stack_troubled && !strcmp(stack_of(m - 1), stack_of(m)));
+    qsort(all, (size_t)(end - all), sizeof *all, member_order);
+    member_array(w, "stacks");
+    for (const struct member *first = all, *next; first < end; first = next) {
+        next = stack_end(first, end);
+        if (page_takes(&page)) row_write(w, first, next);
+    }
+    json_end_array(w);
+    member_u64(w, "left_out", page.left_out);
+    while (end > all)
+        diagnosis_done(&(--end)->d);
+    free(all);
+}

@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Says in words how a volume is doing, and why a slot waits for its volumes. None of it is stored. */
+#ifndef CONCLAVE_SCHEDULER_READER_VOLUMES_VOLUME_REASONS_H
+#define CONCLAVE_SCHEDULER_READER_VOLUMES_VOLUME_REASONS_H
+
+#include "scheduler/planner/placement.h"
+#include "scheduler/reader/view.h"
+
+/* Returns the host name of the volume's agent, also of one that the cluster has forgotten. */
+const char *volume_machine(const struct state *state, const struct volume *volume);
+/* Appends a sentence, or nothing if all is well. True: somebody should look at the volume. */
+bool volume_say(const struct state *state, const struct volume *volume, struct buf *ret);
+/* Returns another current volume of the same name if this one has no claim while that one has, or if neither has. */
+const struct volume *volume_split_from(const struct volume *volume);
+/* Whether the agent's program will never report volumes. Any later one does so a moment after it has registered. */
+bool agent_too_old_for_volumes(const struct state *state, const struct agent *agent);
+
+enum home_wait {
+    HOME_WAIT_NONE,
+    HOME_WAIT_PASSES, /* it ends by itself */
+    HOME_WAIT_STUCK   /* it ends when a machine returns, or an operator acts */
+};
+
+/* Says whether the slot's volumes hold up its next copy. If so, it appends to `ret` what follows "The copy waits ".
+ * `ret` may be NULL. */
+enum home_wait home_wait_say(const struct view *view, const struct slot *slot, const struct home *home,
+                             struct buf *ret);
+
+#endif

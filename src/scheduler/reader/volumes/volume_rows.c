@@ -1,0 +1,203 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/reader/volumes/volume_rows.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "scheduler/reader/reservation_rows.h"
+#include "scheduler/reader/volumes/volume_reasons.h"
+#include "wire/prometheus.h"
+
+#define USERS_MAX    100
+#define REASON_BYTES 2048
+
+/* ---- users ---- */
+
+struct user {
+    const char *service;
+    uint64_t slot;
+    bool writes, exists;
+    const struct task *task;
+    const char *source;
+};
+
+static int user_order(const void *left, const void *right) {
+    const struct user *a = left, *b = right;
+    int order = strverscmp(a->service, b->service);
+    return order ? order : (a->slot > b->slot) - (a->slot < b->slot);
+}
+
+static bool is_mounted(const struct state *state, const struct claim *claim) {
+    const struct slot *slot = state_slot(state, claim->slot);
+    return slot && policy_mount(&state_version(state, slot->version)->policy, state_volume(state, claim->volume)->name);
+}
+
+/* Writers are known by their claims, and readers only while they run. */
+static size_t users_find(const struct state *state, const struct volume *volume, struct user ret[USERS_MAX]) {
+    size_t count = 0;
+    for (const struct claim *claim = NULL; count < USERS_MAX && (claim = volume_claim_after(volume, claim));)
+        ret[count++] = (struct user){claim->service, claim->index, .writes = true, .exists = is_mounted(state, claim),
+                                     .source = claim->source};
+    for (const struct task *task = NULL;
+         !volume_persistent(volume) && (task = volume_task_after(state, volume, task));) {
+        const struct slot *slot = state_slot_of_task(state, task->number);
+        const struct service *service = state_service(state, slot->service);
+        const struct user user = {service->name, claim_index(service, slot), .exists = true, .task = task,
+                                  .source = service->source};
+        size_t i = 0;
+        while (i < count && user_order(&ret[i], &user) != 0)
+            i++;
+        if (i < count)
+            ret[i].task = task;
+        else if (count < USERS_MAX)
+            ret[count++] = user;
+    }
+    qsort(ret, count, sizeof *ret, user_order);
+    return count;
+}
+
+static void users_write(struct json_writer *w, const struct state *state, const struct volume *volume) {
+    struct user users[USERS_MAX];
+    member_array(w, "users");
+    for (size_t i = 0, count = users_find(state, volume, users); i < count; i++) {
+        json_begin_object(w);
+        member_string(w, "service", users[i].service);
+        member_u64(w, "slot", users[i].slot);
+        member_bool(w, "writes", users[i].writes);
+        member_bool(w, "exists", users[i].exists);
+        if (*users[i].source) member_string(w, "source", users[i].source);
+        if (users[i].task) member_string(w, "task", users[i].task->id);
+        json_end_object(w);
+    }
+    json_end_array(w);
+}
+
+/* ---- rows ---- */
+
+static void row_write(struct json_writer *w, const struct state *state, const struct volume *v) {
+    const struct agent *agent = volume_agent(state, v);
+    const struct agent *target = v->phase == VOLUME_MOVING ? state_agent_by_uuid(state, v->target) : NULL;
+    struct buf reason;
+    buf_init(&reason, REASON_BYTES);
+    bool trouble = volume_say(state, v, &reason);
+    json_begin_object(w);
+    member_u64(w, "number", v->number);
+    member_string(w, "name", v->name);
+    member_string(w, "role", v->role);
+    member_string(w, "machine", volume_machine(state, v));
+    if (agent) member_string(w, "agent_id", agent->id);
+    member_bool(w, "reachable", agent && agent->status == AGENT_ACTIVE);
+    member_string(w, "state", volume_state_name(v));
+    member_bool(w, "current", volume_current(v));
+    member_bool(w, "trouble", trouble);
+    member_text(w, "reason", &reason);
+    member_u64(w, "bytes", v->bytes);
+    member_u64(w, "generation", v->generation);
+    member_u64(w, "created_wall_ms", v->created_wall_ms);
+    users_write(w, state, v);
+    persistent_write(w, state, v);
+    if (v->move) member_u64(w, "move", v->move);
+    if (target) member_string(w, "moving_to", target->hostname);
+    if (target) member_u64(w, "copied_bytes", v->copied);
+    if (*v->failure) member_string(w, "move_failure", v->failure);
+    json_end_object(w);
+    buf_done(&reason);
+}
+
+static bool is_used_by(const struct state *state, const struct volume *volume, const char *name) {
+    const struct service *service = state_service_by_name(state, name);
+    if (service && strcmp(service_role(state, service), volume->role) == 0 &&
+        policy_mount(&state_version(state, service->version)->policy, volume->name))
+        return true;
+    for (const struct claim *claim = NULL; (claim = volume_claim_after(volume, claim));)
+        if (strcmp(claim->service, name) == 0) return true;
+    return false;
+}
+
+static bool is_of_source(const struct volume *volume, const char *source) {
+    for (const struct claim *claim = NULL; (claim = volume_claim_after(volume, claim));)
+        if (strcmp(claim->source, source) == 0) return true;
+    return false;
+}
+
+static bool is_on(const struct state *state, const struct volume *volume, const char *machine) {
+    const struct agent *agent = volume_agent(state, volume);
+    return agent ? match_agent(agent, machine) >= MATCH_HOST : strcmp(volume->machine, machine) == 0;
+}
+
+static bool is_asked(const struct question *q, const struct view *view, const struct volume *v) {
+    return (!*q->volume || strcmp(q->volume, v->name) == 0) && (!*q->role || strcmp(q->role, v->role) == 0) &&
+           caller_sees_role(view->caller, v->role) && (!q->by_agent || is_on(view->state, v, q->agent)) &&
+           (!*q->service || is_used_by(view->state, v, q->service)) && (!*q->source || is_of_source(v, q->source)) &&
+           (question_finds(q, v->name) || question_finds(q, volume_machine(view->state, v)));
+}
+
+static int volume_order(const void *left, const void *right) {
+    const struct volume *a = *(const struct volume *const *)left, *b = *(const struct volume *const *)right;
+    int order = strverscmp(a->name, b->name);
+    if (!order) order = strcmp(a->role, b->role);
+    if (!order) order = volume_current(b) - volume_current(a);
+    return order ? order : (a->number > b->number) - (a->number < b->number);
+}
+
+void volumes_write(struct json_writer *w, const struct question *q, const struct view *view) {
+    const struct volume **all = calloc(state_volume_count(view->state) + 1, sizeof(const struct volume *));
+    struct page page = question_page(q);
+    size_t count = 0;
+    if (!all) {
+        view_fail(w);
+        return;
+    }
+    for (const struct volume *v = NULL; (v = state_volume_next(view->state, v ? v->number : 0));)
+        if (is_asked(q, view, v)) all[count++] = v;
+    qsort(all, count, sizeof(const struct volume *), volume_order);
+    member_array(w, "volumes");
+    for (size_t i = 0; i < count && view_goes_on(view, w); i++)
+        if (page_takes(&page)) row_write(w, view->state, all[i]);
+    json_end_array(w);
+    member_u64(w, "left_out", page.left_out);
+    member_bool(w, "kept", state_keeps_volumes(view->state));
+    free(all);
+}
+
+/* ---- metrics ---- */
+
+static void label_append(struct buf *ret, const char *key, const char *value) {
+    (void)buf_printf(ret, "%s=\"", key);
+    for (; *value; value++) {
+        if (*value == '"' || *value == '\\' || *value == '\n') (void)buf_append_byte(ret, '\\');
+        (void)buf_append_byte(ret, *value == '\n' ? 'n' : (uint8_t)*value);
+    }
+    (void)buf_append_str(ret, "\",");
+}
+
+/* Two agents may have one host name, so the number keeps the series apart. */
+static void gauge_write(struct json_writer *w, const struct view *view, const char *name, const char *help, bool size) {
+    const char *type = "gauge";
+    struct buf series, reason;
+    buf_init(&series, (size_t)4 * STATE_TEXT_MAX);
+    buf_init(&reason, REASON_BYTES);
+    for (const struct volume *v = NULL;
+         view_goes_on(view, w) && (v = state_volume_next(view->state, v ? v->number : 0));) {
+        if (!caller_sees_role(view->caller, v->role)) continue;
+        buf_clear(&series);
+        buf_clear(&reason);
+        (void)buf_printf(&series, "%s{", name);
+        label_append(&series, "volume", v->name);
+        label_append(&series, "role", v->role);
+        label_append(&series, "machine", volume_machine(view->state, v));
+        if (buf_printf(&series, "number=\"%" PRIu64 "\"}%c", v->number, '\0')) continue;
+        prometheus_put(w->out, (const char *)series.data, type, help,
+                       size ? (double)v->bytes : volume_say(view->state, v, &reason));
+        type = NULL;
+    }
+    buf_done(&series);
+    buf_done(&reason);
+}
+
+void volume_metrics_write(struct json_writer *w, const struct view *view) {
+    gauge_write(w, view, "conclave_volume_bytes", "that a volume takes on its disk", true);
+    gauge_write(w, view, "conclave_volume_trouble", "1 if somebody should look at it; conclave volume show says why",
+                false);
+}

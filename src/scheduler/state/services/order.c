@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/state/services/order.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "scheduler/state/state_private.h"
+
+#define LOOKED_SLOTS 100 /* in which a copy that has started is looked for */
+
+static bool has_started(const struct state *state, const struct service *service) {
+    const struct slot *slot = NULL;
+    for (unsigned n = 0; n < LOOKED_SLOTS && (slot = service_slot_before(service, slot)); n++) {
+        const struct task *copy = state_task(state, slot->task), *end = slot_end(state, slot, 0);
+        if (slot->version == service->version && ((copy && copy->started_wall_ms) || (end && end->started_wall_ms)))
+            return true;
+    }
+    return !service->job && service->counts.ready > 0;
+}
+
+static enum order_state job_judge(const struct state *state, const struct service *job, enum condition condition) {
+    const struct version *wanted = state_version(state, job->version);
+    bool cron = wanted->parsed->schedule->cron != NULL;
+    if (wanted->succeeded) return ORDER_MET;
+    if (condition != CONDITION_COMPLETED && (cron ? !version_held(wanted) : has_started(state, job))) return ORDER_MET;
+    if (job->stopped) return ORDER_STOPPED;
+    return cron || job->open ? ORDER_PENDING : ORDER_FAILED;
+}
+
+/* The version was written for what that update was to bring. An update that had failed before it was made is not its
+ * business. */
+static bool update_has_failed(const struct service *other, const struct version *version) {
+    const struct version *newest = service_version_before(other, NULL);
+    return other->phase == SERVICE_PAUSED || (*newest->failure && newest->failed_revision == other->revision &&
+                                              newest->created_wall_ms >= version->created_wall_ms);
+}
+
+static enum order_state service_judge(const struct state *state, const struct service *other,
+                                      const struct version *version, enum condition condition) {
+    if (condition == CONDITION_COMPLETED) return ORDER_NO_JOB;
+    if (other->stopped) return ORDER_STOPPED;
+    if (other->count == 0) return ORDER_MET; /* as in Compose */
+    if (update_has_failed(other, version)) return ORDER_FAILED;
+    if (other->phase != SERVICE_STEADY || version_held(state_version(state, other->version))) return ORDER_PENDING;
+    if (state_version(state, other->version)->slots != other->slot_count) return ORDER_PENDING;
+    if (condition == CONDITION_HEALTHY ? other->counts.ready >= other->count : has_started(state, other))
+        return ORDER_MET;
+    return other->slot_count >= other->count && other->open < other->count ? ORDER_FAILED : ORDER_PENDING;
+}
+
+enum order_state order_judge(const struct state *state, const struct version *version,
+                             const Conclave__Services__Dependency *dependency) {
+    const struct service *other = state_service_by_name(state, dependency->service);
+    enum condition condition = dependency_condition(dependency);
+    enum order_state found = !other || other->removed ? ORDER_ABSENT
+                             : other->job             ? job_judge(state, other, condition)
+                                                      : service_judge(state, other, version, condition);
+    return dependency->has_required && !dependency->required && found > ORDER_PENDING ? ORDER_MET : found;
+}
+
+struct order_wait order_wait(const struct state *state, const struct version *version) {
+    struct order_wait ret = {ORDER_MET, NULL};
+    for (size_t i = 0; version_held(version) && i < version->parsed->n_depends_on && ret.state <= ORDER_PENDING; i++) {
+        enum order_state found = order_judge(state, version, version->parsed->depends_on[i]);
+        if (found > ret.state) ret = (struct order_wait){found, version->parsed->depends_on[i]};
+    }
+    return ret;
+}
+
+/* ---- cycles ---- */
+
+struct graph { /* the puts, and behind them the other services that they lead to */
+    struct order_node *nodes;
+    size_t count;
+    struct map places; /* in `nodes`, from 1 */
+};
+
+static bool is_named(const void *ctx, const void *name, uint64_t place) {
+    return !strcmp(((const struct graph *)ctx)->nodes[place - 1].name, name);
+}
+
+static void node_add(struct graph *g, const char *name, const Conclave__Services__Spec *spec) {
+    uint64_t hash = hash64_of(name, strlen(name));
+    if (map_get(&g->places, hash, is_named, g, name)) return;
+    g->nodes[g->count++] = (struct order_node){.name = name, .spec = spec};
+    map_put(&g->places, hash, g->count);
+}
+
+const char *order_cycle(const struct state *state, Conclave__Log__ServicePut *const *puts, size_t count) {
+    size_t edges = 0;
+    for (size_t i = 0; i < count; i++)
+        edges += puts[i]->spec->n_depends_on;
+    if (edges == 0) return NULL;
+    struct graph g = {.nodes = malloc((count + state_service_count(state)) * sizeof *g.nodes)};
+    CHECK(g.nodes);
+    for (size_t i = 0; i < count; i++)
+        node_add(&g, puts[i]->name, puts[i]->spec);
+    for (size_t i = 0; i < g.count; i++)
+        for (size_t k = 0; k < g.nodes[i].spec->n_depends_on; k++) {
+            const struct service *other = state_service_by_name(state, g.nodes[i].spec->depends_on[k]->service);
+            if (other && !other->removed) node_add(&g, other->name, state_version(state, other->version)->parsed);
+        }
+    const char *ret = order_rank(g.nodes, g.count);
+    map_done(&g.places);
+    free(g.nodes);
+    return ret;
+}

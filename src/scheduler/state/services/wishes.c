@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/state/services/wishes.h"
+
+#include <string.h>
+
+#include "base/number.h"
+#include "scheduler/state/services/order.h"
+
+static bool number_take(const char **at, uint64_t max, uint64_t *ret) {
+    size_t len = strcspn(*at, ": ");
+    bool read = number_parse(*at, len, max, ret);
+    *at += len + ((*at)[len] != '\0');
+    return read;
+}
+
+size_t service_wishes(const struct state *state, const struct service *service, struct past_wish ret[WISHES_OF_APP]) {
+    const char *at = service->wishes;
+    size_t found = 0;
+    for (uint64_t wall_ms = 0, version = 0, count = 0;
+         found < WISHES_OF_APP && number_take(&at, UINT64_MAX, &wall_ms) && number_take(&at, UINT64_MAX, &version) &&
+         number_take(&at, SERVICE_COUNT_MAX, &count);)
+        ret[found++] = (struct past_wish){wall_ms, version, (uint32_t)count};
+    if (found == 0)
+        ret[found++] = (struct past_wish){state_version(state, service->version)->created_wall_ms, service->version,
+                                          service->stopped ? 0 : service->count};
+    return found;
+}
+
+/* A global service keeps spare slots, so its count says nothing. */
+bool service_fulfilled(const struct state *state, const struct service *service) {
+    const struct version *wanted = state_version(state, service->version);
+    if (service->stopped) return service->removed ? service->slot_count == 0 : map_count(&service->machines) == 0;
+    if (service->phase != SERVICE_STEADY || version_held(wanted)) return false;
+    return wanted->parsed->global || (service->slot_count == service->count && wanted->slots == service->count &&
+                                      service->counts.serving >= service->open);
+}

@@ -1,0 +1,275 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/state/volumes/volume_change.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "scheduler/state/quota.h"
+
+/* ---- volumes ---- */
+
+/* Counts a volume in (1) or out (-1). */
+static void volume_count(struct state *state, const struct volume *volume, int by) {
+    if (volume_current(volume) && volume->holders == 0) volume->family->idle += by;
+    if (volume->phase != VOLUME_MOVING) return;
+    if (by > 0)
+        (void)slab_put(&state->volumes_moving, volume->number);
+    else
+        slab_drop(&state->volumes_moving, volume->number);
+}
+
+/* Appends to the list, or begins one under `hash` if it is NULL. */
+static struct volume_list *list_enter(struct volume_list *list, struct queue *link, struct map *map, uint64_t hash,
+                                      uint64_t number) {
+    if (!list) {
+        list = calloc(1, sizeof *list);
+        CHECK(list);
+        queue_init(&list->volumes);
+        map_put(map, hash, number);
+    }
+    queue_push(&list->volumes, link);
+    list->count++;
+    return list;
+}
+
+/* `next` is the volume behind the one that leaves, or NULL. */
+static void list_leave(struct volume_list *list, struct queue *link, struct map *map, uint64_t hash, uint64_t number,
+                       const struct volume *next) {
+    if (list->volumes.next == link && next) map_change(map, hash, number, next->number);
+    queue_remove(link);
+    if (--list->count > 0) return;
+    CHECK(map_drop(map, hash, number));
+    free(list);
+}
+
+struct volume *volume_put(struct state *state, uint64_t number) {
+    struct volume *volume = slab_put(&state->volumes, number);
+    record_begin(state, RECORD_VOLUME, volume);
+    volume->number = number;
+    queue_init(&volume->claims);
+    return volume_change(state, volume);
+}
+
+void volume_join(struct state *state, struct volume *v) {
+    v->family = list_enter(family_find(state, v->role, v->name), &v->in_family, &state->volume_families,
+                           family_hash(v->role, v->name), v->number);
+    v->neighbours =
+        list_enter(neighbours_find(state, v->home), &v->in_home, &state->volume_homes, home_hash(v->home), v->number);
+    map_put(&state->volume_places, place_hash(v->role, v->name, v->home), v->number);
+    volume_count(state, v, 1);
+    quota_volume_note(state, v->role, 1);
+}
+
+static void volume_leave(struct state *state, struct volume *v) {
+    quota_volume_note(state, v->role, -1);
+    volume_count(state, v, -1);
+    CHECK(map_drop(&state->volume_places, place_hash(v->role, v->name, v->home), v->number));
+    list_leave(v->family, &v->in_family, &state->volume_families, family_hash(v->role, v->name), v->number,
+               family_after(v->family, v));
+    list_leave(v->neighbours, &v->in_home, &state->volume_homes, home_hash(v->home), v->number,
+               neighbour_after(v->neighbours, v));
+}
+
+/* Apply has no randomness. But no position is used twice, not even after a restore, and clusters differ in their id. */
+static void mark_make(const struct apply *a, struct volume *volume) {
+    uint8_t seed[40];
+    memcpy(seed, a->state->cluster_id, 16);
+    store_u64(seed + 16, a->wall_ms);
+    store_u64(seed + 24, a->index);
+    store_u64(seed + 32, volume->number);
+    hash_store(hash128_of(seed, sizeof seed), volume->mark);
+}
+
+struct volume *volume_add(struct apply *a, const char *role, const char *name, const struct agent *agent) {
+    struct volume *volume = volume_put(a->state, ++a->state->volume_last);
+    text_set(&volume->role, role);
+    text_set(&volume->name, name);
+    text_set(&volume->machine, agent->hostname);
+    memcpy(volume->home, agent->uuid, sizeof volume->home);
+    mark_make(a, volume);
+    volume->created_wall_ms = a->wall_ms;
+    volume_join(a->state, volume);
+    return volume;
+}
+
+struct volume *volume_change(struct state *state, const struct volume *volume) {
+    return tally_touch(state, RECORD_VOLUME, volume->number);
+}
+
+void volume_phase_set(struct state *state, const struct volume *found, enum volume_phase phase) {
+    struct volume *volume = volume_change(state, found);
+    volume_count(state, volume, -1);
+    volume->phase = phase;
+    volume_count(state, volume, 1);
+    CHECK(volume_current(volume) || volume->claim_count == 0);
+    if (phase != VOLUME_REMOVING && !resources_empty(&volume->wiped)) { /* nobody wipes it any more */
+        const struct agent *home = volume_agent(state, volume);
+        resources_done(&volume->wiped);
+        if (home) agent_restock(state, agent_get(state, home->number));
+    }
+    if (phase == VOLUME_MOVING) return;
+    memset(volume->target, 0, sizeof volume->target);
+    volume->copied = 0;
+    volume->arrived = false;
+}
+
+bool volume_drop_from_stock(struct state *state, const struct volume *found) {
+    uint64_t number = found->number;
+    struct volume *volume = tally_forget(state, RECORD_VOLUME, number);
+    CHECK(volume->claim_count == 0);
+    const struct agent *home = volume_agent(state, volume);
+    bool in_stock = home && (volume_persistent(volume) || !resources_empty(&volume->wiped));
+    volume_leave(state, volume);
+    volume_done(volume);
+    slab_drop(&state->volumes, number);
+    return in_stock;
+}
+
+void volume_drop(struct state *state, const struct volume *volume) {
+    const struct agent *home = volume_agent(state, volume);
+    if (volume_drop_from_stock(state, volume)) agent_restock(state, agent_get(state, home->number));
+}
+
+/* ---- claims ---- */
+
+static uint64_t hash_of(const struct state *state, const struct claim *claim) {
+    const struct volume *volume = state_volume(state, claim->volume);
+    return claim_hash(volume->role, volume->name, claim->service, claim->index);
+}
+
+static void claim_count(struct state *state, const struct claim *claim, int by) {
+    struct volume *volume = slab_get(&state->volumes, claim->volume);
+    volume_count(state, volume, -1);
+    volume->claim_count += by;
+    if (claim->slot) volume->holders += by;
+    volume_count(state, volume, 1);
+}
+
+struct claim *claim_put(struct state *state, uint64_t number) {
+    struct claim *claim = slab_put(&state->claims, number);
+    record_begin(state, RECORD_CLAIM, claim);
+    claim->number = number;
+    return tally_touch(state, RECORD_CLAIM, number);
+}
+
+void claim_join(struct state *state, struct claim *claim) {
+    struct volume *volume = slab_get(&state->volumes, claim->volume);
+    struct slot *slot = slab_get(&state->slots, claim->slot);
+    queue_push(&volume->claims, &claim->of_volume);
+    queue_init(&claim->of_slot);
+    if (slot) queue_push(&slot->claims, &claim->of_slot);
+    map_put(&state->claim_keys, hash_of(state, claim), claim->number);
+    claim_count(state, claim, 1);
+}
+
+static void claim_leave(struct state *state, struct claim *claim) {
+    claim_count(state, claim, -1);
+    CHECK(map_drop(&state->claim_keys, hash_of(state, claim), claim->number));
+    queue_remove(&claim->of_volume);
+    queue_remove(&claim->of_slot);
+}
+
+static void claim_turn(struct state *state, const struct claim *found, uint64_t volume, uint64_t slot) {
+    if (found->volume == volume && found->slot == slot) return;
+    struct claim *claim = tally_touch(state, RECORD_CLAIM, found->number);
+    claim_leave(state, claim);
+    claim->volume = volume;
+    claim->slot = slot;
+    claim_join(state, claim);
+}
+
+void claim_set(struct state *state, const struct volume *volume, const struct service *service, uint64_t index,
+               uint64_t slot) {
+    const struct claim *known = state_claim(state, volume->role, volume->name, service->name, index);
+    CHECK(volume_current(volume));
+    if (known) {
+        claim_turn(state, known, volume->number, slot);
+        if (strcmp(known->source, service->source) != 0)
+            text_set(&((struct claim *)tally_touch(state, RECORD_CLAIM, known->number))->source, service->source);
+        return;
+    }
+    struct claim *claim = claim_put(state, ++state->claim_last);
+    text_set(&claim->service, service->name);
+    text_set(&claim->source, service->source);
+    claim->volume = volume->number;
+    claim->index = index;
+    claim->slot = slot;
+    claim_join(state, claim);
+}
+
+void claims_transfer(struct state *state, const struct volume *from, const struct volume *to) {
+    CHECK(from != to && from->family == to->family && volume_current(to));
+    for (const struct claim *claim; (claim = volume_claim_after(from, NULL));)
+        claim_turn(state, claim, to->number, claim->slot);
+}
+
+void claims_drop(struct state *state, const struct volume *volume) {
+    while (volume->claim_count > 0) {
+        uint64_t number = volume_claim_after(volume, NULL)->number;
+        struct claim *claim = tally_forget(state, RECORD_CLAIM, number);
+        claim_leave(state, claim);
+        claim_done(claim);
+        slab_drop(&state->claims, number);
+    }
+}
+
+void claims_release(struct state *state, struct slot *slot) {
+    while (!queue_empty(&slot->claims)) {
+        const struct claim *claim = QUEUE_ENTRY(slot->claims.next, struct claim, of_slot);
+        claim_turn(state, claim, claim->volume, 0);
+    }
+}
+
+/* ---- all of them ---- */
+
+void volumes_forget_failures(struct state *state, const struct agent *agent) {
+    for (const struct volume *v = NULL; (v = neighbour_after(state_volumes_of(state, agent), v));)
+        if (*v->failure) text_set(&volume_change(state, v)->failure, "");
+}
+
+static bool was_moved(const struct volume *volume) {
+    for (const struct volume *v = NULL; (v = family_after(volume->family, v));)
+        if (v->predecessor == volume->number && memcmp(v->mark, volume->mark, sizeof v->mark) == 0) return true;
+    return volume->found == FOUND(MOVED);
+}
+
+/* The lost cluster may have completed a move, used a new volume, or made another in the place of a removed one. */
+static void volume_restore(struct state *state, const struct volume *found) {
+    struct volume *volume = volume_change(state, found);
+    if (volume->phase == VOLUME_MOVING) volume_phase_set(state, volume, VOLUME_KEPT);
+    if (volume->phase == VOLUME_REMOVING)
+        volume_phase_set(state, volume, was_moved(volume) ? VOLUME_MOVED : VOLUME_ASIDE);
+    if (volume->phase != VOLUME_MOVED && volume->phase != VOLUME_LEFT) volume->move = 0;
+    if (volume->made == VOLUME_UNMADE) volume->made = VOLUME_UNMARKED;
+}
+
+void volumes_begin_incarnation(struct state *state) {
+    for (const struct volume *v = NULL; (v = state_volume_next(state, v ? v->number : 0));)
+        volume_restore(state, v);
+    for (const struct agent *found = NULL; (found = state_agent_next(state, found ? found->number : 0));) {
+        if (!found->capabilities) continue;
+        struct agent *agent = agent_get(state, found->number);
+        agent_touch(state, agent);
+        agent->capabilities = 0;
+    }
+}
+
+void volumes_done(struct state *state) {
+    void *record;
+    for (uint64_t number = 0; (record = slab_next(&state->claims, number, &number)); number++)
+        claim_done(record);
+    for (uint64_t number = 0; (record = slab_next(&state->volumes, number, &number)); number++) {
+        struct volume *volume = record;
+        if (volume->family && --volume->family->count == 0) free(volume->family); /* none: a load has failed */
+        if (volume->neighbours && --volume->neighbours->count == 0) free(volume->neighbours);
+        volume_done(volume);
+    }
+    slab_done(&state->claims);
+    slab_done(&state->volumes);
+    slab_done(&state->volumes_moving);
+    map_done(&state->volume_places);
+    map_done(&state->volume_families);
+    map_done(&state->volume_homes);
+    map_done(&state->claim_keys);
+}

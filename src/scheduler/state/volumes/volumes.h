@@ -1,0 +1,135 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Named volumes as records of the state, from feature level 2 on. Pure.
+ *
+ *   volume   is one directory on one agent, its home. Several agents may have a directory of one role and name; these
+ *            volumes are a family. A record never changes its home: a move makes a new one with the same mark.
+ *   claim    ties a slot to the volume that it writes. It names the slot by its service's name and its index, so it
+ *            outlives both. A slot that comes back finds its data again.
+ *
+ * A framework's persistent volume is such a record too. It has no claims, and is never moved (stock.h).
+ *
+ * homes.h says where a slot may run. The agent keeps the mark beside the directory, and reports what it finds.
+ *
+ *   KEPT -> MOVING -> MOVED       volume_move; the copy has arrived, and is a KEPT volume of its own
+ *           MOVING -> KEPT        volume_stay, or the copy has failed
+ *   KEPT -> ASIDE -> KEPT         volume_abandon, or volume_choose of another; volume_choose
+ *   any but MOVING -> REMOVING    volume_remove; the record goes when its agent has deleted the directory
+ *
+ * LEFT and STRAY come about when masters are restored from before a move, until both agents have reported. */
+#ifndef CONCLAVE_SCHEDULER_STATE_VOLUMES_VOLUMES_H
+#define CONCLAVE_SCHEDULER_STATE_VOLUMES_VOLUMES_H
+
+#include "conclave/log.pb-c.h"
+#include "scheduler/state/services/services.h"
+#include "wire/container_values.h"
+
+#define VOLUMES_LEVEL      2
+#define STATE_VOLUMES_MAX  200000
+#define AGENT_VOLUMES_MAX  1000
+#define VOLUMES_MOVING_MAX 256
+#define VOLUME_FAILURE_MAX 300
+
+#define CAPABILITY_KEEPS_VOLUMES 1 /* as in link.proto */
+
+#define FOUND(condition) CONCLAVE__LOG__VOLUME_FOUND__CONDITION__##condition
+
+enum volume_phase {
+    VOLUME_KEPT,
+    VOLUME_MOVING,
+    VOLUME_LEFT,  /* its agent says that it was moved, and no agent has reported the copy yet */
+    VOLUME_MOVED, /* the old directory after a move; it never launches again */
+    VOLUME_STRAY, /* the copy of a move that is not known to have been completed */
+    VOLUME_ASIDE,
+    VOLUME_REMOVING
+};
+
+enum volume_made {                  /* what a launch must find */
+                   VOLUME_UNMADE,   /* nothing yet: it may make the directory */
+                   VOLUME_UNMARKED, /* a directory, which then gets the mark */
+                   VOLUME_MARKED    /* the directory with the mark */
+};
+
+struct volume_list { /* the volumes of a family, or those of a home; oldest first */
+    struct queue volumes;
+    uint32_t count;
+    uint32_t idle; /* of a family: current volumes that no slot holds */
+};
+
+struct volume {
+    VOLUME_RECORD(RECORD_FIELD_MEMBER)
+    /* derived */
+    struct volume_list *family, *neighbours;
+    uint32_t claim_count, holders; /* all its claims, and those that are not dormant */
+    /* private */
+    struct queue in_family, in_home, claims;
+    struct record_tally tally;
+};
+
+struct claim {
+    CLAIM_RECORD(RECORD_FIELD_MEMBER)
+    /* private */
+    struct queue of_volume, of_slot;
+    struct record_tally tally;
+};
+
+bool state_keeps_volumes(const struct state *state); /* the feature level allows it */
+uint64_t state_volume_count(const struct state *state);
+/* Whether the cluster was raised to that level, and did not begin there. */
+bool state_began_without_volumes(const struct state *state);
+/* Whether the task was launched before the cluster kept volumes. */
+bool task_predates_volumes(const struct state *state, const struct task *task);
+
+/* Each returns NULL when there is none. */
+const struct volume *state_volume(const struct state *state, uint64_t number);
+const struct volume *state_volume_next(const struct state *state, uint64_t number); /* 0 begins */
+const struct volume *state_volume_at(const struct state *state, const char *role, const char *name,
+                                     const uint8_t home[16]);
+const struct volume_list *state_family(const struct state *state, const char *role, const char *name);
+const struct volume_list *state_volumes_of(const struct state *state, const struct agent *agent);
+const struct claim *state_claim(const struct state *state, const char *role, const char *name, const char *service,
+                                uint64_t index);
+const struct agent *volume_agent(const struct state *state, const struct volume *volume);
+
+/* These walk from the oldest to the newest. NULL begins, and NULL is the end. A list may be NULL too. */
+const struct volume *family_after(const struct volume_list *family, const struct volume *volume);
+const struct volume *neighbour_after(const struct volume_list *neighbours, const struct volume *volume);
+const struct volume *state_moving_after(const struct state *state, const struct volume *volume);
+/* Claims come in no order, so no decision of apply may depend on it. */
+const struct claim *volume_claim_after(const struct volume *volume, const struct claim *claim);
+
+/* Whether the volume stands for its name, so that a slot goes to it or waits for it. Only such a one has claims. */
+static inline bool volume_current(const struct volume *volume) {
+    return volume->phase <= VOLUME_LEFT;
+}
+static inline bool volume_persistent(const struct volume *volume) {
+    return !resources_empty(&volume->persistent);
+}
+
+/* Whether a slot or a framework counts on this very directory. */
+static inline bool volume_relied_on(const struct volume *volume) {
+    return volume->claim_count > 0 || volume_persistent(volume);
+}
+
+/* Whether the agent has reported its volumes since it registered, and since the last restore. */
+static inline bool agent_keeps_volumes(const struct agent *agent) {
+    return (agent->capabilities & CAPABILITY_KEEPS_VOLUMES) != 0;
+}
+/* Whether its agent has found the directory missing or replaced. */
+bool volume_broken(const struct volume *volume);
+/* Whether it has a directory that a move could take. */
+bool volume_movable(const struct volume *volume);
+/* Returns the directory that the volume was copied from, while that could still launch after a restore; else NULL. */
+const struct volume *volume_awaits_seal(const struct state *state, const struct volume *volume);
+/* Returns the next copy or run on the volume's agent that mounts it and has not ended; of a persistent volume, the next
+ * task that holds it. NULL begins, and is the end. */
+const struct task *volume_task_after(const struct state *state, const struct volume *volume, const struct task *task);
+/* The same for what mounts the volume's name on any agent. Where that has no such volume, these are readers. */
+const struct task *volume_task_on(const struct state *state, const struct volume *volume, const struct agent *agent,
+                                  const struct task *task);
+/* Writes the volume and those that must move with it, oldest first, and returns their number. 0: they are too many. */
+uint32_t volume_companions(const struct state *state, const struct volume *volume,
+                           const struct volume *ret[VOLUMES_MOVING_MAX]);
+/* "new", "kept", "missing", "replaced", "moving", "moved", "stray", "set-aside" or "removing". */
+const char *volume_state_name(const struct volume *volume);
+
+#endif
