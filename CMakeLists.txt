@@ -1,4 +1,4 @@
-# Conclave: one binary, built from small libraries whose arrows point down only (docs/ARCHITECTURE.md, "Directories").
+# Conclave: one binary, built from small libraries whose arrows point down only (docs/internals/ARCHITECTURE.md, "Directories").
 cmake_minimum_required(VERSION 3.25)
 project(conclave VERSION 0.3.0 LANGUAGES C DESCRIPTION "A highly available cluster scheduler on a replicated log")
 

@@ -1,4 +1,4 @@
-# The libraries of others (docs/ARCHITECTURE.md, "Libraries"). One program is to run on every distribution, so it loads
+# The libraries of others (docs/internals/ARCHITECTURE.md, "Libraries"). One program is to run on every distribution, so it loads
 # only what all of them have: glibc, OpenSSL, libcurl and libarchive. The small libraries are linked into it.
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)

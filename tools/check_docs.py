@@ -17,7 +17,7 @@ from source_rules import TOP, tracked
 
 PAGE_BYTES_MAX = 20_000
 README = "README.md"
-RELEASES_PAGE, RELEASES_HEADING = "docs/FORMATS.md", "Released formats"
+RELEASES_PAGE, RELEASES_HEADING = "docs/internals/FORMATS.md", "Released formats"
 
 # A short or a whole hash has digits and letters. The groups of a UUID and the name of a curve are none.
 HASH = re.compile(r"(?<![0-9a-f]{4}-)\b(?!ed25519)(?=\d*[a-f])(?=[a-f]*\d)(?:[0-9a-f]{7,12}|[0-9a-f]{40})\b"

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Compares the table "Versions" of docs/FORMATS.md with the constants of the source, and its table "Released formats"
+"""Compares the table "Versions" of docs/internals/FORMATS.md with the constants of the source, and its table "Released formats"
 with the list of releases and this program's version and feature level."""
 
 import pathlib
@@ -8,7 +8,7 @@ import re
 import sys
 
 TOP = pathlib.Path(__file__).resolve().parent.parent
-PAGE = "docs/FORMATS.md"
+PAGE = "docs/internals/FORMATS.md"
 CHECK = "tools/check_formats.py"
 ROW = re.compile(r"^\| (.+?) \| (\d+) \|", re.M)
 SECTION = re.compile(r"^## Versions\n(.*?)^#", re.M | re.S)

@@ -2,13 +2,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Finds references that lead nowhere, in comments and documents:
 
- - an invariant ("invariant starts_once", "invariants a_b and c_d") that docs/INVARIANTS.md does not have, and a function
+ - an invariant ("invariant starts_once", "invariants a_b and c_d") that docs/internals/INVARIANTS.md does not have, and a function
    or test in that document that no longer exists
  - a file that is not there, a link to a heading that is not there
  - a name_like_this that no source has; a member ("struct peers_config: on_hello, log_end") that the struct does not have
  - a `conclave` command or flag that the program lacks
- - a term of docs/GLOSSARY.md that its file does not mention
- - an alarm that docs/ALARMS.md does not explain, a key of the configuration that docs/SETTINGS.md does not, and "words"
+ - a term of docs/internals/GLOSSARY.md that its file does not mention
+ - an alarm that docs/ALARMS.md does not explain, a key of the configuration that docs/reference/SETTINGS.md does not, and "words"
    of the program in docs/TROUBLESHOOTING.md that it never says
  - a page, or a heading of one, that is not there although a message, a man page, an alert or a unit file points to it
  - numbers of papers outside the project, like I-07"""
@@ -18,7 +18,7 @@ import sys
 
 from source_rules import TOP, tracked
 
-DOCUMENT = "docs/INVARIANTS.md"
+DOCUMENT = "docs/internals/INVARIANTS.md"
 NAME = r"`?[a-z]+(?:_[a-z]+)+`?"
 CITATION = re.compile(rf"\binvariants? +({NAME}(?:(?:, +| +and +|, +and +){NAME})*)")
 NUMBER = re.compile(r"\b[ISH]-\d{1,2}\b|\barchitecture +section +\d|\bwire +reference\b")
@@ -30,14 +30,14 @@ FILE = re.compile(r"(?<![\w.\-/*$}>])((?:[\w\-]+/)*[\w\-]+\.(?:c|h|py|proto|md|g
 LINK = re.compile(r"\]\(([\w./-]*)#([\w-]+)\)")
 IDENTIFIER = re.compile(r"`([a-z]+(?:_[a-z0-9]+)+)(?:\(\))?`")
 ALARMS = "docs/ALARMS.md"
-SETTINGS = "docs/SETTINGS.md"
+SETTINGS = "docs/reference/SETTINGS.md"
 TROUBLESHOOTING = "docs/TROUBLESHOOTING.md"
 PAGE = r"(?P<page>[A-Z][A-Z-]+\.md)"
 # The forms of a pointer: the page alone; see A heading in PAGE.md; PAGE.md, "A heading".
 POINTERS = [re.compile(rf"(?<![\w-]){PAGE}"), re.compile(rf"\b[Ss]ee +(?P<heading>[A-Z][^.:;\"]*?) +in +{PAGE}"),
             re.compile(rf"""{PAGE}, +\\?["'](?P<heading>[A-Z][^"'\\]*)""")]
 POINTING = ("src/", "web/", "packaging/", "proto/", "java/", "docs/alerts.yml", "docs/dashboard.json")
-GLOSSARY = "docs/GLOSSARY.md"
+GLOSSARY = "docs/internals/GLOSSARY.md"
 ALARM = re.compile(r'\balarms?_add\([^"();]*"([A-Z_]+)"|\{"(AGENT_[A-Z_]+)",|\.code = "([A-Z_]+)"')
 KEYS = re.compile(r"#define CONFIG_(?:KEYS|TEXTS)\(X\)((?:.*\\\n)*.*)")
 VERB = re.compile(r'\{"([a-z]+)", (?:"([a-z]+)"|NULL), \w+_main,')
@@ -240,7 +240,7 @@ def main() -> int:
     files = endings(paths) | set(re.findall(r"#include <(.+?)>", "\n".join(code)))
     stems = {path.split("/")[-1].split(".")[0] for path in paths}
     words = stems.union(*(re.findall(r"\w+", text) for text in code))
-    words |= set(re.findall(r"^- `(\w+)` \(", texts.get("docs/METRICS.md", ""), re.M))  # The program puts these names together.
+    words |= set(re.findall(r"^- `(\w+)` \(", texts.get("docs/reference/METRICS.md", ""), re.M))  # The program puts these names together.
     defined = set().union(*(definitions(text) for name, text in texts.items() if name.endswith((".c", ".py", ".go"))))
     invariants = parse(texts[DOCUMENT])
     faults = document_faults(invariants, defined)

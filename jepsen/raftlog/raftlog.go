@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package raftlog reads what masters say of their replicated log, and keeps it in a run's directory: dump/NAME, a line an
-// entry. It decodes entries by itself (docs/FORMATS.md, proto/conclave/log.proto), so that a fault of the system's own
+// entry. It decodes entries by itself (docs/internals/FORMATS.md, proto/conclave/log.proto), so that a fault of the system's own
 // decoder does not hide one.
 package raftlog
 

@@ -12,7 +12,7 @@
 #define VOTERS_MAX 16
 #define TEXT_BYTES 8192
 
-/* The bound of docs/LIMITS.md. */
+/* The bound of docs/reference/LIMITS.md. */
 #define BASE_MS     2000
 #define SYNCS       12
 #define ROUND_TRIPS 10

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""bench.py commit|failover|snapshot|reads|catchup|soak|handover|start|page|access|volume|logs|batch|inputs|nomad|headline: measures Conclave beside etcd and Nomad on this machine's disk; see docs/CAMPAIGNS.md.
+"""bench.py commit|failover|snapshot|reads|catchup|soak|handover|start|page|access|volume|logs|batch|inputs|nomad|headline: measures Conclave beside etcd and Nomad on this machine's disk; see docs/internals/CAMPAIGNS.md.
 
 Exit 0: measured. Exit 1: could not run, or a correctness counter is not 0.
 """

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Runs services, jobs, batches, updates or a database on real processes under faults (docs/CAMPAIGNS.md). Needs root.
+"""Runs services, jobs, batches, updates or a database on real processes under faults (docs/internals/CAMPAIGNS.md). Needs root.
 
 A campaign has parts, each with a cluster in namespaces of its own. build/campaigns/NAME.jsonl gets a line for each.
 A part that has passed with the same programs is not run again, so a campaign goes on where it was stopped."""

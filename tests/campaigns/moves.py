@@ -20,7 +20,7 @@ from world import until
 
 AGENT_HTTP = 5051
 STEPS = ("asked", "stopping", "copying", "arrived", "home-changed", "sealed", "first-start")
-MARK_PHASE_AT, MARK_PHASES = 12, {1: "kept", 2: "arrived", 3: "moved"}        # docs/AGENT-FORMATS.md
+MARK_PHASE_AT, MARK_PHASES = 12, {1: "kept", 2: "arrived", 3: "moved"}        # docs/internals/AGENT-FORMATS.md
 
 
 def in_volumes(host: Host, pattern: str) -> list:

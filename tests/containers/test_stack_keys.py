@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Each key that docs/STACK-KEYS.md calls honoured has a test that sees its effect on a running container.
+"""Each key that docs/reference/STACK-KEYS.md calls honoured has a test that sees its effect on a running container.
 tests/unit/test_stack.c keeps that page in step with the reader's tables."""
 
 import ast
@@ -9,7 +9,7 @@ import re
 import pytest
 
 HERE = pathlib.Path(__file__).resolve().parent
-PAGE = HERE.parents[1] / "docs" / "STACK-KEYS.md"
+PAGE = HERE.parents[1] / "docs" / "reference/STACK-KEYS.md"
 
 # By file and test. A key also stands for those above it, and "a.{b,c}" for a.b and a.c.
 SEEN = {

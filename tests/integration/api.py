@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""api.py [--only WORD]: the HTTP API of three masters and two agents, request by request; see docs/API.md and docs/SCHEDULER-API.md.
+"""api.py [--only WORD]: the HTTP API of three masters and two agents, request by request; see docs/reference/API.md and docs/reference/SCHEDULER-API.md.
 
 Each claim below is a function; its first line of text is printed. CONCLAVE_BIN names the binary.
 """

@@ -99,7 +99,7 @@ def test_every_flag_of_mesos_has_a_verdict_and_gets_it(programs, program):
 
 @pytest.mark.parametrize("program", [MASTER, AGENT])
 def test_the_manual_has_the_same_verdicts(programs, program):
-    page = (TOP / "docs/MESOS-FLAGS.md").read_text()
+    page = (TOP / "docs/reference/MESOS-FLAGS.md").read_text()
     listed = {}
     for part in "Both programs", program:
         text = page.split(f"\n## {part}\n")[1].split("\n## ")[0]

@@ -20,7 +20,7 @@ from cluster import TOP
 from systemd_host import SystemdHost
 
 PLACE = re.compile(r"# (?:(?P<path>/\S+) )?on (?P<place>your machine|(?:each )?HOST|\d[\d.]+\d)(?P<each>, for each HOST)?")
-REFERENCES = ("METRICS.md", "SETTINGS.md", "RESULTS.md")        # generated or measured; they have no procedures
+REFERENCES = ("reference/METRICS.md", "reference/SETTINGS.md", "reference/RESULTS.md")        # generated or measured; they have no procedures
 FENCE = re.compile(r"^( *)```\w*\n(.*?)^ *```$", re.M | re.S)
 COMMAND = re.compile(r"(?:[A-Z_]+=\S+ )*(?!view )[a-z./][\w./-]* (?!= )")        # not the right `view ROLE`, nor `key = value`
 BEGINS = r"(?:^|\| |^until |^ssh \S+ )"       # what may stand before a command in a line

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Marathon's API against what is no part of this project. docs/CAMPAIGNS.md says how to run it.
+"""Marathon's API against what is no part of this project. docs/internals/CAMPAIGNS.md says how to run it.
 
 MARATHON_SOURCE names a checkout of mesosphere/marathon. Traefik 2 is fetched from conda-forge with micromamba, unless
 CONCLAVE_TRAEFIK2 names the program."""

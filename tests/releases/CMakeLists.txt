@@ -1,4 +1,4 @@
-# The guard of releases: what they stored and what they offered (docs/TESTING.md, "Releases").
+# The guard of releases: what they stored and what they offered (docs/internals/TESTING.md, "Releases").
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS releases.tsv)
 file(STRINGS releases.tsv rows REGEX "^[0-9a-f]")
 set(commits "")

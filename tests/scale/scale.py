@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Experiments with real masters and emulated agents and frameworks; see docs/SCALE.md.
+"""Experiments with real masters and emulated agents and frameworks; see docs/internals/SCALE.md.
 
 Each figure is printed beside its bound. The status is 1 if one is missed, or if an experiment cannot be carried out."""
 

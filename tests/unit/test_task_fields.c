@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Every field that a TaskInfo can have is decided once, in the table and in docs/TASKINFO.md; and what is warned of. */
+ * Every field that a TaskInfo can have is decided once, in the table and in docs/reference/TASKINFO.md; and what is warned of. */
 #include "../lib/cmocka_all.h"
 
 #include <stdio.h>
@@ -59,7 +59,7 @@ static void every_field_is_decided_once(void **state) {
         type_decided(&types[i]);
 }
 
-/* The list of docs/TASKINFO.md has the path of each field in backquotes, behind its rule. */
+/* The list of docs/reference/TASKINFO.md has the path of each field in backquotes, behind its rule. */
 static void path_documented(const char *text, const char *path, enum task_field_rule rule) {
     static const char *const names[] = {"- **honoured**", "- **refused**", "- **run with a warning**"};
     char quoted[200];
@@ -69,7 +69,7 @@ static void path_documented(const char *text, const char *path, enum task_field_
     const char *next = item ? strstr(item + 1, "\n- **") : NULL;
     const char *at = item ? strstr(item, quoted) : NULL;
     if (next && next < end) end = next;
-    if (!at || at > end) fail_msg("docs/TASKINFO.md does not have %s in %s", quoted, names[rule]);
+    if (!at || at > end) fail_msg("docs/reference/TASKINFO.md does not have %s in %s", quoted, names[rule]);
 }
 
 static void type_documented(const char *text, const struct task_field_type *type, const char *before, bool warned) {

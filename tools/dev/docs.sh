@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# ./dev docs: writes the reference pages docs/SETTINGS.md and docs/METRICS.md from the program.
+# ./dev docs: writes the reference pages docs/reference/SETTINGS.md and docs/reference/METRICS.md from the program.
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
 [ $# -eq 0 ] || usage_error "docs takes no arguments"

@@ -22,7 +22,7 @@ cat <<'TEXT'
   ./dev arm64                 the unit tests under qemu-user; arm64 opens what amd64 has stored
   ./dev lint [--all]          formatter, clang-tidy, cppcheck, the linters of other languages, and our own checks
   ./dev format                rewrite the C sources with clang-format
-  ./dev docs                  write docs/SETTINGS.md and docs/METRICS.md from the program
+  ./dev docs                  write docs/reference/SETTINGS.md and docs/reference/METRICS.md from the program
   ./dev fuzz [SECONDS]        build the fuzz targets and run each for SECONDS (60)
   ./dev flaky AREA [PATTERN]  repeat the programs of unit, asan or integration on crowded cores, to find rare failures (--help)
   ./dev calls [ARG...]        1,000,000 generated calls against a master and agents under ASan and UBSan; resumable
@@ -49,5 +49,5 @@ cat <<'TEXT'
                               --keep, --enter ROOT [COMMAND]: look around in it; --cache DIRECTORY: keep downloads and a ccache
   ./dev clean                 remove build/
 
-docs/TESTING.md and docs/CAMPAIGNS.md say what each of them claims.
+docs/internals/TESTING.md and docs/internals/CAMPAIGNS.md say what each of them claims.
 TEXT

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# tools/dev/release.sh COMMIT: prints the path of the program of a released commit (docs/FORMATS.md lists them). The
+# tools/dev/release.sh COMMIT: prints the path of the program of a released commit (docs/internals/FORMATS.md lists them). The
 # first call builds it from this repository's history, which takes a minute or more; after that it is kept in
 # build/releases/COMMIT. With --optimised after COMMIT it is compiled as users got it, for figures, and
 # its own commit_load is kept beside it. With --guarded in place of COMMIT it does so for each release of

@@ -10,7 +10,7 @@
   --fresh     changed and all leave out what has passed on the same files; this runs it again
   AREA        every program of these areas; options behind a single area go to its runner
 
-The exit status is 1 if a test failed, and 64 for wrong usage. docs/TESTING.md has the details."""
+The exit status is 1 if a test failed, and 64 for wrong usage. docs/internals/TESTING.md has the details."""
 import dataclasses
 import fcntl
 import itertools

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reads and changes, at whichever master the event stream is connected to (docs/API.md).
+// Reads and changes, at whichever master the event stream is connected to (docs/reference/API.md).
 import { signal } from '@preact/signals';
 import { useEffect, useState } from 'preact/hooks';
 import { withQuery } from './route.js';

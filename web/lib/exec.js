@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A command on a terminal inside a task, through one master (POST exec in docs/API.md).
+// A command on a terminal inside a task, through one master (POST exec in docs/reference/API.md).
 import { url } from './api.js';
 import { credentials } from './session.js';
 import { sleep } from './stream.js';

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What single tasks really use, as their agents measure it (GET stats in docs/API.md).
+// What single tasks really use, as their agents measure it (GET stats in docs/reference/API.md).
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { read } from './api.js';
 import { bytes } from './format.js';

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// What the nemesis may do to the data of a master that is down (nemesis.Directories). Files are as docs/FORMATS.md says.
+// What the nemesis may do to the data of a master that is down (nemesis.Directories). Files are as docs/internals/FORMATS.md says.
 
 const (
 	block     = 4096

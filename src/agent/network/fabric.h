@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The directory agent/network connects this machine to the networks of stacks, and the fabric is its entrance.
- * docs/DESIGN-NETWORKS.md gives the reasons. Its parts:
+ * docs/internals/DESIGN-NETWORKS.md gives the reasons. Its parts:
  *
  *   picture     what the leader has said, and what runs here
  *   rules       the nftables table that follows from it, which nft applies

@@ -11,7 +11,7 @@
 #define USERS_MAX      1000
 #define CANDIDATES_MAX 1000 /* roles, or accounts */
 
-/* What the rights cover. docs/ACCESS.md and docs/MESOS-TOOLS.md say which right each call needs. */
+/* What the rights cover. docs/ACCESS.md and docs/reference/MESOS-TOOLS.md say which right each call needs. */
 static const char view_covers[] = "view_frameworks view_tasks view_executors view_containers view_roles view_flags "
                                   "get_quotas get_endpoints get_maintenance_schedules get_maintenance_statuses";
 static const char operate_covers[] =

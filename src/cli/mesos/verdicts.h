@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The verdict on each flag of Mesos 1.11. docs/MESOS-FLAGS.md lists them for people.
+ * The verdict on each flag of Mesos 1.11. docs/reference/MESOS-FLAGS.md lists them for people.
  *
  * A flag that tunes what Conclave does not have is noted. One that confines tasks or callers in a way that Conclave
  * would not, or without which tasks would run differently, is refused. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The Compose file that a command is about, and whether it is read as a plain file or as a stack (docs/STACKS.md). */
+ * The Compose file that a command is about, and whether it is read as a plain file or as a stack (docs/COMPOSE.md). */
 #ifndef CONCLAVE_CLI_SERVICE_PROJECT_H
 #define CONCLAVE_CLI_SERVICE_PROJECT_H
 

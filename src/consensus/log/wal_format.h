@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The bytes of the log: pure encoding and decoding, little-endian. docs/FORMATS.md has the picture.
+ * The bytes of the log: pure encoding and decoding, little-endian. docs/internals/FORMATS.md has the picture.
  *
  * A segment file is one header block and then groups. A group is one write: a header of 64 bytes, records, and zeros up
  * to a multiple of 4096. No block is written twice while a segment is in use, except where a torn last group was cut. A

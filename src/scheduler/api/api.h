@@ -7,7 +7,7 @@
  *   answer.c, call.c    their answers
  *
  * Order of checks on Mesos paths: credentials and right (401, 403), leader (307, 503), method, content type, body,
- * rules, framework, stream; docs/SCHEDULER-API.md has their answers.
+ * rules, framework, stream; docs/reference/SCHEDULER-API.md has their answers.
  * While no leader is known a request is held at most API_HOLD_MS; then 307 or 503.
  * A call whose command was proposed is never answered 307: an unknown outcome is 503. While leadership is handed over
  * calls and writes are held as if no leader were known.

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * POST /api/v1/scheduler: the calls of frameworks. Each durable call becomes a command and is answered when that is
- * applied; soft ones are answered at once. Status codes and their order: docs/SCHEDULER-API.md. */
+ * applied; soft ones are answered at once. Status codes and their order: docs/reference/SCHEDULER-API.md. */
 #include "scheduler/api/accept_containers.h"
 #include "scheduler/api/call_parse.h"
 #include "scheduler/api/handlers.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * What a reader of events asks for. docs/API.md explains the parameters. */
+ * What a reader of events asks for. docs/reference/API.md explains the parameters. */
 #ifndef CONCLAVE_SCHEDULER_EVENTS_QUERY_H
 #define CONCLAVE_SCHEDULER_EVENTS_QUERY_H
 

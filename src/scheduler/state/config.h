@@ -2,7 +2,7 @@
  * The configuration record: what apply depends on besides the rest of the state. Pure.
  *
  * CONFIG_KEYS and CONFIG_TEXTS in records.h have its keys, except for level, http_names, plain_http and region
- * (docs/RECIPES.md).
+ * (docs/internals/RECIPES.md).
  * ConfigSet changes the record, and flags only seed it when a cluster begins. It keeps the position of its last change,
  * which makes it a linearizable register with compare-and-set. */
 #ifndef CONCLAVE_SCHEDULER_CONFIG_H

@@ -8,7 +8,7 @@
  * A network has no record. It is a name within a role, and exists while a version in use has that name. A public port
  * has none either: it belongs to the stack that has it in a wanted version, or in one that an update may return to.
  *
- * It keeps invariant one_owner_per_address (docs/INVARIANTS.md). */
+ * It keeps invariant one_owner_per_address (docs/internals/INVARIANTS.md). */
 #ifndef CONCLAVE_SCHEDULER_STATE_NETWORKS_H
 #define CONCLAVE_SCHEDULER_STATE_NETWORKS_H
 

@@ -6,7 +6,7 @@
  * valid until the next state_apply or state_restore; only state_apply changes them.
  *
  * It keeps invariants no_overcommit, one_live_task_per_id, terminal_is_final, one_open_update, records_are_sound and
- * numbers_are_used_once (docs/INVARIANTS.md). state_check derives all of them anew from the records.
+ * numbers_are_used_once (docs/internals/INVARIANTS.md). state_check derives all of them anew from the records.
  *
  * What must be done in the world follows from state (obligations.h); effects are hints for speed and may all be lost.
  */

@@ -95,7 +95,7 @@ static const struct compose_key *key_find(const struct reader *r, const struct c
     if (meant)
         (void)err_set(r->err, ERR_PARSE, "there is no such key; did you mean %s?", meant);
     else
-        (void)refuse(r, key->name ? key->field : "this key is not supported; docs/COMPOSE.md lists those that are");
+        (void)refuse(r, key->name ? key->field : "this key is not supported; docs/reference/SERVICE-KEYS.md lists those that are");
     return NULL;
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Services in the form that people write: a strict subset of Compose (docs/COMPOSE.md). Plain files and the HTTP API
+ * Services in the form that people write: a strict subset of Compose (docs/reference/SERVICE-KEYS.md). Plain files and the HTTP API
  * have the same schema, into which services/compose/stack.h turns the files of a stack. Keys that Compose lacks begin with x-. No
  * I/O: variables and files come through callbacks.
  *

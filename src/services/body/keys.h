@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The keys of a service, and the fields of services.proto that they stand for. Reading, printing and comparing follow
- * from this table, so they need only one row for a new key. docs/RECIPES.md lists the other steps. */
+ * from this table, so they need only one row for a new key. docs/internals/RECIPES.md lists the other steps. */
 #ifndef CONCLAVE_SERVICES_BODY_KEYS_H
 #define CONCLAVE_SERVICES_BODY_KEYS_H
 

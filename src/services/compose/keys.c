@@ -8,7 +8,7 @@
 #define NO_SWAP    "swap never adds to the limit of memory"
 #define NO_GPUS    "ask for GPUs under deploy.resources.reservations.x-resources"
 #define NO_HOOKS   "put the command into the entrypoint, or into a service that others await with depends_on"
-#define ONLY_PLAIN "only a plain file can have this key; see docs/COMPOSE.md"
+#define ONLY_PLAIN "only a plain file can have this key; see docs/reference/SERVICE-KEYS.md"
 #define NO_MODELS  "run the model's server as a service"
 
 static const struct stack_key health[] = {
@@ -200,7 +200,7 @@ const struct stack_key stack_service_keys[] = {
     REFUSED("pre_stop", NULL, "let the entrypoint do that when it gets the stop signal"),
     REFUSED("provider", NULL, "no plug-in of Docker runs here, so make that resource beforehand"),
     REFUSED("runtime", "|runc|crun|io.containerd.runc.v2|", "the agent's --runtime chooses between crun and runc"),
-    REFUSED("use_api_socket", NO, "there is no Docker daemon; docs/API.md describes the API of the masters"),
+    REFUSED("use_api_socket", NO, "there is no Docker daemon; docs/reference/API.md describes the API of the masters"),
     REFUSED("uts", NULL, "give the copy its name with hostname"),
     {0},
 };

@@ -181,7 +181,7 @@ static void key_check(struct stack_reader *r, const struct stack_key *keys, cons
     } else if (meant) {
         stack_mistake(r, item, "there is no such key; did you mean %s?", meant);
     } else {
-        stack_mistake(r, item, "there is no such key here; docs/STACK-KEYS.md lists those that exist");
+        stack_mistake(r, item, "there is no such key here; docs/reference/STACK-KEYS.md lists those that exist");
     }
     stack_leave(r, entered);
 }

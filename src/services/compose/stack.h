@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Reads Compose files as a stack, which means what Docker Compose means (docs/STACKS.md). The result is services as the
+ * Reads Compose files as a stack, which means what Docker Compose means (docs/COMPOSE.md). The result is services as the
  * cluster keeps them, so the masters never read a stack's files. No I/O: variables and files come through callbacks.
  *
  *   load.c        reads the files, and follows extends and include

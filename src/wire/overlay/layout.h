@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The directory overlay has what masters and agents must agree on about the networks of stacks: how addresses are laid
- * out, and the view of a network (netview.h). docs/DESIGN-NETWORKS.md gives the reasons. Pure.
+ * out, and the view of a network (netview.h). docs/internals/DESIGN-NETWORKS.md gives the reasons. Pure.
  *
  * A machine has blocks of the pool. The first address of a block names it, the second is its gateway on that machine,
  * and the others go to copies. Virtual addresses come from a pool of their own. */

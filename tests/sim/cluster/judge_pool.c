@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Judges the pool and the planner of each master after each of its steps (docs/INVARIANTS.md):
+ * Judges the pool and the planner of each master after each of its steps (docs/internals/INVARIANTS.md):
  *
  *   pool_follows_state      its tables are what the state gives when they are derived anew
  *   poorest_is_first        the slow allocator of tests/lib/pool_oracle.c agrees with each offer

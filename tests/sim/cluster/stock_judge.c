@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Judges reservations (docs/INVARIANTS.md):
+ * Judges reservations (docs/internals/INVARIANTS.md):
  *
  *   stock_is_total       what is reserved on each agent is the sum of what was asked for and reported as done
  *   reserved_for_role    a framework is offered nothing that is reserved for a role that it is not in
