@@ -14,7 +14,7 @@ refuse() {
 [ "$(id -u)" = 0 ] || refuse "run install.sh as root."
 [ ! -e /usr/bin/conclave ] || refuse "this host has Conclave's package. Upgrade that, or remove it first."
 command -v systemd-sysusers >/dev/null || refuse "this host has no systemd. bin/conclave runs where it is."
-bin/conclave --version >/dev/null || refuse "bin/conclave does not run here. See share/doc/conclave/PLATFORMS.md."
+bin/conclave --version >/dev/null || refuse "bin/conclave does not run here. See share/doc/conclave/INSTALL.md."
 
 list=lib/conclave/files
 if [ -f "/usr/local/$list" ]; then

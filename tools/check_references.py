@@ -33,7 +33,7 @@ ALARMS = "docs/ALARMS.md"
 SETTINGS = "docs/reference/SETTINGS.md"
 TROUBLESHOOTING = "docs/TROUBLESHOOTING.md"
 PAGE = r"(?P<page>[A-Z][A-Z-]+\.md)"
-# The forms of a pointer: the page alone; see A heading in PAGE.md; PAGE.md, "A heading".
+# The forms of a pointer: the page alone; see A heading in MONITORING.md; MONITORING.md, "A heading".
 POINTERS = [re.compile(rf"(?<![\w-]){PAGE}"), re.compile(rf"\b[Ss]ee +(?P<heading>[A-Z][^.:;\"]*?) +in +{PAGE}"),
             re.compile(rf"""{PAGE}, +\\?["'](?P<heading>[A-Z][^"'\\]*)""")]
 POINTING = ("src/", "web/", "packaging/", "proto/", "java/", "docs/alerts.yml", "docs/dashboard.json")

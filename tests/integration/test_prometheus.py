@@ -34,7 +34,7 @@ def cluster(tmp_path):
 def test_the_manual_s_configuration_finds_and_scrapes_copies(cluster, tmp_path):
     cluster.must("run", "--name", "web", "--mem", "128m", METRICS)
     master = cluster.masters[0].host
-    discovery = block("docs/DISCOVERY.md", "http_sd_configs")
+    discovery = block("docs/NETWORKS.md", "http_sd_configs")
     # The same job with the `authorization` of earlier manuals, for which Prometheus 2.42 sends no scheme.
     earlier = discovery.replace("job_name: web", "job_name: earlier").replace("type: Bearer, ", "")
     assert "Bearer" in discovery and "Bearer" not in earlier

@@ -1,4 +1,4 @@
-# The packages, and the hosts that they fit (docs/PLATFORMS.md).
+# The packages, and the hosts that they fit (docs/INSTALL.md).
 conclave_pytest(test_packaging test_packaging.py 300)
 
 # Packages for others are built on Debian 12. A newer glibc gives its own versions to functions such as strtol, so what

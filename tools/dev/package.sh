@@ -42,7 +42,7 @@ for architecture in "${architectures[@]}"; do
         build_preset arm64
     fi
     if ! python3 -B packaging/needs.py check "build/$preset/conclave" "build/$preset/libmesos.so"; then
-        ! on_bookworm || die "these programs would not start on Ubuntu 22.04 or RHEL 9 (docs/PLATFORMS.md)"
+        ! on_bookworm || die "these programs would not start on Ubuntu 22.04 or RHEL 9 (docs/INSTALL.md)"
         say "warning: these packages are for systems as new as this one; those built on Debian 12 run on older ones too"
     fi
     for format in "${formats[@]}"; do

@@ -24,7 +24,7 @@
 /* Open links survive the end of a certificate, but new ones cannot be opened. */
 static void alarms_of_certificate(const struct master_parts *parts, struct alarms *ret) {
     const char *next = parts->issuer.ca
-                           ? "the certificate renews itself, but the CA does not: see Replace the CA in CERTIFICATES.md"
+                           ? "the certificate renews itself, but the CA does not: see Replace the CA in ACCESS.md"
                            : "renew it (conclave cert master --replace): masters load it without a restart";
     struct tls_stats tls;
     if (!parts->tls) return;

@@ -9,7 +9,7 @@
 
 #define AGENT_IDENTITY_OTHER                                                                                           \
     "this work directory belongs to a certificate of another name: give the agent that one, or an empty --work-dir"
-#define AGENT_IDENTITY_REVOKED "the agent's certificate was revoked: see Lock a host out in CERTIFICATES.md"
+#define AGENT_IDENTITY_REVOKED "the agent's certificate was revoked: see Lock a host out in ACCESS.md"
 
 bool agent_identity_named(const char *certificate);
 bool agent_identity_fits(const struct agent *agent, const char *certificate);
