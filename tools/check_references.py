@@ -32,7 +32,7 @@ IDENTIFIER = re.compile(r"`([a-z]+(?:_[a-z0-9]+)+)(?:\(\))?`")
 ALARMS = "docs/ALARMS.md"
 SETTINGS = "docs/reference/SETTINGS.md"
 TROUBLESHOOTING = "docs/TROUBLESHOOTING.md"
-PAGE = r"(?P<page>[A-Z][A-Z-]+\.md)"
+PAGE = r"(?P<page>(?:reference/|internals/)?[A-Z][A-Z-]+\.md)"
 # The forms of a pointer: the page alone; see A heading in MONITORING.md; MONITORING.md, "A heading".
 POINTERS = [re.compile(rf"(?<![\w-]){PAGE}"), re.compile(rf"\b[Ss]ee +(?P<heading>[A-Z][^.:;\"]*?) +in +{PAGE}"),
             re.compile(rf"""{PAGE}, +\\?["'](?P<heading>[A-Z][^"'\\]*)""")]

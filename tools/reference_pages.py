@@ -174,7 +174,7 @@ def main() -> int:
         enclose()  # An agent of root would otherwise make control groups beside the machine's own.
     values, faults = lists(), []
     for template in sorted((TOP / "tools/reference").glob("*.in")):
-        name, text = f"docs/{template.stem}.md", string.Template(template.read_text()).substitute(values)
+        name, text = f"docs/reference/{template.stem}.md", string.Template(template.read_text()).substitute(values)
         if sys.argv[1] == "write":
             (TOP / name).write_text(text)
         faults += staleness(name, (TOP / name).read_text() if (TOP / name).exists() else "", text)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The options of `docker run` that frameworks send as DockerInfo.parameters. One table has them all: each is honoured,
- * accepted as without effect, or refused with its reason. A test compares it with docs/reference/DOCKER-PARAMETERS.md. Pure.
+ * accepted as without effect, or refused with its reason. A test compares it with docs/reference/DOCKER-PARAMETERS.md.
+ * Pure.
  *
  * Functions that return a text return what is wrong with the parameter, or NULL. */
 #ifndef CONCLAVE_WIRE_DOCKER_PARAMETERS_H

@@ -3,7 +3,8 @@
  *
  * Every field that is set is looked up in one table: it is honoured, or the task is refused by the field's name, or the
  * task runs without it and its TASK_RUNNING says so. A field of the schema is refused if the table lacks it.
- * Fields outside the schema are ignored. A test compares the table with the schema and with docs/reference/TASKINFO.md. */
+ * Fields outside the schema are ignored. A test compares the table with the schema and with
+ * docs/reference/TASKINFO.md. */
 #ifndef CONCLAVE_WIRE_TASK_FIELDS_H
 #define CONCLAVE_WIRE_TASK_FIELDS_H
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Every field that a TaskInfo can have is decided once, in the table and in docs/reference/TASKINFO.md; and what is warned of. */
+ * Every field that a TaskInfo can have is decided once, in the table and in docs/reference/TASKINFO.md; and what is
+ * warned of. */
 #include "../lib/cmocka_all.h"
 
 #include <stdio.h>

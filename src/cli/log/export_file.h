@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * A part of the log as a file of JSON lines, which other programs can read. The file has a header, a line for each
- * entry with its exact bytes, and a last line with a checksum of all lines before. docs/internals/FORMATS.md has an example.
+ * entry with its exact bytes, and a last line with a checksum of all lines before. docs/internals/FORMATS.md has an
+ * example.
  *
  * The file loses nothing, so that its reader can apply every command as a master does. Writing and reading take
  * constant memory. */

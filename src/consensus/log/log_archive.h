@@ -5,8 +5,8 @@
  * The archive copies entries and keeps no segments, because a segment pads each write, holds truncated entries, and is
  * recycled. So the write-ahead log knows nothing of the archive. scheduler/node/archiver.h fills it on every master.
  *
- * log_archive.c has names and bytes (docs/internals/FORMATS.md), log_archive_keep.c decides what stays. Functions that take a
- * path block, and run on any thread. */
+ * log_archive.c has names and bytes (docs/internals/FORMATS.md), log_archive_keep.c decides what stays. Functions that
+ * take a path block, and run on any thread. */
 #ifndef CONCLAVE_CONSENSUS_LOG_ARCHIVE_H
 #define CONCLAVE_CONSENSUS_LOG_ARCHIVE_H
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The fixed parts of a snapshot file, shared by its writer and its reader. Little-endian; docs/internals/FORMATS.md has the
- * picture. File = header, configuration, chunks (header and LZ4 frame each), footer. Nothing in it depends on what
+ * The fixed parts of a snapshot file, shared by its writer and its reader. Little-endian; docs/internals/FORMATS.md has
+ * the picture. File = header, configuration, chunks (header and LZ4 frame each), footer. Nothing in it depends on what
  * comes later, so it can be written while the state is still being encoded, and judged while it still arrives. */
 #ifndef CONCLAVE_CONSENSUS_SNAPSHOT_FORMAT_H
 #define CONCLAVE_CONSENSUS_SNAPSHOT_FORMAT_H

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The body of POST /conclave/v1/batches, in JSON or YAML (docs/reference/BATCHES-API.md). Below its key `task` stands what
- * compose.h reads as a service. No I/O. */
+ * The body of POST /conclave/v1/batches, in JSON or YAML (docs/reference/BATCHES-API.md). Below its key `task` stands
+ * what compose.h reads as a service. No I/O. */
 #ifndef CONCLAVE_SERVICES_BODY_BATCH_H
 #define CONCLAVE_SERVICES_BODY_BATCH_H
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Services in the form that people write: a strict subset of Compose (docs/reference/SERVICE-KEYS.md). Plain files and the HTTP API
- * have the same schema, into which services/compose/stack.h turns the files of a stack. Keys that Compose lacks begin with x-. No
- * I/O: variables and files come through callbacks.
+ * Services in the form that people write: a strict subset of Compose (docs/reference/SERVICE-KEYS.md). Plain files and
+ * the HTTP API have the same schema, into which services/compose/stack.h turns the files of a stack. Keys that Compose
+ * lacks begin with x-. No I/O: variables and files come through callbacks.
  *
  * The readers return ERR_PARSE, or ERR_LIMIT and ERR_NOMEM, with a text such as "line 7: deploy.replicas: ...". What
  * they return has passed compose_finish, and lives as long as the arena. */

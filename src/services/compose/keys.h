@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The keys of the Compose specification, and their readers. A test compares the tables with docs/reference/STACK-KEYS.md. */
+ * The keys of the Compose specification, and their readers. A test compares the tables with
+ * docs/reference/STACK-KEYS.md. */
 #ifndef CONCLAVE_SERVICES_COMPOSE_KEYS_H
 #define CONCLAVE_SERVICES_COMPOSE_KEYS_H
 

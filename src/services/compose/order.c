@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * depends_on. The masters keep the order (scheduler/state/services/order.h), so this only writes it into the services. */
+ * depends_on. The masters keep the order (scheduler/state/services/order.h), so this only writes it into the
+ * services. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -84,8 +84,8 @@ const struct tree_item *stack_list(struct stack_reader *r, const struct tree_ite
 bool stack_set(struct stack_reader *r, const struct tree_item *item, const char *path, const char *value);
 /* Tells whether the service is meant to have an image, also if that has had a mistake. */
 bool stack_has_image(const struct stack_reader *r);
-/* Adds an option of docker run, such as "dns" or "add-host", to the service's container. services/body/keys.c needs a row
- * KEY_OPTIONS for it. */
+/* Adds an option of docker run, such as "dns" or "add-host", to the service's container. services/body/keys.c needs a
+ * row KEY_OPTIONS for it. */
 void stack_option(struct stack_reader *r, const struct tree_item *item, const char *option, const char *value);
 
 /* ---- the stack ---- */

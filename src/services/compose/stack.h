@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Reads Compose files as a stack, which means what Docker Compose means (docs/COMPOSE.md). The result is services as the
- * cluster keeps them, so the masters never read a stack's files. No I/O: variables and files come through callbacks.
+ * Reads Compose files as a stack, which means what Docker Compose means (docs/COMPOSE.md). The result is services as
+ * the cluster keeps them, so the masters never read a stack's files. No I/O: variables and files come through
+ * callbacks.
  *
  *   load.c        reads the files, and follows extends and include
  *   interpolate.c, dotenv.c, merge.c   variables, and what a later file does to an earlier one

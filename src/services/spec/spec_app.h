@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * What makes a service an app of Marathon: it has an id, from which its name follows. Its copies get Marathon's
- * variables, and it may use a few forms that other services may not. src/services/marathon has its definitions. Pure. */
+ * variables, and it may use a few forms that other services may not. src/services/marathon has its definitions.
+ * Pure. */
 #ifndef CONCLAVE_SERVICES_SPEC_SPEC_APP_H
 #define CONCLAVE_SERVICES_SPEC_SPEC_APP_H
 
