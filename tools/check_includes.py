@@ -60,6 +60,19 @@ def order_faults(directories: dict[str, list[str]]) -> list[str]:
     return faults
 
 
+def layer_faults(layers: dict[str, list[str]], directories: dict[str, list[str]]) -> list[str]:
+    """Each directory lies in a layer, and names only directories of that layer and of those that it may use."""
+    faults = []
+    for name, used in directories.items():
+        layer = name.partition("/")[0]
+        if layer not in layers:
+            faults.append(f"tools/include-rules.txt: {name} lies in no layer: move it into one of {' '.join(layers)}")
+            continue
+        faults += [f"tools/include-rules.txt: {name} names {other}, but {layer} may not use that layer"
+                   for other in used if other.partition("/")[0] not in (layer, *layers[layer])]
+    return faults
+
+
 def crowd_faults(names: list[str]) -> list[str]:
     counts = collections.Counter(posixpath.dirname(name) for name in names if name.startswith("src/"))
     return [f"{directory}: has {count} files, more than {DIRECTORY_FILES_MAX}: give one of its subjects a directory"
@@ -69,7 +82,8 @@ def crowd_faults(names: list[str]) -> list[str]:
 def main() -> int:
     rules = Rules()
     faults, files = [], [name for name in tracked(".c", ".h") if name.startswith("src/")]
-    faults += order_faults(rules.directories) + crowd_faults(tracked())
+    faults += order_faults(rules.layers) + order_faults(rules.directories) + crowd_faults(tracked())
+    faults += layer_faults(rules.layers, rules.directories)
     for name in files:
         faults += faults_of(rules, name, (TOP / name).read_text())
     print("\n".join(faults + [f"include rule: {len(files)} files, {len(faults)} faults"]))

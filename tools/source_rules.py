@@ -35,7 +35,7 @@ class Rules:
     def __init__(self) -> None:
         self.directories, self.only, self.made = {}, {}, {}
         self.shell_patterns, self.pure_patterns, self.core_patterns = [], [], []
-        self.annexes = set()
+        self.layers, self.annexes = {}, set()
         self.private = []  # (header, member, owners)
         for line in (TOP / "tools/include-rules.txt").read_text().splitlines():
             word, _, rest = line.partition(" ")
@@ -44,6 +44,8 @@ class Rules:
                 continue
             if word in ("directory", "only", "made"):
                 {"directory": self.directories, "only": self.only, "made": self.made}[word][name] = values.split()
+            elif word == "layer":
+                self.layers[name] = values.split()
             elif word == "annex":
                 self.annexes.add(rest)
             elif word == "private":
