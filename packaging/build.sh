@@ -35,10 +35,17 @@ stage() {
     install -D -m 644 -t "$top/share/conclave" "$here/conclave.conf"
     install -m 644 -t "$doc" "$here/copyright"
     bash "$here/notices.sh" "$build" "$version" >"$doc/NOTICES"
-    # The README lies beside the pages here, and of the source only the licence does.
-    sed -E -e 's,(\]\(|src=")docs/,\1,g' -e 's,\]\(examples/,](../examples/,g' "$here/../README.md" >"$doc/README.md"
-    sed -i -E -e 's,\]\(\.\./(LICENSE|README\.md),](\1,g' \
-        -e 's,\[([^]]+)\]\(\.\./([^)#]+)[^)]*\),\1 (`\2` in the source),g' "$doc"/*.md
+    # The README and the index are one page here, and of the source only the licence is there.
+    { sed -E -e 's,(\]\(|src=")docs/,\1,g' -e '/^## The manual/,$d' "$here/../README.md" &&
+        cat "$here/../docs/README.md"; } >"$doc/README.md"
+    unlink_source '' "$doc"/*.md
+    unlink_source '\.\./' "$doc"/*/*.md
+}
+
+# unlink_source UP PAGE...: turns links that leave the manual into text. UP matches the way from the pages to its top.
+unlink_source() {
+    sed -i -E -e 's,\]\(('"$1"')\.\./(LICENSE|README\.md),](\1\2,g' \
+        -e 's,\[([^]]+)\]\('"$1"'\.\./([^)#]+)[^)]*\),\1 (`\2` in the source),g' "${@:2}"
 }
 
 # fill TEMPLATE NAME VALUE...: prints the template with each @NAME@ replaced.

@@ -5,7 +5,8 @@
  - a page has at most 20,000 bytes
  - it states the present: no aim, and no commit hash outside the table of released formats
  - its blocks of code are closed
- - every page of docs/ is in the README's table
+ - every page of docs/ is in a table of the index, and the README has at most ten links to pages
+ - the guides, which lie in docs/ itself, have at most 240,000 bytes together
  - a relative link leads to a file or a directory of the tree; check_references.py checks the heading behind it"""
 import posixpath
 import re
@@ -16,7 +17,9 @@ from collections.abc import Iterator
 from source_rules import TOP, tracked
 
 PAGE_BYTES_MAX = 20_000
-README = "README.md"
+GUIDES_BYTES_MAX = 240_000
+README, README_LINKS_MAX = "README.md", 10
+INDEX = "docs/README.md"
 RELEASES_PAGE, RELEASES_HEADING = "docs/internals/FORMATS.md", "Released formats"
 
 # A short or a whole hash has digits and letters. The groups of a UUID and the name of a curve are none.
@@ -61,10 +64,16 @@ def page_faults(page: str, text: str, files: list[str]) -> Iterator[str]:
 
 def faults_of(pages: dict[str, str], files: list[str]) -> list[str]:
     """`pages` has the text of each page by its path, and `files` the paths of all files."""
-    table = "\n".join(line for line in pages.get(README, "").split("\n") if line.startswith("|"))
-    listed = {target for _, target in links(README, table)}
-    faults = [f"{page}: has no row in the table of {README}"
+    table = "\n".join(line for line in pages.get(INDEX, "").split("\n") if line.startswith("|"))
+    listed = {INDEX, *(target for _, target in links(INDEX, table))}
+    faults = [f"{page}: has no row in the table of {INDEX}"
               for page in pages if page.startswith("docs/") and page not in listed]
+    if (count := sum(target.endswith(".md") for _, target in links(README, pages.get(README, "")))) > README_LINKS_MAX:
+        faults.append(f"{README}: {count} links to pages, more than {README_LINKS_MAX}: leave the others to {INDEX}")
+    guides = [text for page, text in pages.items() if posixpath.dirname(page) == "docs" and page != INDEX]
+    if (size := sum(len(text.encode()) for text in guides)) > GUIDES_BYTES_MAX:
+        faults.append(f"docs: the guides have {size:,} bytes, more than {GUIDES_BYTES_MAX:,}: "
+                      "move corner cases to docs/reference")
     return faults + [fault for page, text in pages.items() for fault in page_faults(page, text, files)]
 
 

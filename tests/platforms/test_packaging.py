@@ -22,12 +22,13 @@ def unpacked(tmp_path_factory: pytest.TempPathFactory) -> pathlib.Path:
 def test_every_link_of_the_packaged_manual_leads_to_a_file(unpacked: pathlib.Path) -> None:
     manual = unpacked / "share/doc/conclave"
     links = [
-        (page.name, link)
-        for page in manual.glob("*.md")
+        (str(page.relative_to(manual)), link)
+        for page in manual.rglob("*.md")
         for link in re.findall(r'(?:\]\(|src=")([\w./-]+)[#)"]', page.read_text())
     ]
     assert ("README.md", "INSTALL.md") in links and ("README.md", "images/overview.png") in links
-    assert [(page, link) for page, link in links if not (manual / link).is_file()] == []
+    assert ("README.md", "reference/CLI.md") in links and any(page.startswith("internals/") for page, _ in links)
+    assert [(page, link) for page, link in links if not ((manual / page).parent / link).is_file()] == []
 
 
 def test_the_names_of_mesos_are_links_outside_of_the_path(unpacked: pathlib.Path) -> None:

@@ -8,12 +8,13 @@ import pytest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
 from check_docs import faults_of
 
-README = "| page | topic |\n| --- | --- |\n| [A](docs/A.md#top), [FORMATS](docs/FORMATS.md) | all |\n"
+FORMATS = "docs/internals/FORMATS.md"
+INDEX = "| page | topic |\n| --- | --- |\n| [A](A.md#top), [FORMATS](internals/FORMATS.md) | all |\n"
 RELEASES = "## Released formats\n\n| 1a2b3c4 | the first |\n"
 
 
 def faults(text, page="docs/A.md"):
-    pages = {"README.md": README, "docs/A.md": "", "docs/FORMATS.md": RELEASES, page: text}
+    pages = {"docs/README.md": INDEX, "docs/A.md": "", FORMATS: RELEASES, page: text}
     return faults_of(pages, [*pages, "docs/images/a b.png", "src/main.c"])
 
 
@@ -21,7 +22,7 @@ def faults(text, page="docs/A.md"):
     "x" * 20_000,
     "It claims 604800000 ms, signs with ed25519, and has defaced nothing.",
     "The id 0123456789abcdef0123456789abcdef, and the task 123e4567-e89b-12d3-a456-42661417400a.",
-    "[a](FORMATS.md#b), [b](#here), [c](../src/), ![d](images/a%20b.png), [e](https://example.org/f.md)",
+    "[a](internals/FORMATS.md#b), [b](#here), [c](../src/), ![d](images/a%20b.png), [e](https://example.org/f.md)",
     "`[a](gone.md)`\n```\n[a](gone.md)\n```\n",
 ], ids=["size", "words", "ids", "links", "code"])
 def test_a_good_page_passes(text):
@@ -46,10 +47,25 @@ def test_a_planted_fault_is_found(text, fault):
 
 @pytest.mark.parametrize("more", ["\nSee 1a2b3c4.\n", "\n## Versions\n\n| 1a2b3c4 |\n"])
 def test_only_the_table_of_released_formats_may_have_a_hash(more):
-    [found] = faults(RELEASES + more, "docs/FORMATS.md")
+    [found] = faults(RELEASES + more, FORMATS)
     assert "commit hash" in found
 
 
 def test_a_link_outside_the_table_does_not_list_a_page():
-    readme = README.replace("[A](docs/A.md#top), ", "") + "\nSee [A](docs/A.md).\n"
-    assert faults(readme, "README.md") == ["docs/A.md: has no row in the table of README.md"]
+    index = INDEX.replace("[A](A.md#top), ", "") + "\nSee [A](A.md).\n"
+    assert faults(index, "docs/README.md") == ["docs/A.md: has no row in the table of docs/README.md"]
+
+
+def test_the_readme_has_ten_links_to_pages():
+    ten = "[a](docs/A.md) " * 10 + "[source](src)"
+    assert faults(ten, "README.md") == []
+    [found] = faults(ten + "[b](docs/A.md#b)", "README.md")
+    assert "11 links" in found
+
+
+@pytest.mark.parametrize("directory, count, passes", [("", 12, True), ("", 13, False), ("reference/", 13, True)])
+def test_only_the_guides_have_a_common_bound(directory, count, passes):
+    names = [f"{directory}G{number}.md" for number in range(count)]
+    pages = {f"docs/{name}": "x" * 20_000 for name in names}
+    pages["docs/README.md"] = "".join(f"| [G]({name}) |\n" for name in names)
+    assert (faults_of(pages, list(pages)) == []) == passes

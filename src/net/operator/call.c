@@ -9,7 +9,9 @@
 #include "wire/recordio.h"
 
 void operator_reply_unbuilt(struct http_exchange *x, const char *name) {
-    http_reply_format(x, 501, "%.100s is not supported by this version of Conclave: docs/reference/MESOS-TOOLS.md lists what is",
+    http_reply_format(x, 501,
+                      "%.100s is not supported by this version of Conclave: "
+                      "docs/reference/MESOS-TOOLS.md lists what is",
                       name);
 }
 
