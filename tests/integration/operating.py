@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The first day of an operator who has the operator's pages and the package. Hosts with a real systemd get a cluster with TLS; masters are
 added, replaced, repaired, upgraded, lost by majority and all together, and brought back. Every command of the pages is typed as it
-stands (operating_manual.py), and no other; what the test does itself is to break things, and to look. Needs root."""
+stands (operating_manual.py), and no other; what the test does itself is to break things, and to check. Needs root."""
 import concurrent.futures
 import json
 import os
@@ -39,6 +39,14 @@ ControlMaster auto
 ControlPersist yes
 ControlPath ~/.ssh/%h
 """
+MESOS = {
+    "/etc/mesos/zk": f"zk://{THREE}:2181/mesos\n",
+    "/etc/mesos/passwd": "chronos a-secret-of-more-than-20-characters\n",
+    "/etc/mesos-master/quorum": "1\n",
+    "/etc/mesos-master/credentials": "file:///etc/mesos/passwd\n",
+    "/etc/mesos-slave/attributes": "rack:r7\n",
+    "/etc/systemd/system/mesos-slave.service": "[Service]\nExecStart=/bin/sleep 600\n[Install]\nWantedBy=multi-user.target\n",
+}
 
 
 class Day:
@@ -174,12 +182,12 @@ class Day:
     def _unreachable(self, agents: int) -> None:
         """Waits until so many lost agents are unreachable, which would take more than a minute. ONE has the only master and agent left."""
         wait_until("the agent that is left is back", 20, lambda: self._status().get("agents_back") == 1)
-        wait_until("the brake is released", 20,
-                   lambda: json.loads(request(self._at(ONE), "POST", "/conclave/v1/agents/release-brake", "{}")[2]).get("agents"))
+        wait_until("the brake is released", 20, lambda: re.search(r"\d+ silent agents", self._follow("The brake")), 0.2)
         for timeout in 1000, 75000:
             body = json.dumps({"agent_timeout_ms": timeout})
             wait_until("the time is set", 20, lambda body=body: request(self._at(ONE), "PUT", "/conclave/v1/config", body)[0] == 200)
             wait_until(f"{agents} agents are unreachable", 15, lambda: self._status()["agents"].get("unreachable") == agents)
+        equal(self._follow("Lost machines and broken links").count("unreachable"), agents, "unreachable agents in the list")
 
     def _lost_disk(self, address: str) -> None:
         """The master of this host is dead, and its directory is empty. It is stopped too, or systemd would start it again at any later step."""
@@ -211,6 +219,7 @@ class Day:
         self._secret = self._hosts[ONE].do("conclave", "user", "add", "test", "admin").strip()
         self._well(agents=3)
         self._follow("Check the cluster")
+        self._follow("Monitor a cluster")
 
     def add_an_agent_and_change_its_settings(self) -> None:
         self._follow("Add an agent", HOST=FOUR)
@@ -218,6 +227,13 @@ class Day:
         self._follow("Change the settings of a host")
         wait_until("the attribute is known", 20, lambda: b'"r1"' in request(self._at(self._status()["leader"]["http"]), "GET", "/slaves")[2])
         equal(request(self._at(f"{FOUR}:5051"), "GET", "/health")[0], 200, "the agent by HTTPS")
+        self._well(agents=4)
+
+    def maintain_a_host(self) -> None:
+        """Its copy leaves before it goes down."""
+        host = next(address for address in (THREE, TWO, ONE) if any(copy.startswith(f"{address}:") for copy in self._copies()))
+        self._follow("Maintenance", HOST=host)
+        equal([copy for copy in self._copies() if copy.startswith(f"{host}:")], [], "copies on that host")
         self._well(agents=4)
 
     def watch_it(self) -> None:
@@ -360,8 +376,8 @@ class Day:
         position = f"{self._status()['applied']}.0"
         process = self._operator.type(ONE, "sleep 600 & echo $!").strip()
         for command in self._manual.in_sentences_only(self._operator.type(ONE, "conclave --help")):
-            self._operator.type(ONE, command, **{"DIR": MASTER, "INDEX.N": position, "P": process})
-        del self._operator.words["P"]
+            self._operator.type(ONE, command, **{"DIR": MASTER, "INDEX.N": position, "P": process, "NAME": "site"})
+        del self._operator.words["P"], self._operator.words["NAME"]
 
     def no_secret_is_in_a_journal_the_data_or_a_back_up(self) -> None:
         secrets = {*self._keys(), self._secret, *re.findall(r"cv[jt]_\w{32,}", self._operator.screen.read_text(errors="replace"))}
@@ -371,6 +387,15 @@ class Day:
                                              f"{MASTER} {AGENT} /root/backup /proc/[0-9]*/cmdline", timeout=120)
             equal(found.stdout, "/root/secrets\n", f"files of {address} with one of {len(secrets)} secrets")
 
+    def prepare_for_the_vms_of_a_cloud(self) -> None:
+        """`./dev hosts cloud` gives such user data to a VM."""
+        self._follow("Run agents on the VMs of a cloud")
+        digest = self._hosts[ONE].do("sha256sum", "/root/conclave.deb").split()[0]
+        data = self._hosts[ONE].path("/root/user-data.yaml").read_text(encoding="utf-8")
+        check(data.startswith("#cloud-config") and digest in data, "the user data lacks its first line or the package's hash")
+        self._operator.type(ONE, "conclave run -d --name huge --cpus 1000 'sleep 600'")
+        wait_until("the copy is in demand", 20, lambda: "huge" in self._follow("Feed an autoscaler"), 0.2)
+
     def lock_a_host_out(self) -> None:
         self._follow("Lock a host out", HOST=TWO)
         wait_until("its agent has ended", 30, lambda: self._hosts[TWO].run("systemctl", "is-failed", "conclave-agent").returncode == 0)
@@ -378,7 +403,7 @@ class Day:
     def let_somebody_in_and_take_it_away(self) -> None:
         self._follow("Let somebody in")
         self._hosts[ONE].do("sh", "-c", "mkdir /etc/mesos && echo 'spark a-secret-of-more-than-20-characters' >/etc/mesos/credentials")
-        self._follow("Change and take away")
+        self._follow("Change or remove a user")
         users = self._hosts[ONE].do("conclave", "user", "ls")
         check("spark" in users and "bob" not in users, users)
         self._follow("Who did what")
@@ -400,6 +425,25 @@ class Day:
         for address, status in (ONE, 200), (TWO, 403):
             equal(self._hosts[address].do("conclave", "run", "echo it runs"), "it runs\n")
             equal(request(address, "GET", "/state")[0], status, f"a stranger at {address}")
+
+    def move_from_mesos(self) -> None:
+        """THREE was a master of Mesos and FOUR an agent. They have the files of its package, and a unit that only sleeps."""
+        self._boot(self._hosts[FOUR])
+        for address in THREE, FOUR:
+            host = self._hosts[address]
+            shutil.copy(WHERE / "conclave.deb", host.path("/root"))
+            for name, text in MESOS.items():
+                host.path(name).parent.mkdir(exist_ok=True)
+                host.path(name).write_text(text, encoding="ascii")
+            self._operator.type(address, "apt-get install -y ./conclave.deb")
+        self._hosts[FOUR].do("systemctl", "enable", "--now", "mesos-slave")
+        self._follow("The steps", 0, 3, HOST=THREE)
+        self._follow("The steps", 3, HOST=FOUR, MASTER=THREE)
+        self._follow("Give a framework a user", HOST=THREE)
+        users = self._hosts[THREE].do("conclave", "user", "ls")
+        check("chronos" in users and "spark" in users, users)
+        equal(self._hosts[THREE].do("conclave", "run", "--constraint", "node.attributes.rack==r7", "hostname"), "host4\n")
+        self._follow("Keep your unit files")
 
     def convert_the_first_release(self) -> None:
         """A script stands for the old program, and gives the backup that the real one wrote. `./dev campaign convert` runs the real one."""

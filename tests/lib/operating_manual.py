@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The README and the operator's pages as a test reads them, and the operator who types what they say, as it stands and nothing else.
 
-The operator's pages are those of the group "Operate" in the README's table, so a new page is typed from its first day.
+The operator's pages are those under "Operate" in the index, docs/README.md, so a new page is typed from its first day, and MORE_PAGES.
 
 The first line of a block of commands says where they are typed; that of a file says which it is, and on which host:
 
@@ -9,6 +9,9 @@ The first line of a block of commands says where they are typed; that of a file 
     # on HOST                           on the host that the text is about, or on 10.0.0.1 if it says so
     # on each HOST                      on every master's host in turn; also "# on your machine, for each HOST"
     # /etc/some.conf on HOST            the block is this file
+
+A block without such a line needs what these hosts lack, and each of its commands has a row in ELSEWHERE. Blocks of JSON and YAML have
+no commands; service_journey.py plans the Compose files among them.
 
 Words stand for what differs from cluster to cluster, as HOST, ID or TASK. The test gives them, or a command has printed them."""
 import pathlib
@@ -20,8 +23,23 @@ from cluster import TOP
 from systemd_host import SystemdHost
 
 PLACE = re.compile(r"# (?:(?P<path>/\S+) )?on (?P<place>your machine|(?:each )?HOST|\d[\d.]+\d)(?P<each>, for each HOST)?")
-REFERENCES = ("reference/METRICS.md", "reference/SETTINGS.md", "reference/RESULTS.md")        # generated or measured; they have no procedures
+MORE_PAGES = ("INSTALL.md", "FROM-MESOS.md", "FRAMEWORKS.md", "reference/ACCESS-RULES.md", "reference/DIAGNOSTICS.md", "reference/LIBMESOS.md",
+              "reference/RELEASES.md")
+# How a command begins: the test that has it instead, and its words there. None: no test has dnf or an OpenStack.
+ELSEWHERE = {
+    "tar -xf conclave-": ("tests/platforms/installs.py", "tar -xf conclave"),
+    "conclave/bin/conclave dev up": ("tests/platforms/installs.py", "conclave/bin/conclave dev up"),
+    "conclave/install.sh": ("tests/platforms/installs.py", "conclave/install.sh &&"),
+    "/usr/local/lib/conclave/uninstall.sh": ("tests/platforms/installs.py", "/usr/local/lib/conclave/uninstall.sh"),
+    "./dev frameworks ": ("examples/run.py", 'choices=["spark"'),
+    "export MESOS_NATIVE_JAVA_LIBRARY=": ("examples/spark/example.py", '"MESOS_NATIVE_JAVA_LIBRARY": jvm.LIBMESOS'),
+    "create -s /mesos/json.info_": ("tests/java/MasterClaims.java", 'client.create("/mesos/json.info_"'),
+    "dnf ": None,
+    "CONCLAVE_JOIN='10.0.0.1 TOKEN' dnf ": None,
+    "openstack stack ": None,
+}
 FENCE = re.compile(r"^( *)```\w*\n(.*?)^ *```$", re.M | re.S)
+DATA = re.compile(r"^ *```(?:json|yaml)\n.*?^ *```$", re.M | re.S)
 COMMAND = re.compile(r"(?:[A-Z_]+=\S+ )*(?!view )[a-z./][\w./-]* (?!= )")        # not the right `view ROLE`, nor `key = value`
 BEGINS = r"(?:^|\| |^until |^ssh \S+ )"       # what may stand before a command in a line
 STANDS_FOR = re.compile(r"(?<![\w-])[A-Z][A-Z\d]*(?![\w-])(?:\.[A-Z]|,?\.\.\.)?")        # HOST, INDEX.N, NAME,...
@@ -39,12 +57,24 @@ class Block:
     def __init__(self, title: str, text: str):
         first, _, rest = text.partition("\n")
         at = PLACE.match(first)
-        if not at:
-            raise AssertionError(f"'{title}': a block does not say where it is typed: {first}")
         self.title, self.text, self.typed = title, text, False
         self.path, self.place = at["path"], at["place"].removeprefix("each ")
         self.each = at["each"] is not None or at["place"].startswith("each ")
-        self.lines = [re.sub(r" +# .*", "", line) for line in rest.replace("\\\n", "").split("\n") if line.strip()]
+        self.lines = _commands(rest)
+
+
+def _commands(block: str) -> list:
+    return [re.sub(r" +# .*", "", line) for line in block.replace("\\\n", "").split("\n") if line.strip()]
+
+
+def _row_of(title: str, command: str) -> str:
+    """The row of ELSEWHERE that accounts for a command."""
+    row = next((begins for begins in ELSEWHERE if command.startswith(begins)), None)
+    if not row:
+        raise AssertionError(f"'{title}': a block does not say where it is typed, and ELSEWHERE has no row for: {command}")
+    if ELSEWHERE[row] and ELSEWHERE[row][1] not in _read(ELSEWHERE[row][0]):
+        raise AssertionError(f"'{title}': {ELSEWHERE[row][0]} no longer has: {command}")
+    return row
 
 
 def _read(page: str) -> str:
@@ -95,14 +125,19 @@ class Readme:
 
 class Manual:
     def __init__(self):
-        group = re.search(r"^\| \*\*Operate\*\*.*\n((?:\| \[.*\n)+)", _read("README.md"), re.M)[1]
-        self.text = "\n".join(_read(f"docs/{page}") for page in re.findall(r"\(docs/(.+?)\)", group) if page not in REFERENCES)
-        self.sections = {}
+        group = re.search(r"^## Operate\n(.*?)^## ", _read("docs/README.md"), re.M | re.S)[1]
+        pages = [*re.findall(r"^\| \[[^]]+\]\((.+?)\) \|", group, re.M), *MORE_PAGES]
+        self.text = DATA.sub("", "\n".join(_read(f"docs/{page}") for page in pages))
+        self.sections, rows = {}, set()
         for part in re.split(r"^(?=#+ .*\n\n)", self.text, flags=re.M):
             title = part.partition("\n")[0].lstrip("# ")
-            blocks = [Block(title, re.sub(f"^{indent}", "", text, flags=re.M).rstrip("\n")) for indent, text in FENCE.findall(part)]
-            if blocks:
-                self.sections.setdefault(title, []).extend(blocks)
+            for block in (re.sub(f"^{indent}", "", text, flags=re.M).rstrip("\n") for indent, text in FENCE.findall(part)):
+                if PLACE.match(block):
+                    self.sections.setdefault(title, []).append(Block(title, block))
+                else:
+                    rows.update(_row_of(title, command) for command in _commands(block))
+        if rows != ELSEWHERE.keys():
+            raise AssertionError(f"no page has these commands of ELSEWHERE: {sorted(ELSEWHERE.keys() - rows)}")
 
     def never_typed(self) -> list:
         return [f"{block.title}: {block.text}" for blocks in self.sections.values() for block in blocks if not block.typed]
