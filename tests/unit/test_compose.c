@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Compose files and bodies: what they mean, what is refused and on which line, and that printing loses nothing.
+ * Plain files and bodies: what they mean, what is refused and on which line, and that printing loses nothing.
  * JSON is written with backticks for its quotes here. */
 #include "../lib/cmocka_all.h"
 
-#include "services/body/compose.h"
+#include "services/compose/stack.h"
 
 #define WEB  "services:\n web:\n"
 #define WEB3 WEB "  command: x\n" /* the next line is the fourth */
@@ -11,6 +11,8 @@
 static struct arena arena;
 static struct buf text;
 static struct err err;
+static struct stack plain;
+static const char *document, *dotenv, *env_file; /* the content of d/compose.yaml, d/.env and d/vars */
 
 static const char *variable(void *arg, const char *name) {
     (void)arg;
@@ -22,12 +24,26 @@ static const char *variable(void *arg, const char *name) {
 
 static int file(void *arg, const char *path, struct buf *ret, struct err *ret_err) {
     (void)arg;
-    if (!strcmp(path, "bad")) return buf_append_str(ret, "A=1\nB=\"open\n");
-    if (strcmp(path, "good") != 0) return err_set(ret_err, ERR_NOT_FOUND, "%s is missing", path);
+    if (!strcmp(path, "d/compose.yaml")) return buf_append_str(ret, document);
+    if (dotenv && !strcmp(path, "d/.env")) return buf_append_str(ret, dotenv);
+    if (!strcmp(path, "d/vars") || !strcmp(path, "d/link/../vars")) return buf_append_str(ret, env_file);
+    if (!strcmp(path, "d/bad")) return buf_append_str(ret, "A=1\nB=\"open\n");
+    if (strcmp(path, "d/good") != 0) return err_set(ret_err, ERR_NOT_FOUND, "%s is missing", path);
     return buf_append_str(ret, "\xEF\xBB\xBF# note\r\nexport A=1 # why\r\n\r\nB='x # $y'\nC=old\nN");
 }
 
-static const struct compose_host host = {NULL, variable, file, NULL};
+/* Sets `err` to the first mistake, or to what has ended the reading. */
+static int plain_read(const char *yaml, enum stack_mode mode, bool name_only) {
+    const struct stack_request request = {
+        .mode = mode, .files = {(const char *[]){"d/compose.yaml"}, 1}, .name_only = name_only};
+    document = yaml;
+    stack_done(&plain);
+    int rc = stack_read(&request, &(struct stack_host){.variable = variable, .file = file}, &plain);
+    const struct stack_remark *first = plain.mistakes.first;
+    err = plain.err;
+    if (first) (void)err_set(&err, rc, "%s: line %u: %s", first->file, first->line, first->text);
+    return rc;
+}
 
 static char *quoted(const char *json) {
     char *copy = arena_strndup(&arena, json, strlen(json));
@@ -57,25 +73,20 @@ static void assert_prints(struct compose_service service, const char *json) {
 }
 
 static void assert_means(const char *yaml, const char *json) {
-    struct compose_file all = {0};
-    if (compose_file_read(yaml, strlen(yaml), &host, &arena, &all, &err)) fail_msg("%s: %s", yaml, err.text);
-    assert_int_equal(all.count, 1);
-    for (size_t i = 0; i < all.count; i++)
-        assert_prints(all.services[i], json);
+    if (plain_read(yaml, STACK_MODE_PLAIN, false)) fail_msg("%s: %s", yaml, err.text);
+    assert_int_equal(plain.file.count, 1);
+    assert_prints(plain.file.services[0], json);
     assert_prints(body(json), json);
-    struct buf again;
-    buf_init(&again, COMPOSE_FILE_MAX);
-    assert_int_equal(compose_file_print(all.services, NULL, &again), 0);
-    if (compose_file_read(again.data, again.len, &host, &arena, &all, &err)) fail_msg("as printed: %s", err.text);
-    for (size_t i = 0; i < all.count; i++)
-        assert_prints(all.services[i], json);
-    buf_done(&again);
+    assert_int_equal(compose_file_print(plain.file.services, NULL, &text), 0);
+    if (plain_read(text_take(), STACK_MODE_PLAIN, false)) fail_msg("as printed: %s", err.text);
+    assert_prints(plain.file.services[0], json);
 }
 
 static void assert_refused(const char *yaml, const char *begin) {
-    struct compose_file all;
-    assert_int_not_equal(compose_file_read(yaml, strlen(yaml), &host, &arena, &all, &err), 0);
-    if (strncmp(err.text, begin, strlen(begin)) != 0) fail_msg("'%s' does not begin with '%s'", err.text, begin);
+    static const char name[] = "compose.yaml: ";
+    assert_int_not_equal(plain_read(yaml, STACK_MODE_PLAIN, false), 0);
+    if (strncmp(err.text, name, strlen(name)) != 0 || strncmp(err.text + strlen(name), begin, strlen(begin)) != 0)
+        fail_msg("'%s' does not begin with '%s%s'", err.text, name, begin);
 }
 
 static void every_key_has_its_field(void **state) {
@@ -160,6 +171,7 @@ static void errors_name_the_line_and_the_key(void **state) {
         {WEB3 "  x-drain: 10", "line 4: x-drain: '10' is not a duration"},
         {WEB3 "  user: $U", "line 4: user: the variable U is not set"},
         {WEB3 "  user: ${EMPTY:?say who}", "line 4: user: the variable EMPTY is required: say who"},
+        {WEB3 "  user: ${U?}", "line 4: user: the variable U is required"},
         {WEB3 "  user: ${N", "line 4: user: ${ needs"},
         {WEB3 "  user: $RAW", "line 4: user: the text is not UTF-8"},
         {WEB3 "  user: \"a\\0\"", "line 4: a text cannot contain"},
@@ -167,7 +179,7 @@ static void errors_name_the_line_and_the_key(void **state) {
         {WEB3 "  user: !!binary a", "line 4: tags"},
         {WEB3 "  environment:\n   A: $PORT", "line 5: environment.A: $PORT is not replaced"},
         {WEB3 "  env_file: bad", "line 4: env_file: bad: its line 2"},
-        {WEB3 "  env_file: [good, none]", "line 4: env_file: none is missing"},
+        {WEB3 "  env_file: [good, none]", "line 4: env_file: d/none is missing"},
         {WEB3 "  command: y", "line 4: command is given twice"},
         {WEB3 "\tuser: y", "line 4: YAML does not allow a tab"},
         {WEB3 "  labels: &a {x: *a}", "line 4: no anchor &a"},
@@ -175,11 +187,55 @@ static void errors_name_the_line_and_the_key(void **state) {
         {WEB "  command: $PORT16", "line 2: ports: $PORT16"},
         {"{\"services\":\n{\"a\":{\n\"build\":1}}}", "line 3: build: "},
     };
-    struct compose_file all;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
         assert_refused(cases[i][0], cases[i][1]);
-    assert_int_equal(compose_file_names(WEB "  user: $U", strlen(WEB "  user: $U"), &arena, &all, &err), 0);
-    assert_string_equal(all.services[0].name, "web");
+    assert_int_equal(plain_read(WEB "  user: $U", STACK_MODE_PLAIN, true), 0);
+    assert_string_equal(plain.file.services[0].name, "web");
+}
+
+/* Each of these means something else in a stack. */
+static void variables_follow_the_rules_of_a_plain_file(void **state) {
+    (void)state;
+    assert_means(WEB "  command: \"${U:-a\\nb} ${U:-{}x} ${PORT:-$N} $PORTS\"",
+                 "{`command`:`a\\nb {}x ${PORT:-7} $PORTS`,`ports`:[`port0`]}");
+    assert_refused(WEB3 "  user: ${U:-{a}", "line 4: user: ${ needs a name and a }");
+    assert_refused(WEB3 "  user: ${N/a}", "line 4: user: ${N must go on with");
+    assert_refused(WEB3 "  user: ${U?set $N}", "line 4: user: the variable U is required: set $N");
+    assert_refused(WEB3 "  user: ${U-${U-${U-${U-${U-${U-${U-${U-${U-a}}}}}}}}}",
+                   "line 4: user: the variables are nested");
+    assert_means(WEB3 "  user: ${U-${U-${U-${U-${U-${U-${U-${U-a}}}}}}}}", "{`command`:`x`,`user`:`a`}");
+}
+
+static void files_of_variables_are_taken_as_typed(void **state) {
+    (void)state;
+    static const char *const refused[] = {"A: 1", "A=\"1\n2\"", "A='1' B=2", "A=\"\\\"\"", "export\tA=1", "=1"};
+    env_file = "\xEF\xBB\xBF\xEF\xBB\xBF"
+               "A=\"$N\\n\" # why\nB= # why\nC:/=\v1\xC2\xA0\nD='\\'";
+    assert_means(WEB3 "  env_file: link/../vars",
+                 "{`command`:`x`,`environment`:{`A`:`$N\\\\n`,`B`:``,`C:/`:`\\u000b1\\u00a0`,`D`:`\\\\`}}");
+    env_file = "export \n";
+    assert_refused(WEB3 "  env_file: vars", "line 4: env_file: vars: the variable export is not set");
+    for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {
+        (void)buf_printf(&text, "# first\n\n%s\n", refused[i]);
+        env_file = text_take();
+        assert_refused(WEB3 "  env_file: vars", "line 4: env_file: vars: its line 3 must be");
+    }
+    dotenv = "A=old\nA=$N\nA\nN=8";
+    assert_means(WEB "  command: $A $N", "{`command`:`$N 7`}");
+    dotenv = "A=1\nB C";
+    assert_int_equal(plain_read(WEB3, STACK_MODE_PLAIN, false), ERR_PARSE);
+    assert_string_equal(err.text, ".env: its line 2 must be KEY=VALUE or KEY=\"VALUE\"");
+    assert_int_equal(plain_read(WEB3, STACK_MODE_PLAIN, true), 0);
+    dotenv = NULL;
+}
+
+static void a_trial_passes_over_what_is_missing(void **state) {
+    (void)state;
+    const char *yaml = WEB "  image: $U\n  env_file: none\n  environment: [U]\n  x-drain: ${U:?why}";
+    assert_int_equal(plain_read(yaml, STACK_MODE_PLAIN_TRIAL, false), 0);
+    assert_int_equal(plain_read(yaml, STACK_MODE_PLAIN, false), ERR_PARSE);
+    assert_string_equal(plain.err.text, "compose.yaml: 4 lines have to be changed");
+    assert_int_equal(plain_read(WEB "  image: $U\n  x-drain: $N", STACK_MODE_PLAIN_TRIAL, false), ERR_PARSE);
 }
 
 static void repeat(const char *piece, unsigned count) {
@@ -263,6 +319,9 @@ int main(void) {
         cmocka_unit_test(the_forms_of_compose_are_read),
         cmocka_unit_test(variables_are_replaced_and_ports_are_not),
         cmocka_unit_test(errors_name_the_line_and_the_key),
+        cmocka_unit_test(variables_follow_the_rules_of_a_plain_file),
+        cmocka_unit_test(files_of_variables_are_taken_as_typed),
+        cmocka_unit_test(a_trial_passes_over_what_is_missing),
         cmocka_unit_test(hostile_documents_meet_a_bound),
         cmocka_unit_test(a_short_restart_policy_replaces_the_limit_of_attempts),
         cmocka_unit_test(a_printed_file_keeps_characters_beyond_16_bits),
@@ -272,6 +331,7 @@ int main(void) {
     arena_init(&arena, COMPOSE_FILE_ARENA);
     buf_init(&text, COMPOSE_FILE_MAX);
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    stack_done(&plain);
     arena_done(&arena);
     buf_done(&text);
     return failed;

@@ -134,8 +134,9 @@ static int existing_take(struct service_client *c, const struct project *p, stru
     int rc = 0;
     ret->source = p->source;
     for (size_t i = 0; i < p->file.count && i < COMPOSE_FILE_SERVICES && rc == 0; i++) {
-        const char *name = p->file.services[i].name;
+        const char *name = arena_strndup(&c->arena, p->file.services[i].name, strlen(p->file.services[i].name));
         ServiceView *view = NULL;
+        CHECK(name);
         if (!p->is_stack) rc = service_look(c, name, &c->arena, &view);
         if (view || p->is_stack)
             ret->items[ret->count++] = name;

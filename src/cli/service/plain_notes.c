@@ -5,12 +5,12 @@
 #include <unistd.h>
 
 #include "cli/term/plain.h"
-#include "services/body/variables.h"
-#include "services/compose/stack.h"
+#include "services/body/port_variables.h"
 
 struct subject {
+    const char *path;
     const struct compose_file *file;
-    const struct compose_host *host;
+    const struct stack_host *host;
     const Conclave__Services__Spec *spec;
     const struct tree *value; /* of the key */
 };
@@ -29,7 +29,7 @@ static bool needs_shell(const struct subject *s) {
 static bool text_uses_port(const struct subject *s, const char *text) {
     struct port_use use;
     (void)s;
-    return variables_port_find(text, &use);
+    return port_variable_find(text, &use);
 }
 
 static bool uses_port(const struct subject *s) {
@@ -76,7 +76,7 @@ static bool file_is_special(const struct subject *s, const char *path) {
     struct buf text;
     struct err err;
     buf_init(&text, COMPOSE_FILE_MAX);
-    bool special = s->host->file(s->host->arg, path, &text, &err) == 0 && text.len &&
+    bool special = stack_plain_file_append(s->host, s->path, path, &text, &err) == 0 && text.len &&
                    (memchr(text.data, '$', text.len) || memchr(text.data, '\\', text.len));
     buf_done(&text);
     return special;
@@ -120,10 +120,11 @@ static void note_print(const char *file, const struct tree_item *item, const cha
     fprintf(stderr, "conclave: note: %s\n", line);
 }
 
-void plain_notes_print(const char *name, const struct tree *top, const struct compose_file *file,
-                       const struct compose_host *host, bool by_default, bool brief) {
+void plain_notes_print(const char *path, const struct tree *top, const struct compose_file *file,
+                       const struct stack_host *host, bool by_default, bool brief) {
     const struct tree *services = tree_find(top, "services")->value;
-    struct subject s = {.file = file, .host = host};
+    const char *name = basename(path);
+    struct subject s = {.path = path, .file = file, .host = host};
     bool differs = false;
     for (size_t d = 0; d < sizeof differences / sizeof *differences; d++)
         for (size_t i = 0; i < file->count; i++) {

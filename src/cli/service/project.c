@@ -14,7 +14,6 @@
 #include "cli/service/volume_find.h"
 #include "cli/term/plain.h"
 #include "services/body/tree.h"
-#include "services/body/variables.h"
 #include "services/marathon/file.h"
 
 /* ---- files ---- */
@@ -36,18 +35,25 @@ int project_bytes_append(const char *path, struct buf *ret, struct err *err) {
     return rc;
 }
 
-/* The standard input is kept, because a file is read more than once. */
+/* The standard input and the first file are kept, because they are read more than once, and may be pipes. */
 static int file_append(void *arg, const char *path, struct buf *ret, struct err *err) {
     struct project *p = arg;
-    if (strcmp(path, "-") != 0) return project_bytes_append(path, ret, err);
-    int rc = p->has_piped ? 0 : project_bytes_append(path, &p->piped, err);
-    p->has_piped = true;
-    return rc || !p->piped.len ? rc : buf_append(ret, p->piped.data, p->piped.len);
+    bool piped = !strcmp(path, "-");
+    if (!piped && (!p->path || strcmp(path, p->path) != 0)) return project_bytes_append(path, ret, err);
+    struct buf *kept = piped ? &p->piped : &p->first;
+    bool *has = piped ? &p->has_piped : &p->has_first;
+    int rc = *has ? 0 : project_bytes_append(path, kept, err);
+    *has = true;
+    return rc || !kept->len ? rc : buf_append(ret, kept->data, kept->len);
 }
 
-static int text_append(struct project *p, const char *path, struct buf *ret, struct err *err) {
-    int rc = file_append(p, path, ret, err);
-    return rc == 0 && saved_text_clean(ret, err) ? err_wrap(err, "%.160s", path) : rc;
+static const char *environment_get(void *arg, const char *name) {
+    (void)arg;
+    return getenv(name);
+}
+
+static struct stack_host host_of(struct project *p) {
+    return (struct stack_host){.arg = p, .variable = environment_get, .file = file_append, .look = stack_path_look};
 }
 
 const char *project_usual_file(void) {
@@ -77,10 +83,11 @@ static int project_open(struct project *p, struct err *err) {
     const struct tree *documents = NULL;
     buf_init(&p->text, COMPOSE_FILE_MAX);
     buf_init(&p->piped, COMPOSE_FILE_MAX);
-    buf_init(&p->mistakes, COMPOSE_FILE_MAX);
+    buf_init(&p->first, COMPOSE_FILE_MAX);
     p->path = p->files.count ? p->files.items[0] : project_usual_file();
-    int rc = p->path ? text_append(p, p->path, &p->text, err) : 0;
+    int rc = p->path ? file_append(p, p->path, &p->text, err) : 0;
     if (rc || !p->path) return rc;
+    if (saved_text_clean(&p->text, err)) return err_wrap(err, "%.160s", p->path);
     if (tree_read_documents(p->text.data, p->text.len, &bounds, &p->client->arena, &documents, NULL) == 0 &&
         documents->first)
         p->top = documents->first->value;
@@ -91,83 +98,18 @@ static int project_open(struct project *p, struct err *err) {
 void project_done(struct project *p) {
     buf_done(&p->text);
     buf_done(&p->piped);
-    buf_done(&p->mistakes);
+    buf_done(&p->first);
+    stack_done(&p->plain);
     stack_done(&p->stack);
 }
 
-/* ---- a plain file ---- */
+/* ---- reading ---- */
 
-/* A relative path begins in the directory of the Compose file. */
-static int neighbour_append(void *arg, const char *path, struct buf *ret, struct err *err) {
-    struct project *p = arg;
-    const char *slash = *path == '/' ? NULL : strrchr(p->path, '/');
-    char whole[2 * PATH_MAX];
-    (void)snprintf(whole, sizeof whole, "%.*s%s", slash ? (int)(slash + 1 - p->path) : 0, p->path, path);
-    return text_append(p, whole, ret, err);
-}
-
-static const char *plain_variable(void *arg, const char *name) {
-    const struct project *p = arg;
-    const char *value = getenv(name);
-    for (size_t i = p->default_count; !value && i-- > 0;)
-        if (!strcmp(p->defaults[i].key, name)) value = p->defaults[i].value;
-    return value;
-}
-
-static int defaults_read(struct project *p, struct err *err) {
-    struct buf text;
-    buf_init(&text, COMPOSE_FILE_MAX);
-    int rc = neighbour_append(p, ".env", &text, err);
-    struct env_line line = {.rest = arena_strndup(&p->client->arena, (const char *)text.data, text.len)};
-    CHECK(line.rest);
-    buf_done(&text);
-    if (rc) return rc == ERR_NOT_FOUND ? 0 : rc;
-    for (p->default_count = 0; (rc = variables_line_next(&line, err)) == 1; p->default_count++) {
-        if (p->default_count == PROJECT_DEFAULTS_MAX)
-            return err_set(err, ERR_LIMIT, ".env has more than %d variables", PROJECT_DEFAULTS_MAX);
-        p->defaults[p->default_count].key = line.key;
-        p->defaults[p->default_count].value = line.value;
-    }
-    return rc ? err_wrap(err, ".env") : 0;
-}
-
-/* Each ends with a NUL. */
-static void mistake_keep(void *arg, const char *text) {
-    struct project *p = arg;
-    (void)buf_append(&p->mistakes, text, strlen(text) + 1);
-}
-
-static const char *mistake_after(const struct project *p, const char *text) {
-    text = text ? text + strlen(text) + 1 : (const char *)p->mistakes.data;
-    return text && text < (const char *)p->mistakes.data + p->mistakes.len ? text : NULL;
-}
-
-static int plain_read(struct project *p, struct err *err) {
-    const struct compose_host host = {p, plain_variable, neighbour_append, mistake_keep};
-    int rc = defaults_read(p, err);
-    if (rc == 0 && compose_file_read(p->text.data, p->text.len, &host, &p->client->arena, &p->file, err))
-        rc = err_wrap(err, "%.60s", basename(p->path));
-    return rc;
-}
-
-static void remark_print(const char *kind, const char *file, unsigned line, const char *text) {
-    char whole[800], place[32] = "";
-    if (line) (void)snprintf(place, sizeof place, "line %u: ", line);
-    (void)snprintf(whole, sizeof whole, "%s%.200s%s%s%s", kind, file, *file ? ": " : "", place, text);
-    text_plain(whole);
-    fprintf(stderr, "conclave: %s\n", whole);
-}
-
-static void plain_mistakes_print(const struct project *p) {
-    for (const char *text = NULL; (text = mistake_after(p, text));)
-        remark_print("", basename(p->path), 0, text);
-}
-
-/* ---- a stack ---- */
-
-static const char *environment_get(void *arg, const char *name) {
-    (void)arg;
-    return getenv(name);
+static int project_plain_read(struct project *p, enum stack_mode mode, bool name_only) {
+    const struct stack_host host = host_of(p);
+    stack_done(&p->plain);
+    return stack_read(&(struct stack_request){.mode = mode, .files = {&p->path, 1}, .name_only = name_only}, &host,
+                      &p->plain);
 }
 
 static struct stack_texts texts_of(const struct flag_list *list) {
@@ -175,8 +117,7 @@ static struct stack_texts texts_of(const struct flag_list *list) {
 }
 
 static int project_stack_read(struct project *p, struct stack_texts services, bool name_only) {
-    const struct stack_host host = {
-        .arg = p, .variable = environment_get, .file = file_append, .look = stack_path_look};
+    const struct stack_host host = host_of(p);
     char *directory = getcwd(NULL, 0);
     const struct stack_request request = {
         .name = p->client->stack,
@@ -192,6 +133,14 @@ static int project_stack_read(struct project *p, struct stack_texts services, bo
     return stack_read(&request, &host, &p->stack);
 }
 
+static void remark_print(const char *kind, const char *file, unsigned line, const char *text) {
+    char whole[800], place[32] = "";
+    if (line) (void)snprintf(place, sizeof place, "line %u: ", line);
+    (void)snprintf(whole, sizeof whole, "%s%.200s%s%s%s", kind, file, *file ? ": " : "", place, text);
+    text_plain(whole);
+    fprintf(stderr, "conclave: %s\n", whole);
+}
+
 static void remarks_print(const char *kind, const struct stack_remarks *remarks) {
     for (const struct stack_remark *one = remarks->first; one; one = one->next)
         remark_print(kind, one->file, one->line, one->text);
@@ -199,11 +148,10 @@ static void remarks_print(const char *kind, const struct stack_remarks *remarks)
 
 /* Notes come too, because a variable that is not set is often the cause. */
 static int stack_refuse(struct project *p) {
-    size_t count = p->stack.mistakes.count;
     remarks_print("note: ", &p->stack.notes);
     remarks_print("", &p->stack.mistakes);
-    return err_set(&p->client->err, ERR_PARSE, "%.60s%s%zu %s to be changed", p->path ? basename(p->path) : "",
-                   p->path ? ", read as a stack: " : "", count, count == 1 ? "line has" : "lines have");
+    p->client->err = p->stack.err;
+    return p->path ? err_wrap(&p->client->err, "%.60s, read as a stack", basename(p->path)) : p->client->err.code;
 }
 
 /* ---- which of the two ---- */
@@ -224,9 +172,7 @@ static bool has_images(const struct project *p) {
 }
 
 static bool needs_stack(struct project *p) {
-    const struct compose_host host = {p, plain_variable, neighbour_append, NULL};
-    struct err err;
-    return has_images(p) && (defaults_read(p, &err) || !compose_file_is_plain(p->text.data, p->text.len, &host));
+    return has_images(p) && project_plain_read(p, STACK_MODE_PLAIN_TRIAL, false) != 0;
 }
 
 static bool file_has(const struct project *p, const char *key) {
@@ -281,15 +227,13 @@ static int was_stack(struct project *p, bool *ret) {
 
 /* Tells whether each mistake of the plain file is one in a stack too, so that nothing in it asks for a stack. */
 static bool has_same_mistakes(const struct project *p) {
-    for (const char *text = NULL; (text = mistake_after(p, text));) {
+    for (const struct stack_remark *own = p->plain.mistakes.first; own; own = own->next) {
         const struct stack_remark *other = p->stack.mistakes.first;
-        for (char own[400]; other; other = other->next) {
-            (void)snprintf(own, sizeof own, "line %u: %s", other->line, other->text);
-            if (!strcmp(own, text)) break;
-        }
+        while (other && (other->line != own->line || strcmp(other->text, own->text) != 0))
+            other = other->next;
         if (!other) return false;
     }
-    return p->mistakes.len > 0;
+    return p->plain.mistakes.count > 0;
 }
 
 static bool has_apps(const struct project *p) {
@@ -303,21 +247,20 @@ int project_read(struct project *p, struct stack_texts services) {
     if (has_apps(p)) return app_files_read(&p->text, p->path, true, &c->arena, &p->file, &c->err);
     bool asked = is_asked_as_stack(p), needed = !asked && needs_stack(p);
     p->is_stack = asked || needed;
-    int plain_rc = asked ? 0 : plain_read(p, &c->err);
-    const struct err plain_err = c->err;
+    int plain_rc = asked ? 0 : project_plain_read(p, STACK_MODE_PLAIN, false);
     if (!p->is_stack && (rc = was_stack(p, &p->is_stack)) && !plain_rc) return rc;
     if (p->is_stack) rc = project_stack_read(p, services, false);
     if (!p->is_stack || (needed && rc && has_same_mistakes(p))) {
         p->is_stack = false;
-        plain_mistakes_print(p);
-        c->err = plain_err;
+        p->file = p->plain.file;
+        remarks_print("", &p->plain.mistakes);
+        if (plain_rc) c->err = p->plain.err;
         return plain_rc;
     }
     if (rc && !p->path && !p->stack.name)
         return err_set(&c->err, ERR_INVALID, "no file is named, and this directory has no compose.yaml");
     if (rc) return stack_refuse(p);
-    const char *because = mistake_after(p, NULL) ? mistake_after(p, NULL) : plain_err.text;
-    if (needed) p->because = arena_strndup(&c->arena, because, strlen(because));
+    p->not_plain = needed;
     if (!p->path) p->path = p->stack.files[0];
     p->source = p->stack.name;
     p->file = p->stack.file;
@@ -333,11 +276,11 @@ void project_tell(struct project *p, bool plan_only) {
         service_say(p->client, "%.200s is read as the stack %s", basename(p->path), p->stack.name);
         remarks_print("note: ", &p->stack.notes);
     } else if (has_images(p)) {
-        const struct compose_host host = {p, plain_variable, neighbour_append, NULL};
+        const struct stack_host host = host_of(p);
         if (plan_only)
             service_say(p->client, "%.200s is read as a plain file; with -p NAME it means what Compose means",
                         basename(p->path));
-        plain_notes_print(basename(p->path), p->top, &p->file, &host, p->files.count == 0, !plan_only);
+        plain_notes_print(p->path, p->top, &p->file, &host, p->files.count == 0, !plan_only);
     }
 }
 
@@ -374,10 +317,14 @@ int project_read_names(struct project *p) {
     bool is_stack = is_asked_as_stack(p) || needs_stack(p);
     rc = is_stack ? trace_find(p, false, &as_plain) : was_stack(p, &is_stack);
     if (rc) return rc;
-    if (!is_stack || as_plain == TRACE_SERVICE)
-        return compose_file_names(p->text.data, p->text.len, &c->arena, &p->file, &c->err)
-                   ? err_wrap(&c->err, "%.60s", basename(p->path))
-                   : 0;
+    if (!is_stack || as_plain == TRACE_SERVICE) {
+        rc = project_plain_read(p, STACK_MODE_PLAIN, true);
+        if (rc)
+            c->err = p->plain.err;
+        else
+            p->file = p->plain.file;
+        return rc;
+    }
     rc = project_stack_read(p, (struct stack_texts){0}, true);
     if (!p->stack.name)
         return err_set(&c->err, ERR_INVALID, "no file is named, and this directory has no compose.yaml");

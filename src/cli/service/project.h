@@ -6,8 +6,6 @@
 #include "cli/service/client.h"
 #include "services/compose/stack.h"
 
-#define PROJECT_DEFAULTS_MAX 1024
-
 struct project {
     struct service_client *client;
     struct flag_list files, env_files, profiles; /* of the command line */
@@ -17,15 +15,13 @@ struct project {
     bool is_stack;
     struct compose_file file; /* its services, under their names in the cluster */
     struct stack stack;       /* `name` is set for a plain file too, unless it could have none */
-    char *because;            /* the first line that a plain file may not have, or NULL */
+    struct stack plain;       /* the file in that mode, with the mistakes that make a stack of it */
+    bool not_plain;           /* it is a stack for that reason */
     /* private */
-    struct buf text, piped, mistakes;
+    struct buf first, piped; /* the bytes of `path`, and of the standard input */
+    bool has_first, has_piped;
+    struct buf text;        /* `first` as saved_text.h makes it */
     const struct tree *top; /* of `text`; NULL if that is no YAML */
-    bool has_piped;
-    struct {
-        const char *key, *value;
-    } defaults[PROJECT_DEFAULTS_MAX]; /* from .env, as a plain file reads that */
-    size_t default_count;
 };
 
 #define PROJECT_FLAGS(p)                                                                                               \

@@ -11,7 +11,7 @@
 #include "services/body/duration.h"
 #include "services/body/numbers.h"
 #include "services/body/tree.h"
-#include "services/body/variables.h"
+#include "services/body/words.h"
 #include "services/spec/spec_defaults.h"
 #include "wire/resources_compose.h"
 #include "wire/utf8.h"
@@ -21,18 +21,18 @@
 typedef Conclave__Services__Pair Pair;
 
 struct reader {
-    const struct compose_host *host; /* NULL for a body or for flags */
+    const struct compose_context *context; /* NULL for a body or for flags */
     struct arena *arena;
     struct err *err;
     struct compose_service *service;
     size_t text_bytes;
-    unsigned mistakes; /* that the host has got, of the whole file */
+    unsigned mistakes; /* that the context has taken */
     unsigned line;     /* of the key that is being read; 0 for flags */
     char path[128];    /* of that key */
     bool of_stack;     /* the service has x-stack */
     bool of_app;       /* or x-marathon */
     bool of_batch;     /* it is the task of a batch */
-    bool trial, unset; /* compose_file_is_plain reads; the last text has used a variable that is not set */
+    bool placeholder;  /* the last text has one for a variable that is not set */
 };
 
 /* ---- errors ---- */
@@ -45,12 +45,12 @@ static int locate(const struct reader *r, int rc) {
     return r->err->code = rc == ERR_LIMIT ? ERR_LIMIT : ERR_PARSE;
 }
 
-/* Returns 0 if the host takes the mistake, so that reading goes on. */
+/* Returns 0 if the context takes the mistake, so that reading goes on. */
 static int pass_over(struct reader *r, int rc) {
-    if (r->trial && rc == ERR_NOT_FOUND) return 0; /* of an env_file */
-    if (rc == 0 || rc == ERR_LIMIT || !r->host || !r->host->mistake || r->mistakes == COMPOSE_MISTAKES_MAX) return rc;
-    (void)locate(r, rc);
-    r->host->mistake(r->host->arg, r->err->text);
+    const struct compose_context *context = r->context;
+    if (rc == 0 || rc == ERR_LIMIT || !context) return rc;
+    if (context->trial && rc == ERR_NOT_FOUND) return 0; /* of an env_file */
+    if (!context->mistake(context->arg, r->line, r->path, r->err->text)) return rc;
     r->mistakes++;
     return 0;
 }
@@ -95,7 +95,8 @@ static const struct compose_key *key_find(const struct reader *r, const struct c
     if (meant)
         (void)err_set(r->err, ERR_PARSE, "there is no such key; did you mean %s?", meant);
     else
-        (void)refuse(r, key->name ? key->field : "this key is not supported; docs/reference/SERVICE-KEYS.md lists those that are");
+        (void)refuse(r, key->name ? key->field
+                                  : "this key is not supported; docs/reference/SERVICE-KEYS.md lists those that are");
     return NULL;
 }
 
@@ -108,17 +109,16 @@ static int text_keep(struct reader *r, const char *text, size_t len, char **ret)
 }
 
 static int text_read(struct reader *r, const struct tree *node, char **ret) {
-    struct buf text;
+    const char *text = node->text;
     if (node->kind != TREE_TEXT) return refuse(r, "a single value is expected here; put quotes around a text");
-    size_t len = strlen(node->text);
-    r->unset = false;
-    if (!r->host || !strchr(node->text, '$')) return text_keep(r, node->text, len, ret);
-    r->text_bytes += len;
-    buf_init(&text, SPEC_PACKED_MAX);
-    int rc = variables_replace(node->text, r->host, r->trial ? &r->unset : NULL, &text, r->err);
-    if (rc == 0) rc = text.failed ? too_large(r) : text_keep(r, (const char *)text.data, text.len, ret);
-    buf_done(&text);
-    return rc;
+    r->placeholder = false;
+    if (r->context && strchr(text, '$')) {
+        r->text_bytes += strlen(text);
+        int rc = r->context->interpolate(r->context->arg, text, &text, &r->placeholder, r->err);
+        if (rc) return rc;
+        if (strlen(text) > SPEC_PACKED_MAX) return too_large(r);
+    }
+    return text_keep(r, text, strlen(text), ret);
 }
 
 static int number_read(const struct reader *r, const char *text, uint32_t max, uint32_t *ret) {
@@ -206,7 +206,7 @@ static int single_read(struct reader *r, const struct compose_key *key, const st
     protobuf_c_boolean disable;
     char *text = NULL;
     int rc = text_read(r, node, &text);
-    if (rc || (r->unset && strcmp(key->name, "image") != 0 && strcmp(key->name, "x-http") != 0)) return rc;
+    if (rc || (r->placeholder && strcmp(key->name, "image") != 0 && strcmp(key->name, "x-http") != 0)) return rc;
     if ((key->kind == KEY_AMOUNT || key->kind == KEY_LIMIT) && !(text = compose_amount_plain(text, r->arena)))
         return too_large(r);
     switch (key->kind) {
@@ -333,8 +333,8 @@ static int pair_put(struct reader *r, enum key_kind kind, const char *key, const
     Pair ***pairs = place.value;
     size_t *count = place.quantifier, at;
     if (!*key || strlen(key) > TREE_KEY_MAX) return refuse(r, "a name must have 1 to 255 bytes");
-    if (!value) value = kind == KEY_LABELS ? "" : r->host ? r->host->variable(r->host->arg, key) : NULL;
-    if (!value && r->trial) value = "";
+    if (!value) value = kind == KEY_LABELS ? "" : r->context ? r->context->variable(r->context->arg, key) : NULL;
+    if (!value && r->context && r->context->trial) value = "";
     if (!value) return err_set(r->err, ERR_PARSE, "the variable %.60s is not set; give it a value", key);
     if (!pair_find(place, key, &at)) {
         if (*count == SPEC_LIST_MAX) return err_set(r->err, ERR_PARSE, "there are more than %d", SPEC_LIST_MAX);
@@ -372,21 +372,22 @@ static int pairs_read(struct reader *r, enum key_kind kind, const struct tree *n
     return rc;
 }
 
+struct environment {
+    struct reader *reader;
+    struct key_place place;
+};
+
+static int environment_put(void *to, const char *name, const char *value) {
+    const struct environment *environment = to;
+    return pair_put(environment->reader, KEY_VARIABLES, name, value, environment->place);
+}
+
 static int env_file_read(struct reader *r, const struct tree *node, struct key_place place) {
-    struct buf content;
     char *path = NULL;
-    if (!r->host) return refuse(r, "only conclave up reads files; give the variables under environment");
+    if (!r->context) return refuse(r, "only conclave up reads files; give the variables under environment");
     int rc = text_read(r, node, &path);
-    if (rc) return rc;
-    buf_init(&content, COMPOSE_FILE_MAX);
-    rc = r->host->file(r->host->arg, path, &content, r->err);
-    if (rc == 0 && buf_append_byte(&content, '\0')) rc = too_large(r);
-    if (rc == 0 && memchr(content.data, '\0', content.len - 1)) rc = refuse(r, "the file is not UTF-8 text");
-    struct env_line line = {.rest = (char *)content.data};
-    while (rc == 0 && (rc = variables_line_next(&line, r->err)) == 1)
-        rc = pair_put(r, KEY_VARIABLES, line.key, line.value, place);
-    buf_done(&content);
-    return rc && line.number ? err_wrap(r->err, "%.80s", path) : rc;
+    return rc ? rc
+              : r->context->env_file(r->context->arg, path, environment_put, &(struct environment){r, place}, r->err);
 }
 
 static int env_files_read(struct reader *r, const struct tree *node, struct key_place place) {
@@ -401,7 +402,8 @@ static int env_files_read(struct reader *r, const struct tree *node, struct key_
 
 /* ---- keys ---- */
 
-/* Returns the message that has the fields of the key's own keys, and makes it if it is missing. NULL: no room. */
+/* Returns the message that has the fields of the key's own keys, and makes it if it is missing. NULL: the arena is
+ * full. */
 static ProtobufCMessage *message_below(struct reader *r, const struct compose_key *key, ProtobufCMessage *outer) {
     if (key->kind == KEY_GROUP) return outer;
     struct key_place place = key_place(outer, key->field);
@@ -499,7 +501,6 @@ static int service_read(struct reader *r, const struct tree_item *item) {
     Conclave__Services__Spec *spec = r->service->spec = arena_alloc(r->arena, sizeof *spec);
     if (!spec) return too_large(r);
     conclave__services__spec__init(spec);
-    unsigned before = r->mistakes;
     const struct tree_item *stack = tree_find(item->value, "x-stack");
     r->of_stack = stack && stack->value->kind != TREE_NULL;
     const struct tree_item *app = tree_find(item->value, "x-marathon");
@@ -507,7 +508,7 @@ static int service_read(struct reader *r, const struct tree_item *item) {
     if (tree_find(item->value, "id") && (tree_find(item->value, "cmd") || tree_find(item->value, "container")))
         return refuse(r, COMPOSE_MARATHON);
     int rc = keys_read(r, compose_keys, item->value, &spec->base);
-    if (rc || r->mistakes > before) return rc;
+    if (rc || r->mistakes) return rc;
     rc = compose_finish(r->service, r->arena, r->err);
     if (rc) r->line = error_line(item, r->err->text);
     return rc;
@@ -529,6 +530,13 @@ int compose_task_read(const struct tree_item *item, struct arena *arena, struct 
     *ret = (struct compose_service){.line = item->line};
     (void)enter(&r, item->key, item->line);
     return locate(&r, service_read(&r, item));
+}
+
+int compose_service_read(const struct tree_item *item, const struct compose_context *context, struct arena *arena,
+                         struct compose_service *ret, struct err *err) {
+    struct reader r = {.context = context, .arena = arena, .err = err, .service = ret, .line = item->line};
+    *ret = (struct compose_service){.name = item->key, .line = item->line};
+    return locate(&r, pass_over(&r, service_read(&r, item)));
 }
 
 /* Reads a key beside `services`, which has a number for some of them. */
@@ -573,124 +581,6 @@ int compose_bodies_read(const void *text, size_t len, struct arena *arena, struc
         if (key != services) rc = numbers_read(key, &file, err);
     if (rc == 0) *ret = file;
     return rc;
-}
-
-/* A named volume is made when it is first used, so x-keep is all that its declaration can say. */
-static bool declares_volumes(const struct tree_item *item) {
-    if (strcmp(item->key, "volumes") != 0 || item->value->kind != TREE_MAP) return false;
-    for (const struct tree_item *volume = item->value->first; volume; volume = volume->next)
-        if (volume->value->kind == TREE_TEXT || volume->value->count > (tree_find(volume->value, "x-keep") != NULL))
-            return false;
-    return true;
-}
-
-/* Returns 0 with *ret set, also for a volume that says nothing. */
-static int keep_read(struct reader *r, const struct tree_item *volume, protobuf_c_boolean *ret) {
-    const struct tree_item *keep = volume ? tree_find(volume->value, "x-keep") : NULL;
-    *ret = true;
-    if (!keep) return 0;
-    (void)snprintf(r->path, sizeof r->path, "volumes.%.60s.x-keep", volume->key);
-    r->line = keep->line;
-    return switch_read(r, keep->value->kind == TREE_TEXT ? keep->value->text : "", ret);
-}
-
-static int keeps_check(struct reader *r, const struct tree_item *volumes) {
-    protobuf_c_boolean keep;
-    int rc = 0;
-    if (!volumes || !declares_volumes(volumes)) return 0;
-    for (const struct tree_item *volume = volumes->value->first; volume && rc == 0; volume = volume->next)
-        rc = pass_over(r, keep_read(r, volume, &keep));
-    return locate(r, rc);
-}
-
-/* Each service that mounts a volume with `x-keep: false` has it among its x-caches. */
-static int caches_add(const struct reader *r, const struct tree_item *volumes) {
-    Conclave__Services__Spec *spec = r->service->spec;
-    struct reader quiet = {.arena = r->arena};
-    if (!volumes || !spec->n_volumes) return 0;
-    char **caches = arena_alloc(r->arena, (spec->n_caches + spec->n_volumes) * sizeof *caches);
-    if (!caches) return too_large(r);
-    for (size_t i = 0; i < spec->n_caches; i++)
-        caches[i] = spec->caches[i];
-    spec->caches = caches;
-    for (size_t i = 0; i < spec->n_volumes; i++) {
-        char *name = arena_strndup(r->arena, spec->volumes[i], strcspn(spec->volumes[i], ":"));
-        protobuf_c_boolean keep;
-        size_t known = 0;
-        if (!name) return too_large(r);
-        while (known < spec->n_caches && strcmp(caches[known], name) != 0)
-            known++;
-        if (known == spec->n_caches && keep_read(&quiet, tree_find(volumes->value, name), &keep) == 0 && !keep)
-            caches[spec->n_caches++] = name;
-    }
-    return 0;
-}
-
-/* Compose itself ignores `version`, and keys with x- are where files keep their anchors. */
-static int services_find(struct reader *r, const struct tree *top, const struct tree **ret) {
-    struct err *err = r->err;
-    const struct tree_item *services = tree_find(top, "services");
-    if (!services && tree_find(top, "id")) return refuse(r, COMPOSE_MARATHON);
-    if (!services || services->value->kind != TREE_MAP || !services->value->count)
-        return err_set(err, ERR_PARSE, "line %u: the file needs the key services, with the name of a service below it",
-                       services ? services->line : 1);
-    for (const struct tree_item *item = top->first; item; item = item->next)
-        if (item != services && !declares_volumes(item) && strcmp(item->key, "version") && strcmp(item->key, "name") &&
-            strncmp(item->key, "x-", 2) &&
-            pass_over(r, err_set(err, ERR_PARSE,
-                                 "line %u: %.60s: this key is not supported; a file has only services and bare volumes",
-                                 item->line, item->key)))
-            return ERR_PARSE;
-    *ret = services->value;
-    return 0;
-}
-
-static int file_read(const void *text, size_t len, const struct compose_host *host, bool trial, struct arena *arena,
-                     struct compose_file *ret, struct err *err) {
-    static const struct tree_bounds bounds = {COMPOSE_FILE_MAX, 100 * COMPOSE_FILE_SERVICES, COMPOSE_FILE_SERVICES};
-    const struct tree *top = NULL, *services = NULL;
-    int rc = tree_read(text, len, &bounds, arena, &top, err);
-    struct reader r = {.host = host, .err = err};
-    if (rc == 0) rc = services_find(&r, top, &services);
-    if (rc == 0) rc = keeps_check(&r, tree_find(top, "volumes"));
-    if (rc) return rc;
-    struct compose_file file = {.services = arena_alloc(arena, services->count * sizeof *file.services)};
-    if (!file.services) return err_set(err, ERR_LIMIT, "the file is too large");
-    for (const struct tree_item *item = services->first; item; item = item->next) {
-        r = (struct reader){
-            host, arena, err, &file.services[file.count++], .mistakes = r.mistakes, .line = item->line, .trial = trial};
-        *r.service = (struct compose_service){.name = item->key, .line = item->line};
-        rc = service_name_check(item->key, err);
-        if (rc == 0 && host) rc = service_read(&r, item);
-        if (rc == 0 && host) rc = caches_add(&r, tree_find(top, "volumes"));
-        if (pass_over(&r, rc)) return locate(&r, rc);
-    }
-    if (r.mistakes)
-        return err_set(err, ERR_PARSE, "%u %s to be changed", r.mistakes, r.mistakes == 1 ? "line has" : "lines have");
-    const struct tree_item *name = tree_find(top, "name");
-    if (name && name->value->kind == TREE_TEXT && *name->value->text) file.name = name->value->text;
-    *ret = file;
-    return 0;
-}
-
-int compose_file_read(const void *text, size_t len, const struct compose_host *host, struct arena *arena,
-                      struct compose_file *ret, struct err *err) {
-    return file_read(text, len, host, false, arena, ret, err);
-}
-
-bool compose_file_is_plain(const void *text, size_t len, const struct compose_host *host) {
-    const struct compose_host quiet = {host->arg, host->variable, host->file, NULL};
-    struct compose_file file;
-    struct arena arena;
-    struct err err;
-    arena_init(&arena, COMPOSE_FILE_ARENA);
-    int rc = file_read(text, len, &quiet, true, &arena, &file, &err);
-    arena_done(&arena);
-    return rc == 0;
-}
-
-int compose_file_names(const void *text, size_t len, struct arena *arena, struct compose_file *ret, struct err *err) {
-    return compose_file_read(text, len, NULL, arena, ret, err);
 }
 
 /* ---- one key ---- */

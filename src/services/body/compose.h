@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Services in the form that people write: a strict subset of Compose (docs/reference/SERVICE-KEYS.md). Plain files and
- * the HTTP API have the same schema, into which services/compose/stack.h turns the files of a stack. Keys that Compose
- * lacks begin with x-. No I/O: variables and files come through callbacks.
+ * One service as JSON or YAML: a strict subset of Compose (docs/reference/SERVICE-KEYS.md), in which keys that Compose
+ * lacks begin with x-. This is the form of HTTP bodies, of the task of a batch, and of each service in a plain file.
+ * Files themselves are read by services/compose/stack.h. No I/O.
  *
  * The readers return ERR_PARSE, or ERR_LIMIT and ERR_NOMEM, with a text such as "line 7: deploy.replicas: ...". What
  * they return has passed compose_finish, and lives as long as the arena. */
@@ -40,23 +40,6 @@ struct compose_file {
     size_t count;
 };
 
-/* What a file may refer to. */
-struct compose_host {
-    void *arg;
-    const char *(*variable)(void *arg, const char *name); /* NULL: it is not set */
-    /* Appends the content of an env_file. */
-    int (*file)(void *arg, const char *path, struct buf *ret, struct err *err);
-    /* Gets each mistake, and the reader goes on to find up to COMPOSE_MISTAKES_MAX. NULL: it stops at the first. */
-    void (*mistake)(void *arg, const char *text);
-};
-
-int compose_file_read(const void *text, size_t len, const struct compose_host *host, struct arena *arena,
-                      struct compose_file *ret, struct err *err);
-/* Tells whether compose_file_read would take the file if no variable and no env_file were missing. */
-bool compose_file_is_plain(const void *text, size_t len, const struct compose_host *host);
-/* Reads the names only, so that services can be removed without the variables that started them. */
-int compose_file_names(const void *text, size_t len, struct arena *arena, struct compose_file *ret, struct err *err);
-
 /* Reads one service as JSON or YAML: what a file has below the service's name. Dollars stay as they are, and env_file
  * is refused. Its size, depth and number of values are bounded, so that the state thread may call it. */
 int compose_body_read(const void *text, size_t len, struct arena *arena, struct compose_service *ret, struct err *err);
@@ -65,15 +48,33 @@ int compose_body_read(const void *text, size_t len, struct arena *arena, struct 
 struct tree_item;
 int compose_task_read(const struct tree_item *item, struct arena *arena, struct compose_service *ret, struct err *err);
 
-/* Reads several such bodies: {"services": {NAME: BODY}, "if_revision": {NAME: N}, "pull": {NAME: 1}}. Only the first
+typedef int compose_variable_put(void *to, const char *name, const char *value); /* `value` is NULL for a name alone */
+
+/* What a service in a plain file may refer to, and a body may not. */
+struct compose_context {
+    void *arg;
+    /* Replaces the variables of a text. *ret_placeholder: the result has a placeholder for one that is not set. */
+    int (*interpolate)(void *arg, const char *text, const char **ret, bool *ret_placeholder, struct err *err);
+    const char *(*variable)(void *arg, const char *name); /* NULL: it is not set */
+    /* Calls `put` for each variable of an env_file, until that fails. */
+    int (*env_file)(void *arg, const char *path, compose_variable_put *put, void *to, struct err *err);
+    /* Is offered each mistake. If it takes it, the reader goes on to find more, and otherwise it fails. */
+    bool (*mistake)(void *arg, unsigned line, const char *key, const char *text);
+    bool trial; /* a variable or an env_file that is missing is no mistake */
+};
+
+/* Reads a service of a plain file. If the context has taken a mistake, it returns 0 and the service is incomplete. */
+int compose_service_read(const struct tree_item *item, const struct compose_context *context, struct arena *arena,
+                         struct compose_service *ret, struct err *err);
+
+/* Reads several bodies: {"services": {NAME: BODY}, "if_revision": {NAME: N}, "pull": {NAME: 1}}. Only the first
  * key is required. */
 int compose_bodies_read(const void *text, size_t len, struct arena *arena, struct compose_file *ret, struct err *err);
 
 /* Writes one JSON object, from which compose_body_read makes the same service again. The name is not part of it. */
 void compose_print(struct json_writer *w, const struct compose_service *service);
 
-/* Appends a file in YAML, from which compose_file_read makes the same service again. `name` is that of the
- * file, or NULL. ERR_LIMIT. */
+/* Appends a plain file in YAML that means the same service. `name` is that of the file, or NULL. ERR_LIMIT. */
 int compose_file_print(const struct compose_service *service, const char *name, struct buf *ret);
 
 /* Appends one line for each key that differs: "~ command: a -> b", "+ environment.A: 1" or "- user: www". `before` may

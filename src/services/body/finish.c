@@ -2,7 +2,8 @@
  * Completes a service from a file, from flags or from HTTP: it gets the ports that it uses, and is checked. */
 #include <stdio.h>
 
-#include "services/body/variables.h"
+#include "services/body/compose.h"
+#include "services/body/port_variables.h"
 #include "services/body/words.h"
 #include "services/spec/spec_defaults.h"
 #include "services/spec/spec_networks.h"
@@ -16,7 +17,7 @@ static int too_large(struct err *err) {
 
 /* Returns how many ports the text needs, but at least `count`. */
 static size_t ports_used(const char *text, size_t count) {
-    for (struct port_use use; text && variables_port_find(text, &use); text = use.begin + 1)
+    for (struct port_use use; text && port_variable_find(text, &use); text = use.begin + 1)
         if (use.index >= count) count = use.index + 1;
     return count;
 }
@@ -25,10 +26,10 @@ static size_t ports_used(const char *text, size_t count) {
 static void word_quote(const char *word, struct buf *ret) {
     const char *quote = *word && !word[strspn(word, SHELL_PLAIN)] ? "" : "\"";
     struct port_use use;
-    bool found = variables_port_find(word, &use);
+    bool found = port_variable_find(word, &use);
     (void)buf_printf(ret, " %s", quote);
     for (const char *at = word; *at && !ret->failed; at++) {
-        if (found && at > use.begin) found = variables_port_find(at, &use);
+        if (found && at > use.begin) found = port_variable_find(at, &use);
         if (strchr("$`\"\\", *at) && !(found && at == use.begin && use.len)) (void)buf_append_byte(ret, '\\');
         (void)buf_append_byte(ret, (uint8_t)*at);
     }

@@ -74,3 +74,15 @@ int words_read_quoted(const char *line, struct arena *arena, char ***ret_words, 
     *ret_rest = at;
     return 0;
 }
+
+bool words_split(const char *line, struct arena *arena, char ***ret_words, size_t *ret_count) {
+    if (strpbrk(line, "$`\"'\\;&|<>()*?#~\t\n")) return false;
+    char *rest = arena_strndup(arena, line, strlen(line));
+    char **words = arena_alloc(arena, (strlen(line) / 2 + 1) * sizeof *words);
+    if (!rest || !words) return false;
+    *ret_words = words;
+    *ret_count = 0;
+    for (char *word; (word = strsep(&rest, " ")) != NULL;)
+        if (*word) words[(*ret_count)++] = word;
+    return true;
+}

@@ -3,6 +3,8 @@
 #ifndef CONCLAVE_SERVICES_BODY_WORDS_H
 #define CONCLAVE_SERVICES_BODY_WORDS_H
 
+#include <stdbool.h>
+
 #include "base/err.h"
 #include "wire/arena.h"
 
@@ -11,5 +13,8 @@
  * or a bracket is left open. */
 int words_read_quoted(const char *line, struct arena *arena, char ***ret_words, size_t *ret_count,
                       const char **ret_rest, struct err *err);
+
+/* Splits a line at its spaces. Returns false, and changes nothing, if it needs a shell or the arena is full. */
+bool words_split(const char *line, struct arena *arena, char ***ret_words, size_t *ret_count);
 
 #endif

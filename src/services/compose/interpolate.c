@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Replaces $V, ${V} and ${V:-default} with its relatives, as Docker Compose does. */
+ * Replaces $V, ${V} and ${V:-default} with its relatives, as Docker Compose does. A plain file differs in three ways:
+ * $PORT and its like stay for the copy, a variable that is not set is a mistake, and braces have to pair up. */
 #include <stdio.h>
 
+#include "services/body/port_variables.h"
 #include "services/compose/load.h"
 
-#define NESTING_MAX 16
-#define NAME_BYTES  256
+#define NESTING_MAX       16
+#define PLAIN_NESTING_MAX 8
+#define NAME_BYTES        256
 
 struct replacing {
     struct stack_reader *r;
@@ -36,17 +39,36 @@ static const char *brace_end(const char *open, const char *end) {
     return last;
 }
 
-static void unset_note(struct replacing *p, const char *name) {
+/* The same for a plain file, in which it may lie on a later line. */
+static const char *paired_brace_end(const char *open, const char *end) {
+    for (size_t depth = 0; open < end; open++) {
+        depth += *open == '{';
+        if (*open == '}' && --depth == 0) return open;
+    }
+    return NULL;
+}
+
+/* Returns false if that is a mistake. */
+static bool unset_report(struct replacing *p, const char *name) {
     char path[sizeof p->r->path];
+    if (p->r->plain) {
+        stack_mistake(p->r, p->item, "the variable %.60s is not set; write $$%.60s to leave it to the task's shell",
+                      name, name);
+        return false;
+    }
     memcpy(path, p->r->path, sizeof path);
     p->r->path[0] = '\0'; /* one note for the variable, wherever it is used */
     stack_note(p->r, p->item, "the variable %.60s is not set, so it is empty", name);
     memcpy(p->r->path, path, sizeof path);
+    return true;
 }
 
 static bool missing_refuse(struct replacing *p, const char *name, const char *at, const char *end, unsigned depth) {
     size_t before = p->out.len;
-    if (!range_replace(p, at, end, depth + 1)) return false;
+    if (p->r->plain)
+        (void)buf_append(&p->out, at, (size_t)(end - at));
+    else if (!range_replace(p, at, end, depth + 1))
+        return false;
     int len = (int)(p->out.len - before < 200 ? p->out.len - before : 200);
     stack_mistake(p->r, p->item, "the variable %.60s is required%s%.*s", name, len ? ": " : "", len,
                   len ? (const char *)p->out.data + before : "");
@@ -56,7 +78,12 @@ static bool missing_refuse(struct replacing *p, const char *name, const char *at
 /* `at` to `end` is what follows the name inside the braces. */
 static bool variable_put(struct replacing *p, const char *name, const char *at, const char *end, unsigned depth) {
     const char *value = stack_variable(p->r, p->scope, name);
-    if (at == end && !value) unset_note(p, name);
+    bool required = at == end || at[*at == ':'] == '?';
+    if (!value && required && p->r->request->mode == STACK_MODE_PLAIN_TRIAL) {
+        value = "1";
+        p->r->placeholder = true;
+    }
+    if (at == end && !value) return unset_report(p, name);
     if (at < end) {
         if (*at == ':' && value && !*value) value = NULL;
         at += *at == ':';
@@ -67,37 +94,45 @@ static bool variable_put(struct replacing *p, const char *name, const char *at, 
     return true;
 }
 
-/* Returns the end of ${NAME...}, or NULL if it is none. `at` is behind the name. */
-static const char *braces_read(const char *open, const char *at, const char *end) {
-    if (at == open + 1 || at == end) return NULL;
-    if (*at == '}') return at;
-    at += *at == ':';
-    return at < end && strchr("-+?", *at) ? brace_end(open, end) : NULL;
+/* Returns the end of ${NAME...}, or NULL after a mistake. `at` is behind the name. */
+static const char *braces_read(struct replacing *p, const char *open, const char *at, const char *end) {
+    bool named = at > open + 1 && at < end;
+    if (named && *at == '}') return at;
+    const char *sign = at + (named && *at == ':');
+    const char *close = !named ? NULL : p->r->plain ? paired_brace_end(open, end) : brace_end(open, end);
+    if (close && sign < end && strchr("-+?", *sign)) return close;
+    if (!p->r->plain)
+        stack_mistake(p->r, p->item, "${ needs a name, and then }, :-, :+ or :?; write $$ for a dollar");
+    else if (close)
+        stack_mistake(p->r, p->item, "${%.*s must go on with }, :-, :+ or :?; write $$ for a dollar",
+                      (int)(at - open > 60 ? 60 : at - open - 1), open + 1);
+    else
+        stack_mistake(p->r, p->item, "${ needs a name and a }; write $$ for a dollar");
+    return NULL;
 }
 
 static bool range_replace(struct replacing *p, const char *at, const char *end, unsigned depth) {
-    if (depth > NESTING_MAX) stack_mistake(p->r, p->item, "the variables are nested too deeply");
-    while (at < end && depth <= NESTING_MAX && !p->out.failed) {
+    if (depth > (p->r->plain ? PLAIN_NESTING_MAX : NESTING_MAX)) {
+        stack_mistake(p->r, p->item, "the variables are nested too deeply");
+        return false;
+    }
+    while (at < end && !p->out.failed) {
         bool dollar = *at == '$' && at + 1 < end, braces = dollar && at[1] == '{';
         const char *begin = at + 1 + braces;
         size_t len = dollar ? name_len(begin, end) : 0;
         char name[NAME_BYTES];
-        if (!len && !braces) {
+        if (len) (void)snprintf(name, sizeof name, "%.*s", (int)len, begin);
+        if (len ? p->r->plain && port_variable_is(name) : !braces) {
             (void)buf_append_byte(&p->out, (uint8_t)*at);
             at += dollar && at[1] == '$' ? 2 : 1;
             continue;
         }
-        const char *close = braces ? braces_read(at + 1, begin + len, end) : begin + len;
-        if (!close) {
-            stack_mistake(p->r, p->item, "${ needs a name, and then }, :-, :+ or :?; write $$ for a dollar");
-            return false;
-        }
-        (void)snprintf(name, sizeof name, "%.*s", (int)len, begin);
-        if (!stack_spend(p->r, p->item, NAME_BYTES + (size_t)(close - at))) return false;
+        const char *close = braces ? braces_read(p, at + 1, begin + len, end) : begin + len;
+        if (!close || !stack_spend(p->r, p->item, NAME_BYTES + (size_t)(close - at))) return false;
         if (!variable_put(p, name, begin + len, close, depth)) return false;
         at = close + braces;
     }
-    return depth <= NESTING_MAX;
+    return true;
 }
 
 const char *stack_interpolate(struct stack_reader *r, const struct scope *scope, const struct tree_item *item,

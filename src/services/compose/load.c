@@ -11,6 +11,8 @@
 #define CHAIN_MAX 16   /* files that include each other, or services that extend each other */
 #define FILE_COST 8192 /* for stack_spend, beside its bytes */
 
+const struct tree_bounds stack_file_bounds = {COMPOSE_FILE_MAX, 100 * COMPOSE_FILE_SERVICES, COMPOSE_FILE_SERVICES};
+
 static const struct tree_item *files_load(struct stack_reader *r, const struct tree_item *paths,
                                           const struct tree_origin *like, unsigned depth);
 
@@ -58,13 +60,12 @@ static bool file_exists(struct stack_reader *r, const char *path) {
 
 /* Returns the list of the file's documents, as they are written; or NULL. */
 static const struct tree *documents_read(struct stack_reader *r, const struct tree_item *by, const char *path) {
-    static const struct tree_bounds bounds = {COMPOSE_FILE_MAX, 100 * COMPOSE_FILE_SERVICES, COMPOSE_FILE_SERVICES};
     const char *text = stack_spend(r, by, FILE_COST) ? stack_file_text(r, by, path, true) : NULL;
     const struct tree *documents = NULL;
     struct err err;
     if (!text) return NULL;
     size_t held = r->arena->held;
-    int rc = tree_read_documents(text, strlen(text), &bounds, r->arena, &documents, &err);
+    int rc = tree_read_documents(text, strlen(text), &stack_file_bounds, r->arena, &documents, &err);
     if (rc) stack_mistake(r, stack_file_item(r, path), "%s", err.text);
     return stack_spend(r, by, r->arena->held - held) && rc == 0 ? documents : NULL;
 }

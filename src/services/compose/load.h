@@ -1,13 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Makes one tree of a stack's files. Each function reports its own mistakes (reader.h). */
+ * Makes one tree of a stack's files, and reads the variables of both modes. Each function reports its own mistakes
+ * (reader.h). */
 #ifndef CONCLAVE_SERVICES_COMPOSE_LOAD_H
 #define CONCLAVE_SERVICES_COMPOSE_LOAD_H
 
 #include "services/compose/reader.h"
 
-#define STACK_WIDTH_MAX 2000 /* items of one mapping, and variables of one file */
+#define STACK_WIDTH_MAX   2000 /* items of one mapping, and variables of one file */
+#define STACK_NO_SERVICES "the file needs the key services, with the name of a service below it"
 
 /* ---- load.c ---- */
+
+extern const struct tree_bounds stack_file_bounds;
 
 /* Finds the stack's name, and then sets r->top unless only that is asked for. Returns the variables of .env, or NULL
  * if there is nothing to go on with. */
@@ -17,6 +21,11 @@ const char *stack_file_text(struct stack_reader *r, const struct tree_item *by, 
 /* Returns an item that stands for a line of that file in messages. */
 struct tree_item *stack_file_item(struct stack_reader *r, const char *path);
 
+/* ---- plain.c ---- */
+
+/* Reads a plain file. Returns 0 if it has come to the end, with or without mistakes, and otherwise sets stack->err. */
+int stack_plain_read(struct stack_reader *r);
+
 /* ---- interpolate.c ---- */
 
 /* Returns the text with its variables replaced, or NULL. */
@@ -25,7 +34,21 @@ const char *stack_interpolate(struct stack_reader *r, const struct scope *scope,
 
 /* ---- dotenv.c ---- */
 
-/* Adds the variables of a file such as .env to the scope's own. In a raw one, quotes and dollars mean nothing. */
+struct dotenv { /* a file such as .env that is being read */
+    struct stack_reader *r;
+    const struct scope *scope; /* has the variables that its values may use */
+    bool raw;                  /* quotes and dollars mean nothing */
+    struct tree_item *place;   /* has the line on which the statement begins */
+    const char *statement, *at;
+    const char *name, *value; /* of the statement; `value` is NULL for a name alone */
+};
+
+/* `place` is an item for the file, whose line the reader sets. */
+struct dotenv stack_dotenv_open(struct stack_reader *r, struct tree_item *place, const char *text);
+/* Reads the next statement. Returns 1, 0 at the end, or ERR_PARSE after a mistake; then it can go on with the next
+ * line. */
+int stack_dotenv_next(struct dotenv *d);
+/* Adds all variables of a stack's file to the scope's own. */
 void stack_dotenv_read(struct stack_reader *r, const char *path, const char *text, bool raw, struct scope *to);
 
 /* ---- merge.c ---- */

@@ -37,7 +37,7 @@ char *stack_format(struct stack_reader *r, const char *fmt, ...) {
     return text;
 }
 
-/* The room of a list is the next power of two. */
+/* The capacity of a list is the next power of two. */
 void *stack_grow(struct stack_reader *r, void *list, size_t count) {
     if (count & (count - 1)) return list;
     void *grown = stack_alloc(r, (count ? 2 * count : 1) * sizeof(void *));
@@ -45,6 +45,7 @@ void *stack_grow(struct stack_reader *r, void *list, size_t count) {
 }
 
 bool stack_spend(struct stack_reader *r, const struct tree_item *item, size_t bytes) {
+    if (r->plain) return true;
     if (r->spent > SPENT_MAX) return false;
     r->spent += bytes;
     if (r->spent > SPENT_MAX) stack_mistake(r, item, "the stack is too large with its aliases, variables and files");
@@ -75,9 +76,11 @@ static void remark_add(struct stack_reader *r, struct stack_remarks *to, const s
 void stack_mistake(struct stack_reader *r, const struct tree_item *item, const char *fmt, ...) {
     va_list ap;
     r->faults++;
-    if (r->stack->mistakes.count == STACK_REMARKS_MAX) return;
     va_start(ap, fmt);
-    remark_add(r, &r->stack->mistakes, item, text_make(r, fmt, ap));
+    if (r->plain)
+        (void)err_set(&r->stack->err, ERR_PARSE, "%s", text_make(r, fmt, ap));
+    else if (r->stack->mistakes.count < STACK_REMARKS_MAX)
+        remark_add(r, &r->stack->mistakes, item, text_make(r, fmt, ap));
     va_end(ap);
 }
 

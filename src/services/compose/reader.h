@@ -34,6 +34,8 @@ struct stack_reader {
     char path[160];                     /* of the key that is being read, which begins each message */
     unsigned faults;                    /* mistakes so far, also those that repeat an earlier one */
     size_t spent;                       /* see stack_spend */
+    bool plain;                         /* the mode is not STACK_MODE_STACK */
+    bool placeholder;                   /* in a trial, stack_interpolate has put one for a variable that is not set */
 };
 
 /* ---- the table of keys ---- */
@@ -60,7 +62,8 @@ bool stack_keys_read(struct stack_reader *r, const struct stack_key *keys, const
 
 /* ---- messages ---- */
 
-/* Both put the item's file and line, and r->path, before the text. Equal notes are made only once. */
+/* Both put the item's file and line, and r->path, before the text. Equal notes are made only once. In a plain
+ * file a mistake only sets stack->err, because plain.c decides whether the reading goes on. */
 void stack_mistake(struct stack_reader *r, const struct tree_item *item, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 void stack_note(struct stack_reader *r, const struct tree_item *item, const char *fmt, ...)
@@ -117,9 +120,10 @@ char *stack_format(struct stack_reader *r, const char *fmt, ...) __attribute__((
 #define STACK_APPEND(r, message, field, value)                                                                         \
     ((message)->field = stack_grow((r), (message)->field, (message)->n_##field),                                       \
      (message)->field[(message)->n_##field++] = (value))
-/* Returns the list with room for one more pointer. It must be empty, or come from here. */
+/* Returns the list with space for one more pointer. It must be empty, or come from here. */
 void *stack_grow(struct stack_reader *r, void *list, size_t count);
-/* Counts bytes that aliases, variables or extends have multiplied. False, with a mistake: the stack is too large. */
+/* Counts bytes that aliases, variables or extends have multiplied. False, with a mistake: the stack is too large.
+ * A plain file has a limit for each service instead. */
 bool stack_spend(struct stack_reader *r, const struct tree_item *item, size_t bytes);
 
 #endif

@@ -107,10 +107,9 @@ static void services_find(struct stack_reader *r, const struct scope *variables)
     size_t count = services && services->value->kind == TREE_MAP ? services->value->count : 0;
     if (count == 0 || count > COMPOSE_FILE_SERVICES) {
         stack_mistake(r, services ? services : r->whole, "%s",
-                      count ? "a stack has at most 1000 services"
-                      : tree_find(r->top, "id")
-                          ? COMPOSE_MARATHON
-                          : "the file needs the key services, with the name of a service below it");
+                      count                     ? "a stack has at most 1000 services"
+                      : tree_find(r->top, "id") ? COMPOSE_MARATHON
+                                                : STACK_NO_SERVICES);
         return;
     }
     const struct tree *active = profiles_find(r, variables);
@@ -170,17 +169,30 @@ static void services_read(struct stack_reader *r) {
     }
 }
 
+static void stack_files_read(struct stack_reader *r) {
+    const struct scope *variables = stack_load(r);
+    if (variables) services_find(r, variables);
+    if (!variables || !r->stack->file.count) return;
+    (void)stack_keys_read(r, stack_top_keys, r->whole);
+    services_read(r);
+}
+
 int stack_read(const struct stack_request *request, const struct stack_host *host, struct stack *ret) {
-    struct stack_reader r = {.request = request, .host = host, .stack = ret, .arena = &ret->arena};
+    struct stack_reader r = {.request = request,
+                             .host = host,
+                             .stack = ret,
+                             .arena = &ret->arena,
+                             .plain = request->mode != STACK_MODE_STACK};
     *ret = (struct stack){0};
     arena_init(&ret->arena, SIZE_MAX / 2);
-    const struct scope *variables = stack_load(&r);
-    if (variables) services_find(&r, variables);
-    if (variables && ret->file.count) {
-        (void)stack_keys_read(&r, stack_top_keys, r.whole);
-        services_read(&r);
-    }
-    return r.faults ? ERR_PARSE : 0;
+    if (!r.plain)
+        stack_files_read(&r);
+    else if (stack_plain_read(&r))
+        return ret->err.code;
+    size_t count = ret->mistakes.count;
+    if (count == 0) return 0;
+    (void)err_set(&ret->err, ERR_PARSE, "%zu %s to be changed", count, count == 1 ? "line has" : "lines have");
+    return r.plain ? err_wrap(&ret->err, "%.60s", basename(request->files.items[0])) : ERR_PARSE;
 }
 
 void stack_done(struct stack *stack) {

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Reads Compose files as a stack, which means what Docker Compose means (docs/COMPOSE.md). The result is services as
- * the cluster keeps them, so the masters never read a stack's files. No I/O: variables and files come through
- * callbacks.
+ * Reads Compose files. As a stack they mean what Docker Compose means; docs/COMPOSE.md lists where a plain file
+ * differs. The result is services as the cluster keeps them, so the masters never read these files. No I/O: variables
+ * and files come through callbacks.
  *
  *   load.c        reads the files, and follows extends and include
  *   interpolate.c, dotenv.c, merge.c   variables, and what a later file does to an earlier one
  *   keys.c        has a row for each key of the Compose specification, with its reader
- *   reader.h      is what those readers share */
+ *   reader.h      is what those readers share
+ *   plain.c       takes the place of keys.c for a plain file, whose services have the form of an HTTP body */
 #ifndef CONCLAVE_SERVICES_COMPOSE_STACK_H
 #define CONCLAVE_SERVICES_COMPOSE_STACK_H
 
@@ -34,15 +35,22 @@ struct stack_texts {
     size_t count;
 };
 
+enum stack_mode {
+    STACK_MODE_STACK,
+    STACK_MODE_PLAIN,      /* the first of `files`, with the .env beside it; `name_only` is all else that counts */
+    STACK_MODE_PLAIN_TRIAL /* tells whether that would succeed if no variable and no env_file were missing */
+};
+
 /* What the command line asks for. */
 struct stack_request {
+    enum stack_mode mode;
     const char *name;             /* -p, or NULL */
     const char *directory;        /* the current one; absolute */
     struct stack_texts files;     /* none: COMPOSE_FILE, or the usual file of `directory` and its override file */
     struct stack_texts env_files; /* none: .env beside the first file */
     struct stack_texts profiles;  /* none: COMPOSE_PROFILES */
     struct stack_texts services;  /* none: all that the profiles enable */
-    bool name_only;               /* nothing but the stack's name is read */
+    bool name_only;               /* only the stack's name is read, or the names of a plain file's services */
 };
 
 struct stack_remark {
@@ -52,7 +60,7 @@ struct stack_remark {
     const char *text; /* begins with the key */
 };
 
-struct stack_remarks { /* by file and line */
+struct stack_remarks { /* by file and line; those of a plain file in the order in which they were found */
     struct stack_remark *first;
     size_t count;
 };
@@ -73,7 +81,7 @@ struct stack_value { /* a secret or a config whose bytes the files have, or what
     bool written;                 /* one of those is writable */
 };
 
-struct stack {
+struct stack { /* a plain file has only `file`, `mistakes` and `err` */
     const char *name;
     struct compose_file file;   /* the services that the profiles enable, under their names in the cluster */
     bool *chosen;               /* for each: it was named, or one that was named depends on it, or none was named */
@@ -82,15 +90,22 @@ struct stack {
     struct stack_volume *volumes;
     struct stack_value *values;
     struct stack_remarks mistakes, notes;
+    struct err err;     /* counts the mistakes, or says what has ended the reading of a plain file */
     struct arena arena; /* holds all of this */
 };
 
-/* Returns 0, or ERR_PARSE if `mistakes` has any. Either way the result is filled in, and needs stack_done. */
+/* Returns 0, or the code of ret->err, which is ERR_PARSE for mistakes. Either way the result is filled in, and needs
+ * stack_done. */
 int stack_read(const struct stack_request *request, const struct stack_host *host, struct stack *ret);
 void stack_done(struct stack *stack);
 struct stack_value *stack_value_find(const struct stack *stack, const char *name); /* or NULL */
 /* Tells whether the files have this service, whether or not a profile enables it. */
 bool stack_has_key(const struct stack *stack, const char *key);
+
+/* Appends a file that a plain file names, as saved_text.h makes it. A relative path begins in the directory of
+ * `file`. */
+int stack_plain_file_append(const struct stack_host *host, const char *file, const char *path, struct buf *ret,
+                            struct err *err);
 
 /* The names under which Compose looks for a file, and for the one that overrides it. NULL ends each list. */
 extern const char *const stack_usual_files[], *const stack_override_files[];
