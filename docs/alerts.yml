@@ -61,4 +61,4 @@ groups:
         for: 10m
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B free, and will soon take no new work."
-          next: make room on the disk of its data directory
+          next: free some space on the disk of its data directory

@@ -13,7 +13,7 @@ MARK = re.compile(r"CRASH_POINT\([^;,]*,\s*$")
 NOT_A_FILE = re.compile(r"\btold = |STDERR_FILENO")
 NOT_DURABLE = {
     "common/embedded.c": "write",                           # a file in memory
-    "engine/held_parcel.c": "fallocate",                    # likewise
+    "engine/pending_secrets.c": "fallocate",                # likewise
     "host/spawn.c": "write", "host/tasks_scope.c": "write", # control groups
     "lifecycle/host_watch.c": "posix_spawn",                # tries whether a process can be made, and runs no program
     "names/watch.c": "posix_spawn",                         # the relay keeps nothing, and the next agent starts one

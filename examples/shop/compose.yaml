@@ -102,7 +102,7 @@ services:
     secrets: [db_password]
     volumes:
       - backups:/backups
-    x-schedule: {cron: "0 3 * * *"} # Docker Compose passes this key over, and runs the back-up at each `up`.
+    x-schedule: {cron: "0 3 * * *"} # Docker Compose passes this key over, and runs the backup at each `up`.
     depends_on:
       db: {condition: service_healthy}
 

@@ -7,7 +7,7 @@
 #ifndef CONCLAVE_BASE_VERSION_H
 #define CONCLAVE_BASE_VERSION_H
 
-#define VERSION_BYTES 20 /* with the terminator: what the masters' hello and the file `crash` have room for */
+#define VERSION_BYTES 20 /* with the terminator: what the masters' hello and the file `crash` have space for */
 
 extern const char conclave_version[];
 

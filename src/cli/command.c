@@ -196,11 +196,11 @@ static const struct verb commands[] = {
      .about = "Exits with 2 if it finds a problem, and with 3 if no master leads.", .like = "diagnose preflight"},
     {"bundle", NULL, bundle_main, "[FILE]", .help = "write an archive for a bug report, without secrets",
      .about = "FILE is conclave-bundle.tar.gz by default. It must not exist.", .like = "debug sosreport"},
-    {"upgrade", "check", upgrade_check_main, .help = "tell whether an upgrade is safe now, and which step is next",
+    {"upgrade", "check", upgrade_check_main, .help = "say whether an upgrade is safe now, and which step is next",
      .about = "Run it with the new program. Exits with 2 if no master should be restarted now."},
     {"upgrade", "convert", upgrade_convert_main, "OLD NEW",
-     .help = "convert a back-up or a directory of the release 5b80e55",
-     .about = "A back-up, or the data directory of a stopped master, becomes a back-up for conclave snapshot restore.\n"
+     .help = "convert a backup or a directory of the release 5b80e55",
+     .about = "A backup, or the data directory of a stopped master, becomes a backup for conclave snapshot restore.\n"
               "The work directory of a stopped agent becomes a new one with its identity and a copy of its sandboxes.\n"
               "Tasks that still run there are ended, and listed. NEW must not exist, and no old file is changed.",
      .like = "migrate"},
@@ -227,7 +227,7 @@ static const struct verb commands[] = {
     {"task", "history", task_history_main, "TASK", .help = "show every command that changed a task"},
     {"agent", "ls", agent_ls_main, .help = "list the agents and their resources",
      .like = "agents node nodes host hosts machines sinfo slaves zone zones region regions"},
-    {"agent", "demand", agent_demand_main, .help = "show what waits for room, and which machines are empty",
+    {"agent", "demand", agent_demand_main, .help = "show what waits for capacity, and which machines are empty",
      .like = "autoscale autoscaler"},
     {"agent", "release-brake", agent_release_brake_main,
      .help = "replace the tasks of agents that fell silent together",
@@ -243,9 +243,9 @@ static const struct verb commands[] = {
                   "conclave help agent lists the commands that show, drain and forget agents."},
     {"maintenance", "ls", maintenance_ls_main, .help = "list the machines that are to go down, or are down"},
     {"maintenance", "add", maintenance_add_main, "MACHINE [MACHINE...]", .help = "plan a window of maintenance",
-     .about =
-         "MACHINE is a host name, an address or the id of an agent. Frameworks are told at once, and the copies of\n"
-         "services leave before the window. Nothing goes down by itself.",
+     .about = "MACHINE is a host name, an address or the id of an agent. Frameworks are notified at once, and the "
+              "copies of\n"
+              "services leave before the window. Nothing goes down by itself.",
      .like = "schedule"},
     {"maintenance", "cancel", maintenance_cancel_main, "MACHINE [MACHINE...]", .help = "call a window off"},
     {"maintenance", "down", maintenance_down_main, "MACHINE [MACHINE...]",
@@ -339,12 +339,12 @@ static const struct verb commands[] = {
     {"snapshot", "verify", snapshot_verify_main, "FILE", .help = "check everything in a snapshot file",
      .about = "Exits with 4 if the file is damaged."},
     {"snapshot", "restore", snapshot_restore_main, "FILE [ID=DIR...]",
-     .help = "make the data directories of a new cluster from a back-up",
+     .help = "make the data directories of a new cluster from a backup",
      .about =
          "Name one directory by --node and --data-dir, or several by ID=DIR. The old masters must never run again.\n"
          "Run it without --incarnation for the first master. It prints the commands for the others, which must\n"
          "begin with the same incarnation. If it is interrupted, run it again.\n"
-         "The restored cluster kills the tasks that were started after the back-up.",
+         "The restored cluster kills the tasks that were started after the backup.",
      .like = "restore"},
     {"recover", "plan", recover_plan_main, .help = "after the loss of a majority: plan how to continue",
      .about = "It writes a plan and changes nothing else. Give --data-dir for each surviving master."},

@@ -118,8 +118,8 @@ void link_channels_take(struct link *link, const uint8_t *payload, size_t len) {
 }
 
 static void channel_accept(struct link *carrier, uint32_t number) {
-    bool room = map_count(&carrier->channels->by_number) < LINK_CHANNELS_MAX;
-    struct link *channel = room ? channel_new(carrier, number) : NULL;
+    bool admitted = map_count(&carrier->channels->by_number) < LINK_CHANNELS_MAX;
+    struct link *channel = admitted ? channel_new(carrier, number) : NULL;
     if (!channel) {
         carrier_mark(carrier, number, CHANNEL_CLOSE);
         return;

@@ -91,20 +91,20 @@ static uint8_t *task_put(uint8_t *p, const Conclave__Link__LaunchTask *task, con
 
 /* ---- orders ---- */
 
-static size_t launch_room(const Conclave__Link__Launch *l, size_t resources_len) {
-    size_t room = FIXED_MAX + 2 * resources_len + text_size(l->tasks[0]->task_id) + l->tasks[0]->info.len +
-                  text_size(l->framework_id) + text_size(l->user) + text_size(l->role) + text_size(l->framework_name) +
-                  text_size(l->image_digest) + message_size(l->attachment);
+static size_t launch_bound(const Conclave__Link__Launch *l, size_t resources_len) {
+    size_t bound = FIXED_MAX + 2 * resources_len + text_size(l->tasks[0]->task_id) + l->tasks[0]->info.len +
+                   text_size(l->framework_id) + text_size(l->user) + text_size(l->role) + text_size(l->framework_name) +
+                   text_size(l->image_digest) + message_size(l->attachment);
     for (size_t i = 0; i < l->n_volumes; i++)
-        room += CANONICAL_FIELD_MAX + message_size(l->volumes[i]);
-    return room + (l->has_framework_info ? l->framework_info.len : 0);
+        bound += CANONICAL_FIELD_MAX + message_size(l->volumes[i]);
+    return bound + (l->has_framework_info ? l->framework_info.len : 0);
 }
 
 int order_launch_encode(const Conclave__Link__Launch *launch, const struct resources *resources, struct buf *ret) {
     CHECK(launch->n_tasks == 1 && launch->user);
-    size_t taken_len = resources_bytes_size(resources), room = launch_room(launch, taken_len);
-    uint8_t *begin = buf_reserve(ret, room);
-    if (!begin) return ret->max - ret->len < room ? ERR_LIMIT : ERR_NOMEM;
+    size_t taken_len = resources_bytes_size(resources), bound = launch_bound(launch, taken_len);
+    uint8_t *begin = buf_reserve(ret, bound);
+    if (!begin) return ret->max - ret->len < bound ? ERR_LIMIT : ERR_NOMEM;
     uint8_t *p = fence_put(begin, LAUNCH_FENCE, launch->fence);
     p = id_put(p, LAUNCH_ID, launch->launch);
     p = text_put(p, LAUNCH_FRAMEWORK_ID, launch->framework_id);
@@ -123,22 +123,22 @@ int order_launch_encode(const Conclave__Link__Launch *launch, const struct resou
     p = text_put(p, LAUNCH_IMAGE_DIGEST, launch->image_digest);
     if (launch->has_root_right) p = canonical_put_number(p, LAUNCH_ROOT_RIGHT, launch->root_right != 0);
     p = message_put(p, LAUNCH_ATTACHMENT, launch->attachment);
-    CHECK((size_t)(p - begin) <= room);
+    CHECK((size_t)(p - begin) <= bound);
     ret->len += (size_t)(p - begin);
     return 0;
 }
 
 int order_ack_encode(const Conclave__Link__Ack *ack, struct buf *ret) {
     size_t framework = strlen(ack->framework_id), task = strlen(ack->task_id);
-    size_t room = FIXED_MAX + framework + task + ack->uuid.len;
-    uint8_t *begin = buf_reserve(ret, room);
-    if (!begin) return ret->max - ret->len < room ? ERR_LIMIT : ERR_NOMEM;
+    size_t bound = FIXED_MAX + framework + task + ack->uuid.len;
+    uint8_t *begin = buf_reserve(ret, bound);
+    if (!begin) return ret->max - ret->len < bound ? ERR_LIMIT : ERR_NOMEM;
     uint8_t *p = fence_put(begin, ACK_FENCE, ack->fence);
     p = canonical_put_bytes(p, ACK_FRAMEWORK_ID, ack->framework_id, framework);
     p = canonical_put_bytes(p, ACK_TASK_ID, ack->task_id, task);
     p = id_put(p, ACK_LAUNCH, ack->launch);
     p = canonical_put_bytes(p, ACK_UUID, ack->uuid.data, ack->uuid.len);
-    CHECK((size_t)(p - begin) <= room);
+    CHECK((size_t)(p - begin) <= bound);
     ret->len += (size_t)(p - begin);
     return 0;
 }

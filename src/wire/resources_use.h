@@ -9,7 +9,7 @@
 #define RESOURCES_AGENT_USUAL "cpus:4;mem:4096;disk:10000;ports:[31000-32000]" /* a small agent */
 
 /* Rows of a name that people type by mistake, and the one that they mean. */
-#define RESOURCES_SLIPS {"cpu", "cpus"}, {"memory", "mem"}, {"gpu", "gpus"}, {"port", "ports"},
+#define RESOURCES_TYPOS {"cpu", "cpus"}, {"memory", "mem"}, {"gpu", "gpus"}, {"port", "ports"},
 /* Further rows, whose names an agent may well declare. They only explain a list that is refused anyway. */
 #define RESOURCES_DOUBTS {"ram", "mem"}, {"RAM", "mem"}, {"storage", "disk"},
 

@@ -17,7 +17,7 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len);
 
 /* Nothing but addresses and names may reach /etc/hosts. */
-static void picture_use(struct picture *p, struct rules *rules, char *link) {
+static void topology_use(struct topology *p, struct rules *rules, char *link) {
     char *network = p->network_count ? p->networks[0]->name : (char *)"n";
     Conclave__Networks__Attachment attachment = CONCLAVE__NETWORKS__ATTACHMENT__INIT;
     struct local_copy copy = {.attachment = &attachment};
@@ -28,9 +28,9 @@ static void picture_use(struct picture *p, struct rules *rules, char *link) {
     attachment.address = 0x0ac00002, attachment.service = 0x0ad00001;
     attachment.networks = &network, attachment.links = &link;
     attachment.n_networks = attachment.n_links = 1;
-    picture_copy_add(p, &copy, false);
-    picture_settle(p);
-    picture_needs(p);
+    topology_copy_add(p, &copy, false);
+    topology_settle(p);
+    topology_needs(p);
     rules_derive(rules, p, &change);
     rules_change_done(&change);
     buf_init(&names, HOSTS_BYTES_MAX);
@@ -39,11 +39,11 @@ static void picture_use(struct picture *p, struct rules *rules, char *link) {
         CHECK(names.data[i] == '\n' || (names.data[i] >= ' ' && names.data[i] < 127 && names.data[i] != '#'));
     buf_done(&names);
     CHECK(!names_resolve(p, &attachment, link, addresses, &count) || count <= NETVIEW_COPIES_MAX);
-    picture_copy_remove(p, &copy);
+    topology_copy_remove(p, &copy);
 }
 
 /* A fuzzer cannot guess a digest, so the input becomes one service of a view that has the right one. */
-static void service_take(struct picture *p, const char *network, const uint8_t *data, size_t len) {
+static void service_take(struct topology *p, const char *network, const uint8_t *data, size_t len) {
     struct netview view = {.settings = network_settings_of(&(struct config_record){0})};
     Conclave__Networks__Service *service = conclave__networks__service__unpack(NULL, len, data);
     struct buf frame;
@@ -52,30 +52,30 @@ static void service_take(struct picture *p, const char *network, const uint8_t *
     netview_peer_add(&view, (struct netview_peer){view.settings.pool.base, HOST, true});
     netview_peer_add(&view, (struct netview_peer){view.settings.pool.base + BLOCK_SPAN, HOST + 1, true});
     buf_init(&frame, NETVIEW_FRAME_MAX);
-    if (netview_print(network, NULL, &view, &frame) == 0) (void)picture_take(p, frame.data, frame.len, NULL);
+    if (netview_print(network, NULL, &view, &frame) == 0) (void)topology_take(p, frame.data, frame.len, NULL);
     buf_done(&frame);
     netview_done(&view);
     conclave__networks__service__free_unpacked(service, NULL);
 }
 
 static void as_views(const uint8_t *data, size_t len, char *text) {
-    struct picture p, again;
+    struct topology p, again;
     struct rules rules;
     struct buf kept;
-    picture_init(&p, HOST), picture_init(&again, HOST);
+    topology_init(&p, HOST), topology_init(&again, HOST);
     rules_init(&rules);
     service_take(&p, "n", data, len);
     service_take(&p, NETWORK_PUBLIC, data, len);
-    picture_use(&p, &rules, text);
-    (void)picture_take(&p, data, len, NULL);
-    (void)picture_load(&p, data, len, NULL);
-    picture_use(&p, &rules, text);
+    topology_use(&p, &rules, text);
+    (void)topology_take(&p, data, len, NULL);
+    (void)topology_load(&p, data, len, NULL);
+    topology_use(&p, &rules, text);
     buf_init(&kept, 64u << 20);
-    CHECK(picture_save(&p, &kept) == 0 && picture_load(&again, kept.data, kept.len, NULL) == 0);
+    CHECK(topology_save(&p, &kept) == 0 && topology_load(&again, kept.data, kept.len, NULL) == 0);
     CHECK(again.network_count == p.network_count);
     buf_done(&kept);
     rules_forget(&rules);
-    picture_done(&p), picture_done(&again);
+    topology_done(&p), topology_done(&again);
 }
 
 static void as_texts(char *text) {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The bytes are a file of keys, a directory's tree, a sealed value, a mode, and a parcel as agent and shim read it. */
+ * The bytes are a file of keys, a directory's tree, a sealed value, a mode, and a payload as agent and shim read it. */
 #include <stdlib.h>
 
-#include "agent/engine/held_parcel.h"
+#include "agent/engine/pending_secrets.h"
 #include "agent/shim/secrets.h"
 #include "base/check.h"
 #include "fuzz_text.h"
@@ -47,12 +47,12 @@ static void as_value(const uint8_t *data, size_t len) {
 
 static void as_parcel(const uint8_t *data, size_t len) {
     static struct spec_command command;
-    struct held_parcel held = {0};
+    struct pending_secrets held = {0};
     struct err err;
     command.env_n = 0;
-    if (held_parcel_take(&held, data, len, &err) == 0 && held.fd) (void)shim_secrets_export(held.fd, &command);
+    if (pending_secrets_take(&held, data, len, &err) == 0 && held.fd) (void)shim_secrets_export(held.fd, &command);
     CHECK(command.env_n <= SPEC_STRINGS_MAX && (command.env_n == 0 || !command.env[command.env_n]));
-    held_parcel_drop(&held);
+    pending_secrets_drop(&held);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {

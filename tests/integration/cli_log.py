@@ -264,7 +264,7 @@ def a_flipped_bit_ends_the_reading_with_its_place(w: World) -> None:
     data[len(bytes(data).rstrip(b"\0")) // 2] ^= 1
     (directory / used.name).write_bytes(data)
     got = offline("snapshot", "save", str(file), "--data-dir", str(directory), "--before-damage", "-o", "json")
-    check(got.returncode == OK and "is not in the back-up" in got.stderr and used.name in got.stderr, f"--before-damage: {got}")
+    check(got.returncode == OK and "is not in the backup" in got.stderr and used.name in got.stderr, f"--before-damage: {got}")
     check(offline("snapshot", "verify", str(file)).returncode == OK, "what is before the damage is no back-up")
 
 

@@ -140,7 +140,7 @@ def test_a_gang_waits_whole_and_its_members_know_each_other(u):
     other = u.submit("--cpus", 1, FOREVER)
     u.until(other, running=1)
     gang = u.submit("--gang", 4, "--cpus", 1, "echo $CONCLAVE_RANK $CONCLAVE_PEERS")
-    assert "room for 3 of its 4" in u.why(gang, "gathering")
+    assert "capacity for 3 of its 4" in u.why(gang, "gathering")
     assert "only 4 of the 5" in u.why(u.submit("--gang", 5, "--cpus", 1, "true"), "no-machine")
     assert "only 2 of the 3" in u.why(u.submit("--gang", 3, "--max-per-machine", 1, "true"), "no-machine")
     assert u.get(gang)["attempts"]["started"] == 0

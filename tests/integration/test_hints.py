@@ -154,7 +154,7 @@ def test_drains_have_one_set_of_words_and_a_rebalance_evens_out_the_zones(site):
     site.says("agent", "undrain", "a1")
     wait_until("the move is called off", PATIENCE, lambda: "waiting" not in site.says("ps", "web"))
     site.says("agent", "undrain", "a2")
-    site.until_says("2 copies are in the zone z1, although a2 in z2 has room", "ps", "web")
+    site.until_says("2 copies are in the zone z1, although a2 in z2 has capacity", "ps", "web")
     site.says("rebalance", "web", "--wait", f"{PATIENCE}s")
     assert re.search("a1 1 yes a2 1 yes", site.says("why", "web"))
     assert "the same as version 1; a rebalance" in site.says("history", "web")

@@ -16,23 +16,23 @@
 
 static bool takes_tasks(const struct pool *pool, const struct agent *agent) {
     return agent->status == AGENT_ACTIVE && !agent->drained && !agent->down &&
-           pool->view.places(pool->view.ctx, agent->number);
+           pool->view.max_tasks(pool->view.ctx, agent->number);
 }
 
 static struct resources plain_free(const struct pool *pool, const struct agent *agent) {
     struct resources free_now = {0}, kept;
-    const struct room *room;
     agent_free_resources(agent, &free_now);
     for (const struct offer *offer = NULL; (offer = pool_offer_from(pool, offer ? offer->number + 1 : 0));)
         if (offer->agent == agent->number) resources_remain(&free_now, &offer->resources);
-    homes_keep_room(pool->view.state, agent, &free_now);
+    homes_reserve(pool->view.state, agent, &free_now);
     const struct machine *m = machine_get(pool, agent->number);
-    for (const struct queue *q = m->rooms.next; q != &m->rooms; q = q->next) {
-        room = QUEUE_ENTRY(q, struct room, on_machine);
-        resources_remain(&free_now, resources_need_take(&room->need, &free_now, &kept) ? &kept : &room->need.amounts);
+    for (const struct slot_reservation *reservation = NULL;
+         (reservation = slot_reservation_on_machine(&m->slot_reservations, reservation));) {
+        resources_remain(
+            &free_now, resources_need_take(&reservation->need, &free_now, &kept) ? &kept : &reservation->need.amounts);
         resources_done(&kept);
     }
-    berths_subtract(pool, m, &(struct outlook){0}, &free_now);
+    nominations_subtract(pool, m, &(struct deductions){0}, &free_now);
     return free_now;
 }
 
@@ -73,18 +73,18 @@ static void held_add(const struct state *state, struct quota_view *v, uint32_t r
     if (place != MODEL_NONE) amount_add(&v->model.roles[place].own, r);
 }
 
-static void evictable_add(const struct state *state, struct quota_view *v, uint32_t role, const struct resources *r) {
+static void preemptible_add(const struct state *state, struct quota_view *v, uint32_t role, const struct resources *r) {
     int place = place_of(state, v, role);
     if (place != MODEL_NONE) amount_add(&v->model.roles[place].evictable, r);
 }
 
 /* Returns whether the agent has any. */
-static bool borrowers_add(const struct state *state, struct quota_view *v, const struct agent *agent) {
+static bool preemptibles_add(const struct state *state, struct quota_view *v, const struct agent *agent) {
     bool any = false;
     for (const struct task *task = agent_task_first(agent); task; task = agent_task_after(agent, task)) {
         if (!task->holds || !(task->revocable || state_framework(state, task->framework)->of_batches)) continue;
         struct resources taken = task_resources(task);
-        evictable_add(state, v, task_role(task), &taken);
+        preemptible_add(state, v, task_role(task), &taken);
         amount_add(&v->model.free, &taken);
         resources_done(&taken);
         any = true;
@@ -92,14 +92,15 @@ static bool borrowers_add(const struct state *state, struct quota_view *v, const
     return any;
 }
 
-static void berths_add(const struct pool *pool, struct quota_view *v) {
-    for (const struct queue *q = pool->berths.next; q != &pool->berths; q = q->next) {
-        const struct berth *berth = QUEUE_ENTRY(q, struct berth, in_all);
-        const struct node *leaf = berth->wish->leaf;
-        held_add(pool->view.state, v, leaf->role, &berth->need.amounts);
-        if (leaf_is_batches(leaf)) evictable_add(pool->view.state, v, leaf->role, &berth->need.amounts);
+static void nominations_add(const struct pool *pool, struct quota_view *v) {
+    for (const struct queue *q = pool->nominations.all_nominations.next; q != &pool->nominations.all_nominations;
+         q = q->next) {
+        const struct nomination *nomination = QUEUE_ENTRY(q, struct nomination, in_pool);
+        const struct node *leaf = nomination->request->leaf;
+        held_add(pool->view.state, v, leaf->role, &nomination->need.amounts);
+        if (leaf_is_batches(leaf)) preemptible_add(pool->view.state, v, leaf->role, &nomination->need.amounts);
         for (int kind = 0; !leaf_is_batches(leaf) && kind < MODEL_KINDS; kind++)
-            v->model.free.of[kind] -= amount_of(&berth->need.amounts).of[kind];
+            v->model.free.of[kind] -= amount_of(&nomination->need.amounts).of[kind];
     }
 }
 
@@ -132,23 +133,23 @@ static void view_of_state(const struct state *state, struct quota_view *ret) {
 
 bool pool_oracle_quotas(const struct pool *pool, struct quota_view *ret) {
     const struct state *state = pool->view.state;
-    const struct room *room;
+    const struct slot_reservation *reservation;
     if (state_quota_roles(state) == 0) return false;
     view_of_state(state, ret);
-    for (const struct ranked *at = ranking_from(&pool->loans, 0); at; at = ranked_next(at)) {
-        const struct loan *loan = RANKED_ENTRY(at, struct loan, by_number);
-        held_add(state, ret, loan->role, &loan->offer.resources);
-        if (!loan->offer.revocable) continue;
-        evictable_add(state, ret, loan->role, &loan->offer.resources);
-        amount_add(&ret->model.free, &loan->offer.resources);
+    for (const struct ranked *at = ranking_from(&pool->allocations.in_number_order, 0); at; at = ranked_next(at)) {
+        const struct allocation *allocation = RANKED_ENTRY(at, struct allocation, by_number);
+        held_add(state, ret, allocation->role, &allocation->offer.resources);
+        if (!allocation->offer.revocable) continue;
+        preemptible_add(state, ret, allocation->role, &allocation->offer.resources);
+        amount_add(&ret->model.free, &allocation->offer.resources);
     }
-    berths_add(pool, ret);
-    for (uint64_t number = 0; (room = slab_next(&pool->rooms, number, &number)); number++)
-        held_add(state, ret, room->role, &room->need.amounts);
+    nominations_add(pool, ret);
+    for (uint64_t number = 0; (reservation = slab_next(&pool->slot_reservations.by_slot, number, &number)); number++)
+        held_add(state, ret, reservation->role, &reservation->need.amounts);
     for (const struct agent *a = NULL; (a = state_agent_next(state, a ? a->number : 0));) {
         if (!machine_get(pool, a->number) || !takes_tasks(pool, a)) continue;
         struct resources free_now = plain_free(pool, a);
-        if (borrowers_add(state, ret, a) || resources_worth_offering(&free_now))
+        if (preemptibles_add(state, ret, a) || resources_worth_offering(&free_now))
             amount_add(&ret->model.free, &free_now);
         resources_done(&free_now);
     }
@@ -177,25 +178,26 @@ int pool_oracle_launch(const struct pool *pool, uint64_t number, struct err *err
 }
 
 /* Returns the part that the role may be offered. */
-static struct resources allowed_part(const struct pool *pool, uint32_t role, bool borrows,
+static struct resources allowed_part(const struct pool *pool, uint32_t role, bool revocable,
                                      const struct resources *free_now) {
     struct resources part = {0};
     struct quota_view v;
     resources_copy(&part, free_now);
     if (!pool_oracle_quotas(pool, &v)) return part;
-    v.model.borrows = borrows;
+    v.model.borrows = revocable;
     const struct model_amount most = model_most(&v.model, place_of(pool->view.state, &v, role), amount_of(free_now));
     for (int kind = 0; kind < MODEL_KINDS; kind++)
         resources_cap(&part, model_kinds[kind], most.of[kind]);
     return part;
 }
 
-/* The model does not know the rules for a copy that returns to its room. */
+/* The model does not know the rules for a copy that restarts in its slot reservation. */
 static bool demand_allowed(const struct pool *pool, const struct demand *d) {
     struct quota_view v;
     if (!pool_oracle_quotas(pool, &v)) return true;
-    v.model.borrows = leaf_is_batches(d->wish.leaf);
-    return !d->claim && pool_oracle_takes(pool, &v, d->wish.leaf->role, &d->shape->need.amounts) == MODEL_ALLOWED;
+    v.model.borrows = leaf_is_batches(d->request.leaf);
+    return !d->preferred &&
+           pool_oracle_takes(pool, &v, d->request.leaf->role, &d->shape->need.amounts) == MODEL_ALLOWED;
 }
 
 /* ---- who could use it ---- */
@@ -209,16 +211,18 @@ static struct resources own_part(const struct pool *pool, const struct node *lea
     return own;
 }
 
-static bool bidder_could(const struct pool *pool, const struct bidder *b, const struct agent *agent,
+static bool client_could(const struct pool *pool, const struct client *b, const struct agent *agent,
                          const struct resources *free_now) {
     const struct framework *f = state_framework(pool->view.state, b->node.framework);
-    uint32_t ended = agent_ended_tasks(agent, f->number), places = pool->view.places(pool->view.ctx, agent->number);
+    uint32_t ended = agent_ended_tasks(agent, f->number),
+             max_tasks = pool->view.max_tasks(pool->view.ctx, agent->number);
     if (f->suppressed >> b->index & 1 || !b->subscriber->ready || !resources_worth_offering(free_now)) return false;
     if (resources_need_gpu_framework(free_now) && !framework_can(f, CAP_GPU_RESOURCES)) return false;
     if (agent_is_remote(pool->view.state, agent) && !framework_can(f, CAP_REGION_AWARE)) return false;
-    if (ended && (ended >= OFFER_ENDED_MAX || ended >= places / 10)) return false;
-    if (filter_holds(pool, b, machine_get(pool, agent->number), free_now)) return false;
-    struct resources part = allowed_part(pool, b->node.role, bidder_asking(pool, b) == ASKING_BORROW, free_now);
+    if (ended && (ended >= OFFER_ENDED_MAX || ended >= max_tasks / 10)) return false;
+    if (filter_applies(pool, b, machine_get(pool, agent->number), free_now)) return false;
+    struct resources part =
+        allowed_part(pool, b->node.role, client_headroom_mode(pool, b) == HEADROOM_PREEMPTIBLE, free_now);
     bool could =
         resources_worth_offering(&part) &&
         (!pool->view.wanted || pool->view.wanted(pool->view.ctx, f->number, b->index, agent, &part) == ANSWER_YES);
@@ -230,13 +234,14 @@ static bool bidder_could(const struct pool *pool, const struct bidder *b, const 
 static bool services_could(const struct pool *pool, const struct services_leaf *leaf, const struct agent *agent,
                            const struct resources *free_now, bool patient) {
     const struct machine *m = machine_get(pool, agent->number);
-    uint32_t tasks = agent->task_count + m->reservations + m->berthed;
-    if (tasks >= pool->view.places(pool->view.ctx, agent->number)) return false;
-    for (const struct queue *s = leaf->shapes.next; s != &leaf->shapes; s = s->next) {
-        const struct shape *shape = QUEUE_ENTRY(s, struct shape, in_turn);
-        for (const struct queue *q = shape->demands.next; q != &shape->demands; q = q->next) {
-            const struct demand *d = QUEUE_ENTRY(q, struct demand, in_turn);
-            if (!(d->awaited_ms && patient) && !resources_need_short(&shape->need, free_now) &&
+    uint32_t tasks = agent->task_count + launching_tasks(&m->allocations) + machine_nominated_tasks(&m->nominations);
+    if (tasks >= pool->view.max_tasks(pool->view.ctx, agent->number)) return false;
+    for (const struct queue *s = leaf->demands.pending_shapes.next; s != &leaf->demands.pending_shapes; s = s->next) {
+        const struct shape *shape = QUEUE_ENTRY(s, struct shape, demands.in_leaf);
+        for (const struct queue *q = shape->demands.pending_demands.next; q != &shape->demands.pending_demands;
+             q = q->next) {
+            const struct demand *d = QUEUE_ENTRY(q, struct demand, in_shape);
+            if (!(d->waiting_since_ms && patient) && !resources_need_short(&shape->need, free_now) &&
                 d->owner->meets(d->ctx, agent) && d->owner->rank(d->ctx, agent) != RANK_NEVER &&
                 demand_allowed(pool, d))
                 return true;
@@ -248,7 +253,7 @@ static bool services_could(const struct pool *pool, const struct services_leaf *
 static bool leaf_could(const struct pool *pool, const struct node *node, const struct agent *agent,
                        const struct resources *free_now, bool patient) {
     struct resources own = own_part(pool, node, free_now);
-    bool could = bidder_of(node) ? bidder_could(pool, bidder_of(node), agent, &own)
+    bool could = client_of(node) ? client_could(pool, client_of(node), agent, &own)
                                  : services_of(node) && services_could(pool, services_of(node), agent, &own, patient);
     resources_done(&own);
     return could;
@@ -265,7 +270,7 @@ static bool is_below(const struct state *state, uint32_t role, uint32_t above) {
 static double plain_share(const struct pool *pool, const struct node *node) {
     const struct state *state = pool->view.state;
     struct resources used = {0};
-    double lent[AXES] = {0};
+    double allocated[AXES] = {0};
     for (const struct task *task = NULL; (task = state_task_next(state, task ? task->number : 0));) {
         if (!task->holds || (node->framework && task->framework != node->framework)) continue;
         if (node->kind == NODE_ROLE ? !is_below(state, task_role(task), node->role) : task_role(task) != node->role)
@@ -275,14 +280,14 @@ static double plain_share(const struct pool *pool, const struct node *node) {
         resources_done(&taken);
     }
     for (const struct offer *offer = NULL; (offer = pool_offer_from(pool, offer ? offer->number + 1 : 0));)
-        for (const struct node *above = loan_of(offer)->leaf; above; above = above->parent)
+        for (const struct node *above = allocation_of(offer)->leaf; above; above = above->parent)
             for (unsigned axis = 0; above == node && axis < AXES; axis++)
-                lent[axis] += (double)loan_of(offer)->counted.milli[axis];
-    const struct resources_share dominant = resources_share(&used, &pool->divisor);
-    const struct resources_size size = resources_size(&used), total = resources_size(&pool->divisor);
+                allocated[axis] += (double)allocation_of(offer)->counted.milli[axis];
+    const struct resources_share dominant = resources_share(&used, tree_divisor(&pool->tree));
+    const struct resources_size size = resources_size(&used), total = resources_size(tree_divisor(&pool->tree));
     double most = (double)dominant.part / (double)dominant.whole;
     for (unsigned axis = 0; axis < AXES; axis++) {
-        double share = total.milli[axis] ? ((double)size.milli[axis] + lent[axis]) / (double)total.milli[axis] : 0;
+        double share = total.milli[axis] ? ((double)size.milli[axis] + allocated[axis]) / (double)total.milli[axis] : 0;
         if (share > most) most = share;
     }
     resources_done(&used);
@@ -296,14 +301,17 @@ static bool is_poorer(const struct pool *pool, const struct node *a, const struc
     return false;
 }
 
-static enum mood plain_mood(const struct node *leaf) {
-    const struct bidder *b = bidder_of(leaf);
-    return !b ? MOOD_HUNGRY : b->subscriber->silent ? MOOD_SILENT : b->sated ? MOOD_SATED : MOOD_HUNGRY;
+static enum client_state plain_state(const struct node *leaf) {
+    const struct client *b = client_of(leaf);
+    return !b                                              ? CLIENT_ACTIVE
+           : b->subscriber->responsiveness == UNRESPONSIVE ? CLIENT_UNRESPONSIVE
+           : b->declining                                  ? CLIENT_DECLINING
+                                                           : CLIENT_ACTIVE;
 }
 
 static bool comes_before(const struct pool *pool, const struct node *other, const struct node *chosen) {
-    if (plain_mood(chosen) == MOOD_SILENT) return plain_mood(other) != MOOD_SILENT;
-    return plain_mood(other) == MOOD_HUNGRY && is_poorer(pool, other, chosen);
+    if (plain_state(chosen) == CLIENT_UNRESPONSIVE) return plain_state(other) != CLIENT_UNRESPONSIVE;
+    return plain_state(other) == CLIENT_ACTIVE && is_poorer(pool, other, chosen);
 }
 
 /* ---- the verdicts ---- */
@@ -323,38 +331,40 @@ static bool lacks_guarantee(const struct pool *pool, uint32_t role) {
     return false;
 }
 
-static const char *offer_fault(const struct pool *pool, const struct bidder *bidder, const struct machine *m,
-                               const struct resources *offered, const struct resources *free_now) {
+static const char *offer_fault(const struct pool *pool, const struct client *client, const struct machine *m,
+                               const struct resources *offered, bool in_order, const struct resources *free_now) {
     const struct agent *agent = machine_agent(pool, m);
     if (!takes_tasks(pool, agent) || !resources_contains(free_now, offered)) return "that is not free";
-    if (!leaf_could(pool, &bidder->node, agent, free_now, false)) return "it does not want that";
-    if (m->recalled)
-        return lacks_guarantee(pool, bidder->node.role) ? NULL : "it is not its turn, and it is owed nothing";
-    if (m->holder) return m->holder == &bidder->wish ? NULL : "the agent is held for another";
-    for (const struct queue *q = pool->nodes.next; !m->owed && q != &pool->nodes; q = q->next) {
+    if (!leaf_could(pool, &client->node, agent, free_now, false)) return "it does not want that";
+    if (!in_order)
+        return lacks_guarantee(pool, client->node.role) ? NULL : "it is not its turn, and its guarantee is met";
+    if (machine_reserver(&m->reservation))
+        return machine_reserver(&m->reservation) == &client->request ? NULL : "the agent is reserved for another";
+    for (const struct queue *q = pool->tree.all_nodes.next;
+         !machine_flag(&m->serving, SERVE_OFFER_IGNORED) && q != &pool->tree.all_nodes; q = q->next) {
         const struct node *other = QUEUE_ENTRY(q, struct node, in_all);
-        if (other != &bidder->node && leaf_could(pool, other, agent, free_now, bidder->mood != MOOD_HUNGRY) &&
-            comes_before(pool, other, &bidder->node))
+        if (other != &client->node && leaf_could(pool, other, agent, free_now, client->state != CLIENT_ACTIVE) &&
+            comes_before(pool, other, &client->node))
             return "another leaf comes first";
     }
     return NULL;
 }
 
-int pool_oracle_offer(const struct pool *pool, const struct bidder *bidder, const struct machine *m,
-                      const struct resources *offered, struct err *err) {
-    if (!queue_empty(&pool->void_loans)) return 0;
+int pool_oracle_offer(const struct pool *pool, const struct client *client, const struct machine *m,
+                      const struct resources *offered, bool in_order, struct err *err) {
+    if (!queue_empty(&pool->allocations.orphaned)) return 0;
     struct resources free_now = plain_free(pool, machine_agent(pool, m));
-    const char *fault = offer_fault(pool, bidder, m, offered, &free_now);
+    const char *fault = offer_fault(pool, client, m, offered, in_order, &free_now);
     resources_done(&free_now);
     if (!fault) return 0;
     return err_set(err, ERR_CORRUPT, "framework %" PRIu32 " is offered agent %" PRIu32 ", but %s",
-                   bidder->node.framework, m->number, fault);
+                   client->node.framework, m->number, fault);
 }
 
 static const struct node *leaf_that_could(const struct pool *pool, const struct agent *agent) {
     struct resources free_now = plain_free(pool, agent);
     const struct node *found = NULL;
-    for (const struct queue *q = pool->nodes.next; !found && q != &pool->nodes; q = q->next)
+    for (const struct queue *q = pool->tree.all_nodes.next; !found && q != &pool->tree.all_nodes; q = q->next)
         if (leaf_could(pool, QUEUE_ENTRY(q, struct node, in_all), agent, &free_now, true))
             found = QUEUE_ENTRY(q, struct node, in_all);
     resources_done(&free_now);
@@ -362,12 +372,15 @@ static const struct node *leaf_that_could(const struct pool *pool, const struct 
 }
 
 int pool_oracle_rests(const struct pool *pool, struct err *err) {
-    if (pool_busy(pool) || pool->idle.count > 0 || !queue_empty(&pool->sated_sweepers)) return 0;
+    if (pool_busy(pool) || wakeups_count(&pool->wakeups, WAKE_DEFERRED) > 0 ||
+        !queue_empty(&pool->quota_waiters.declining_scanners))
+        return 0;
     for (const struct agent *a = NULL; (a = state_agent_next(pool->view.state, a ? a->number : 0));) {
         const struct machine *m = machine_get(pool, a->number);
-        if (m && m->holder && m->holder->count == 0)
-            return err_set(err, ERR_CORRUPT, "agent %" PRIu32 " is held for nobody", a->number);
-        const struct node *leaf = m && !m->holder && takes_tasks(pool, a) ? leaf_that_could(pool, a) : NULL;
+        if (m && machine_reserver(&m->reservation) && machine_reserver(&m->reservation)->count == 0)
+            return err_set(err, ERR_CORRUPT, "agent %" PRIu32 " is reserved for nobody", a->number);
+        const struct node *leaf =
+            m && !machine_reserver(&m->reservation) && takes_tasks(pool, a) ? leaf_that_could(pool, a) : NULL;
         if (leaf)
             return err_set(err, ERR_CORRUPT, "the pool rests, but framework %" PRIu32 " could use agent %" PRIu32,
                            leaf->framework, a->number);

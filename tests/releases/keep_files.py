@@ -36,7 +36,7 @@ QUESTIONS = ["inspect shop-till", "inspect shop-front", "inspect team-app", "sec
 
 def reading(where: pathlib.Path, line: str):
     done = subprocess.run([BINARY, *line.split(), "-o", "json"], cwd=where, capture_output=True, text=True, check=False)
-    if done.returncode or re.sub(r"conclave: note: the back-up has secrets, but not their key.*\n", "", done.stderr):
+    if done.returncode or re.sub(r"conclave: note: the back-?up has secrets, but not their key.*\n", "", done.stderr):
         raise AssertionError(f"conclave {line}: status {done.returncode}: {done.stderr}")
     (where / "saved").unlink(missing_ok=True)
     return json.loads(done.stdout)

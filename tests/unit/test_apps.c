@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  * What the planner and apply make of the definitions of Marathon: constraints, upgradeStrategy, readiness, back-off,
- * unreachableStrategy, and the wishes that its deployments are. */
+ * unreachableStrategy, and the desired states that its deployments are. */
 #include "../lib/cmocka_all.h"
 
 #include "services/marathon/app.h"
 #include "mesos/v1/mesos.pb-c.h"
 #include "planner_rig.h"
 #include "scheduler/planner/groups.h"
-#include "scheduler/state/services/wishes.h"
+#include "scheduler/state/services/desired.h"
 
 #define AGENTS     7
 #define EDIT(name) CONCLAVE__LOG__SERVICE_EDIT__WHAT__##name
@@ -341,11 +341,11 @@ static void an_unreachable_copy_is_replaced_when_its_strategy_says(void **unused
     assert_int_equal(first_copy()->agent, agent);
 }
 
-/* ---- wishes ---- */
+/* ---- desired states ---- */
 
 static void a_wish_is_pending_once_and_can_be_taken_back(void **unused) {
     (void)unused;
-    struct past_wish all[WISHES_OF_APP];
+    struct desired_state all[DESIRED_STATES_MAX];
     deploy("v1", 2, "");
     assert_true(web()->pending);
     assert_int_equal(edit(EDIT(REVERT)), OUTCOME_REFUSED);
@@ -358,18 +358,18 @@ static void a_wish_is_pending_once_and_can_be_taken_back(void **unused) {
     assert_int_equal(edit(EDIT(REVERT)), OUTCOME_OK);
     settle();
     assert_true(web()->version == version && web()->slot_count == 2 && first_copy()->number == task);
-    assert_int_equal(service_wishes(rig.w.state, web(), all), 3);
+    assert_int_equal(service_desired_states(rig.w.state, web(), all), 3);
     assert_true(all[0].wall_ms > all[1].wall_ms && all[1].count == 5 && all[2].version == version);
     for (uint32_t count = 1; count < 30; count++)
         assert_int_equal(RIG_DO(&rig, service_scale, .name = (char *)"web", .count = 1000 + count), OUTCOME_OK);
-    assert_int_equal(service_wishes(rig.w.state, web(), all), WISHES_OF_APP);
+    assert_int_equal(service_desired_states(rig.w.state, web(), all), DESIRED_STATES_MAX);
     assert_int_equal(edit(EDIT(SETTLE)), OUTCOME_OK);
     assert_true(!web()->pending && web()->count == 1029);
 }
 
 static void an_app_is_made_anew_while_it_is_being_removed(void **unused) {
     (void)unused;
-    struct past_wish all[WISHES_OF_APP];
+    struct desired_state all[DESIRED_STATES_MAX];
     for (unsigned ticks = 0; ticks < 4; ticks++) {
         deploy("v1", 3, "");
         settle();
@@ -377,7 +377,7 @@ static void an_app_is_made_anew_while_it_is_being_removed(void **unused) {
         assert_int_equal(edit(EDIT(REMOVE)), OUTCOME_OK);
         if (ticks) rig_run(&rig, ticks * RIG_TICK_MS);
         deploy("v1", 2, "");
-        assert_int_equal(service_wishes(rig.w.state, web(), all), 1);
+        assert_int_equal(service_desired_states(rig.w.state, web(), all), 1);
         settle();
         assert_true(!web()->removed && web()->counts.serving == 2 && first_copy()->number != task);
         assert_int_equal(state_version(rig.w.state, web()->version)->slots, 2);

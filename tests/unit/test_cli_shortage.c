@@ -54,8 +54,8 @@ static void each_reason_has_its_answer(void **state) {
     assert_told(two, 2, "cpus:3;mem:6000", 0, "no machine has all of that together", false);
     assert_told(two, 2, "cpus:1;racks:{a}", 0, "no machine has all of that together", false);
     assert_told(full, 2, "cpus:2", 0, "1 of 2 machines are large enough, and tasks use them", false);
-    assert_told(lent, 1, "cpus:1", 0, "room on 1 machines is offered to other frameworks", false);
-    assert_told(two, 2, "cpus:2", 2, "1 machines have room", true);
+    assert_told(lent, 1, "cpus:1", 0, "capacity on 1 machines is offered to other frameworks", false);
+    assert_told(two, 2, "cpus:2", 2, "1 machines have capacity", true);
     assert_told(away, 2, "cpus:2", 0, "no machine has 2 CPUs; the largest has 1", false);
     assert_told(away, 1, "cpus:2", 0, "no agent is connected", false);
     assert_told(NULL, 0, "cpus:2", 0, "no agent is connected", false);

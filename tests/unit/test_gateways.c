@@ -8,11 +8,11 @@
 static void a_closed_server_stays_until_the_loop_is_done_with_it(void **state) {
     (void)state;
     struct peer_block own = {.block = 0x7f4d0000, .host = 0x7f000001}; /* 127.77.0.0 on 127.0.0.1 */
-    const struct picture picture = {.host = own.host, .peers = &own, .peer_count = 1};
+    const struct topology topology = {.host = own.host, .peers = &own, .peer_count = 1};
     struct gateways gateways;
     uv_loop_t loop;
     assert_int_equal(uv_loop_init(&loop), 0);
-    gateways_init(&gateways, &loop, &picture, NULL);
+    gateways_init(&gateways, &loop, &topology, NULL);
     gateways_follow(&gateways, true);
     gateways_follow(&gateways, false);
     gateways_reap(&gateways);

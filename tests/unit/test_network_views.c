@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * From the state to the rules, under random commands. A leader's atlas sends changes to the pictures of agents, and
- * each of those sends changes to a table. Both must end where a new leader and a new agent would begin. */
+ * From the state to the rules, under random commands. A leader's distributor sends changes to the topologys of agents,
+ * and each of those sends changes to a table. Both must end where a new leader and a new agent would begin. */
 #include "../lib/cmocka_all.h"
 
 #include <stdio.h>
@@ -9,7 +9,7 @@
 #include "agent/network/rules.h"
 #include "base/rng.h"
 #include "network_random.h"
-#include "scheduler/networks/atlas.h"
+#include "scheduler/networks/distributor.h"
 #include "state_world.h"
 
 #define MACHINES   64
@@ -39,9 +39,9 @@ static int line_order(const void *a, const void *b) {
     return strcmp(a, b);
 }
 
-static void table_follow(struct table *t, struct rules *rules, struct picture *p) {
+static void table_follow(struct table *t, struct rules *rules, struct topology *p) {
     struct rules_change change;
-    picture_settle(p);
+    topology_settle(p);
     rules_derive(rules, p, &change);
     if (change.whole) t->count = 0;
     assert_int_equal(buf_append_byte(&change.script, '\0'), 0);
@@ -63,29 +63,29 @@ static void table_follow(struct table *t, struct rules *rules, struct picture *p
 /* ---- agents ---- */
 
 static struct machine {
-    struct picture picture;
+    struct topology topology;
     struct rules rules;
     struct table table;
 } machines[MACHINES];
 
 static struct world w;
-static struct atlas *atlas;
+static struct distributor *distributor;
 static unsigned changes_sent, lines_compared, copies_found;
 
 static void tell(void *ctx, const char *network, uint32_t agent) {
-    struct picture *p = &machines[agent % MACHINES].picture;
-    const struct held_network *held = picture_network(p, network);
-    struct chart *chart = atlas_chart_for(atlas, network, agent);
+    struct topology *p = &machines[agent % MACHINES].topology;
+    const struct held_network *held = topology_network(p, network);
+    struct cached_view *cached = distributor_view_for(distributor, network, agent);
     uint64_t digest = held ? netview_digest(&held->view) : 0;
     struct buf leave;
     (void)ctx;
     assert_true(agent < MACHINES);
-    if (chart ? held && digest == chart_digest(chart) : !held) return;
+    if (cached ? held && digest == cached_view_digest(cached) : !held) return;
     buf_init(&leave, 1024);
     assert_int_equal(netview_print(network, NULL, NULL, &leave), 0);
-    const struct buf *frame = chart ? atlas_frame(atlas, chart, held ? &digest : NULL) : &leave;
-    changes_sent += chart && frame != atlas_frame(atlas, chart, NULL);
-    if (picture_take(p, frame->data, frame->len, &w.err)) fail_msg("%s", w.err.text);
+    const struct buf *frame = cached ? distributor_frame(distributor, cached, held ? &digest : NULL) : &leave;
+    changes_sent += cached && frame != distributor_frame(distributor, cached, NULL);
+    if (topology_take(p, frame->data, frame->len, &w.err)) fail_msg("%s", w.err.text);
     buf_done(&leave);
 }
 
@@ -93,17 +93,17 @@ static void tell_nobody(void *ctx, const char *network, uint32_t agent) {
     (void)ctx, (void)network, (void)agent;
 }
 
-static void atlas_finish(struct atlas *a, void (*how)(void *, const char *, uint32_t)) {
-    while (atlas_gather(a) || atlas_busy(a))
-        atlas_work(a, &(int64_t){1000}, how, NULL);
+static void distributor_finish(struct distributor *a, void (*how)(void *, const char *, uint32_t)) {
+    while (distributor_gather(a) || distributor_busy(a))
+        distributor_work(a, &(int64_t){1000}, how, NULL);
 }
 
 /* ---- what must hold at rest ---- */
 
-static void view_check(const struct atlas *fresh, uint32_t agent, const char *network) {
-    const struct held_network *held = picture_network(&machines[agent].picture, network);
-    const struct chart *chart = atlas_chart_for(fresh, network, agent);
-    if (!held != !chart || (held && netview_digest(&held->view) != chart_digest(chart)))
+static void view_check(const struct distributor *fresh, uint32_t agent, const char *network) {
+    const struct held_network *held = topology_network(&machines[agent].topology, network);
+    const struct cached_view *cached = distributor_view_for(fresh, network, agent);
+    if (!held != !cached || (held && netview_digest(&held->view) != cached_view_digest(cached)))
         fail_msg("at index %u, agent %u has a stale view of %s", (unsigned)w.index, (unsigned)agent, network);
 }
 
@@ -113,11 +113,11 @@ static void copy_check(const struct task *task) {
     struct local_copy copy = {.attachment = attachment_of(w.state, task, &arena)};
     const struct address_block *block = copy.attachment ? state_block_at(w.state, copy.attachment->address) : NULL;
     struct machine *m = &machines[task->agent];
-    if (block && block->host == m->picture.host) {
-        picture_copy_add(&m->picture, &copy, false);
-        table_follow(&m->table, &m->rules, &m->picture);
+    if (block && block->host == m->topology.host) {
+        topology_copy_add(&m->topology, &copy, false);
+        table_follow(&m->table, &m->rules, &m->topology);
         if (!copy.admitted) fail_msg("at index %u, the views lack %s", (unsigned)w.index, task->id);
-        picture_copy_remove(&m->picture, &copy);
+        topology_copy_remove(&m->topology, &copy);
         copies_found++;
     }
     arena_done(&arena);
@@ -126,10 +126,10 @@ static void copy_check(const struct task *task) {
 static void table_check(struct machine *m) {
     static struct table table;
     struct rules fresh;
-    if (picture_is_empty(&m->picture) && !m->rules.loaded) return;
-    table_follow(&m->table, &m->rules, &m->picture);
+    if (topology_is_empty(&m->topology) && !m->rules.loaded) return;
+    table_follow(&m->table, &m->rules, &m->topology);
     rules_init(&fresh);
-    table_follow(&table, &fresh, &m->picture);
+    table_follow(&table, &fresh, &m->topology);
     rules_forget(&fresh);
     assert_int_equal(m->table.count, table.count);
     for (size_t i = 0; i < table.count; i++, lines_compared++)
@@ -138,9 +138,9 @@ static void table_check(struct machine *m) {
 
 static void rest_check(void) {
     static const char *const networks[] = {NETWORK_PUBLIC, "front@*", "back@*", "inner@*"};
-    struct atlas *fresh = atlas_new(w.state);
-    atlas_finish(atlas, tell);
-    atlas_finish(fresh, tell_nobody);
+    struct distributor *fresh = distributor_new(w.state);
+    distributor_finish(distributor, tell);
+    distributor_finish(fresh, tell_nobody);
     for (const struct agent *a = NULL; (a = state_agent_next(w.state, a ? a->number : 0));) {
         for (size_t i = 0; i < sizeof networks / sizeof *networks; i++)
             view_check(fresh, a->number, networks[i]);
@@ -148,7 +148,7 @@ static void rest_check(void) {
             if (task->state == TASK_RUNNING && !agent_given_up(a)) copy_check(task);
         table_check(&machines[a->number]);
     }
-    atlas_free(fresh);
+    distributor_free(fresh);
 }
 
 /* ---- histories ---- */
@@ -168,9 +168,9 @@ static void history_run(struct rng *rng, struct world *other) {
         assert_int_equal(world_try(&w, made), 0);
         assert_int_equal(world_try(other, made), 0);
         assert_true(hash128_equal(state_hash(w.state), state_hash(other->state)));
-        atlas_follow(atlas, &w.effects);
-        if (below(rng, 4) == 0) (void)atlas_gather(atlas);
-        atlas_work(atlas, &(int64_t){below(rng, 12)}, tell, NULL);
+        distributor_follow(distributor, &w.effects);
+        if (below(rng, 4) == 0) (void)distributor_gather(distributor);
+        distributor_work(distributor, &(int64_t){below(rng, 12)}, tell, NULL);
         if (below(rng, 16) == 0) rest_check();
         if (step % 200) continue;
         buf_clear(&bytes);
@@ -187,17 +187,17 @@ static void changes_lead_where_a_new_start_would(void **unused) {
         struct world other;
         rng_seed(&rng, seed);
         world_open(&w), world_open(&other);
-        atlas = atlas_new(w.state);
+        distributor = distributor_new(w.state);
         for (uint32_t i = 0; i < MACHINES; i++) {
-            picture_init(&machines[i].picture, 0x0a000000 + i);
+            topology_init(&machines[i].topology, 0x0a000000 + i);
             rules_init(&machines[i].rules);
         }
         history_run(&rng, &other);
         for (uint32_t i = 0; i < MACHINES; i++) {
-            picture_done(&machines[i].picture);
+            topology_done(&machines[i].topology);
             rules_forget(&machines[i].rules);
         }
-        atlas_free(atlas);
+        distributor_free(distributor);
         world_close(&w), world_close(&other);
     }
     print_message("%u changes, %u elements, %u copies\n", changes_sent, lines_compared, copies_found);

@@ -4,7 +4,7 @@
 
 #include "base/rng.h"
 #include "planner_rig.h"
-#include "scheduler/agents/parcels.h"
+#include "scheduler/agents/secret_payload.h"
 #include "secret_random.h"
 
 #define KEY_TEXT "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f"
@@ -62,12 +62,12 @@ static const struct task *copy_of(const char *name) {
 
 static void expect_delivered(const char *name, const char *value) {
     const struct version *version = state_version(rig.w.state, service_slot_last(service(name))->version);
-    struct parcel parcel;
-    assert_true(parcel_make(rig.w.state, &keys, copy_of(name), version, &parcel));
-    assert_true(!parcel.message.failure && parcel.message.n_items == 1);
-    assert_int_equal(parcel.message.items[0]->value.len, strlen(value));
-    assert_memory_equal(parcel.message.items[0]->value.data, value, strlen(value));
-    parcel_done(&parcel);
+    struct secret_payload secrets;
+    assert_true(secret_payload_make(rig.w.state, &keys, copy_of(name), version, &secrets));
+    assert_true(!secrets.message.failure && secrets.message.n_items == 1);
+    assert_int_equal(secrets.message.items[0]->value.len, strlen(value));
+    assert_memory_equal(secrets.message.items[0]->value.data, value, strlen(value));
+    secret_payload_done(&secrets);
 }
 
 static void a_value_opens_only_as_it_was_sealed(void **unused) {

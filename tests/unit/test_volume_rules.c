@@ -38,13 +38,13 @@ static void every_launch_gets_its_verdict(void **state) {
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         const struct volume_state s = state_of(rows[i].condition);
         for (int expect = 0; expect < 4; expect++) {
-            assert_int_equal(volume_judge(&s, &(struct volume_wish){expect, OURS, 5}), rows[i].same[expect]);
-            assert_int_equal(volume_judge(&s, &(struct volume_wish){expect, OTHER, 5}), rows[i].other[expect]);
-            assert_int_equal(volume_judge(&s, &(struct volume_wish){expect, OURS, 6}), rows[i].other[expect]);
+            assert_int_equal(volume_judge(&s, &(struct volume_expectation){expect, OURS, 5}), rows[i].same[expect]);
+            assert_int_equal(volume_judge(&s, &(struct volume_expectation){expect, OTHER, 5}), rows[i].other[expect]);
+            assert_int_equal(volume_judge(&s, &(struct volume_expectation){expect, OURS, 6}), rows[i].other[expect]);
         }
     }
     const struct volume_state link = {.entry = ENTRY_OTHER};
-    assert_int_equal(volume_judge(&link, &(struct volume_wish){0}), VOLUME_IS_NO_DIRECTORY);
+    assert_int_equal(volume_judge(&link, &(struct volume_expectation){0}), VOLUME_IS_NO_DIRECTORY);
 }
 
 static void a_directory_is_known_by_its_stamp_or_else_by_its_birth(void **state) {
@@ -78,10 +78,10 @@ static void a_copy_never_takes_the_place_of_files_or_of_another_mark(void **stat
     for (int condition = 0; condition <= FOUND(MOVED); condition++) {
         if (condition == FOUND(ARRIVING) || condition == FOUND(FAILED)) continue;
         struct volume_state s = state_of(condition);
-        assert_int_equal(volume_has_room(&s, OURS), s.entry == ENTRY_NONE);
-        assert_int_equal(volume_has_room(&s, OTHER), condition == 0);
+        assert_int_equal(volume_is_replaceable(&s, OURS), s.entry == ENTRY_NONE);
+        assert_int_equal(volume_is_replaceable(&s, OTHER), condition == 0);
         s.entry = ENTRY_EMPTY;
-        assert_int_equal(volume_has_room(&s, OURS), !s.marked);
+        assert_int_equal(volume_is_replaceable(&s, OURS), !s.marked);
     }
 }
 
@@ -128,13 +128,13 @@ static int stream_judge(const uint8_t *stream, size_t len, size_t step, struct e
     struct volume_reader r;
     uint8_t buffer[VOLUME_END_BYTES + 2000];
     assert_int_equal(volume_reader_init(&r), 0);
-    for (size_t at = 0, told = 0, n; at < len; at += n) {
+    for (size_t at = 0, reported = 0, n; at < len; at += n) {
         const uint8_t *tar;
         n = len - at < step ? len - at : step;
         memcpy(buffer + VOLUME_END_BYTES, stream + at, n);
         size_t tar_len = volume_reader_take(&r, buffer, n, &tar);
-        assert_int_equal(memcmp(tar, stream + told, tar_len), 0);
-        told += tar_len;
+        assert_int_equal(memcmp(tar, stream + reported, tar_len), 0);
+        reported += tar_len;
     }
     int rc = volume_reader_end(&r, err);
     volume_reader_done(&r);

@@ -128,7 +128,7 @@ function Placement({ service }) {
       <${Badge} word=${isAvoided(one) ? 'avoided' : one.kind}
         tone=${one.kind === 'fits' && !one.avoided ? 'good' : 'warn'} />`,
     Copies: (one) => one.copies,
-    Why: (one) => (isAvoided(one) ? 'It has room, but this has failed there.' : one.text),
+    Why: (one) => (isAvoided(one) ? 'It has capacity, but this has failed there.' : one.text),
   };
   return html`
     <${Loaded} from=${useRead(`${servicePath(service.name)}/why`, pageQuery())}>

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "agent/engine/container_prepare.h"
-#include "agent/engine/held_parcel.h"
+#include "agent/engine/pending_secrets.h"
 #include "agent/engine/recovery.h"
 #include "agent/engine/retention.h"
 #include "agent/lifecycle/checkups.h"
@@ -34,7 +34,7 @@ struct engine {
     struct retention *retention;
     struct lifecycle *lifecycle;
     struct executors *executors;
-    struct held_parcel parcel;
+    struct pending_secrets secrets;
     struct cgroup_spares spares;
     struct engine_stats stats;
     uv_check_t turn_check;
@@ -225,8 +225,8 @@ static int container_add(struct engine *e, const char *path, const struct launch
     if (rc == 0) {
         if (e->options.fabric) fabric_task_add(e->options.fabric, task, &launch->tasks[0]);
         task->cards = cards;
-        task->secrets_fd = e->parcel.fd;
-        e->parcel.fd = 0;
+        task->secrets_fd = e->secrets.fd;
+        e->secrets.fd = 0;
         if (!executors_has_member(task)) lifecycle_start(e->lifecycle, task);
         e->flush_wanted = true;
         return 0;
@@ -277,9 +277,9 @@ static int container_launch(struct engine *e, const struct launch *launch, struc
                       e->options.few_files ? "The agent holds as many tasks as its limit of open files permits"
                                            : "The agent holds as many tasks as its --tasks-max permits");
     if (launch->fault.code) return refuse(refusal, TASK_ERROR, REASON_TASK_INVALID, launch->fault.text);
-    const char *lack = held_parcel_judge(&e->parcel, &launch->tasks[0]);
+    const char *lack = pending_secrets_judge(&e->secrets, &launch->tasks[0]);
     if (lack) return refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED, lack);
-    host.role_pulls = e->parcel.pulls;
+    host.role_pulls = e->secrets.pulls;
     container_dir_path(&launch->tasks[0].key, path);
     int rc = gpus_take(e, launch, &host.cards, refusal);
     if (rc == 0) rc = container_prepare(&host, path, launch, refusal);
@@ -322,12 +322,12 @@ void engine_launch(struct engine *e, struct launch *launch) {
         e->stats.launches_again++;
     else if (container_launch(e, launch, &refusal) != 0)
         refused_report(e, launch, &refusal);
-    held_parcel_drop(&e->parcel);
+    pending_secrets_drop(&e->secrets);
     launch_free(launch);
 }
 
 int engine_secrets(struct engine *e, const uint8_t *payload, size_t len, struct err *err) {
-    return held_parcel_take(&e->parcel, payload, len, err);
+    return pending_secrets_take(&e->secrets, payload, len, err);
 }
 
 /* ---- kill and acknowledge ---- */
@@ -491,7 +491,7 @@ static int recover(struct engine *e, struct err *err) {
 }
 
 static void parts_free(struct engine *e) {
-    held_parcel_drop(&e->parcel);
+    pending_secrets_drop(&e->secrets);
     executors_free(e->executors);
     if (e->lifecycle) lifecycle_free(e->lifecycle);
     if (e->retention) retention_free(e->retention);

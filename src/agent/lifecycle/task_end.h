@@ -8,7 +8,7 @@
 #include "base/buf.h"
 
 /* Appends a packed conclave.batches.TaskEnd. Its output is the end of stdout and then that of stderr. Each has half of
- * the room, and what the other leaves. Returns what buf_append does. */
+ * the space, and what the other leaves. Returns what buf_append does. */
 int task_end_print(int work_fd, const struct instance *task, bool succeeded, struct buf *ret);
 
 #endif

@@ -18,7 +18,7 @@
 #include "wire/protobuf.h"
 
 static struct attached_copy *attached_of(struct queue *item) {
-    return QUEUE_ENTRY(item, struct attached_copy, copy.in_picture);
+    return QUEUE_ENTRY(item, struct attached_copy, copy.in_topology);
 }
 
 static int file_write(const struct attached_copy *a, const char *name, const void *data, size_t len, struct err *err) {
@@ -35,35 +35,35 @@ static void names_renew(struct attached_copy *a) {
     struct err err = {0};
     struct buf lines;
     buf_init(&lines, HOSTS_BYTES_MAX / 2);
-    names_print(&f->picture, a->copy.attachment, &lines);
+    names_print(&f->topology, a->copy.attachment, &lines);
     task_dir_sandbox(a->task->path, a->task->key.task_id, sandbox);
     (void)snprintf(path, sizeof path, "%s/../hosts", sandbox);
     if (!a->answered) {
-        int len = snprintf(answer, sizeof answer, "%s %u", f->picture.tag, (unsigned)f->tunnel.mtu);
+        int len = snprintf(answer, sizeof answer, "%s %u", f->topology.tag, (unsigned)f->tunnel.mtu);
         a->answered = file_write(a, PREPARER_HOSTS, lines.data, lines.len, &err) == 0 &&
                       file_write(a, PREPARER_JOINED, answer, (size_t)len, &err) == 0;
-        if (a->answered) a->names_version = f->picture.names_version;
+        if (a->answered) a->names_version = f->topology.names_version;
         if (!a->answered) log_event(LOG_WARN, "network_not_joined", "task=%s %s", a->task->key.task_id, err.text);
     } else if (hosts_file_update(f->options.store->work_fd, path, &lines) || a->task->workload.up_ms) {
-        a->names_version = f->picture.names_version; /* A copy that runs without the marks has removed them. */
+        a->names_version = f->topology.names_version; /* A copy that runs without the marks has removed them. */
     }
     buf_done(&lines);
 }
 
 void attachments_ruled(struct fabric *f) {
-    for (struct queue *q = f->picture.copies.next; q != &f->picture.copies; q = q->next)
+    for (struct queue *q = f->topology.copies.next; q != &f->topology.copies; q = q->next)
         attached_of(q)->ruled = attached_of(q)->copy.admitted;
 }
 
 void attachments_serve(struct fabric *f) {
-    for (struct queue *q = f->picture.copies.next; q != &f->picture.copies; q = q->next) {
+    for (struct queue *q = f->topology.copies.next; q != &f->topology.copies; q = q->next) {
         struct attached_copy *a = attached_of(q);
-        if (a->ruled && (!a->answered || a->names_version != f->picture.names_version)) names_renew(a);
+        if (a->ruled && (!a->answered || a->names_version != f->topology.names_version)) names_renew(a);
     }
 }
 
 void attachments_refuse(struct fabric *f, const char *why) {
-    for (struct queue *q = f->picture.copies.next; q != &f->picture.copies; q = q->next) {
+    for (struct queue *q = f->topology.copies.next; q != &f->topology.copies; q = q->next) {
         struct attached_copy *a = attached_of(q);
         if (!a->answered) a->answered = file_write(a, PREPARER_JOINED, why, strlen(why), NULL) == 0;
     }
@@ -92,12 +92,12 @@ struct attached_copy *attachment_new(struct fabric *f, struct instance *task, co
     CHECK(a->copy.mappings);
     a->copy.port_count = request.port_n;
     memcpy(a->copy.mappings, request.mappings, request.port_n * sizeof *a->copy.mappings);
-    picture_copy_add(&f->picture, &a->copy, a->answered);
+    topology_copy_add(&f->topology, &a->copy, a->answered);
     return a;
 }
 
 void attachment_free(struct attached_copy *a) {
-    picture_copy_remove(&a->fabric->picture, &a->copy);
+    topology_copy_remove(&a->fabric->topology, &a->copy);
     conclave__networks__attachment__free_unpacked(a->copy.attachment, NULL);
     free(a->copy.mappings);
     free(a);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Brings the kernel to the picture, one transaction at a time, and looks each second whether it still is there. */
+ * Brings the kernel to the topology, one transaction at a time, and looks each second whether it still is there. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -44,7 +44,7 @@ static void descriptors_close(struct fabric *f) {
 /* An abstract socket belongs to the network namespace, as the table does. Returns an errno. */
 static int lock_take(struct fabric *f) {
     struct sockaddr_un at = {.sun_family = AF_UNIX};
-    int len = snprintf(at.sun_path + 1, sizeof at.sun_path - 1, "conclave-networks-%s", f->picture.tag);
+    int len = snprintf(at.sun_path + 1, sizeof at.sun_path - 1, "conclave-networks-%s", f->topology.tag);
     f->lock_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     socklen_t size = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)len);
     return f->lock_fd < 0 || bind(f->lock_fd, (struct sockaddr *)&at, size) != 0 ? errno : 0;
@@ -70,7 +70,7 @@ static int views_save(struct fabric *f, struct err *err) {
     struct buf file;
     buf_init(&file, KEPT_BYTES_MAX);
     (void)buf_append(&file, head, sizeof head);
-    int rc = picture_save(&f->picture, &file) ? err_set(err, ERR_LIMIT, "the views are too large") : 0;
+    int rc = topology_save(&f->topology, &file) ? err_set(err, ERR_LIMIT, "the views are too large") : 0;
     if (rc == 0) sealed_close(file.data, file.len, KEPT_MAGIC);
     if (rc == 0) rc = file_replace(f->options.store->meta_fd, KEPT_FILE, file.data, file.len, false, err);
     buf_done(&file);
@@ -86,7 +86,7 @@ static void views_load(struct fabric *f) {
     int rc = file_load(f->options.store->meta_fd, KEPT_FILE, &file, &err);
     f->present = rc != ERR_NOT_FOUND;
     if (rc == 0) rc = sealed_check(file.data, file.len, KEPT_MAGIC, &err);
-    if (rc == 0) rc = picture_load(&f->picture, file.data + SEALED_HEAD, file.len - SEALED_HEAD, &err);
+    if (rc == 0) rc = topology_load(&f->topology, file.data + SEALED_HEAD, file.len - SEALED_HEAD, &err);
     if (rc && f->present) log_event(LOG_WARN, "networks_not_kept", "%s; the leader sends them again", err.text);
     buf_done(&file);
 }
@@ -95,17 +95,17 @@ static void views_load(struct fabric *f) {
 
 static uint64_t table_find(const struct fabric *f) {
     char name[RULES_TABLE_BYTES];
-    rules_table_name(f->picture.tag, name);
+    rules_table_name(f->topology.tag, name);
     return firewall_table(f->firewall_fd, name, RULES_MAIN_CHAIN);
 }
 
 /* The last network has gone, and so has the table. */
 static void withdraw(struct fabric *f) {
-    if (f->present && picture_is_empty(&f->picture)) (void)interfaces_sweep(f->picture.tag, NULL);
+    if (f->present && topology_is_empty(&f->topology)) (void)interfaces_sweep(f->topology.tag, NULL);
     if (f->present) (void)unlinkat(f->options.store->meta_fd, KEPT_FILE, 0);
     descriptors_close(f);
     tunnel_done(&f->tunnel);
-    slab_done(&f->picture.ports_taken);
+    slab_done(&f->topology.ports_taken);
     f->failure = f->tunnel_failure = (struct err){0};
     f->findings = (struct probe_findings){0};
     *f->dropping_table = '\0';
@@ -124,7 +124,7 @@ static void flows_release(struct fabric *f) {
     char table[RULES_TABLE_BYTES];
     bool listed = true;
     if (!c->left_count) return;
-    rules_table_name(f->picture.tag, table);
+    rules_table_name(f->topology.tag, table);
     for (size_t i = 0; listed && i < c->left_count; i++)
         listed = firewall_set_lacks(f->firewall_fd, table, RULES_UNLISTED_SET, c->left[i]);
     if (!listed || !flows_end_listed(f->firewall_fd, table, RULES_FLOWS_SET, c->left, c->left_count))
@@ -158,7 +158,7 @@ static void on_applied(void *ctx, const struct err *failure) {
 static void elements_change(struct fabric *f) {
     char table[RULES_TABLE_BYTES];
     struct err err = {0};
-    rules_table_name(f->picture.tag, table);
+    rules_table_name(f->topology.tag, table);
     int sys =
         CRASH_POINT("elements", firewall_sets_change(f->firewall_fd, table, f->change.direct, f->change.direct_count));
     if (sys) (void)err_sys(&err, sys, "changing the backends of services");
@@ -166,7 +166,7 @@ static void elements_change(struct fabric *f) {
 }
 
 static void rules_follow(struct fabric *f) {
-    rules_derive(&f->rules, &f->picture, &f->change);
+    rules_derive(&f->rules, &f->topology, &f->change);
     attachments_ruled(f);
     if (f->change.script.failed) {
         rules_forget(&f->rules);
@@ -188,7 +188,7 @@ static void rules_follow(struct fabric *f) {
 
 /* Rules for a pool in which the host itself lies could cut it off. */
 static int host_prepare(struct fabric *f, struct err *err) {
-    struct picture *p = &f->picture;
+    struct topology *p = &f->topology;
     struct err unsaved = {0};
     if (!f->tunnel.mtu) tunnel_survey(&f->tunnel, f->routes_fd, p);
     if (ipv4_range_has(p->settings.pool, p->host) || ipv4_range_has(p->settings.service_pool, p->host))
@@ -203,11 +203,11 @@ static int host_prepare(struct fabric *f, struct err *err) {
 }
 
 static void follow(struct fabric *f) {
-    struct picture *p = &f->picture;
+    struct topology *p = &f->topology;
     struct err err = {0};
     if (f->nft.running) return; /* on_applied comes back here. */
-    picture_settle(p);
-    bool empty = picture_is_empty(p);
+    topology_settle(p);
+    bool empty = topology_is_empty(p);
     if (empty && !f->present) {
         withdraw(f);
         return;
@@ -243,13 +243,13 @@ static void on_tick(uv_timer_t *timer) {
     struct fabric *f = timer->data;
     gateways_reap(&f->gateways);
     if (f->nft.running && ++f->ticks_running > NFT_TICKS_MAX) nft_kill(&f->nft);
-    f->ticks_locked_out = f->lock_fd < 0 && !picture_is_empty(&f->picture) ? f->ticks_locked_out + 1 : 0;
-    if (f->lock_fd >= 0 && !picture_is_empty(&f->picture)) {
-        picture_settle(&f->picture);
+    f->ticks_locked_out = f->lock_fd < 0 && !topology_is_empty(&f->topology) ? f->ticks_locked_out + 1 : 0;
+    if (f->lock_fd >= 0 && !topology_is_empty(&f->topology)) {
+        topology_settle(&f->topology);
         firewall_look(f);
-        if (++f->ticks % SURVEY_TICKS == 0) tunnel_survey(&f->tunnel, f->routes_fd, &f->picture);
-        listeners_look(&f->picture, clock_mono_ms());
-        if (f->tunnel.index) f->findings = probes_round(f->probes_fd, &f->picture, f->tunnel.mtu);
+        if (++f->ticks % SURVEY_TICKS == 0) tunnel_survey(&f->tunnel, f->routes_fd, &f->topology);
+        listeners_look(&f->topology, clock_mono_ms());
+        if (f->tunnel.index) f->findings = probes_round(f->probes_fd, &f->topology, f->tunnel.mtu);
     }
     on_soon(timer);
 }
@@ -260,14 +260,14 @@ void fabric_welcome(struct fabric *f, uint32_t level) {
     struct arena arena;
     if (level < FABRIC_LEVEL || !f->options.host || geteuid() != 0) return;
     arena_init(&arena, NETVIEW_ARENA_BYTES);
-    Conclave__Networks__Holdings *holdings = picture_holdings(&f->picture, &arena);
+    Conclave__Networks__Holdings *holdings = topology_holdings(&f->topology, &arena);
     holdings->ingress = f->options.ingress;
     (void)f->options.send(f->options.ctx, holdings);
     arena_done(&arena);
 }
 
 int fabric_update_take(struct fabric *f, const uint8_t *payload, size_t len, struct err *err) {
-    int rc = picture_take(&f->picture, payload, len, err);
+    int rc = topology_take(&f->topology, payload, len, err);
     f->unsaved |= rc == 0;
     follow_soon(f);
     return rc;
@@ -286,7 +286,7 @@ void fabric_task_add(struct fabric *f, struct instance *task, const struct launc
 bool fabric_task_host(struct instance *task) {
     const struct attached_copy *own = task->attached;
     if (!own || !own->copy.attachment->guest) return true;
-    const struct local_copy *host = picture_copy_at(&own->fabric->picture, own->copy.attachment->address);
+    const struct local_copy *host = topology_copy_at(&own->fabric->topology, own->copy.attachment->address);
     task->network_of = host ? QUEUE_ENTRY(host, struct attached_copy, copy)->task : NULL;
     return host != NULL;
 }
@@ -302,13 +302,13 @@ void fabric_task_ended(struct instance *task) {
 /* ---- life ---- */
 
 struct fabric_stats fabric_stats(const struct fabric *f) {
-    struct fabric_stats ret = {.networks = f->picture.network_count,
+    struct fabric_stats ret = {.networks = f->topology.network_count,
                                .backends = f->rules.backends,
                                .peers_silent = f->findings.silent,
                                .transactions = f->transactions,
                                .repairs = f->repairs + f->tunnel.repairs};
-    for (size_t i = 0; i < f->picture.peer_count; i++)
-        ret.peers += f->picture.peers[i].host != f->picture.host;
+    for (size_t i = 0; i < f->topology.peer_count; i++)
+        ret.peers += f->topology.peers[i].host != f->topology.host;
     return ret;
 }
 
@@ -318,9 +318,9 @@ struct fabric *fabric_open(const struct fabric_options *options) {
     f->options = *options;
     f->lock_fd = f->routes_fd = f->firewall_fd = f->probes_fd = -1;
     f->nft = (struct nft_run){.done = on_applied, .ctx = f};
-    picture_init(&f->picture, options->host);
+    topology_init(&f->topology, options->host);
     rules_init(&f->rules);
-    gateways_init(&f->gateways, options->loop, &f->picture, options->upstream);
+    gateways_init(&f->gateways, options->loop, &f->topology, options->upstream);
     (void)uv_timer_init(options->loop, &f->tick);
     (void)uv_timer_init(options->loop, &f->soon);
     f->tick.data = f->soon.data = f;
@@ -342,12 +342,12 @@ void fabric_close(struct fabric *f) {
 
 void fabric_free(struct fabric *f) {
     if (!f) return;
-    while (!queue_empty(&f->picture.copies))
-        attachment_free(QUEUE_ENTRY(f->picture.copies.next, struct attached_copy, copy.in_picture));
+    while (!queue_empty(&f->topology.copies))
+        attachment_free(QUEUE_ENTRY(f->topology.copies.next, struct attached_copy, copy.in_topology));
     gateways_reap(&f->gateways);
     descriptors_close(f);
     tunnel_done(&f->tunnel);
     rules_forget(&f->rules);
-    picture_done(&f->picture);
+    topology_done(&f->topology);
     free(f);
 }

@@ -2,7 +2,7 @@
  * The directory agent/network connects this machine to the networks of stacks, and the fabric is its entrance.
  * docs/internals/DESIGN-NETWORKS.md gives the reasons. Its parts:
  *
- *   picture     what the leader has said, and what runs here
+ *   topology    what the leader has said, and what runs here
  *   rules       the nftables table that follows from it, which nft applies
  *   tunnel      the VXLAN device and its routes
  *   probes      which peers answer

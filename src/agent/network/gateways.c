@@ -16,7 +16,7 @@
 
 struct gateway {
     struct queue on_list;
-    const struct picture *picture;
+    const struct topology *topology;
     uint32_t address;
     bool listens;
     struct dns_listener listener;
@@ -25,15 +25,15 @@ struct gateway {
     bool released;
 };
 
-static const struct local_copy *asker_of(const struct picture *p, const struct dns_request *request) {
+static const struct local_copy *asker_of(const struct topology *p, const struct dns_request *request) {
     struct sockaddr_in from;
     memcpy(&from, &request->from, sizeof from);
-    return from.sin_family == AF_INET ? picture_copy_at(p, ntohl(from.sin_addr.s_addr)) : NULL;
+    return from.sin_family == AF_INET ? topology_copy_at(p, ntohl(from.sin_addr.s_addr)) : NULL;
 }
 
 static void on_request(void *ctx, struct dns_request *request) {
     struct gateway *gateway = ctx;
-    const struct picture *p = gateway->picture;
+    const struct topology *p = gateway->topology;
     const struct local_copy *asker = asker_of(p, request);
     const struct dns_query *query = &request->query;
     uint32_t addresses[NETVIEW_COPIES_MAX];
@@ -62,7 +62,7 @@ static void gateway_open(struct gateways *g, uint32_t address) {
     struct err err = {0};
     if (!made) return;
     made->address = address;
-    made->picture = g->picture;
+    made->topology = g->topology;
     made->listener = (struct dns_listener){
         .address.port = DNS_PORT, .absent = true, .clients_max = CLIENTS_MAX, .on_request = on_request, .ctx = made};
     (void)snprintf(made->listener.address.host, IPV4_TEXT_BYTES, IPV4_FORMAT, IPV4_PARTS(address));
@@ -96,10 +96,10 @@ static void gateway_close(struct gateways *g, struct gateway *gateway) {
 }
 
 void gateways_follow(struct gateways *g, bool wanted) {
-    const struct picture *p = g->picture;
+    const struct topology *p = g->topology;
     for (struct queue *q = g->open.next, *next; q != &g->open; q = next) {
         struct gateway *gateway = QUEUE_ENTRY(q, struct gateway, on_list);
-        const struct peer_block *block = wanted ? picture_peer(p, gateway->address) : NULL;
+        const struct peer_block *block = wanted ? topology_peer(p, gateway->address) : NULL;
         next = q->next;
         if (!block || block->host != p->host) gateway_close(g, gateway);
     }
@@ -118,8 +118,8 @@ void gateways_reap(struct gateways *g) {
     }
 }
 
-void gateways_init(struct gateways *g, uv_loop_t *loop, const struct picture *picture, const char *upstream) {
-    *g = (struct gateways){.loop = loop, .picture = picture, .upstream = upstream};
+void gateways_init(struct gateways *g, uv_loop_t *loop, const struct topology *topology, const char *upstream) {
+    *g = (struct gateways){.loop = loop, .topology = topology, .upstream = upstream};
     queue_init(&g->open);
     queue_init(&g->closed);
 }

@@ -6,17 +6,17 @@
 
 #include <uv.h>
 
-#include "agent/network/picture.h"
+#include "agent/network/topology.h"
 
 struct gateways {
     uv_loop_t *loop;
-    const struct picture *picture;
+    const struct topology *topology;
     const char *upstream;      /* as in fabric_options */
     struct queue open, closed; /* private */
 };
 
-void gateways_init(struct gateways *g, uv_loop_t *loop, const struct picture *picture, const char *upstream);
-/* Opens and closes servers as the picture has it. Without `wanted` it closes all. */
+void gateways_init(struct gateways *g, uv_loop_t *loop, const struct topology *topology, const char *upstream);
+/* Opens and closes servers as the topology has it. Without `wanted` it closes all. */
 void gateways_follow(struct gateways *g, bool wanted);
 /* Frees the closed servers with which the loop is done. Those of this turn stay until a later call. */
 void gateways_reap(struct gateways *g);

@@ -31,7 +31,7 @@ bool listener_read(const char *line, struct listener *ret) {
 }
 
 /* `bound` is the address of the public port, as in its route. ruleset.c says which addresses 0 stands for. */
-static bool would_lose_clients(const struct picture *p, const struct listener *l, uint32_t bound) {
+static bool would_lose_clients(const struct topology *p, const struct listener *l, uint32_t bound) {
     if (!bound && ipv4_is_loopback(p->host)) bound = p->host;
     if (!l->ipv4 || !l->address) return l->ipv4;
     if (bound) return l->address == bound;
@@ -40,7 +40,8 @@ static bool would_lose_clients(const struct picture *p, const struct listener *l
 }
 
 /* TCP's listeners come first, so its connections need not be read. */
-static void file_look(struct picture *p, const char *path, bool udp, const struct slab_table *wanted, uint64_t now_ms) {
+static void file_look(struct topology *p, const char *path, bool udp, const struct slab_table *wanted,
+                      uint64_t now_ms) {
     FILE *file = fopen(path, "re");
     char line[512];
     for (struct listener l; file && fgets(line, sizeof line, file);) {
@@ -56,8 +57,8 @@ static void file_look(struct picture *p, const char *path, bool udp, const struc
     if (file) (void)fclose(file);
 }
 
-void listeners_look(struct picture *p, uint64_t now_ms) {
-    const struct held_network *public = p->publishes ? picture_network(p, NETWORK_PUBLIC) : NULL;
+void listeners_look(struct topology *p, uint64_t now_ms) {
+    const struct held_network *public = p->publishes ? topology_network(p, NETWORK_PUBLIC) : NULL;
     struct slab_table wanted;
     bool protocols[2] = {false, false};
     const uint64_t *seen_ms;

@@ -4,7 +4,7 @@
 #ifndef CONCLAVE_AGENT_NETWORK_LISTENERS_H
 #define CONCLAVE_AGENT_NETWORK_LISTENERS_H
 
-#include "agent/network/picture.h"
+#include "agent/network/topology.h"
 
 struct listener {
     uint32_t address; /* 0: all of IPv4 */
@@ -15,8 +15,8 @@ struct listener {
 /* Reads a line of /proc/net/tcp or its like: "0: 0100007F:0050 00000000:0000 0A ...". The heading is no such line. */
 bool listener_read(const char *line, struct listener *ret);
 
-/* Brings `ports_taken` of the picture up to date. A port stays taken for some seconds after its program has gone, so
+/* Brings `ports_taken` of the topology up to date. A port stays taken for some seconds after its program has gone, so
  * that it is not published while the program restarts. */
-void listeners_look(struct picture *p, uint64_t now_ms);
+void listeners_look(struct topology *p, uint64_t now_ms);
 
 #endif

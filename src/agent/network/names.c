@@ -11,18 +11,18 @@
 typedef Conclave__Networks__Attachment Attachment;
 typedef Conclave__Networks__Service Service;
 
-static const char *stack_of(const struct picture *p, const Attachment *copy) {
-    const struct held_network *network = copy->n_networks ? picture_network(p, copy->networks[0]) : NULL;
+static const char *stack_of(const struct topology *p, const Attachment *copy) {
+    const struct held_network *network = copy->n_networks ? topology_network(p, copy->networks[0]) : NULL;
     const struct netview_service *own = network ? netview_service(&network->view, copy->service) : NULL;
     return own && own->parsed->stack ? own->parsed->stack : "";
 }
 
 /* Visits the services of the copy's stack, and then the others, until `visit` returns true. Returns that service. */
-static const Service *services_visit(const struct picture *p, const Attachment *copy,
+static const Service *services_visit(const struct topology *p, const Attachment *copy,
                                      bool (*visit)(void *ctx, const Service *s), void *ctx) {
     const char *stack = stack_of(p, copy);
     for (size_t i = 0; i < 2 * copy->n_networks; i++) {
-        const struct held_network *network = picture_network(p, copy->networks[i % copy->n_networks]);
+        const struct held_network *network = topology_network(p, copy->networks[i % copy->n_networks]);
         for (size_t k = 0; network && k < network->view.service_count; k++) {
             const Service *s = network->view.services[k]->parsed;
             bool own = s->stack && !strcmp(s->stack, stack);
@@ -44,7 +44,7 @@ static bool has_name(void *ctx, const Service *s) {
     return false;
 }
 
-static const Service *service_named(const struct picture *p, const Attachment *copy, const char *name, size_t len) {
+static const Service *service_named(const struct topology *p, const Attachment *copy, const char *name, size_t len) {
     return services_visit(p, copy, has_name, &(struct wanted_name){name, len});
 }
 
@@ -58,7 +58,7 @@ static const char *link_name(const char *link) {
     return colon && container_name_valid(colon + 1, NETWORK_HOST_NAMES, NETWORK_HOST_MAX) ? colon + 1 : NULL;
 }
 
-static uint32_t link_address(const struct picture *p, const Attachment *copy, const char *link) {
+static uint32_t link_address(const struct topology *p, const Attachment *copy, const char *link) {
     if (!strncmp(link, LINK_GATEWAY ":", strlen(LINK_GATEWAY ":"))) return gateway_of(copy->address);
     return address_for(copy, service_named(p, copy, link, strcspn(link, ":")));
 }
@@ -95,7 +95,7 @@ static bool service_print(void *ctx, const Service *s) {
     return false;
 }
 
-void names_print(const struct picture *p, const Attachment *copy, struct buf *ret) {
+void names_print(const struct topology *p, const Attachment *copy, struct buf *ret) {
     struct printing to = {.copy = copy, .out = ret};
     for (size_t i = 0; i < copy->n_links; i++) {
         const char *name = link_name(copy->links[i]);
@@ -107,7 +107,7 @@ void names_print(const struct picture *p, const Attachment *copy, struct buf *re
 
 /* ---- DNS ---- */
 
-bool names_resolve(const struct picture *p, const Attachment *copy, const char *name, uint32_t ret[NETVIEW_COPIES_MAX],
+bool names_resolve(const struct topology *p, const Attachment *copy, const char *name, uint32_t ret[NETVIEW_COPIES_MAX],
                    size_t *ret_count) {
     size_t skipped = strlen(NAMES_TASKS);
     *ret = 0;

@@ -6,14 +6,14 @@
 #ifndef CONCLAVE_AGENT_NETWORK_NAMES_H
 #define CONCLAVE_AGENT_NETWORK_NAMES_H
 
-#include "agent/network/picture.h"
+#include "agent/network/topology.h"
 
 #define NAMES_TASKS "tasks." /* before the name of a service, it stands for the copies that get clients */
 
 /* Appends the lines for /etc/hosts. */
-void names_print(const struct picture *p, const Conclave__Networks__Attachment *copy, struct buf *ret);
+void names_print(const struct topology *p, const Conclave__Networks__Attachment *copy, struct buf *ret);
 /* Writes the addresses of a name. Returns false if the copy knows no such name. */
-bool names_resolve(const struct picture *p, const Conclave__Networks__Attachment *copy, const char *name,
+bool names_resolve(const struct topology *p, const Conclave__Networks__Attachment *copy, const char *name,
                    uint32_t ret[NETVIEW_COPIES_MAX], size_t *ret_count);
 
 #endif

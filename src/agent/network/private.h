@@ -21,12 +21,12 @@ struct attached_copy {
     struct instance *task;
     bool ruled;             /* The script that runs, or an earlier one, has its rules. */
     bool answered;          /* Its preparer has been told to go on, or why it cannot. */
-    uint64_t names_version; /* of the picture, when its /etc/hosts was last right; 0: never */
+    uint64_t names_version; /* of the topology, when its /etc/hosts was last right; 0: never */
 };
 
 struct fabric {
     struct fabric_options options;
-    struct picture picture;
+    struct topology topology;
     struct rules rules;
     struct tunnel tunnel;
     struct gateways gateways;

@@ -27,7 +27,7 @@ int probes_open(void) {
     return fd;
 }
 
-static void answers_read(int fd, struct picture *p) {
+static void answers_read(int fd, struct topology *p) {
     for (int i = 0; i < READS_MAX; i++) {
         uint8_t packet[ANSWER_BYTES];
         struct sockaddr_in from = {0};
@@ -35,7 +35,7 @@ static void answers_read(int fd, struct picture *p) {
         ssize_t len = recvfrom(fd, packet, sizeof packet, 0, (struct sockaddr *)&from, &(socklen_t){sizeof from});
         if (len < IP_HEAD_BYTES) return;
         size_t at = (size_t)(packet[0] & 15) * 4;
-        struct peer_block *peer = picture_peer(p, ntohl(from.sin_addr.s_addr));
+        struct peer_block *peer = topology_peer(p, ntohl(from.sin_addr.s_addr));
         if (!peer || at + sizeof icmp > (size_t)len) continue;
         memcpy(&icmp, packet + at, sizeof icmp);
         if (icmp.un.echo.id != htons(PING_ID)) continue;
@@ -56,7 +56,7 @@ static void ping_send(int fd, uint32_t to, enum ping_size size, uint32_t mtu) {
     (void)sendto(fd, packet, len, 0, (const struct sockaddr *)&at, sizeof at);
 }
 
-static void peer_judge(struct picture *p, struct peer_block *peer, struct probe_findings *ret) {
+static void peer_judge(struct topology *p, struct peer_block *peer, struct probe_findings *ret) {
     bool silent = peer->missed >= PEER_MISSES;
     if (silent != peer->silent) {
         if (peer->needed)
@@ -70,12 +70,12 @@ static void peer_judge(struct picture *p, struct peer_block *peer, struct probe_
     if (peer->missed_large >= PEER_MISSES && ret->narrow++ == 0) ret->narrow_host = peer->host;
 }
 
-struct probe_findings probes_round(int fd, struct picture *p, uint32_t mtu) {
+struct probe_findings probes_round(int fd, struct topology *p, uint32_t mtu) {
     struct probe_findings ret = {0};
     /* Without the device a ping would leave by the default route. */
     bool sends = setsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, INTERFACE_TUNNEL, sizeof INTERFACE_TUNNEL) == 0;
     answers_read(fd, p);
-    picture_needs(p);
+    topology_needs(p);
     for (size_t n = 0; n < p->peer_count; n++) {
         struct peer_block *peer = &p->peers[n];
         bool probed = peer->needed && peer_is_remote(p, peer);

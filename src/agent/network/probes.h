@@ -5,7 +5,7 @@
 #ifndef CONCLAVE_AGENT_NETWORK_PROBES_H
 #define CONCLAVE_AGENT_NETWORK_PROBES_H
 
-#include "agent/network/picture.h"
+#include "agent/network/topology.h"
 
 struct probe_findings {
     size_t silent, narrow;             /* blocks that answer no pings, and those that answer only small ones */
@@ -15,6 +15,6 @@ struct probe_findings {
 /* Returns the socket, or -1 with errno. */
 int probes_open(void);
 /* Call it once a second. It reads the answers, sets `silent` of the peers, and sends the next pings. */
-struct probe_findings probes_round(int fd, struct picture *p, uint32_t mtu);
+struct probe_findings probes_round(int fd, struct topology *p, uint32_t mtu);
 
 #endif

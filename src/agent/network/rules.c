@@ -74,15 +74,15 @@ static void elements_sort(struct elements *e) {
 enum rank { RANK_NONE, RANK_SILENT, RANK_REACHED, RANK_LOCAL };
 
 /* The agent knows sooner than the leader that one of its own copies has ended. */
-static enum rank rank_of(const struct picture *p, uint32_t address, bool prefers_local) {
-    const struct peer_block *peer = picture_peer(p, address);
+static enum rank rank_of(const struct topology *p, uint32_t address, bool prefers_local) {
+    const struct peer_block *peer = topology_peer(p, address);
     if (!peer) return RANK_NONE;
     if (peer->host != p->host) return peer->silent ? RANK_SILENT : RANK_REACHED;
-    return !picture_copy_at(p, address) ? RANK_NONE : prefers_local ? RANK_LOCAL : RANK_REACHED;
+    return !topology_copy_at(p, address) ? RANK_NONE : prefers_local ? RANK_LOCAL : RANK_REACHED;
 }
 
 /* Keeps those of the best rank, so silent ones get clients only when no other is left. */
-static void backends_offer(const struct picture *p, const uint32_t *addresses, size_t count, uint32_t inside,
+static void backends_offer(const struct topology *p, const uint32_t *addresses, size_t count, uint32_t inside,
                            struct backends *to) {
     for (size_t i = 0; i < count; i++) {
         int rank = (int)rank_of(p, addresses[i], inside != 0);
@@ -102,7 +102,7 @@ static uint32_t port_of(const Conclave__Networks__Route *route) {
 }
 
 /* A port has a route for each version that has it, and the first is that of the wanted one. */
-static void ports_derive(const struct picture *p, const Conclave__Networks__Service *s, struct elements *ret) {
+static void ports_derive(const struct topology *p, const Conclave__Networks__Service *s, struct elements *ret) {
     for (size_t i = 0, first; i < s->n_routes; i++) {
         uint32_t port = port_of(s->routes[i]), address = s->routes[i]->address;
         struct backends b = {0};
@@ -131,7 +131,7 @@ static void members_derive(uint32_t id, const Conclave__Networks__Service *s, st
         ADD(ret, MEMBER, .a = id, .b = i < s->n_serving ? s->serving[i] : s->others[i - s->n_serving]);
 }
 
-static void service_derive(const struct picture *p, uint32_t address, struct elements *ret) {
+static void service_derive(const struct topology *p, uint32_t address, struct elements *ret) {
     struct backends b = {0};
     bool known = false;
     for (size_t i = 0; i < p->network_count; i++) {
@@ -151,12 +151,12 @@ static void service_derive(const struct picture *p, uint32_t address, struct ele
 
 /* ---- what the machine needs ---- */
 
-static void copy_derive(const struct picture *p, const struct local_copy *copy, struct elements *ret) {
+static void copy_derive(const struct topology *p, const struct local_copy *copy, struct elements *ret) {
     const Conclave__Networks__Attachment *a = copy->attachment;
     uint32_t hash = a->isolated != 0;
     size_t first = ret->count;
     for (size_t i = 0; i < a->n_networks; i++) {
-        const struct held_network *network = picture_network(p, a->networks[i]);
+        const struct held_network *network = topology_network(p, a->networks[i]);
         if (!network || is_public(network)) continue;
         hash += (uint32_t)hash64_of(&network->id, sizeof network->id);
         ADD(ret, ALLOW, .a = a->address, .c = network->id);
@@ -173,12 +173,12 @@ static void copy_derive(const struct picture *p, const struct local_copy *copy, 
     }
 }
 
-static void machine_derive(const struct picture *p, struct elements *ret) {
+static void machine_derive(const struct topology *p, struct elements *ret) {
     for (size_t i = 0; i < p->network_count; i++)
         if (!is_public(p->networks[i])) ADD(ret, NETWORK, .a = p->networks[i]->id);
     for (const struct queue *q = p->copies.next; q != &p->copies; q = q->next) {
-        const struct local_copy *copy = QUEUE_ENTRY(q, struct local_copy, in_picture);
-        if (picture_copy_at(p, copy->attachment->address) == copy) copy_derive(p, copy, ret);
+        const struct local_copy *copy = QUEUE_ENTRY(q, struct local_copy, in_topology);
+        if (topology_copy_at(p, copy->attachment->address) == copy) copy_derive(p, copy, ret);
     }
     for (size_t i = 0; i < p->peer_count; i++)
         if (peer_is_remote(p, &p->peers[i])) ADD(ret, HOST, .a = p->peers[i].host);
@@ -356,7 +356,7 @@ static void elements_replace(struct elements *installed, struct elements *now, s
     *installed = *now;
 }
 
-static void service_renew(struct rules *r, const struct picture *p, uint32_t address, struct difference *d) {
+static void service_renew(struct rules *r, const struct topology *p, uint32_t address, struct difference *d) {
     struct elements *installed = slab_get(&r->services, address), now = {0};
     if (!installed) installed = slab_put(&r->services, address);
     service_derive(p, address, &now);
@@ -366,7 +366,7 @@ static void service_renew(struct rules *r, const struct picture *p, uint32_t add
     slab_drop(&r->services, address);
 }
 
-static void all_mark(struct picture *p) {
+static void all_mark(struct topology *p) {
     for (size_t i = 0; i < p->network_count; i++)
         for (size_t k = 0; k < p->networks[i]->view.service_count; k++) {
             uint32_t address = p->networks[i]->view.services[k]->address;
@@ -382,7 +382,7 @@ static uint64_t backends_count(const struct elements *e) {
     return count;
 }
 
-static void changes_print(struct rules *r, struct picture *p, struct rules_change *ret) {
+static void changes_print(struct rules *r, struct topology *p, struct rules_change *ret) {
     struct difference d = {.change = ret};
     struct elements machine = {0};
     if (p->stale_all || ret->whole) all_mark(p);
@@ -401,8 +401,8 @@ static void changes_print(struct rules *r, struct picture *p, struct rules_chang
     free(d.adds.items);
 }
 
-void rules_derive(struct rules *r, struct picture *p, struct rules_change *ret) {
-    bool empty = picture_is_empty(p);
+void rules_derive(struct rules *r, struct topology *p, struct rules_change *ret) {
+    bool empty = topology_is_empty(p);
     *ret = (struct rules_change){.whole = !r->loaded || empty ||
                                           memcmp(&r->settings, &p->settings, sizeof r->settings) != 0};
     buf_init(&ret->script, SCRIPT_BYTES_MAX);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Derives the agent's nftables table from its picture, as scripts for nft. Pure.
+ * Derives the agent's nftables table from its topology, as scripts for nft. Pure.
  *
  * The table has fixed chains (ruleset.c) and shared maps. This module remembers the elements that it has added, so the
  * script for a change has only what differs, and its cost does not grow with the number of services. */
@@ -7,12 +7,12 @@
 #define CONCLAVE_AGENT_NETWORK_RULES_H
 
 #include "agent/network/kernel/netfilter.h"
-#include "agent/network/picture.h"
+#include "agent/network/topology.h"
 
 #define RULES_TABLE_BYTES  16
 #define RULES_MAIN_CHAIN   "forward"
 #define RULES_FLOWS_SET    "flows"    /* those from here that may stick to a copy, as flows_end_listed reads them */
-#define RULES_UNLISTED_SET "unlisted" /* the copies with such a flow for which that set had no room */
+#define RULES_UNLISTED_SET "unlisted" /* the copies with such a flow for which that set had no space */
 
 struct elements {
     struct element *items;
@@ -39,8 +39,8 @@ struct rules_change {
 void rules_init(struct rules *r);
 /* Forgets all, so that the next script replaces the table. */
 void rules_forget(struct rules *r);
-/* Makes the script that brings the table up to the picture, or removes it if the picture is empty. */
-void rules_derive(struct rules *r, struct picture *p, struct rules_change *ret);
+/* Makes the script that brings the table up to the topology, or removes it if the topology is empty. */
+void rules_derive(struct rules *r, struct topology *p, struct rules_change *ret);
 void rules_change_done(struct rules_change *change);
 
 /* ---- ruleset.c ---- */
@@ -48,6 +48,6 @@ void rules_table_name(const char *tag, char ret[RULES_TABLE_BYTES]);
 /* Appends the commands that remove the table if there is one. */
 void ruleset_print_removal(const char *tag, struct buf *ret);
 /* Appends the table without elements. */
-void ruleset_print(const struct picture *p, struct buf *ret);
+void ruleset_print(const struct topology *p, struct buf *ret);
 
 #endif

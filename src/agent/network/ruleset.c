@@ -126,7 +126,7 @@ static void picks_print(struct buf *ret) {
             n, n, n, n);
 }
 
-void ruleset_print(const struct picture *p, struct buf *ret) {
+void ruleset_print(const struct topology *p, struct buf *ret) {
     bool shares = ipv4_is_loopback(p->host);
     char table[RULES_TABLE_BYTES];
     rules_table_name(p->tag, table);

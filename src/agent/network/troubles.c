@@ -33,7 +33,7 @@ static void host_judge(const struct fabric *f, struct alarm_list *list) {
         SAY(a->text, "its network " IPV4_FORMAT "/%u%s%.15s overlaps %s, so packets for one of the two go astray",
             IPV4_PARTS(range.base), (unsigned)range.bits, *f->tunnel.overlap.interface ? " on " : "",
             f->tunnel.overlap.interface,
-            ipv4_ranges_overlap(range, f->picture.settings.pool) ? "network_pool" : "service_pool");
+            ipv4_ranges_overlap(range, f->topology.settings.pool) ? "network_pool" : "service_pool");
         SAY(a->next, "take the stacks down, give the pool an unused range with conclave config set, and bring them up");
     }
     if (*f->dropping_table) {
@@ -54,7 +54,7 @@ static void peers_judge(const struct fabric *f, struct alarm_list *list) {
             IPV4_PARTS(found->silent_host), found->silent > 1 ? " and others do" : " does");
         SAY(a->next,
             "if that machine is up, open the UDP port %u between the two, and allow pings on " INTERFACE_TUNNEL,
-            (unsigned)f->picture.settings.tunnel_port);
+            (unsigned)f->topology.settings.tunnel_port);
     }
     if (found->narrow) {
         a = alarm_add(list, "NETWORK_MTU");
@@ -67,10 +67,11 @@ static void peers_judge(const struct fabric *f, struct alarm_list *list) {
 
 static void ports_judge(const struct fabric *f, struct alarm_list *list) {
     uint64_t key;
-    if (!slab_next(&f->picture.ports_taken, 0, &key)) return;
+    if (!slab_next(&f->topology.ports_taken, 0, &key)) return;
     struct fabric_alarm *a = alarm_add(list, "PUBLIC_PORT_TAKEN");
     SAY(a->text, "a program of the host listens at the public port %u/%s%s, which is therefore not published there",
-        (unsigned)(key >> 1), key & 1 ? "udp" : "tcp", slab_count(&f->picture.ports_taken) > 1 ? " and at others" : "");
+        (unsigned)(key >> 1), key & 1 ? "udp" : "tcp",
+        slab_count(&f->topology.ports_taken) > 1 ? " and at others" : "");
     SAY(a->next, "stop that program (ss -lntup names it), or publish another port");
 }
 

@@ -45,7 +45,7 @@ static void mtu_find(struct tunnel *t, int fd, uint32_t host) {
 
 struct route_survey {
     struct tunnel *tunnel;
-    const struct picture *picture;
+    const struct topology *topology;
     size_t wanted;   /* routes through the tunnel that should be there, and are */
     uint32_t *stale; /* and the blocks of those that should not */
     size_t stale_count;
@@ -53,10 +53,10 @@ struct route_survey {
 
 static void on_route(void *ctx, struct ipv4_range to, uint32_t index) {
     struct route_survey *s = ctx;
-    const struct picture *p = s->picture;
+    const struct topology *p = s->topology;
     char name[IF_NAMESIZE] = "";
     if (index == ROUTE_TUNNELLED) {
-        const struct peer_block *peer = picture_peer(p, to.base);
+        const struct peer_block *peer = topology_peer(p, to.base);
         s->wanted += peer && peer_is_remote(p, peer);
         if (peer && peer_is_remote(p, peer)) return;
         s->stale = array_grow(s->stale, s->stale_count, sizeof *s->stale);
@@ -65,7 +65,7 @@ static void on_route(void *ctx, struct ipv4_range to, uint32_t index) {
     }
     bool overlaps = ipv4_ranges_overlap(to, p->settings.pool) || ipv4_ranges_overlap(to, p->settings.service_pool);
     if (!overlaps || to.bits < ROUTE_BITS_LEAST || s->tunnel->overlap.found) return;
-    if (to.bits == 32 && address_is_of_copy(to.base) && picture_copy_at(p, to.base)) return;
+    if (to.bits == 32 && address_is_of_copy(to.base) && topology_copy_at(p, to.base)) return;
     if (index && (!if_indextoname(index, name) || is_ours(name))) return;
     s->tunnel->overlap.found = true;
     s->tunnel->overlap.range = to;
@@ -73,8 +73,8 @@ static void on_route(void *ctx, struct ipv4_range to, uint32_t index) {
 }
 
 /* Some managers of the network remove routes that they do not know, and so does a device that is down for a moment. */
-void tunnel_survey(struct tunnel *t, int fd, const struct picture *p) {
-    struct route_survey s = {.tunnel = t, .picture = p};
+void tunnel_survey(struct tunnel *t, int fd, const struct topology *p) {
+    struct route_survey s = {.tunnel = t, .topology = p};
     size_t remote = 0;
     mtu_find(t, fd, p->host);
     if (!t->mtu) t->mtu = MTU_USUAL - TUNNEL_OVERHEAD;
@@ -95,7 +95,7 @@ void tunnel_survey(struct tunnel *t, int fd, const struct picture *p) {
 
 /* ---- the device ---- */
 
-static int device_follow(struct tunnel *t, int fd, const struct picture *p, struct err *err) {
+static int device_follow(struct tunnel *t, int fd, const struct topology *p, struct err *err) {
     struct interface now;
     int sys = interface_get(fd, INTERFACE_TUNNEL, &now);
     bool fits = !sys && now.tunnel_port == p->settings.tunnel_port && now.tunnel_host == p->host;
@@ -120,7 +120,7 @@ static int device_follow(struct tunnel *t, int fd, const struct picture *p, stru
 
 /* ---- the routes ---- */
 
-static bool host_is_known(const struct picture *p, uint32_t host) {
+static bool host_is_known(const struct topology *p, uint32_t host) {
     for (size_t i = 0; i < p->peer_count; i++)
         if (p->peers[i].host == host) return true;
     return false;
@@ -132,11 +132,11 @@ static bool was_routed(const struct tunnel *t, const struct peer_block *peer) {
     return t->complete && old && old->host == peer->host;
 }
 
-static int routes_follow(struct tunnel *t, int fd, const struct picture *p, struct err *err) {
+static int routes_follow(struct tunnel *t, int fd, const struct topology *p, struct err *err) {
     int failed = 0;
     for (size_t n = 0; n < t->routed_count; n++) {
         const struct peer_block *old = &t->routed[n];
-        const struct peer_block *now = picture_peer(p, old->block);
+        const struct peer_block *now = topology_peer(p, old->block);
         if (now && now->host == old->host) continue;
         if (old->host == p->host) (void)interface_address_remove(fd, t->index, gateway_of(old->block));
         if (peer_is_remote(p, old))
@@ -160,7 +160,7 @@ static int routes_follow(struct tunnel *t, int fd, const struct picture *p, stru
     return failed;
 }
 
-int tunnel_follow(struct tunnel *t, int fd, const struct picture *p, struct err *err) {
+int tunnel_follow(struct tunnel *t, int fd, const struct topology *p, struct err *err) {
     char forwards[4];
     if (text_file_read(AT_FDCWD, FORWARDING, forwards, sizeof forwards) && *forwards == '0' &&
         text_file_write(FORWARDING, "1") != 0)

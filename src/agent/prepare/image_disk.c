@@ -68,8 +68,8 @@ static int build_copy(struct pull *p, const char *source, struct err *err) {
     int rc = pull_copy(p, source, false, arrived, err);
     if (rc == 0 && strcmp(arrived, p->digest) != 0) { /* It was converted, or chosen from an index, or replaced. */
         rc = pull_inspect(p, source, &manifest, after, err);
-        p->mended = rc == 0 && strcmp(after, p->digest) != 0;
-        if (p->mended) return err_set(err, ERR_BUSY, "it was replaced while it was read");
+        p->repaired = rc == 0 && strcmp(after, p->digest) != 0;
+        if (p->repaired) return err_set(err, ERR_BUSY, "it was replaced while it was read");
     }
     return rc ? rc : layers_unpack(p, arrived, err);
 }

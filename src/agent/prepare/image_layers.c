@@ -69,7 +69,7 @@ static void layers_hold(const json_t *layers) {
 }
 
 /* Forgets the layers that came from the store, and have been damaged or evicted. Returns whether there were any. */
-static bool layers_mend(const struct pull *p, const json_t *layers) {
+static bool layers_repair(const struct pull *p, const json_t *layers) {
     bool any = false;
     for (size_t i = 0; i < json_array_size(layers); i++) {
         const char *blob = blob_of(json_array_get(layers, i));
@@ -185,7 +185,7 @@ int layers_unpack(struct pull *p, const char *digest, struct err *err) {
     rc = cache_turn_take(&p->cache, UNPACKERS_MAX, &turn, err);
     if (rc) return rc;
     rc = entry_make(p, manifest, strcmp(digest, p->pin ? p->pin : p->digest) != 0, err);
-    p->mended = rc && rc != ERR_LIMIT && layers_mend(p, layers);
+    p->repaired = rc && rc != ERR_LIMIT && layers_repair(p, layers);
     cache_turn_end(&p->cache, turn);
     return rc;
 }

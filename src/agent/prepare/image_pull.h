@@ -33,7 +33,7 @@ struct pull {
 
     char digest[IMAGE_DIGEST_TEXT];      /* that the name has at its source, which may be an index's; "": not known */
     char entry[IMAGE_DIGEST_DIGITS + 1]; /* its key in the store: the digest of the manifest that has really arrived */
-    bool mended;                         /* the attempt has failed for a reason that is now gone */
+    bool repaired;                       /* the attempt has failed for a reason that is now gone */
 
     const char *doing;
     uint64_t bytes;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Registries count requests for manifests, so a pull asks for each once. A look-up of a tag is therefore the pull
+ * Registries count requests for manifests, so a pull asks for each once. A lookup of a tag is therefore the pull
  * itself: it costs no layer that the store has. */
 #include <errno.h>
 #include <stdlib.h>

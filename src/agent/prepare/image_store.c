@@ -57,10 +57,10 @@ static int attempt(void *ctx, struct failure *ret_failure, struct err *err) {
     struct pull *p = ctx;
     uint64_t fresh_until_ms = clock_wall_ms() + LOOK_UP_SHARED_MS;
     *p->digest = '\0';
-    p->mended = false;
+    p->repaired = false;
     int rc = p->repository ? registry_pull(p, err) : disk_pull(p, err);
     if (rc) {
-        ret_failure->kind = p->mended ? FAILURE_PASSING : p->repository ? registry_failure(err) : FAILURE_LASTING;
+        ret_failure->kind = p->repaired ? FAILURE_PASSING : p->repository ? registry_failure(err) : FAILURE_LASTING;
         return rc;
     }
     uint64_t now_ms = clock_wall_ms();

@@ -26,7 +26,7 @@ struct job_user {
 
 struct job {
     const Conclave__Prepare__Order *order;
-    const Conclave__Secrets__Parcel *parcel; /* NULL: the task has no secrets, or this is the fetcher */
+    const Conclave__Secrets__Parcel *secrets; /* NULL: the task has no secrets, or this is the fetcher */
     struct container_request request;
     struct job_user user; /* who runs the task */
     int dir_fd;           /* the container's directory */

@@ -28,10 +28,10 @@ static void place_find(const struct job *job, const char *name, struct volume_pl
 /* ---- locks ---- */
 
 static void turn_await(const struct job *job) {
-    char why[256], told[sizeof why] = "";
+    char why[256], reported[sizeof why] = "";
     while (faccessat(job->dir_fd, PREPARER_WAIT, F_OK, 0) == 0 || errno != ENOENT) {
         (void)text_file_read(job->dir_fd, PREPARER_WAIT, why, sizeof why);
-        if (*why && strcmp(why, told) != 0) job_progress(job, memcpy(told, why, sizeof why));
+        if (*why && strcmp(why, reported) != 0) job_progress(job, memcpy(reported, why, sizeof why));
         (void)poll(NULL, 0, WAIT_MS);
     }
 }
@@ -39,9 +39,9 @@ static void turn_await(const struct job *job) {
 static int lock_await(const struct job *job, const char *name, const char *writer, struct err *err) {
     struct volume_place place;
     place_find(job, name, &place);
-    for (bool told = false; volume_lock(PREPARER_FD_VOLUMES, &place, writer) != 0; told = true) {
+    for (bool reported = false; volume_lock(PREPARER_FD_VOLUMES, &place, writer) != 0; reported = true) {
         if (errno != EAGAIN) return err_sys(err, errno, "locking %.150s", name);
-        if (!told)
+        if (!reported)
             job_progress(job, text_of("Waiting for the end of another container that writes the volume %s; the "
                                       "agent's log names those that it does not know",
                                       name));
@@ -119,9 +119,9 @@ int named_volume_open(const struct job *job, const struct container_volume *v, c
     struct volume_place place;
     struct volume_state state;
     place_find(job, v->source, &place);
-    int directory = volume_directory_open(&place), rc = volume_look(&place, &state, err);
+    int directory = volume_directory_open(&place), rc = volume_inspect(&place, &state, err);
     if (rc) return rc;
-    if (directory < 0 || volume_judge(&state, &(struct volume_wish){0}) != VOLUME_USE)
+    if (directory < 0 || volume_judge(&state, &(struct volume_expectation){0}) != VOLUME_USE)
         return err_set(err, ERR_NOT_FOUND,
                        "the directory of %.60s was removed, replaced or moved while the task was prepared; see "
                        "`conclave volume show %.60s`",

@@ -16,7 +16,7 @@ static void texts_append(json_t *list, char *const *texts, size_t n) {
         (void)json_array_append_new(list, json_string(texts[i]));
 }
 
-/* docs/CONTAINERS.md has these rules as a table. */
+/* docs/reference/CONTAINER-RUNTIME.md has these rules as a table. */
 static json_t *args_make(const struct job *job, const json_t *image) {
     const Mesos__V1__CommandInfo *c = job->order->command;
     const char *entrypoint = job->request.entrypoint;
@@ -66,8 +66,8 @@ static json_t *env_make(const struct job *job, const json_t *image, const char *
         env_set(env, job->order->env[i]);
     for (size_t i = 0; i < job->request.env.n; i++)
         env_set(env, job->request.env.items[i]);
-    for (size_t i = 0; job->parcel && i < job->parcel->n_items; i++) {
-        const Conclave__Secrets__Item *item = job->parcel->items[i];
+    for (size_t i = 0; job->secrets && i < job->secrets->n_items; i++) {
+        const Conclave__Secrets__Item *item = job->secrets->items[i];
         if (item->use == ITEM_USE(VARIABLE))
             env_set(env, text_of("%s=%.*s", item->target, (int)item->value.len,
                                  item->value.len ? (const char *)item->value.data : ""));

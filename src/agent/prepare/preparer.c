@@ -25,7 +25,7 @@
 #include "agent/prepare/fetcher_program.h"
 #include "agent/prepare/image_store.h"
 #include "agent/prepare/image_user.h"
-#include "agent/prepare/image_wishes.h"
+#include "agent/prepare/image_defaults.h"
 #include "agent/prepare/link_local.h"
 #include "agent/prepare/oci_process.h"
 #include "agent/prepare/paths.h"

@@ -28,15 +28,15 @@ int secrets_read(struct job *job, struct err *err) {
     const uint8_t *bytes = mmap(NULL, size, PROT_READ, MAP_PRIVATE, SHIM_FD_SECRETS, 0);
     if (bytes == MAP_FAILED) return err_sys(err, errno, "mapping them");
     size_t at = SHIM_SECRETS_HEAD + (size_t)load_u32(bytes);
-    if (at <= size) job->parcel = conclave__secrets__parcel__unpack(NULL, size - at, bytes + at);
-    return job->parcel ? 0 : err_set(err, ERR_CORRUPT, "they are of another version");
+    if (at <= size) job->secrets = conclave__secrets__parcel__unpack(NULL, size - at, bytes + at);
+    return job->secrets ? 0 : err_set(err, ERR_CORRUPT, "they are of another version");
 }
 
 const Conclave__Secrets__Item *secret_find(const struct job *job, Conclave__Secrets__Item__Use use,
                                            const char *target) {
-    for (size_t i = 0; job->parcel && i < job->parcel->n_items; i++)
-        if (job->parcel->items[i]->use == use && !strcmp(job->parcel->items[i]->target, target))
-            return job->parcel->items[i];
+    for (size_t i = 0; job->secrets && i < job->secrets->n_items; i++)
+        if (job->secrets->items[i]->use == use && !strcmp(job->secrets->items[i]->target, target))
+            return job->secrets->items[i];
     return NULL;
 }
 

@@ -6,7 +6,7 @@
 #include "agent/prepare/job.h"
 #include "wire/secrets/task_secrets.h"
 
-/* Sets job->parcel, which stays NULL for a task without secrets. */
+/* Sets job->payload, which stays NULL for a task without secrets. */
 int secrets_read(struct job *job, struct err *err);
 /* Returns NULL if there is no such item. */
 const Conclave__Secrets__Item *secret_find(const struct job *job, Conclave__Secrets__Item__Use use, const char *target);

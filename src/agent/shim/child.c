@@ -23,7 +23,7 @@
 #include "agent/common/crash_point.h"
 #include "agent/common/mount_calls.h"
 #include "agent/shim/output_pipes.h"
-#include "agent/shim/passage.h"
+#include "agent/shim/sandbox_path.h"
 #include "agent/shim/path_exec.h"
 #include "agent/shim/time_slice.h"
 #include "base/oom_score.h"
@@ -71,7 +71,8 @@ static void user_switch(const struct spec *spec, int status_fd) {
         groups[i] = spec->groups[i];
     if (setgroups(spec->group_n, groups) != 0) fail(status_fd, "cannot set", "the user's groups", errno);
     /* With capabilities the user may pass where the probe cannot, and must go on seeing what is there. */
-    if (!spec->caps_granted && passage_make(spec) != 0) fail(status_fd, "cannot open a way to", "the sandbox", errno);
+    if (!spec->caps_granted && sandbox_path_open(spec) != 0)
+        fail(status_fd, "cannot open a way to", "the sandbox", errno);
     if (setresgid(spec->gid, spec->gid, spec->gid) != 0) fail(status_fd, "cannot set", "the user's group", errno);
     if (setresuid(spec->uid, spec->uid, spec->uid) != 0) fail(status_fd, "cannot become", "the user", errno);
 }

@@ -16,7 +16,7 @@ struct memory_rank {
     uint64_t reserved; /* 0: the task cannot exceed it, and nothing is done */
     uint64_t next_ms;
     int within;       /* the adjustment while it keeps to its reservation */
-    bool above;       /* at the last look */
+    bool above;       /* at the last check */
     unsigned repeats; /* looks at which the adjustment is still to be written */
 };
 

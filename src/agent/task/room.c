@@ -22,7 +22,7 @@ static const struct {
     [ROOM_DESCRIPTORS] = {"AGENT_NO_DESCRIPTORS", "raise the agent's hard limit of open files (LimitNOFILE)"},
     [ROOM_GONE] = {"AGENT_WORK_DIR_GONE", "move it back if it was moved; if it was deleted, restart the agent, which "
                                           "begins anew with an empty one"},
-    [ROOM_READ_ONLY] = {"AGENT_WORK_DIR_READ_ONLY", "look into that host's kernel log for errors of the disk, mend "
+    [ROOM_READ_ONLY] = {"AGENT_WORK_DIR_READ_ONLY", "look into that host's kernel log for errors of the disk, repair "
                                                     "them and mount it writable"},
     [ROOM_STARTS] = {"AGENT_STARTS_FAIL", "read the agent's log; it tries again by itself"},
     [ROOM_REMOVALS] = {"AGENT_REMOVALS_LAG", "nothing; it takes tasks again when half of them are gone"},

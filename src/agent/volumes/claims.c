@@ -55,21 +55,22 @@ static const Conclave__Link__VolumeUse *use_of(const struct launch_task *launche
     return NULL;
 }
 
-static struct volume_wish wish_of(const struct launch_task *launched, const char *name) {
+static struct volume_expectation expectation_of(const struct launch_task *launched, const char *name) {
     const Conclave__Link__VolumeUse *use = use_of(launched, name);
-    return use ? (struct volume_wish){(int)use->expect, use->mark.data, use->generation} : (struct volume_wish){0};
+    return use ? (struct volume_expectation){(int)use->expect, use->mark.data, use->generation}
+               : (struct volume_expectation){0};
 }
 
 /* ---- admission ---- */
 
-static int provide(const struct volumes *v, struct volume *volume, const struct volume_wish *wish, bool writes,
-                   struct err *err) {
+static int provide(const struct volumes *v, struct volume *volume, const struct volume_expectation *expected,
+                   bool writes, struct err *err) {
     enum volume_verdict verdict;
-    int rc = volume_keep(volume, wish, &verdict, err);
+    int rc = volume_adopt(volume, expected, &verdict, err);
     if (rc == 0 && verdict == VOLUME_MAKE) {
         struct volume_mark mark;
-        if (wish->expect) mark = volume_mark_of(volume, MARK_KEPT, wish->id, wish->generation);
-        rc = volume_make(&volume->place, wish->expect ? &mark : NULL, !writes && v->level >= 2, err);
+        if (expected->expect) mark = volume_mark_of(volume, MARK_KEPT, expected->id, expected->generation);
+        rc = volume_make(&volume->place, expected->expect ? &mark : NULL, !writes && v->level >= 2, err);
     }
     if (rc == 0 && writes) volume_note_drop(&volume->place, NOTE_UNWRITTEN);
     return rc ? rc : volume_refresh(volume, err);
@@ -80,18 +81,18 @@ static int admit(struct volumes *v, const struct launch_task *launched, const st
                  char ret_why[WORKLOAD_TEXT_MAX]) {
     struct err err = {0};
     struct volume *volume = volume_get(v, role_of(launched), mount->source);
-    const struct volume_wish wish = wish_of(launched, mount->source);
+    const struct volume_expectation expected = expectation_of(launched, mount->source);
     int rc = volume ? volume_refresh(volume, &err) : err_set(&err, ERR_NOMEM, "the agent is out of memory");
     if (rc == 0) {
         enum volume_verdict verdict = volume_in_transfer(v, volume, !mount->read_only)
                                           ? VOLUME_IS_IN_TRANSFER
-                                          : volume_judge(&volume->state, &wish);
+                                          : volume_judge(&volume->state, &expected);
         if (verdict >= VOLUME_IS_MISSING) {
             volume_refusal_of(v, volume, verdict, ret_why, WORKLOAD_TEXT_MAX);
             return ERR_FORBIDDEN;
         }
     }
-    if (rc == 0 && act) rc = provide(v, volume, &wish, !mount->read_only, &err);
+    if (rc == 0 && act) rc = provide(v, volume, &expected, !mount->read_only, &err);
     if (rc) (void)snprintf(ret_why, WORKLOAD_TEXT_MAX, "Cannot use the volume %.200s: %s", mount->source, err.text);
     return rc;
 }
@@ -103,7 +104,7 @@ int volumes_admit(struct volumes *v, const struct launch_task *launched, char re
     for (int act = 0; act <= 1; act++) /* If one volume is refused, no other is made. */
         for (size_t i = 0; rc == 0 && i < n; i++)
             rc = admit(v, launched, &request.volumes[i], act, ret_why);
-    if (rc) volumes_tell(v);
+    if (rc) volumes_report(v);
     return rc;
 }
 
@@ -212,7 +213,7 @@ void volumes_task_watched(struct instance *task) {
         log_event(LOG_INFO, "older_shim", "task=%s its shim locks no volumes, so the agent alone counts it as a user",
                   task->key.task_id);
     claims_grant(claim->owner);
-    volumes_tell(claim->owner);
+    volumes_report(claim->owner);
 }
 
 static void claim_refresh(const struct volume_claim *claim) {
@@ -223,7 +224,7 @@ static void claim_refresh(const struct volume_claim *claim) {
 void volumes_task_up(struct instance *task) {
     if (!task->claim) return;
     claim_refresh(task->claim);
-    volumes_tell(task->claim->owner);
+    volumes_report(task->claim->owner);
 }
 
 void volumes_task_ended(struct instance *task) {
@@ -233,7 +234,7 @@ void volumes_task_ended(struct instance *task) {
     claim_free(task->claim);
     claims_grant(v);
     orders_run(v);
-    volumes_tell(v);
+    volumes_report(v);
 }
 
 void claims_free(struct volumes *v) {

@@ -44,7 +44,7 @@ static void attempt_end(struct fetch *f) {
     if (f->counted) volume_recover(&f->volume->place);
     f->counted = false;
     f->owner->trash_waits = true;
-    chores_run(f->owner->chores);
+    background_run(f->owner->background);
 }
 
 static void fail(struct fetch *f, const char *why) {
@@ -54,7 +54,7 @@ static void fail(struct fetch *f, const char *why) {
         if (*at < ' ' || *at > '~') *at = '?';
     log_event(LOG_ERROR, "volume_not_fetched", "directory=%s %s", f->volume->place.directory, f->shown->error);
     attempt_end(f);
-    volumes_tell(f->owner);
+    volumes_report(f->owner);
 }
 
 static void on_timer(uv_timer_t *timer);
@@ -71,11 +71,11 @@ static void again(struct fetch *f, const char *why) {
     f->pause_ms = f->pause_ms * 2 < PAUSE_MAX_MS ? f->pause_ms * 2 : PAUSE_MAX_MS;
 }
 
-static int room_check(const struct fetch *f, struct err *err) {
+static int target_check(const struct fetch *f, struct err *err) {
     struct volume *volume = f->volume;
     int rc = volume_refresh(volume, err);
     if (rc) return rc;
-    if (!volume_has_room(&volume->state, f->shown->mark.id))
+    if (!volume_is_replaceable(&volume->state, f->shown->mark.id))
         return err_set(err, ERR_EXISTS,
                        "%.30s has a volume of that name already (%.60s): `conclave volume show` lists both",
                        f->owner->options.hostname, volume->place.directory);
@@ -100,14 +100,14 @@ static void on_ended(void *ctx, enum copier_status status, const char *why) {
         again(f, why);
     } else if (status == COPIER_FAILED) {
         fail(f, why);
-    } else if (room_check(f, &err) != 0 || volume_install(&f->volume->place, &f->shown->mark, &err) != 0) {
+    } else if (target_check(f, &err) != 0 || volume_install(&f->volume->place, &f->shown->mark, &err) != 0) {
         fail(f, err.text);
     } else {
         log_event(LOG_INFO, "volume_arrived", "directory=%s bytes=%" PRIu64, f->volume->place.directory, f->bytes);
         f->shown->listed = false;
         (void)volume_refresh(f->volume, NULL);
         attempt_end(f);
-        volumes_tell(f->owner);
+        volumes_report(f->owner);
     }
 }
 
@@ -168,7 +168,7 @@ static void on_timer(uv_timer_t *timer) {
     f->bytes = f->shown->bytes = 0;
     if (f->expect.role && !v->options.tls) {
         fail(f, "the source has TLS, and the target has none");
-    } else if (room_check(f, &err) != 0) {
+    } else if (target_check(f, &err) != 0) {
         fail(f, err.text);
     } else if (v->transfers >= TRANSFERS_MAX / 2 || /* Two agents that fetch from each other still serve. */
                !(f->client = http_client_start(v->options.net, &request, on_answer, f))) {
@@ -193,7 +193,7 @@ struct fetch *fetch_start(struct volumes *v, struct volume *volume, const Concla
     hex16_text(order->token.data, f->token);
     (void)uv_timer_init(v->options.loop, &f->timer);
     f->timer.data = f;
-    volume->holds++;
+    volume->refs++;
     if (certificate && *certificate && tls_identity_parse(certificate, strlen(certificate), &source) != 0) {
         (void)snprintf(f->shown->error, sizeof f->shown->error,
                        "the identity of the source's certificate is malformed");
@@ -219,6 +219,6 @@ static void on_timer_closed(uv_handle_t *handle) {
 void fetch_stop(struct fetch *f) {
     attempt_end(f);
     f->shown->listed = false;
-    f->volume->holds--;
+    f->volume->refs--;
     uv_close((uv_handle_t *)&f->timer, on_timer_closed);
 }

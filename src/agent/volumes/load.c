@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * `conclave volume load` on the agent. The archive comes in pieces, one request each, so that every master on the way
- * holds a bounded part and no state. A piece is answered when there is room for the next, and the last one when the
+ * holds a bounded part and no state. A piece is answered when there is space for the next, and the last one when the
  * directory is in place. */
 #include <inttypes.h>
 #include <stdio.h>
@@ -32,7 +32,7 @@ static void load_free(struct load *l) {
     volume_unstage(&l->volume->place);
     l->owner->trash_waits = true;
     l->volume->load = NULL;
-    l->volume->holds--;
+    l->volume->refs--;
     l->owner->transfers--;
     free(l);
 }
@@ -49,11 +49,11 @@ static void on_closed(void *ctx) {
     load_refuse(l, 0, "its sender has gone");
 }
 
-static int room_check(struct volume *volume, struct err *err) {
+static int target_check(struct volume *volume, struct err *err) {
     const struct volume_state *s = &volume->state;
     int rc = volume_refresh(volume, err);
     if (rc) return rc;
-    if ((s->entry == ENTRY_FILLED && !volume_stands_in(s)) || s->entry == ENTRY_OTHER ||
+    if ((s->entry == ENTRY_FILLED && !volume_is_placeholder(s)) || s->entry == ENTRY_OTHER ||
         (s->marked && s->mark.phase != MARK_KEPT))
         return err_set(err, ERR_EXISTS,
                        "it has the volume already (%.80s): delete that with `conclave volume rm --machine`, or load "
@@ -77,7 +77,7 @@ static void loaded_tell(struct load *l) {
     char body[64];
     log_event(LOG_INFO, "volume_loaded", "directory=%s bytes=%" PRIu64, l->volume->place.directory, l->bytes);
     (void)volume_refresh(l->volume, NULL);
-    volumes_tell(l->owner);
+    volumes_report(l->owner);
     int len = snprintf(body, sizeof body, "{\"condition\":\"%s\"}",
                        s->marked                 ? "replaced"
                        : s->entry == ENTRY_EMPTY ? "empty"
@@ -96,7 +96,7 @@ static void on_ended(void *ctx, enum copier_status status, const char *why) {
         l->owner->trash_waits = true;
     } else if (status != COPIER_DONE) {
         load_refuse(l, 400, why);
-    } else if (room_check(l->volume, &err) != 0 || volume_install(&l->volume->place, NULL, &err) != 0) {
+    } else if (target_check(l->volume, &err) != 0 || volume_install(&l->volume->place, NULL, &err) != 0) {
         load_refuse(l, 409, err.text);
     } else {
         loaded_tell(l);
@@ -106,7 +106,7 @@ static void on_ended(void *ctx, enum copier_status status, const char *why) {
 static int load_begin(struct volumes *v, struct volume *volume, const struct load_piece *piece, struct err *err) {
     static const struct copier_events events = {.written = on_written, .ended = on_ended};
     if (volume->load) load_refuse(volume->load, 409, "another load of this volume has begun");
-    int rc = room_check(volume, err);
+    int rc = target_check(volume, err);
     if (rc) return rc;
     if (volume_in_transfer(v, volume, true)) return err_set(err, ERR_LOCKED, "the volume is being moved or saved");
     struct load *l = v->transfers < TRANSFERS_MAX ? calloc(1, sizeof *l) : NULL;
@@ -123,7 +123,7 @@ static int load_begin(struct volumes *v, struct volume *volume, const struct loa
     l->volume = volume;
     memcpy(l->id, piece->id, sizeof l->id);
     volume->load = l;
-    volume->holds++;
+    volume->refs++;
     v->transfers++;
     return 0;
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The leader's standing orders. Each is tried until it is done, and the list of volumes shows the result. */
+ * The leader's orders, which last until it sends another list. Each is tried until it is done, and the list of volumes
+ * shows the result. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,9 +14,9 @@
 /* ---- the orders, each with the volume's state just read ---- */
 
 static int keep(struct order *o, struct err *err) {
-    const struct volume_wish wish = order_wish(o);
+    const struct volume_expectation expected = order_expectation(o);
     enum volume_verdict verdict;
-    int rc = volume_keep(o->volume, &wish, &verdict, err);
+    int rc = volume_adopt(o->volume, &expected, &verdict, err);
     o->done = rc == 0 && (verdict == VOLUME_USE || verdict == VOLUME_MARK);
     return rc;
 }
@@ -98,7 +99,7 @@ void orders_run(struct volumes *v) {
 
 static void list_free(struct arena *arena, struct order *orders, size_t n) {
     for (size_t i = 0; i < n; i++)
-        orders[i].volume->holds--;
+        orders[i].volume->refs--;
     if (arena) arena_done(arena);
     free(arena);
 }
@@ -128,7 +129,7 @@ static bool order_valid(const Conclave__Link__VolumeOrder *o) {
            (o->what != ORDER(SEAL) || o->has_move);
 }
 
-/* *ret_n counts the orders that hold their volumes, also after an error. */
+/* *ret_n counts the orders that have a reference to their volume, also after an error. */
 static int list_read(struct volumes *v, const Conclave__Link__VolumeOrders *list, struct order *orders, size_t *ret_n,
                      struct err *err) {
     for (size_t i = 0; i < list->n_orders; i++) {
@@ -136,7 +137,7 @@ static int list_read(struct volumes *v, const Conclave__Link__VolumeOrders *list
         if (!order_valid(is)) return err_set(err, ERR_INVALID, "a malformed order for a volume");
         orders[i] = (struct order){.is = is, .volume = volume_get(v, is->role, is->name)};
         if (!orders[i].volume) return err_set(err, ERR_NOMEM, "no memory for the orders of volumes");
-        orders[i].volume->holds++;
+        orders[i].volume->refs++;
         *ret_n = i + 1;
     }
     return 0;
@@ -164,7 +165,7 @@ int volumes_orders_take(struct volumes *v, const uint8_t *payload, size_t len, s
     v->order_arena = arena, v->orders = orders, v->order_n = n;
     transfers_review(v);
     orders_run(v);
-    volumes_tell(v);
-    chores_run(v->chores);
+    volumes_report(v);
+    background_run(v->background);
     return 0;
 }

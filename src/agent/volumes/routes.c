@@ -20,9 +20,9 @@ void volumes_stream_handle(struct volumes *v, const struct http_request *request
         return;
     }
     struct volume *volume = order->volume;
-    const struct volume_wish wish = order_wish(order);
+    const struct volume_expectation expected = order_expectation(order);
     enum volume_verdict verdict = VOLUME_IS_MISSING;
-    if (volume_refresh(volume, &err) != 0 || volume_keep(volume, &wish, &verdict, &err) != 0)
+    if (volume_refresh(volume, &err) != 0 || volume_adopt(volume, &expected, &verdict, &err) != 0)
         http_reply_format(x, 410, "%.40s cannot read the volume: %s", host, err.text);
     else if (verdict != VOLUME_USE && verdict != VOLUME_MARK)
         http_reply_format(x, 410, "its directory on %.40s %s", host,

@@ -24,7 +24,7 @@ struct sender {
 static void sender_free(struct sender *s) {
     if (s->copier) copier_stop(s->copier);
     queue_remove(&s->in_all);
-    s->volume->holds--;
+    s->volume->refs--;
     s->volume->senders--;
     s->volume->frozen -= !s->live;
     s->owner->transfers--;
@@ -100,7 +100,7 @@ void sender_start(struct volumes *v, struct volume *volume, struct http_exchange
     *s = (struct sender){.owner = v, .volume = volume, .x = x, .copier = s->copier, .live = live, .ordered = token};
     if (token) memcpy(s->token, token, sizeof s->token);
     queue_push(&v->senders, &s->in_all);
-    volume->holds++;
+    volume->refs++;
     volume->senders++;
     volume->frozen += !live;
     v->transfers++;

@@ -15,7 +15,7 @@
 #include "wire/protobuf.h"
 
 #define SCAN_MS        2000
-#define SCAN_EACH_MS   10 /* more for each volume, so that looking takes a small part of the loop's time */
+#define SCAN_EACH_MS   10 /* more for each volume, so that scanning takes a small part of the loop's time */
 #define LISTED_MAX     CONCLAVE__LINK__VOLUMES__LIMIT__VOLUMES_MAX
 #define SCANNED_MAX    (8 * (size_t)LISTED_MAX)
 #define LIST_BYTES_MAX (1u << 20)
@@ -65,7 +65,7 @@ struct volume *volume_get(struct volumes *v, const char *role, const char *name)
 
 int volume_refresh(struct volume *volume, struct err *err) {
     const struct volume_state before = volume->state, *now = &volume->state;
-    int rc = volume_look(&volume->place, &volume->state, err);
+    int rc = volume_inspect(&volume->place, &volume->state, err);
     if (rc) return rc;
     int condition = volume_condition(now);
     if ((condition == FOUND(MISSING) || condition == FOUND(REPLACED)) && condition != volume_condition(&before))
@@ -91,11 +91,11 @@ struct volume_mark volume_mark_of(const struct volume *volume, enum mark_phase p
     return mark;
 }
 
-int volume_keep(struct volume *volume, const struct volume_wish *wish, enum volume_verdict *ret_verdict,
-                struct err *err) {
-    *ret_verdict = volume_judge(&volume->state, wish);
+int volume_adopt(struct volume *volume, const struct volume_expectation *expected, enum volume_verdict *ret_verdict,
+                 struct err *err) {
+    *ret_verdict = volume_judge(&volume->state, expected);
     if (*ret_verdict != VOLUME_MARK) return 0;
-    struct volume_mark mark = volume_mark_of(volume, MARK_KEPT, wish->id, wish->generation);
+    struct volume_mark mark = volume_mark_of(volume, MARK_KEPT, expected->id, expected->generation);
     int rc = volume_mark_give(&volume->place, &mark, err);
     if (rc) return rc;
     log_event(LOG_INFO, "volume_kept", "directory=%s", volume->place.directory);
@@ -109,7 +109,7 @@ void volume_refusal_of(const struct volumes *v, const struct volume *volume, enu
     volume_refusal(verdict, &(struct volume_names){volume->name, v->options.hostname, path}, ret, size);
 }
 
-/* ---- looking at the disk ---- */
+/* ---- scanning the disk ---- */
 
 static DIR *listing_open(struct volumes *v, int dir_fd, const char *path) {
     int fd = openat(dir_fd, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -150,7 +150,7 @@ void volumes_scan(struct volumes *v, bool recover) {
         struct volume *volume = v->table[i];
         if (recover) volume_recover(&volume->place);
         bool known = volume_refresh(volume, NULL) == 0;
-        if (known && !volume->state.marked && volume->state.entry == ENTRY_NONE && !volume->users && !volume->holds) {
+        if (known && !volume->state.marked && volume->state.entry == ENTRY_NONE && !volume->users && !volume->refs) {
             volume_notes_discard(&volume->place);
             free(volume);
         } else {
@@ -211,7 +211,7 @@ static void list_fill(const struct volumes *v, Conclave__Log__VolumeFound *rows,
     list->has_incomplete = list->incomplete;
 }
 
-void volumes_tell(struct volumes *v) {
+void volumes_report(struct volumes *v) {
     if (!v->reporting) return;
     Conclave__Link__Volumes list = CONCLAVE__LINK__VOLUMES__INIT;
     Conclave__Log__VolumeFound *rows = calloc(v->n + 1, sizeof *rows);
@@ -222,7 +222,8 @@ void volumes_tell(struct volumes *v) {
         list_fill(v, rows, &list);
         int rc = protobuf_print(&list.base, &packed);
         struct hash128 hash = hash128_of(packed.len ? packed.data : (const uint8_t *)"", packed.len);
-        if (rc == 0 && !hash128_equal(hash, v->told) && v->options.send(v->options.ctx, &list) == 0) v->told = hash;
+        if (rc == 0 && !hash128_equal(hash, v->reported) && v->options.send(v->options.ctx, &list) == 0)
+            v->reported = hash;
     }
     buf_done(&packed);
     free(list.volumes);

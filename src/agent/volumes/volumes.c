@@ -11,11 +11,11 @@
 void volumes_welcome(struct volumes *v, uint32_t level) {
     v->level = level;
     v->reporting = level >= 2;
-    v->told = (struct hash128){0};
+    v->reported = (struct hash128){0};
     if (!v->reporting) return;
     volumes_scan(v, false);
-    volumes_tell(v);
-    chores_run(v->chores);
+    volumes_report(v);
+    background_run(v->background);
 }
 
 void volumes_leader_lost(struct volumes *v) {
@@ -31,14 +31,14 @@ static void on_tick(uv_timer_t *timer) {
     claims_grant(v);
     orders_run(v);
     loads_review(v);
-    chores_run(v->chores);
-    volumes_tell(v);
+    background_run(v->background);
+    volumes_report(v);
 }
 
 struct volumes *volumes_open(const struct volumes_options *options) {
     struct volumes *v = calloc(1, sizeof *v);
-    if (v) v->chores = chores_new(v);
-    if (!v || !v->chores) {
+    if (v) v->background = background_new(v);
+    if (!v || !v->background) {
         free(v);
         return NULL;
     }
@@ -54,7 +54,7 @@ struct volumes *volumes_open(const struct volumes_options *options) {
 
 void volumes_close(struct volumes *v) {
     v->closing = true;
-    chores_close(v->chores);
+    background_close(v->background);
     volumes_leader_lost(v);
     loads_review(v);
     uv_close((uv_handle_t *)&v->timer, NULL);
@@ -63,7 +63,7 @@ void volumes_close(struct volumes *v) {
 void volumes_free(struct volumes *v) {
     if (!v) return;
     claims_free(v);
-    chores_free(v->chores);
+    background_free(v->background);
     for (size_t i = 0; i < v->n; i++)
         free(v->table[i]);
     free(v->table);

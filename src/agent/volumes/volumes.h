@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The directory agent/volumes keeps the agent's named volumes. It knows what is on the disk and which tasks use it,
- * tells the leader, and carries out the leader's orders. Its parts:
+ * reports to the leader, and carries out the leader's orders. Its parts:
  *
  *   disk/                 what may be done, how it is done on the disk, and the kernel's locks
  *   table.c               what is on the disk, and the list for the leader
  *   claims.c              which task may have which volume, and when
- *   orders.c, standing.c  the leader's standing orders
+ *   orders.c              the leader's orders, which last until it revokes them; order_lookup.c searches them
  *   routes.c              HTTP, which leads to sender.c (a move's source, and save) and load.c
  *   fetch.c               a move's target
  *   copier.h              the program that reads and writes the tar of each of these
- *   chores.c              measuring and deleting, beside the loop */
+ *   background.c          measuring and deleting, beside the loop */
 #ifndef CONCLAVE_AGENT_VOLUMES_VOLUMES_H
 #define CONCLAVE_AGENT_VOLUMES_VOLUMES_H
 
@@ -40,7 +40,8 @@ struct volumes_options { /* all pointers are borrowed */
 
 /* Finishes what a crash has interrupted. Returns NULL without memory. */
 struct volumes *volumes_open(const struct volumes_options *options);
-/* Stops transfers and chores. Then run the loop until idle, and call volumes_free before the tasks are freed. */
+/* Stops transfers and background work. Then run the loop until idle, and call volumes_free before the tasks are
+ * freed. */
 void volumes_close(struct volumes *v);
 void volumes_free(struct volumes *v);
 

@@ -26,7 +26,7 @@ struct volume {
     struct volume_state state;   /* as last seen */
     bool seen;                   /* `state` is valid */
     unsigned users, writers;     /* mounts of live tasks */
-    unsigned holds;              /* orders, transfers and chores that point here */
+    unsigned refs;               /* orders, transfers and background work that point here */
     unsigned senders, frozen;    /* streams of it, and those that no task may write meanwhile */
     struct fetch *fetch;         /* as long as its order stands */
     struct arrival arrival;
@@ -47,18 +47,18 @@ struct volumes {
     struct volume **table; /* sorted by directory */
     size_t n, cap;
     bool incomplete;
-    uint32_t level;      /* that a leader has said last; 0: none has */
-    bool reporting;      /* there is a leader, and it keeps volumes */
-    struct hash128 told; /* of the list that it has */
+    uint32_t level;          /* that a leader has said last; 0: none has */
+    bool reporting;          /* there is a leader, and it keeps volumes */
+    struct hash128 reported; /* of the list that it has */
     uv_timer_t timer;
-    uint64_t scan_ms;    /* when the disk is looked at next */
+    uint64_t scan_ms;    /* when the disk is scanned next */
     struct queue claims; /* in the order of their launches */
     struct arena *order_arena;
     struct order *orders;
     size_t order_n;
     struct queue senders;
     unsigned transfers;
-    struct chores *chores;
+    struct background *background;
     bool trash_waits; /* something may lie there */
     bool recovered;   /* all tasks of an earlier agent have their claims */
     bool closing;
@@ -68,23 +68,24 @@ static inline bool volume_arrives(const struct volume *volume) {
     return volume->arrival.listed && !*volume->arrival.error;
 }
 
-/* Looks at all that is on the disk. Only a starting agent may `recover`. */
+/* Scans all that is on the disk. Only a starting agent may `recover`. */
 void volumes_scan(struct volumes *v, bool recover);
-/* Finds or adds the entry. It lasts until the next tick, and while it has users or holds. NULL without memory. */
+/* Finds or adds the entry. It lasts until the next tick, and while it has users or references. NULL without memory. */
 struct volume *volume_get(struct volumes *v, const char *role, const char *name);
 /* Reads its state from the disk. */
 int volume_refresh(struct volume *volume, struct err *err);
 /* Whether a task has it, or a container that the agent does not know. */
 bool volume_in_use(const struct volume *volume);
-/* Judges the wish by the state as last seen, and writes the mark if that follows. Sets *ret_verdict in any case. */
-int volume_keep(struct volume *volume, const struct volume_wish *wish, enum volume_verdict *ret_verdict,
-                struct err *err);
+/* Judges the expectation by the state as last seen, and writes the mark if that follows. Sets *ret_verdict in any
+ * case. */
+int volume_adopt(struct volume *volume, const struct volume_expectation *expected, enum volume_verdict *ret_verdict,
+                 struct err *err);
 struct volume_mark volume_mark_of(const struct volume *volume, enum mark_phase phase, const uint8_t id[16],
                                   uint64_t generation);
 void volume_refusal_of(const struct volumes *v, const struct volume *volume, enum volume_verdict verdict, char *ret,
                        size_t size);
 /* Sends the list if the leader has another one. */
-void volumes_tell(struct volumes *v);
+void volumes_report(struct volumes *v);
 
 /* Lets the writers go on whose turn it is. */
 void claims_grant(struct volumes *v);
@@ -95,7 +96,7 @@ void orders_run(struct volumes *v);
 void orders_drop(struct volumes *v);
 
 const struct order *order_find(const struct volumes *v, const struct volume *volume, int what);
-struct volume_wish order_wish(const struct order *o);
+struct volume_expectation order_expectation(const struct order *o);
 /* Returns the order to serve that has this token, or NULL. It takes the same time for every token. */
 const struct order *order_of_token(const struct volumes *v, const uint8_t token[16]);
 /* Whether a task that reads or `writes` must not take the volume, because it is being copied. */
@@ -122,10 +123,10 @@ void load_cancel(struct volume *volume, const char *id);
 /* Ends the loads whose senders are silent, and all when the agent stops. */
 void loads_review(struct volumes *v);
 
-struct chores *chores_new(struct volumes *v);
-void chores_close(struct chores *c);
-void chores_free(struct chores *c);
+struct background *background_new(struct volumes *v);
+void background_close(struct background *c);
+void background_free(struct background *c);
 /* Begins what is due. */
-void chores_run(struct chores *c);
+void background_run(struct background *c);
 
 #endif

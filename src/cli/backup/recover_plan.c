@@ -189,10 +189,9 @@ static void plan_tell(const struct planning *p, const char *file) {
            " that no majority had. They may never have been acknowledged, and count as committed from now on.\n\n",
            m->chosen, m->last, m->state_hash, m->last, m->last_term, m->chosen);
     char wall[32];
-    printf(
-        "The newest command found is of %s. If the cluster worked after that, look for a newer directory or back-up: "
-        "a master that was removed or cut off does not know what came later.\n\n",
-        wall_text(p->last_wall_ms, wall));
+    printf("The newest command found is of %s. If the cluster worked after that, look for a newer directory or backup: "
+           "a master that was removed or cut off does not know what came later.\n\n",
+           wall_text(p->last_wall_ms, wall));
     printf("Incarnation %" PRIu32 " will have the voters", m->incarnation);
     for (size_t i = 0; i < m->n_members; i++) {
         printf(" %" PRIu64 "=", m->members[i]->id);

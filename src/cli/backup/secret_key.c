@@ -11,7 +11,7 @@
 
 void secret_key_remind(const struct state *state) {
     if (state_secret_count(state))
-        fprintf(stderr, "conclave: note: the back-up has secrets, but not their key; keep a copy of " DISK_KEY_FILE
+        fprintf(stderr, "conclave: note: the backup has secrets, but not their key; keep a copy of " DISK_KEY_FILE
                         " from a master's data directory in another place, for snapshot restore --secret-key\n");
 }
 

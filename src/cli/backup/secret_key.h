@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * What back-ups and restores say and do about the key of the secrets, which no back-up has. */
+ * What backups and restores say and do about the key of the secrets, which no backup has. */
 #ifndef CONCLAVE_CLI_BACKUP_SECRET_KEY_H
 #define CONCLAVE_CLI_BACKUP_SECRET_KEY_H
 

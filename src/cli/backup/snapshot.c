@@ -32,7 +32,7 @@ static int damage_accept(const struct log_source *source, bool before_damage, st
     if (rc == 0 || !before_damage) return rc;
     if (log_source_range(source)->last == 0)
         return err_wrap(err, "there is nothing before the damage, so another copy is needed");
-    fprintf(stderr, "conclave: note: what comes after the damage is not in the back-up: %s\n", err->text);
+    fprintf(stderr, "conclave: note: what comes after the damage is not in the backup: %s\n", err->text);
     return 0;
 }
 
@@ -65,7 +65,7 @@ static int save_unread(const struct options *o, uint64_t position, const uint8_t
     int rc = snapshot_fetch_fresh(o, position, &archive, err);
     if (rc == 0) rc = archive_file_write(file, cluster, &archive, &size, err);
     if (rc == 0) {
-        fprintf(stderr, "conclave: note: the cluster is newer than this program, so the back-up's checksums were "
+        fprintf(stderr, "conclave: note: the cluster is newer than this program, so the backup's checksums were "
                         "checked, but not its contents; conclave snapshot verify of the cluster's version does that\n");
         snapshot_info_make(&info, file, size, cluster, &archive, NULL);
         info_out(o, &info);
@@ -125,8 +125,8 @@ int snapshot_save_main(int argc, char **argv) {
     interrupt_catch();
     int rc = strcmp(argv[rest], "-")
                  ? save(&o, before_damage, argv[rest], &err)
-                 : err_set(&err, ERR_INVALID, "a back-up cannot go to the standard output: name a file");
-    if (rc == ERR_NO_QUORUM) (void)err_wrap(&err, "only --data-dir DIR, on a master's host, can make a back-up now");
+                 : err_set(&err, ERR_INVALID, "a backup cannot go to the standard output: name a file");
+    if (rc == ERR_NO_QUORUM) (void)err_wrap(&err, "only --data-dir DIR, on a master's host, can make a backup now");
     if (interrupted()) return EXIT_INTERRUPTED;
     return rc ? fail(&err) : 0;
 }

@@ -100,7 +100,7 @@ static void print_next(const struct restore *r, const char *file, uint32_t numbe
         printf("%s\n", r->set_aside ? " --set-aside" : "");
     }
     printf("Then start all masters with this --peers.\n"
-           "Warning: they will kill every running task that was started after the back-up.\n");
+           "Warning: they will kill every running task that was started after the backup.\n");
 }
 
 static void report(const struct options *o, const struct restore *r, const char *file, const struct incarnation *next) {

@@ -18,7 +18,7 @@
 
 #define DRAIN_LOOK_MS 500   /* between two looks */
 #define MOVE_LOOKS    6     /* looks without a move, and two more for each volume, after which no machine takes them */
-#define LEADERLESS_MS 60000 /* that a look may fail for want of a leader */
+#define LEADERLESS_MS 60000 /* that a check may fail for want of a leader */
 
 static const char *status_cell(const void *row, char ret[CELL_BYTES]) {
     const Conclave__Admin__Agent *a = row;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * conclave agent demand shows what an autoscaler would see: the copies that wait for room, and the empty machines. */
+ * conclave agent demand shows what an autoscaler would see: the copies that wait for capacity, and the empty
+ * machines. */
 #include <stdio.h>
 
 #include "cli/client/client.h"

@@ -130,7 +130,7 @@ static void disk_check(const struct survey *s, struct findings *f) {
         const struct surveyed *node = &s->nodes[i];
         if (metric(node, "conclave_disk_copy_on_write", &copies) && copies > 0)
             findings_add(f, s->status->level == 1 ? VERDICT_NOTE : VERDICT_PROBLEM, /* as in wire/alarm_levels.h */
-                         "on btrfs or XFS make room and restart it; otherwise give it a directory on ext4 or XFS",
+                         "on btrfs or XFS free some space and restart it; otherwise give it a directory on ext4 or XFS",
                          "the file system of %s copies on write, so that master ends when its disk is full",
                          node->name);
         if (!metric(node, "conclave_disk_free_bytes", &free_bytes) ||
@@ -138,7 +138,7 @@ static void disk_check(const struct survey *s, struct findings *f) {
             continue;
         if (least < 0 || free_bytes < least) least = free_bytes;
         if (free_bytes < 2 * reserve)
-            findings_add(f, VERDICT_PROBLEM, "make room on the disk of its data directory",
+            findings_add(f, VERDICT_PROBLEM, "free some space on the disk of its data directory",
                          "%s has %.0f MiB free, and takes no new work below %.0f", node->name, free_bytes / MIB,
                          reserve / MIB);
     }

@@ -25,7 +25,7 @@
 #define NOT_GIVEN     UINT64_MAX
 #define PAST_MS       3600000 /* so long ago a window without a length may have begun */
 #define LOOK_MS       500     /* between two looks of --wait */
-#define LEADERLESS_MS 60000   /* that a look may fail for want of a leader */
+#define LEADERLESS_MS 60000   /* that a check may fail for want of a leader */
 
 typedef Conclave__Maintenance__Machine Machine;
 typedef Conclave__Maintenance__Machines Machines;

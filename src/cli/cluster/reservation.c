@@ -6,7 +6,7 @@
 #include "cli/client/client.h"
 #include "cli/client/lookup.h"
 #include "cli/cluster/commands.h"
-#include "cli/cluster/resource_slips.h"
+#include "cli/cluster/resource_typos.h"
 #include "cli/cluster/role_notes.h"
 #include "cli/service/role_hints.h"
 #include "cli/term/list.h"

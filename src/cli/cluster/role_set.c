@@ -6,7 +6,7 @@
 
 #include "cli/client/client.h"
 #include "cli/cluster/commands.h"
-#include "cli/cluster/resource_slips.h"
+#include "cli/cluster/resource_typos.h"
 #include "cli/cluster/role_notes.h"
 #include "cli/service/role_hints.h"
 #include "cli/term/print.h"
@@ -20,18 +20,18 @@
 #define LIST_BYTES    4097
 #define BODY_BYTES    (32u << 10)
 
-/* Joins the values of a flag in `room`. *text is NULL without any. A slip such as "memory" would make a limit that
+/* Joins the values of a flag in `scratch`. *text is NULL without any. A typo such as "memory" would make a limit that
  * binds nothing, and an unset variable of the shell would take the limit away. */
-static int amounts_check(const char *flag, const struct flag_list *values, char room[LIST_BYTES], const char **text,
+static int amounts_check(const char *flag, const struct flag_list *values, char scratch[LIST_BYTES], const char **text,
                          struct err *err) {
     struct resources_amounts amounts;
     for (size_t i = 0, len = 0; i < values->count; i++) {
         if (!values->items[i][strspn(values->items[i], "; \t\n")])
             return err_set(err, ERR_INVALID, "--%s: the list is empty; --%s none takes the %s away", flag, flag, flag);
-        len += (size_t)snprintf(room + len, LIST_BYTES - len, "%s%s", i ? ";" : "", values->items[i]);
+        len += (size_t)snprintf(scratch + len, LIST_BYTES - len, "%s%s", i ? ";" : "", values->items[i]);
         if (len >= LIST_BYTES) return err_set(err, ERR_INVALID, "--%s: the list is too long", flag);
     }
-    *text = values->count ? room : NULL;
+    *text = values->count ? scratch : NULL;
     if (*text && !strcmp(*text, "none")) *text = "";
     if (!*text || (!resource_names_check(*text, err) && !resources_amounts_parse(*text, &amounts, err))) return 0;
     resource_list_explain(*text, err);
@@ -61,7 +61,7 @@ static void change_tell(const char *name, const Conclave__Roles__Roles *before, 
         (void)printf("%s: nobody uses this role, and nothing is set for it\n", name);
         return;
     }
-    (void)printf("%s: done; conclave role show tells what it has\n", name);
+    (void)printf("%s: done; conclave role show prints what it has\n", name);
     if (!before || !now) return;
     list_change_print("guarantee", (old ? old : &unset)->guarantee, (role ? role : &unset)->guarantee);
     list_change_print("limit", (old ? old : &unset)->limit, (role ? role : &unset)->limit);
@@ -111,7 +111,7 @@ static int terms_send(const struct options *o, Conclave__Roles__Terms *terms, bo
 int role_set_main(int argc, char **argv) {
     struct options o = {0};
     static struct flag_list guarantees, limits;
-    static char guarantee_room[LIST_BYTES], limit_room[LIST_BYTES];
+    static char guarantee_scratch[LIST_BYTES], limit_scratch[LIST_BYTES];
     const char *weight = NULL, *guarantee = NULL, *limit = NULL;
     uint64_t services = NOT_GIVEN, copies = NOT_GIVEN, volumes = NOT_GIVEN;
     bool force = false;
@@ -131,8 +131,8 @@ int role_set_main(int argc, char **argv) {
     int rest, code;
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
     if (weight_check(weight, &terms, &err) ||
-        amounts_check("guarantee", &guarantees, guarantee_room, &guarantee, &err) ||
-        amounts_check("limit", &limits, limit_room, &limit, &err))
+        amounts_check("guarantee", &guarantees, guarantee_scratch, &guarantee, &err) ||
+        amounts_check("limit", &limits, limit_scratch, &limit, &err))
         return usage_error(&err);
     if (!weight && !guarantee && !limit && (services & copies & volumes) == NOT_GIVEN) {
         (void)err_set(&err, ERR_INVALID, "say what is to be set, such as --weight, --guarantee or --limit");

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Converts a back-up or a master's data directory. The file around the state has not changed since 5b80e55. */
+ * Converts a backup or a master's data directory. The file around the state has not changed since 5b80e55. */
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -16,7 +16,7 @@
 #include "cli/backup/snapshot_info.h"
 #include "consensus/log/disk_file.h"
 
-#define STATE_BYTES_MAX ((size_t)1 << 30) /* as of any back-up */
+#define STATE_BYTES_MAX ((size_t)1 << 30) /* as of any backup */
 
 static void report(const struct convert *c, struct snapshot_info *info) {
     Conclave__Tools__ConvertReport out = CONCLAVE__TOOLS__CONVERT_REPORT__INIT;
@@ -60,7 +60,7 @@ static int file_convert(const struct convert *c, const char *file, struct err *e
     struct state *state = state_new();
     if (!old_state_is(archive.state, archive.state_len))
         rc = err_set(err, ERR_INCOMPATIBLE,
-                     "%.100s was not written by 5b80e55; conclave snapshot restore takes later back-ups as they are",
+                     "%.100s was not written by 5b80e55; conclave snapshot restore takes later backups as they are",
                      c->from);
     else if (state_convert(&archive, cluster, c->open, state, err))
         rc = err_wrap(err, "%.100s cannot be converted", c->from);
@@ -88,7 +88,7 @@ static int data_dir_check(const struct convert *c, struct err *err) {
                  ? err_wrap(err, "%.100s", c->from)
                  : err_set(err, ERR_INCOMPATIBLE, "%.150s needs no conversion: start the master on it", c->from);
     else if (disk_file_in_use(disk))
-        rc = err_set(err, ERR_LOCKED, "a master runs on %.100s: stop it first, or convert a back-up", c->from);
+        rc = err_set(err, ERR_LOCKED, "a master runs on %.100s: stop it first, or convert a backup", c->from);
     else if (!c->old_program)
         rc = err_set(err, ERR_INVALID,
                      "only the program of 5b80e55 can apply the log in %.100s: name it with --old-program", c->from);
@@ -104,7 +104,7 @@ int convert_data_dir(const struct convert *c, struct err *err) {
     if (!mkdtemp(temporary)) return err_sys(err, errno, "making a directory beside %.150s", c->to);
     (void)snprintf(file, sizeof file, "%s%s/backup", *temporary == '-' ? "./" : "", temporary);
     if (helper_run((const char *const[]){c->old_program, "snapshot", "save", "--data-dir", c->from, file, NULL}, err))
-        rc = err_wrap(err, "--old-program made no back-up of %.80s", c->from);
+        rc = err_wrap(err, "--old-program made no backup of %.80s", c->from);
     if (rc == 0) rc = file_convert(c, file, err);
     (void)tree_remove(AT_FDCWD, temporary, &(struct err){0});
     return rc;

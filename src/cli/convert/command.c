@@ -13,11 +13,11 @@
 #include "consensus/log/identity.h"
 
 #define GRACE_S_DEFAULT 10
-#define NAME_ROOM       64 /* that a temporary name adds to the target's */
+#define SUFFIX_BYTES    64 /* that a temporary name adds to the target's */
 
 static int target_check(const char *to, struct err *err) {
     struct stat st;
-    if (!*to || strlen(to) > PATH_MAX - NAME_ROOM) return err_set(err, ERR_INVALID, "NEW is no usable path");
+    if (!*to || strlen(to) > PATH_MAX - SUFFIX_BYTES) return err_set(err, ERR_INVALID, "NEW is no usable path");
     if (lstat(to, &st) == 0)
         return err_set(err, ERR_EXISTS, "%.150s exists already: name a new path, because nothing is overwritten", to);
     return errno == ENOENT ? 0 : err_sys(err, errno, "%.150s", to);

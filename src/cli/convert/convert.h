@@ -2,8 +2,8 @@
  * conclave upgrade convert: makes what the release 5b80e55 stored into what this program and e321a4b read. No rolling
  * upgrade leads from there. Each conversion makes its target whole or not at all, and changes no old file.
  *
- *   a back-up            backup.c     with old_state.h
- *   a data directory     backup.c     the old program makes a back-up of it first, so that its apply need not be kept
+ *   a backup            backup.c     with old_state.h
+ *   a data directory     backup.c     the old program makes a backup of it first, so that its apply need not be kept
  *   a work directory     work_dir.c   with old_agent_files.h and old_shims.h
  *
  * Logs are not converted, but shown as they are (log/old_log.h). */

@@ -166,11 +166,11 @@ static int framework_convert(struct conversion *c, const Conclave__Old__State__F
 /* The role of a task was not stored, and its framework's first one was shown. Only a task that still waits for its
  * agent has the TaskInfo that says better. */
 static int task_convert(struct conversion *c, const Conclave__Old__State__Task *m) {
-    char room[ID_BYTES_MAX + 1];
+    char scratch[ID_BYTES_MAX + 1];
     struct framework_note *note = slab_get(&c->frameworks, m->framework);
     if (!note || m->flags > OLD_FLAGS)
         return err_set(c->err, ERR_CORRUPT, "the task's framework is missing, or its flags are impossible");
-    const char *named = old_task_role(m->info, room);
+    const char *named = old_task_role(m->info, scratch);
     uint32_t role = role_use(c, named ? named : note->first_role.text);
     writer_begin(&c->w, RECORD_TASK);
     KEEP_NUMBER(number);
@@ -294,7 +294,7 @@ static int whole_write(struct conversion *c, struct buf *ret) {
     (void)buf_append(ret, c->body.data, c->body.len);
     writer_finish(&c->w, ret);
     if (ret->failed || c->body.failed)
-        return err_set(c->err, ERR_LIMIT, "the state is too large for a back-up, or memory is short");
+        return err_set(c->err, ERR_LIMIT, "the state is too large for a backup, or memory is short");
     return 0;
 }
 

@@ -258,7 +258,8 @@ static void report_print(const Conclave__Tools__ConvertReport *r) {
     print_plain(r->agent->id ? r->agent->id : "not registered yet");
     printf("\n  sandboxes    %" PRIu64 "\n  tasks ended  %zu\n", r->agent->sandboxes, r->agent->n_ended);
     if (r->agent->n_ended) list_print(OUTPUT_TABLE, columns, r->agent->ended, r->agent->n_ended, NULL);
-    printf("Start the agent with this directory as its --work-dir. It tells the frameworks how their tasks ended.\n");
+    printf(
+        "Start the agent with this directory as its --work-dir. It reports to the frameworks how their tasks ended.\n");
 }
 
 static void report(struct work *w) {
@@ -291,7 +292,7 @@ static void report(struct work *w) {
 static void ended_note(const struct work *w) {
     for (size_t i = 0; i < w->count; i++)
         if (w->launches[i].ended)
-            fprintf(stderr, "conclave: note: the task in %s was told to end\n", w->launches[i].path);
+            fprintf(stderr, "conclave: note: the task in %s was asked to end\n", w->launches[i].path);
 }
 
 int convert_work_dir(const struct convert *c, struct err *err) {

@@ -14,7 +14,7 @@ struct ranges {
 };
 
 /* Commands have a message for each range. Records have the plain list of their ends. */
-static bool ranges_read(const ProtobufCFieldDescriptor *f, const char *holder, struct ranges *room,
+static bool ranges_read(const ProtobufCFieldDescriptor *f, const char *holder, struct ranges *scratch,
                         Conclave__Log__Resource *ret) {
     bool plain = f->type == PROTOBUF_C_TYPE_UINT32;
     size_t count = *(const size_t *)(holder + f->quantifier_offset), n = plain ? count / 2 : count;
@@ -23,12 +23,12 @@ static bool ranges_read(const ProtobufCFieldDescriptor *f, const char *holder, s
     Conclave__Old__Range *const *messages = list;
     if (n > RESOURCES_RANGES_MAX || (plain && count % 2)) return false;
     for (size_t i = 0; i < n; i++) {
-        room->rows[i] = &room->items[i];
-        conclave__log__range__init(room->rows[i]);
-        room->items[i].begin = plain ? ends[2 * i] : messages[i]->begin;
-        room->items[i].end = plain ? ends[2 * i + 1] : messages[i]->end;
+        scratch->rows[i] = &scratch->items[i];
+        conclave__log__range__init(scratch->rows[i]);
+        scratch->items[i].begin = plain ? ends[2 * i] : messages[i]->begin;
+        scratch->items[i].end = plain ? ends[2 * i + 1] : messages[i]->end;
     }
-    ret->ranges = room->rows;
+    ret->ranges = scratch->rows;
     ret->n_ranges = n;
     return true;
 }
@@ -38,12 +38,12 @@ static int kind_add(const ProtobufCMessage *holder, const char *name, struct res
     Conclave__Log__Resource part = CONCLAVE__LOG__RESOURCE__INIT, *parts[] = {&part};
     Conclave__Log__Resources message = CONCLAVE__LOG__RESOURCES__INIT;
     struct resources one = {0};
-    struct ranges room;
+    struct ranges scratch;
     CHECK(f);
     part.name = (char *)(uintptr_t)name;
     if (f->label != PROTOBUF_C_LABEL_REPEATED)
         memcpy(&part.amount, (const char *)holder + f->offset, sizeof part.amount);
-    else if (!ranges_read(f, (const char *)holder, &room, &part))
+    else if (!ranges_read(f, (const char *)holder, &scratch, &part))
         return err_set(err, ERR_CORRUPT, "the ranges of %s are malformed", name);
     part.has_amount = part.amount != 0;
     if (!part.has_amount && part.n_ranges == 0) return 0;
@@ -74,7 +74,7 @@ const Conclave__Log__Resource *old_resources_part(const Conclave__Log__Resources
     return NULL;
 }
 
-const char *old_task_role(ProtobufCBinaryData info, char room[ID_BYTES_MAX + 1]) {
+const char *old_task_role(ProtobufCBinaryData info, char scratch[ID_BYTES_MAX + 1]) {
     struct arena arena;
     const char *found = NULL;
     if (info.len == 0) return NULL;
@@ -82,7 +82,7 @@ const char *old_task_role(ProtobufCBinaryData info, char room[ID_BYTES_MAX + 1])
     const Mesos__V1__TaskInfo *task = protobuf_load(&mesos__v1__task_info__descriptor, info.data, info.len, &arena);
     for (size_t i = 0; task && !found && i < task->n_resources; i++) {
         const Mesos__V1__Resource__AllocationInfo *to = task->resources[i]->allocation_info;
-        if (to && to->role && role_valid(to->role)) found = memcpy(room, to->role, strlen(to->role) + 1);
+        if (to && to->role && role_valid(to->role)) found = memcpy(scratch, to->role, strlen(to->role) + 1);
     }
     arena_done(&arena);
     return found;

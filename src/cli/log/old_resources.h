@@ -16,7 +16,8 @@ int old_resources_read(const ProtobufCMessage *holder, struct resources *ret, st
 const Conclave__Log__Resource *old_resources_part(const Conclave__Log__Resources *from,
                                                   const ProtobufCFieldDescriptor *kind);
 
-/* Returns the role that the resources of a packed TaskInfo were allocated to, in `room`, or NULL if it names none. */
-const char *old_task_role(ProtobufCBinaryData info, char room[ID_BYTES_MAX + 1]);
+/* Returns the role that the resources of a packed TaskInfo were allocated to, in `scratch`, or NULL if it names
+ * none. */
+const char *old_task_role(ProtobufCBinaryData info, char scratch[ID_BYTES_MAX + 1]);
 
 #endif

@@ -210,7 +210,7 @@ int log_source_damage(const struct log_source *s, struct err *err) {
 int log_source_current(const struct log_source *s, struct err *err) {
     if (!s->old) return 0;
     return err_set(err, ERR_INCOMPATIBLE,
-                   "this log is of the release 5b80e55, and can only be listed: use that program, or make a back-up "
+                   "this log is of the release 5b80e55, and can only be listed: use that program, or make a backup "
                    "of today from its data directory with conclave upgrade convert");
 }
 

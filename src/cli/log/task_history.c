@@ -17,6 +17,7 @@
 #include "cli/log/record_changes.h"
 #include "cli/log/records.h"
 #include "cli/log/replay.h"
+#include "cli/service/names.h"
 #include "conclave/tools.pb-c.h"
 #include "scheduler/state/command.h"
 
@@ -244,15 +245,16 @@ static int history_print(const struct options *o, struct history *h, struct err 
 }
 
 /* The leader can complete the first part of an id. That is tried last, because the log also has forgotten tasks. */
-static int history_of_prefix(const struct options *o, struct history *h, struct err *err) {
+static int history_of_prefix(const struct options *o, struct history *h, struct task_name *name, struct err *err) {
     ProtobufCMessage *task = NULL;
     struct arena arena;
     struct err why;
     arena_init(&arena, CLIENT_ANSWER_MAX);
-    int rc = lookup_among_all(o, "task", h->task, NULL, &arena, &task, &why);
-    if (rc == ERR_INVALID) *err = why; /* it names the candidates */
+    int rc = task_name_lookup(o, name, NULL, &arena, &task, &why);
+    if (rc == ERR_INVALID || rc == ERR_EXISTS) *err = why; /* it names the candidates */
     if (rc == 0 && strcmp(lookup_text(task, "id"), h->task) != 0) {
-        h->task = lookup_text(task, "id");
+        (void)snprintf(name->expanded, sizeof name->expanded, "%s", lookup_text(task, "id"));
+        h->task = name->expanded;
         h->n = 0;
         rc = history_print(o, h, err);
     } else {
@@ -264,26 +266,31 @@ static int history_of_prefix(const struct options *o, struct history *h, struct 
 
 int task_history_main(int argc, char **argv) {
     static struct history history; /* too large for the stack */
+    static struct task_name name = {.shows_only = true};
     static struct err err;
     struct options o = {0};
     const struct flag table[] = {
         OPTION_FLAGS(o),
         LOG_SOURCE_FLAGS(o),
+        STACK_FLAG(name, "project-name,p"),
         {"from", FLAG_STRING, &history.from, 0, 64, false, "MOMENT", "begin at INDEX, a time in UTC, or an age: 3d"},
         {"framework", FLAG_STRING, &history.framework, 0, 255, false, "ID", "the task's framework (id or #N)"},
         {0}};
     int rest, code;
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
-    history.task = argv[rest];
+    name.text = argv[rest];
+    if (name.stack && task_name_expand(&o, &name, &err)) return fail(&err);
+    name.stack = NULL; /* the text has the name in the cluster now */
+    history.task = name.text;
     history.output = o.output;
     interrupt_catch();
     int rc = history_print(&o, &history, &err);
     if (rc == ERR_NOT_FOUND && o.output == OUTPUT_TABLE && !o.data_dir && !o.export_file)
-        rc = history_of_prefix(&o, &history, &err);
+        rc = history_of_prefix(&o, &history, &name, &err);
     if (interrupted()) return EXIT_INTERRUPTED;
     if (rc == 0 && o.output == OUTPUT_TABLE && fflush(stdout) == 0)
         fprintf(stderr,
-                "conclave: note: these are the fields of the log; conclave events --task %s tells it in words\n",
+                "conclave: note: these are the fields of the log; conclave events --task %s explains it in words\n",
                 history.task);
     return rc ? fail(&err) : 0;
 }

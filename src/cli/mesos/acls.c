@@ -63,7 +63,7 @@ static int array_read(struct reader *r, int (*element)(struct reader *r, void *c
     return json_take(&r->lex, ']') ? 0 : malformed(r, "',' or ']'");
 }
 
-/* Of two equal keys Mesos takes the last. That is a slip, and one that may hide a denial. */
+/* Of two equal keys Mesos takes the last. That is a typo, and one that may hide a denial. */
 static int object_read(struct reader *r, int (*member)(struct reader *r, const char *key, void *ctx), void *ctx) {
     struct pairs seen = {0};
     if (!json_take(&r->lex, '{')) return malformed(r, "an object");

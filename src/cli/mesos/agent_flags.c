@@ -33,7 +33,7 @@
 #define NO_SECCOMP    "images get a fixed seccomp profile, and plain commands none; remove it if that will do"
 #define NO_DEFAULTS   "the agent adds nothing to tasks; remove it, and have frameworks or services ask for this"
 #define NO_CAPS       "capabilities beyond Docker's need the right host, and the agent has no list; remove it"
-#define IPV4_ONLY     "tasks are told one address of their host, which is that of --ip"
+#define IPV4_ONLY     "tasks get one address of their host, which is that of --ip"
 
 /* ---- where the masters are ---- */
 
@@ -212,7 +212,7 @@ static const struct mesos_flag flags[] = {
     {"gc_delay", HONOURED, "how long sandboxes are kept", .take = take_seconds, .setting = "keep-seconds"},
     {"executor_registration_timeout", HONOURED, "how long an executor may be without a subscription",
      .take = take_seconds, .setting = "executor-seconds"},
-    {"fetcher_cache_size", HONOURED, "room for cached URIs", .take = take_megabytes, .setting = "fetch-cache-mb"},
+    {"fetcher_cache_size", HONOURED, "disk space for cached URIs", .take = take_megabytes, .setting = "fetch-cache-mb"},
     {"hadoop_home", HONOURED, "where the client for hdfs:// is", .take = take_hadoop},
     {"docker_config", HONOURED, "credentials of registries; it must name a file", .kind = VALUE_PATH,
      .take = take_logins, .setting = "registry-auth"},

@@ -66,7 +66,7 @@ static void unknown_refuse(struct translation *t, const char *name) {
 }
 
 /* Of the program's own flags, only --masters is one letter away from a flag of Mesos. */
-static bool is_slip(const struct translation *t, const char *name) {
+static bool is_typo(const struct translation *t, const char *name) {
     const struct mesos_flag *f;
     size_t len = strlen(name);
     if (strchr(name, '-') || !strcmp(name, "masters")) return false;
@@ -76,7 +76,7 @@ static bool is_slip(const struct translation *t, const char *name) {
 }
 
 static void own_take(struct translation *t, const char *name, const char *value) {
-    if (is_slip(t, name))
+    if (is_typo(t, name))
         unknown_refuse(t, name);
     else if (t->importing)
         remark_add(t, arena_text(t->arena, "--%.60s", name), NOTED, "it is no flag of Mesos, and is left out");

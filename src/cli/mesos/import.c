@@ -19,7 +19,7 @@
 
 #define LEADERLESS_MS 10000
 
-struct wishes { /* the flags */
+struct import_flags { /* the flags */
     struct options o;
     const char *from, *only;
     struct flag_list without;
@@ -28,7 +28,7 @@ struct wishes { /* the flags */
 
 /* ---- reading ---- */
 
-static int sources_read(const struct wishes *w, int count, char **command, struct import *ret, struct err *err) {
+static int sources_read(const struct import_flags *w, int count, char **command, struct import *ret, struct err *err) {
     enum mesos_program program = count ? mesos_program_of(command[0]) : MESOS_PROGRAMS;
     if (count && program == MESOS_PROGRAMS)
         return err_set(err, ERR_INVALID, "'%.60s' is not mesos-master, mesos-agent or mesos-slave", command[0]);
@@ -51,7 +51,7 @@ static int sources_read(const struct wishes *w, int count, char **command, struc
                    w->from);
 }
 
-static bool is_left_out(const struct wishes *w, const char *subject) {
+static bool is_left_out(const struct import_flags *w, const char *subject) {
     for (size_t i = 0; i < w->without.count; i++)
         if (!strcmp(subject + strspn(subject, "-"), w->without.items[i] + strspn(w->without.items[i], "-")))
             return true;
@@ -59,7 +59,7 @@ static bool is_left_out(const struct wishes *w, const char *subject) {
 }
 
 /* Turns the refusals that --without names into notes. Returns the first other one, or NULL. */
-static const struct remark *refusals_waive(const struct wishes *w, struct import *import) {
+static const struct remark *refusals_waive(const struct import_flags *w, struct import *import) {
     const struct remark *first = NULL;
     for (int p = 0; p < MESOS_PROGRAMS; p++) {
         struct translation *t = &import->programs[p];
@@ -156,7 +156,7 @@ static int users_apply(const struct options *o, const struct imported_users *use
     return 0;
 }
 
-static int apply_check(const struct wishes *w, const struct import *import, struct err *err) {
+static int apply_check(const struct import_flags *w, const struct import *import, struct err *err) {
     if (!import->found[MESOS_MASTER])
         return err_set(err, ERR_NOT_FOUND, "--apply needs the flags of a master, so run it on a master's host");
     for (size_t i = 0; !w->wider && i < import->users.count; i++)
@@ -168,7 +168,7 @@ static int apply_check(const struct wishes *w, const struct import *import, stru
     return 0;
 }
 
-static int import_run(const struct wishes *w, struct import *import, struct err *err) {
+static int import_run(const struct import_flags *w, struct import *import, struct err *err) {
     const struct remark *refusal = refusals_waive(w, import);
     int rc = 0;
     if (w->o.output == OUTPUT_TABLE)
@@ -192,7 +192,7 @@ static int import_run(const struct wishes *w, struct import *import, struct err 
 
 int import_mesos_main(int argc, char **argv) {
     static struct import import;
-    struct wishes w = {.from = ""};
+    struct import_flags w = {.from = ""};
     const struct flag table[] = {
         OPTION_FLAGS(w.o),
         {"from", FLAG_STRING, &w.from, 0, 2000, false, "DIR",

@@ -71,7 +71,7 @@ void pairs_set(struct arena *arena, struct pairs *pairs, const char *name, const
         known->value = value;
         return;
     }
-    if ((n & (n - 1)) == 0) { /* The room is the next power of two. */
+    if ((n & (n - 1)) == 0) { /* The space is the next power of two. */
         struct pair *more = arena_alloc(arena, (n ? 2 * n : 1) * sizeof *more);
         if (!more) return;
         if (n) memcpy(more, pairs->items, n * sizeof *more);

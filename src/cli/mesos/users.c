@@ -137,7 +137,7 @@ static void accounts_choose(struct deriving *d) {
         name_add(r, &d->user->narrower, "Mesos allowed accounts that nothing names; conclave user grant adds them");
 }
 
-/* Keeps only the roles whose rights have room. */
+/* Keeps only the roles whose rights have space. */
 static void run_grant(struct deriving *d) {
     const struct rules *r = d->rules;
     struct pairs granted = {0}, surplus = {0};
@@ -151,7 +151,7 @@ static void run_grant(struct deriving *d) {
         if (rc == 0) memcpy(d->user->rights, rights, sizeof rights);
         name_add(r, rc ? &surplus : &granted, role);
     }
-    list_tell(r, &d->user->narrower, "its rights have no room for the roles", &surplus);
+    list_tell(r, &d->user->narrower, "its rights have no space for the roles", &surplus);
     if (!d->accounts.count)
         list_tell(r, &d->user->narrower, "run_tasks allows it no account, so it gets no right to", &d->roles);
     d->roles = granted;

@@ -116,7 +116,7 @@ static void shortage_ask(struct run *r) {
         room = host_shortage(r, &leader, &arena, &text);
     else if (client_ask_message(&leader, &request, &conclave__admin__agents__descriptor, &arena, &message, &err) == 0)
         room = shortage_tell((const Conclave__Admin__Agents *)message, &r->need, &text);
-    if (room) (void)buf_printf(&text, ", and conclave why %s tells if a limit or a guarantee does", r->task.name);
+    if (room) (void)buf_printf(&text, ", and conclave why %s shows if a limit or a guarantee does", r->task.name);
     if (room && !r->room_seen) /* an offer is on its way, so there is nothing to tell yet */
         r->why[0] = '\0';
     else if (text.len && !text.failed)

@@ -26,7 +26,7 @@ struct run_task {
 int run_task_fill(struct run_task *t, struct service_flags *flags, struct arena *arena, struct err *err);
 
 /* Writes the body of SUBSCRIBE, with a NUL at its end. With `least` the framework is offered no less, and an agent is
- * held for it among small tasks. */
+ * reserved for it among small tasks. */
 int run_subscribe_body(const struct run_task *t, const struct resources *least, struct buf *ret);
 
 /* Each returns 0 if the leader took the call. */

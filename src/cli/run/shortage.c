@@ -58,12 +58,13 @@ bool shortage_tell(const Conclave__Admin__Agents *agents, const struct resources
                          "shows how much is left",
                          n.open, n.connected);
     else if (n.large > 0 && n.free == 0)
-        (void)buf_printf(
-            ret, "room on %" PRIu32 " machines is offered to other frameworks, which have not answered yet", n.unused);
+        (void)buf_printf(ret,
+                         "capacity on %" PRIu32 " machines is offered to other frameworks, which have not answered yet",
+                         n.unused);
     else if (n.large > 0)
         (void)buf_printf(ret,
                          "%" PRIu32
-                         " machines have room, and no offer came yet; conclave status shows alarms that keep "
+                         " machines have capacity, and no offer came yet; conclave status shows alarms that keep "
                          "them from tasks",
                          n.free);
     return n.free > 0;

@@ -25,7 +25,7 @@ static int cluster_choose(struct this_host *h, struct err *err) {
         (settings_get(s, "master", "join", NULL) || settings_get(s, "agent", "masters", NULL)))
         return err_set(err, ERR_EXISTS,
                        "this host belongs to cluster %s, but has no master's data. Use conclave join, restore a "
-                       "back-up, or see Remove Conclave from a host in INSTALL.md",
+                       "backup, or see Remove Conclave from a host in INSTALL.md",
                        h->cluster_id);
     if (strcmp(settings_get(s, "master", "tls-ca", HOST_MASTER_CA), HOST_MASTER_CA) != 0)
         return err_set(err, ERR_EXISTS,

@@ -45,7 +45,7 @@ static int operands_take(struct join *j, char *host, char *token, struct err *er
                        "this token is for a master; conclave join-token create --agent prints one for agents");
     if (j->host.no_agent && j->parts.agent)
         return err_set(err, ERR_INVALID, "this token is for agents: leave out --no-agent");
-    if (j->host.wishes.ephemeral && !j->parts.agent)
+    if (j->host.overrides.ephemeral && !j->parts.agent)
         return err_set(err, ERR_INVALID, "this token is for a master, which cannot be ephemeral");
     j->host.open = j->parts.open;
     int rc = address_parse(host, MASTER_HTTP_PORT, ADDRESS_URL, &j->master, err);
@@ -208,12 +208,12 @@ int join_main(int argc, char **argv) {
     const struct flag table[] = {
         {"agent", FLAG_BOOL, &j.agent, 0, 0, false, "", "run an agent alone; it needs a token for agents"},
         THIS_HOST_FLAGS(j.host),
-        AGENT_WISHES_FLAGS(j.host.wishes),
+        AGENT_OVERRIDES_FLAGS(j.host.overrides),
         {0}};
     struct err err = {0};
     int rest, rc = usage_parse(table, argc, argv, &rest, &err);
     if (rc == 0) rc = operands_take(&j, argv[rest], argv[rest + 1], &err);
-    if (rc == 0) rc = agent_wishes_check(&j.host.wishes, &err);
+    if (rc == 0) rc = agent_overrides_check(&j.host.overrides, &err);
     if (rc) return rc == FLAGS_HELP ? 0 : usage_error(&err);
     arena_init(&j.arena, CLIENT_ANSWER_MAX);
     rc = this_host_open(&j.host, &j.master, &err);

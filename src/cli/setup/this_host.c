@@ -298,16 +298,16 @@ int this_host_agent(struct this_host *h, const char *masters, bool sign, struct 
     char advertise[ADDRESS_TEXT_MAX];
     bool v6 = strchr(h->address.host, ':') != NULL;
     (void)snprintf(advertise, sizeof advertise, v6 ? "[%s]" : "%s", h->address.host);
-    const struct agent_wishes *wishes = &h->wishes;
+    const struct agent_overrides *overrides = &h->overrides;
     const struct wanted agent[] = {
         {"cluster-id", h->cluster_id, ALWAYS},
         {"masters", masters, ALWAYS},
         {"advertise", advertise, h->advertise ? ALWAYS : UNLESS_SET},
         {"listen", v6 ? "[::]" : "0.0.0.0", UNLESS_SET},
         {"work-dir", WORK_DIR, UNLESS_SET},
-        {"attributes", wishes->attributes, wishes->attributes ? ALWAYS : UNLESS_SET},
-        {"resources", wishes->resources, wishes->resources ? ALWAYS : UNLESS_SET},
-        {"ephemeral", wishes->ephemeral ? "true" : NULL, wishes->ephemeral ? ALWAYS : UNLESS_SET},
+        {"attributes", overrides->attributes, overrides->attributes ? ALWAYS : UNLESS_SET},
+        {"resources", overrides->resources, overrides->resources ? ALWAYS : UNLESS_SET},
+        {"ephemeral", overrides->ephemeral ? "true" : NULL, overrides->ephemeral ? ALWAYS : UNLESS_SET},
         {"tls-ca", HOST_AGENT_CA, WITH_TLS},
         {"tls-cert", HOST_AGENT_CERT, WITH_TLS},
         {"tls-key", HOST_AGENT_CERT, WITH_TLS},

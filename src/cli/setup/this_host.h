@@ -6,7 +6,7 @@
 
 #include "base/settings.h"
 #include "cli/client/client.h"
-#include "cli/setup/agent_wishes.h"
+#include "cli/setup/agent_overrides.h"
 #include "conclave/admin.pb-c.h"
 #include "net/address.h"
 #include "net/join_token.h"
@@ -23,13 +23,13 @@
 #define HOST_PUBLIC_CA   "/etc/conclave/ca.pem"
 
 #define HOST_CA_LOST                                                                                                   \
-    "this master has lost its CA. Copy ca.pem and ca.key from another master or the back-up into " HOST_MASTER_DIR     \
+    "this master has lost its CA. Copy ca.pem and ca.key from another master or the backup into " HOST_MASTER_DIR      \
     ", and give this command again"
 
 struct this_host {
     const char *advertise; /* flags, like the next three */
     bool no_agent, open;
-    struct agent_wishes wishes;
+    struct agent_overrides overrides;
     struct settings settings;
     struct address address; /* where the others reach it */
     char secret[JOIN_SECRET_BYTES];

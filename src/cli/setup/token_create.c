@@ -13,18 +13,18 @@
 struct order {
     bool agent, cloud_init;
     struct package_source package;
-    struct agent_wishes wishes;
+    struct agent_overrides overrides;
 };
 
 /* All is checked before a token is made. */
 static int order_check(const struct order *order, struct err *err) {
     if (!order->cloud_init && (order->package.url || order->package.sha256))
         return err_set(err, ERR_INVALID, "--package-url and --package-sha256 need --cloud-init");
-    if (order->wishes.ephemeral && !order->agent && !order->cloud_init)
+    if (order->overrides.ephemeral && !order->agent && !order->cloud_init)
         return err_set(err, ERR_INVALID, "a master cannot be ephemeral: add --agent or --cloud-init");
     int rc = order->cloud_init ? package_source_check(&order->package, err) : 0;
-    if (rc == 0) rc = agent_wishes_slip_check(&order->wishes, err);
-    return rc ? rc : agent_wishes_check(&order->wishes, err);
+    if (rc == 0) rc = agent_overrides_typo_check(&order->overrides, err);
+    return rc ? rc : agent_overrides_check(&order->overrides, err);
 }
 
 static void end_tell(const struct order *order, const Conclave__Join__Token *token) {
@@ -42,10 +42,10 @@ static int token_print(const struct order *order, enum output output, Conclave__
     struct buf text;
     buf_init(&text, TEXT_BYTES);
     if (order->cloud_init) {
-        user_data_print(token, &order->package, &order->wishes, &text);
+        user_data_print(token, &order->package, &order->overrides, &text);
     } else {
         (void)buf_printf(&text, "conclave join %s %s%s", token->host, token->token, order->agent ? " --agent" : "");
-        agent_wishes_print(&order->wishes, &text);
+        agent_overrides_print(&order->overrides, &text);
         (void)buf_append_byte(&text, '\n');
     }
     int rc = buf_append_byte(&text, '\0') ? err_set(err, ERR_NOMEM, "out of memory") : 0;
@@ -74,7 +74,7 @@ int join_token_create_main(int argc, char **argv) {
          "print user data with which new VMs join as agents"},
         {"package-url", FLAG_STRING, &order.package.url, 1, 0, false, "URL", "where they get the .deb or .rpm"},
         {"package-sha256", FLAG_STRING, &order.package.sha256, 0, 0, false, "HEX", "what that file's hash must be"},
-        AGENT_WISHES_FLAGS(order.wishes),
+        AGENT_OVERRIDES_FLAGS(order.overrides),
         {0}};
     Conclave__Join__Token *token = NULL;
     struct arena arena;

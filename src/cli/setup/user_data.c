@@ -106,7 +106,7 @@ static void variables_print(const Conclave__Join__Token *token, const struct pac
 }
 
 void user_data_print(const Conclave__Join__Token *token, const struct package_source *package,
-                     const struct agent_wishes *wishes, struct buf *ret) {
+                     const struct agent_overrides *overrides, struct buf *ret) {
     char until[32];
     (void)buf_printf(ret,
                      "#cloud-config\n"
@@ -122,7 +122,7 @@ void user_data_print(const Conclave__Join__Token *token, const struct package_so
                      token->id, wall_text(token->expires_wall_ms, until));
     variables_print(token, package, ret);
     (void)buf_append_str(ret, INDENT "join_at() { conclave join --agent");
-    agent_wishes_print(wishes, ret);
+    agent_overrides_print(overrides, ret);
     (void)buf_append_str(ret, " \"$1\" -; }\n\n");
     for (size_t i = 0; i < sizeof script / sizeof *script; i++)
         (void)buf_printf(ret, "%s%s\n", *script[i] ? INDENT : "", script[i]);

@@ -3,7 +3,7 @@
 #ifndef CONCLAVE_CLI_SETUP_USER_DATA_H
 #define CONCLAVE_CLI_SETUP_USER_DATA_H
 
-#include "cli/setup/agent_wishes.h"
+#include "cli/setup/agent_overrides.h"
 #include "conclave/join.pb-c.h"
 
 struct package_source {
@@ -14,6 +14,6 @@ struct package_source {
 int package_source_check(const struct package_source *package, struct err *err);
 /* Appends a cloud-config document. */
 void user_data_print(const Conclave__Join__Token *token, const struct package_source *package,
-                     const struct agent_wishes *wishes, struct buf *ret);
+                     const struct agent_overrides *overrides, struct buf *ret);
 
 #endif

@@ -46,7 +46,7 @@ static const struct row {
     [SBATCH_TIME] = {"--time", .letter = 't'},
     [SBATCH_WAIT] = {"--wait", 'W', .alone = true},
     {"--account", 'A', .advice = "--role says whose share it uses"},
-    {"--begin", 'b', .advice = "it starts as soon as there is room, unless you give --hold"},
+    {"--begin", 'b', .advice = "it starts as soon as resources are free, unless you give --hold"},
     {"--constraint", 'C', .advice = "conclave's --constraint chooses machines by their attributes"},
     {"--container", .advice = "--image runs it in an image"},
     {"--container-image", .advice = "--image runs it in an image"},

@@ -49,7 +49,7 @@ struct directive {
 /* Whether a line of the text begins with #SBATCH. */
 bool directives_present(const char *text, size_t len);
 /* Reads the last value of each option. Each option and line that is left out gets a line "NUMBER: why" in `notes`.
- * ERR_INVALID has a text of the same form. The arena needs room for a copy of the text. */
+ * ERR_INVALID has a text of the same form. The arena needs space for a copy of the text. */
 int directives_read(const char *text, struct arena *arena, struct directive ret[SBATCH_OPTIONS], struct buf *notes,
                     struct err *err);
 

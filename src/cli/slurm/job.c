@@ -82,7 +82,7 @@ static struct shape shape_of(struct job *j) {
     const uint64_t tasks = count_of(j, SBATCH_NTASKS, (gang ? gang : nodes) * each);
     if (nodes > 1 && !gang)
         note(j, SBATCH_NODES,
-             "one machine must have room for all of it; --gang N runs the whole script N times instead");
+             "one machine must have capacity for all of it; --gang N runs the whole script N times instead");
     number_export(j, "JOB_NUM_NODES", members);
     number_export(j, "NNODES", members);
     number_export(j, "NTASKS", tasks);

@@ -29,9 +29,9 @@ static bool script_read(const char *path, struct buf *ret) {
     struct err ignored;
     FILE *file = stat(path, &about) == 0 && S_ISREG(about.st_mode) ? fopen(path, "re") : NULL;
     if (!file) return false;
-    uint8_t *room = buf_reserve(ret, HEAD_BYTES);
-    CHECK(room);
-    ret->len = fread(room, 1, HEAD_BYTES, file);
+    uint8_t *scratch = buf_reserve(ret, HEAD_BYTES);
+    CHECK(scratch);
+    ret->len = fread(scratch, 1, HEAD_BYTES, file);
     bool failed = ferror(file);
     (void)fclose(file);
     if (failed || saved_text_clean(ret, &ignored) || buf_append_byte(ret, '\0')) return false;

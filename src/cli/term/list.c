@@ -45,9 +45,9 @@ static const char *field_text(const struct column *column, const char *path, con
 
 /* The caller frees the cell. */
 static char *cell_new(const struct column *columns, size_t i, const void *row) {
-    char room[CELL_BYTES];
-    const char *text = columns[i].cell    ? columns[i].cell(row, room)
-                       : columns[i].field ? field_text(&columns[i], columns[i].field, row, room)
+    char scratch[CELL_BYTES];
+    const char *text = columns[i].cell    ? columns[i].cell(row, scratch)
+                       : columns[i].field ? field_text(&columns[i], columns[i].field, row, scratch)
                                           : ((const char *const *)row)[i];
     char *cell = strdup(text ? text : "-");
     CHECK(cell);

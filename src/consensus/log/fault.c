@@ -12,7 +12,7 @@ const char fault_remedy_newid[] =
 const char fault_remedy_foreign[] = "put the directory's own files back, or replace the node under a new id";
 const char fault_remedy_snapshot[] = "delete this file: another snapshot and the log have it all";
 const char fault_remedy_repair[] = "nothing to do: the next start repairs it";
-const char fault_remedy_copy[] = "use another back-up: this file is of no use";
+const char fault_remedy_copy[] = "use another backup: this file is of no use";
 const char fault_remedy_version[] = "keep it: it is of use to a program that reads its version";
 const char fault_remedy_again[] =
     "run conclave snapshot restore (or recover apply) again: it begins this directory anew";

@@ -78,7 +78,7 @@ static bool bytes_copy(int from, int to, off_t size) {
     return true;
 }
 
-/* It does not try without ample room, because the attempt would briefly fill the disk for all its other users. */
+/* It does not try without ample space, because the attempt would briefly fill the disk for all its other users. */
 static bool file_renew(int dir, const char *name, int fd) {
     struct stat st;
     struct statfs fs;

@@ -2,7 +2,7 @@
  * Where a master can be reached, as it says behind the fixed part of its HELLO or WELCOME. Pure codec.
  *
  * Bytes: u32 `dialled`, then `peer`, `http` and `link`, each with a terminator. A text is empty if the sender does not
- * say it, or if the hello has no room for it. Later programs may say more after them. */
+ * say it, or if the hello has no space for it. Later programs may say more after them. */
 #ifndef CONCLAVE_CONSENSUS_PEER_WHEREABOUTS_H
 #define CONCLAVE_CONSENSUS_PEER_WHEREABOUTS_H
 

@@ -136,7 +136,7 @@ void disk_space_trim(struct disk_space *s, struct raft_message *message) {
 }
 
 void disk_space_alarms(const struct disk_space *s, struct alarms *ret) {
-    static const char next[] = "make room on the disk of the data directory; service resumes by itself";
+    static const char next[] = "free some space on the disk of the data directory; service resumes by itself";
     if (s->level == REPLICA_SPACE_SOFT)
         alarms_add(ret, "DISK_SOFT", s->level_ms, next,
                    "%" PRIu64 " MiB are free; with less than %" PRIu64

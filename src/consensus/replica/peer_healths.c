@@ -157,7 +157,8 @@ void peer_healths_alarms(const struct peer_healths *p, struct alarms *ret) {
         const struct peer_health_item *item = &p->items[i];
         if (!core_member(&p->local->core, item->id)) continue;
         if (item->health.space >= REPLICA_SPACE_SOFT)
-            alarms_add(ret, "PEER_DISK", 0, "make room on the disk of its data directory; service resumes by itself",
+            alarms_add(ret, "PEER_DISK", 0,
+                       "free some space on the disk of its data directory; service resumes by itself",
                        "master %" PRIu64 " has %" PRIu64 " MiB free", item->id, item->health.free_bytes >> 20);
         if (item->differs_index != 0)
             alarms_add(

@@ -138,11 +138,11 @@ const char *replica_change_name(enum replica_change_type type); /* "add" */
 #define REPLICA_PROMOTE_LAG_MAX  2000u /* entries that a learner may be behind when it is to be promoted */
 #define REPLICA_TRANSFER_LAG_MAX 500u  /* and that a voter may be behind when it is to lead */
 
-/* How much room the disk of a data directory has (store.h); higher is worse. FULL: below the hard mark, and the log has
- * less than a segment of the space that it has set aside, so that it takes no entries of others. */
+/* How much space the disk of a data directory has (store.h); higher is worse. FULL: below the hard mark, and the log
+ * has less than a segment of the space that it has set aside, so that it takes no entries of others. */
 enum replica_space { REPLICA_SPACE_OK, REPLICA_SPACE_SOFT, REPLICA_SPACE_HARD, REPLICA_SPACE_FULL };
 
-/* Why we refuse a member that came to us; only its operator can mend that. */
+/* Why we refuse a member that came to us; only its operator can fix that. */
 enum replica_refusal { REPLICA_TAKEN, REPLICA_REFUSED_WIPED, REPLICA_REFUSED_OLDER };
 
 #endif

@@ -42,7 +42,7 @@ static void absence_done(void *ctx, int status, const struct outcome *outcome) {
 
 static void absence_propose(struct agents *a, uint32_t agent, const struct command *command) {
     struct absence *absence = malloc(sizeof *absence);
-    if (!absence) return; /* the next look tries it again */
+    if (!absence) return; /* the next check tries it again */
     *absence = (struct absence){.a = a, .agent = agent};
     agents_soft(a, agent)->proposing = leader_propose(a->lead, NULL, command, absence_done, absence) == 0;
     if (!agents_soft(a, agent)->proposing) free(absence);
@@ -150,8 +150,8 @@ void agents_absent_tick(struct agents *a) {
     uint64_t now_ms = a->listening.now_ms, mono_ms = a->listening.ticked_ms;
     unsigned changes = 0;
     struct state_counts counts;
-    if (a->absent_next == 0 && mono_ms < a->absent_look_ms + LOOK_MS) return;
-    if (a->absent_next == 0) a->absent_look_ms = mono_ms;
+    if (a->absent_next == 0 && mono_ms < a->absent_check_ms + LOOK_MS) return;
+    if (a->absent_next == 0) a->absent_check_ms = mono_ms;
     state_counts(a->lead->state, &counts);
     if (counts.agents_unreachable > counts.agents_active) a->cut_off_ms = now_ms;
     for (unsigned looks = 0; looks < AGENTS_PIECE && changes < CHANGES_MAX; looks++) {

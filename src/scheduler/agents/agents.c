@@ -272,7 +272,7 @@ static void on_close(void *ctx, struct link *link, enum link_reason reason, cons
 static void refuse_full(struct agents *a, struct link *link) {
     Conclave__Link__Refused refused = CONCLAVE__LINK__REFUSED__INIT;
     uint64_t now = clock_mono_ms();
-    refused.reason = (char *)"this master has no room for more agents: raise its limit on open files (LimitNOFILE=)";
+    refused.reason = (char *)"this master can take no more agents: raise its limit on open files (LimitNOFILE=)";
     (void)agents_send(a, link, LINK_CONTROL, FRAME(REFUSED), &refused.base);
     if (now >= a->full_logged_ms + 1000) {
         a->full_logged_ms = now;
@@ -479,7 +479,7 @@ int agents_new(struct leader *lead, const struct agents_options *given, struct a
         return err_wrap(err, "agents' link");
     }
     CHECK(uv_timer_init(given->loop, &a->turn) == 0);
-    a->mould = batch_mould_new();
+    a->batch_template = batch_template_new();
     a->turn.data = a;
     a->on_turn = on_turn;
     uv_unref((uv_handle_t *)&a->turn);
@@ -493,7 +493,7 @@ static void agents_closed(void *ctx) {
     void *closed_ctx = a->closed_ctx;
     agents_networks_restart(a, false);
     buf_done(&a->out);
-    batch_mould_free(a->mould);
+    batch_template_free(a->batch_template);
     while (a->spare_waiting)
         free(waiting_new(a));
     slab_done(&a->soft);

@@ -10,7 +10,7 @@
 #include "wire/canonical.h"
 #include "wire/task_labels.h"
 
-#define OWN_VARIABLES    8 /* that the mould has besides those of the specification */
+#define OWN_VARIABLES    8 /* that the template has besides those of the specification */
 #define BYTES_MAX        (16u << 20)
 #define INDEX_VARIABLE   "CONCLAVE_INDEX"
 #define ATTEMPT_VARIABLE "CONCLAVE_ATTEMPT"
@@ -32,7 +32,7 @@ struct split { /* a packed message around one of its fields */
     struct bytes before, content, after;
 };
 
-struct batch_mould {
+struct batch_template {
     uint64_t batch; /* 0: it serves no further task */
     struct resources taken;
     struct arena arena;
@@ -49,7 +49,7 @@ static void *checked(void *made) {
     return made;
 }
 
-/* Returns a copy of a list of pointers, with room for more. */
+/* Returns a copy of a list of pointers, with space for more. */
 static void *list_widen(struct arena *arena, const void *list, size_t count, size_t more) {
     void *ret = checked(arena_alloc(arena, (count + more) * sizeof(void *)));
     return count ? memcpy(ret, list, count * sizeof(void *)) : ret;
@@ -162,33 +162,33 @@ static struct split split_at(struct bytes message, uint8_t key) {
 }
 
 /* The terms of a batch never change, and its number is not used again. A member of a gang has more of its own. */
-static void mould_fit(struct batch_mould *mould, const struct state *state, const struct batch *batch,
-                      const struct task *task) {
+static void template_fit(struct batch_template *cached, const struct state *state, const struct batch *batch,
+                         const struct task *task) {
     struct resources taken = task_resources(task);
-    if (mould->batch != batch->number || !resources_equal(&mould->taken, &taken)) {
-        arena_done(&mould->arena);
-        const struct split id = split_at(common_pack(state, task, &taken, &mould->arena), KEY_TASK_ID);
-        mould->before_ids = id.before;
-        mould->command = split_at(split_at(id.after, KEY_AGENT_ID).after, KEY_COMMAND);
-        mould->environment = split_at(mould->command.content, KEY_ENVIRONMENT);
-        mould->batch = batch->parsed->gang ? 0 : batch->number;
-        resources_copy(&mould->taken, &taken);
+    if (cached->batch != batch->number || !resources_equal(&cached->taken, &taken)) {
+        arena_done(&cached->arena);
+        const struct split id = split_at(common_pack(state, task, &taken, &cached->arena), KEY_TASK_ID);
+        cached->before_ids = id.before;
+        cached->command = split_at(split_at(id.after, KEY_AGENT_ID).after, KEY_COMMAND);
+        cached->environment = split_at(cached->command.content, KEY_ENVIRONMENT);
+        cached->batch = batch->parsed->gang ? 0 : batch->number;
+        resources_copy(&cached->taken, &taken);
     }
     resources_done(&taken);
 }
 
-struct batch_mould *batch_mould_new(void) {
-    struct batch_mould *mould = checked(calloc(1, sizeof *mould));
-    arena_init(&mould->arena, BYTES_MAX);
-    buf_init(&mould->made, BYTES_MAX);
-    return mould;
+struct batch_template *batch_template_new(void) {
+    struct batch_template *cached = checked(calloc(1, sizeof *cached));
+    arena_init(&cached->arena, BYTES_MAX);
+    buf_init(&cached->made, BYTES_MAX);
+    return cached;
 }
 
-void batch_mould_free(struct batch_mould *mould) {
-    resources_done(&mould->taken);
-    arena_done(&mould->arena);
-    buf_done(&mould->made);
-    free(mould);
+void batch_template_free(struct batch_template *cached) {
+    resources_done(&cached->taken);
+    arena_done(&cached->arena);
+    buf_done(&cached->made);
+    free(cached);
 }
 
 /* ---- one task ---- */
@@ -226,35 +226,35 @@ static size_t split_size(const struct split *split, size_t content) {
     return split->before.len + canonical_field_size(content) + split->after.len;
 }
 
-static struct bytes mould_fill(struct batch_mould *mould, const char *task_id, const char *agent_id,
-                               const struct variable *variables, size_t count) {
-    size_t environment = mould->environment.content.len;
+static struct bytes template_fill(struct batch_template *cached, const char *task_id, const char *agent_id,
+                                  const struct variable *variables, size_t count) {
+    size_t environment = cached->environment.content.len;
     for (size_t i = 0; i < count; i++)
         environment += canonical_field_size(variable_size(&variables[i]));
-    size_t command = split_size(&mould->environment, environment);
+    size_t command = split_size(&cached->environment, environment);
     size_t ids = canonical_field_size(id_size(task_id)) + canonical_field_size(id_size(agent_id));
-    size_t len = mould->before_ids.len + ids + split_size(&mould->command, command);
-    uint8_t *begin = checked(buf_reserve(&mould->made, len)), *p = piece_put(begin, mould->before_ids);
+    size_t len = cached->before_ids.len + ids + split_size(&cached->command, command);
+    uint8_t *begin = checked(buf_reserve(&cached->made, len)), *p = piece_put(begin, cached->before_ids);
     p = id_put(p, KEY_TASK_ID, task_id);
     p = id_put(p, KEY_AGENT_ID, agent_id);
-    p = canonical_put_number(piece_put(p, mould->command.before), KEY_COMMAND, command);
-    p = canonical_put_number(piece_put(p, mould->environment.before), KEY_ENVIRONMENT, environment);
-    p = piece_put(p, mould->environment.content);
+    p = canonical_put_number(piece_put(p, cached->command.before), KEY_COMMAND, command);
+    p = canonical_put_number(piece_put(p, cached->environment.before), KEY_ENVIRONMENT, environment);
+    p = piece_put(p, cached->environment.content);
     for (size_t i = 0; i < count; i++)
         p = variable_put(p, &variables[i]);
-    p = piece_put(p, mould->environment.after);
-    p = piece_put(p, mould->command.after);
+    p = piece_put(p, cached->environment.after);
+    p = piece_put(p, cached->command.after);
     CHECK(p == begin + len);
     return (struct bytes){begin, len};
 }
 
-struct bytes batch_task_info(struct batch_mould *mould, const struct state *state, const struct task *task) {
+struct bytes batch_task_info(struct batch_template *cached, const struct state *state, const struct task *task) {
     const struct batch_attempt of = batch_attempt_of(state, task);
     const struct bytes line = batch_line(of.batch, of.place);
     char index[NUMBER_DIGITS_MAX], attempt[NUMBER_DIGITS_MAX];
     const struct variable variables[] = {{INDEX_VARIABLE, index, number_print(batch_index(of.batch, of.place), index)},
                                          {ATTEMPT_VARIABLE, attempt, number_print(of.attempt, attempt)},
                                          {LINE_VARIABLE, line.data, line.len}};
-    mould_fit(mould, state, of.batch, task);
-    return mould_fill(mould, task->id, state_agent(state, task->agent)->id, variables, line.data ? 3 : 2);
+    template_fit(cached, state, of.batch, task);
+    return template_fill(cached, task->id, state_agent(state, task->agent)->id, variables, line.data ? 3 : 2);
 }

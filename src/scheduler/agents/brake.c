@@ -5,7 +5,7 @@
  *
  * One agent, and one zone of three or more, are ordinary losses whatever their share. When the brake lets go, the
  * agents that are still silent get their whole time anew. It delays no agent for longer than `hold_ms`, so a real loss
- * of most machines is mended without an operator too. */
+ * of most machines is fixed without an operator too. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -100,7 +100,7 @@ void agents_brake_alarms(const struct agents *a, struct alarms *ret) {
     const struct agents_hearing *h = &a->hearing;
     const struct agent *marked = state_agent(a->lead->state, h->first_marked);
     if (marked)
-        alarms_add(ret, "AGENTS_SILENT", 0, "start each again, or mend its network; conclave agent ls names them",
+        alarms_add(ret, "AGENTS_SILENT", 0, "start each again, or fix its network; conclave agent ls names them",
                    "no master hears %" PRIu32 " of the agents, such as %.60s, so copies that ran there are replaced",
                    h->marked, marked->hostname);
     if (h->braked)

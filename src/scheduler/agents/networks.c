@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "scheduler/agents/agent_condition.h"
 #include "scheduler/agents/private.h"
-#include "scheduler/networks/atlas.h"
+#include "scheduler/networks/distributor.h"
 #include "wire/protobuf.h"
 
 #define GATHER_MS   200  /* between two rounds */
@@ -92,11 +92,12 @@ static bool may_publish(const struct state *state, const struct agent_link *l) {
 void agents_networks_serve(struct agents *a, struct agent_link *l) {
     const struct state *state = a->lead->state;
     const struct link_networks *n = &l->networks;
-    if (!n->reported || !n->host || n->proposing || !a->networks.atlas || !state_has_networks(state)) return;
+    if (!n->reported || !n->host || n->proposing || !a->networks.distributor || !state_has_networks(state)) return;
     const struct agent *agent = state_agent(state, l->agent);
     if (!agent) return;
     const struct address_block *block = agent_block_after(state, agent, NULL);
-    bool publishes = ((block && block->publishes) || atlas_has_public(a->networks.atlas)) && may_publish(state, l);
+    bool publishes =
+        ((block && block->publishes) || distributor_has_public(a->networks.distributor)) && may_publish(state, l);
     if (block ? block->host == n->host && block->publishes == publishes
               : !publishes || !copy_address_left(state, agent))
         return;
@@ -136,14 +137,14 @@ static void frame_send(struct agents *a, struct agent_link *l, const struct buf 
 
 /* Brings one network up to date. Returns false if that has to wait. */
 static bool view_offer(struct agents *a, struct agent_link *l, const char *network) {
-    struct chart *chart = atlas_chart_for(a->networks.atlas, network, l->agent);
+    struct cached_view *cached = distributor_view_for(a->networks.distributor, network, l->agent);
     struct held_view *held = held_find(&l->networks, network);
-    if (chart ? held && held->digest == chart_digest(chart) : !held) return true;
+    if (cached ? held && held->digest == cached_view_digest(cached) : !held) return true;
     if (a->networks.budget <= 0 || link_backlog(l->link) > BACKLOG_MAX) return false;
-    if (chart) {
-        const struct buf *frame = atlas_frame(a->networks.atlas, chart, held ? &held->digest : NULL);
+    if (cached) {
+        const struct buf *frame = distributor_frame(a->networks.distributor, cached, held ? &held->digest : NULL);
         if (frame) frame_send(a, l, frame);
-        if (frame) held_set(&l->networks, network, chart_digest(chart));
+        if (frame) held_set(&l->networks, network, cached_view_digest(cached));
         return true;
     }
     buf_clear(&a->out);
@@ -185,8 +186,9 @@ static bool link_review(struct agents *a, struct agent_link *l) {
 }
 
 static bool has_work(const struct agents *a) {
-    const struct atlas *atlas = a->networks.atlas;
-    return atlas && (atlas_busy(atlas) || (atlas_complete(atlas) && !queue_empty(&a->networks.reviews)));
+    const struct distributor *distributor = a->networks.distributor;
+    return distributor &&
+           (distributor_busy(distributor) || (distributor_complete(distributor) && !queue_empty(&a->networks.reviews)));
 }
 
 /* Rounds and reviews take turns in going first. */
@@ -196,34 +198,35 @@ bool agents_networks_turn(struct agents *a) {
     if (clock_mono_ms() < n->worked_ms + PAUSE_MS) return true;
     n->budget = PIECE_UNITS;
     n->reviews_first = !n->reviews_first;
-    if (!n->reviews_first) atlas_work(n->atlas, &n->budget, on_tell, a);
-    while (n->budget > 0 && atlas_complete(n->atlas) && !queue_empty(&n->reviews)) {
+    if (!n->reviews_first) distributor_work(n->distributor, &n->budget, on_tell, a);
+    while (n->budget > 0 && distributor_complete(n->distributor) && !queue_empty(&n->reviews)) {
         struct agent_link *l = QUEUE_ENTRY(n->reviews.next, struct agent_link, networks.in_review);
         queue_remove(&l->networks.in_review);
         if (!link_review(a, l)) review_plan(a, l);
     }
-    if (n->reviews_first) atlas_work(n->atlas, &n->budget, on_tell, a);
+    if (n->reviews_first) distributor_work(n->distributor, &n->budget, on_tell, a);
     n->worked_ms = clock_mono_ms();
     return has_work(a);
 }
 
 void agents_networks_tick(struct agents *a, uint64_t now_ms) {
     struct agents_networks *n = &a->networks;
-    if (n->atlas && now_ms >= n->gathered_ms + GATHER_MS && atlas_gather(n->atlas)) n->gathered_ms = now_ms;
+    if (n->distributor && now_ms >= n->gathered_ms + GATHER_MS && distributor_gather(n->distributor))
+        n->gathered_ms = now_ms;
     if (has_work(a)) agents_turn_plan(a);
 }
 
 bool agents_networks_follow(struct agents *a, const struct effects *effects) {
-    struct atlas *atlas = a->networks.atlas;
-    if (!atlas) return false;
-    bool had_public = atlas_has_public(atlas);
-    atlas_follow(atlas, effects);
-    return !had_public && atlas_has_public(atlas);
+    struct distributor *distributor = a->networks.distributor;
+    if (!distributor) return false;
+    bool had_public = distributor_has_public(distributor);
+    distributor_follow(distributor, effects);
+    return !had_public && distributor_has_public(distributor);
 }
 
 void agents_networks_restart(struct agents *a, bool current) {
-    atlas_free(a->networks.atlas);
-    a->networks.atlas = current ? atlas_new(a->lead->state) : NULL;
+    distributor_free(a->networks.distributor);
+    a->networks.distributor = current ? distributor_new(a->lead->state) : NULL;
     while (!queue_empty(&a->networks.reviews))
         queue_remove(a->networks.reviews.next);
 }
@@ -247,7 +250,7 @@ static void overlap_alarm(const struct state *state, struct alarms *ret) {
 }
 
 void agents_networks_alarms(const struct agents *a, struct alarms *ret) {
-    const char *oversized = a->networks.atlas ? atlas_oversized(a->networks.atlas) : NULL;
+    const char *oversized = a->networks.distributor ? distributor_oversized(a->networks.distributor) : NULL;
     if (oversized)
         alarms_add(ret, "NETWORK_TOO_LARGE", 0, "spread its services over several networks",
                    "the view of the network %.100s has more than 2 MB, so further machines cannot join it", oversized);

@@ -6,9 +6,9 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "scheduler/agents/batch_task.h"
-#include "scheduler/agents/parcels.h"
+#include "scheduler/agents/secret_payload.h"
 #include "scheduler/agents/private.h"
-#include "scheduler/networks/atlas.h"
+#include "scheduler/networks/distributor.h"
 #include "scheduler/node/authenticate.h"
 #include "scheduler/node/keyring.h"
 #include "scheduler/agents/volume_orders.h"
@@ -157,18 +157,19 @@ void agents_list_ask(struct agents *a, struct agent_link *l) {
 }
 
 /* An agent without the capability gets no values. It refuses a task that names secrets, as it always did. */
-static void parcel_send(struct agents *a, struct agent_link *l, const struct task *task, Conclave__Log__LaunchId *id) {
+static void secret_payload_send(struct agents *a, struct agent_link *l, const struct task *task,
+                                Conclave__Log__LaunchId *id) {
     const struct state *state = a->lead->state;
-    struct parcel parcel;
+    struct secret_payload secrets;
     if (!(l->capabilities & CAPABILITY_HOLDS_SECRETS) ||
-        !parcel_make(state, keyring_keys(a->lead->keyring), task, version_of(state, task), &parcel))
+        !secret_payload_make(state, keyring_keys(a->lead->keyring), task, version_of(state, task), &secrets))
         return;
-    Conclave__Secrets__Parcel message = parcel.message;
+    Conclave__Secrets__Parcel message = secrets.message;
     message.launch = id;
     if (message.failure) message.n_items = 0;
     (void)agents_send(a, l->link, LINK_BULK, FRAME(SECRETS), &message.base);
     explicit_bzero(a->out.data, a->out.len);
-    parcel_done(&parcel);
+    secret_payload_done(&secrets);
 }
 
 /* Reservations are the masters' matter, so an agent of any version gets plain amounts. */
@@ -198,7 +199,7 @@ void agents_send_launch(struct agents *a, const struct task *task) {
     struct bytes info = task->is_executor ? task_view(task) : task_info(task);
     struct arena arena;
     arena_init(&arena, AGENTS_ARENA_MAX);
-    if (task->in_batch) info = batch_task_info(a->mould, a->lead->state, task);
+    if (task->in_batch) info = batch_task_info(a->batch_template, a->lead->state, task);
     if (!volume_mounts_add(a->lead->state, task, &arena, &info)) {
         arena_done(&arena);
         return;
@@ -226,7 +227,7 @@ void agents_send_launch(struct agents *a, const struct task *task) {
     launch.has_drain_ms = task->in_slot;
     launch.drain_ms = task->in_slot ? drain_ms_of(a->lead->state, task) : 0;
     launch.attachment = attachment_of(a->lead->state, task, &arena);
-    parcel_send(a, l, task, &id);
+    secret_payload_send(a, l, task, &id);
     launch_send(a, l->link, task, &launch);
     arena_done(&arena);
     agents_expect(a, l);

@@ -90,8 +90,8 @@ struct link_networks { /* of networks.c, for one Welcome */
     struct queue in_review; /* some of its views may be out of date */
 };
 
-struct agents_networks { /* of networks.c */
-    struct atlas *atlas; /* NULL unless this master is current */
+struct agents_networks {             /* of networks.c */
+    struct distributor *distributor; /* NULL unless this master is current */
     struct queue reviews;
     bool reviews_first;
     int64_t budget; /* of the piece of work under way */
@@ -137,7 +137,7 @@ struct agent_link {
     struct link_volumes volumes;
     struct link_networks networks;
     struct agent_condition *condition; /* what it said last (condition.c); NULL: nothing */
-    uint64_t condition_ms;             /* when it became full, or got room again */
+    uint64_t condition_ms;             /* when it became full, or ceased to be */
     uint64_t answered_ms;              /* when we sent the last ping that it answered */
     uint64_t process;                  /* random number of the agent's process; 0: not known */
     uint64_t trust;                    /* of its last CertificateHeld; 0: it does not renew its certificate */
@@ -185,7 +185,7 @@ struct impostor {
     uint64_t last_ms; /* monotonic; 0: there was none */
 };
 
-/* How the active agents are heard. Each look for absent agents counts that anew. */
+/* How the active agents are heard. Each check for absent agents counts that anew. */
 struct agents_hearing {
     uint32_t counted, silent, braked; /* of brake.c; without machines that are known to be off */
     uint32_t unreleased;              /* of the silent ones */
@@ -233,14 +233,14 @@ struct agents {
     uv_timer_cb on_turn; /* serves the links that are due something */
     bool turn_planned;
     uint32_t link_count;
-    uint64_t full_logged_ms; /* of a link that was refused for want of room, at most one line a second */
+    uint64_t full_logged_ms; /* of a link that was refused for want of descriptors, at most one line a second */
     struct slab_table soft;  /* struct agent_soft by the agent's number */
     uint32_t here_count;
     uint64_t crowd_until_ms; /* no agent is marked unreachable before: see return_note */
     struct host_use use_sum;
     struct outsider outsiders[AGENTS_OUTSIDERS_MAX]; /* the newest */
     struct twin twins[AGENTS_TWINS_MAX];             /* the newest */
-    uint64_t absent_look_ms;                         /* when the last look for absent agents began */
+    uint64_t absent_check_ms;                        /* when the last check for absent agents began */
     uint32_t absent_next;                            /* it goes on behind this agent; 0: it is over */
     uint64_t soft_since_ms;                          /* this term's watch over absent agents began */
     uint64_t cut_off_ms;                             /* when most agents were last seen unreachable */
@@ -260,7 +260,7 @@ struct agents {
     uint64_t move_ended_ms;    /* when a VolumeStay was last proposed */
     struct agents_networks networks;
     struct buf out;
-    struct batch_mould *mould;
+    struct batch_template *batch_template;
     struct report_waiting *spare_waiting; /* kept for re-use */
     unsigned spare_count;
     uint64_t failure_logged_ms; /* of a handshake, at most one line a second */

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "scheduler/agents/parcels.h"
+#include "scheduler/agents/secret_payload.h"
 #include "scheduler/api/confinement.h"
 #include "scheduler/frameworks/events.h"
 #include "scheduler/frameworks/validate.h"
@@ -80,7 +80,7 @@ static int executor_rights_check(struct draft *d, const Mesos__V1__TaskInfo *as_
 }
 
 static int secrets_check(struct draft *d, const Mesos__V1__TaskInfo *t) {
-    return d->accept->role ? parcel_check(d->accept->state, d->accept->role, t, &d->refusal) : 0;
+    return d->accept->role ? secret_payload_check(d->accept->state, d->accept->role, t, &d->refusal) : 0;
 }
 
 /* One revocable resource makes the whole task revocable. The marks come off, because only the leader needs them.

@@ -93,7 +93,7 @@ void api_alarms_collect(const struct call *call, struct alarms *ret) {
     if (parts->lead->current && state_principals_unconfirmed(parts->lead->state))
         alarms_add(ret, "PRINCIPALS_RESTORED", 0,
                    "check conclave user ls, revoke again what is too much, then run conclave user ls --confirm",
-                   "the cluster was restored, so principals, rights and secrets that were revoked since the back-up "
+                   "the cluster was restored, so principals, rights and secrets that were revoked since the backup "
                    "are valid again");
     for (struct alarm *alarm = ret->items; alarm < ret->items + ret->n; alarm++)
         alarm->only_warns |= alarm_only_warns(alarm->code, state_config(parts->lead->state)->level);

@@ -190,7 +190,7 @@ void admin_diff(struct call *call) {
     if (!c || !child_start(&wanted)) {
         free(c);
         reply_unavailable(call->x,
-                          "This master has no room for a comparison: run conclave state diff on another machine");
+                          "This master has no capacity for a comparison: run conclave state diff on another machine");
         return;
     }
     *c = wanted;

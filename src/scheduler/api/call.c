@@ -129,7 +129,7 @@ void reply_proposal_refused(struct http_exchange *x, int rc) {
         http_reply_text(x, 413, "The call is larger than 1 MiB in the log");
     else if (rc == ERR_FULL)
         reply_unavailable(x, "The masters' disks are nearly full. New frameworks and tasks are refused until there is "
-                             "room: conclave status names the disks");
+                             "space: conclave status names the disks");
     else if (rc == ERR_MEMORY)
         reply_unavailable(x, "The masters are short of memory. New frameworks and tasks are refused until some end");
     else

@@ -60,10 +60,10 @@ static void metrics_replica(const struct metrics *m, const struct master_parts *
     put(m, "conclave_log_bytes", NULL, "gauge", "size of the log on disk", (double)r.log_bytes);
     put(m, "conclave_archive_bytes", NULL, "gauge", "size of the archive behind the log",
         (double)parts->archiver.bytes);
-    put(m, "conclave_disk_free_bytes", NULL, "gauge", "room on the log's file system", (double)r.disk_free_bytes);
-    put(m, "conclave_disk_reserve_bytes", NULL, "gauge", "with less room, no new work is taken",
+    put(m, "conclave_disk_free_bytes", NULL, "gauge", "free space on the log's file system", (double)r.disk_free_bytes);
+    put(m, "conclave_disk_reserve_bytes", NULL, "gauge", "with less space, no new work is taken",
         (double)r.disk_soft_bytes);
-    put(m, "conclave_disk_copy_on_write", NULL, "gauge", "1 if the log needs new room for each write", r.disk_copies);
+    put(m, "conclave_disk_copy_on_write", NULL, "gauge", "1 if the log needs new space for each write", r.disk_copies);
     put(m, "conclave_log_writes_total", NULL, "counter", "durable writes of the log", (double)r.writes);
     metrics_failover(m, &r);
     put(m, "conclave_pending_commands", NULL, "gauge", "proposed and not yet applied", (double)r.pending_commands);
@@ -142,11 +142,13 @@ static void metrics_clients(const struct metrics *m, const struct master_parts *
 static void metrics_pool(const struct metrics *m, const struct master_parts *parts) {
     const struct pool_figures pool = pool_figures(offers_pool(parts->offers));
     put(m, "conclave_pool_leaves{state=\"hungry\"}", NULL, "gauge", "roles of frameworks that take offers, by state",
-        (double)pool.hungry);
-    put(m, "conclave_pool_leaves{state=\"sated\"}", NULL, NULL, NULL, (double)pool.sated);
-    put(m, "conclave_pool_leaves{state=\"silent\"}", NULL, NULL, NULL, (double)pool.silent);
-    put(m, "conclave_pool_held_agents", NULL, "gauge", "agents that are held for large tasks", (double)pool.held);
-    put(m, "conclave_pool_rooms", NULL, "gauge", "rooms that slots keep between two copies", (double)pool.rooms);
+        (double)pool.active);
+    put(m, "conclave_pool_leaves{state=\"sated\"}", NULL, NULL, NULL, (double)pool.declining);
+    put(m, "conclave_pool_leaves{state=\"silent\"}", NULL, NULL, NULL, (double)pool.unresponsive);
+    put(m, "conclave_pool_held_agents", NULL, "gauge", "agents that are reserved for large tasks",
+        (double)pool.reserved_machines);
+    put(m, "conclave_pool_rooms", NULL, "gauge", "reservations that slots keep between two copies",
+        (double)pool.slot_reservations);
     put(m, "conclave_pool_repairs_total", NULL, "counter", "offers and launches that only the slow audit has made",
         (double)pool.repairs);
 }

@@ -127,7 +127,7 @@ int state_apply_prepared(struct state *state, uint64_t index, uint32_t n, const 
     if (message->principal && *message->principal) audit_note(&a, command);
     copies_follow(&a);
     batches_follow(&a);
-    wishes_follow(&a);
+    deployments_follow(&a);
     service_history_follow(&a, message, version_last);
     secrets_sweep(state);
     state->applied_index = index;

@@ -234,7 +234,7 @@ static struct verdict demand_verdict(const struct accept *accept, const Conclave
     const char *full = growth_refusal(state, accept->framework, demand.bytes);
     if (!full) full = room_refusal(accept, agent, &demand.resources);
     if (!full && (demand.records > STATE_TASKS_MAX || demand.ranges > RESOURCES_RANGES_MAX))
-        full = "There is no room for so many tasks or port ranges: launch again when some tasks have ended";
+        full = "The state has no space for so many tasks or port ranges: launch again when some tasks have ended";
     bool unstated = executor && RESOURCES_MEMORY_MB(&demand.resources) == 0;
     resources_done(&demand.resources);
     if (unstated && !demand.invalid && quota_limits_memory(state, state_role(state, accept->role)))

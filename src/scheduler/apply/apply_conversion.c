@@ -64,7 +64,7 @@ static bool reserved_change(const struct change *c, struct resources *reserved) 
     return fits;
 }
 
-/* Whether the dynamic reservations have room for the change, and keep their ranges. False: that has to be tried. */
+/* Whether the dynamic reservations have space for the change, and keep their ranges. False: that has to be tried. */
 static bool reserved_fit_surely(const struct change *c) {
     struct resources part = {0};
     if (resources_range_count(&c->from) || resources_range_count(&c->to)) return false;
@@ -75,7 +75,7 @@ static bool reserved_fit_surely(const struct change *c) {
 }
 
 /* Each reserved range may cut one of the total in two, and each range of a task one of the stock. */
-static const char *room_refusal(const struct state *state, const struct change *c) {
+static const char *capacity_refusal(const struct state *state, const struct change *c) {
     struct resources stock = {0}, reserved = {0};
     resources_copy(&stock, agent_stock(c->agent));
     bool fits = resources_sub(&stock, &c->from) == 0 && resources_add(&stock, &c->to) == 0;
@@ -96,7 +96,7 @@ static const char *room_refusal(const struct state *state, const struct change *
 }
 
 /* A directory that the cluster knows only by its name becomes the volume, with its files. That is how a volume returns
- * after the masters were restored from an older back-up. */
+ * after the masters were restored from an older backup. */
 static const char *place_refusal(const struct volume *there) {
     if (volume_persistent(there)) return "The agent has a volume of this id and role already: choose another id";
     if (there->phase == VOLUME_REMOVING)
@@ -112,7 +112,7 @@ static const char *creation_refusal(const struct state *state, const struct chan
     if (c->agent->ephemeral) return "The agent is ephemeral, and a volume would end with it: choose another agent";
     if ((neighbours ? neighbours->count : 0) + count > AGENT_VOLUMES_MAX ||
         state_volume_count(state) + count > STATE_VOLUMES_MAX)
-        return "There is no room for another volume: destroy some";
+        return "The state has no space for another volume: destroy some";
     for (uint32_t i = 0; i < count; i++) {
         const struct resources_part part = resources_part(&c->to, i);
         const struct volume *there = agent_volume_of(state, c->agent, &part);
@@ -139,7 +139,7 @@ static const char *change_read(const struct state *state, struct change *c, cons
         return "The resources of the operation are not valid";
     const char *refusal = conversion_fault(c->type, &c->from, &c->to, role);
     if (!refusal) refusal = free_refusal(c);
-    if (!refusal) refusal = room_refusal(state, c);
+    if (!refusal) refusal = capacity_refusal(state, c);
     if (!refusal && c->type == CONVERSION_CREATE) refusal = creation_refusal(state, c);
     if (!refusal && c->type == CONVERSION_RESERVE) refusal = quota_reservation_refusal(state, &c->from, &c->to);
     if (refusal || gives_back(c)) return refusal;

@@ -130,7 +130,7 @@ static int64_t amount_at(const struct resources_amounts *amounts, uint8_t place)
     return place ? amounts->items[place - 1].milli : -1;
 }
 
-static enum outcome_code room_judge(struct plan *p) {
+static enum outcome_code bounds_judge(struct plan *p) {
     const struct state *state = p->a->state;
     uint64_t set = 0, records = 0;
     for (struct draft *d = p->drafts; d < p->drafts + p->count; d++) {
@@ -246,7 +246,7 @@ static enum outcome_code memory_judge(struct plan *p, const struct draft *d, con
 
 static enum outcome_code plan_judge(struct plan *p) {
     int64_t guaranteed[QUOTA_NAMES_MAX] = {0};
-    enum outcome_code code = room_judge(p);
+    enum outcome_code code = bounds_judge(p);
     for (uint32_t i = 0; i < p->name_count && code == OUTCOME_OK; i++)
         code = tree_judge(p, i, &guaranteed[i]);
     if (p->force) return code;

@@ -76,8 +76,8 @@ static struct follower follower_take(const struct state *state, const struct ser
     return ret;
 }
 
-static enum outcome_code room_check(struct apply *a, const Conclave__Log__SecretSet *c, struct prepared_puts *prepared,
-                                    struct followers *ret) {
+static enum outcome_code growth_check(struct apply *a, const Conclave__Log__SecretSet *c,
+                                      struct prepared_puts *prepared, struct followers *ret) {
     size_t at = 0;
     uint64_t bytes = bounds_count(RECORD_SECRET, c->sealed.len), jobs = 0;
     ret->count = 0;
@@ -117,7 +117,7 @@ enum outcome_code prepared_secret_apply(struct apply *a, const Conclave__Log__Se
     if (before && secret_kind_differs(before, c->kind))
         return apply_refuse(a, SECRET_OTHER_KIND, c->name, before->kind);
     struct followers followers;
-    if (room_check(a, c, prepared, &followers) != OUTCOME_OK) {
+    if (growth_check(a, c, prepared, &followers) != OUTCOME_OK) {
         followers_drop(&followers);
         return OUTCOME_REFUSED;
     }

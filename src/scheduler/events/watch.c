@@ -182,13 +182,13 @@ static void version_events(struct event_watch *w, const struct state *state, con
                            const Conclave__Log__Command *c) {
     const struct version *wanted = state_version(state, s->version), *left = state_version(state, s->before.version);
     bool moved = s->version != s->before.version, turned = s->phase != s->before.phase;
-    bool wished = c->service_put || c->service_put_all || c->service_restart || c->secret_set;
+    bool requested = c->service_put || c->service_put_all || c->service_restart || c->secret_set;
     bool reverted = c->service_put_all && moved && s->version < s->before.version; /* by an edit */
     if (moved && (reverted || c->service_rollback || c->service_stop || c->service_remove))
         tell_service(w, s, EVENT_service_rolled_back, "version %" PRIu64 " by an operator", wanted->ordinal);
-    else if (moved && left && left->same_build && !wished)
+    else if (moved && left && left->same_build && !requested)
         tell_service(w, s, EVENT_service_same_build, "version %" PRIu64, wanted->ordinal);
-    else if (moved && left && !wished)
+    else if (moved && left && !requested)
         tell_service(w, s, EVENT_service_rolled_back, "version %" PRIu64 ": %s", wanted->ordinal, left->failure);
     else if (moved)
         tell_service(w, s, EVENT_service_updated, "version %" PRIu64 "%s", wanted->ordinal,

@@ -34,7 +34,7 @@ struct telling {
     const struct app_listener *listener;
     struct buf *out;
     struct json_writer w;
-    uint64_t begun, failed, ended; /* the wishes whose deployments were told so last */
+    uint64_t begun, failed, ended; /* the last deployments that were reported so */
 };
 
 uint32_t app_event_type(const char *name) {
@@ -113,7 +113,7 @@ static void health_tell(struct telling *t, const struct app_task *task) {
     bool healthy = task->at.task->healthy;
     if (!healthy && event_begin(t, "failed_health_check_event")) {
         const struct compose_service stored =
-            app_stored(t->view.state, task->service, (struct past_wish){.version = task->at.version->number});
+            app_stored(t->view.state, task->service, (struct desired_state){.version = task->at.version->number});
         json_auto_t *definition = app_implied(&stored);
         task_members_write(t, task, false);
         json_key(&t->w, "healthCheck");
@@ -176,11 +176,11 @@ static void plan_tell(struct telling *t, const char *type, const struct deployme
     event_end(t);
 }
 
-static void failure_tell(struct telling *t, uint64_t wish) {
+static void failure_tell(struct telling *t, uint64_t number) {
     char id[DEPLOYMENT_ID_BYTES];
-    if (t->failed == wish || !event_begin(t, "deployment_failed")) return;
-    t->failed = wish;
-    member_string(&t->w, "id", deployment_id(t->view.state, wish, id));
+    if (t->failed == number || !event_begin(t, "deployment_failed")) return;
+    t->failed = number;
+    member_string(&t->w, "id", deployment_id(t->view.state, number, id));
     event_end(t);
 }
 
@@ -193,7 +193,7 @@ static void change_tell(struct telling *t, const struct deployment *d) {
         member_string(&t->w, "clientIp", ""); /* the log does not have it */
         member_string(&t->w, "uri", uri);
         json_key(&t->w, "appDefinition");
-        app_write(&t->w, &t->view, d->services[0], app_wish(state, d->services[0]), 0);
+        app_write(&t->w, &t->view, d->services[0], app_desired(state, d->services[0]), 0);
         event_end(t);
     }
     if (!event_begin(t, "group_change_success")) return;
@@ -207,13 +207,13 @@ static void change_tell(struct telling *t, const struct deployment *d) {
 
 static void service_tell(struct telling *t, const struct service *service) {
     const struct state *state = t->view.state;
-    bool wished = service->wish != service->before.wish,
-         over = !service->pending && (wished || service->before.pending);
-    bool begins = wished && t->begun != service->wish, fulfilled = over && service_fulfilled(state, service);
+    bool is_new = service->wish != service->before.wish,
+         over = !service->pending && (is_new || service->before.pending);
+    bool begins = is_new && t->begun != service->wish, fulfilled = over && service_fulfilled(state, service);
     char id[APP_ID_BYTES];
     struct deployment d;
     if (!is_seen(t, service)) return;
-    if (wished && service->before.pending) failure_tell(t, service->before.wish);
+    if (is_new && service->before.pending) failure_tell(t, service->before.wish);
     if (over && !fulfilled) failure_tell(t, service->wish);
     if (fulfilled && service->removed && event_begin(t, "app_terminated_event")) {
         member_string(&t->w, "appId", app_id(state, service, id));

@@ -27,7 +27,7 @@ static void list_serve(struct call *call) {
 static void read_serve(struct call *call, char *path) {
     struct app_question q = {.answer = APPS_ONE, .embed = query_embed(call) | ALWAYS_EMBEDDED | EMBED_FAILURE};
     const struct service *service;
-    struct past_wish wish;
+    struct desired_state desired;
     char id[APP_ID_BYTES];
     if (path_cut(path, "*")) {
         q.answer = APPS_BELOW;
@@ -39,7 +39,7 @@ static void read_serve(struct call *call, char *path) {
     if (!version && strchr(path + 1, '/') && path_cut(path, "versions")) q.answer = APPS_VERSIONS;
     if (!id_take(call, path, id) || !(service = app_take(call, id))) return;
     q.wall_ms = version_read(version);
-    if (version && !app_wish_at(call->lead->state, service, q.wall_ms, true, &wish))
+    if (version && !app_desired_at(call->lead->state, service, q.wall_ms, true, &desired))
         reply_error(call->x, 404, "App '%s' does not exist in version %.40s", id, version);
     else
         apps_answer(call, service, &q);
@@ -60,15 +60,15 @@ static size_t fields_set(json_t *update) {
 
 static void version_restore(struct deploy *d, const struct service *known, const char *id, json_t *update) {
     const char *version = text_at(update, "version");
-    struct past_wish wish;
+    struct desired_state desired;
     if (fields_set(update) > 1)
         report_fault(&d->report, "", "The 'version' field may only be combined with the 'id' field.");
     else if (!version_read(version))
         report_fault(&d->report, "/version", "error.expected.date.isoformat");
-    else if (!app_wish_at(d->call->lead->state, known, version_read(version), true, &wish))
+    else if (!app_desired_at(d->call->lead->state, known, version_read(version), true, &desired))
         deploy_refuse(d, 404, "App '%s' does not exist in version %.40s", id, version);
     else
-        deploy_wish(d, known, wish);
+        deploy_desired(d, known, desired);
 }
 
 /* Returns whether the app exists. Any service can be scaled, also one that no definition could describe. */

@@ -105,7 +105,7 @@ void deploy_definition(struct deploy *d, const struct service *known, struct giv
     p->within = text_keep(d, d->report.within, strlen(d->report.within));
     if (!known) return;
     const struct bytes spec = state_version(state_of(d), known->version)->spec;
-    p->stored = app_stored(state_of(d), known, app_wish(state_of(d), known));
+    p->stored = app_stored(state_of(d), known, app_desired(state_of(d), known));
     p->stored.name = text_keep(d, p->stored.name, strlen(p->stored.name));
     p->stored.role = text_keep(d, p->stored.role, strlen(p->stored.role));
     p->stored.spec = NULL;
@@ -125,7 +125,7 @@ static void new_app_check(struct deploy *d, const struct planned *p) {
 void deploy_resume(struct deploy *d) {
     for (struct planned *p = d->planned; p < d->planned + d->count && !d->refusal; p++) {
         const struct service *known = p->known = state_service(state_of(d), p->number);
-        bool lost = p->kind == PLANNED_WISH && !state_version(state_of(d), p->wish.version);
+        bool lost = p->kind == PLANNED_DESIRED && !state_version(state_of(d), p->desired.version);
         if (p->number && (!known || known->revision != p->revision || lost))
             deploy_refuse(d, 409, "%s has changed meanwhile: look at it again, then repeat this",
                           known ? known->name : "An app");
@@ -134,19 +134,20 @@ void deploy_resume(struct deploy *d) {
     }
 }
 
-void deploy_wish(struct deploy *d, const struct service *service, struct past_wish wish) {
-    struct planned *p = planned_add(d, service, PLANNED_WISH);
+void deploy_desired(struct deploy *d, const struct service *service, struct desired_state desired) {
+    struct planned *p = planned_add(d, service, PLANNED_DESIRED);
     if (!p) return;
-    p->wish = wish;
-    p->count = wish.count;
-    p->same = wish.version == service->version;
-    if (state_version(state_of(d), wish.version)->parsed->global && wish.count != app_wish(state_of(d), service).count)
+    p->desired = desired;
+    p->count = desired.count;
+    p->same = desired.version == service->version;
+    if (state_version(state_of(d), desired.version)->parsed->global &&
+        desired.count != app_desired(state_of(d), service).count)
         deploy_refuse(d, 422, "%s is global, so it has one copy on each machine", service->name);
 }
 
 void deploy_scale(struct deploy *d, const struct service *service, uint32_t count) {
     if (count > SERVICE_COUNT_MAX) deploy_refuse(d, 422, "An app has at most %d instances", SERVICE_COUNT_MAX);
-    deploy_wish(d, service, (struct past_wish){.version = service->version, .count = count});
+    deploy_desired(d, service, (struct desired_state){.version = service->version, .count = count});
 }
 
 void deploy_edit(struct deploy *d, const struct service *service, Conclave__Log__ServiceEdit__What what) {
@@ -189,7 +190,7 @@ static const char *action_of(const struct deploy *d, const struct planned *p) {
     if (!p->known) return "StartApplication";
     if (p->kind == PLANNED_EDIT) return p->edit.what == EDIT(REMOVE) ? "StopApplication" : NULL;
     if (!p->same) return "RestartApplication";
-    return p->count != app_wish(state_of(d), p->known).count ? "ScaleApplication" : NULL;
+    return p->count != app_desired(state_of(d), p->known).count ? "ScaleApplication" : NULL;
 }
 
 static void lock_check(struct deploy *d, const struct service *service) {
@@ -222,8 +223,8 @@ static void shared_ports_note(struct deploy *d, const Conclave__Log__ServicePutA
 /* *bytes counts the specifications, so that a request too large for the log costs no more than one that fits. */
 static void put_add(struct deploy *d, struct planned *p, Conclave__Log__ServicePutAll *all, size_t *bytes) {
     struct err err;
-    if (p->kind == PLANNED_WISH) {
-        p->service = app_stored(state_of(d), p->known, p->wish);
+    if (p->kind == PLANNED_DESIRED) {
+        p->service = app_stored(state_of(d), p->known, p->desired);
         p->service.spec = app_spec_copy(p->service.spec, d->call->arena);
     }
     Conclave__Log__ServicePut *put = all->puts[all->n_puts++] = arena_alloc(d->call->arena, sizeof *put);
@@ -305,7 +306,7 @@ static void steps_reply(const struct deploy *d) {
 /* Marathon pulls for each task if forcePullImage is set. Here all copies of a version run one build. */
 static void restart_propose(const struct deploy *d) {
     const struct service *service = d->restarted;
-    const struct compose_service stored = app_stored(state_of(d), service, app_wish(state_of(d), service));
+    const struct compose_service stored = app_stored(state_of(d), service, app_desired(state_of(d), service));
     json_auto_t *definition = app_of_service(&stored);
     bool keeps = !flag_at(definition, "container.docker.forcePullImage");
     const struct command *command =

@@ -59,7 +59,7 @@ const struct service *deploy_find(struct deploy *d, const char *id, bool needed)
 /* Makes or updates an app. Only a submission (submission.h) may, because that has the definition worked out. */
 void deploy_definition(struct deploy *d, const struct service *known, struct given_app given);
 /* The app gets that version and count. */
-void deploy_wish(struct deploy *d, const struct service *service, struct past_wish wish);
+void deploy_desired(struct deploy *d, const struct service *service, struct desired_state desired);
 void deploy_scale(struct deploy *d, const struct service *service, uint32_t count);
 void deploy_edit(struct deploy *d, const struct service *service, Conclave__Log__ServiceEdit__What what);
 /* It must be the only change. */

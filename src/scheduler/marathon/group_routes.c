@@ -33,12 +33,12 @@ static void version_restore(struct deploy *d, const char *group, const char *ver
     const struct state *state = d->call->lead->state;
     uint64_t wall_ms = version_read(version);
     bool existed = false;
-    struct past_wish wish;
+    struct desired_state desired;
     for (const struct service *service = NULL; (service = member_after(d, group, service));) {
         if (service->created_wall_ms > wall_ms)
             deploy_edit(d, service, EDIT(REMOVE));
-        else if (app_wish_at(state, service, wall_ms, false, &wish))
-            deploy_wish(d, service, wish);
+        else if (app_desired_at(state, service, wall_ms, false, &desired))
+            deploy_desired(d, service, desired);
         else
             deploy_refuse(d, 422, "Group %s not available in version %.40s: %s has forgotten it", group, version,
                           service->name);
@@ -54,7 +54,7 @@ static void scaling_add(struct deploy *d, const char *group, json_t *factor) {
         return;
     }
     for (const struct service *service = NULL; (service = member_after(d, group, service));) {
-        double count = app_wish(d->call->lead->state, service).count * by - ROUNDING;
+        double count = app_desired(d->call->lead->state, service).count * by - ROUNDING;
         deploy_scale(d, service, count < 0 ? 0 : count > SERVICE_COUNT_MAX ? UINT32_MAX : (uint32_t)count + 1);
     }
 }

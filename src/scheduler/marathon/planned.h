@@ -6,7 +6,7 @@
 
 #include "scheduler/marathon/deploy.h"
 
-enum planned_kind { PLANNED_EDIT, PLANNED_WISH, PLANNED_DEFINITION };
+enum planned_kind { PLANNED_EDIT, PLANNED_DESIRED, PLANNED_DEFINITION };
 
 struct planned {
     enum planned_kind kind;
@@ -15,7 +15,7 @@ struct planned {
     bool same;                   /* the specification is the stored one */
     uint32_t count;
     Conclave__Log__ServiceEdit edit;
-    struct past_wish wish;
+    struct desired_state desired;
     /* a definition */
     struct given_app given;
     char *within;                   /* its place in the request */

@@ -81,11 +81,11 @@ static void body_write(struct proposal *p) {
         const struct service *s = t->kind == RECORD_SERVICE ? t->record : NULL;
         if (s && s->wish != s->before.wish) service = s;
     }
-    uint64_t wish = service ? service->wish : wish_number(state_applied_index(state), UINT32_MAX);
+    uint64_t number = service ? service->wish : deployment_number(state_applied_index(state), UINT32_MAX);
     json_writer_init(&w, &p->body);
-    if (p->answer == ANSWER_APP || p->answer == ANSWER_DEPLOYMENT) (void)deployment_id(state, wish, p->deployment);
+    if (p->answer == ANSWER_APP || p->answer == ANSWER_DEPLOYMENT) (void)deployment_id(state, number, p->deployment);
     if (service && p->answer == ANSWER_APP) {
-        app_write(&w, &(struct view){.state = state, .caller = p->call.caller}, service, app_wish(state, service),
+        app_write(&w, &(struct view){.state = state, .caller = p->call.caller}, service, app_desired(state, service),
                   EMBED_COUNTS | EMBED_DEPLOYMENTS | EMBED_TASKS);
         return;
     }
@@ -93,7 +93,7 @@ static void body_write(struct proposal *p) {
     if (p->answer == ANSWER_TASKS || p->answer == ANSWER_TASK) {
         tasks_write(&w, p);
     } else {
-        deployment_find(state, p->call.caller, wish, &deployment);
+        deployment_find(state, p->call.caller, number, &deployment);
         member_string(&w, "deploymentId", p->deployment);
         member_app_time(&w, "version", service ? deployment.wall_ms : clock_wall_ms());
         deployment_done(&deployment);

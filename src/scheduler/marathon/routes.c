@@ -13,7 +13,7 @@
 
 /* ---- deployments and the queue ---- */
 
-static uint64_t wish_named(const struct state *state, const char *id) {
+static uint64_t deployment_named(const struct state *state, const char *id) {
     char own[DEPLOYMENT_ID_BYTES];
     for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));)
         if (s->pending && !strcmp(deployment_id(state, s->wish, own), id)) return s->wish;
@@ -29,7 +29,7 @@ static void cancel_serve(struct call *call, const char *id) {
     bool forgets = d.force;
     d.force = true;
     if (forgets) d.status = 202, d.answer = ANSWER_NOTHING;
-    deployment_find(state, call->caller, wish_named(state, id), &deployment);
+    deployment_find(state, call->caller, deployment_named(state, id), &deployment);
     if (!deployment.pending) deploy_refuse(&d, 404, "DeploymentPlan %.100s does not exist", id);
     for (size_t i = 0; i < deployment.count; i++) {
         const struct service *s = deployment.services[i];
@@ -124,7 +124,7 @@ static void info_serve(struct call *call, char *path) {
                         10000, "local_port_max", 20000, "task_lost_expunge_initial_delay", 0,
                         "task_lost_expunge_interval", 0));
     value_set(info, "zookeeper_config",
-              json_pack("{sssisisisi}", "zk", "", "zk_connection_timeout", 0, "zk_max_versions", WISHES_OF_APP,
+              json_pack("{sssisisisi}", "zk", "", "zk_connection_timeout", 0, "zk_max_versions", DESIRED_STATES_MAX,
                         "zk_session_timeout", 0, "zk_timeout", 0));
     value_set(info, "http_config", json_pack("{sisi}", "http_port", port, "https_port", call->parts->tls ? port : 0));
     value_reply(call, info);

@@ -129,8 +129,8 @@ void events_serve(struct call *call) {
     static const struct http_field fields[] = {
         {"Content-Type", "text/event-stream"}, {"Cache-Control", "no-store"}, {"X-Accel-Buffering", "no"}};
     struct app_streams *all = call->modules->app_streams;
-    bool room = all->count < STREAMS_MAX && all->count < call->parts->shares.http / 4, filtered = false;
-    struct stream *s = room ? malloc(sizeof *s) : NULL;
+    bool admitted = all->count < STREAMS_MAX && all->count < call->parts->shares.http / 4, filtered = false;
+    struct stream *s = admitted ? malloc(sizeof *s) : NULL;
     struct buf first;
     char name[64];
     if (!s) {

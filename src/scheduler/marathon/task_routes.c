@@ -49,7 +49,7 @@ static void kills_begin(struct deploy *d, enum deploy_answer answer) {
 static uint32_t kills_add(struct deploy *d, const struct service *service, const char *host, json_t *ids) {
     const struct state *state = d->call->lead->state;
     struct victims which = {host, ids, json_object_iter(ids)};
-    uint32_t found = 0, count = app_wish(state, service).count;
+    uint32_t found = 0, count = app_desired(state, service).count;
     uint64_t lowest = UINT64_MAX; /* of their slots */
     for (struct app_task t = {0}; !deploy_is_refused(d) && victim_next(state, service, &which, &t);) {
         deploy_kill(d, service, t.at.task);

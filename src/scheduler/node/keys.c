@@ -16,7 +16,7 @@
 _Static_assert(NONCE_BYTES + TAG_BYTES == SECRET_SEAL_BYTES, "a sealed value is nonce, cipher text and tag");
 
 #define ID_PREFIX "conclave secrets key id"
-#define FILE_HEAD "# The key of this cluster's secrets. No back-up has it, so keep a copy: see SECRETS.md.\n"
+#define FILE_HEAD "# The key of this cluster's secrets. No backup has it, so keep a copy: see SECRETS.md.\n"
 
 const struct key *keys_find(const struct keys *keys, const uint8_t id[16]) {
     for (unsigned i = 0; i < keys->count; i++)

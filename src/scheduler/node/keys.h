@@ -23,7 +23,7 @@ struct keys { /* begins as all zeros */
     unsigned count;
 };
 
-/* Adds a key unless it is there. False: there is no room. */
+/* Adds a key unless it is there. False: there is no space. */
 bool keys_add(struct keys *keys, const uint8_t bytes[SEAL_KEY_BYTES]);
 const struct key *keys_find(const struct keys *keys, const uint8_t id[16]); /* or NULL */
 

@@ -30,7 +30,7 @@ static void propose(struct search *s, unsigned distance, const char *prefix, con
                    s->c.equal ? "==" : "!=", value);
 }
 
-/* Sees one fact about a machine. Its value under another subject is the likeliest slip: commands take the attribute
+/* Sees one fact about a machine. Its value under another subject is the likeliest typo: commands take the attribute
  * `name` and the id for a host name, and constraints do not. */
 static void fact_see(struct search *s, bool asked, const char *prefix, const char *key, const char *value) {
     unsigned distance = distance_of(s->c.value, value);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Finds constraints that name something which no machine has. Such a one is mostly a slip: with == it keeps the service
+ * Finds constraints that name something which no machine has. Such a one is mostly a typo: with == it keeps the service
  * from every machine, and with != from none. Pure. */
 #ifndef CONCLAVE_SCHEDULER_PLANNER_CONSTRAINT_ADVICE_H
 #define CONCLAVE_SCHEDULER_PLANNER_CONSTRAINT_ADVICE_H

@@ -3,7 +3,7 @@
 
 #include "base/check.h"
 #include "scheduler/state/services/builds.h"
-#include "scheduler/state/services/wishes.h"
+#include "scheduler/state/services/desired.h"
 #include "services/spec/spec_task.h"
 #include "wire/task_view.h"
 
@@ -44,14 +44,15 @@ static Conclave__Log__TaskLaunch *launch_of(const struct state *state, const str
     launch->copy_of->revision = service->revision;
     launch->copy_of->version = slot->version;
     launch->copy_of->attempt = slot_next_id(state, slot, launch->task_id);
-    struct past_wish wishes[WISHES_OF_APP];
-    bool wished = version->parsed->app && service_wishes(state, service, wishes) && wishes->version == version->number;
+    struct desired_state desired[DESIRED_STATES_MAX];
+    bool is_newest =
+        version->parsed->app && service_desired_states(state, service, desired) && desired->version == version->number;
     const struct copy_identity copy = {service->name,
                                        version->ordinal,
                                        slot->index,
                                        slot->due,
                                        agent->hostname,
-                                       wished ? wishes->wall_ms : version->created_wall_ms,
+                                       is_newest ? desired->wall_ms : version->created_wall_ms,
                                        .spared = !service->job && state_config(state)->level >= 2};
     const struct task_recipe recipe = {.spec = version->parsed,
                                        .policy = &version->policy,

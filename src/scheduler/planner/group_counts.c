@@ -73,8 +73,8 @@ void group_slot_set(struct planner *p, struct service_note *note, const struct s
         copy_count(p, note, slot->number, false, slot->version, agent);
 }
 
-bool group_has_room(struct service_note *note, const struct version *version, const struct agent *agent,
-                    uint32_t *ret_crowding) {
+bool group_admits(struct service_note *note, const struct version *version, const struct agent *agent,
+                  uint32_t *ret_crowding) {
     struct version_groups *found = version->policy.counts ? *groups_find(note, version->number) : NULL;
     *ret_crowding = 0;
     return !found || !groups_refuse(&found->groups, version, agent, ret_crowding);

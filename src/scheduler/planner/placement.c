@@ -84,7 +84,7 @@ static const char *free_short(const struct state *state, const struct version *v
     struct resources free_now = {0};
     agent_free_resources(agent, &free_now);
     resources_keep_for(&free_now, service_role(state, state_service(state, version->service)));
-    if (!agent_has_volume_of(state, agent, version)) homes_keep_room(state, agent, &free_now);
+    if (!agent_has_volume_of(state, agent, version)) homes_reserve(state, agent, &free_now);
     if (leaving && leaving->holds && !agent_overcommitted(agent)) {
         struct resources freed = task_resources(leaving);
         (void)resources_add(&free_now, &freed);
@@ -187,8 +187,8 @@ uint64_t placement_batch_traits(const struct batch *batch) {
     return traits;
 }
 
-static struct placement batch_room_judge(const struct state *state, const struct batch *batch,
-                                         const struct agent *agent) {
+static struct placement batch_capacity_judge(const struct state *state, const struct batch *batch,
+                                             const struct agent *agent) {
     struct resources room = {0};
     uint32_t most = batch->policy.max_per_machine, count = 0;
     for (const struct task *task = agent_task_first(agent); most && task; task = agent_task_after(agent, task))
@@ -200,7 +200,7 @@ static struct placement batch_room_judge(const struct state *state, const struct
     if (!why.what) {
         agent_free_resources(agent, &room);
         resources_keep_for(&room, batch_role(state, batch));
-        homes_keep_room(state, agent, &room);
+        homes_reserve(state, agent, &room);
         why.what = resources_need_short(&batch->policy.need, &room);
         why.misfit = why.what ? MISFIT_FULL : MISFIT_NONE;
     }
@@ -218,7 +218,7 @@ struct placement placement_of_batch(const struct state *state, const struct batc
         return (struct placement){MISFIT_TOO_SMALL, what};
     if (agent_drains(agent)) return (struct placement){MISFIT_DRAINED, NULL};
     struct placement why = placement_batch_beside(state, batch, agent);
-    if (why.misfit == MISFIT_NONE) why = batch_room_judge(state, batch, agent);
+    if (why.misfit == MISFIT_NONE) why = batch_capacity_judge(state, batch, agent);
     return why.misfit == MISFIT_NONE && !ready ? (struct placement){MISFIT_NOT_READY, NULL} : why;
 }
 

@@ -15,7 +15,7 @@ struct planner *planner_new(const struct planner_view *view) {
     struct planner *p = calloc(1, sizeof *p);
     CHECK(p);
     p->view = *view;
-    p->rooms_loading = true;
+    p->reservations_loading = true;
     slab_init(&p->services, sizeof(struct service_note));
     slab_init(&p->slots, sizeof(struct slot_note));
     slab_init(&p->silent, sizeof(uint64_t));
@@ -111,7 +111,7 @@ void service_remind(struct planner *p, struct service_note *note, uint64_t at_ms
 /* ---- following the state ---- */
 
 static void slot_follow(struct planner *p, const struct slot *slot) {
-    room_follow(p, slot->number);
+    reservation_follow(p, slot->number);
     if (!p->leads) return;
     struct service_note *note = note_follow(p, state_service(p->view.state, slot->service));
     zone_slot_follow(p, note, slot->number);
@@ -133,8 +133,8 @@ static void service_follow(struct planner *p, const struct service *s) {
     const struct service_before *before = &s->before;
     if (before->version && (before->version != s->version || before->phase != s->phase || before->count != s->count ||
                             before->stopped != s->stopped)) {
-        p->rooms_stale = true;
-        p->room_at = 0;
+        p->reservations_stale = true;
+        p->reservation_at = 0;
     }
     if (p->leads) service_mark(p, note_follow(p, s));
 }
@@ -175,7 +175,7 @@ void planner_follow(struct planner *p) {
 void planner_state_replaced(struct planner *p) {
     CHECK(!p->leads);
     slab_done(&p->suspicions);
-    p->rooms_loading = true;
+    p->reservations_loading = true;
     p->loaded = p->loaded_slot = 0;
 }
 
@@ -253,7 +253,7 @@ static bool volumes_due(const struct planner *p) {
 }
 
 bool planner_busy(const struct planner *p) {
-    if (p->rooms_loading || p->rooms_stale || zones_due(p)) return true;
+    if (p->reservations_loading || p->reservations_stale || zones_due(p)) return true;
     return (p->due.count > 0 && p->under_way < PLANNER_UNDER_WAY_MAX) || reminder_due(p) || volumes_due(p);
 }
 
@@ -287,7 +287,7 @@ static void volumes_run(struct planner *p) {
 
 void planner_run(struct planner *p) {
     p->work = PIECE_WORK;
-    rooms_run(p);
+    reservations_run(p);
     p->work = PIECE_WORK;
     reminders_run(p);
     zones_run(p);

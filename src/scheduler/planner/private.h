@@ -11,7 +11,7 @@
 #include "scheduler/pool/demand.h"
 #include "scheduler/state/services/service_steps.h"
 
-/* Work is counted, not timed, so that it is the same in the simulator. A look at one slot counts 1. */
+/* Work is counted, not timed, so that it is the same in the simulator. A check of one slot counts 1. */
 #define WORK_SERVICE 3
 #define WORK_MACHINE 10
 #define WORK_COMMAND 60
@@ -31,13 +31,13 @@ struct slot_note {
     uint64_t waiting_ms; /* since when its new copy has waited for a machine; 0: it does not */
 };
 
-struct surplus { /* of one revision of a service; all zeros before the first look */
+struct surplus { /* of one revision of a service; all zeros before the first check */
     uint64_t since_ms;
     uint64_t next_ms;  /* of the next pass over the slots */
     uint64_t limit;    /* copies with a higher index may go; 0: none may yet */
-    uint64_t released; /* and so may that of this slot, to make room */
+    uint64_t released; /* and so may that of this slot, to free resources */
     bool over;         /* all may go */
-    bool starving;     /* the last pass has found a reason to make room */
+    bool starving;     /* the last pass has found a reason to free resources */
     struct surplus_pass {
         uint64_t at; /* the last slot that it has seen; 0: no pass is under way */
         uint32_t lacking, serving, kept;
@@ -127,9 +127,9 @@ struct planner {
     struct slab_table grouped_slots; /* struct grouped_copy[2]: what a slot's copy and its old one count for */
 
     /* These outlive the term. */
-    bool rooms_stale; /* those behind `room_at` are derived anew */
-    uint64_t room_at;
-    bool rooms_loading; /* likewise those of all slots of the services behind `loaded` */
+    bool reservations_stale; /* those behind `reservation_at` are derived anew */
+    uint64_t reservation_at;
+    bool reservations_loading; /* likewise those of all slots of the services behind `loaded` */
     uint64_t loaded, loaded_slot;
     struct slab_table suspicions; /* suspects.c, by service */
 };
@@ -185,9 +185,9 @@ void census_clear(struct census *census);
 /* Returns what becomes of the step that is due, which changes only for a global service. */
 enum step global_step(const struct planner *p, const struct service_note *note, const struct slot *slot, enum step due);
 
-/* rooms.c */
-void room_follow(struct planner *p, uint64_t slot);
-void rooms_run(struct planner *p);
+/* slot_reservations.c */
+void reservation_follow(struct planner *p, uint64_t slot);
+void reservations_run(struct planner *p);
 
 /* zone_spread.c */
 void zones_reset(struct planner *p); /* no service has a note */
@@ -207,8 +207,8 @@ void group_slot_follow(struct planner *p, struct service_note *note, uint64_t sl
 /* The slot's launch is proposed. */
 void group_slot_set(struct planner *p, struct service_note *note, const struct slot *slot, const struct agent *agent);
 /* Whether the rules allow one more copy of the version on the agent; *ret_crowding is as groups_refuse has it. */
-bool group_has_room(struct service_note *note, const struct version *version, const struct agent *agent,
-                    uint32_t *ret_crowding);
+bool group_admits(struct service_note *note, const struct version *version, const struct agent *agent,
+                  uint32_t *ret_crowding);
 void group_counts_done(struct service_note *note);
 
 /* suspects.c */

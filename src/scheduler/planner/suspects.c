@@ -15,7 +15,7 @@
 
 struct suspicion {
     uint32_t agent, failures;
-    uint64_t registered;                       /* of the agent: one that was restarted may have been mended */
+    uint64_t registered;                       /* of the agent: one that was restarted may have been fixed */
     uint64_t version, slot, index, cluster_ms; /* of the last failure */
     bool elsewhere;                            /* a run has finished elsewhere since the first */
 };

@@ -35,7 +35,7 @@ struct visit {
     uint64_t probed_ms;
     bool has_place;
     struct bits stepping;       /* slots that are looked at again when the steps are applied */
-    Conclave__Log__Step *steps; /* room for SERVICE_STEP_SLOTS */
+    Conclave__Log__Step *steps; /* space for SERVICE_STEP_SLOTS */
 };
 
 static uint32_t places_of(const struct visit *v, uint32_t agent) {
@@ -85,9 +85,9 @@ static bool fits_after_all(const struct visit *v, const struct slot *slot, const
                            struct placement why) {
     const struct task *old = state_task(v->state, slot->old_task);
     if (why.misfit != MISFIT_FULL || !agent) return why.misfit == MISFIT_NONE;
-    return pool_could_make_room(v->planner->view.pool, v->service->framework,
-                                &state_version(v->state, slot->version)->policy.need, agent->number,
-                                old && old->agent == agent->number ? old : NULL);
+    return pool_could_preempt(v->planner->view.pool, v->service->framework,
+                              &state_version(v->state, slot->version)->policy.need, agent->number,
+                              old && old->agent == agent->number ? old : NULL);
 }
 
 static void judgement_count(const struct visit *v, const struct slot *slot) {
@@ -122,13 +122,13 @@ static bool old_is_in_the_way(const struct visit *v, const struct slot *slot, bo
     return helps && (fits_in_old_place(v, slot) || (!has_home && want_probe(v->planner, v->note, slot)));
 }
 
-/* Has the slot wait for a machine. Its old copy makes room if the new one cannot start otherwise. */
+/* Has the slot wait for a machine. Its old copy frees resources if the new one cannot start otherwise. */
 static enum step machine_await(struct visit *v, const struct slot *slot, const struct agent *home) {
     struct planner *p = v->planner;
     bool parked = want_join(p, v->note, slot, home);
     if (!slot->old_task || slot->old_stop_ms) return STEP_launch;
     v->polls = true;
-    if (!slot_may_make_room(v->state, slot)) return STEP_launch;
+    if (!slot_may_stop_first(v->state, slot)) return STEP_launch;
     struct slot_note *own = slot_note_make(p, slot->service, slot->number);
     if (!own->waiting_ms) own->waiting_ms = p->now.mono_ms;
     bool patient = p->now.mono_ms < own->waiting_ms + PLANNER_PATIENCE_MS;
@@ -276,7 +276,7 @@ static void slot_look(struct visit *v, uint64_t number) {
     (void)bits_drop(&v->note->changed, number);
     if (bits_has(&v->stepping, number) || bits_has(&v->note->launching, number)) return;
     v->polls = false;
-    room_follow(p, number);
+    reservation_follow(p, number);
     zone_slot_follow(p, v->note, number);
     group_slot_follow(p, v->note, number);
     enum step step = slot ? slot_plan(v, slot) : STEP_none;
@@ -292,14 +292,14 @@ static void slot_look(struct visit *v, uint64_t number) {
     slot_remind(p, v->note->number, number, v->polls ? sooner(next_ms, p->now.mono_ms + POLL_MS) : next_ms);
 }
 
-static bool has_room(const struct visit *v) {
+static bool command_has_space(const struct visit *v) {
     return v->looked < VISIT_SLOTS && v->step_count < SERVICE_STEP_SLOTS;
 }
 
 static void queued_look(struct visit *v) {
     struct service_note *note = v->note;
     bool open = v->service->job || service_may_begin(v->state, v->service, v->planner->now.cluster_ms);
-    while (note->turns > 0 && has_room(v) && v->looked < VISIT_SLOTS / 2) {
+    while (note->turns > 0 && command_has_space(v) && v->looked < VISIT_SLOTS / 2) {
         if (!open || (!v->service->job && !may_begin_more(v))) {
             note->turns = 0;
             note->turn_at = 0;
@@ -317,7 +317,7 @@ static void queued_look(struct visit *v) {
 static void slots_walk(struct visit *v) {
     struct service_note *note = v->note;
     const struct slot *slot = state_slot(v->state, note->walked);
-    while (note->walking && has_room(v)) {
+    while (note->walking && command_has_space(v)) {
         slot = service_slot_after(v->service, slot);
         note->walking = slot != NULL;
         note->walked = slot ? slot->number : 0;
@@ -351,7 +351,7 @@ static uint64_t job_plan(struct visit *v) {
     return next_ms;
 }
 
-/* Copies that have no room are a number, so a service gets more slots only while few of its slots wait. But a
+/* Copies that have no capacity are a number, so a service gets more slots only while few of its slots wait. But a
  * later slot may have a volume of its own to return to, and below level 2 an update ends only with all slots. */
 static bool should_grow(const struct visit *v) {
     const struct service_note *note = v->note;
@@ -382,7 +382,7 @@ static void slots_visit(struct visit *v, bool grows) {
     if (gates & ~note->gates) walk_begin(p, note);
     note->gates = gates;
     queued_look(v);
-    while (has_room(v) && v->looked < VISIT_SLOTS * 3 / 4 && (number = bits_next(&note->changed, 0)))
+    while (command_has_space(v) && v->looked < VISIT_SLOTS * 3 / 4 && (number = bits_next(&note->changed, 0)))
         slot_look(v, number);
     slots_walk(v);
     bool more = note->turns > 0 || note->changed.count > 0 || note->walking;
@@ -392,8 +392,8 @@ static void slots_visit(struct visit *v, bool grows) {
     uint64_t next_ms = sooner(surplus_ms, mono_of(p, service_next_ms(v->state, v->service, p->now.cluster_ms)));
     next_ms = sooner(next_ms, global_plan(v));
     if (v->service->job) next_ms = sooner(next_ms, job_plan(v));
-    /* It waits for agents that return, for room in the state, or until tasks are evicted for the slots that it has. */
-    bool waits = !grows || p->now.agents_return || pool_lends(p->view.pool);
+    /* It waits for agents that return, for space in the state, or until tasks are evicted for the slots that it has. */
+    bool waits = !grows || p->now.agents_return || pool_has_preemptibles(p->view.pool);
     bool lacks = !v->service->stopped && v->service->slot_count < v->service->count && waits;
     lacks |= !v->service->stopped && version_held(state_version(v->state, v->service->version)); /* or for others */
     if (wants_tidy(p, note, grows || more || v->probed) || lacks) next_ms = sooner(next_ms, p->now.mono_ms + POLL_MS);

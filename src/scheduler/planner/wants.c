@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * A want is a demand in the pool, with the slots that it stands for. Slots that may go anywhere share one with the
- * others of their version and kind. A slot that has a home or a room has one of its own.
+ * others of their version and kind. A slot that has a home or a reservation has one of its own.
  *
  * A copy stands best in the zone, and then on the machine, where its service has the fewest copies. Those that are
  * being replaced do not count. A tie goes to a machine where it did not last fail. Machines whose maintenance is near
@@ -98,7 +98,7 @@ static uint64_t want_rank(void *ctx, const struct agent *agent) {
     const struct state *state = p->view.state;
     const struct service *service = state_service(state, w->note->number);
     const struct slot *slot = next_slot(w); /* NULL for a probe */
-    uint32_t promised = pool_promised(p->view.pool, service->number, agent->number, w->own);
+    uint32_t promised = pool_planned_tasks(p->view.pool, service->number, agent->number, w->own);
     enum misfit misfit = placement_beside(state, w->version, agent, (int)promised).misfit;
     if (misfit != MISFIT_NONE) return misfit == MISFIT_NO_HOST || misfit == MISFIT_NO_ADDRESS ? bar(w) : RANK_NEVER;
     if (!placement_shelters(agent, w->flees_ms)) return RANK_NEVER;
@@ -109,7 +109,7 @@ static uint64_t want_rank(void *ctx, const struct agent *agent) {
     const struct task *unreachable = state_task(state, slot->task);
     if (unreachable && placement_awaits_return(state, unreachable, agent, p->now.cluster_ms)) return bar(w);
     uint32_t grouped = 0;
-    if (!w->pinned && !group_has_room(w->note, w->version, agent, &grouped)) return RANK_NEVER;
+    if (!w->pinned && !group_admits(w->note, w->version, agent, &grouped)) return RANK_NEVER;
     uint64_t staying =
         service_copies_on(service, agent->number) - service_old_copies_on(service, agent->number) + promised;
     bool blind = version_lacks_digest(w->version) && !agent_pins_images(agent); /* it could not tell what it runs */
@@ -134,7 +134,7 @@ static bool is_still_due(const struct want *w, const struct slot *slot, const st
     if (p->now.mono_ms < w->note->retry_ms || slot_step(p->view.state, slot, p->now.cluster_ms) != STEP_launch)
         return false;
     if (want_awaits_digest(p, w->note, slot)) return false;
-    if (!w->pinned && !group_has_room(w->note, w->version, agent, &(uint32_t){0})) return false;
+    if (!w->pinned && !group_admits(w->note, w->version, agent, &(uint32_t){0})) return false;
     if (w->version->policy.mount_count == 0) return true;
     const struct home home = placement_home(p->view.state, slot);
     *ret_claims = home.kind == HOME_AT && !home.claimed;
@@ -151,13 +151,13 @@ static void launch_propose(struct want *w, const struct slot *slot, const struct
     struct arena arena;
     arena_init(&arena, COPY_LAUNCH_ARENA_BYTES);
     Conclave__Log__Accept *accept = copy_launch(state, slot, agent, taken, &arena);
-    bool has_room = agent_fits(agent, taken) && !growth_refusal(state, state_framework(state, accept->framework),
-                                                                growth_of_launch(accept_next(accept, &walk)));
+    bool fits = agent_fits(agent, taken) && !growth_refusal(state, state_framework(state, accept->framework),
+                                                            growth_of_launch(accept_next(accept, &walk)));
     const struct planner_ticket ticket = {
         .slot = slot->number, .offer = pool_next_offer(p->view.pool), .claims = claims};
     if (version_lacks_digest(w->version)) w->note->scouting = agent_pins_images(agent) ? slot->number : 0;
-    if (planner_propose(p, w->note, has_room ? COMMAND_OF(accept, accept) : NULL, ticket)) {
-        CHECK(pool_reserve(w->demand, slot->service, agent->number, taken)->number == ticket.offer);
+    if (planner_propose(p, w->note, fits ? COMMAND_OF(accept, accept) : NULL, ticket)) {
+        CHECK(pool_allocate(w->demand, slot->service, agent->number, taken)->number == ticket.offer);
         zone_slot_set(p, w->note, slot->number, agent);
         group_slot_set(p, w->note, slot, agent);
     }
@@ -200,8 +200,8 @@ static struct want *want_new(struct planner *p, struct service_note *note, const
                                        .constraints = placement_constraints_hash(w->version->parsed),
                                        .weight = judgement_weight(w->version->parsed),
                                        .packed = placement_states_size(&w->version->policy),
-                                       .claim = w->claim,
-                                       .room = w->own,
+                                       .preferred = w->claim,
+                                       .slot = w->own,
                                        .pinned = w->pinned,
                                        .grows = w->grows,
                                        .service = note->number};
@@ -245,7 +245,7 @@ bool want_has(const struct planner *p, const struct service_note *note, uint64_t
 
 bool want_is_parked(const struct planner *p, const struct service_note *note, uint64_t slot) {
     const struct want *w = want_of(p, note, slot);
-    return w && demand_parked(w->demand);
+    return w && demand_unschedulable(w->demand);
 }
 
 void want_leave(struct planner *p, struct service_note *note, uint64_t slot) {
@@ -273,12 +273,12 @@ bool want_join(struct planner *p, struct service_note *note, const struct slot *
                                 : slot->replace_ms ? WANT_SUCCESSOR
                                                    : WANT_PLAIN,
                         .flees_ms = slot->task || home ? 0 : placement_flees(p->view.state, slot),
-                        .claim = home ? home->number : pool_room_agent(p->view.pool, slot->number),
+                        .claim = home ? home->number : pool_slot_agent(p->view.pool, slot->number),
                         .pinned = home != NULL};
     struct want *w = want_of(p, note, slot->number);
     if (w && w->version == like.version && w->kind == like.kind && w->claim == like.claim && w->pinned == like.pinned &&
         w->flees_ms == like.flees_ms)
-        return demand_parked(w->demand);
+        return demand_unschedulable(w->demand);
     want_leave(p, note, slot->number);
     like.own = like.claim ? slot->number : 0;
     like.grows = like.claim && slot_grows(p->view.state, slot, like.version);
@@ -286,14 +286,14 @@ bool want_join(struct planner *p, struct service_note *note, const struct slot *
     if (like.own) slot_note_make(p, note->number, slot->number)->want = w;
     (void)bits_add(&w->slots, slot->number);
     demand_count(w->demand, (uint32_t)w->slots.count);
-    return demand_parked(w->demand);
+    return demand_unschedulable(w->demand);
 }
 
 bool want_probe(struct planner *p, struct service_note *note, const struct slot *slot) {
     const struct want like = {.version = state_version(p->view.state, slot->version),
                               .kind = WANT_SUCCESSOR,
                               .flees_ms = placement_flees(p->view.state, slot)};
-    return demand_has_place(group_make(p, note, &like)->demand);
+    return demand_could_schedule(group_make(p, note, &like)->demand);
 }
 
 /* ---- all of a service ---- */
@@ -302,7 +302,7 @@ uint64_t wants_plain(const struct service_note *note) {
     uint64_t count = 0;
     for (const struct queue *q = note->groups.next; q != &note->groups; q = q->next) {
         const struct want *w = QUEUE_ENTRY(q, struct want, in_service);
-        if (w->kind == WANT_PLAIN) count += w->slots.count - demand_berths(w->demand);
+        if (w->kind == WANT_PLAIN) count += w->slots.count - demand_nominated(w->demand);
     }
     return count;
 }

@@ -50,7 +50,7 @@ static bool names_its_machine(const Conclave__Services__Spec *spec) {
     return false;
 }
 
-/* No new machine helps a copy that names its machine, or one for which the state has no room. */
+/* No new machine helps a copy that names its machine, or one for which the state has no space. */
 static bool new_machine_helps(const struct state *state, const struct waiting *w) {
     return !names_its_machine(w->version->parsed) && !launch_growth_refusal(state, w->version) &&
            !volumes_quota_say(state, w->version, NULL);
@@ -61,7 +61,7 @@ static const struct role *role_of(const struct state *state, const struct waitin
 }
 
 /* An agent without a link counts as ready until it is unreachable. Otherwise each failover would ask for machines. */
-static bool has_room(const struct view *view, struct waiting *w, int64_t *budget) {
+static bool has_capacity(const struct view *view, struct waiting *w, int64_t *budget) {
     for (const struct agent *a = NULL; *budget > 0 && (a = state_agent_next(view->state, a ? a->number : 0));) {
         const struct soft_agent *soft = soft_agent(view->soft, a->number);
         enum misfit misfit = placement_judge(view->state, w->version, a, !soft->here || soft->offerable, NULL).misfit;
@@ -90,9 +90,8 @@ static bool version_next(const struct question *q, const struct view *view, int6
             w->copies += slot->version == w->version->number && slot_lacks_machine(view, w->service, slot);
         if (w->copies) w->copies += copies_without_slot(w->service, w->version->number);
         if (w->copies) /* no new machine helps those beyond the limit of their role */
-            w->copies =
-                limit_room_for(view->state, role_of(view->state, w), &w->version->policy.need.amounts, w->copies);
-        if (w->copies && new_machine_helps(view->state, w) && !has_room(view, w, budget)) return true;
+            w->copies = limit_allows(view->state, role_of(view->state, w), &w->version->policy.need.amounts, w->copies);
+        if (w->copies && new_machine_helps(view->state, w) && !has_capacity(view, w, budget)) return true;
     }
 }
 
@@ -211,7 +210,7 @@ static void sums_put(struct buf *out, const struct sum sums[2]) {
     for (unsigned k = 0; k < 2; k++) {
         (void)snprintf(text, sizeof text, "conclave_waiting_copies{shape=\"%s\"}", shapes[k]);
         prometheus_put(out, text, k ? NULL : "gauge",
-                       "copies that wait for room; known: a machine like a present one would do",
+                       "copies that wait for capacity; known: a machine like a present one would do",
                        (double)sums[k].copies);
     }
     for (unsigned k = 0; k < 2; k++)

@@ -91,7 +91,7 @@ bool least_offer_say(const struct view *view, const struct role *role, const str
         SAY("no machine that is large enough takes tasks: conclave agent ls says why.");
     } else if (n.free == 0) {
         SAY("tasks or reservations take up the machines that are large enough, of which there %s %" PRIu32
-            ". What is freed goes to the role with the smallest share, and nothing is ended to make room: "
+            ". What is freed goes to the role with the smallest share, and only a guarantee lets it evict: "
             "conclave role ls shows who has what.",
             n.open == 1 ? "is" : "are", n.open);
     } else {

@@ -15,7 +15,7 @@
 static const struct {
     const char *name, *one, *many; /* `what` follows the last two */
 } words[] = {
-    [MISFIT_NONE] = {"fits", "has room for a copy", "have room for a copy"},
+    [MISFIT_NONE] = {"fits", "has capacity for a copy", "have capacity for a copy"},
     [MISFIT_UNREACHABLE] = {"unreachable", "is unreachable", "are unreachable"},
     [MISFIT_CONSTRAINT] = {"constraint", "does not meet ", "do not meet "},
     [MISFIT_TOO_SMALL] = {"too-small", "does not have enough ", "do not have enough "},
@@ -39,10 +39,10 @@ static const struct {
     [MISFIT_DOWN] = {"maintenance", "is down for maintenance", "are down for maintenance"},
     [MISFIT_REMOTE] = {"remote", "lies in another region, which only a constraint on node.attributes.region opens",
                        "lie in other regions, which only a constraint on node.attributes.region opens"},
-    [MISFIT_KEPT] = {"kept", "keeps its room for a copy that is about to start again",
-                     "keep their room for copies that are about to start again"},
-    [MISFIT_HELD] = {"held", "is held for a large task that has waited longer",
-                     "are held for large tasks that have waited longer"},
+    [MISFIT_KEPT] = {"kept", "is reserved for a copy that is about to start again",
+                     "are reserved for copies that are about to start again"},
+    [MISFIT_HELD] = {"held", "is reserved for a large task that has waited longer",
+                     "are reserved for large tasks that have waited longer"},
     [MISFIT_RESERVED] = {"reserved", "has reserved for others too much of its ",
                          "have reserved for others too much of their "},
     [MISFIT_ELSEWHERE] = {"elsewhere", "does not have the volume ", "do not have the volume "},
@@ -77,8 +77,10 @@ static enum misfit kept_judge(const struct soft_agent *soft, const struct agent 
 
 enum misfit misfit_promised(const struct view *view, const struct version *version, const struct agent *agent) {
     const struct soft_agent *soft = soft_agent(view->soft, agent->number);
-    if (soft->held_for && soft->held_for != state_service(view->state, version->service)->framework) return MISFIT_HELD;
-    if (!soft->kept_for || soft->kept_for >> version->service % 64 & 1) return MISFIT_NONE;
+    if (soft->machine_reserved_for &&
+        soft->machine_reserved_for != state_service(view->state, version->service)->framework)
+        return MISFIT_HELD;
+    if (!soft->slots_reserved_for || soft->slots_reserved_for >> version->service % 64 & 1) return MISFIT_NONE;
     return kept_judge(soft, agent, service_role(view->state, state_service(view->state, version->service)),
                       &version->policy.need);
 }
@@ -100,8 +102,9 @@ struct placement misfit_of(const struct view *view, const struct version *versio
 struct placement misfit_of_batch(const struct view *view, const struct batch *batch, const struct agent *agent) {
     const struct soft_agent *soft = soft_agent(view->soft, agent->number);
     struct placement why = placement_of_batch(view->state, batch, agent, !view->soft->current || soft->offerable);
-    if (why.misfit == MISFIT_NONE && soft->held_for && soft->held_for != batch->framework) why.misfit = MISFIT_HELD;
-    if (why.misfit == MISFIT_NONE && soft->kept_for)
+    if (why.misfit == MISFIT_NONE && soft->machine_reserved_for && soft->machine_reserved_for != batch->framework)
+        why.misfit = MISFIT_HELD;
+    if (why.misfit == MISFIT_NONE && soft->slots_reserved_for)
         why.misfit = kept_judge(soft, agent, batch_role(view->state, batch), &batch->policy.need);
     return refine(why, agent);
 }
@@ -151,7 +154,7 @@ void misfits_count_batch(const struct view *view, const struct batch *batch, str
     }
 }
 
-static void slip_say(const struct state *state, const char *constraint, struct buf *ret) {
+static void typo_say(const struct state *state, const char *constraint, struct buf *ret) {
     struct constraint_advice advice;
     int64_t budget = CONSTRAINT_ADVICE_AGENTS;
     if (constraint_advise(state, constraint, &budget, &advice) && *advice.meant)
@@ -172,7 +175,7 @@ void misfits_say(const struct misfits *m, struct buf *ret) {
         else
             (void)buf_printf(ret, "%" PRIu32 " machines, such as %.64s, %s%.100s", k->machines, k->example->hostname,
                              words[k->why.misfit].many, k->why.what);
-        if (k->why.misfit == MISFIT_CONSTRAINT) slip_say(m->state, k->why.what, ret);
+        if (k->why.misfit == MISFIT_CONSTRAINT) typo_say(m->state, k->why.what, ret);
     }
 }
 
@@ -194,7 +197,7 @@ static void verdict_write(struct json_writer *w, const struct misfits *m, const 
         (void)buf_append_str(&text, unit);
     }
     (void)buf_append_byte(&text, '.');
-    if (held && why.misfit == MISFIT_FULL) (void)buf_append_str(&text, " It is held, so what ends there is kept.");
+    if (held && why.misfit == MISFIT_FULL) (void)buf_append_str(&text, " It is reserved, so what ends there is kept.");
     member_string(w, "kind", words[why.misfit].name);
     member_text(w, "text", &text);
     buf_done(&text);
@@ -222,7 +225,8 @@ void misfit_machine_write(struct json_writer *w, const struct view *view, const 
     json_begin_object(w);
     member_string(w, "agent", agent->id);
     member_string(w, "host", agent->hostname);
-    verdict_write(w, m, agent, judge(view, m, &groups, agent), soft_agent(view->soft, agent->number)->held_for != 0);
+    verdict_write(w, m, agent, judge(view, m, &groups, agent),
+                  soft_agent(view->soft, agent->number)->machine_reserved_for != 0);
     if (avoided) member_bool(w, "avoided", true);
     member_u64(w, "copies", service_copies_on(state_service(view->state, version->service), agent->number));
     json_end_object(w);

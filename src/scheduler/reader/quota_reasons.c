@@ -47,8 +47,8 @@ bool limit_say(const struct state *state, const struct role *role, const struct 
     return breach.role != NULL;
 }
 
-uint32_t limit_room_for(const struct state *state, const struct role *role, const struct resources *need,
-                        uint32_t tasks) {
+uint32_t limit_allows(const struct state *state, const struct role *role, const struct resources *need,
+                      uint32_t tasks) {
     struct resources consumed = {0};
     for (; role; role = state_role(state, role->above)) {
         if (!*role->limit) continue;
@@ -56,8 +56,8 @@ uint32_t limit_room_for(const struct state *state, const struct role *role, cons
         for (uint32_t i = 0; i < role->quota->limit.count; i++) {
             const struct resources_named_amount *limit = &role->quota->limit.items[i];
             int64_t each = resources_unreserved(need, limit->name);
-            int64_t room = limit->milli - resources_amount(&consumed, limit->name);
-            if (each > 0 && room / each < tasks) tasks = room > 0 ? (uint32_t)(room / each) : 0;
+            int64_t headroom = limit->milli - resources_amount(&consumed, limit->name);
+            if (each > 0 && headroom / each < tasks) tasks = headroom > 0 ? (uint32_t)(headroom / each) : 0;
         }
     }
     resources_done(&consumed);
@@ -71,7 +71,7 @@ static void free_count(const struct view *view, struct ledger *ledger, int64_t *
         if (a->status != AGENT_ACTIVE || !soft->offerable || agent_drains(a)) continue;
         agent_free_resources(a, &free_now);
         resources_remain(&free_now, &soft->kept);
-        if (resources_worth_offering(&free_now)) ledger_free(ledger, &free_now, 1);
+        if (resources_worth_offering(&free_now)) ledger_add_free(ledger, &free_now, 1);
     }
     resources_done(&free_now);
 }
@@ -80,8 +80,9 @@ static void free_count(const struct view *view, struct ledger *ledger, int64_t *
 static void batches_count(const struct state *state, struct ledger *ledger, int64_t *budget) {
     for (const struct framework *f = NULL; (f = state_framework_next(state, f ? f->number : 0)); --*budget) {
         if (!f->of_batches || resources_empty(&f->used)) continue;
-        ledger_evictable(ledger, ledger_account(ledger, state, role_nearest(state, f->roles[0])->number), &f->used, 1);
-        ledger_free(ledger, &f->used, 1);
+        ledger_add_preemptible(ledger, ledger_account(ledger, state, role_nearest(state, f->roles[0])->number),
+                               &f->used, 1);
+        ledger_add_free(ledger, &f->used, 1);
     }
 }
 
@@ -110,7 +111,7 @@ bool guarantees_say(const struct view *view, const struct role *role, const stru
     if (ledger.guarantees) free_count(view, &ledger, budget);
     if (ledger.guarantees && state_batch_count(view->state) > 0) batches_count(view->state, &ledger, budget);
     const struct account *account = ledger_account(&ledger, view->state, role->number);
-    ledger_allowance(&ledger, account, ASKING_NEW, &allowance);
+    ledger_headroom(&ledger, account, HEADROOM_NEW, &allowance);
     for (uint32_t i = 0; i < ledger.count && !hindered; i++) {
         int64_t needs = need ? resources_unreserved(need, ledger.names[i]) : ledger.least[i];
         bool by_others = allowance.by_others >> i & 1;

@@ -17,7 +17,7 @@ struct waiters {
     struct waiter {
         char name[SERVICE_NAME_MAX + 1];
         struct buf reason;
-    } * items; /* room for WAITERS_MAX, or NULL */
+    } * items; /* space for WAITERS_MAX, or NULL */
 };
 
 /* Takes the reason's text if the waiter is named. */

@@ -48,7 +48,7 @@ static struct cluster cluster_sum(const struct view *view, bool with_free) {
         agent_free_resources(a, &free_now);
         resources_remain(&free_now, &soft->offered);
         resources_remain(&free_now, &soft->kept);
-        if (soft->held_for || !resources_worth_offering(&free_now)) continue;
+        if (soft->machine_reserved_for || !resources_worth_offering(&free_now)) continue;
         c.free++;
         c.free_remote += agent_is_remote(view->state, a);
         c.free_plain += !resources_need_gpu_framework(&free_now);
@@ -80,7 +80,7 @@ static void resources_write(struct json_writer *w, const char *key, const struct
 struct leaf {
     const struct framework *framework;
     const struct role *role;
-    const struct pool_bidder *bidder; /* NULL: it has no stream here */
+    const struct pool_client *client; /* NULL: it has no stream here */
     uint32_t offers;
     struct resources offered;
 };
@@ -89,7 +89,7 @@ static struct leaf leaf_of(const struct view *view, const struct framework *f, u
     const struct soft_framework *soft = soft_framework(view->soft, f->number);
     struct leaf leaf = {.framework = f,
                         .role = state_role_by_name(view->state, f->roles[index]),
-                        .bidder = index < soft->role_count ? &soft->roles[index] : NULL};
+                        .client = index < soft->role_count ? &soft->roles[index] : NULL};
     for (size_t i = 0; i < soft->offer_count; i++) {
         if (soft->offers[i].role != index) continue;
         leaf.offers += !soft->offers[i].accepting;
@@ -99,46 +99,50 @@ static struct leaf leaf_of(const struct view *view, const struct framework *f, u
 }
 
 static const char *leaf_state(const struct view *view, const struct leaf *leaf) {
-    static const char *const moods[] = {[MOOD_HUNGRY] = "hungry",
-                                        [MOOD_SATED] = "sated",
-                                        [MOOD_SILENT] = "silent",
-                                        [MOOD_SUPPRESSED] = "suppressed",
-                                        [MOOD_BEHIND] = "behind"};
+    static const char *const states[] = {[CLIENT_ACTIVE] = "hungry",
+                                         [CLIENT_DECLINING] = "sated",
+                                         [CLIENT_UNRESPONSIVE] = "silent",
+                                         [CLIENT_SUPPRESSED] = "suppressed",
+                                         [CLIENT_BACKLOGGED] = "behind"};
     if (leaf->framework->status == FRAMEWORK_INNER) return leaf->framework->of_batches ? "batches" : "services";
-    if (leaf->bidder) return moods[leaf->bidder->mood];
+    if (leaf->client) return states[leaf->client->state];
     return view->soft->current || leaf->framework->status != FRAMEWORK_CONNECTED ? "disconnected" : "unknown";
 }
 
-static void mood_say(enum mood mood, struct buf *ret) {
+static void client_state_say(enum client_state state, struct buf *ret) {
     static const char *const texts[] = {
-        [MOOD_HUNGRY] = "It is offered what is freed while its share is the smallest.",
-        [MOOD_SATED] = "It has declined an offer and launched nothing since, so frameworks that use their offers "
-                       "come first, and it is offered the rest in turns. Its own log should say why it declines. A "
-                       "launch or a REVIVE puts it first again.",
-        [MOOD_SILENT] = "It has let an offer run out, so it gets only what nobody else can use, until it sends an "
-                        "ACCEPT, DECLINE or REVIVE.",
-        [MOOD_SUPPRESSED] = "It has suppressed this role, and gets no offers until it sends a REVIVE.",
-        [MOOD_BEHIND] = "It does not read its stream of events, and gets no offers until it has caught up."};
-    (void)buf_append_str(ret, texts[mood]);
+        [CLIENT_ACTIVE] = "It is offered what is freed while its share is the smallest.",
+        [CLIENT_DECLINING] =
+            "It has declined an offer and launched nothing since, so frameworks that use their offers "
+            "come first, and it is offered the rest in turns. Its own log should say why it declines. A "
+            "launch or a REVIVE puts it first again.",
+        [CLIENT_UNRESPONSIVE] =
+            "It has let an offer run out, so it gets only what nobody else can use, until it sends an "
+            "ACCEPT, DECLINE or REVIVE.",
+        [CLIENT_SUPPRESSED] = "It has suppressed this role, and gets no offers until it sends a REVIVE.",
+        [CLIENT_BACKLOGGED] = "It does not read its stream of events, and gets no offers until it has caught up."};
+    (void)buf_append_str(ret, texts[state]);
 }
 
 static void agents_say(const struct leaf *leaf, const struct cluster *c, struct buf *ret) {
-    const struct pool_bidder *b = leaf->bidder;
+    const struct pool_client *b = leaf->client;
     if (leaf->offers) (void)buf_printf(ret, " It has not answered %" PRIu32 " of its offers.", leaf->offers);
-    if (b->held) (void)buf_append_str(ret, " An agent is held for it, until enough tasks have ended there.");
+    if (b->reserved_machines)
+        (void)buf_append_str(ret, " A machine is reserved for it, until enough tasks have ended there.");
     if (c->taking == 0)
         (void)buf_append_str(ret, " No agent takes tasks: conclave agent ls says why.");
     else if (c->free == 0 && !leaf->offers)
-        (void)buf_append_str(ret, " Nothing is free: every agent is full, held or on offer to others.");
+        (void)buf_append_str(ret, " Nothing is free: every machine is full, reserved or on offer to others.");
     else if (c->free > 0 && c->free_plain == 0 && !framework_can(leaf->framework, CAP_GPU_RESOURCES))
         (void)buf_append_str(ret, " Only agents with GPUs are free, and it lacks the capability GPU_RESOURCES.");
     else if (c->free > 0 && c->free_remote == c->free && !framework_can(leaf->framework, CAP_REGION_AWARE))
         (void)buf_append_str(ret, " Only agents of other regions are free, and it lacks the capability REGION_AWARE.");
-    if (b->refused)
-        (void)buf_printf(ret, " It has refused %" PRIu64 " of the agents for a time, which a REVIVE ends.", b->refused);
-    if (c->free > b->refused && leaf->framework->constraints.len)
+    if (b->filtered_agents)
+        (void)buf_printf(ret, " It has refused %" PRIu64 " of the agents for a time, which a REVIVE ends.",
+                         b->filtered_agents);
+    if (c->free > b->filtered_agents && leaf->framework->constraints.len)
         (void)buf_append_str(ret, " Its offer constraints may rule out the free agents.");
-    if (c->free > b->refused && b->has_least)
+    if (c->free > b->filtered_agents && b->has_min_offer)
         (void)buf_append_str(ret, " The free agents may have less than its min_allocatable_resources.");
 }
 
@@ -155,12 +159,13 @@ static void quota_say(const struct view *view, const struct leaf *leaf, struct b
 /* Returns whether the offer that it waits for explains everything. */
 static bool least_write(struct json_writer *w, const struct view *view, const struct leaf *leaf, struct buf *reason) {
     struct resources_need need;
-    if (!leaf->bidder || leaf->bidder->mood > MOOD_SATED || !least_offer_read(leaf->framework, leaf->role, &need))
+    if (!leaf->client || leaf->client->state > CLIENT_DECLINING ||
+        !least_offer_read(leaf->framework, leaf->role, &need))
         return false;
     resources_write(w, "least", &need.amounts);
     bool explains = !leaf->offers && least_offer_say(view, leaf->role, &need, reason);
-    if (explains && leaf->bidder->held)
-        (void)buf_append_str(reason, " An agent is held for it, until enough tasks have ended there.");
+    if (explains && leaf->client->reserved_machines)
+        (void)buf_append_str(reason, " A machine is reserved for it, until enough tasks have ended there.");
     resources_need_done(&need);
     return explains;
 }
@@ -170,14 +175,14 @@ static void offers_say(const struct view *view, const struct leaf *leaf, const s
         (void)buf_append_str(ret, "It holds the tasks of batches, and needs no offers: conclave batch ls lists them.");
     else if (leaf->framework->status == FRAMEWORK_INNER)
         (void)buf_append_str(ret, "It holds the copies of services, and needs no offers: conclave ps lists them.");
-    else if (leaf->bidder)
-        mood_say(leaf->bidder->mood, ret);
+    else if (leaf->client)
+        client_state_say(leaf->client->state, ret);
     else if (view->soft->current)
         (void)buf_append_str(ret, "It has no stream to the leader, and gets no offers until it subscribes again.");
     else
         (void)buf_append_str(ret, "Only a leader knows about offers, and there is none.");
-    if (leaf->bidder && leaf->bidder->mood <= MOOD_SILENT) quota_say(view, leaf, ret);
-    if (leaf->bidder && leaf->bidder->mood <= MOOD_SILENT) agents_say(leaf, c, ret);
+    if (leaf->client && leaf->client->state <= CLIENT_UNRESPONSIVE) quota_say(view, leaf, ret);
+    if (leaf->client && leaf->client->state <= CLIENT_UNRESPONSIVE) agents_say(leaf, c, ret);
 }
 
 static void reason_write(struct json_writer *w, const struct view *view, const struct leaf *leaf,
@@ -202,9 +207,9 @@ static void leaf_write(struct json_writer *w, const struct view *view, const str
     resources_write(w, "used", used);
     resources_write(w, "offered", &leaf.offered);
     member_u64(w, "offers", leaf.offers);
-    member_u64(w, "refused", leaf.bidder ? leaf.bidder->refused : 0);
-    member_u64(w, "held", leaf.bidder ? leaf.bidder->held : 0);
-    if (leaf.bidder && leaf.bidder->asked) member_u64(w, "offered_ago_ms", leaf.bidder->asked_ago_ms);
+    member_u64(w, "refused", leaf.client ? leaf.client->filtered_agents : 0);
+    member_u64(w, "held", leaf.client ? leaf.client->reserved_machines : 0);
+    if (leaf.client && leaf.client->was_offered) member_u64(w, "offered_ago_ms", leaf.client->offered_ago_ms);
     if (with_reason) reason_write(w, view, &leaf, c);
     json_end_object(w);
     resources_done(&leaf.offered);

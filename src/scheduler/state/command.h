@@ -107,7 +107,7 @@
     X(agent_drain, agent, drain, "give an agent no new tasks, so that it can be taken away")                           \
     X(agent_undrain, agent, undrain, "give a drained agent tasks again")                                               \
     X(agent_forget, agent, forget, "remove an agent that is out of reach; it may come back as a new one")              \
-    X(agent_gone, agent, gone, "give an agent up for good, and tell its tasks as gone")                                \
+    X(agent_gone, agent, gone, "give an agent up for good, and report its tasks as gone")                              \
     X(agent_revoke, agent, revoke, "give an agent up for good, and refuse its certificate from now on")                \
     X(task_kill, task, kill, "end a task, whatever its framework does")                                                \
     X(framework_teardown, framework, teardown, "remove a framework, and end its tasks")

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * What each framework uses in each role. The sums follow from the tasks and are in no record. Pure.
  *
- * Every master keeps them as it applies the log, so a new leader knows all shares without a look at any task. */
+ * Every master keeps them as it applies the log, so a new leader knows all shares without reading any task. */
 #ifndef CONCLAVE_SCHEDULER_HOLDINGS_H
 #define CONCLAVE_SCHEDULER_HOLDINGS_H
 

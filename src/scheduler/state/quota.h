@@ -52,7 +52,7 @@ struct quota_breach {
     const struct resources_named_amount *limit;
     int64_t consumed;
 };
-/* Finds a limit of the role, or of one above it, that has no room for `more` once `less` has ended. `less` may be
+/* Finds a limit of the role, or of one above it, that has no headroom for `more` once `less` has ended. `less` may be
  * NULL. Only resources that `more` has are looked at. */
 struct quota_breach quota_breach(const struct state *state, uint32_t role, const struct resources *more,
                                  const struct resources *less);
@@ -70,7 +70,7 @@ bool spec_states_memory(const Conclave__Services__Spec *spec, const struct polic
 uint32_t role_count_max(const struct role *role, enum quota_count count);
 /* Returns what a service counts for among the copies: all that are wanted, or the runs that a job keeps. */
 uint32_t quota_copies_of(const struct state *state, const struct service *service);
-/* Returns the role of that name, or one above it, that has no room for so many more volumes; or NULL. */
+/* Returns the role of that name, or one above it, that has no headroom for so many more volumes; or NULL. */
 const struct role *quota_volumes_full(const struct state *state, const char *role, uint32_t more);
 
 /* Returns the next role with a quota whose reservations the last command has changed. 0 begins and ends. */

@@ -310,7 +310,7 @@
     X(160, turn, U64)           /* the slot whose unhealthy copy was last ended; 0: none */                            \
     X(161, calm_ms, U64)        /* no unhealthy copy is ended before, because others have just recovered */            \
     X(162, cycles, FLAG)        /* a proven copy has exited with 0 after a real run, and was started again */          \
-    X(330, wish, U64)           /* wishes.h explains these three */                                                    \
+    X(330, wish, U64)           /* desired.h explains these three */                                                   \
     X(331, wishes, TEXT)                                                                                               \
     X(332, pending, FLAG)                                                                                              \
     X(400, changes, TEXT) /* service_history.h */

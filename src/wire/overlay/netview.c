@@ -112,7 +112,7 @@ static void services_compare(const struct netview *before, const struct netview 
     }
 }
 
-static void peers_compare(const struct netview *before, const struct netview *now, Conclave__Networks__Peer *room,
+static void peers_compare(const struct netview *before, const struct netview *now, Conclave__Networks__Peer *scratch,
                           Update *ret) {
     size_t old = 0;
     for (size_t i = 0; i <= now->peer_count; i++) {
@@ -123,7 +123,7 @@ static void peers_compare(const struct netview *before, const struct netview *no
         bool known = old < before->peer_count && before->peers[old].block == peer->block;
         const struct netview_peer *was = known ? &before->peers[old++] : NULL;
         if (was && was->host == peer->host && was->publishes == peer->publishes) continue;
-        Conclave__Networks__Peer *told = ret->peers[ret->n_peers++] = &room[i];
+        Conclave__Networks__Peer *told = ret->peers[ret->n_peers++] = &scratch[i];
         conclave__networks__peer__init(told);
         told->block = peer->block;
         told->host = peer->host;
@@ -148,19 +148,19 @@ int netview_print(const char *network, const struct netview *before, const struc
     update.has_before = before != NULL;
     if (!before) before = &nothing;
     update.before = netview_digest(before);
-    Conclave__Networks__Peer *room = items_new(now->peer_count, sizeof *room);
+    Conclave__Networks__Peer *scratch = items_new(now->peer_count, sizeof *scratch);
     update.services = items_new(now->service_count, sizeof *update.services);
     update.peers = items_new(now->peer_count, sizeof(void *));
     update.services_gone = items_new(before->service_count, sizeof *update.services_gone);
     update.peers_gone = items_new(before->peer_count, sizeof *update.peers_gone);
     services_compare(before, now, &update);
-    peers_compare(before, now, room, &update);
+    peers_compare(before, now, scratch, &update);
     int rc = protobuf_print(&update.base, ret);
     free(update.peers_gone);
     free(update.services_gone);
     free(update.peers);
     free(update.services);
-    free(room);
+    free(scratch);
     return rc;
 }
 

@@ -42,7 +42,7 @@ uint64_t netview_digest(const struct netview *view);
 const struct netview_service *netview_service(const struct netview *view, uint32_t address);
 const struct netview_peer *netview_peer(const struct netview *view, uint32_t block);
 
-/* Makes room for one more item in an array that has only ever grown by this, and returns the array. */
+/* Makes space for one more item in an array that has only ever grown by this, and returns the array. */
 void *array_grow(void *items, size_t count, size_t item_size);
 
 /* ---- the leader ---- */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The directory parcel has the forms in which the values of secrets reach a task. Masters, agents, the preparer and
- * the command line share them. Pure.
+ * The directory wire/secrets has the forms in which the values of secrets reach a task. Masters, agents, the preparer
+ * and the command line share them. Pure.
  *
  * This header has a directory that is one value: a conclave.secrets.Tree. */
 #ifndef CONCLAVE_WIRE_SECRETS_TREE_H

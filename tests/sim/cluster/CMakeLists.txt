@@ -16,14 +16,14 @@ foreach(symbol store_append store_truncate store_set_vote store_bootstrap store_
                spec_read slot_step copy_ready job_clock placement_awaits_return replica_clock_agreed # mutants_services.c
                slot_home slot_may_start_at slot_earlier_writer volume_awaits_seal found_is_news # mutants_volumes.c
                apply_maintenance_follow task_set_generated placement_shelters agent_vacate_due # mutants_maintenance.c
-               copy_address_next atlas_follow # networks.c
+               copy_address_next distributor_follow # networks.c
                batch_earlier batch_startable batch_sweep_due batch_cell_set # mutants_batches.c
                apply_task_evict apply_task_report apply_kill # likewise
                order_wait # mutants_order.c
                leaf_view conversion_decide agent_fits agent_free_resources sessions_operations_redeliver # mutants_stock.c
-               planner_new batch_queue_new book_lend # judge_pool.c, pool_judged.c
-               pool_follow tree_touch tree_next bidder_wake book_rescind_machine slot_next_ms slot_awaits_turn # mutants_pool.c
-               quota_refusal allowance_cap ledger_allowance accounts_follow # likewise
+               planner_new batch_queue_new offer_make # judge_pool.c, pool_judged.c
+               pool_follow tree_invalidate tree_next client_wake machine_rescind_offers slot_next_ms slot_awaits_turn # mutants_pool.c
+               quota_refusal headroom_cap ledger_headroom accounts_follow # likewise
                offers_accept offers_settle agents_merge report_send) # the last row: mutants.c
   target_link_options(conclave_cluster PUBLIC "LINKER:--wrap=${symbol}")
 endforeach()

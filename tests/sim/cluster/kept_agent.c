@@ -35,7 +35,7 @@ struct volumes {
     struct machine *machine;
     struct shelf *shelf;
     bool reporting;
-    struct hash128 told;
+    struct hash128 reported;
     unsigned users[NAME_COUNT];
     struct arena arena;
     const Conclave__Link__VolumeOrders *orders; /* NULL: none */
@@ -114,10 +114,10 @@ static void directory_make(struct volumes *v, enum name name) {
     random_bytes(d->state.directory.stamp, sizeof d->state.directory.stamp);
 }
 
-static enum volume_verdict keep(struct volumes *v, enum name name, const struct volume_wish *wish) {
+static enum volume_verdict keep(struct volumes *v, enum name name, const struct volume_expectation *expected) {
     const struct volume_state s = look(v, name);
-    enum volume_verdict verdict = volume_judge(&s, wish);
-    if (verdict == VOLUME_MARK) mark_give(v, name, MARK_KEPT, wish->id, wish->generation);
+    enum volume_verdict verdict = volume_judge(&s, expected);
+    if (verdict == VOLUME_MARK) mark_give(v, name, MARK_KEPT, expected->id, expected->generation);
     return verdict;
 }
 
@@ -160,13 +160,13 @@ static void tell(struct volumes *v) {
     for (enum name name = 0; name < NAME_COUNT; name++)
         if (describe(v, name, &rows[name])) pointers[list.n_volumes++] = &rows[name];
     struct hash128 hash = hash128_of(packed, conclave__link__volumes__pack(&list, packed));
-    if (!hash128_equal(hash, v->told) && v->options.send(v->options.ctx, &list) == 0) v->told = hash;
+    if (!hash128_equal(hash, v->reported) && v->options.send(v->options.ctx, &list) == 0) v->reported = hash;
 }
 
 /* ---- a move ---- */
 
-static struct volume_wish wish_of_order(const Order *o) {
-    return (struct volume_wish){o->has_expect ? (int)o->expect : EXPECT(MARK), o->mark.data, o->generation};
+static struct volume_expectation wish_of_order(const Order *o) {
+    return (struct volume_expectation){o->has_expect ? (int)o->expect : EXPECT(MARK), o->mark.data, o->generation};
 }
 
 static bool in_use(const struct volumes *v, enum name name) {
@@ -189,8 +189,8 @@ static void fetch_begin(struct volumes *v, enum name name, const struct volumes 
     struct cluster *c = cluster_of(v);
     struct fetch *f = &v->fetches[name];
     const struct volume_state s = look(source, name);
-    const struct volume_wish wish = wish_of_order(order_find(source, name, ORDER(SERVE)));
-    f->phase = volume_judge(&s, &wish) == VOLUME_USE ? FETCH_COPIES : FETCH_FAILED;
+    const struct volume_expectation expected = wish_of_order(order_find(source, name, ORDER(SERVE)));
+    f->phase = volume_judge(&s, &expected) == VOLUME_USE ? FETCH_COPIES : FETCH_FAILED;
     f->source = source;
     f->rows = source->shelf->directories[name].rows;
     f->bytes = 0;
@@ -207,7 +207,7 @@ static void fetch_step(struct volumes *v, enum name name, const Order *o) {
     }
     if (f->phase == FETCH_FAILED || f->phase == FETCH_DONE) return;
     const struct volumes *source = server_of(v, name, o);
-    if (!volume_has_room(&s, o->mark.data) || in_use(v, name) || v->shelf->directories[name].unmounted) {
+    if (!volume_is_replaceable(&s, o->mark.data) || in_use(v, name) || v->shelf->directories[name].unmounted) {
         f->phase = FETCH_FAILED;
     } else if (f->phase == FETCH_WAITS) {
         if (source != NULL && !in_use(source, name)) fetch_begin(v, name, source);
@@ -248,9 +248,9 @@ static void discard(struct volumes *v, enum name name, const Order *o) {
 static void orders_run(struct volumes *v) {
     for (size_t i = 0; v->orders != NULL && i < v->orders->n_orders; i++) {
         const Order *o = v->orders->orders[i];
-        const struct volume_wish wish = wish_of_order(o);
+        const struct volume_expectation expected = wish_of_order(o);
         enum name name = kept_name(o->name);
-        if (o->what == ORDER(KEEP) || o->what == ORDER(SERVE)) (void)keep(v, name, &wish);
+        if (o->what == ORDER(KEEP) || o->what == ORDER(SERVE)) (void)keep(v, name, &expected);
         if (o->what == ORDER(FETCH)) fetch_step(v, name, o);
         if (o->what == ORDER(SEAL)) seal(v, name, o);
         if (o->what == ORDER(REMOVE) || (o->what == ORDER(FORGET) && look(v, name).entry == ENTRY_NONE))
@@ -302,7 +302,7 @@ struct volumes *volumes_open(const struct volumes_options *options) {
 
 void volumes_welcome(struct volumes *v, uint32_t level) {
     v->reporting = level >= VOLUMES_LEVEL;
-    v->told = (struct hash128){.lo = 1}; /* of no list, not even the empty one */
+    v->reported = (struct hash128){.lo = 1}; /* of no list, not even the empty one */
     tell(v);
 }
 
@@ -330,13 +330,13 @@ static struct tenant tenant_read(const struct launch_task *launched) {
     return t;
 }
 
-static struct volume_wish wish_of_launch(const struct launch_task *launched, enum name name) {
+static struct volume_expectation wish_of_launch(const struct launch_task *launched, enum name name) {
     for (size_t i = 0; i < launched->volume_n; i++) {
         const Conclave__Link__VolumeUse *use = launched->volumes[i];
         if (kept_name(use->name) == name)
-            return (struct volume_wish){(int)use->expect, use->mark.data, use->generation};
+            return (struct volume_expectation){(int)use->expect, use->mark.data, use->generation};
     }
-    return (struct volume_wish){0};
+    return (struct volume_expectation){0};
 }
 
 int volumes_admit(struct volumes *v, const struct launch_task *launched, char ret_why[WORKLOAD_TEXT_MAX]) {
@@ -344,8 +344,8 @@ int volumes_admit(struct volumes *v, const struct launch_task *launched, char re
     if (t.mounts == 0) return 0;
     for (enum name name = 0; name < NAME_COUNT; name++) {
         const struct volume_state s = look(v, name);
-        const struct volume_wish wish = wish_of_launch(launched, name);
-        enum volume_verdict verdict = in_transfer(v, name) ? VOLUME_IS_IN_TRANSFER : volume_judge(&s, &wish);
+        const struct volume_expectation expected = wish_of_launch(launched, name);
+        enum volume_verdict verdict = in_transfer(v, name) ? VOLUME_IS_IN_TRANSFER : volume_judge(&s, &expected);
         if ((t.mounts >> name & 1) == 0 || verdict < VOLUME_IS_MISSING) continue;
         volume_refusal(verdict, &(struct volume_names){kept_names[name], v->options.hostname, kept_names[name]},
                        ret_why, WORKLOAD_TEXT_MAX);
@@ -353,10 +353,10 @@ int volumes_admit(struct volumes *v, const struct launch_task *launched, char re
         return ERR_FORBIDDEN;
     }
     for (enum name name = 0; name < NAME_COUNT; name++) {
-        const struct volume_wish wish = wish_of_launch(launched, name);
-        if ((t.mounts >> name & 1) == 0 || keep(v, name, &wish) != VOLUME_MAKE) continue;
+        const struct volume_expectation expected = wish_of_launch(launched, name);
+        if ((t.mounts >> name & 1) == 0 || keep(v, name, &expected) != VOLUME_MAKE) continue;
         directory_make(v, name);
-        if (wish.expect != 0) mark_give(v, name, MARK_KEPT, wish.id, wish.generation);
+        if (expected.expect != 0) mark_give(v, name, MARK_KEPT, expected.id, expected.generation);
     }
     return 0;
 }

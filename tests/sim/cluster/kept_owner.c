@@ -104,7 +104,7 @@ static void move(struct cluster *c) {
     WISH(c, volume_move, .volume = v->number, .agent_id = (char *)work_agent_id(machine_at(c, n)->work));
 }
 
-static void volume_wish(struct cluster *c, const char *what, enum volume_phase phase) {
+static void volume_expectation(struct cluster *c, const char *what, enum volume_phase phase) {
     const struct volume *v = volume_pick(c, phase);
     if (!nemesis_may(c, "the operator wants: %s volume %" PRIu64, what, v == NULL ? 0 : v->number) || v == NULL) return;
     if (strcmp(what, "cancel") == 0) WISH(c, volume_stay, .volume = v->number, .move = v->move, .why = "cancelled");
@@ -150,10 +150,10 @@ static void volumes_round(struct cluster *c) {
     if (nemesis_one_in(c, 5) && nemesis_may(c, "the source of the next move crashes before it is sealed"))
         c->world->kept->strikes_source = true;
     if (nemesis_one_in(c, 2)) move(c);
-    if (nemesis_one_in(c, 6)) volume_wish(c, "cancel", VOLUME_MOVING);
-    if (nemesis_one_in(c, 3)) volume_wish(c, "rm", VOLUME_MOVED);
-    if (nemesis_one_in(c, 3)) volume_wish(c, "rm", VOLUME_ASIDE);
-    if (nemesis_one_in(c, 20)) volume_wish(c, nemesis_one_in(c, 2) ? "abandon" : "rm", VOLUME_KEPT);
+    if (nemesis_one_in(c, 6)) volume_expectation(c, "cancel", VOLUME_MOVING);
+    if (nemesis_one_in(c, 3)) volume_expectation(c, "rm", VOLUME_MOVED);
+    if (nemesis_one_in(c, 3)) volume_expectation(c, "rm", VOLUME_ASIDE);
+    if (nemesis_one_in(c, 20)) volume_expectation(c, nemesis_one_in(c, 2) ? "abandon" : "rm", VOLUME_KEPT);
     if (nemesis_one_in(c, 4)) unmount(c);
 }
 
@@ -304,7 +304,7 @@ static void machine_away(struct cluster *c) {
         else
             WISH(c, service_remove, .name = (char *)app_names[app]);
     }
-    if (nemesis_one_in(c, 4)) volume_wish(c, "abandon", VOLUME_KEPT);
+    if (nemesis_one_in(c, 4)) volume_expectation(c, "abandon", VOLUME_KEPT);
     cluster_run(c, 1000);
     for (enum app app = 0; app < APP_COUNT; app++)
         (void)app_runs(c, app, 0);

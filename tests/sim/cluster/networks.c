@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * In every other seed of mode e, "web" and "db" are a stack with a network, and web has a public port. This is
- * agent/network/fabric.h over the shipped picture and without a kernel, and these rules:
+ * agent/network/fabric.h over the shipped topology and without a kernel, and these rules:
  *
  *   address-again  A copy gets no address that a recent one had, because a rule for that one may still stand.
  *   address-told   Its agent is told the address that the log has.
@@ -11,10 +11,10 @@
 #include <string.h>
 
 #include "../../mutants/mutant.h"
-#include "agent/network/picture.h"
+#include "agent/network/topology.h"
 #include "base/check.h"
 #include "copies.h"
-#include "scheduler/networks/atlas.h"
+#include "scheduler/networks/distributor.h"
 
 #define RECENT  32 /* launches; fewer than a block has */
 #define REST_MS 120000u
@@ -22,7 +22,7 @@
 struct fabric {
     struct fabric_options options;
     struct machine *machine;
-    struct picture picture;
+    struct topology topology;
 };
 
 bool networks_wanted(const struct cluster *c) {
@@ -36,28 +36,28 @@ struct fabric *fabric_open(const struct fabric_options *options) {
     CHECK(f != NULL);
     f->options = *options;
     f->machine = world_machine(shim_host);
-    picture_init(&f->picture, options->host);
+    topology_init(&f->topology, options->host);
     const struct buf *kept = &f->machine->views;
-    CHECK(kept->len == 0 || picture_load(&f->picture, kept->data, kept->len, NULL) == 0);
+    CHECK(kept->len == 0 || topology_load(&f->topology, kept->data, kept->len, NULL) == 0);
     return f;
 }
 
 void fabric_welcome(struct fabric *f, uint32_t level) {
     struct arena arena;
     arena_init(&arena, NETVIEW_ARENA_BYTES);
-    if (level >= NETWORKS_LEVEL) (void)f->options.send(f->options.ctx, picture_holdings(&f->picture, &arena));
+    if (level >= NETWORKS_LEVEL) (void)f->options.send(f->options.ctx, topology_holdings(&f->topology, &arena));
     arena_done(&arena);
 }
 
 /* The file is not synced, so a later process may find an older one. */
 int fabric_update_take(struct fabric *f, const uint8_t *payload, size_t len, struct err *err) {
     struct machine *m = f->machine;
-    int rc = picture_take(&f->picture, payload, len, err);
+    int rc = topology_take(&f->topology, payload, len, err);
     if (rc != 0) cluster_red(m->h->c, "view-refused", "%s: %s", m->h->name, err->text);
     if (rng_below(&m->h->c->rng, 4) == 0) return rc;
     buf_done(&m->views);
     buf_init(&m->views, NETVIEW_FRAME_MAX);
-    CHECK(picture_save(&f->picture, &m->views) == 0);
+    CHECK(topology_save(&f->topology, &m->views) == 0);
     return rc;
 }
 
@@ -96,8 +96,8 @@ static bool serves_the_listed(const struct copies *all, const struct netview *vi
 }
 
 static bool is_current(const struct copies *all, const struct machine *m, bool has_services) {
-    const struct picture *p = &m->process->fabric->picture;
-    const struct held_network *own = picture_network(p, "n@*"), *public = picture_network(p, NETWORK_PUBLIC);
+    const struct topology *p = &m->process->fabric->topology;
+    const struct held_network *own = topology_network(p, "n@*"), *public = topology_network(p, NETWORK_PUBLIC);
     bool joined = false;
     if (!has_services) return p->network_count == 0;
     for (const struct copy *copy = all->items; copy < all->items + all->count; copy++)
@@ -124,7 +124,7 @@ void networks_settle(struct cluster *c) {
 /* ---- planted bugs (mutants.c) ---- */
 
 __typeof__(copy_address_next) __real_copy_address_next, __wrap_copy_address_next;
-__typeof__(atlas_follow) __real_atlas_follow, __wrap_atlas_follow;
+__typeof__(distributor_follow) __real_distributor_follow, __wrap_distributor_follow;
 
 uint32_t __wrap_copy_address_next(const struct state *state, const struct agent *agent) {
     uint32_t next = __real_copy_address_next(state, agent);
@@ -133,10 +133,10 @@ uint32_t __wrap_copy_address_next(const struct state *state, const struct agent 
     return next;
 }
 
-void __wrap_atlas_follow(struct atlas *atlas, const struct effects *effects) {
+void __wrap_distributor_follow(struct distributor *distributor, const struct effects *effects) {
     size_t count = 0;
     const struct touched_record *touched = MUTANT(REPORT_UNSEEN) ? state_changed(shim_host->state, &count) : NULL;
     for (size_t i = 0; i < count; i++)
         if (touched[i].kind == RECORD_TASK) return;
-    __real_atlas_follow(atlas, effects);
+    __real_distributor_follow(distributor, effects);
 }

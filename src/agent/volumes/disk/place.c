@@ -92,7 +92,7 @@ static int mark_read(const struct volume_place *p, struct volume_state *s, struc
     return err_set(err, rc, "%s", why.text);
 }
 
-int volume_look(const struct volume_place *p, struct volume_state *ret, struct err *err) {
+int volume_inspect(const struct volume_place *p, struct volume_state *ret, struct err *err) {
     char path[NOTE_PATH_BYTES];
     struct volume_state s = {0};
     int rc = mark_read(p, &s, err);
@@ -236,9 +236,9 @@ static void beginnings_drop(const struct volume_place *p) {
 
 int volume_install(const struct volume_place *p, struct volume_mark *mark, struct err *err) {
     struct volume_state s;
-    int rc = volume_look(p, &s, err);
+    int rc = volume_inspect(p, &s, err);
     if (rc) return rc;
-    if (volume_stands_in(&s)) { /* It goes before its note does, or a crash would turn it into data. */
+    if (volume_is_placeholder(&s)) { /* It goes before its note does, or a crash would turn it into data. */
         int sys = trash(p, p->directory);
         rc = sys ? err_sys(err, sys, "removing %s", p->directory) : directory_sync(p->work_fd, p->parent, err);
         if (rc) return rc;

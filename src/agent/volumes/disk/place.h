@@ -15,7 +15,7 @@
  *   volumes/.locks            locks.h
  *
  * A directory gets its mark while it is still `new`, and is then renamed. After a crash between these steps,
- * volume_recover finishes the second. The agent alone changes marks; a preparer looks and seeds. */
+ * volume_recover finishes the second. The agent alone changes marks; a preparer reads them, and seeds. */
 #ifndef CONCLAVE_AGENT_VOLUMES_DISK_PLACE_H
 #define CONCLAVE_AGENT_VOLUMES_DISK_PLACE_H
 
@@ -43,7 +43,7 @@ struct volume_place {
 /* `role_directory` is the role as task_id_encode gives it. */
 void volume_place_set(struct volume_place *ret, int work_fd, const char *role_directory, const char *name);
 /* An error means that it is not known what is there. */
-int volume_look(const struct volume_place *p, struct volume_state *ret, struct err *err);
+int volume_inspect(const struct volume_place *p, struct volume_state *ret, struct err *err);
 /* These return a descriptor of a directory, or -1 with errno. They follow no link in its last part. */
 int volume_directory_open(const struct volume_place *p);
 int volume_notes_open(const struct volume_place *p);

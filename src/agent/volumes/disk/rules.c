@@ -65,7 +65,7 @@ bool volume_has_directory(const struct volume_state *s) {
     return s->entry == ENTRY_EMPTY || s->entry == ENTRY_FILLED;
 }
 
-bool volume_stands_in(const struct volume_state *s) {
+bool volume_is_placeholder(const struct volume_state *s) {
     return s->unwritten && volume_has_directory(s);
 }
 
@@ -81,9 +81,9 @@ int volume_condition(const struct volume_state *s) {
     return s->mark.phase == MARK_ARRIVED ? FOUND(ARRIVED) : FOUND(KEPT);
 }
 
-enum volume_verdict volume_judge(const struct volume_state *s, const struct volume_wish *wish) {
-    int condition = volume_condition(s), expect = wish->expect;
-    bool same = expect && volume_has_mark(s, wish->id, wish->generation);
+enum volume_verdict volume_judge(const struct volume_state *s, const struct volume_expectation *expected) {
+    int condition = volume_condition(s), expect = expected->expect;
+    bool same = expect && volume_has_mark(s, expected->id, expected->generation);
     if (condition == FOUND(MOVED)) return VOLUME_IS_MOVED;
     if (s->entry == ENTRY_OTHER) return VOLUME_IS_NO_DIRECTORY;
     switch (condition) {
@@ -114,8 +114,8 @@ bool volume_needs_removal(const struct volume_state *s, const uint8_t id[16], ui
     return memcmp(s->mark.id, id, 16) == 0 && s->mark.generation <= generation;
 }
 
-bool volume_has_room(const struct volume_state *s, const uint8_t id[16]) {
-    if (!s->marked) return s->entry == ENTRY_NONE || s->entry == ENTRY_EMPTY || volume_stands_in(s);
+bool volume_is_replaceable(const struct volume_state *s, const uint8_t id[16]) {
+    if (!s->marked) return s->entry == ENTRY_NONE || s->entry == ENTRY_EMPTY || volume_is_placeholder(s);
     return s->entry == ENTRY_NONE && (s->mark.phase == MARK_MOVED || memcmp(s->mark.id, id, 16) == 0);
 }
 

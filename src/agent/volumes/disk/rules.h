@@ -49,8 +49,8 @@ struct volume_state { /* what is on the disk */
     bool unwritten;          /* it was made for a reader, and no writer has mounted it */
 };
 
-struct volume_wish { /* VolumeUse, or the same fields of an order */
-    int expect;      /* 0: the cluster does not keep this use */
+struct volume_expectation { /* VolumeUse, or the same fields of an order */
+    int expect;             /* 0: the cluster does not keep this use */
     const uint8_t *id;
     uint64_t generation;
 };
@@ -58,7 +58,7 @@ struct volume_wish { /* VolumeUse, or the same fields of an order */
 enum volume_verdict {
     VOLUME_USE,  /* as it is */
     VOLUME_MAKE, /* a new directory */
-    VOLUME_MARK, /* the directory gets the wish's mark, as KEPT */
+    VOLUME_MARK, /* the directory gets the expectation's mark, as KEPT */
     VOLUME_IS_MISSING,
     VOLUME_IS_REPLACED,
     VOLUME_IS_ANOTHER, /* it has another mark or generation */
@@ -76,18 +76,18 @@ int volume_mark_decode(const uint8_t *file, size_t len, struct volume_mark *ret,
 bool directory_is(const struct directory_identity *found, const struct directory_identity *noted);
 bool volume_has_directory(const struct volume_state *s);
 /* Whether the directory was made for readers, and so has no files but those of an image. */
-bool volume_stands_in(const struct volume_state *s);
+bool volume_is_placeholder(const struct volume_state *s);
 bool volume_has_mark(const struct volume_state *s, const uint8_t id[16], uint64_t generation);
 /* Returns a VolumeFound.Condition, or 0 if there is neither a mark nor a directory. */
 int volume_condition(const struct volume_state *s);
 
-enum volume_verdict volume_judge(const struct volume_state *s, const struct volume_wish *wish);
+enum volume_verdict volume_judge(const struct volume_state *s, const struct volume_expectation *expected);
 /* Whether the order to seal applies, and has not been carried out. */
 bool volume_needs_seal(const struct volume_state *s, const uint8_t id[16], uint64_t move);
 /* Whether the order to remove applies. It spares a later copy, which a move has brought while the order still stood. */
 bool volume_needs_removal(const struct volume_state *s, const uint8_t id[16], uint64_t generation);
 /* Whether a copy with this mark may be put in its place without losing anything. */
-bool volume_has_room(const struct volume_state *s, const uint8_t id[16]);
+bool volume_is_replaceable(const struct volume_state *s, const uint8_t id[16]);
 
 /* What is wrong with the directory, as in "is missing", for a verdict from VOLUME_IS_MISSING on. */
 const char *volume_fault(enum volume_verdict verdict);

@@ -27,7 +27,7 @@ static bool caches(const Conclave__Services__Spec *spec, const char *name) {
     return false;
 }
 
-struct wish {
+struct request {
     const struct state *state;
     const struct service *known; /* NULL: the service is new */
     const char *name, *role, *source;
@@ -38,7 +38,7 @@ struct wish {
 };
 
 /* Returns the first other service of the list that is not from the same file, or NULL. */
-static const struct service *stranger_among(const struct wish *w, const struct service_list *list) {
+static const struct service *stranger_among(const struct request *w, const struct service_list *list) {
     for (size_t i = 0; i < list->count; i++)
         if (list->items[i] != w->known && (!*w->source || strcmp(list->items[i]->source, w->source) != 0))
             return list->items[i];
@@ -49,7 +49,7 @@ static const struct service *stranger_among(const struct wish *w, const struct s
     (ret->count < VOLUME_NOTES_MAX ? (void)snprintf(ret->texts[ret->count++], VOLUME_NOTE_BYTES, __VA_ARGS__) : (void)0)
 
 /* A cache lies where a kept volume of its name would, and its copies go anywhere. A file changes one at a time. */
-static int caches_check(const struct wish *w, struct err *err) {
+static int caches_check(const struct request *w, struct err *err) {
     const struct service *s;
     for (size_t i = 0; i < w->spec->n_caches; i++)
         if ((s = stranger_among(w, &volume_use_of(w->users, w->role, w->spec->caches[i])->writers)))
@@ -63,14 +63,14 @@ static int caches_check(const struct wish *w, struct err *err) {
 }
 
 /* Returns the volume that the service goes to although one of another file writes that name: sharing.h. */
-static const struct volume *destination_of(const struct wish *w, const char *name) {
+static const struct volume *destination_of(const struct request *w, const char *name) {
     const struct sharer who = {w->role, w->name, w->source, w->spec->schedule ? 0 : 1, true};
     const struct volume *own = sharing_own_volume(w->state, &who, name);
     if (*w->source) return own && !sharing_rival(w->state, own, w->source, true) ? own : NULL;
     return own ? own : sharing_only_volume(state_family(w->state, w->role, name));
 }
 
-static int foreign_refuse(const struct wish *w, const struct service *other, const char *name, struct err *err) {
+static int foreign_refuse(const struct request *w, const struct service *other, const char *name, struct err *err) {
     if (*w->source)
         return err_set(err, ERR_EXISTS,
                        "%.30s writes the volume %.30s, and is not from this file: give your volume another name, "
@@ -90,7 +90,7 @@ static bool has_current(const struct volume_list *family) {
 }
 
 /* Returns the newest other service that writes the volume and has claimed it, and is not from the same file. */
-static const struct service *writer_beside(const struct wish *w, const struct volume *volume) {
+static const struct service *writer_beside(const struct request *w, const struct volume *volume) {
     const struct service *ret = NULL;
     for (const struct claim *claim = NULL; (claim = volume_claim_after(volume, claim));) {
         const struct service *s = state_service_by_name(w->state, claim->service);
@@ -102,7 +102,7 @@ static const struct service *writer_beside(const struct wish *w, const struct vo
 }
 
 /* A volume outlives its service, so the next file that names it gets the data. */
-static void inherited_note(const struct wish *w, const char *name, struct volume_notes *ret) {
+static void inherited_note(const struct request *w, const char *name, struct volume_notes *ret) {
     const struct volume *v = sharing_only_volume(state_family(w->state, w->role, name));
     const struct claim *former = NULL;
     for (const struct claim *claim = NULL; v && (claim = volume_claim_after(v, claim)); former = claim)
@@ -114,7 +114,7 @@ static void inherited_note(const struct wish *w, const char *name, struct volume
 }
 
 /* Services of one file share on purpose. Those without a file may not know of each other. `ret` may be NULL. */
-static int writers_check(const struct wish *w, const char *name, struct volume_notes *ret, struct err *err) {
+static int writers_check(const struct request *w, const char *name, struct volume_notes *ret, struct err *err) {
     const struct service_list *writers = &volume_use_of(w->users, w->role, name)->writers;
     const struct service *other = NULL, *foreign = NULL;
     for (size_t i = 0; i < writers->count; i++) {
@@ -142,13 +142,13 @@ static int writers_check(const struct wish *w, const char *name, struct volume_n
     return 0;
 }
 
-static void unwritten_note(const struct wish *w, const char *name, struct volume_notes *ret) {
+static void unwritten_note(const struct request *w, const char *name, struct volume_notes *ret) {
     if (*w->source || !state_keeps_volumes(w->state) || state_family(w->state, w->role, name)) return;
     if (stranger_among(w, &volume_use_of(w->users, w->role, name)->writers)) return;
     NOTE("there is no volume %.60s to read, so it has only the image's files; conclave volume ls lists them", name);
 }
 
-static void left_note(const struct wish *w, struct volume_notes *ret) {
+static void left_note(const struct request *w, struct volume_notes *ret) {
     const struct version *version = state_version(w->state, w->known->version);
     const struct policy *old = &version->policy;
     struct policy learned = {0}; /* the new version will find these in its image again */
@@ -183,7 +183,7 @@ static void copies_note(const struct policy *policy, struct volume_notes *ret) {
          first_written(policy));
 }
 
-static int wish_check(const struct wish *w, struct volume_notes *ret, struct err *err) {
+static int request_check(const struct request *w, struct volume_notes *ret, struct err *err) {
     const struct policy *policy = &w->policy;
     int rc = caches_check(w, err);
     if (ret && w->known) left_note(w, ret);
@@ -205,7 +205,7 @@ static int wish_check(const struct wish *w, struct volume_notes *ret, struct err
 }
 
 /* Only a service from another file, or from none, can make a put fail. */
-static bool has_strangers(const struct wish *w) {
+static bool has_strangers(const struct request *w) {
     for (size_t i = 0; i < w->spec->n_volumes; i++) {
         const struct volume_use *use =
             *w->spec->volumes[i] == '/' ? NULL : volume_use_of(w->users, w->role, w->spec->volumes[i]);
@@ -217,13 +217,13 @@ static bool has_strangers(const struct wish *w) {
 static int put_check(const struct state *state, const Conclave__Log__ServicePut *put, const struct volume_users *users,
                      struct volume_notes *ret, struct err *err) {
     const struct service *known = state_service_by_name(state, put->name);
-    struct wish w = {.state = state, .known = known, .name = put->name, .spec = put->spec, .users = users};
+    struct request w = {.state = state, .known = known, .name = put->name, .spec = put->spec, .users = users};
     w.role = volume_role_of(state, put);
     w.source = put->source ? put->source : known ? known->source : "";
     w.count = put->has_count ? put->count : known ? known->count : 1;
     if (ret ? !put->spec->n_volumes && !(known && wanted_of(state, known)->writes) : !has_strangers(&w)) return 0;
     if (spec_read(put->spec, &w.policy, NULL)) return 0; /* apply says what is wrong */
-    int rc = wish_check(&w, ret, err);
+    int rc = request_check(&w, ret, err);
     policy_done(&w.policy);
     return rc;
 }

@@ -52,7 +52,7 @@ static const char *start_refusal(const struct launch *l, const Start *start, str
     return refusal || agent_fits(agent, ret_taken) ? refusal : NOT_FREE;
 }
 
-static const char *room_refusal(const struct launch *l, uint32_t tasks, const struct resources *taken) {
+static const char *capacity_refusal(const struct launch *l, uint32_t tasks, const struct resources *taken) {
     const struct state *state = l->a->state;
     if (state->tasks_live + tasks > STATE_TASKS_MAX) return "The cluster has as many live tasks as it can hold";
     if (!framework_fits(l->framework, taken) || !role_fits(state, l->role, taken))
@@ -103,7 +103,7 @@ static bool singles_launch(const struct launch *l, const Conclave__Log__BatchLau
     for (uint32_t k = 0; k < c->n_starts; k++) {
         struct resources taken = {0};
         const char *refusal = launched < most ? start_refusal(l, c->starts[k], &taken) : NOT_WANTED;
-        if (!refusal) refusal = room_refusal(l, 1, &taken);
+        if (!refusal) refusal = capacity_refusal(l, 1, &taken);
         if (!refusal) refusal = quota_refusal(l->a->state, l->role, &taken);
         if (refusal)
             start_refuse(l, k, refusal);
@@ -124,7 +124,7 @@ struct gang {
     char peers[BATCH_PEERS_BYTES];
 };
 
-/* Whether the agent of member k has room for all its members. The first of them asks for the others. */
+/* Whether the agent of member k has capacity for all its members. The first of them asks for the others. */
 static bool neighbours_fit(const struct state *state, const struct gang *g, uint32_t k) {
     const struct agent *agent = agent_get(state, g->starts[k]->agent);
     uint32_t ranges = agent->port_ranges + resources_range_count(agent_stock(agent));
@@ -155,7 +155,7 @@ static const char *total_refusal(const struct launch *l, const struct gang *g) {
         resources_done(&plain);
         resources_done(&reserved);
     }
-    const char *refusal = fits ? room_refusal(l, g->count, &all) : NOT_FREE;
+    const char *refusal = fits ? capacity_refusal(l, g->count, &all) : NOT_FREE;
     if (!refusal) refusal = quota_refusal(l->a->state, l->role, &unreserved);
     resources_done(&all);
     resources_done(&unreserved);

@@ -43,7 +43,7 @@ static const struct role *role_limited(const struct state *state, const struct r
     return role;
 }
 
-/* *ret_spare is a batch that has to make room, or NULL. One of the lowest full role makes room in all above it. */
+/* *ret_spare is a batch that has to make space, or NULL. One of the lowest full role makes space in all above it. */
 static enum outcome_code count_check(struct apply *a, const Conclave__Log__BatchPut *c,
                                      const struct batch **ret_spare) {
     const struct state *state = a->state;
@@ -60,7 +60,7 @@ static enum outcome_code count_check(struct apply *a, const Conclave__Log__Batch
     }
 }
 
-static enum outcome_code input_room_check(struct apply *a, const struct batch *batch, uint64_t bytes) {
+static enum outcome_code input_bounds_check(struct apply *a, const struct batch *batch, uint64_t bytes) {
     const struct state *state = a->state;
     const struct role *role = role_limited(state, role_find(state, batch_role(state, batch)));
     const char *full = growth_refusal(state, NULL, bytes);
@@ -186,7 +186,7 @@ enum outcome_code apply_batch_input(struct apply *a, const Conclave__Log__BatchI
         return apply_refuse(
             a, "Batch %" PRIu64 " has %" PRIu32 " of its %" PRIu32 " lines: send those that follow, and no more",
             known->number, known->received, known->parsed->lines);
-    if (input_room_check(a, known, bounds_count(RECORD_BATCH_INPUT, lines.len)) != OUTCOME_OK) return OUTCOME_REFUSED;
+    if (input_bounds_check(a, known, bounds_count(RECORD_BATCH_INPUT, lines.len)) != OUTCOME_OK) return OUTCOME_REFUSED;
     struct batch *batch = batch_change(a->state, known->number);
     struct batch_input *input = batch_record_put(a->state, RECORD_BATCH_INPUT, ++a->state->batch_input_last);
     input->batch = batch->number;

@@ -3,15 +3,15 @@
 #include "base/check.h"
 #include "scheduler/apply/apply_role.h"
 #include "scheduler/apply/services/apply_services.h"
-#include "scheduler/state/services/wishes.h"
+#include "scheduler/state/services/desired.h"
 
 #define EDIT(name) CONCLAVE__LOG__SERVICE_EDIT__WHAT__##name
 
-/* Returns the version of the wish before the last, or NULL. */
-static const struct version *wish_before(const struct state *state, const struct service *service,
-                                         uint32_t *ret_count) {
-    struct past_wish all[WISHES_OF_APP];
-    if (service_wishes(state, service, all) < 2) return NULL;
+/* Returns the version of the desired state before the last, or NULL. */
+static const struct version *desired_before(const struct state *state, const struct service *service,
+                                            uint32_t *ret_count) {
+    struct desired_state all[DESIRED_STATES_MAX];
+    if (service_desired_states(state, service, all) < 2) return NULL;
     const struct version *version = state_version(state, all[1].version);
     *ret_count = all[1].count;
     return version && version->service == service->number ? version : NULL;
@@ -30,7 +30,7 @@ static enum outcome_code edit_judge(struct apply *a, const Conclave__Log__Servic
     }
     if (service->job) return apply_refuse(a, "%s is a job, and not a service", service->name);
     if (edit->what != EDIT(REVERT)) return OUTCOME_OK;
-    const struct version *target = wish_before(a->state, service, &count);
+    const struct version *target = desired_before(a->state, service, &count);
     const char *role = service_role(a->state, service);
     if (!target) return apply_refuse(a, "%s has no earlier version to return to", service->name);
     if (public_ports_check(a, service->name, role, target->parsed, &target->ingress) != OUTCOME_OK ||
@@ -54,7 +54,7 @@ static bool slots_hurry(struct state *state, const struct service *service) {
 static bool revert(struct apply *a, const struct service *service) {
     Conclave__Log__ServiceRollback back = CONCLAVE__LOG__SERVICE_ROLLBACK__INIT;
     Conclave__Log__ServiceScale scale = CONCLAVE__LOG__SERVICE_SCALE__INIT;
-    const struct version *target = wish_before(a->state, service, &scale.count);
+    const struct version *target = desired_before(a->state, service, &scale.count);
     if (!target) return false;
     back.name = scale.name = service->name;
     back.has_version = true;
@@ -75,31 +75,31 @@ static bool edit_apply(struct apply *a, const Conclave__Log__ServiceEdit *edit) 
     return true;
 }
 
-/* `ret` gets a wish for each put, and then one for each edit. */
-static void wishes_survey(const struct state *state, const Conclave__Log__ServicePutAll *c,
-                          const struct prepared_puts *prepared, struct ingress_wish *ret) {
+/* `ret` gets a request for each put, and then one for each edit. */
+static void requests_survey(const struct state *state, const Conclave__Log__ServicePutAll *c,
+                            const struct prepared_puts *prepared, struct ingress_request *ret) {
     struct ingress_keys *keys = prepared->keys;
     uint32_t count;
     for (size_t i = 0; i < c->n_puts; i++)
-        ret[i] = (struct ingress_wish){put_role(state, c->puts[i]), c->puts[i]->spec, &prepared->items[i].ingress};
+        ret[i] = (struct ingress_request){put_role(state, c->puts[i]), c->puts[i]->spec, &prepared->items[i].ingress};
     for (size_t i = 0; i < c->n_edits; i++) {
         const struct service *s = state_service_by_name(state, c->edits[i]->name);
-        const struct version *target = s && c->edits[i]->what == EDIT(REVERT) ? wish_before(state, s, &count) : NULL;
-        ret[c->n_puts + i] = target ? (struct ingress_wish){service_role(state, s), target->parsed, &target->ingress}
-                                    : (struct ingress_wish){0};
+        const struct version *target = s && c->edits[i]->what == EDIT(REVERT) ? desired_before(state, s, &count) : NULL;
+        ret[c->n_puts + i] = target ? (struct ingress_request){service_role(state, s), target->parsed, &target->ingress}
+                                    : (struct ingress_request){0};
         if (target) keys = NULL;
     }
     ingress_survey(state, ret, c->n_puts + c->n_edits, keys);
 }
 
 static enum outcome_code all_judge(struct apply *a, const Conclave__Log__ServicePutAll *c,
-                                   struct prepared_puts *prepared, struct ingress_wish ret[2 * SERVICE_PUTS_MAX]) {
+                                   struct prepared_puts *prepared, struct ingress_request ret[2 * SERVICE_PUTS_MAX]) {
     if (c->n_edits > SERVICE_PUTS_MAX) return apply_refuse(a, "A command has at most %d edits", SERVICE_PUTS_MAX);
     if (c->n_puts > SERVICE_PUTS_MAX) return apply_refuse(a, "A command has at most %d services", SERVICE_PUTS_MAX);
     CHECK(prepared->puts == c->puts && prepared->count == c->n_puts);
     while (prepared_puts_step(prepared))
         continue;
-    wishes_survey(a->state, c, prepared, ret);
+    requests_survey(a->state, c, prepared, ret);
     enum outcome_code code = puts_judge(a, prepared, ret);
     for (size_t i = 0; code == OUTCOME_OK && i < c->n_edits; i++) {
         a->uncontested = ret[c->n_puts + i].spec;
@@ -113,8 +113,8 @@ static enum outcome_code dry_run(const struct state *state, size_t count, struct
     struct apply a = {.state = (struct state *)(uintptr_t)state, .outcome = ret}; /* the checks only read it */
     const Conclave__Log__ServicePutAll all = {.n_puts = count,
                                               .puts = (Conclave__Log__ServicePut **)(uintptr_t)prepared->puts};
-    struct ingress_wish wishes[2 * SERVICE_PUTS_MAX];
-    ret->code = all_judge(&a, &all, prepared, wishes);
+    struct ingress_request requests[2 * SERVICE_PUTS_MAX];
+    ret->code = all_judge(&a, &all, prepared, requests);
     sums_done(&a);
     return ret->code;
 }
@@ -133,13 +133,13 @@ enum outcome_code service_puts_judge(const struct state *state, Conclave__Log__S
 
 enum outcome_code prepared_puts_apply(struct apply *a, const Conclave__Log__ServicePutAll *c,
                                       struct prepared_puts *prepared) {
-    struct ingress_wish wishes[2 * SERVICE_PUTS_MAX];
-    enum outcome_code code = all_judge(a, c, prepared, wishes);
+    struct ingress_request requests[2 * SERVICE_PUTS_MAX];
+    enum outcome_code code = all_judge(a, c, prepared, requests);
     bool changed = false;
     for (size_t i = 0; code == OUTCOME_OK && i < c->n_puts + c->n_edits; i++) {
         const Conclave__Log__ServiceEdit *edit = i < c->n_puts ? NULL : c->edits[i - c->n_puts];
         sums_subject_set(a, edit ? edit->name : c->puts[i]->name);
-        a->uncontested = wishes[i].spec;
+        a->uncontested = requests[i].spec;
         changed |= edit ? edit_apply(a, edit) : put_apply(a, c->puts[i], &prepared->items[i]) == OUTCOME_OK;
     }
     return code != OUTCOME_OK ? code : changed ? OUTCOME_OK : OUTCOME_NO_CHANGE;

@@ -240,30 +240,31 @@ static bool owner_enter(const struct survey *s, const char *role_name, const Spe
 }
 
 /* Only a specification with networks has keys. */
-static bool has_keys(const struct ingress_wish *wish) {
-    return wish->spec && wish->ingress->count;
+static bool has_keys(const struct ingress_request *request) {
+    return request->spec && request->ingress->count;
 }
 
-void ingress_survey(const struct state *state, struct ingress_wish *wishes, size_t count, struct ingress_keys *keys) {
+void ingress_survey(const struct state *state, struct ingress_request *requests, size_t count,
+                    struct ingress_keys *keys) {
     const struct version *v;
     size_t key_count = 0;
     for (size_t i = 0; i < count; i++)
-        key_count += has_keys(&wishes[i]) ? wishes[i].ingress->count : 0;
+        key_count += has_keys(&requests[i]) ? requests[i].ingress->count : 0;
     if (!key_count) return;
     struct ingress_keys *own = keys ? NULL : ingress_keys_new(key_count);
     struct survey s = {.keys = keys ? *keys : *own, .list = calloc(2 * count, sizeof *s.list)};
     CHECK(s.list);
     for (size_t i = 0; i < count; i++) {
-        if (!has_keys(&wishes[i])) continue;
-        name_add(&s, wishes[i].role);
-        name_add(&s, wishes[i].spec->stack);
-        if (own) ingress_keys_add(own, wishes[i].ingress);
-        keys_mark(s.keys, wishes[i].ingress, name_number(&s, wishes[i].role));
+        if (!has_keys(&requests[i])) continue;
+        name_add(&s, requests[i].role);
+        name_add(&s, requests[i].spec->stack);
+        if (own) ingress_keys_add(own, requests[i].ingress);
+        keys_mark(s.keys, requests[i].ingress, name_number(&s, requests[i].role));
     }
     for (const struct service *other = NULL; (other = state_service_next(state, other ? other->number : 0));)
         for (unsigned i = 0; (v = serving_version(state, other, i)); i++)
             if (v->ingress.count) (void)owner_enter(&s, service_role(state, other), v->parsed, &v->ingress, false);
-    for (struct ingress_wish *w = wishes; w < wishes + count; w++)
+    for (struct ingress_request *w = requests; w < requests + count; w++)
         if (has_keys(w) && owner_enter(&s, w->role, w->spec, w->ingress, true)) w->spec = NULL;
     ingress_keys_free(own);
     map_done(&s.names);

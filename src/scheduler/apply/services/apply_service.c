@@ -127,7 +127,7 @@ void service_respecify(struct apply *a, const struct service *known, Conclave__S
     if (spec_is_awaited(version->parsed) && !service->stopped) job_run_now(a, service);
 }
 
-static enum outcome_code room_check(struct apply *a, struct bytes spec) {
+static enum outcome_code growth_check(struct apply *a, struct bytes spec) {
     const char *full = growth_refusal(a->state, NULL, bounds_count(RECORD_VERSION, spec.len));
     return full ? apply_refuse(a, "%s", full) : OUTCOME_OK;
 }
@@ -244,7 +244,7 @@ enum outcome_code put_apply(struct apply *a, const Conclave__Log__ServicePut *c,
     if (!differs && !runs && !known->stopped && !(counts && c->count != known->count) &&
         (!c->source || text_equal(c->source, known->source)))
         return OUTCOME_NO_CHANGE;
-    if (differs && room_check(a, spec) != OUTCOME_OK) return OUTCOME_REFUSED;
+    if (differs && growth_check(a, spec) != OUTCOME_OK) return OUTCOME_REFUSED;
     if (runs && slot_growth_refusal(a->state)) return apply_refuse(a, "%s", slot_growth_refusal(a->state));
     if (!known) known = service_make(a, c);
     if (!known) return OUTCOME_REFUSED;
@@ -309,14 +309,15 @@ static enum outcome_code put_judge(struct apply *a, const struct prepared_puts *
     return inner_framework_check(a, role_of(c), &load->roles, &load->bytes);
 }
 
-enum outcome_code puts_judge(struct apply *a, const struct prepared_puts *prepared, const struct ingress_wish *wishes) {
+enum outcome_code puts_judge(struct apply *a, const struct prepared_puts *prepared,
+                             const struct ingress_request *requests) {
     Conclave__Log__ServicePut *const *puts = prepared->puts;
     size_t count = prepared->count;
     enum outcome_code code = OUTCOME_OK;
     struct put_load load = {0};
     char reason[sizeof a->outcome->reason];
     for (size_t i = 0; i < count && code == OUTCOME_OK; i++) {
-        a->uncontested = wishes[i].spec;
+        a->uncontested = requests[i].spec;
         code = put_judge(a, prepared, i, &load);
         if (code == OUTCOME_OK || count == 1) continue;
         memcpy(reason, a->outcome->reason, sizeof reason);
@@ -357,7 +358,7 @@ enum outcome_code apply_service_restart(struct apply *a, const Conclave__Log__Se
     }
     if (known->job && !known->stopped)
         return apply_refuse(a, "%s is a job, and not stopped: conclave job run starts a run now", known->name);
-    if (room_check(a, wanted->spec) != OUTCOME_OK) return OUTCOME_REFUSED;
+    if (growth_check(a, wanted->spec) != OUTCOME_OK) return OUTCOME_REFUSED;
     bool root_right = c->root_right || (c->keep_build && wanted->root_right); /* a new build is the caller's */
     struct service *service = service_revise(a, known->number);
     bool cleared = wanted->cleared; /* a restart does not wait for what the service depends on */

@@ -6,7 +6,7 @@
  *   apply_service.c   what operators want of a service or job
  *   apply_job.c       runs
  *   apply_step.c      the steps of the planner
- *   apply_wish.c      services remember what was wanted of them
+ *   apply_desired.c   services remember what was wanted of them
  *   apply_copy.c      copies begin, turn healthy and end; updates fail
  *   apply_build.c     versions learn the digests of their images
  *   apply_network.c   services, copies and machines get addresses
@@ -34,7 +34,7 @@ static inline bool networks_are_bounded(const struct state *state) {
     return slab_count(&state->agents) > NETWORK_MACHINES_MAX;
 }
 
-struct ingress_wish { /* a command gives a service of that role this specification */
+struct ingress_request { /* a command gives a service of that role this specification */
     const char *role;
     const Conclave__Services__Spec *spec; /* NULL: none, or a contested one */
     const struct ingress *ingress;        /* of that specification */
@@ -56,8 +56,9 @@ enum outcome_code prepared_puts_apply(struct apply *a, const Conclave__Log__Serv
                                       struct prepared_puts *prepared);
 
 /* ---- apply_service.c ---- */
-/* Judges the puts as one. `wishes` has been surveyed, and begins with theirs. */
-enum outcome_code puts_judge(struct apply *a, const struct prepared_puts *prepared, const struct ingress_wish *wishes);
+/* Judges the puts as one. `requests` has been surveyed, and begins with theirs. */
+enum outcome_code puts_judge(struct apply *a, const struct prepared_puts *prepared,
+                             const struct ingress_request *requests);
 /* Applies a put that puts_judge has passed. */
 enum outcome_code put_apply(struct apply *a, const Conclave__Log__ServicePut *c, struct prepared_put *prepared);
 /* Updates the service to what stored_spec_with_secret has made of its wanted specification. It takes `parsed` and
@@ -65,14 +66,15 @@ enum outcome_code put_apply(struct apply *a, const Conclave__Log__ServicePut *c,
 void service_respecify(struct apply *a, const struct service *service, Conclave__Services__Spec *parsed,
                        struct bytes spec);
 
-/* ---- apply_wish.c ---- */
-/* Records the wishes of this command, and those that have come true. state_apply calls it after copies_follow. */
-void wishes_follow(struct apply *a);
+/* ---- apply_desired.c ---- */
+/* Records the desired states that this command has set, and those that are reached. state_apply calls it after
+ * copies_follow. */
+void deployments_follow(struct apply *a);
 /* The same for a service that has only lost slots. */
-void wish_settle(struct state *state, const struct service *service);
+void deployment_settle(struct state *state, const struct service *service);
 
 /* ---- apply_job.c ---- */
-/* Adds a run that an operator asked for. The state has room for it. */
+/* Adds a run that an operator asked for. The state has space for it. */
 void job_run_now(struct apply *a, const struct service *job);
 
 /* ---- apply_copy.c ---- */
@@ -127,14 +129,15 @@ enum outcome_code network_config_take(struct apply *a, const struct config_recor
 enum outcome_code public_ports_check(struct apply *a, const char *name, const char *role,
                                      const Conclave__Services__Spec *spec, const struct ingress *ingress);
 enum outcome_code ingress_puts_check(struct apply *a, const struct prepared_puts *prepared, size_t i);
-/* A table with room for so many public ports and host names. */
+/* A table with space for so many public ports and host names. */
 struct ingress_keys *ingress_keys_new(size_t count);
 void ingress_keys_add(struct ingress_keys *keys, const struct ingress *ingress);
 void ingress_keys_free(struct ingress_keys *keys); /* may be NULL */
-/* Takes the specification out of each wish that may clash with the state or with a wish before it. One that stays may
- * be made a->uncontested, which spares it those two comparisons. `keys` is NULL, or has the keys of all wishes and has
- * served no other survey. */
-void ingress_survey(const struct state *state, struct ingress_wish *wishes, size_t count, struct ingress_keys *keys);
+/* Takes the specification out of each request that may clash with the state or with a request before it. One that stays
+ * may be made a->uncontested, which spares it those two comparisons. `keys` is NULL, or has the keys of all requests
+ * and has served no other survey. */
+void ingress_survey(const struct state *state, struct ingress_request *requests, size_t count,
+                    struct ingress_keys *keys);
 
 /* ---- apply_sums.c ---- */
 

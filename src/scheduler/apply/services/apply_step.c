@@ -167,7 +167,7 @@ static bool slot_step_apply(struct apply *a, const struct service *service, cons
     if (!found || found->service != service->number) return false;
     enum step due = slot_step(a->state, found, a->state->cluster_ms);
     if (due == STEP_launch)
-        due = phase_old_serves(slot_phase(found)) && slot_may_make_room(a->state, found) ? STEP_make_room : STEP_none;
+        due = phase_old_serves(slot_phase(found)) && slot_may_stop_first(a->state, found) ? STEP_make_room : STEP_none;
     if (!strcmp(asked->what, step_name(STEP_vacate)) && slot_may_vacate(a->state, found)) due = STEP_vacate;
     if (due == STEP_none || strcmp(step_name(due), asked->what) != 0) return false;
     struct slot *slot = slot_change(a->state, found->number);
@@ -197,7 +197,7 @@ static void service_shrink(struct state *state, const struct service *service) {
             service_change(state, service->number)->attempt_floor = spare->attempt;
         slot_drop(state, spare->number);
     }
-    wish_settle(state, service);
+    deployment_settle(state, service);
 }
 
 /* An inner framework goes with its last service. */

@@ -230,7 +230,7 @@ static void directory_follow(struct apply *a, const struct volume *found, const 
     if (f->condition == FOUND(MOVED)) successor_tell(a, volume);
 }
 
-static bool has_room(const struct state *state, const struct agent *agent) {
+static bool may_add_volume(const struct state *state, const struct agent *agent) {
     const struct volume_list *neighbours = state_volumes_of(state, agent);
     return (!neighbours || neighbours->count < AGENT_VOLUMES_MAX) && state_volume_count(state) < STATE_VOLUMES_MAX &&
            !growth_refusal(state, NULL, bounds_count(RECORD_VOLUME, 1));
@@ -241,7 +241,7 @@ bool found_is_news(const struct state *state, const struct agent *agent, const F
     if (source) return transfer_is_news(state, source, f);
     if (is_transfer(f)) return false;
     const struct volume *volume = state_volume_at(state, f->role, f->name, agent->uuid);
-    if (!volume) return has_room(state, agent);
+    if (!volume) return may_add_volume(state, agent);
     const struct facts facts = facts_learn(volume, f);
     return facts_differ(volume, &facts);
 }

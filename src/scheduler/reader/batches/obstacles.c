@@ -22,21 +22,21 @@ static const struct task *blocker_on(const struct state *state, const struct slo
     const struct resources_need *need = &state_version(state, slot->version)->policy.need;
     const char *role = service_role(state, state_service(state, slot->service));
     const struct task *found = NULL, *evicted = NULL;
-    struct resources room = {0};
-    agent_free_resources(agent, &room);
-    resources_keep_for(&room, role);
+    struct resources available = {0};
+    agent_free_resources(agent, &available);
+    resources_keep_for(&available, role);
     for (const struct task *task = agent_task_first(agent); task; task = agent_task_after(agent, task), --*budget) {
         const struct batch *batch = task->holds && task->in_batch ? batch_of_task(state, task) : NULL;
         if (batch ? own_only && strcmp(batch_role(state, batch), role) != 0 : task->number != slot->old_task) continue;
-        if (batch && (!found || resources_need_short(need, &room))) found = task;
+        if (batch && (!found || resources_need_short(need, &available))) found = task;
         if (batch && task->evicted) evicted = task;
         struct resources taken = task_resources(task);
         resources_keep_for(&taken, role);
-        (void)resources_add(&room, &taken);
+        (void)resources_add(&available, &taken);
         resources_done(&taken);
     }
-    bool fits = !resources_need_short(need, &room);
-    resources_done(&room);
+    bool fits = !resources_need_short(need, &available);
+    resources_done(&available);
     return !fits ? NULL : evicted ? evicted : found;
 }
 

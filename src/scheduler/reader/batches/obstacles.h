@@ -6,8 +6,8 @@
 #include "scheduler/reader/view.h"
 #include "scheduler/state/services/services.h"
 
-/* Appends a clause, if no machine has room for the slot's next copy and one would have without the tasks of batches.
- * Each machine and task that it looks at is taken from the budget. */
+/* Appends a clause, if no machine has capacity for the slot's next copy and one would have without the tasks of
+ * batches. Each machine and task that it looks at is taken from the budget. */
 void batch_obstacle_say(const struct view *view, const struct slot *slot, int64_t *budget, struct buf *ret);
 
 #endif

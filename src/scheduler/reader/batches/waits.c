@@ -63,7 +63,7 @@ static enum batch_wait terms_say(const struct view *view, const struct batch *b,
     return batch_ready_next(view->state, b, 0) == BATCH_NO_PLACE ? indices_say(b, ret) : BATCH_WAIT_STARTING;
 }
 
-/* ---- room ---- */
+/* ---- capacity ---- */
 
 static const struct role *role_of(const struct state *state, const struct batch *b) {
     return state_role_by_name(state, batch_role(state, b));
@@ -73,7 +73,7 @@ static uint32_t together(const struct batch *b) {
     return b->parsed->gang ? b->parsed->gang : 1;
 }
 
-/* Returns how many tasks, up to `most`, the machine has room for: now, or if it were `empty`. */
+/* Returns how many tasks, up to `most`, the machine has capacity for: now, or if it were `empty`. */
 static uint32_t tasks_fitting(const struct state *state, const struct batch *b, const struct agent *agent, bool empty,
                               uint32_t most) {
     struct resources left = {0}, taken = {0};
@@ -93,28 +93,30 @@ static uint32_t tasks_fitting(const struct state *state, const struct batch *b, 
     return count;
 }
 
-struct room { /* for tasks, counted up to those that must start together */
+struct capacity { /* for tasks, counted up to those that must start together */
     uint32_t now, ever;
-    uint32_t held; /* machines, for the batches of its role */
+    uint32_t reserved; /* machines, for the batches of its role */
     const struct agent *like;
 };
 
-/* An agent without a link counts as ready until it is unreachable, or each failover would look like a lack of room. */
-static struct room room_count(const struct view *view, const struct batch *b, int64_t *budget) {
-    struct room room = {0};
+/* An agent without a link counts as ready until it is unreachable, or each failover would look like a lack of
+ * capacity. */
+static struct capacity capacity_count(const struct view *view, const struct batch *b, int64_t *budget) {
+    struct capacity capacity = {0};
     for (const struct agent *a = NULL;
-         room.now < together(b) && *budget > 0 && (a = state_agent_next(view->state, a ? a->number : 0)); --*budget) {
+         capacity.now < together(b) && *budget > 0 && (a = state_agent_next(view->state, a ? a->number : 0));
+         --*budget) {
         const struct soft_agent *soft = soft_agent(view->soft, a->number);
         enum misfit misfit = misfit_of_batch(view, b, a).misfit;
         bool fits = misfit == MISFIT_NONE || (misfit == MISFIT_NOT_READY && !soft->here);
         bool busy =
             misfit == MISFIT_FULL || misfit == MISFIT_HELD || misfit == MISFIT_KEPT || misfit == MISFIT_PER_MACHINE;
-        if (fits) room.now += tasks_fitting(view->state, b, a, false, together(b) - room.now);
-        if (fits || busy) room.ever += tasks_fitting(view->state, b, a, true, together(b) - room.ever);
-        if (!room.like && (fits || busy || misfit == MISFIT_DRAINED)) room.like = a;
-        room.held += soft->held_for == b->framework;
+        if (fits) capacity.now += tasks_fitting(view->state, b, a, false, together(b) - capacity.now);
+        if (fits || busy) capacity.ever += tasks_fitting(view->state, b, a, true, together(b) - capacity.ever);
+        if (!capacity.like && (fits || busy || misfit == MISFIT_DRAINED)) capacity.like = a;
+        capacity.reserved += soft->machine_reserved_for == b->framework;
     }
-    return room;
+    return capacity;
 }
 
 /* Returns the first in the queue of its role, of those batches before it that run tasks and want more; or NULL. */
@@ -132,10 +134,10 @@ static enum batch_wait bounds_say(const struct state *state, const struct batch 
     const struct role *role = role_of(state, b);
     const struct resources *need = &b->policy.need.amounts;
     const char *full = growth_refusal(state, state_framework(state, b->framework), 1);
-    uint32_t allowed = limit_room_for(state, role, need, together(b));
+    uint32_t allowed = limit_allows(state, role, need, together(b));
     if (full) return SAY(LIMIT, "%s.", full);
     if (allowed == together(b)) return BATCH_WAIT_STARTING;
-    (void)buf_append_str(ret, "A limit has no room: ");
+    (void)buf_append_str(ret, "A limit is reached: ");
     if (limit_too_low_say(state, role, need, together(b), ret)) return SAY(OVER_LIMIT, ".");
     if (limit_say(state, role, need, ret)) return SAY(LIMIT, ".");
     return SAY(LIMIT,
@@ -156,24 +158,26 @@ enum batch_wait batch_wait_say(const struct view *view, const struct batch *b, i
     enum batch_wait wait = terms_say(view, b, ret);
     if (wait == BATCH_WAIT_STARTING) wait = bounds_say(view->state, b, ret);
     if (wait != BATCH_WAIT_STARTING) return wait;
-    const struct room room = room_count(view, b, budget);
-    if (room.now == together(b)) return SAY(STARTING, "There is room, and the leader starts its tasks in their turn.");
+    const struct capacity capacity = capacity_count(view, b, budget);
+    if (capacity.now == together(b))
+        return SAY(STARTING, "There is free capacity, and the leader starts its tasks in their turn.");
     if (*budget <= 0) return SAY(FULL, "Its tasks wait; conclave batch why %" PRIu64 " says for what.", b->number);
-    if (room.ever == 0) return no_machine_say(view, b, ret);
-    if (room.ever < together(b))
+    if (capacity.ever == 0) return no_machine_say(view, b, ret);
+    if (capacity.ever < together(b))
         return SAY(NO_MACHINE,
-                   "Even empty, the machines have room for only %" PRIu32 " of the %" PRIu32 " members of the gang.",
-                   room.ever, together(b));
+                   "Even empty, the machines have capacity for only %" PRIu32 " of the %" PRIu32
+                   " members of the gang.",
+                   capacity.ever, together(b));
     const struct batch *ahead = batch_ahead(view->state, b, budget);
-    if (b->parsed->gang && (room.held || !ahead))
+    if (b->parsed->gang && (capacity.reserved || !ahead))
         return SAY(GATHERING,
-                   "The gang starts whole, and there is room for %" PRIu32 " of its %" PRIu32
-                   " members. Machines held for the batches of its role: %" PRIu32 ".",
-                   room.now, together(b), room.held);
+                   "The gang starts whole, and there is free capacity for %" PRIu32 " of its %" PRIu32
+                   " members. Machines reserved for the batches of its role: %" PRIu32 ".",
+                   capacity.now, together(b), capacity.reserved);
     if (ahead)
-        return SAY(BEHIND, "No machine has room, and batch %" PRIu64 " comes first, because it %s.", ahead->number,
-                   ahead->parsed->priority > b->parsed->priority ? "has a higher priority" : "is older");
-    return SAY(FULL, "No machine has room for another task. The next starts when others have ended.");
+        return SAY(BEHIND, "No machine has free capacity, and batch %" PRIu64 " comes first, because it %s.",
+                   ahead->number, ahead->parsed->priority > b->parsed->priority ? "has a higher priority" : "is older");
+    return SAY(FULL, "No machine has free capacity for another task. The next starts when others have ended.");
 }
 
 /* ---- answers ---- */
@@ -195,11 +199,11 @@ static uint32_t ready_count(const struct state *state, const struct batch *b, in
 
 uint32_t batch_demand(const struct view *view, const struct batch *b, int64_t *budget, const struct agent **ret_like) {
     uint32_t tasks = ready_count(view->state, b, budget);
-    if (tasks) tasks = limit_room_for(view->state, role_of(view->state, b), &b->policy.need.amounts, tasks);
+    if (tasks) tasks = limit_allows(view->state, role_of(view->state, b), &b->policy.need.amounts, tasks);
     if (tasks < together(b)) return 0;
-    const struct room room = room_count(view, b, budget);
-    *ret_like = room.like;
-    return room.now == together(b) ? 0 : tasks - room.now;
+    const struct capacity capacity = capacity_count(view, b, budget);
+    *ret_like = capacity.like;
+    return capacity.now == together(b) ? 0 : tasks - capacity.now;
 }
 
 static enum batch_wait avoiding_say(const struct agent *agent, uint32_t machines, struct buf *ret) {

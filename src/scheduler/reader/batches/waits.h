@@ -17,7 +17,7 @@ enum batch_wait {
     BATCH_WAIT_SECRET,
     BATCH_WAIT_STARTING,
     BATCH_WAIT_AVOIDING, /* only batch_why_write can tell it from the last */
-    BATCH_WAIT_LIMIT,    /* from here on it lacks room */
+    BATCH_WAIT_LIMIT,    /* from here on it lacks capacity */
     BATCH_WAIT_OVER_LIMIT,
     BATCH_WAIT_NO_MACHINE,
     BATCH_WAIT_BEHIND,

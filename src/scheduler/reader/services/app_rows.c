@@ -28,20 +28,20 @@ static void service_members_keep(const struct view *view, const struct service *
     diagnosis_done(&d);
 }
 
-void app_write(struct json_writer *w, const struct view *view, const struct service *service, struct past_wish wish,
-               uint32_t embed) {
-    const struct compose_service stored = app_stored(view->state, service, wish);
+void app_write(struct json_writer *w, const struct view *view, const struct service *service,
+               struct desired_state desired, uint32_t embed) {
+    const struct compose_service stored = app_stored(view->state, service, desired);
     json_auto_t *definition = app_of_service(&stored);
     char id[DEPLOYMENT_ID_BYTES];
     if (!caller_owns_framework(view->caller, state_framework(view->state, service->framework)))
         (void)json_object_del(definition, "env");
-    if (!stored.spec->app && wish.version == service->version) service_members_keep(view, service, definition);
+    if (!stored.spec->app && desired.version == service->version) service_members_keep(view, service, definition);
     json_begin_object(w);
     value_members_write(w, definition);
-    member_app_time(w, "version", wish.wall_ms);
+    member_app_time(w, "version", desired.wall_ms);
     member_object(w, "versionInfo");
-    member_app_time(w, "lastScalingAt", wish.wall_ms);
-    member_app_time(w, "lastConfigChangeAt", state_version(view->state, wish.version)->created_wall_ms);
+    member_app_time(w, "lastScalingAt", desired.wall_ms);
+    member_app_time(w, "lastConfigChangeAt", state_version(view->state, desired.version)->created_wall_ms);
     json_end_object(w);
     app_tasks_embed(w, view, service, embed);
     if (embed & EMBED_DEPLOYMENTS) {
@@ -77,7 +77,7 @@ static const struct service *asked_after(const struct question *q, const struct 
 static void list_write(struct json_writer *w, const struct question *q, const struct view *view) {
     json_begin_array(w);
     for (const struct service *s = NULL; view_goes_on(view, w) && (s = asked_after(q, view->state, s));)
-        app_write(w, view, s, app_wish(view->state, s), q->apps.embed);
+        app_write(w, view, s, app_desired(view->state, s), q->apps.embed);
     json_end_array(w);
 }
 
@@ -97,17 +97,17 @@ static int newest_first(const void *a, const void *b) {
     return (x < y) - (x > y);
 }
 
-/* Lists the times of those wishes whose versions are still kept, of one app or of all in a group. */
+/* Lists the times of those desired states whose versions are still kept, of one app or of all in a group. */
 static void versions_write(struct json_writer *w, const struct question *q, const struct view *view) {
     uint64_t *times =
-        calloc((*q->service ? 1 : state_service_count(view->state) + 1) * (WISHES_OF_APP + 1), sizeof *times);
-    struct past_wish all[WISHES_OF_APP];
+        calloc((*q->service ? 1 : state_service_count(view->state) + 1) * (DESIRED_STATES_MAX + 1), sizeof *times);
+    struct desired_state all[DESIRED_STATES_MAX];
     char text[APP_TIME_BYTES];
     size_t count = 0;
     CHECK(times);
     for (const struct service *s = NULL; (s = asked_after(q, view->state, s));) {
-        times[count++] = app_wish(view->state, s).wall_ms;
-        for (size_t i = service_wishes(view->state, s, all); i-- > 0;)
+        times[count++] = app_desired(view->state, s).wall_ms;
+        for (size_t i = service_desired_states(view->state, s, all); i-- > 0;)
             if (state_version(view->state, all[i].version)) times[count++] = all[i].wall_ms;
     }
     qsort(times, count, sizeof *times, newest_first);
@@ -141,7 +141,7 @@ static void queued_write(struct json_writer *w, const struct view *view, const s
     member_u64(w, "unusedOffersCount", 0);
     json_end_object(w);
     json_key(w, "app");
-    app_write(w, view, service, app_wish(view->state, service), 0);
+    app_write(w, view, service, app_desired(view->state, service), 0);
     json_end_object(w);
 }
 
@@ -150,7 +150,7 @@ static void queued_write(struct json_writer *w, const struct view *view, const s
 struct group_member {
     char id[APP_ID_BYTES];
     const struct service *service;
-    struct past_wish wish;
+    struct desired_state desired;
 };
 
 static int member_order(const void *a, const void *b) {
@@ -162,7 +162,7 @@ static void group_dependencies_write(struct json_writer *w, const struct state *
     json_auto_t *found = json_object();
     size_t len = strlen(group);
     for (size_t i = 0; i < count; i++) {
-        const Conclave__Services__App *app = state_version(state, members[i].wish.version)->parsed->app;
+        const Conclave__Services__App *app = state_version(state, members[i].desired.version)->parsed->app;
         for (size_t k = 0; app && k < app->n_group_dependencies; k++)
             if (!strncmp(app->group_dependencies[k], group, len) && app->group_dependencies[k][len] == ' ')
                 (void)json_object_set_new(found, app->group_dependencies[k] + len + 1, json_true());
@@ -181,13 +181,13 @@ static void group_write(struct json_writer *w, const struct view *view, uint32_t
     json_begin_object(w);
     member_string(w, "id", group);
     for (size_t i = 0; i < count; i++)
-        if (members[i].wish.wall_ms > wall_ms) wall_ms = members[i].wish.wall_ms;
+        if (members[i].desired.wall_ms > wall_ms) wall_ms = members[i].desired.wall_ms;
     member_app_time(w, "version", wall_ms);
     group_dependencies_write(w, view->state, group, members, count);
     if (embed & EMBED_PODS) member_array(w, "pods"), json_end_array(w);
     if (embed & EMBED_APPS) member_array(w, "apps");
     for (size_t i = 0; (embed & EMBED_APPS) && i < count && view_goes_on(view, w); i++)
-        if (!strchr(members[i].id + skip, '/')) app_write(w, view, members[i].service, members[i].wish, embed);
+        if (!strchr(members[i].id + skip, '/')) app_write(w, view, members[i].service, members[i].desired, embed);
     if (embed & EMBED_APPS) json_end_array(w);
     if (embed & EMBED_GROUPS) member_array(w, "groups");
     for (size_t i = 0, end = 1; (embed & EMBED_GROUPS) && i < count; i = end++) {
@@ -211,9 +211,9 @@ static void groups_write(struct json_writer *w, const struct question *q, const 
     for (const struct service *s = NULL; (s = asked_after(q, view->state, s));) {
         struct group_member *m = &members[count];
         m->service = s;
-        m->wish = app_wish(view->state, s);
+        m->desired = app_desired(view->state, s);
         (void)app_id(view->state, s, m->id);
-        count += !q->apps.wall_ms || app_wish_at(view->state, s, q->apps.wall_ms, false, &m->wish);
+        count += !q->apps.wall_ms || app_desired_at(view->state, s, q->apps.wall_ms, false, &m->desired);
     }
     qsort(members, count, sizeof *members, member_order);
     group_write(w, view, q->apps.embed, q->apps.group, members, count);
@@ -239,16 +239,16 @@ static void members_write(struct json_writer *w, const struct question *q, const
         list_write(w, q, view);
     } else if (s && q->apps.answer == APPS_ONE) {
         json_key(w, "app");
-        app_write(w, view, s, app_wish(view->state, s), q->apps.embed);
+        app_write(w, view, s, app_desired(view->state, s), q->apps.embed);
     }
 }
 
 /* An app that has gone since the request was checked gives an empty object. */
 void apps_write(struct json_writer *w, const struct question *q, const struct view *view) {
     const struct service *s = q->apps.answer == APPS_VERSION ? asked_after(q, view->state, NULL) : NULL;
-    struct past_wish wish;
-    if (s && app_wish_at(view->state, s, q->apps.wall_ms, true, &wish)) {
-        app_write(w, view, s, wish, 0);
+    struct desired_state desired;
+    if (s && app_desired_at(view->state, s, q->apps.wall_ms, true, &desired)) {
+        app_write(w, view, s, desired, 0);
     } else if (q->apps.answer == APPS_GROUP) {
         groups_write(w, q, view);
     } else if (q->apps.answer == APPS_GROUP_APPS) {

@@ -9,8 +9,9 @@
 
 /* Writes the whole answer to QUESTION_APPS. */
 void apps_write(struct json_writer *w, const struct question *q, const struct view *view);
-/* Writes the app as the wish had it. The view needs no `soft`. Only an owner of the service gets its variables. */
-void app_write(struct json_writer *w, const struct view *view, const struct service *service, struct past_wish wish,
-               uint32_t embed);
+/* Writes the app as the desired state had it. The view needs no `soft`. Only an owner of the service gets its
+ * variables. */
+void app_write(struct json_writer *w, const struct view *view, const struct service *service,
+               struct desired_state desired, uint32_t embed);
 
 #endif

@@ -35,10 +35,11 @@ bool app_task_next(const struct state *state, const struct service *service, str
 void app_task_version_write(struct json_writer *w, const char *key, const struct state *state,
                             const struct app_task *t) {
     const struct task *task = t->at.task;
-    struct past_wish wish;
-    bool known = t->at.version->parsed->app && app_wish_at(state, t->service, task->created_wall_ms, false, &wish) &&
-                 (wish.version == t->at.version->number || task_state_terminal(task->state));
-    member_app_time(w, key, known ? wish.wall_ms : t->at.version->created_wall_ms);
+    struct desired_state desired;
+    bool known = t->at.version->parsed->app &&
+                 app_desired_at(state, t->service, task->created_wall_ms, false, &desired) &&
+                 (desired.version == t->at.version->number || task_state_terminal(task->state));
+    member_app_time(w, key, known ? desired.wall_ms : t->at.version->created_wall_ms);
 }
 
 /* The task web.2.7 is the instance web.instance-2-7. */
@@ -170,7 +171,7 @@ static void stats_write(struct json_writer *w, const struct state *state, const 
     static const char *const names[] = {"startedAfterLastScaling", "withLatestConfig", "withOutdatedConfig",
                                         "totalSummary"};
     struct app_counts n[4] = {0};
-    uint64_t since_ms = app_wish(state, service).wall_ms;
+    uint64_t since_ms = app_desired(state, service).wall_ms;
     for (struct app_task t = {0}; app_task_next(state, service, &t);) {
         if (t.at.task->created_wall_ms >= since_ms) count_add(&n[0], &t);
         count_add(&n[t.at.version->number == service->version ? 1 : 2], &t);

@@ -28,19 +28,19 @@ const struct service *app_after(const struct state *state, const struct caller *
 }
 
 /* A service that is no app has always shown the time of its version, which scaling does not change. */
-struct past_wish app_wish(const struct state *state, const struct service *service) {
+struct desired_state app_desired(const struct state *state, const struct service *service) {
     const struct version *wanted = state_version(state, service->version);
-    struct past_wish all[WISHES_OF_APP];
-    (void)service_wishes(state, service, all);
-    return (struct past_wish){wanted->parsed->app ? all->wall_ms : wanted->created_wall_ms, service->version,
-                              service->stopped ? 0 : service->count};
+    struct desired_state all[DESIRED_STATES_MAX];
+    (void)service_desired_states(state, service, all);
+    return (struct desired_state){wanted->parsed->app ? all->wall_ms : wanted->created_wall_ms, service->version,
+                                  service->stopped ? 0 : service->count};
 }
 
-bool app_wish_at(const struct state *state, const struct service *service, uint64_t wall_ms, bool exact,
-                 struct past_wish *ret) {
-    struct past_wish all[WISHES_OF_APP];
-    size_t count = service_wishes(state, service, all), i = 0;
-    *ret = app_wish(state, service);
+bool app_desired_at(const struct state *state, const struct service *service, uint64_t wall_ms, bool exact,
+                    struct desired_state *ret) {
+    struct desired_state all[DESIRED_STATES_MAX];
+    size_t count = service_desired_states(state, service, all), i = 0;
+    *ret = app_desired(state, service);
     if (ret->wall_ms == wall_ms) return true;
     while (i < count && all[i].wall_ms > wall_ms)
         i++;
@@ -50,19 +50,20 @@ bool app_wish_at(const struct state *state, const struct service *service, uint6
     return version && version->service == service->number;
 }
 
-struct compose_service app_stored(const struct state *state, const struct service *service, struct past_wish wish) {
+struct compose_service app_stored(const struct state *state, const struct service *service,
+                                  struct desired_state desired) {
     return (struct compose_service){.name = service->name,
                                     .role = service_role(state, service),
                                     .has_count = true,
-                                    .count = wish.count,
-                                    .spec = state_version(state, wish.version)->parsed};
+                                    .count = desired.count,
+                                    .spec = state_version(state, desired.version)->parsed};
 }
 
-char *deployment_id(const struct state *state, uint64_t wish, char ret[DEPLOYMENT_ID_BYTES]) {
+char *deployment_id(const struct state *state, uint64_t number, char ret[DEPLOYMENT_ID_BYTES]) {
     const uint8_t *cluster = state_cluster_id(state);
     (void)snprintf(ret, DEPLOYMENT_ID_BYTES, "%08" PRIx32 "-%04x-%04x-%04x-%012" PRIx64, load_u32(cluster),
-                   (unsigned)load_u16(cluster + 4), (unsigned)load_u16(cluster + 6), (unsigned)(wish >> 48),
-                   wish & ((UINT64_C(1) << 48) - 1));
+                   (unsigned)load_u16(cluster + 4), (unsigned)load_u16(cluster + 6), (unsigned)(number >> 48),
+                   number & ((UINT64_C(1) << 48) - 1));
     return ret;
 }
 

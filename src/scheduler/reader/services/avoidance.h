@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The machines that a service or job keeps away from, because its work has failed there. They would have room, so
+ * The machines that a service or job keeps away from, because its work has failed there. They would have capacity, so
  * nothing else explains why they stay empty. The rules are those of failures_rank in planner/wants.c. */
 #ifndef CONCLAVE_SCHEDULER_READER_SERVICES_AVOIDANCE_H
 #define CONCLAVE_SCHEDULER_READER_SERVICES_AVOIDANCE_H

@@ -8,18 +8,18 @@
 #include "scheduler/state/services/order.h"
 
 static void member_add(const struct state *state, struct deployment *d, const struct service *service) {
-    struct past_wish all[WISHES_OF_APP];
-    (void)service_wishes(state, service, all);
+    struct desired_state all[DESIRED_STATES_MAX];
+    (void)service_desired_states(state, service, all);
     d->services[d->count++] = service;
     d->pending |= service->pending;
     if (all->wall_ms > d->wall_ms) d->wall_ms = all->wall_ms;
 }
 
-void deployment_find(const struct state *state, const struct caller *caller, uint64_t wish, struct deployment *ret) {
+void deployment_find(const struct state *state, const struct caller *caller, uint64_t number, struct deployment *ret) {
     *ret = (struct deployment){.services = calloc(state_service_count(state) + 1, sizeof(struct service *))};
     CHECK(ret->services);
-    for (const struct service *s = NULL; wish && (s = state_service_next(state, s ? s->number : 0));)
-        if (s->wish == wish && caller_sees_framework(caller, state_framework(state, s->framework)))
+    for (const struct service *s = NULL; number && (s = state_service_next(state, s ? s->number : 0));)
+        if (s->wish == number && caller_sees_framework(caller, state_framework(state, s->framework)))
             member_add(state, ret, s);
 }
 
@@ -28,15 +28,15 @@ void deployment_done(struct deployment *d) {
 }
 
 bool app_is_new(const struct state *state, const struct service *service) {
-    struct past_wish all[WISHES_OF_APP];
-    return service_wishes(state, service, all) == 1;
+    struct desired_state all[DESIRED_STATES_MAX];
+    return service_desired_states(state, service, all) == 1;
 }
 
 static const char *action_of(const struct state *state, const struct service *service) {
-    struct past_wish all[WISHES_OF_APP];
+    struct desired_state all[DESIRED_STATES_MAX];
     if (service->removed) return "StopApplication";
-    return service_wishes(state, service, all) > 1 && all[0].version != all[1].version ? "RestartApplication"
-                                                                                       : "ScaleApplication";
+    return service_desired_states(state, service, all) > 1 && all[0].version != all[1].version ? "RestartApplication"
+                                                                                               : "ScaleApplication";
 }
 
 void app_action_write(struct json_writer *w, const char *action, const char *id) {
@@ -104,7 +104,7 @@ static void deployment_write(struct json_writer *w, const struct state *state, c
     json_end_object(w);
 }
 
-static int wish_order(const void *left, const void *right) {
+static int deployment_order(const void *left, const void *right) {
     const struct service *a = *(const struct service *const *)left, *b = *(const struct service *const *)right;
     return a->wish != b->wish ? (a->wish > b->wish) - (a->wish < b->wish)
                               : (a->number > b->number) - (a->number < b->number);
@@ -117,11 +117,11 @@ void deployments_write(struct json_writer *w, const struct view *view) {
     CHECK(all);
     for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));)
         if (s->wish && caller_sees_framework(view->caller, state_framework(state, s->framework))) all[count++] = s;
-    qsort(all, count, sizeof(struct service *), wish_order);
+    qsort(all, count, sizeof(struct service *), deployment_order);
     json_begin_array(w);
     for (size_t i = 0; i < count && view_goes_on(view, w);) {
         struct deployment d = {.services = all + i};
-        for (uint64_t wish = all[i]->wish; i < count && all[i]->wish == wish; i++)
+        for (uint64_t number = all[i]->wish; i < count && all[i]->wish == number; i++)
             member_add(state, &d, all[i]);
         if (d.pending) deployment_write(w, state, &d);
     }

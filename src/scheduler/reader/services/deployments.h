@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Marathon's deployments: the services whose last wish is the same, while one of them has it pending. */
+ * Marathon's deployments: the services whose last desired state is the same, while one of them has it pending. */
 #ifndef CONCLAVE_SCHEDULER_READER_SERVICES_DEPLOYMENTS_H
 #define CONCLAVE_SCHEDULER_READER_SERVICES_DEPLOYMENTS_H
 
@@ -14,9 +14,9 @@ struct deployment { /* borrows from the state */
 };
 
 /* Finds those of its services that the caller sees; there may be none. */
-void deployment_find(const struct state *state, const struct caller *caller, uint64_t wish, struct deployment *ret);
+void deployment_find(const struct state *state, const struct caller *caller, uint64_t number, struct deployment *ret);
 void deployment_done(struct deployment *d);
-/* Whether the service's last wish has made it. */
+/* Whether the service's last desired state has made it. */
 bool app_is_new(const struct state *state, const struct service *service);
 
 /* These write members of an object that is open, for a deployment that has a service. */

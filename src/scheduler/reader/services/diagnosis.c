@@ -79,7 +79,7 @@ uint32_t copies_without_slot(const struct service *service, uint64_t version) {
 
 bool slot_fits_in_old_place(const struct state *state, const struct slot *slot) {
     const struct task *old = state_task(state, slot->old_task);
-    return old && slot_may_make_room(state, slot) &&
+    return old && slot_may_stop_first(state, slot) &&
            placement_judge(state, state_version(state, slot->version), state_agent(state, old->agent), true, old)
                    .misfit == MISFIT_NONE;
 }
@@ -246,7 +246,7 @@ static const char *unreachable_trouble(const struct exam *e) {
         SAY(e, "the restart policy allows a replacement in ");
         say_seconds(e, view_ms_until(e->view, from_ms) / 1000 + 1);
     } else if (slot_restarts(e->view->state, e->unreachable.example, SLOT_LOST)) {
-        SAY(e, "a replacement needs a machine that has room and has been reachable for ");
+        SAY(e, "a replacement needs a machine that has capacity and has been reachable for ");
         say_seconds(e, state_config(e->view->state)->agent_timeout_ms / 1000);
     } else {
         SAY(e, "the restart policy allows no replacement, and conclave agent gone gives a machine up");
@@ -305,7 +305,7 @@ static const char *clock_trouble(const struct exam *e) {
     if (!job->job || !e->wanted->parsed->schedule->cron || now <= since || now - since <= OVERDUE_S) return NULL;
     SAY(e, "%s for ", job->next_due ? "A run is overdue" : "No run has been planned");
     say_seconds(e, now - since);
-    SAY(e, ": conclave status tells whether a leader is missing or the masters' clocks disagree (alarm CLOCK)");
+    SAY(e, ": conclave status shows whether a leader is missing or the masters' clocks disagree (alarm CLOCK)");
     return "waiting";
 }
 
@@ -315,7 +315,7 @@ const char *launch_growth_refusal(const struct state *state, const struct versio
     return growth_refusal(state, inner, 2 * version->spec.len + LAUNCH_BYTES);
 }
 
-static const char *room_trouble(const struct exam *e) {
+static const char *capacity_trouble(const struct exam *e) {
     bool grows = e->service->slot_count < e->service->count || e->service->next_due || e->unplaced.count;
     const char *full = grows ? slot_growth_refusal(e->view->state) : NULL;
     if (!full && e->unplaced.count) full = launch_growth_refusal(e->view->state, e->wanted);
@@ -375,7 +375,7 @@ static const char *maintenance_trouble(const struct exam *e) {
     if (e->wanted->policy.writes)
         SAY(e, "a copy stays with its volume, which conclave volume move takes elsewhere");
     else
-        SAY(e, "a copy leaves in its turn, and when a machine without such an early window has room");
+        SAY(e, "a copy leaves in its turn, and when a machine without such an early window has capacity");
     return "running";
 }
 
@@ -468,11 +468,12 @@ static const char *service_status(const struct exam *e) {
             say_witness(e, state_task(e->view->state, e->preparing.example->task), e->d->count > 1);
     } else if (e->spread.zone_copies) {
         SAY(e,
-            "%" PRIu32 " copies are in the zone %s, although %.64s in %s has room: conclave rebalance %s spreads them",
+            "%" PRIu32
+            " copies are in the zone %s, although %.64s in %s has capacity: conclave rebalance %s spreads them",
             e->spread.zone_copies, zone_name(e->spread.crowded), e->spread.roomy->hostname, zone_name(e->spread.roomy),
             s->name);
     } else if (e->spread.crowded) {
-        SAY(e, "%" PRIu32 " copies are on %.64s, although %.64s has room: conclave rebalance %s spreads them",
+        SAY(e, "%" PRIu32 " copies are on %.64s, although %.64s has capacity: conclave rebalance %s spreads them",
             service_copies_on(s, e->spread.crowded->number), e->spread.crowded->hostname, e->spread.roomy->hostname,
             s->name);
     }
@@ -482,7 +483,7 @@ static const char *service_status(const struct exam *e) {
 static const char *status_of(const struct exam *e) {
     static const char *(*const troubles[])(
         const struct exam *) = {key_trouble,       order_trouble,       home_trouble,  stuck_trouble,
-                                update_trouble,    room_trouble,        quota_trouble, placing_trouble,
+                                update_trouble,    capacity_trouble,    quota_trouble, placing_trouble,
                                 failing_trouble,   unreachable_trouble, clock_trouble, last_run_trouble,
                                 misplaced_trouble, maintenance_trouble}; /* the first one that applies is told */
     if (e->service->removed) return "removing";
@@ -513,7 +514,7 @@ static void avoidance_say(const struct exam *e) {
     if (e->service->job)
         SAY(e, "; a later run tries it there again, and so does the next one after an update");
     else
-        SAY(e, "; when that is mended, conclave restart %s spreads the copies anew", e->service->name);
+        SAY(e, "; when that is fixed, conclave restart %s spreads the copies anew", e->service->name);
 }
 
 /* Returns a slot that wants a new copy now, or NULL. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Says what a held version waits for (scheduler/state/services/order.h). */
+ * Says what a blocked version waits for (scheduler/state/services/order.h). */
 #ifndef CONCLAVE_SCHEDULER_READER_SERVICES_ORDER_REASONS_H
 #define CONCLAVE_SCHEDULER_READER_SERVICES_ORDER_REASONS_H
 

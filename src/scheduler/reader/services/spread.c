@@ -63,7 +63,7 @@ struct spread spread_of(const struct view *view, const struct service *service, 
     for (const struct slot *slot = NULL; (slot = service_slot_after(service, slot));) {
         const struct task *task = state_task(view->state, slot->task);
         const struct agent *agent = task ? state_agent(view->state, task->agent) : NULL;
-        movable &= slot->failures < 2; /* such a copy may have fled the machine that has room: avoidance.h */
+        movable &= slot->failures < 2; /* such a copy may have fled the machine that has capacity: avoidance.h */
         if (!agent || !slot_wanted(service, slot)) continue;
         if (agent->vacating && !version->parsed->global && spread.awaiting_window++ == 0) spread.vacating = agent;
         /* Attributes change only when the agent registers. */

@@ -113,7 +113,7 @@ bool volume_say(const struct state *state, const struct volume *v, struct buf *r
 static enum home_wait obstacle_say(const struct state *state, struct obstacle obstacle, struct buf *ret) {
     const struct volume *v = obstacle.volume;
     if (obstacle.kind == OBSTACLE_LIMIT) {
-        SAY("there is no room for another volume; conclave volume rm deletes one");
+        SAY("the state has no space for another volume; conclave volume rm deletes one");
     } else if (obstacle.kind == OBSTACLE_QUOTA) {
         SAY("its role may have no more volumes; conclave volume rm deletes one");
     } else if (obstacle.kind == OBSTACLE_PERSISTENT) {

@@ -67,7 +67,7 @@ uint32_t batch_lines_count(struct bytes lines);
 void batch_note_drop(struct state *state, struct batch *batch, uint64_t number);
 void batch_input_drop_last(struct state *state, struct batch *batch);
 void batch_drop(struct state *state, uint64_t number); /* with its parts and notes; it has no input and no task */
-/* Holds the batches that have not ended, because what ran after the back-up would run again. */
+/* Holds the batches that have not ended, because what ran after the backup would run again. */
 void batches_begin_incarnation(struct state *state);
 void batches_done(struct state *state);
 

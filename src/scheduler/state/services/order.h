@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The order in which services start: depends_on. Pure.
  *
- * A version that depends on others is *held* until all of them are as it asks. Then the planner proposes STEP_clear,
+ * A version that depends on others is *blocked* until all of them are as it asks. Then the planner proposes STEP_clear,
  * and the version never waits again. So a copy that ends is started again whatever the others do, and an update that
- * has begun is not left half done. While the wanted version is held, the slots go on with the versions that they have
- * (invariant starts_in_order).
+ * has begun is not left half done. While the wanted version is blocked, the slots go on with the versions that they
+ * have (invariant starts_in_order).
  *
  * A condition is about the wanted version of the other service. One command puts all services of a file, so a new web
  * server never takes the migration of the version before for its own. */
@@ -35,7 +35,7 @@ static inline bool version_held(const struct version *version) {
 /* Judges one dependency of the version, as it is now. */
 enum order_state order_judge(const struct state *state, const struct version *version,
                              const Conclave__Services__Dependency *dependency);
-/* Returns what the version waits for, if it is held. What needs an operator comes first. */
+/* Returns what the version waits for, if it is blocked. What needs an operator comes first. */
 struct order_wait order_wait(const struct state *state, const struct version *version);
 /* Returns the name of a service that would wait for itself after these puts, or NULL. */
 const char *order_cycle(const struct state *state, Conclave__Log__ServicePut *const *puts, size_t count);

@@ -7,7 +7,7 @@
 #include "services/spec/service_history.h"
 #include "scheduler/state/silence.h"
 #include "scheduler/state/services/slot_phase.h"
-#include "scheduler/state/services/wishes.h"
+#include "scheduler/state/services/desired.h"
 #include "wire/container_values.h"
 
 bool slot_label_valid(const char *label) {
@@ -37,8 +37,8 @@ static const char *service_fault(const struct state *state, const struct service
     if (service->phase > (service->job || service->stopped ? SERVICE_STEADY : SERVICE_PAUSED) ||
         (service->removed && !service->stopped))
         return "the phase of a service";
-    if (strlen(service->wishes) > WISHES_BYTES || (service->pending && !service->wish))
-        return "the wishes of a service";
+    if (strlen(service->wishes) > DESIRED_TEXT_BYTES || (service->pending && !service->wish))
+        return "the desired states of a service";
     if (strlen(service->changes) >= (size_t)SERVICE_CHANGES_KEPT * SERVICE_CHANGE_BYTES)
         return "the changes of a service";
     return service->next_due && service->next_due <= service->due_after ? "the due time of a job" : NULL;

@@ -21,8 +21,8 @@ const struct rollout *service_rollout(const struct state *state, const struct se
     return service->phase == SERVICE_ROLLING_BACK ? &policy->rollback : &policy->update;
 }
 
-/* Copies that may be down go first, which needs no free room. If none may be down and none may be added, one is added
- * all the same; a writer of a volume cannot be, so one is down. */
+/* Copies that may be down go first, which needs no free capacity. If none may be down and none may be added, one is
+ * added all the same; a writer of a volume cannot be, so one is down. */
 struct pace service_pace(const struct state *state, const struct service *service) {
     const struct rollout *rollout = service_rollout(state, service);
     if (!rollout->by_share) return (struct pace){rollout->parallelism, 0, rollout->stop_first};
@@ -40,7 +40,7 @@ static bool keeps_enough(const struct state *state, const struct service *servic
     return least == 0 || service->counts.serving >= least + surplus + leaving;
 }
 
-bool slot_may_make_room(const struct state *state, const struct slot *slot) {
+bool slot_may_stop_first(const struct state *state, const struct slot *slot) {
     return keeps_enough(state, state_service(state, slot->service), 0) || !slot_copy_ready(state, slot, true);
 }
 
@@ -158,7 +158,7 @@ static enum step run_step(const struct look *l) {
     if (l->slot->version != l->service->version && l->phase == SLOT_EMPTY &&
         spec_is_awaited(state_version(l->state, l->service->version)->parsed))
         return STEP_retire;                                          /* the wanted version has a run of its own */
-    if (l->outdated && l->phase == SLOT_EMPTY) return STEP_retarget; /* an update may mend it */
+    if (l->outdated && l->phase == SLOT_EMPTY) return STEP_retarget; /* an update may fix it */
     if (launch_step(l) == STEP_none) return STEP_none;
     for (const struct slot *run = NULL; l->service->open > 1 && (run = service_slot_after(l->service, run)) != l->slot;)
         if (run->result == SLOT_OPEN) return STEP_none;
@@ -250,7 +250,7 @@ static enum step old_serves_step(const struct look *l) {
         return STEP_time_out; /* The planner has not withdrawn a copy without a successor. */
     if (l->phase == SLOT_OLD_ALONE && drain_called_off(l)) return STEP_undo;
     /* A count that has changed since the replacement began may need the old copy now. */
-    bool spared = !writes_alone(l) && !slot_may_make_room(l->state, slot);
+    bool spared = !writes_alone(l) && !slot_may_stop_first(l->state, slot);
     if (new_copy_passed(l) || (stops_first(l) && !spared)) return STEP_withdraw;
     if (task_volume_moves(l->state, state_task(l->state, slot->old_task), slot->old_version)) return STEP_withdraw;
     if (old_copy_must_move(l)) return STEP_move;
@@ -438,7 +438,7 @@ enum step service_step(const struct state *state, const struct service *service,
         return over ? STEP_expire : STEP_none;
     }
     bool grows = !service->stopped && service->slot_count < service->count && !slot_growth_refusal(state);
-    /* From level 2 on, an update does not wait for the slots of copies that have no room. */
+    /* From level 2 on, an update does not wait for the slots of copies that have no capacity. */
     if (service_rolled_out(state, service) && (!grows || state_config(state)->level >= 2)) return STEP_complete;
     return grows ? STEP_grow : STEP_none;
 }

@@ -92,7 +92,7 @@ struct pace {
 };
 struct pace service_pace(const struct state *state, const struct service *service);
 /* Whether the slot's old copy may end before its successor starts, because that has no other place. */
-bool slot_may_make_room(const struct state *state, const struct slot *slot);
+bool slot_may_stop_first(const struct state *state, const struct slot *slot);
 /* Returns a slot that the service needs no more, or NULL. */
 const struct slot *service_spare_slot(const struct state *state, const struct service *service);
 /* Returns why the state has no room for one more slot (static text), or NULL. */

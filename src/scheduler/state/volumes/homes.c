@@ -141,7 +141,7 @@ const struct volume *volume_arriving_at(const struct state *state, const char *r
     return v;
 }
 
-static bool has_room_for(const struct state *state, const struct agent *agent, uint32_t volumes) {
+static bool may_add_volumes(const struct state *state, const struct agent *agent, uint32_t volumes) {
     const struct volume_list *neighbours = state_volumes_of(state, agent);
     return (neighbours ? neighbours->count : 0) + volumes <= AGENT_VOLUMES_MAX &&
            state_volume_count(state) + volumes <= STATE_VOLUMES_MAX;
@@ -166,8 +166,8 @@ struct obstacle volumes_obstacle(const struct state *state, const struct version
         new_volumes += !volume && mount->writes;
     }
     if (new_volumes && quota_volumes_full(state, role, new_volumes)) return (struct obstacle){OBSTACLE_QUOTA, NULL};
-    return (struct obstacle){new_volumes && !has_room_for(state, agent, new_volumes) ? OBSTACLE_LIMIT : OBSTACLE_NONE,
-                             NULL};
+    return (struct obstacle){
+        new_volumes && !may_add_volumes(state, agent, new_volumes) ? OBSTACLE_LIMIT : OBSTACLE_NONE, NULL};
 }
 
 bool slot_writes_alone(const struct state *state, const struct slot *slot) {
@@ -229,7 +229,7 @@ bool task_volume_abandoned(const struct state *state, const struct task *task, c
     return false;
 }
 
-/* ---- room ---- */
+/* ---- reservations ---- */
 
 bool agent_has_volume_of(const struct state *state, const struct agent *agent, const struct version *version) {
     for (uint32_t i = 0; i < version->policy.mount_count; i++)
@@ -238,8 +238,8 @@ bool agent_has_volume_of(const struct state *state, const struct agent *agent, c
 }
 
 /* A slot with several volumes counts at the first one that it writes. */
-static const struct resources_need *room_needed(const struct state *state, const struct volume *volume,
-                                                const struct slot *slot) {
+static const struct resources_need *reservation_needed(const struct state *state, const struct volume *volume,
+                                                       const struct slot *slot) {
     const struct service *service = state_service(state, slot->service);
     const struct policy *policy = &state_version(state, slot->version)->policy;
     if (slot->task || slot->old_task || service->job || slot->result != SLOT_OPEN || !slot_wanted(service, slot))
@@ -249,12 +249,12 @@ static const struct resources_need *room_needed(const struct state *state, const
     return NULL;
 }
 
-void homes_keep_room(const struct state *state, const struct agent *agent, struct resources *free_now) {
+void homes_reserve(const struct state *state, const struct agent *agent, struct resources *free_now) {
     const struct volume_list *neighbours = state_volumes_of(state, agent);
     for (const struct volume *v = NULL; (v = neighbour_after(neighbours, v));)
         for (const struct claim *claim = NULL; v->phase == VOLUME_KEPT && (claim = volume_claim_after(v, claim));) {
             const struct resources_need *need =
-                claim->slot ? room_needed(state, v, state_slot(state, claim->slot)) : NULL;
+                claim->slot ? reservation_needed(state, v, state_slot(state, claim->slot)) : NULL;
             struct resources kept;
             if (!need || !resources_need_take(need, free_now, &kept)) continue;
             resources_remain(free_now, &kept);

@@ -50,7 +50,7 @@ enum obstacle_kind {
     OBSTACLE_ARRIVING,   /* `volume` is being moved to it */
     OBSTACLE_UNSEALED,   /* `volume` is the old directory of a move, and could still launch */
     OBSTACLE_QUOTA,      /* the role has as many volumes as it may */
-    OBSTACLE_LIMIT       /* there is no room for another record */
+    OBSTACLE_LIMIT       /* there is no space for another record */
 };
 
 struct obstacle {
@@ -81,6 +81,6 @@ bool task_volume_abandoned(const struct state *state, const struct task *task, c
 /* Whether the agent has a volume that the version mounts. */
 bool agent_has_volume_of(const struct state *state, const struct agent *agent, const struct version *version);
 /* Takes out of `free_now` what the slots need that have their home on the agent and are between two copies. */
-void homes_keep_room(const struct state *state, const struct agent *agent, struct resources *free_now);
+void homes_reserve(const struct state *state, const struct agent *agent, struct resources *free_now);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The HEALTHCHECK and the VOLUMEs of an image, for a task whose labels ask for them (wire/task_labels.h). */
-#ifndef CONCLAVE_AGENT_PREPARE_IMAGE_WISHES_H
-#define CONCLAVE_AGENT_PREPARE_IMAGE_WISHES_H
+#ifndef CONCLAVE_AGENT_PREPARE_IMAGE_DEFAULTS_H
+#define CONCLAVE_AGENT_PREPARE_IMAGE_DEFAULTS_H
 
 #include <jansson.h>
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "scheduler/state/services/wishes.h"
+#include "scheduler/state/services/desired.h"
 
 #include <string.h>
 
@@ -13,16 +13,17 @@ static bool number_take(const char **at, uint64_t max, uint64_t *ret) {
     return read;
 }
 
-size_t service_wishes(const struct state *state, const struct service *service, struct past_wish ret[WISHES_OF_APP]) {
+size_t service_desired_states(const struct state *state, const struct service *service,
+                              struct desired_state ret[DESIRED_STATES_MAX]) {
     const char *at = service->wishes;
     size_t found = 0;
     for (uint64_t wall_ms = 0, version = 0, count = 0;
-         found < WISHES_OF_APP && number_take(&at, UINT64_MAX, &wall_ms) && number_take(&at, UINT64_MAX, &version) &&
-         number_take(&at, SERVICE_COUNT_MAX, &count);)
-        ret[found++] = (struct past_wish){wall_ms, version, (uint32_t)count};
+         found < DESIRED_STATES_MAX && number_take(&at, UINT64_MAX, &wall_ms) &&
+         number_take(&at, UINT64_MAX, &version) && number_take(&at, SERVICE_COUNT_MAX, &count);)
+        ret[found++] = (struct desired_state){wall_ms, version, (uint32_t)count};
     if (found == 0)
-        ret[found++] = (struct past_wish){state_version(state, service->version)->created_wall_ms, service->version,
-                                          service->stopped ? 0 : service->count};
+        ret[found++] = (struct desired_state){state_version(state, service->version)->created_wall_ms, service->version,
+                                              service->stopped ? 0 : service->count};
     return found;
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "scheduler/agents/parcels.h"
+#include "scheduler/agents/secret_payload.h"
 
 #include <string.h>
 
@@ -17,11 +17,11 @@ struct packing {
     const struct state *state;
     const struct keys *keys;
     const char *role;
-    struct parcel *parcel;
+    struct secret_payload *secrets;
 };
 
-static void *memory(struct parcel *parcel, size_t size) {
-    void *ret = arena_alloc(&parcel->arena, size + 1);
+static void *memory(struct secret_payload *secrets, size_t size) {
+    void *ret = arena_alloc(&secrets->arena, size + 1);
     CHECK(ret);
     return ret;
 }
@@ -29,7 +29,7 @@ static void *memory(struct parcel *parcel, size_t size) {
 static int value_open(const struct packing *p, const struct task_secret *named, const struct secret *secret,
                       Conclave__Secrets__Item *item, struct err *err) {
     item->directory = item->has_directory = !strcmp(secret->kind, SECRET_KIND_DIRECTORY);
-    item->value = (ProtobufCBinaryData){secret_bytes(secret), memory(p->parcel, secret_bytes(secret))};
+    item->value = (ProtobufCBinaryData){secret_bytes(secret), memory(p->secrets, secret_bytes(secret))};
     if (keys_open(p->keys, secret, item->value.data))
         return err_set(err, ERR_CORRUPT, "The leader cannot open the secret %.100s: see conclave status", secret->name);
     if (named->use == ITEM_USE(SEED) ? !item->directory : item->directory && named->use != ITEM_USE(MOUNT))
@@ -41,24 +41,24 @@ static int value_open(const struct packing *p, const struct task_secret *named, 
     return 0;
 }
 
-/* Version 0 is the newest. Returns NULL after the parcel's first failure. */
+/* Version 0 is the newest. Returns NULL after the payload's first failure. */
 static Conclave__Secrets__Item *item_add(const struct packing *p, const struct task_secret *named, uint64_t version) {
     const struct secret *secret = state_secret(p->state, p->role, named->name, version);
-    struct parcel *parcel = p->parcel;
-    Conclave__Secrets__Parcel *m = &parcel->message;
-    if (parcel->failure.code) return NULL;
-    parcel->bytes += secret ? secret_bytes(secret) : 0;
+    struct secret_payload *secrets = p->secrets;
+    Conclave__Secrets__Parcel *m = &secrets->message;
+    if (secrets->failure.code) return NULL;
+    secrets->bytes += secret ? secret_bytes(secret) : 0;
     if (!secret) {
-        (void)err_set(&parcel->failure, ERR_NOT_FOUND, "The secret %.100s was removed", named->name);
-    } else if (m->n_items == ITEMS_MAX || parcel->bytes > SECRETS_OF_TASK_BYTES) {
-        (void)err_set(&parcel->failure, ERR_LIMIT, "A task has at most %d secrets, of 1,500 KB together", ITEMS_MAX);
+        (void)err_set(&secrets->failure, ERR_NOT_FOUND, "The secret %.100s was removed", named->name);
+    } else if (m->n_items == ITEMS_MAX || secrets->bytes > SECRETS_OF_TASK_BYTES) {
+        (void)err_set(&secrets->failure, ERR_LIMIT, "A task has at most %d secrets, of 1,500 KB together", ITEMS_MAX);
     } else {
-        if (!m->items) m->items = memory(parcel, ITEMS_MAX * sizeof *m->items);
-        Conclave__Secrets__Item *item = m->items[m->n_items++] = memory(parcel, sizeof *item);
+        if (!m->items) m->items = memory(secrets, ITEMS_MAX * sizeof *m->items);
+        Conclave__Secrets__Item *item = m->items[m->n_items++] = memory(secrets, sizeof *item);
         conclave__secrets__item__init(item);
         item->use = named->use;
         item->target = (char *)named->target;
-        if (value_open(p, named, secret, item, &parcel->failure) == 0) return item;
+        if (value_open(p, named, secret, item, &secrets->failure) == 0) return item;
     }
     return NULL;
 }
@@ -70,7 +70,7 @@ static void spec_items_add(const struct packing *p, const Conclave__Services__Sp
         const struct task_secret named = {use->variable ? ITEM_USE(VARIABLE)
                                           : use->seed   ? ITEM_USE(SEED)
                                                         : ITEM_USE(MOUNT),
-                                          spec_secret_path(spec, i, memory(p->parcel, SECRET_PATH_BYTES)), use->name};
+                                          spec_secret_path(spec, i, memory(p->secrets, SECRET_PATH_BYTES)), use->name};
         Conclave__Secrets__Item *item = item_add(p, &named, newest ? 0 : use->version);
         if (!item) return;
         item->has_uid = use->has_uid, item->uid = use->uid;
@@ -87,9 +87,9 @@ static void task_items_add(const struct packing *p, const struct task *task) {
     const Mesos__V1__TaskInfo *info = NULL;
     struct task_secret named;
     if (task->is_executor)
-        executor = protobuf_load(&mesos__v1__executor_info__descriptor, packed.data, packed.len, &p->parcel->arena);
+        executor = protobuf_load(&mesos__v1__executor_info__descriptor, packed.data, packed.len, &p->secrets->arena);
     else
-        info = protobuf_load(&mesos__v1__task_info__descriptor, packed.data, packed.len, &p->parcel->arena);
+        info = protobuf_load(&mesos__v1__task_info__descriptor, packed.data, packed.len, &p->secrets->arena);
     if (!executor && (!info || executor_is_custom(info->executor))) return;
     const Mesos__V1__CommandInfo *command = executor ? executor->command : info->command;
     const Mesos__V1__ContainerInfo *container = executor ? executor->container : info->container;
@@ -97,14 +97,14 @@ static void task_items_add(const struct packing *p, const struct task *task) {
         (void)item_add(p, &named, 0);
 }
 
-bool parcel_make(const struct state *state, const struct keys *keys, const struct task *task,
-                 const struct version *version, struct parcel *ret) {
-    if (state_secret_count(state) == 0) return false; /* An agent fails a task whose parcel has not come. */
+bool secret_payload_make(const struct state *state, const struct keys *keys, const struct task *task,
+                         const struct version *version, struct secret_payload *ret) {
+    if (state_secret_count(state) == 0) return false; /* An agent fails a task whose payload has not come. */
     const Conclave__Services__Spec *spec = version ? version->parsed : NULL;
     if (task->in_batch) spec = batch_of_task(state, task)->parsed->spec;
     if (spec && !spec_secret(spec, 0) && !spec->pull_secret) return false;
     const struct packing p = {state, keys, state_role(state, task_role(task))->name, ret};
-    *ret = (struct parcel){.message = CONCLAVE__SECRETS__PARCEL__INIT};
+    *ret = (struct secret_payload){.message = CONCLAVE__SECRETS__PARCEL__INIT};
     arena_init(&ret->arena, ARENA_BYTES);
     if (spec)
         spec_items_add(&p, spec, task->in_batch);
@@ -112,17 +112,18 @@ bool parcel_make(const struct state *state, const struct keys *keys, const struc
         task_items_add(&p, task);
     if (ret->failure.code) ret->message.failure = ret->failure.text;
     if (ret->message.n_items || ret->message.failure) return true;
-    parcel_done(ret);
+    secret_payload_done(ret);
     return false;
 }
 
-void parcel_done(struct parcel *parcel) {
-    for (size_t i = 0; i < parcel->message.n_items; i++)
-        explicit_bzero(parcel->message.items[i]->value.data, parcel->message.items[i]->value.len);
-    arena_done(&parcel->arena);
+void secret_payload_done(struct secret_payload *secrets) {
+    for (size_t i = 0; i < secrets->message.n_items; i++)
+        explicit_bzero(secrets->message.items[i]->value.data, secrets->message.items[i]->value.len);
+    arena_done(&secrets->arena);
 }
 
-int parcel_check(const struct state *state, const char *role, const Mesos__V1__TaskInfo *task, struct err *err) {
+int secret_payload_check(const struct state *state, const char *role, const Mesos__V1__TaskInfo *task,
+                         struct err *err) {
     struct task_secret named;
     for (size_t at = 0; task_secret_next(task->command, task->container, &at, &named);) {
         if (!*named.name) return err_set(err, ERR_INVALID, "Task has a 'secret' without the name of a 'reference'");

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Names the mistake in a list of resources that is given for a role. */
-#ifndef CONCLAVE_CLI_CLUSTER_RESOURCE_SLIPS_H
-#define CONCLAVE_CLI_CLUSTER_RESOURCE_SLIPS_H
+#ifndef CONCLAVE_CLI_CLUSTER_RESOURCE_TYPOS_H
+#define CONCLAVE_CLI_CLUSTER_RESOURCE_TYPOS_H
 
 #include "base/err.h"
 

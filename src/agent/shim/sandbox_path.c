@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "agent/shim/passage.h"
+#include "agent/shim/sandbox_path.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -38,7 +38,7 @@ static int directories_make(char *path, size_t from) {
     return mkdir(path, 0755);
 }
 
-int passage_make(const struct spec *spec) {
+int sandbox_path_open(const struct spec *spec) {
     char path[PATH_MAX];
     size_t len = strlen(spec->sandbox);
     if (len >= sizeof path) return errno = ENAMETOOLONG, -1;

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
- * A slot keeps its room: during the delay before a restart, and through an update while that can be rolled back.
- * Otherwise whoever waits in a full cluster would take the room for good.
+ * A slot keeps a reservation: during the delay before a restart, and through an update while that can be rolled back.
+ * Otherwise whoever waits in a full cluster would take its resources for good.
  *
- * A room follows from the slot's record, and is set as the command is applied that ends the copy. So the pool never
- * sees those resources as free, and every master has the rooms. A slot that writes a volume has homes_keep_room. */
+ * A reservation follows from the slot's record, and is set as the command is applied that ends the copy. So the pool
+ * never sees those resources as free, and every master has the reservations. A slot that writes a volume has
+ * homes_reserve. */
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/private.h"
 #include "scheduler/planner/weight.h"
@@ -19,9 +20,9 @@ static bool could_run(const struct version *version, const struct agent *agent) 
 }
 
 /* Outside an update a slot keeps no more than it had, and nothing from before its service was last changed. */
-static bool had_room(const struct planner *p, const struct slot *slot, const struct resources *amounts) {
+static bool had_resources(const struct planner *p, const struct slot *slot, const struct resources *amounts) {
     const struct task *end = slot_end(p->view.state, slot, 0);
-    if (pool_room_holds(p->view.pool, slot->number, amounts)) return true;
+    if (pool_slot_covers(p->view.pool, slot->number, amounts)) return true;
     struct resources had = task_resources(end);
     bool enough = resources_contains(&had, amounts);
     resources_done(&had);
@@ -29,13 +30,13 @@ static bool had_room(const struct planner *p, const struct slot *slot, const str
            (slot->failures || end->changed_wall_ms >= state_service(p->view.state, slot->service)->changed_wall_ms);
 }
 
-/* Computes the room of a slot that has no copy. */
+/* Computes the reservation of a slot that has no copy. */
 static void between_copies(const struct planner *p, const struct slot *slot, const struct agent *agent,
                            struct resources_need *ret) {
     const struct state *state = p->view.state;
     const struct version *version = state_version(state, slot->version);
     const struct version *back = way_back(state, state_service(state, slot->service));
-    if (!slot->replace_ms && !had_room(p, slot, &version->policy.need.amounts)) return;
+    if (!slot->replace_ms && !had_resources(p, slot, &version->policy.need.amounts)) return;
     if (could_run(version, agent)) resources_need_raise(ret, &version->policy.need);
     if (back != version && could_run(back, agent)) resources_need_raise(ret, &back->policy.need);
 }
@@ -54,22 +55,22 @@ static bool beside_copy(const struct state *state, const struct slot *slot, cons
     return here;
 }
 
-/* Returns the agent on which the slot may have a room, or NULL. A room stays where it is. */
-static const struct agent *room_agent(const struct planner *p, const struct slot *slot) {
+/* Returns the agent on which the slot may have a reservation, or NULL. A reservation stays where it is. */
+static const struct agent *reservation_agent(const struct planner *p, const struct slot *slot) {
     const struct state *state = p->view.state;
     if (!slot || !slot->end0 || slot->result != SLOT_OPEN || (slot->task && slot->old_task)) return NULL;
     const struct service *service = state_service(state, slot->service);
     if (!slot_wanted(service, slot) || ((slot->task || slot->old_task) && !way_back(state, service))) return NULL;
     if (state_version(state, slot->version)->policy.writes && state_keeps_volumes(state) && !service->job) return NULL;
-    uint32_t kept = pool_room_agent(p->view.pool, slot->number);
+    uint32_t kept = pool_slot_agent(p->view.pool, slot->number);
     const struct agent *agent = state_agent(state, kept ? kept : slot_end(state, slot, 0)->agent);
     return agent && agent->status == AGENT_ACTIVE && !agent_drains(agent) ? agent : NULL;
 }
 
-void room_follow(struct planner *p, uint64_t number) {
+void reservation_follow(struct planner *p, uint64_t number) {
     const struct state *state = p->view.state;
     const struct slot *slot = state_slot(state, number);
-    const struct agent *agent = room_agent(p, slot);
+    const struct agent *agent = reservation_agent(p, slot);
     struct resources_need need = {0};
     bool has_copy_there = false;
     if (agent && (slot->task || slot->old_task))
@@ -78,31 +79,31 @@ void room_follow(struct planner *p, uint64_t number) {
         between_copies(p, slot, agent, &need);
     if (agent) p->work -= WORK_MACHINE * (int64_t)judgement_weight(state_version(state, slot->version)->parsed);
     if (agent && !resources_empty(&need.amounts))
-        pool_room_keep(p->view.pool, number, has_copy_there ? 0 : slot->service, agent->number, &need);
+        pool_slot_reserve(p->view.pool, number, has_copy_there ? 0 : slot->service, agent->number, &need);
     else
-        pool_room_end(p->view.pool, number);
+        pool_slot_release(p->view.pool, number);
     resources_need_done(&need);
 }
 
-static void rooms_load(struct planner *p) {
+static void reservations_load(struct planner *p) {
     const struct state *state = p->view.state;
     const struct service *service = state_service_next(state, p->loaded);
     const struct slot *slot = state_slot(state, p->loaded_slot);
     if (slot && (!service || slot->service != service->number)) slot = NULL;
     for (; service && p->work > 0; p->work--) {
         slot = service_slot_after(service, slot);
-        if (slot) room_follow(p, slot->number);
+        if (slot) reservation_follow(p, slot->number);
         if (!slot) service = state_service_next(state, p->loaded = service->number);
     }
     p->loaded_slot = slot ? slot->number : 0;
-    p->rooms_loading = service != NULL;
+    p->reservations_loading = service != NULL;
 }
 
-void rooms_run(struct planner *p) {
-    if (p->rooms_loading) rooms_load(p);
-    for (; p->rooms_stale && p->work > 0; p->work--) {
-        p->room_at = pool_room_after(p->view.pool, p->room_at);
-        p->rooms_stale = p->room_at != 0;
-        if (p->room_at) room_follow(p, p->room_at);
+void reservations_run(struct planner *p) {
+    if (p->reservations_loading) reservations_load(p);
+    for (; p->reservations_stale && p->work > 0; p->work--) {
+        p->reservation_at = pool_slot_after(p->view.pool, p->reservation_at);
+        p->reservations_stale = p->reservation_at != 0;
+        if (p->reservation_at) reservation_follow(p, p->reservation_at);
     }
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/cluster/resource_slips.h"
+#include "cli/cluster/resource_typos.h"
 
 #include <string.h>
 
@@ -7,18 +7,18 @@
 
 #define ADVICE_BYTES 100
 
-/* `slip` has the wrong name and the right one. */
-static int name_check(const char *text, const char *const slip[2], struct err *err) {
-    for (const char *at = text; (at = strstr(at, slip[0])); at++)
-        if ((at == text || strchr("; ", at[-1])) && at[strlen(slip[0])] == ':')
-            return err_set(err, ERR_INVALID, "the resource is called %s, not %s", slip[1], slip[0]);
+/* `typo` has the wrong name and the right one. */
+static int name_check(const char *text, const char *const typo[2], struct err *err) {
+    for (const char *at = text; (at = strstr(at, typo[0])); at++)
+        if ((at == text || strchr("; ", at[-1])) && at[strlen(typo[0])] == ':')
+            return err_set(err, ERR_INVALID, "the resource is called %s, not %s", typo[1], typo[0]);
     return 0;
 }
 
 int resource_names_check(const char *text, struct err *err) {
-    static const char *const slips[][2] = {RESOURCES_SLIPS};
-    for (size_t i = 0; i < sizeof slips / sizeof *slips; i++)
-        if (name_check(text, slips[i], err)) return ERR_INVALID;
+    static const char *const typos[][2] = {RESOURCES_TYPOS};
+    for (size_t i = 0; i < sizeof typos / sizeof *typos; i++)
+        if (name_check(text, typos[i], err)) return ERR_INVALID;
     return 0;
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/setup/agent_wishes.h"
+#include "cli/setup/agent_overrides.h"
 
 #include <string.h>
 
@@ -26,28 +26,29 @@ static int line_check(const char *flag, const char *text, struct err *err) {
                    "%s: conclave.conf cannot hold \" #\", a leading quote or #, or a space at either end", flag);
 }
 
-int agent_wishes_slip_check(const struct agent_wishes *wishes, struct err *err) {
-    static const char *const slips[][2] = {RESOURCES_SLIPS};
-    for (const char *at = wishes->resources; at && *at; at += strcspn(at, ";")) {
+int agent_overrides_typo_check(const struct agent_overrides *overrides, struct err *err) {
+    static const char *const typos[][2] = {RESOURCES_TYPOS};
+    for (const char *at = overrides->resources; at && *at; at += strcspn(at, ";")) {
         at += strspn(at, "; ");
         size_t len = strcspn(at, ":(; ");
-        for (size_t i = 0; i < sizeof slips / sizeof *slips; i++)
-            if (strlen(slips[i][0]) == len && memcmp(at, slips[i][0], len) == 0)
-                return err_set(err, ERR_INVALID, "--resources: did you mean '%s' for '%s'?", slips[i][1], slips[i][0]);
+        for (size_t i = 0; i < sizeof typos / sizeof *typos; i++)
+            if (strlen(typos[i][0]) == len && memcmp(at, typos[i][0], len) == 0)
+                return err_set(err, ERR_INVALID, "--resources: did you mean '%s' for '%s'?", typos[i][1], typos[i][0]);
     }
-    for (const char *at = wishes->attributes; at && (at = strchr(at, ',')); at++)
+    for (const char *at = overrides->attributes; at && (at = strchr(at, ',')); at++)
         if (at[1 + strcspn(at + 1, ":;,")] == ':')
             return err_set(err, ERR_INVALID, "--attributes: put ';' and not ',' before '%.40s'", at + 1);
     return 0;
 }
 
-int agent_wishes_check(const struct agent_wishes *wishes, struct err *err) {
+int agent_overrides_check(const struct agent_overrides *overrides, struct err *err) {
     const struct resources_host any = {.processors = 1, .memory_mb = 1024, .disk_mb = 1024};
     struct agent_config c = {0};
-    int rc = line_check("--attributes", wishes->attributes, err);
-    if (rc == 0) rc = line_check("--resources", wishes->resources, err);
-    if (rc == 0 && wishes->attributes) rc = attributes_parse(wishes->attributes, c.attributes, &c.attribute_n, err);
-    if (rc == 0 && wishes->resources && resources_parse_agent(wishes->resources, &any, &c.resources, err))
+    int rc = line_check("--attributes", overrides->attributes, err);
+    if (rc == 0) rc = line_check("--resources", overrides->resources, err);
+    if (rc == 0 && overrides->attributes)
+        rc = attributes_parse(overrides->attributes, c.attributes, &c.attribute_n, err);
+    if (rc == 0 && overrides->resources && resources_parse_agent(overrides->resources, &any, &c.resources, err))
         rc = err_wrap(err, "--resources");
     agent_config_done(&c);
     return rc;
@@ -75,8 +76,8 @@ static void flag_append(struct buf *ret, const char *flag, const char *value) {
     shell_word_append(ret, value);
 }
 
-void agent_wishes_print(const struct agent_wishes *wishes, struct buf *ret) {
-    if (wishes->ephemeral) (void)buf_append_str(ret, " --ephemeral");
-    flag_append(ret, "--attributes", wishes->attributes);
-    flag_append(ret, "--resources", wishes->resources);
+void agent_overrides_print(const struct agent_overrides *overrides, struct buf *ret) {
+    if (overrides->ephemeral) (void)buf_append_str(ret, " --ephemeral");
+    flag_append(ret, "--attributes", overrides->attributes);
+    flag_append(ret, "--resources", overrides->resources);
 }

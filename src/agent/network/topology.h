@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * All that an agent knows of the networks of stacks: the views that the leader has sent, its own copies, and which
  * peers answer. It also notes what has changed since the rules were last derived from it (rules.h). Pure. */
-#ifndef CONCLAVE_AGENT_NETWORK_PICTURE_H
-#define CONCLAVE_AGENT_NETWORK_PICTURE_H
+#ifndef CONCLAVE_AGENT_NETWORK_TOPOLOGY_H
+#define CONCLAVE_AGENT_NETWORK_TOPOLOGY_H
 
 #include "agent/network/kernel/interfaces.h"
 #include "base/queue.h"
@@ -10,8 +10,8 @@
 #include "wire/overlay/netview.h"
 #include "wire/container_request.h"
 
-#define PICTURE_NETWORKS_MAX 20000
-#define PEER_MISSES          3 /* pings in a row, after which a peer is passed over */
+#define TOPOLOGY_NETWORKS_MAX 20000
+#define PEER_MISSES           3 /* pings in a row, after which a peer is passed over */
 
 struct held_network {
     uint32_t id; /* names its set in the table; never used twice by one process */
@@ -20,7 +20,7 @@ struct held_network {
 };
 
 struct local_copy {
-    struct queue in_picture;
+    struct queue in_topology;
     Conclave__Networks__Attachment *attachment; /* owned */
     struct container_port *mappings;            /* of this machine that lead to it; owned */
     size_t port_count;
@@ -35,7 +35,7 @@ struct peer_block {
     bool silent;          /* It has missed PEER_MISSES small ones. */
 };
 
-struct picture {
+struct topology {
     uint32_t host; /* where tunnels reach this machine. A loopback address: agents share the host, and have no tunnel */
     char tag[TAG_BYTES];
     struct network_settings settings; /* of the newest view */
@@ -58,32 +58,32 @@ struct picture {
     bool peers_stale, needs_stale;
 };
 
-void picture_init(struct picture *p, uint32_t host);
-void picture_done(struct picture *p); /* The copies are the caller's, and must have been removed. */
-static inline bool picture_is_empty(const struct picture *p) {
+void topology_init(struct topology *p, uint32_t host);
+void topology_done(struct topology *p); /* The copies are the caller's, and must have been removed. */
+static inline bool topology_is_empty(const struct topology *p) {
     return p->network_count == 0 && slab_count(&p->copy_addresses) == 0;
 }
 
 /* Takes a NETWORK_UPDATE frame. After an error nothing has changed. */
-int picture_take(struct picture *p, const uint8_t *data, size_t len, struct err *err);
-const struct held_network *picture_network(const struct picture *p, const char *name); /* NULL: it is not held */
+int topology_take(struct topology *p, const uint8_t *data, size_t len, struct err *err);
+const struct held_network *topology_network(const struct topology *p, const char *name); /* NULL: it is not held */
 /* Makes the NETWORKS_HELD frame, but for `ingress`, in the arena. */
-Conclave__Networks__Holdings *picture_holdings(const struct picture *p, struct arena *arena);
+Conclave__Networks__Holdings *topology_holdings(const struct topology *p, struct arena *arena);
 /* Appends a Kept, and takes the views of one. */
-int picture_save(const struct picture *p, struct buf *ret);
-int picture_load(struct picture *p, const uint8_t *data, size_t len, struct err *err);
+int topology_save(const struct topology *p, struct buf *ret);
+int topology_load(struct topology *p, const uint8_t *data, size_t len, struct err *err);
 
 /* A copy that has run before is admitted at once. */
-void picture_copy_add(struct picture *p, struct local_copy *copy, bool has_run);
-void picture_copy_remove(struct picture *p, struct local_copy *copy);
-const struct local_copy *picture_copy_at(const struct picture *p, uint32_t address); /* NULL unless it is admitted */
+void topology_copy_add(struct topology *p, struct local_copy *copy, bool has_run);
+void topology_copy_remove(struct topology *p, struct local_copy *copy);
+const struct local_copy *topology_copy_at(const struct topology *p, uint32_t address); /* NULL unless it is admitted */
 
 /* Derives the peers, and admits copies. Call it before reading either. */
-void picture_settle(struct picture *p);
+void topology_settle(struct topology *p);
 /* Derives `needed` of the peers. */
-void picture_needs(struct picture *p);
-struct peer_block *picture_peer(const struct picture *p, uint32_t address); /* that has it in its block, or NULL */
-static inline bool peer_is_remote(const struct picture *p, const struct peer_block *peer) {
+void topology_needs(struct topology *p);
+struct peer_block *topology_peer(const struct topology *p, uint32_t address); /* that has it in its block, or NULL */
+static inline bool peer_is_remote(const struct topology *p, const struct peer_block *peer) {
     return peer->host != p->host && !ipv4_is_loopback(p->host) && !ipv4_is_loopback(peer->host);
 }
 

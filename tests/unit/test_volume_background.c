@@ -58,7 +58,7 @@ static void report_await(uv_loop_t *loop, const uint64_t *reported, uint64_t fil
 
 static void measuring_goes_on_a_minute_after_a_long_stop(void **unused) {
     (void)unused;
-    char work[] = "/tmp/conclave-chores-XXXXXX";
+    char work[] = "/tmp/conclave-background-XXXXXX";
     assert_non_null(mkdtemp(work));
     struct store store = {.work = work, .work_fd = open(work, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
     assert_int_equal(mkdirat(store.work_fd, "volumes", 0700), 0);

@@ -19,13 +19,13 @@
 #define REST_FACTOR    25      /* measuring rests so many times as long as it has worked */
 #define TRASH_AGAIN_MS 60000
 
-struct chores {
+struct background {
     struct volumes *owner;
     atomic_bool closing;
 
     uv_work_t measuring;
     bool measures;
-    struct volume *volume; /* whose walk is under way; it is held */
+    struct volume *volume; /* whose walk is under way; it has a reference */
     struct directory_identity directory;
     struct disk_walk *walk;
     bool whole;
@@ -41,23 +41,23 @@ struct chores {
 /* ---- measuring ---- */
 
 static bool piece_goes_on(void *ctx) {
-    const struct chores *c = ctx;
+    const struct background *c = ctx;
     return !atomic_load(&c->closing) && clock_mono_us() - c->piece_began_us < PIECE_US;
 }
 
 static void piece_measure(uv_work_t *work) {
-    struct chores *c = work->data;
+    struct background *c = work->data;
     c->piece_began_us = clock_mono_us();
     c->whole = disk_walk_run(c->walk, piece_goes_on, c);
     c->piece_us = clock_mono_us() - c->piece_began_us;
     if (c->piece_us > PIECE_MAX_US) c->piece_us = PIECE_MAX_US;
 }
 
-static void walk_end(struct chores *c) {
+static void walk_end(struct background *c) {
     if (!c->walk) return;
     disk_walk_free(c->walk);
     c->walk = NULL;
-    c->volume->holds--;
+    c->volume->refs--;
 }
 
 /* A change of less than a hundredth is not worth a report. */
@@ -69,7 +69,7 @@ static void size_take(struct volume *volume, uint64_t bytes) {
 }
 
 static void on_piece_done(uv_work_t *work, int status) {
-    struct chores *c = work->data;
+    struct background *c = work->data;
     (void)status;
     c->measures = false;
     uint64_t earliest = clock_mono_us() - 1000000; /* A second of rest may be saved up, for many small volumes. */
@@ -78,11 +78,11 @@ static void on_piece_done(uv_work_t *work, int status) {
     bool first = !c->volume->measured;
     if (directory_is(&c->volume->state.directory, &c->directory)) size_take(c->volume, disk_walk_bytes(c->walk));
     walk_end(c);
-    chores_run(c);
-    if (first && !c->measures) volumes_tell(c->owner);
+    background_run(c);
+    if (first && !c->measures) volumes_report(c->owner);
 }
 
-static void walk_begin(struct chores *c) {
+static void walk_begin(struct background *c) {
     const struct volumes *v = c->owner;
     struct volume *due = NULL;
     uint64_t now = clock_mono_ms();
@@ -96,10 +96,10 @@ static void walk_begin(struct chores *c) {
     if (!c->walk) return;
     c->volume = due;
     c->directory = due->state.directory;
-    due->holds++;
+    due->refs++;
 }
 
-static void measure(struct chores *c) {
+static void measure(struct background *c) {
     if (c->measures || !c->owner->reporting || clock_mono_us() < c->rest_until_us) return;
     if (!c->walk) walk_begin(c);
     c->measures = c->walk && uv_queue_work(c->owner->options.loop, &c->measuring, piece_measure, on_piece_done) == 0;
@@ -118,7 +118,7 @@ static bool is_trash(const char *name) {
     return strncmp(name, VOLUME_TRASH, strlen(VOLUME_TRASH)) == 0 && name[strlen(VOLUME_TRASH)];
 }
 
-static void role_empty(struct chores *c, int volumes_fd, const char *role) {
+static void role_empty(struct background *c, int volumes_fd, const char *role) {
     DIR *dir = listing_open(volumes_fd, role);
     for (const struct dirent *e; dir && !atomic_load(&c->closing) && (e = readdir(dir)) != NULL;)
         if (is_trash(e->d_name) && unlinkat(dirfd(dir), e->d_name, 0) != 0 &&
@@ -128,7 +128,7 @@ static void role_empty(struct chores *c, int volumes_fd, const char *role) {
 }
 
 static void trash_empty(uv_work_t *work) {
-    struct chores *c = work->data;
+    struct background *c = work->data;
     DIR *dir = listing_open(c->owner->options.store->work_fd, VOLUMES_DIRECTORY);
     c->trash_error.code = 0;
     for (const struct dirent *e; dir && (e = readdir(dir)) != NULL;)
@@ -137,7 +137,7 @@ static void trash_empty(uv_work_t *work) {
 }
 
 static void on_emptied(uv_work_t *work, int status) {
-    struct chores *c = work->data;
+    struct background *c = work->data;
     (void)status;
     c->empties = false;
     if (!c->trash_error.code) return;
@@ -145,7 +145,7 @@ static void on_emptied(uv_work_t *work, int status) {
     c->empty_ms = clock_mono_ms() + TRASH_AGAIN_MS;
 }
 
-void chores_run(struct chores *c) {
+void background_run(struct background *c) {
     if (atomic_load(&c->closing)) return;
     measure(c);
     if (!c->owner->trash_waits || c->empties || clock_mono_ms() < c->empty_ms) return;
@@ -153,19 +153,19 @@ void chores_run(struct chores *c) {
     c->empties = uv_queue_work(c->owner->options.loop, &c->emptying, trash_empty, on_emptied) == 0;
 }
 
-struct chores *chores_new(struct volumes *v) {
-    struct chores *c = calloc(1, sizeof *c);
+struct background *background_new(struct volumes *v) {
+    struct background *c = calloc(1, sizeof *c);
     if (!c) return NULL;
     c->owner = v;
     c->measuring.data = c->emptying.data = c;
     return c;
 }
 
-void chores_close(struct chores *c) {
+void background_close(struct background *c) {
     atomic_store(&c->closing, true);
 }
 
-void chores_free(struct chores *c) {
+void background_free(struct background *c) {
     walk_end(c);
     free(c);
 }

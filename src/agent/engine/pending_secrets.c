@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "agent/engine/held_parcel.h"
+#include "agent/engine/pending_secrets.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -12,18 +12,18 @@
 #include "wire/secrets/task_secrets.h"
 #include "wire/protobuf.h"
 
-#define PARCEL_ARENA (8u << 20)
+#define PAYLOAD_ARENA (8u << 20)
 
-void held_parcel_drop(struct held_parcel *held) {
+void pending_secrets_drop(struct pending_secrets *held) {
     if (held->fd) (void)close(held->fd);
-    *held = (struct held_parcel){0};
+    *held = (struct pending_secrets){0};
 }
 
 /* Returns the bytes of the variables, and writes them unless `to` is NULL. */
-static size_t variables_put(const Conclave__Secrets__Parcel *parcel, char *to) {
+static size_t variables_put(const Conclave__Secrets__Parcel *secrets, char *to) {
     size_t len = 0;
-    for (size_t i = 0; i < parcel->n_items; i++) {
-        const Conclave__Secrets__Item *item = parcel->items[i];
+    for (size_t i = 0; i < secrets->n_items; i++) {
+        const Conclave__Secrets__Item *item = secrets->items[i];
         if (item->use != ITEM_USE(VARIABLE)) continue;
         char *value = to ? stpcpy(stpcpy(to + len, item->target), "=") : NULL;
         if (value && item->value.len) memcpy(value, item->value.data, item->value.len);
@@ -33,15 +33,15 @@ static size_t variables_put(const Conclave__Secrets__Parcel *parcel, char *to) {
 }
 
 /* Returns the descriptor, or -1 with errno. A new file is all zeros, so each variable ends with one. */
-static int file_make(const Conclave__Secrets__Parcel *parcel, const uint8_t *payload, size_t len) {
-    size_t variables = variables_put(parcel, NULL), size = SHIM_SECRETS_HEAD + variables + len;
+static int file_make(const Conclave__Secrets__Parcel *secrets, const uint8_t *payload, size_t len) {
+    size_t variables = variables_put(secrets, NULL), size = SHIM_SECRETS_HEAD + variables + len;
     int memory = memfd_create("secrets", MFD_CLOEXEC | MFD_ALLOW_SEALING), fd = -1;
     if (memory < 0) return -1;
     uint8_t *bytes =
         fallocate(memory, 0, 0, (off_t)size) ? MAP_FAILED : mmap(NULL, size, PROT_WRITE, MAP_SHARED, memory, 0);
     if (bytes != MAP_FAILED) {
         store_u32(bytes, (uint32_t)variables);
-        (void)variables_put(parcel, (char *)bytes + SHIM_SECRETS_HEAD);
+        (void)variables_put(secrets, (char *)bytes + SHIM_SECRETS_HEAD);
         memcpy(bytes + SHIM_SECRETS_HEAD + variables, payload, len);
         (void)munmap(bytes, size);
         if (fcntl(memory, F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_WRITE | F_SEAL_SEAL) == 0)
@@ -53,35 +53,36 @@ static int file_make(const Conclave__Secrets__Parcel *parcel, const uint8_t *pay
     return fd;
 }
 
-static void parcel_hold(struct held_parcel *held, const Conclave__Secrets__Parcel *parcel, const uint8_t *payload,
-                        size_t len) {
-    int fd = parcel->failure ? 0 : file_make(parcel, payload, len);
-    held->launch = (struct launch_id){parcel->launch->index, parcel->launch->n, parcel->launch->k};
+static void secrets_keep(struct pending_secrets *held, const Conclave__Secrets__Parcel *secrets, const uint8_t *payload,
+                         size_t len) {
+    int fd = secrets->failure ? 0 : file_make(secrets, payload, len);
+    held->launch = (struct launch_id){secrets->launch->index, secrets->launch->n, secrets->launch->k};
     held->fd = fd < 0 ? 0 : fd;
     if (fd < 0) (void)err_sys(&held->failure, errno, "The agent cannot hold the task's secrets");
-    if (parcel->failure) (void)err_set(&held->failure, ERR_INVALID, "%.250s", parcel->failure);
-    for (size_t i = 0; i < parcel->n_items; i++) {
-        held->pulls |= parcel->items[i]->use == ITEM_USE(PULL);
-        if (parcel->items[i]->value.len) explicit_bzero(parcel->items[i]->value.data, parcel->items[i]->value.len);
+    if (secrets->failure) (void)err_set(&held->failure, ERR_INVALID, "%.250s", secrets->failure);
+    for (size_t i = 0; i < secrets->n_items; i++) {
+        held->pulls |= secrets->items[i]->use == ITEM_USE(PULL);
+        if (secrets->items[i]->value.len) explicit_bzero(secrets->items[i]->value.data, secrets->items[i]->value.len);
     }
 }
 
-int held_parcel_take(struct held_parcel *held, const uint8_t *payload, size_t len, struct err *err) {
+int pending_secrets_take(struct pending_secrets *held, const uint8_t *payload, size_t len, struct err *err) {
     struct arena arena;
     ProtobufCMessage *message = NULL;
-    held_parcel_drop(held);
-    arena_init(&arena, PARCEL_ARENA);
+    pending_secrets_drop(held);
+    arena_init(&arena, PAYLOAD_ARENA);
     int rc = protobuf_parse(&conclave__secrets__parcel__descriptor, payload, len, 0, &arena, &message, err);
-    if (rc == 0) parcel_hold(held, (const Conclave__Secrets__Parcel *)message, payload, len);
+    if (rc == 0) secrets_keep(held, (const Conclave__Secrets__Parcel *)message, payload, len);
     arena_done(&arena);
     return rc;
 }
 
-const char *held_parcel_judge(struct held_parcel *held, const struct launch_task *task) {
+const char *pending_secrets_judge(struct pending_secrets *held, const struct launch_task *task) {
     const struct launch_id *id = &task->key.launch;
     struct task_secret named;
     size_t at = 0;
-    if (held->launch.index != id->index || held->launch.n != id->n || held->launch.k != id->k) held_parcel_drop(held);
+    if (held->launch.index != id->index || held->launch.n != id->n || held->launch.k != id->k)
+        pending_secrets_drop(held);
     if (held->failure.code) return held->failure.text;
     if (held->fd || (executor_is_custom(task->info->executor) && !task->executor)) return NULL;
     return task_secret_next(task->info->command, task->info->container, &at, &named)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "agent/network/picture.h"
+#include "agent/network/topology.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,8 +10,8 @@
 
 #define KEPT_ARENA_BYTES (256u << 20)
 
-void picture_init(struct picture *p, uint32_t host) {
-    *p = (struct picture){.host = host};
+void topology_init(struct topology *p, uint32_t host) {
+    *p = (struct topology){.host = host};
     (void)snprintf(p->tag, sizeof p->tag, "%04x", ipv4_is_loopback(host) ? (unsigned)(host & 0x7fff) | 0x8000u : 0u);
     queue_init(&p->copies);
     slab_init(&p->ports_taken, sizeof(uint64_t));
@@ -19,7 +19,7 @@ void picture_init(struct picture *p, uint32_t host) {
     slab_init(&p->copy_addresses, sizeof(void *));
 }
 
-void picture_done(struct picture *p) {
+void topology_done(struct topology *p) {
     CHECK(queue_empty(&p->copies));
     for (size_t i = 0; i < p->network_count; i++) {
         netview_done(&p->networks[i]->view);
@@ -35,24 +35,24 @@ void picture_done(struct picture *p) {
 /* ---- views ---- */
 
 static void service_mark(void *ctx, uint32_t address) {
-    struct picture *p = ctx;
+    struct topology *p = ctx;
     if (!slab_get(&p->stale_services, address)) (void)slab_put(&p->stale_services, address);
     p->needs_stale = true;
 }
 
-static size_t network_place(const struct picture *p, const char *name) {
+static size_t network_place(const struct topology *p, const char *name) {
     size_t i = 0;
     while (i < p->network_count && strcmp(p->networks[i]->name, name) != 0)
         i++;
     return i;
 }
 
-const struct held_network *picture_network(const struct picture *p, const char *name) {
+const struct held_network *topology_network(const struct topology *p, const char *name) {
     size_t i = network_place(p, name);
     return i < p->network_count ? p->networks[i] : NULL;
 }
 
-static void network_leave(struct picture *p, size_t place) {
+static void network_leave(struct topology *p, size_t place) {
     struct held_network *network = p->networks[place];
     for (size_t i = 0; i < network->view.service_count; i++)
         service_mark(p, network->view.services[i]->address);
@@ -63,10 +63,10 @@ static void network_leave(struct picture *p, size_t place) {
     p->names_version++;
 }
 
-static int network_change(struct picture *p, size_t place, const Conclave__Networks__Update *update, struct err *err) {
+static int network_change(struct topology *p, size_t place, const Conclave__Networks__Update *update, struct err *err) {
     struct netview_changes changes = {.on_service = service_mark, .ctx = p};
     bool known = place < p->network_count;
-    if (!known && place == PICTURE_NETWORKS_MAX) return err_set(err, ERR_LIMIT, "too many networks");
+    if (!known && place == TOPOLOGY_NETWORKS_MAX) return err_set(err, ERR_LIMIT, "too many networks");
     size_t len = strlen(update->network);
     struct held_network *network = known ? p->networks[place] : calloc(1, sizeof *network + len + 1);
     CHECK(network);
@@ -85,7 +85,7 @@ static int network_change(struct picture *p, size_t place, const Conclave__Netwo
     return 0;
 }
 
-int picture_take(struct picture *p, const uint8_t *data, size_t len, struct err *err) {
+int topology_take(struct topology *p, const uint8_t *data, size_t len, struct err *err) {
     const Conclave__Networks__Update *update = NULL;
     struct arena arena;
     arena_init(&arena, NETVIEW_ARENA_BYTES);
@@ -99,7 +99,7 @@ int picture_take(struct picture *p, const uint8_t *data, size_t len, struct err 
     return rc;
 }
 
-Conclave__Networks__Holdings *picture_holdings(const struct picture *p, struct arena *arena) {
+Conclave__Networks__Holdings *topology_holdings(const struct topology *p, struct arena *arena) {
     Conclave__Networks__Holdings *ret = arena_alloc(arena, sizeof *ret);
     Conclave__Networks__Holdings__Held *items = arena_alloc(arena, p->network_count * sizeof *items);
     Conclave__Networks__Holdings__Held **list = arena_alloc(arena, p->network_count * sizeof(void *));
@@ -116,7 +116,7 @@ Conclave__Networks__Holdings *picture_holdings(const struct picture *p, struct a
     return ret;
 }
 
-int picture_save(const struct picture *p, struct buf *ret) {
+int topology_save(const struct topology *p, struct buf *ret) {
     Conclave__Networks__Kept kept = CONCLAVE__NETWORKS__KEPT__INIT;
     int rc = 0;
     kept.tag = (char *)p->tag;
@@ -135,14 +135,14 @@ int picture_save(const struct picture *p, struct buf *ret) {
     return rc;
 }
 
-int picture_load(struct picture *p, const uint8_t *data, size_t len, struct err *err) {
+int topology_load(struct topology *p, const uint8_t *data, size_t len, struct err *err) {
     ProtobufCMessage *message = NULL;
     struct arena arena;
     arena_init(&arena, KEPT_ARENA_BYTES);
     int rc = protobuf_parse(&conclave__networks__kept__descriptor, data, len, 0, &arena, &message, err);
     const Conclave__Networks__Kept *kept = (Conclave__Networks__Kept *)message;
     for (size_t i = 0; rc == 0 && i < kept->n_views; i++)
-        rc = picture_take(p, kept->views[i].data, kept->views[i].len, err);
+        rc = topology_take(p, kept->views[i].data, kept->views[i].len, err);
     arena_done(&arena);
     return rc;
 }
@@ -150,7 +150,7 @@ int picture_load(struct picture *p, const uint8_t *data, size_t len, struct err 
 /* ---- copies ---- */
 
 /* Only a restore of older masters gives an address twice. The newer copy then has it, and the other is killed. */
-static void copy_admit(struct picture *p, struct local_copy *copy) {
+static void copy_admit(struct topology *p, struct local_copy *copy) {
     copy->admitted = true;
     if (copy->attachment->guest) return;
     struct local_copy **place = slab_get(&p->copy_addresses, copy->attachment->address);
@@ -160,20 +160,20 @@ static void copy_admit(struct picture *p, struct local_copy *copy) {
     service_mark(p, copy->attachment->service);
 }
 
-void picture_copy_add(struct picture *p, struct local_copy *copy, bool has_run) {
-    queue_push(&p->copies, &copy->in_picture);
+void topology_copy_add(struct topology *p, struct local_copy *copy, bool has_run) {
+    queue_push(&p->copies, &copy->in_topology);
     if (has_run) copy_admit(p, copy);
 }
 
-void picture_copy_remove(struct picture *p, struct local_copy *copy) {
-    queue_remove(&copy->in_picture);
-    if (picture_copy_at(p, copy->attachment->address) != copy) return;
+void topology_copy_remove(struct topology *p, struct local_copy *copy) {
+    queue_remove(&copy->in_topology);
+    if (topology_copy_at(p, copy->attachment->address) != copy) return;
     slab_drop(&p->copy_addresses, copy->attachment->address);
     p->stale_machine = true;
     service_mark(p, copy->attachment->service);
 }
 
-const struct local_copy *picture_copy_at(const struct picture *p, uint32_t address) {
+const struct local_copy *topology_copy_at(const struct topology *p, uint32_t address) {
     struct local_copy *const *place = slab_get(&p->copy_addresses, address);
     return place ? *place : NULL;
 }
@@ -185,9 +185,9 @@ static bool list_has(const uint32_t *list, size_t count, uint32_t address) {
 }
 
 /* A view that has the copy is at least as new as its launch, so it also has the services that came with it. */
-static bool is_known(const struct picture *p, const Conclave__Networks__Attachment *a) {
+static bool is_known(const struct topology *p, const Conclave__Networks__Attachment *a) {
     for (size_t i = 0; i < a->n_networks; i++) {
-        const struct held_network *network = picture_network(p, a->networks[i]);
+        const struct held_network *network = topology_network(p, a->networks[i]);
         const struct netview_service *own = network ? netview_service(&network->view, a->service) : NULL;
         const struct netview_peer *block = own ? netview_peer(&network->view, block_of(a->address)) : NULL;
         if (!block || block->host != p->host) return false;
@@ -201,7 +201,7 @@ static bool is_known(const struct picture *p, const Conclave__Networks__Attachme
 
 /* ---- peers ---- */
 
-struct peer_block *picture_peer(const struct picture *p, uint32_t address) {
+struct peer_block *topology_peer(const struct topology *p, uint32_t address) {
     uint32_t block = block_of(address);
     return p->peer_count ? bsearch(&block, p->peers, p->peer_count, sizeof *p->peers, ipv4_order) : NULL;
 }
@@ -212,7 +212,7 @@ static int peer_order(const void *a, const void *b) {
     return x->block != y->block ? ipv4_order(&x->block, &y->block) : ipv4_order(&x->host, &y->host);
 }
 
-static struct peer_block *peers_gather(const struct picture *p, size_t *ret_count, bool *ret_publishes) {
+static struct peer_block *peers_gather(const struct topology *p, size_t *ret_count, bool *ret_publishes) {
     struct peer_block *all = NULL;
     size_t count = 0, kept = 0;
     for (size_t i = 0; i < p->network_count; i++) {
@@ -231,12 +231,12 @@ static struct peer_block *peers_gather(const struct picture *p, size_t *ret_coun
     return all;
 }
 
-static void peers_derive(struct picture *p) {
+static void peers_derive(struct topology *p) {
     size_t count = 0, stayed = 0;
     bool publishes = false;
     struct peer_block *peers = peers_gather(p, &count, &publishes);
     for (size_t i = 0; i < count; i++) {
-        const struct peer_block *known = picture_peer(p, peers[i].block);
+        const struct peer_block *known = topology_peer(p, peers[i].block);
         if (!known || known->host != peers[i].host) continue;
         peers[i] = *known;
         stayed++;
@@ -252,22 +252,22 @@ static void peers_derive(struct picture *p) {
     p->peers_stale = false;
 }
 
-void picture_settle(struct picture *p) {
+void topology_settle(struct topology *p) {
     if (p->peers_stale) peers_derive(p);
     for (struct queue *q = p->copies.next; q != &p->copies; q = q->next) {
-        struct local_copy *copy = QUEUE_ENTRY(q, struct local_copy, in_picture);
+        struct local_copy *copy = QUEUE_ENTRY(q, struct local_copy, in_topology);
         if (!copy->admitted && is_known(p, copy->attachment)) copy_admit(p, copy);
     }
 }
 
-static void needs_add(struct picture *p, const uint32_t *addresses, size_t count) {
+static void needs_add(struct topology *p, const uint32_t *addresses, size_t count) {
     for (size_t i = 0; i < count; i++) {
-        struct peer_block *peer = picture_peer(p, addresses[i]);
+        struct peer_block *peer = topology_peer(p, addresses[i]);
         if (peer) peer->needed = true;
     }
 }
 
-void picture_needs(struct picture *p) {
+void topology_needs(struct topology *p) {
     if (!p->needs_stale) return;
     p->needs_stale = false;
     for (size_t i = 0; i < p->peer_count; i++)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "agent/prepare/image_wishes.h"
+#include "agent/prepare/image_defaults.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

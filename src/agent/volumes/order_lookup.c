@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Questions about the orders that stand. */
+ * Searches the leader's current orders. */
 #include <openssl/crypto.h>
 
 #include "agent/volumes/volumes_private.h"
@@ -17,9 +17,9 @@ const struct order *order_of_token(const struct volumes *v, const uint8_t token[
     return found;
 }
 
-struct volume_wish order_wish(const struct order *o) {
-    return (struct volume_wish){o->is->has_expect ? (int)o->is->expect : EXPECT(MARK), o->is->mark.data,
-                                o->is->generation};
+struct volume_expectation order_expectation(const struct order *o) {
+    return (struct volume_expectation){o->is->has_expect ? (int)o->is->expect : EXPECT(MARK), o->is->mark.data,
+                                       o->is->generation};
 }
 
 bool volume_in_transfer(const struct volumes *v, const struct volume *volume, bool writes) {

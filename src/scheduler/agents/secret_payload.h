@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Opens the secrets of one launch. An agent thus gets a value only with a task that the log has put there. */
+#ifndef CONCLAVE_SCHEDULER_AGENTS_SECRET_PAYLOAD_H
+#define CONCLAVE_SCHEDULER_AGENTS_SECRET_PAYLOAD_H
+
+#include "conclave/secrets.pb-c.h"
+#include "mesos/v1/mesos.pb-c.h"
+#include "scheduler/node/keys.h"
+#include "wire/arena.h"
+
+struct secret_payload {
+    Conclave__Secrets__Parcel message; /* without `launch` */
+    struct arena arena;
+    size_t bytes;
+    struct err failure;
+};
+
+/* `version` is that of a copy, or NULL for any other task. False: the task needs no payload. Otherwise the caller
+ * ends with secret_payload_done, which wipes the values. */
+bool secret_payload_make(const struct state *state, const struct keys *keys, const struct task *task,
+                         const struct version *version, struct secret_payload *ret);
+void secret_payload_done(struct secret_payload *secrets);
+
+/* Refuses a framework's task that names a secret which the role lacks: ERR_INVALID. */
+int secret_payload_check(const struct state *state, const char *role, const Mesos__V1__TaskInfo *task, struct err *err);
+
+#endif
