@@ -210,7 +210,7 @@ static void sums_put(struct buf *out, const struct sum sums[2]) {
     for (unsigned k = 0; k < 2; k++) {
         (void)snprintf(text, sizeof text, "conclave_waiting_copies{shape=\"%s\"}", shapes[k]);
         prometheus_put(out, text, k ? NULL : "gauge",
-                       "copies that wait for capacity; known: a machine like a present one would do",
+                       "copies that lack capacity; known: a machine like a present one would do",
                        (double)sums[k].copies);
     }
     for (unsigned k = 0; k < 2; k++)
