@@ -526,6 +526,38 @@ def test_a_plain_file_becomes_a_stack_only_when_it_is_taken_over_and_keeps_its_v
     assert site.said("store") == "seed row row row"
 
 
+def test_the_commands_for_tasks_take_the_name_that_the_file_has(site, tmp_path, monkeypatch):
+    key = f"db{site.name}"  # No other stack has it.
+    site.write({key: {**ALONE, "environment": ["WHO=db"], "sh": "echo hello"}, "php8.1": {**ALONE, "sh": "echo dotted"}})
+    site.up("-p", site.name)
+    assert site.said(key) == "hello"
+    whole = site.view(key)["copies"][0]["task"]
+    copy, suffix = f"{key}.1", whole.removeprefix(f"{site.name}-{key}")
+
+    def shown(*words) -> str:
+        return json.loads(site.typed("task", "show", "-o", "json", *words))["id"]
+
+    assert site.typed("task", "exec", copy, "--", "sh", "-c", "echo $WHO") == "db\n"
+    assert shown(copy) == shown(key + suffix) == whole
+    assert shown("php8.1") == shown("php8.1.1") == site.view("php8.1")["copies"][0]["task"]
+    assert site.said("php8.1") == "dotted" and "dotted" in site.typed("logs", "php8.1.1")
+    assert "there is no task" in site.typed("task", "exec", f"{key}.2", "true", status=1)
+
+    monkeypatch.chdir(tmp_path)
+    assert shown(copy) == whole and "hello" in site.typed("task", "logs", copy)
+    assert "processes" in site.typed("task", "stats", copy)
+    assert f"--task {whole} " in site.typed("task", "history", copy)
+    for words in ("exec", copy, "true"), ("attach", copy), ("kill", key + suffix):
+        assert f"say {site.name}-{key}" in site.typed("task", *words, status=1)
+    assert "the stack other has no service" in site.typed("task", "show", "-p", "other", copy, status=1)
+    assert "hello" in site.typed("task", "logs", "--project-name", site.name, copy)
+    assert f"--task {whole} " in site.typed("task", "history", "-p", site.name, copy)
+    assert site.typed("task", "exec", "-p", site.name, copy, "echo", "-p") == "-p\n"
+    assert f"if you mean {whole}," in site.typed("task", "kill", "-p", site.name, copy, status=1)
+    site.typed("task", "kill", "-p", site.name, key + suffix)
+    site.until(f"{site.name}-{key}", lambda view: view["copies"][0].get("task", whole) != whole)
+
+
 def test_a_volume_remembers_that_its_file_was_plain(site):
     site.write({"left": {"volumes": ["left:/data"], "sh": ""}}, volumes={"left": None})
     site.up()

@@ -8,6 +8,7 @@
 #include "cli/cluster/commands.h"
 #include "cli/client/lookup.h"
 #include "cli/cluster/status.h"
+#include "cli/service/names.h"
 #include "cli/service/volume_notes.h"
 #include "conclave/admin.pb-c.h"
 #include "wire/json_write.h"
@@ -32,7 +33,7 @@ static const struct {
 
 struct given { /* by flags */
     uint64_t times[TIME_COUNT];
-    const char *framework;
+    const char *framework, *stack;
     bool wait, force, move_volumes;
 };
 
@@ -44,6 +45,7 @@ static void flags_add(const struct operation *op, struct given *given, struct fl
             *flag++ = (struct flag){times[i].flag, FLAG_TIME, &given->times[i], 0,
                                     NOT_GIVEN - 1, false,     "DURATION",       times[i].help};
     }
+    if (!strcmp(op->noun, "task")) *flag++ = (struct flag)STACK_FLAG(*given, "project-name,p");
     if (!strcmp(op->noun, "task"))
         *flag++ = (struct flag){"framework",
                                 FLAG_STRING,
@@ -173,8 +175,10 @@ static int operate(const struct operation *op, int argc, char **argv) {
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
     arena_init(&arena, CLIENT_ANSWER_MAX);
     for (; rest < argc; rest++) {
-        int rc = lookup(&o, op->noun, argv[rest], given.framework, &arena, &row, &err);
-        if (rc == 0) rc = target_check(op, &given, argv[rest], row, &err);
+        struct task_name name = {.stack = given.stack, .text = argv[rest]};
+        int rc = strcmp(op->noun, "task") ? lookup(&o, op->noun, name.text, given.framework, &arena, &row, &err)
+                                          : task_name_lookup(&o, &name, given.framework, &arena, &row, &err);
+        if (rc == 0) rc = target_check(op, &given, name.text, row, &err);
         if (rc == 0 && gives_agent_up(op)) volumes_tell_stranded(&o, lookup_text(row, "id"));
         if (rc == 0) rc = command_post(&o, op, &given, row, &err);
         if (rc) code = fail(&err);

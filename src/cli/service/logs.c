@@ -287,7 +287,9 @@ static int logs_begin(struct logs *l, size_t *read) {
     char *whole = arena_alloc(&l->c->arena, SERVICE_NAME_MAX + strlen(l->wanted) + 1); /* db.2 may be shop-db.2 */
     l->sources = calloc((size_t)SOURCES_MAX, sizeof *l->sources);
     CHECK(l->sources && whole);
-    (void)sprintf(whole, "%.*s%s", SERVICE_NAME_MAX, view->services[0]->name, l->wanted + strcspn(l->wanted, "."));
+    const char *key = view->services[0]->stack_service, *rest = l->wanted;
+    if (key && !strncmp(rest, key, strlen(key))) rest += strlen(key); /* it may have dots */
+    (void)sprintf(whole, "%.*s%s", SERVICE_NAME_MAX, view->services[0]->name, rest + strcspn(rest, "."));
     l->wanted = whole;
     if (l->follow && view->services[0]->cron)
         fprintf(stderr, "conclave: note: %s is a job, so -f ends with its current run\n", view->services[0]->name);

@@ -7,11 +7,13 @@
 
 #include "base/check.h"
 #include "base/nearest.h"
+#include "cli/client/lookup.h"
 #include "cli/service/project.h"
 #include "conclave/batch_api.pb-c.h"
 #include "services/marathon/app.h"
 
-#define HINT_MS 10000
+#define HINT_MS     10000
+#define ID_SUFFIXES 2 /* the id of a task is SERVICE.COPY.ATTEMPT */
 
 int service_source_check(struct service_client *c, const ServiceView *view, const char *source, const char *advice) {
     const ServiceRow *s = view ? view->services[0] : NULL;
@@ -122,10 +124,29 @@ int service_need(struct service_client *c, const char *name, ServiceView **ret) 
     return rc || *ret ? rc : anywhere_look(c, name, ret);
 }
 
+/* The name of a service in a stack's file may have dots too, so the longest one that exists is meant. */
+static int service_of_task(struct service_client *c, const char *text, size_t *ret_len, ServiceView **ret) {
+    char key[TASK_NAME_BYTES];
+    (void)snprintf(key, sizeof key, "%s", text);
+    for (unsigned cut = 0;; cut++) {
+        int rc = service_need(c, key, ret);
+        char *dot = strrchr(key, '.');
+        *ret_len = strlen(key);
+        if ((rc != ERR_NOT_FOUND && rc != ERR_INVALID) || c->meant_a_stack || !dot || cut == ID_SUFFIXES) return rc;
+        *dot = '\0';
+    }
+}
+
 int service_need_of(struct service_client *c, const char *copy, ServiceView **ret) {
     char name[2 * SERVICE_NAME_MAX];
     (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(copy, "."), copy);
-    return service_need(c, name, ret);
+    int rc = service_need(c, name, ret);
+    if ((rc != ERR_NOT_FOUND && rc != ERR_INVALID) || c->meant_a_stack || !strchr(copy, '.')) return rc;
+    const struct err first = c->err;
+    size_t len;
+    if (service_of_task(c, copy, &len, ret) == 0) return 0;
+    c->err = first;
+    return rc;
 }
 
 /* ---- several ---- */
@@ -162,5 +183,35 @@ int service_names_find(struct service_client *c, char **operands, int count, str
     if (rc == 0) rc = existing_take(c, p, ret);
     project_done(p);
     free(p);
+    return rc;
+}
+
+/* ---- tasks ---- */
+
+int task_name_expand(const struct options *o, struct task_name *name, struct err *err) {
+    struct service_client c = {.o = *o, .stack = name->stack, .shows_only = name->shows_only};
+    ServiceView *view = NULL;
+    size_t len;
+    arena_init(&c.arena, CLIENT_ANSWER_MAX);
+    int rc = service_of_task(&c, name->text, &len, &view);
+    if (rc == 0 && view->services[0]->stack) {
+        (void)snprintf(name->expanded, sizeof name->expanded, "%s%s", view->services[0]->name, name->text + len);
+        name->text = name->expanded;
+    } else if (rc && (name->stack || c.meant_a_stack)) {
+        *err = c.err;
+    } else {
+        rc = ERR_NOT_FOUND;
+    }
+    arena_done(&c.arena);
+    return rc;
+}
+
+int task_name_lookup(const struct options *o, struct task_name *name, const char *framework, struct arena *arena,
+                     ProtobufCMessage **ret, struct err *err) {
+    int (*const find)(const struct options *, const char *, const char *, const char *, struct arena *,
+                      ProtobufCMessage **, struct err *) = name->shows_only ? lookup_among_all : lookup;
+    int rc = name->stack ? ERR_NOT_FOUND : find(o, "task", name->text, framework, arena, ret, err);
+    if (rc == ERR_NOT_FOUND && (rc = task_name_expand(o, name, err)) == 0)
+        rc = find(o, "task", name->text, framework, arena, ret, err);
     return rc;
 }

@@ -5,7 +5,6 @@
 
 #include "cli/task/commands.h"
 #include "cli/task/exec_session.h"
-#include "cli/client/lookup.h"
 #include "cli/service/names.h"
 
 #define LEADER_MS 3000
@@ -28,28 +27,13 @@ static int enter(const struct options *o, const Conclave__Admin__Task *task, str
     return rc;
 }
 
-/* Returns the cluster's name for what a stack's file calls `name`, or NULL. If that file is not here, `err` says which
- * service may be meant. */
-static const char *stack_service_of(const struct options *o, const char *name, struct arena *arena, struct err *err) {
-    struct service_client c = {.o = *o};
-    ServiceView *view = NULL;
-    const char *found = NULL;
-    arena_init(&c.arena, CLIENT_ANSWER_MAX);
-    if (service_need(&c, name, &view) == 0 && view->services[0]->stack)
-        found = arena_strndup(arena, view->services[0]->name, strlen(view->services[0]->name));
-    if (c.meant_a_stack) *err = c.err;
-    arena_done(&c.arena);
-    return found;
-}
-
-static int find_and_enter(const struct options *o, const char *name, const char *framework, struct exec_wish wish) {
+static int find_and_enter(const struct options *o, struct task_name *name, const char *framework,
+                          struct exec_wish wish) {
     struct err err = {0};
     struct arena arena;
     ProtobufCMessage *task = NULL;
     arena_init(&arena, CLIENT_ANSWER_MAX);
-    int rc = lookup(o, "task", name, framework, &arena, &task, &err);
-    const char *service = rc == ERR_NOT_FOUND ? stack_service_of(o, name, &arena, &err) : NULL;
-    if (service) rc = lookup(o, "task", service, framework, &arena, &task, &err);
+    int rc = task_name_lookup(o, name, framework, &arena, &task, &err);
     if (rc == 0) rc = enter(o, (const Conclave__Admin__Task *)task, wish, &err);
     arena_done(&arena);
     return rc < 0 ? fail(&err) : rc;
@@ -60,12 +44,14 @@ int task_exec_main(int argc, char **argv) {
     struct flag_list env = {0};
     struct exec_wish wish = {.env = &env};
     struct err err = {0};
+    struct task_name name = {0};
     const char *framework = NULL;
     char *shell[] = {(char[]){"sh"}, NULL, NULL, NULL};
     char line_flag[] = "-c";
     bool no_terminal = false, interactive = false;
     const struct flag table[] = {
         OPTION_FLAGS(o),
+        STACK_FLAG(name, "project-name,p"),
         {"env,e", FLAG_LIST, &env, 0, 0, false, "NAME=VALUE", "set a variable on top of the task's"},
         {"tty,t", FLAG_BOOL, &wish.terminal, 0, 0, false, "", "use a terminal; default: if stdin and stdout are one"},
         {"no-tty,T", FLAG_BOOL, &no_terminal, 0, 0, false, "", "use no terminal"},
@@ -86,19 +72,23 @@ int task_exec_main(int argc, char **argv) {
     wish.argv = rest + 1 < argc && !is_line ? argv + rest + 1 : shell;
     wish.terminal =
         !no_terminal && (wish.terminal || (!wish.no_stdin && isatty(STDIN_FILENO) && isatty(STDOUT_FILENO)));
-    return find_and_enter(&o, argv[rest], framework, wish);
+    name.text = argv[rest];
+    return find_and_enter(&o, &name, framework, wish);
 }
 
 int task_attach_main(int argc, char **argv) {
     struct options o = {0};
     struct exec_wish wish = {.terminal = true};
+    struct task_name name = {0};
     const char *framework = NULL;
     const struct flag table[] = {OPTION_FLAGS(o),
+                                 STACK_FLAG(name, "project-name,p"),
                                  {"no-stdin,n", FLAG_BOOL, &wish.no_stdin, 0, 0, false, "", "only watch"},
                                  {"framework", FLAG_STRING, &framework, 0, 255, false, "ID",
                                   "the task's framework, if several have a task of that id"},
                                  {0}};
     int rest, code;
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
-    return find_and_enter(&o, argv[rest], framework, wish);
+    name.text = argv[rest];
+    return find_and_enter(&o, &name, framework, wish);
 }

@@ -15,6 +15,7 @@
 #include "cli/client/task_output.h"
 #include "cli/term/plain.h"
 #include "cli/cluster/status.h"
+#include "cli/service/names.h"
 #include "conclave/admin.pb-c.h"
 
 #define LIMIT_ALL "10000000" /* the newest task of an id is the last one of the list */
@@ -189,10 +190,12 @@ static void nothing_tell(const struct following *f) {
 
 int task_logs_main(int argc, char **argv) {
     struct options o = {0};
+    struct task_name name = {.shows_only = true};
     const char *framework = NULL;
     bool error_stream = false, following = false;
     const struct flag table[] = {
         OPTION_FLAGS(o),
+        STACK_FLAG(name, "project-name"),
         {"follow,f", FLAG_BOOL, &following, 0, 0, false, "", "go on with what it writes, until it has ended"},
         {"stderr", FLAG_BOOL, &error_stream, 0, 0, false, "", "show stderr instead of stdout"},
         {"framework", FLAG_STRING, &framework, 0, 255, false, "ID",
@@ -206,7 +209,10 @@ int task_logs_main(int argc, char **argv) {
     int rest, code;
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
     arena_init(&arena, CLIENT_ANSWER_MAX);
-    int rc = task_lookup(&o, argv[rest], framework, &arena, &task, &err);
+    name.text = argv[rest];
+    int rc = name.stack ? ERR_NOT_FOUND : task_lookup(&o, name.text, framework, &arena, &task, &err);
+    if (rc == ERR_NOT_FOUND && (rc = task_name_expand(&o, &name, &err)) == 0)
+        rc = task_lookup(&o, name.text, framework, &arena, &task, &err);
     struct following f = {.o = &o, .task = task, .file = error_stream ? "stderr" : "stdout"};
     if (following) interrupt_catch();
     if (rc == 0) rc = following ? follow(&f, &err) : copy(&f, &err);

@@ -6,8 +6,8 @@
 
 #include "base/check.h"
 #include "cli/client/client.h"
-#include "cli/client/lookup.h"
 #include "cli/cluster/status.h"
+#include "cli/service/names.h"
 #include "cli/task/commands.h"
 #include "cli/term/list.h"
 #include "cli/term/plain.h"
@@ -125,7 +125,7 @@ static int stats(const struct options *o, const Conclave__Admin__Task *task, str
     if (rc) return rc;
     const Mesos__V1__ResourceStatistics *s = (const Mesos__V1__ResourceStatistics *)message;
     if (!s || !s->has_processes)
-        return err_set(err, ERR_NOT_FOUND, "the task has no running container; conclave task show tells its state");
+        return err_set(err, ERR_NOT_FOUND, "the task has no running container; conclave task show prints its state");
     if (o->output != OUTPUT_TABLE) {
         print_row(message);
         return 0;
@@ -142,8 +142,10 @@ static int one_task_main(int argc, char **argv,
                          int (*print)(const struct options *, const Conclave__Admin__Task *, struct arena *,
                                       struct err *)) {
     struct options o = {0};
+    struct task_name name = {.shows_only = true};
     const char *framework = NULL;
     const struct flag table[] = {OPTION_FLAGS(o),
+                                 STACK_FLAG(name, "project-name,p"),
                                  {"framework", FLAG_STRING, &framework, 0, 255, false, "ID",
                                   "the task's framework, if several have a task of that id"},
                                  {0}};
@@ -153,7 +155,8 @@ static int one_task_main(int argc, char **argv,
     int rest, code;
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
     arena_init(&arena, CLIENT_ANSWER_MAX);
-    int rc = lookup_among_all(&o, "task", argv[rest], framework, &arena, &task, &err);
+    name.text = argv[rest];
+    int rc = task_name_lookup(&o, &name, framework, &arena, &task, &err);
     if (rc == 0) rc = print(&o, (const Conclave__Admin__Task *)task, &arena, &err);
     arena_done(&arena);
     return rc ? fail(&err) : 0;
