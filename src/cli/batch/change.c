@@ -7,6 +7,7 @@
 #include "base/number.h"
 #include "cli/batch/commands.h"
 #include "cli/batch/show.h"
+#include "wire/json_write.h"
 
 static bool would_change(const char *verb, const char *state) {
     if (!strcmp(state, "cancelling")) return false;
@@ -30,13 +31,24 @@ static void namesakes_tell(struct batch_client *c, const Batch *batch, const cha
 }
 
 /* A retry names the revision, or its repetition could run a task that fails at once a second time. */
+static void body_write(const Batch *batch, bool retries, struct buf *ret) {
+    struct json_writer w;
+    json_writer_init(&w, ret);
+    json_begin_object(&w);
+    if (retries) member_u64(&w, "if_revision", batch->revision);
+    json_end_object(&w);
+    CHECK(json_writer_finish(&w) == 0 && buf_append_byte(ret, '\0') == 0);
+}
+
 static int one_change(struct batch_client *c, const Batch *batch, const void *ctx) {
     const char *verb = ctx;
     BatchChanged done = CONCLAVE__BATCH_API__CHANGED__INIT;
-    char body[64] = "{}";
     bool retries = !strcmp(verb, "retry");
-    if (retries) (void)snprintf(body, sizeof body, "{\"if_revision\":%" PRIu64 "}", batch->revision);
-    const BatchChanged *answer = batch_send(c, batch->number, verb, body);
+    struct buf body;
+    buf_init(&body, 64);
+    body_write(batch, retries, &body);
+    const BatchChanged *answer = batch_send(c, batch->number, verb, (const char *)body.data);
+    buf_done(&body);
     if (!answer && c->unsure) {
         const struct err refusal = c->err;
         done.number = batch->number;

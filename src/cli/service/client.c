@@ -217,6 +217,19 @@ static const char *change_name(const struct service_change *change) {
     return change->put ? change->put->name : change->before->services[0]->name;
 }
 
+/* Writes the body of any change but CHANGE_PUT, and a NUL. */
+static void body_write(const struct service_change *change, struct buf *ret) {
+    struct json_writer w;
+    json_writer_init(&w, ret);
+    json_begin_object(&w);
+    if (change->kind == CHANGE_SCALE)
+        member_u64(&w, "count", change->number);
+    else if (change->number)
+        member_u64(&w, "version", change->number);
+    json_end_object(&w);
+    CHECK(json_writer_finish(&w) == 0 && buf_append_byte(ret, '\0') == 0);
+}
+
 static int change_send(struct service_client *c, const struct service_change *change, uint64_t *ret_version,
                        bool *ret_unsure) {
     static const char *const routes[][2] = {
@@ -228,7 +241,7 @@ static int change_send(struct service_client *c, const struct service_change *ch
         [CHANGE_RUN] = {"POST", "/run"},
         [CHANGE_REMOVE] = {"DELETE", ""},
     };
-    char body[64] = "{}";
+    struct buf body;
     struct buf path;
     ProtobufCMessage *changed = NULL;
     buf_init(&path, CLIENT_ANSWER_MAX);
@@ -243,14 +256,14 @@ static int change_send(struct service_client *c, const struct service_change *ch
         url_component(change->source, &path);
     }
     CHECK(buf_append_byte(&path, '\0') == 0);
-    if (change->kind == CHANGE_SCALE || change->number)
-        (void)snprintf(body, sizeof body, "{\"%s\":%" PRIu64 "}", change->kind == CHANGE_SCALE ? "count" : "version",
-                       change->number);
+    buf_init(&body, 64);
+    body_write(change, &body);
     const struct request request = {.method = routes[change->kind][0],
                                     .path = (const char *)path.data,
-                                    .body = change->put ? service_json(c, change->put) : body};
+                                    .body = change->put ? service_json(c, change->put) : (const char *)body.data};
     int rc = service_post(c, &request, &conclave__catalog__changed__descriptor, &changed, ret_unsure);
     buf_done(&path);
+    buf_done(&body);
     c->sent |= !change->dry_run && (rc == 0 || *ret_unsure);
     if (rc) return rc;
     const Conclave__Catalog__Changed *answer = (const Conclave__Catalog__Changed *)changed;

@@ -36,14 +36,22 @@ struct up {
 
 static void plan_json(const struct compose_service *service, const char *action, const struct buf *changes) {
     const Conclave__Services__Spec *spec = service->spec;
-    struct buf quoted;
-    buf_init(&quoted, CLIENT_ANSWER_MAX);
-    CHECK(json_append_string(&quoted, changes->len ? (const char *)changes->data : "", changes->len) == 0);
-    printf("{\"name\":\"%s\",\"action\":\"%s\",\"changes\":%.*s", service->name, action, (int)quoted.len,
-           (char *)quoted.data);
-    if (spec->stack) printf(",\"stack\":\"%s\",\"stack_service\":\"%s\"", spec->stack, spec->stack_service);
-    printf("}\n");
-    buf_done(&quoted);
+    struct json_writer w;
+    struct buf line;
+    buf_init(&line, CLIENT_ANSWER_MAX);
+    json_writer_init(&w, &line);
+    json_begin_object(&w);
+    member_string(&w, "name", service->name);
+    member_string(&w, "action", action);
+    member_text(&w, "changes", changes);
+    if (spec->stack) {
+        member_string(&w, "stack", spec->stack);
+        member_string(&w, "stack_service", spec->stack_service);
+    }
+    json_end_object(&w);
+    CHECK(json_writer_finish(&w) == 0);
+    printf("%.*s\n", (int)line.len, (const char *)line.data);
+    buf_done(&line);
 }
 
 static int service_check(struct up *u, const struct service_change *change, bool differs) {

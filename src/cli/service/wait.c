@@ -352,6 +352,20 @@ static enum outcome judge(struct watch *w, const ServiceView *view) {
     return s->deployment || s->version != w->awaited.version ? update_judge(w, view) : start_judge(w, view);
 }
 
+static void removed_print(const char *name) {
+    struct json_writer w;
+    struct buf line;
+    buf_init(&line, CLIENT_ANSWER_MAX);
+    json_writer_init(&w, &line);
+    json_begin_object(&w);
+    member_string(&w, "name", name);
+    member_string(&w, "status", "removed");
+    json_end_object(&w);
+    CHECK(json_writer_finish(&w) == 0);
+    printf("%.*s\n", (int)line.len, (const char *)line.data);
+    buf_done(&line);
+}
+
 static int watch_look(struct watch *w, bool alone) {
     struct arena arena;
     ServiceView *view = NULL;
@@ -364,7 +378,7 @@ static int watch_look(struct watch *w, bool alone) {
     }
     if (w->outcome != GOES_ON && w->c->o.output != OUTPUT_TABLE) {
         if (view) print_row(&view->services[0]->base);
-        if (!view) printf("{\"name\":\"%s\",\"status\":\"removed\"}\n", w->awaited.name);
+        if (!view) removed_print(w->awaited.name);
     } else if (w->outcome == SUCCEEDED && view && w->steady_ms && alone && view->n_copies <= COPIES_SHOWN) {
         service_copies_print(view);
     }

@@ -41,7 +41,7 @@ static void value_append(const struct tree *value, bool quoted, bool values, str
     for (const struct tree_item *item = value->first; item; item = item->next) {
         const char *text = item->value->kind == TREE_TEXT ? item->value->text : NULL;
         (void)buf_append_str(ret, item != value->first ? ", " : item->key ? "{" : "[");
-        if (item->key) (void)buf_printf(ret, "\"%s\": ", item->key);
+        if (item->key && json_append_string(ret, item->key, strlen(item->key)) == 0) (void)buf_append_str(ret, ": ");
         if (announced && text && *text != '-')
             text_append(CONCEALED, true, true, ret);
         else
