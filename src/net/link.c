@@ -130,7 +130,7 @@ static void link_run(struct net_task *task) {
     if (link->callbacks.on_writable) link->callbacks.on_writable(link->ctx, link);
 }
 
-int link_frame_room(struct link *link, enum link_lane lane, size_t len, struct link_body *body, uint8_t **ret_at) {
+int link_frame_reserve(struct link *link, enum link_lane lane, size_t len, struct link_body *body, uint8_t **ret_at) {
     CHECK_MAGIC(link, LINK_OBJECT_MAGIC);
     if (link->state != LINK_OPEN) return ERR_CLOSED;
     size_t max = link->options.frame_bytes_max, total = len + (body ? body->len : 0);
@@ -154,7 +154,7 @@ int link_send(struct link *link, enum link_lane lane, uint16_t type, const void 
     uint8_t *at;
     if (a_len > SIZE_MAX / 4 || b_len > SIZE_MAX / 4) return ERR_LIMIT;
     if (link->kind->send) return link->kind->send(link, lane, type, a, a_len, b, b_len);
-    int rc = link_frame_room(link, lane, LINK_HEADER_BYTES + a_len + b_len, NULL, &at);
+    int rc = link_frame_reserve(link, lane, LINK_HEADER_BYTES + a_len + b_len, NULL, &at);
     if (rc != 0) return rc;
     link_frame_header(at, lane == LINK_CONTROL ? LINK_FLAG_CONTROL : 0, type, a, a_len, b, b_len);
     if (a_len) memcpy(at + LINK_HEADER_BYTES, a, a_len);
@@ -167,7 +167,7 @@ int link_send_body(struct link *link, enum link_lane lane, uint16_t type, const 
     uint8_t *at;
     if (head_len > SIZE_MAX / 4) return ERR_LIMIT;
     CHECK(!link->carrier);
-    int rc = link_frame_room(link, lane, LINK_HEADER_BYTES + head_len, body, &at);
+    int rc = link_frame_reserve(link, lane, LINK_HEADER_BYTES + head_len, body, &at);
     if (rc != 0) return rc;
     link_frame_header_body(at, lane == LINK_CONTROL ? LINK_FLAG_CONTROL : 0, type, head, head_len, body);
     if (head_len) memcpy(at + LINK_HEADER_BYTES, head, head_len);
@@ -362,7 +362,7 @@ struct link *link_new(struct net *net, const struct link_options *options) {
     net_task_init(&link->task, link_run);
     net_task_init(&link->watch, on_watch);
     link_decoder_init(&link->decoder, link->options.frame_bytes_max_new);
-    link_lane_init(&link->lanes[LINK_CONTROL]); /* both bounded by link_frame_room */
+    link_lane_init(&link->lanes[LINK_CONTROL]); /* both bounded by link_frame_reserve */
     link_lane_init(&link->lanes[LINK_BULK]);
     link_lane_init(&link->flight);
     buf_init(&link->tls_out, SIZE_MAX / 2); /* one batch, and answers of at most TLS_OUTPUT_BYTES */

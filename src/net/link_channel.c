@@ -56,7 +56,7 @@ static int carrier_send(struct link *carrier, uint32_t number, enum link_lane la
                         size_t a_len, const void *b, size_t b_len) {
     uint8_t *at;
     size_t len = HEAD_BYTES + a_len + b_len;
-    int rc = link_frame_room(carrier, lane, LINK_HEADER_BYTES + len, NULL, &at);
+    int rc = link_frame_reserve(carrier, lane, LINK_HEADER_BYTES + len, NULL, &at);
     if (rc) return rc;
     uint8_t *payload = at + LINK_HEADER_BYTES;
     store_u32(payload, number);

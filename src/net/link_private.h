@@ -76,7 +76,7 @@ void link_end_text(struct link *link, enum link_reason reason, int code, const c
 void link_end_uv(struct link *link, int status);
 extern const struct net_stream_events link_stream_events;
 /* Makes room for a frame of `len` bytes with `body` behind it; *ret_at is where it begins. Errors as link_send. */
-int link_frame_room(struct link *link, enum link_lane lane, size_t len, struct link_body *body, uint8_t **ret_at);
+int link_frame_reserve(struct link *link, enum link_lane lane, size_t len, struct link_body *body, uint8_t **ret_at);
 
 /* link_bytes.c */
 /* Everything received passes here. */

@@ -22,7 +22,7 @@ static struct volume_state state_of(int condition) {
 
 static void every_launch_gets_its_verdict(void **state) {
     enum { U = VOLUME_USE, N = VOLUME_MAKE, K = VOLUME_MARK, G = VOLUME_IS_MISSING, R = VOLUME_IS_REPLACED };
-    enum { A = VOLUME_IS_ANOTHER, C = VOLUME_IS_UNUSED_COPY, M = VOLUME_IS_MOVED };
+    enum { A = VOLUME_IS_ANOTHER, C = VOLUME_IS_UNUSED_REPLICA, M = VOLUME_IS_MOVED };
     static const struct {
         int condition, same[4], other[4]; /* by expectation: none, ANY, DIRECTORY, MARK */
     } rows[] = {
@@ -38,13 +38,13 @@ static void every_launch_gets_its_verdict(void **state) {
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         const struct volume_state s = state_of(rows[i].condition);
         for (int expect = 0; expect < 4; expect++) {
-            assert_int_equal(volume_judge(&s, &(struct volume_expectation){expect, OURS, 5}), rows[i].same[expect]);
-            assert_int_equal(volume_judge(&s, &(struct volume_expectation){expect, OTHER, 5}), rows[i].other[expect]);
-            assert_int_equal(volume_judge(&s, &(struct volume_expectation){expect, OURS, 6}), rows[i].other[expect]);
+            assert_int_equal(volume_judge(&s, &(struct volume_precondition){expect, OURS, 5}), rows[i].same[expect]);
+            assert_int_equal(volume_judge(&s, &(struct volume_precondition){expect, OTHER, 5}), rows[i].other[expect]);
+            assert_int_equal(volume_judge(&s, &(struct volume_precondition){expect, OURS, 6}), rows[i].other[expect]);
         }
     }
     const struct volume_state link = {.entry = ENTRY_OTHER};
-    assert_int_equal(volume_judge(&link, &(struct volume_expectation){0}), VOLUME_IS_NO_DIRECTORY);
+    assert_int_equal(volume_judge(&link, &(struct volume_precondition){0}), VOLUME_IS_NO_DIRECTORY);
 }
 
 static void a_directory_is_known_by_its_stamp_or_else_by_its_birth(void **state) {

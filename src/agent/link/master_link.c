@@ -348,8 +348,8 @@ static void leader_take(struct conn *from, const Conclave__Link__Leader *leader)
         }
         return;
     }
-    bool mended = from->watch && is_relayed(m) && address_same(&from->address, &m->direct);
-    if (c && c->state == CONN_WELCOME && !newer && !mended) return; /* we know better */
+    bool recovered = from->watch && is_relayed(m) && address_same(&from->address, &m->direct);
+    if (c && c->state == CONN_WELCOME && !newer && !recovered) return; /* we know better */
     main_end(m);
     m->backoff_ms = 0;
     main_dial(m);

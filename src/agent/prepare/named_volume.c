@@ -121,7 +121,7 @@ int named_volume_open(const struct job *job, const struct container_volume *v, c
     place_find(job, v->source, &place);
     int directory = volume_directory_open(&place), rc = volume_inspect(&place, &state, err);
     if (rc) return rc;
-    if (directory < 0 || volume_judge(&state, &(struct volume_expectation){0}) != VOLUME_USE)
+    if (directory < 0 || volume_judge(&state, &(struct volume_precondition){0}) != VOLUME_USE)
         return err_set(err, ERR_NOT_FOUND,
                        "the directory of %.60s was removed, replaced or moved while the task was prepared; see "
                        "`conclave volume show %.60s`",

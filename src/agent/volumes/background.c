@@ -14,9 +14,9 @@
 #include "base/log.h"
 
 #define MEASURE_MS     3000 /* between two measurements of a volume, at least */
-#define PIECE_US       100000
-#define PIECE_MAX_US   1000000 /* A longer one was stopped, and must not put off the next for hours. */
-#define REST_FACTOR    25      /* measuring rests so many times as long as it has worked */
+#define SLICE_US       100000
+#define SLICE_MAX_US   1000000 /* A longer one was stopped, and must not put off the next for hours. */
+#define PAUSE_FACTOR   25      /* measuring pauses so many times as long as it has worked */
 #define TRASH_AGAIN_MS 60000
 
 struct background {
@@ -29,8 +29,8 @@ struct background {
     struct directory_identity directory;
     struct disk_walk *walk;
     bool whole;
-    uint64_t piece_began_us, piece_us;
-    uint64_t rest_until_us;
+    uint64_t slice_began_us, slice_us;
+    uint64_t pause_until_us;
 
     uv_work_t emptying;
     bool empties;
@@ -40,17 +40,17 @@ struct background {
 
 /* ---- measuring ---- */
 
-static bool piece_goes_on(void *ctx) {
+static bool slice_continues(void *ctx) {
     const struct background *c = ctx;
-    return !atomic_load(&c->closing) && clock_mono_us() - c->piece_began_us < PIECE_US;
+    return !atomic_load(&c->closing) && clock_mono_us() - c->slice_began_us < SLICE_US;
 }
 
-static void piece_measure(uv_work_t *work) {
+static void slice_measure(uv_work_t *work) {
     struct background *c = work->data;
-    c->piece_began_us = clock_mono_us();
-    c->whole = disk_walk_run(c->walk, piece_goes_on, c);
-    c->piece_us = clock_mono_us() - c->piece_began_us;
-    if (c->piece_us > PIECE_MAX_US) c->piece_us = PIECE_MAX_US;
+    c->slice_began_us = clock_mono_us();
+    c->whole = disk_walk_run(c->walk, slice_continues, c);
+    c->slice_us = clock_mono_us() - c->slice_began_us;
+    if (c->slice_us > SLICE_MAX_US) c->slice_us = SLICE_MAX_US;
 }
 
 static void walk_end(struct background *c) {
@@ -68,12 +68,12 @@ static void size_take(struct volume *volume, uint64_t bytes) {
     volume->measure_ms = clock_mono_ms() + MEASURE_MS;
 }
 
-static void on_piece_done(uv_work_t *work, int status) {
+static void on_slice_done(uv_work_t *work, int status) {
     struct background *c = work->data;
     (void)status;
     c->measures = false;
-    uint64_t earliest = clock_mono_us() - 1000000; /* A second of rest may be saved up, for many small volumes. */
-    c->rest_until_us = (c->rest_until_us > earliest ? c->rest_until_us : earliest) + c->piece_us * REST_FACTOR;
+    uint64_t earliest = clock_mono_us() - 1000000; /* A second of pause may be saved up, for many small volumes. */
+    c->pause_until_us = (c->pause_until_us > earliest ? c->pause_until_us : earliest) + c->slice_us * PAUSE_FACTOR;
     if (!c->whole || atomic_load(&c->closing)) return;
     bool first = !c->volume->measured;
     if (directory_is(&c->volume->state.directory, &c->directory)) size_take(c->volume, disk_walk_bytes(c->walk));
@@ -100,9 +100,9 @@ static void walk_begin(struct background *c) {
 }
 
 static void measure(struct background *c) {
-    if (c->measures || !c->owner->reporting || clock_mono_us() < c->rest_until_us) return;
+    if (c->measures || !c->owner->reporting || clock_mono_us() < c->pause_until_us) return;
     if (!c->walk) walk_begin(c);
-    c->measures = c->walk && uv_queue_work(c->owner->options.loop, &c->measuring, piece_measure, on_piece_done) == 0;
+    c->measures = c->walk && uv_queue_work(c->owner->options.loop, &c->measuring, slice_measure, on_slice_done) == 0;
 }
 
 /* ---- the trash ---- */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Which task has which volume. A writer's container begins with the file PREPARER_WAIT, and its preparer mounts nothing
- * while that exists. The agent removes it when no other task of that writer has a process left. So the turn of a writer
- * survives the agent, and does not depend on what the other task's shim can do. */
+ * while that exists. The agent removes it when no other task of that writer has a process left. So a writer's place in
+ * line survives the agent, and does not depend on what the other task's shim can do. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -15,7 +15,7 @@
 #include "base/log.h"
 #include "wire/container_request.h"
 
-struct claimed {
+struct claim_item {
     struct volume *volume;
     bool writes;
     char *writer; /* owned; NULL: the launch names none */
@@ -29,7 +29,7 @@ struct volume_claim {
     bool waits;          /* PREPARER_WAIT exists */
     uint64_t waits_hash; /* of its text */
     size_t n;
-    struct claimed items[];
+    struct claim_item items[];
 };
 
 /* ---- what a launch asks for ---- */
@@ -55,16 +55,16 @@ static const Conclave__Link__VolumeUse *use_of(const struct launch_task *launche
     return NULL;
 }
 
-static struct volume_expectation expectation_of(const struct launch_task *launched, const char *name) {
+static struct volume_precondition precondition_of(const struct launch_task *launched, const char *name) {
     const Conclave__Link__VolumeUse *use = use_of(launched, name);
-    return use ? (struct volume_expectation){(int)use->expect, use->mark.data, use->generation}
-               : (struct volume_expectation){0};
+    return use ? (struct volume_precondition){(int)use->expect, use->mark.data, use->generation}
+               : (struct volume_precondition){0};
 }
 
-/* ---- admission ---- */
+/* ---- checking a launch ---- */
 
-static int provide(const struct volumes *v, struct volume *volume, const struct volume_expectation *expected,
-                   bool writes, struct err *err) {
+static int provision(const struct volumes *v, struct volume *volume, const struct volume_precondition *expected,
+                     bool writes, struct err *err) {
     enum volume_verdict verdict;
     int rc = volume_adopt(volume, expected, &verdict, err);
     if (rc == 0 && verdict == VOLUME_MAKE) {
@@ -81,7 +81,7 @@ static int admit(struct volumes *v, const struct launch_task *launched, const st
                  char ret_why[WORKLOAD_TEXT_MAX]) {
     struct err err = {0};
     struct volume *volume = volume_get(v, role_of(launched), mount->source);
-    const struct volume_expectation expected = expectation_of(launched, mount->source);
+    const struct volume_precondition expected = precondition_of(launched, mount->source);
     int rc = volume ? volume_refresh(volume, &err) : err_set(&err, ERR_NOMEM, "the agent is out of memory");
     if (rc == 0) {
         enum volume_verdict verdict = volume_in_transfer(v, volume, !mount->read_only)
@@ -92,7 +92,7 @@ static int admit(struct volumes *v, const struct launch_task *launched, const st
             return ERR_FORBIDDEN;
         }
     }
-    if (rc == 0 && act) rc = provide(v, volume, &expected, !mount->read_only, &err);
+    if (rc == 0 && act) rc = provision(v, volume, &expected, !mount->read_only, &err);
     if (rc) (void)snprintf(ret_why, WORKLOAD_TEXT_MAX, "Cannot use the volume %.200s: %s", mount->source, err.text);
     return rc;
 }
@@ -108,11 +108,12 @@ int volumes_admit(struct volumes *v, const struct launch_task *launched, char re
     return rc;
 }
 
-/* ---- the writer's turn ---- */
+/* ---- one task of a writer at a time ---- */
 
 /* A task that was launched before the cluster kept its volumes has no writer's name, but its id tells whose it is. */
-static bool writes_as(const struct volume_claim *other, const struct volume_claim *claim, const struct claimed *mine) {
-    for (const struct claimed *its = other->items; its < other->items + other->n; its++) {
+static bool writes_as(const struct volume_claim *other, const struct volume_claim *claim,
+                      const struct claim_item *mine) {
+    for (const struct claim_item *its = other->items; its < other->items + other->n; its++) {
         if (its->volume != mine->volume) continue;
         if (its->writer ? strcmp(its->writer, mine->writer) == 0
                         : its->writes && task_is_of_writer(other->task->key.task_id, mine->writer) &&
@@ -125,7 +126,7 @@ static bool writes_as(const struct volume_claim *other, const struct volume_clai
 /* Returns false if nobody is in the claim's way. */
 static bool wait_reason(const struct volume_claim *claim, char *ret, size_t size) {
     const struct queue *all = &claim->owner->claims;
-    for (const struct claimed *mine = claim->items; mine < claim->items + claim->n; mine++) {
+    for (const struct claim_item *mine = claim->items; mine < claim->items + claim->n; mine++) {
         for (const struct queue *at = all->next; mine->writer && at != all; at = at->next) {
             const struct volume_claim *other = QUEUE_ENTRY(at, struct volume_claim, in_all);
             if (other->waits || !writes_as(other, claim, mine)) continue;
@@ -167,7 +168,7 @@ void volumes_recovered(struct volumes *v) {
 /* ---- a task's life ---- */
 
 static void claim_free(struct volume_claim *claim) {
-    for (struct claimed *item = claim->items; item < claim->items + claim->n; item++) {
+    for (struct claim_item *item = claim->items; item < claim->items + claim->n; item++) {
         item->volume->users--;
         item->volume->writers -= item->writes;
         free(item->writer);
@@ -190,7 +191,7 @@ int volumes_claim(struct volumes *v, struct instance *task, const struct launch_
     queue_push(&v->claims, &claim->in_all);
     for (const struct container_volume *mount = request.volumes; mount < request.volumes + n; mount++) {
         const Conclave__Link__VolumeUse *use = use_of(launched, mount->source);
-        struct claimed item = {volume_get(v, role_of(launched), mount->source), !mount->read_only, NULL};
+        struct claim_item item = {volume_get(v, role_of(launched), mount->source), !mount->read_only, NULL};
         if (item.volume && use && use->writer) item.writer = strdup(use->writer);
         if (!item.volume || (use && use->writer && !item.writer)) {
             claim_free(claim);
@@ -217,7 +218,7 @@ void volumes_task_watched(struct instance *task) {
 }
 
 static void claim_refresh(const struct volume_claim *claim) {
-    for (const struct claimed *item = claim->items; item < claim->items + claim->n; item++)
+    for (const struct claim_item *item = claim->items; item < claim->items + claim->n; item++)
         (void)volume_refresh(item->volume, NULL);
 }
 

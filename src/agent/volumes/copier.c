@@ -45,7 +45,7 @@ static void handles_close(struct copier *c) {
     if (c->exited && !uv_is_closing((uv_handle_t *)&c->process)) uv_close((uv_handle_t *)&c->process, on_closed);
 }
 
-static void end_tell(struct copier *c) {
+static void end_report(struct copier *c) {
     const struct copier_events *events = c->events;
     char why[256] = "";
     if (events && (!c->exited || (events->data && !c->drained))) return;
@@ -64,7 +64,7 @@ static void on_exited(uv_process_t *process, int64_t status, int signal) {
     c->exited = true;
     c->status = status;
     c->signal = signal;
-    end_tell(c);
+    end_report(c);
 }
 
 void copier_stop(struct copier *c) {
@@ -84,7 +84,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buffer) {
     if (n > 0) c->events->data(c->ctx, (const uint8_t *)buffer->base, (size_t)n);
     if (n >= 0) return;
     c->drained = true;
-    end_tell(c);
+    end_report(c);
 }
 
 void copier_pause(struct copier *c, bool paused) {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The target's side of a move. It asks the source for the stream until a copy has arrived, or until trying again
+ * The target's side of a move. It asks the source for the stream until a replica has arrived, or until trying again
  * would not help. Each attempt begins with an empty directory. */
 #include <inttypes.h>
 #include <stdio.h>
@@ -25,7 +25,7 @@
 struct fetch {
     struct volumes *owner;
     struct volume *volume;
-    struct arrival *shown; /* the volume's */
+    struct arrival *arrival; /* the volume's */
     char source[ADDRESS_TEXT_MAX], token[33];
     struct tls_expect expect; /* role TLS_NOBODY: the source has no TLS */
     struct http_client *client;
@@ -33,7 +33,7 @@ struct fetch {
     uv_timer_t timer;      /* until the next attempt */
     unsigned pause_ms;
     bool counted; /* in volumes.transfers */
-    uint64_t bytes, shown_ms, log_ms;
+    uint64_t bytes, progress_ms, log_ms;
 };
 
 static void attempt_end(struct fetch *f) {
@@ -48,11 +48,11 @@ static void attempt_end(struct fetch *f) {
 }
 
 static void fail(struct fetch *f, const char *why) {
-    (void)snprintf(f->shown->error, sizeof f->shown->error, "%.*s", (int)sizeof f->shown->error - 1,
+    (void)snprintf(f->arrival->error, sizeof f->arrival->error, "%.*s", (int)sizeof f->arrival->error - 1,
                    *why ? why : "the copying program failed");
-    for (char *at = f->shown->error; *at; at++)
+    for (char *at = f->arrival->error; *at; at++)
         if (*at < ' ' || *at > '~') *at = '?';
-    log_event(LOG_ERROR, "volume_not_fetched", "directory=%s %s", f->volume->place.directory, f->shown->error);
+    log_event(LOG_ERROR, "volume_not_fetched", "directory=%s %s", f->volume->place.directory, f->arrival->error);
     attempt_end(f);
     volumes_report(f->owner);
 }
@@ -75,7 +75,7 @@ static int target_check(const struct fetch *f, struct err *err) {
     struct volume *volume = f->volume;
     int rc = volume_refresh(volume, err);
     if (rc) return rc;
-    if (!volume_is_replaceable(&volume->state, f->shown->mark.id))
+    if (!volume_is_replaceable(&volume->state, f->arrival->mark.id))
         return err_set(err, ERR_EXISTS,
                        "%.30s has a volume of that name already (%.60s): `conclave volume show` lists both",
                        f->owner->options.hostname, volume->place.directory);
@@ -100,11 +100,11 @@ static void on_ended(void *ctx, enum copier_status status, const char *why) {
         again(f, why);
     } else if (status == COPIER_FAILED) {
         fail(f, why);
-    } else if (target_check(f, &err) != 0 || volume_install(&f->volume->place, &f->shown->mark, &err) != 0) {
+    } else if (target_check(f, &err) != 0 || volume_install(&f->volume->place, &f->arrival->mark, &err) != 0) {
         fail(f, err.text);
     } else {
         log_event(LOG_INFO, "volume_arrived", "directory=%s bytes=%" PRIu64, f->volume->place.directory, f->bytes);
-        f->shown->listed = false;
+        f->arrival->listed = false;
         (void)volume_refresh(f->volume, NULL);
         attempt_end(f);
         volumes_report(f->owner);
@@ -127,8 +127,8 @@ static void on_piece(void *ctx, const uint8_t *data, size_t len) {
         }
     }
     f->bytes += len;
-    if (uv_now(f->timer.loop) >= f->shown_ms + PROGRESS_MS)
-        f->shown->bytes = f->bytes, f->shown_ms = uv_now(f->timer.loop);
+    if (uv_now(f->timer.loop) >= f->progress_ms + PROGRESS_MS)
+        f->arrival->bytes = f->bytes, f->progress_ms = uv_now(f->timer.loop);
     copier_write(f->copier, data, len);
     on_written(f);
 }
@@ -165,7 +165,7 @@ static void on_timer(uv_timer_t *timer) {
                                                 .expect = f->expect,
                                                 .answer_bytes_max = 1024,
                                                 .piece = on_piece};
-    f->bytes = f->shown->bytes = 0;
+    f->bytes = f->arrival->bytes = 0;
     if (f->expect.role && !v->options.tls) {
         fail(f, "the source has TLS, and the target has none");
     } else if (target_check(f, &err) != 0) {
@@ -186,16 +186,16 @@ struct fetch *fetch_start(struct volumes *v, struct volume *volume, const Concla
     const char *certificate = order->source_certificate;
     struct fetch *f = calloc(1, sizeof *f);
     if (!f) return NULL;
-    *f = (struct fetch){.owner = v, .volume = volume, .shown = &volume->arrival, .pause_ms = PAUSE_FIRST_MS};
-    *f->shown = (struct arrival){.listed = true};
-    f->shown->mark = volume_mark_of(volume, MARK_ARRIVED, order->mark.data, order->move);
+    *f = (struct fetch){.owner = v, .volume = volume, .arrival = &volume->arrival, .pause_ms = PAUSE_FIRST_MS};
+    *f->arrival = (struct arrival){.listed = true};
+    f->arrival->mark = volume_mark_of(volume, MARK_ARRIVED, order->mark.data, order->move);
     (void)snprintf(f->source, sizeof f->source, "%s", order->source);
     hex16_text(order->token.data, f->token);
     (void)uv_timer_init(v->options.loop, &f->timer);
     f->timer.data = f;
     volume->refs++;
     if (certificate && *certificate && tls_identity_parse(certificate, strlen(certificate), &source) != 0) {
-        (void)snprintf(f->shown->error, sizeof f->shown->error,
+        (void)snprintf(f->arrival->error, sizeof f->arrival->error,
                        "the identity of the source's certificate is malformed");
         return f;
     }
@@ -208,7 +208,7 @@ struct fetch *fetch_start(struct volumes *v, struct volume *volume, const Concla
 bool fetch_is_for(const struct fetch *f, const Conclave__Link__VolumeOrder *order) {
     char token[33];
     hex16_text(order->token.data, token);
-    return f->shown->mark.generation == order->move && memcmp(f->shown->mark.id, order->mark.data, 16) == 0 &&
+    return f->arrival->mark.generation == order->move && memcmp(f->arrival->mark.id, order->mark.data, 16) == 0 &&
            strcmp(f->token, token) == 0 && strcmp(f->source, order->source) == 0;
 }
 
@@ -218,7 +218,7 @@ static void on_timer_closed(uv_handle_t *handle) {
 
 void fetch_stop(struct fetch *f) {
     attempt_end(f);
-    f->shown->listed = false;
+    f->arrival->listed = false;
     f->volume->refs--;
     uv_close((uv_handle_t *)&f->timer, on_timer_closed);
 }

@@ -71,7 +71,7 @@ static void on_written(void *ctx) {
     l->heard_ms = clock_mono_ms();
 }
 
-static void loaded_tell(struct load *l) {
+static void load_answer(struct load *l) {
     static const struct http_field type = {"Content-Type", "application/json"};
     const struct volume_state *s = &l->volume->state;
     char body[64];
@@ -99,7 +99,7 @@ static void on_ended(void *ctx, enum copier_status status, const char *why) {
     } else if (target_check(l->volume, &err) != 0 || volume_install(&l->volume->place, NULL, &err) != 0) {
         load_refuse(l, 409, err.text);
     } else {
-        loaded_tell(l);
+        load_answer(l);
     }
 }
 
@@ -111,7 +111,7 @@ static int load_begin(struct volumes *v, struct volume *volume, const struct loa
     if (volume_in_transfer(v, volume, true)) return err_set(err, ERR_LOCKED, "the volume is being moved or saved");
     struct load *l = v->transfers < TRANSFERS_MAX ? calloc(1, sizeof *l) : NULL;
     if (!l) return err_set(err, ERR_BUSY, "it copies too many volumes now: try again later");
-    const char *mode = piece->privileges ? COPIER_UNPACK : COPIER_UNPACK_PLAIN;
+    const char *mode = piece->privileges ? COPIER_UNPACK : COPIER_UNPACK_UNPRIVILEGED;
     int fd = volume_stage(&volume->place, err);
     rc = fd < 0 ? fd : copier_start(v->options.loop, mode, fd, &events, l, &l->copier, err);
     if (fd >= 0) (void)close(fd);
@@ -167,7 +167,7 @@ void load_cancel(struct volume *volume, const char *id) {
     if (load_find(volume, id)) load_refuse(volume->load, 409, "it was given up");
 }
 
-void loads_review(struct volumes *v) {
+void loads_reap(struct volumes *v) {
     for (size_t i = 0; v->transfers && i < v->n; i++) {
         struct load *l = v->table[i]->load;
         if (l && v->closing)

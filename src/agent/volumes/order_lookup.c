@@ -17,11 +17,12 @@ const struct order *order_of_token(const struct volumes *v, const uint8_t token[
     return found;
 }
 
-struct volume_expectation order_expectation(const struct order *o) {
-    return (struct volume_expectation){o->is->has_expect ? (int)o->is->expect : EXPECT(MARK), o->is->mark.data,
-                                       o->is->generation};
+struct volume_precondition order_precondition(const struct order *o) {
+    return (struct volume_precondition){o->is->has_expect ? (int)o->is->expect : EXPECT(MARK), o->is->mark.data,
+                                        o->is->generation};
 }
 
 bool volume_in_transfer(const struct volumes *v, const struct volume *volume, bool writes) {
-    return order_find(v, volume, ORDER(SERVE)) || volume_arrives(volume) || volume->load || (writes && volume->frozen);
+    return order_find(v, volume, ORDER(SERVE)) || volume_arrives(volume) || volume->load ||
+           (writes && volume->write_blockers);
 }

@@ -14,7 +14,7 @@
 /* ---- the orders, each with the volume's state just read ---- */
 
 static int keep(struct order *o, struct err *err) {
-    const struct volume_expectation expected = order_expectation(o);
+    const struct volume_precondition expected = order_precondition(o);
     enum volume_verdict verdict;
     int rc = volume_adopt(o->volume, &expected, &verdict, err);
     o->done = rc == 0 && (verdict == VOLUME_USE || verdict == VOLUME_MARK);
@@ -95,7 +95,7 @@ void orders_run(struct volumes *v) {
     }
 }
 
-/* ---- the list ---- */
+/* ---- the set of orders ---- */
 
 static void list_free(struct arena *arena, struct order *orders, size_t n) {
     for (size_t i = 0; i < n; i++)
@@ -105,7 +105,7 @@ static void list_free(struct arena *arena, struct order *orders, size_t n) {
 }
 
 /* Stops the transfers that the orders no longer name. */
-static void transfers_review(struct volumes *v) {
+static void transfers_reap(struct volumes *v) {
     for (size_t i = 0; i < v->n; i++) {
         struct volume *volume = v->table[i];
         const struct order *o = volume->fetch ? order_find(v, volume, ORDER(FETCH)) : NULL;
@@ -113,13 +113,13 @@ static void transfers_review(struct volumes *v) {
         fetch_stop(volume->fetch);
         volume->fetch = NULL;
     }
-    senders_review(v);
+    senders_reap(v);
 }
 
 void orders_drop(struct volumes *v) {
     list_free(v->order_arena, v->orders, v->order_n);
     v->order_arena = NULL, v->orders = NULL, v->order_n = 0;
-    transfers_review(v);
+    transfers_reap(v);
 }
 
 static bool order_valid(const Conclave__Link__VolumeOrder *o) {
@@ -163,7 +163,7 @@ int volumes_orders_take(struct volumes *v, const uint8_t *payload, size_t len, s
     }
     list_free(v->order_arena, v->orders, v->order_n);
     v->order_arena = arena, v->orders = orders, v->order_n = n;
-    transfers_review(v);
+    transfers_reap(v);
     orders_run(v);
     volumes_report(v);
     background_run(v->background);

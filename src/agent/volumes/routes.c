@@ -20,13 +20,13 @@ void volumes_stream_handle(struct volumes *v, const struct http_request *request
         return;
     }
     struct volume *volume = order->volume;
-    const struct volume_expectation expected = order_expectation(order);
+    const struct volume_precondition expected = order_precondition(order);
     enum volume_verdict verdict = VOLUME_IS_MISSING;
     if (volume_refresh(volume, &err) != 0 || volume_adopt(volume, &expected, &verdict, &err) != 0)
         http_reply_format(x, 410, "%.40s cannot read the volume: %s", host, err.text);
     else if (verdict != VOLUME_USE && verdict != VOLUME_MARK)
         http_reply_format(x, 410, "its directory on %.40s %s", host,
-                          volume_fault(verdict == VOLUME_MAKE ? VOLUME_IS_MISSING : verdict));
+                          volume_verdict_text(verdict == VOLUME_MAKE ? VOLUME_IS_MISSING : verdict));
     else if (volume_in_use(volume))
         http_reply_text(x, 409, "A task on the source still uses the volume");
     else

@@ -26,7 +26,7 @@ static void sender_free(struct sender *s) {
     queue_remove(&s->in_all);
     s->volume->refs--;
     s->volume->senders--;
-    s->volume->frozen -= !s->live;
+    s->volume->write_blockers -= !s->live;
     s->owner->transfers--;
     free(s);
 }
@@ -54,7 +54,7 @@ static void on_data(void *ctx, const uint8_t *data, size_t len) {
     http_stream_on_drained(s->x, on_drained, s);
 }
 
-/* After a failure the end block goes out with the reason, and then the connection is cut. */
+/* After a failure the trailer goes out with the reason, and then the connection is cut. */
 static void on_ended(void *ctx, enum copier_status status, const char *why) {
     struct sender *s = ctx;
     s->copier = NULL;
@@ -102,13 +102,13 @@ void sender_start(struct volumes *v, struct volume *volume, struct http_exchange
     queue_push(&v->senders, &s->in_all);
     volume->refs++;
     volume->senders++;
-    volume->frozen += !live;
+    volume->write_blockers += !live;
     v->transfers++;
     http_exchange_on_closed(x, on_closed, s);
     http_stream_begin(x, 200, &type, 1);
 }
 
-void senders_review(struct volumes *v) {
+void senders_reap(struct volumes *v) {
     for (struct queue *at = v->senders.next, *next; at != &v->senders; at = next) {
         struct sender *s = QUEUE_ENTRY(at, struct sender, in_all);
         next = at->next;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * What the agent knows of each volume, and the list of it for the leader. */
+ * What the agent knows of each volume, and the inventory for the leader. */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -91,7 +91,7 @@ struct volume_mark volume_mark_of(const struct volume *volume, enum mark_phase p
     return mark;
 }
 
-int volume_adopt(struct volume *volume, const struct volume_expectation *expected, enum volume_verdict *ret_verdict,
+int volume_adopt(struct volume *volume, const struct volume_precondition *expected, enum volume_verdict *ret_verdict,
                  struct err *err) {
     *ret_verdict = volume_judge(&volume->state, expected);
     if (*ret_verdict != VOLUME_MARK) return 0;
@@ -161,7 +161,7 @@ void volumes_scan(struct volumes *v, bool recover) {
     v->scan_ms = clock_mono_ms() + SCAN_MS + v->n * SCAN_EACH_MS;
 }
 
-/* ---- the list for the leader ---- */
+/* ---- the inventory for the leader ---- */
 
 static bool arrival_describe(struct arrival *a, Conclave__Log__VolumeFound *ret) {
     ret->condition = *a->error ? FOUND(FAILED) : FOUND(ARRIVING);

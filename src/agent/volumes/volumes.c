@@ -30,7 +30,7 @@ static void on_tick(uv_timer_t *timer) {
     if (clock_mono_ms() >= v->scan_ms) volumes_scan(v, false);
     claims_grant(v);
     orders_run(v);
-    loads_review(v);
+    loads_reap(v);
     background_run(v->background);
     volumes_report(v);
 }
@@ -56,7 +56,7 @@ void volumes_close(struct volumes *v) {
     v->closing = true;
     background_close(v->background);
     volumes_leader_lost(v);
-    loads_review(v);
+    loads_reap(v);
     uv_close((uv_handle_t *)&v->timer, NULL);
 }
 

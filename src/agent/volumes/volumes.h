@@ -33,7 +33,7 @@ struct volumes_options { /* all pointers are borrowed */
     const char *hostname;
     /* Sends the list to the leader. After an error it is sent again later. */
     int (*send)(void *ctx, const Conclave__Link__Volumes *list);
-    /* Judges the fence of an order. */
+    /* Whether an order's fence is that of the newest leader. */
     bool (*obeys)(void *ctx, const Conclave__Link__Fence *fence);
     void *ctx;
 };
@@ -45,7 +45,7 @@ struct volumes *volumes_open(const struct volumes_options *options);
 void volumes_close(struct volumes *v);
 void volumes_free(struct volumes *v);
 
-/* All tasks of an earlier agent have been claimed. */
+/* volumes_claim was called for all tasks of an earlier agent. */
 void volumes_recovered(struct volumes *v);
 /* A leader has said the cluster's feature level. From 2 on it gets the list now, and at each change. */
 void volumes_welcome(struct volumes *v, uint32_t level);
@@ -70,7 +70,7 @@ int volumes_claim(struct volumes *v, struct instance *task, const struct launch_
 static inline bool volumes_task_claims(const struct instance *task) {
     return task->claim != NULL;
 }
-/* Its shim is watched. A writer may go on from now, as soon as those before it have ended. */
+/* The agent now monitors its shim. A writer may go on from now, as soon as those before it have ended. */
 void volumes_task_watched(struct instance *task);
 /* Its command runs. */
 void volumes_task_up(struct instance *task);

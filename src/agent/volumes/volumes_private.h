@@ -12,7 +12,7 @@
 #define TRANSFERS_MAX       8 /* each has a process, and a few descriptors */
 #define LOAD_ID_BYTES       65
 
-struct arrival { /* a copy that is being fetched, as the leader is to see it */
+struct arrival { /* a replica that is being fetched, as the leader is to see it */
     bool listed; /* in the place of what is on the disk */
     struct volume_mark mark;
     uint64_t bytes;
@@ -21,14 +21,14 @@ struct arrival { /* a copy that is being fetched, as the leader is to see it */
 
 struct volume {
     struct volume_place place;
-    const char *name;            /* lies in `place` */
-    char role[ID_BYTES_MAX + 1]; /* "": neither its directory's name nor a mark tells it */
-    struct volume_state state;   /* as last seen */
-    bool seen;                   /* `state` is valid */
-    unsigned users, writers;     /* mounts of live tasks */
-    unsigned refs;               /* orders, transfers and background work that point here */
-    unsigned senders, frozen;    /* streams of it, and those that no task may write meanwhile */
-    struct fetch *fetch;         /* as long as its order stands */
+    const char *name;                 /* lies in `place` */
+    char role[ID_BYTES_MAX + 1];      /* "": neither its directory's name nor a mark tells it */
+    struct volume_state state;        /* as last seen */
+    bool seen;                        /* `state` is valid */
+    unsigned users, writers;          /* mounts of live tasks: all, and the writable ones */
+    unsigned refs;                    /* orders, transfers and background work that point here */
+    unsigned senders, write_blockers; /* streams of it, and those that no task may write meanwhile */
+    struct fetch *fetch;              /* as long as its order stands */
     struct arrival arrival;
     struct load *load;
     uint64_t bytes;
@@ -76,9 +76,9 @@ struct volume *volume_get(struct volumes *v, const char *role, const char *name)
 int volume_refresh(struct volume *volume, struct err *err);
 /* Whether a task has it, or a container that the agent does not know. */
 bool volume_in_use(const struct volume *volume);
-/* Judges the expectation by the state as last seen, and writes the mark if that follows. Sets *ret_verdict in any
+/* Judges the precondition by the state as last seen, and writes the mark if that follows. Sets *ret_verdict in any
  * case. */
-int volume_adopt(struct volume *volume, const struct volume_expectation *expected, enum volume_verdict *ret_verdict,
+int volume_adopt(struct volume *volume, const struct volume_precondition *expected, enum volume_verdict *ret_verdict,
                  struct err *err);
 struct volume_mark volume_mark_of(const struct volume *volume, enum mark_phase phase, const uint8_t id[16],
                                   uint64_t generation);
@@ -87,7 +87,7 @@ void volume_refusal_of(const struct volumes *v, const struct volume *volume, enu
 /* Sends the list if the leader has another one. */
 void volumes_report(struct volumes *v);
 
-/* Lets the writers go on whose turn it is. */
+/* Lets each waiting task mount its volumes, if no earlier task of its writer is left. */
 void claims_grant(struct volumes *v);
 void claims_free(struct volumes *v);
 
@@ -96,7 +96,7 @@ void orders_run(struct volumes *v);
 void orders_drop(struct volumes *v);
 
 const struct order *order_find(const struct volumes *v, const struct volume *volume, int what);
-struct volume_expectation order_expectation(const struct order *o);
+struct volume_precondition order_precondition(const struct order *o);
 /* Returns the order to serve that has this token, or NULL. It takes the same time for every token. */
 const struct order *order_of_token(const struct volumes *v, const uint8_t token[16]);
 /* Whether a task that reads or `writes` must not take the volume, because it is being copied. */
@@ -105,7 +105,7 @@ bool volume_in_transfer(const struct volumes *v, const struct volume *volume, bo
 /* Answers the exchange with the stream, or with an error. `token` is that of its order, or NULL. */
 void sender_start(struct volumes *v, struct volume *volume, struct http_exchange *x, bool live, const uint8_t *token);
 /* Cuts the streams whose orders have ended, and all when the agent stops. */
-void senders_review(struct volumes *v);
+void senders_reap(struct volumes *v);
 
 struct fetch *fetch_start(struct volumes *v, struct volume *volume, const Conclave__Link__VolumeOrder *order);
 void fetch_stop(struct fetch *f);
@@ -115,13 +115,13 @@ struct load_piece {
     char id[LOAD_ID_BYTES];
     uint64_t offset;
     bool last;
-    char hash[33];   /* of all pieces; "": the sender has none */
+    char hash[33];   /* of all pieces; "": the client has none */
     bool privileges; /* files may be set-user-ID, and have any extended attribute */
 };
 void load_take(struct volumes *v, struct volume *volume, const struct load_piece *piece, const struct http_request *r);
 void load_cancel(struct volume *volume, const char *id);
-/* Ends the loads whose senders are silent, and all when the agent stops. */
-void loads_review(struct volumes *v);
+/* Ends the loads whose clients are silent, and all when the agent stops. */
+void loads_reap(struct volumes *v);
 
 struct background *background_new(struct volumes *v);
 void background_close(struct background *c);

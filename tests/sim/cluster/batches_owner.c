@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The owner of the batches. Each wish is numbered as a fault (nemesis.c). Evictions are the leader's own: they come
+ * The owner of the batches. Each request is numbered as a fault (nemesis.c). Evictions are the leader's own: they come
  * from priorities, and from the guarantees of quotas.c. Every batch fits the smallest machine, so each must end. */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -11,7 +11,7 @@
 #define PLACES    8 /* of all but gangs, so that each can wait for the same index of another */
 #define SETTLE_MS 400000u
 
-#define WISH(c, ...) host_command(nemesis_leader(c), COMMAND(__VA_ARGS__)->message)
+#define REQUEST(c, ...) host_command(nemesis_leader(c), COMMAND(__VA_ARGS__)->message)
 
 void batches_new(struct cluster *c) {
     c->world->attempts = calloc(1, sizeof *c->world->attempts); /* left to the end of the run */
@@ -54,25 +54,26 @@ static void submit(struct cluster *c, uint64_t earlier, bool has_room) {
     terms.after = afters, terms.n_after = nemesis_one_in(c, 3) && earlier > 0;
     if (nemesis_may(c, "the owner submits %s of %s with priority %d", kinds[kind], spec.resources, terms.priority) &&
         has_room)
-        WISH(c, batch_put, .terms = &terms, .role = role);
+        REQUEST(c, batch_put, .terms = &terms, .role = role);
 }
 
 static void lines_send(struct cluster *c, const struct batch *batch) {
     if (batch_phase(batch) == BATCH_RECEIVING)
-        WISH(c, batch_input, .batch = batch->number, .first = batch->received, .lines = {8, (uint8_t *)"a\nb\nc\nd\n"});
+        REQUEST(c, batch_input, .batch = batch->number, .first = batch->received,
+                .lines = {8, (uint8_t *)"a\nb\nc\nd\n"});
 }
 
 void batches_round(struct cluster *c) {
-    static const char *const wishes[] = {"hold", "release", "release", "cancel", "retry", "retry", "remove"};
+    static const char *const requests[] = {"hold", "release", "release", "cancel", "retry", "retry", "remove"};
     uint64_t last = 0, open = 0, back = nemesis_pick(c, 0, 3);
-    const char *what = wishes[nemesis_pick(c, 0, sizeof wishes / sizeof *wishes - 1)];
+    const char *what = requests[nemesis_pick(c, 0, sizeof requests / sizeof *requests - 1)];
     for (const struct batch *b = NULL; (b = batch_after(c, b)) != NULL; last = b->number) {
         open += !batch_has_ended(b);
         lines_send(c, b);
     }
     submit(c, last, open < OPEN_MAX);
     if (nemesis_one_in(c, 2) && nemesis_may(c, "the owner wants of a batch: %s", what) && last > back)
-        WISH(c, batch_change, .batch = last - back, .what = (char *)what);
+        REQUEST(c, batch_change, .batch = last - back, .what = (char *)what);
 }
 
 void batches_end(struct cluster *c) {
@@ -82,7 +83,7 @@ void batches_end(struct cluster *c) {
         for (const struct batch *b = NULL; (b = batch_after(c, b)) != NULL;) {
             lines_send(c, b);
             if (b->held || batch_has_ended(b))
-                WISH(c, batch_change, .batch = b->number, .what = (char *)(b->held ? "release" : "remove"));
+                REQUEST(c, batch_change, .batch = b->number, .what = (char *)(b->held ? "release" : "remove"));
             if (ms > SETTLE_MS && !batch_has_ended(b))
                 cluster_red(c, "unfinished", "batch %" PRIu64 " is %s: %u run, and %u wait", b->number,
                             batch_phase_name(batch_phase(b)), b->running, batch_waiting(b));

@@ -114,7 +114,7 @@ static void directory_make(struct volumes *v, enum name name) {
     random_bytes(d->state.directory.stamp, sizeof d->state.directory.stamp);
 }
 
-static enum volume_verdict keep(struct volumes *v, enum name name, const struct volume_expectation *expected) {
+static enum volume_verdict keep(struct volumes *v, enum name name, const struct volume_precondition *expected) {
     const struct volume_state s = look(v, name);
     enum volume_verdict verdict = volume_judge(&s, expected);
     if (verdict == VOLUME_MARK) mark_give(v, name, MARK_KEPT, expected->id, expected->generation);
@@ -165,8 +165,8 @@ static void tell(struct volumes *v) {
 
 /* ---- a move ---- */
 
-static struct volume_expectation wish_of_order(const Order *o) {
-    return (struct volume_expectation){o->has_expect ? (int)o->expect : EXPECT(MARK), o->mark.data, o->generation};
+static struct volume_precondition wish_of_order(const Order *o) {
+    return (struct volume_precondition){o->has_expect ? (int)o->expect : EXPECT(MARK), o->mark.data, o->generation};
 }
 
 static bool in_use(const struct volumes *v, enum name name) {
@@ -189,7 +189,7 @@ static void fetch_begin(struct volumes *v, enum name name, const struct volumes 
     struct cluster *c = cluster_of(v);
     struct fetch *f = &v->fetches[name];
     const struct volume_state s = look(source, name);
-    const struct volume_expectation expected = wish_of_order(order_find(source, name, ORDER(SERVE)));
+    const struct volume_precondition expected = wish_of_order(order_find(source, name, ORDER(SERVE)));
     f->phase = volume_judge(&s, &expected) == VOLUME_USE ? FETCH_COPIES : FETCH_FAILED;
     f->source = source;
     f->rows = source->shelf->directories[name].rows;
@@ -248,7 +248,7 @@ static void discard(struct volumes *v, enum name name, const Order *o) {
 static void orders_run(struct volumes *v) {
     for (size_t i = 0; v->orders != NULL && i < v->orders->n_orders; i++) {
         const Order *o = v->orders->orders[i];
-        const struct volume_expectation expected = wish_of_order(o);
+        const struct volume_precondition expected = wish_of_order(o);
         enum name name = kept_name(o->name);
         if (o->what == ORDER(KEEP) || o->what == ORDER(SERVE)) (void)keep(v, name, &expected);
         if (o->what == ORDER(FETCH)) fetch_step(v, name, o);
@@ -330,13 +330,13 @@ static struct tenant tenant_read(const struct launch_task *launched) {
     return t;
 }
 
-static struct volume_expectation wish_of_launch(const struct launch_task *launched, enum name name) {
+static struct volume_precondition wish_of_launch(const struct launch_task *launched, enum name name) {
     for (size_t i = 0; i < launched->volume_n; i++) {
         const Conclave__Link__VolumeUse *use = launched->volumes[i];
         if (kept_name(use->name) == name)
-            return (struct volume_expectation){(int)use->expect, use->mark.data, use->generation};
+            return (struct volume_precondition){(int)use->expect, use->mark.data, use->generation};
     }
-    return (struct volume_expectation){0};
+    return (struct volume_precondition){0};
 }
 
 int volumes_admit(struct volumes *v, const struct launch_task *launched, char ret_why[WORKLOAD_TEXT_MAX]) {
@@ -344,7 +344,7 @@ int volumes_admit(struct volumes *v, const struct launch_task *launched, char re
     if (t.mounts == 0) return 0;
     for (enum name name = 0; name < NAME_COUNT; name++) {
         const struct volume_state s = look(v, name);
-        const struct volume_expectation expected = wish_of_launch(launched, name);
+        const struct volume_precondition expected = wish_of_launch(launched, name);
         enum volume_verdict verdict = in_transfer(v, name) ? VOLUME_IS_IN_TRANSFER : volume_judge(&s, &expected);
         if ((t.mounts >> name & 1) == 0 || verdict < VOLUME_IS_MISSING) continue;
         volume_refusal(verdict, &(struct volume_names){kept_names[name], v->options.hostname, kept_names[name]},
@@ -353,7 +353,7 @@ int volumes_admit(struct volumes *v, const struct launch_task *launched, char re
         return ERR_FORBIDDEN;
     }
     for (enum name name = 0; name < NAME_COUNT; name++) {
-        const struct volume_expectation expected = wish_of_launch(launched, name);
+        const struct volume_precondition expected = wish_of_launch(launched, name);
         if ((t.mounts >> name & 1) == 0 || keep(v, name, &expected) != VOLUME_MAKE) continue;
         directory_make(v, name);
         if (expected.expect != 0) mark_give(v, name, MARK_KEPT, expected.id, expected.generation);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The owner of services with volumes, and the operator who moves these. Each wish is a fault (nemesis.c). */
+ * The owner of services with volumes, and the operator who moves these. Each request is a fault (nemesis.c). */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,7 +12,7 @@
 #define STEP_MS   500u
 #define STRAY_MS  30000u /* after so long, a stray copy will not be confirmed any more */
 
-#define WISH(c, ...) host_command(nemesis_leader(c), COMMAND(__VA_ARGS__)->message)
+#define REQUEST(c, ...) host_command(nemesis_leader(c), COMMAND(__VA_ARGS__)->message)
 #define EACH_VOLUME(v, state)                                                                                          \
     for (const struct volume *v = NULL; (state) != NULL && (v = state_volume_next(state, v == NULL ? 0 : v->number));)
 
@@ -57,29 +57,29 @@ static void put(struct cluster *c, enum app app, const char *command, unsigned d
     arena_init(&arena, 1u << 20);
     CHECK(json_parse_exact(&conclave__services__spec__descriptor, (uint8_t *)text, (size_t)len, &arena, &spec, NULL) ==
           0);
-    WISH(c, service_put, .name = (char *)app_names[app], .spec = (Conclave__Services__Spec *)spec,
-         .has_count = app == APP_SHARD, .count = 2);
+    REQUEST(c, service_put, .name = (char *)app_names[app], .spec = (Conclave__Services__Spec *)spec,
+            .has_count = app == APP_SHARD, .count = 2);
     arena_done(&arena);
 }
 
-/* ---- wishes ---- */
+/* ---- requests ---- */
 
-static void service_wish(struct cluster *c, enum app app) {
-    static const char *const wishes[] = {"good", "good", "exit", "scale", "restart", "rollback", "stop", "remove"};
-    const char *what = wishes[nemesis_pick(c, 0, sizeof wishes / sizeof *wishes - 1)];
+static void service_request(struct cluster *c, enum app app) {
+    static const char *const requests[] = {"good", "good", "exit", "scale", "restart", "rollback", "stop", "remove"};
+    const char *what = requests[nemesis_pick(c, 0, sizeof requests / sizeof *requests - 1)];
     uint32_t count = (uint32_t)nemesis_pick(c, 1, app == APP_SHARD ? KEPT_SLOTS - 1 : 1);
     char *name = (char *)app_names[app];
     if (!nemesis_may(c, "the owner of %s wants: %s", name, what)) return;
     if (strcmp(what, "scale") == 0)
-        WISH(c, service_scale, .name = name, .count = count);
+        REQUEST(c, service_scale, .name = name, .count = count);
     else if (strcmp(what, "restart") == 0)
-        WISH(c, service_restart, .name = name);
+        REQUEST(c, service_restart, .name = name);
     else if (strcmp(what, "rollback") == 0)
-        WISH(c, service_rollback, .name = name);
+        REQUEST(c, service_rollback, .name = name);
     else if (strcmp(what, "stop") == 0)
-        WISH(c, service_stop, .name = name);
+        REQUEST(c, service_stop, .name = name);
     else if (strcmp(what, "remove") == 0)
-        WISH(c, service_remove, .name = name);
+        REQUEST(c, service_remove, .name = name);
     else
         put(c, app, what, 3000);
 }
@@ -101,21 +101,21 @@ static void move(struct cluster *c) {
     uint64_t n = nemesis_pick(c, 0, 1000);
     if (!nemesis_may(c, "volume %" PRIu64 " is to move", v == NULL ? 0 : v->number) || v == NULL) return;
     if (machine_at(c, n) == shelf_of_volume(c->world->kept, v)->machine) n++;
-    WISH(c, volume_move, .volume = v->number, .agent_id = (char *)work_agent_id(machine_at(c, n)->work));
+    REQUEST(c, volume_move, .volume = v->number, .agent_id = (char *)work_agent_id(machine_at(c, n)->work));
 }
 
-static void volume_expectation(struct cluster *c, const char *what, enum volume_phase phase) {
+static void volume_precondition(struct cluster *c, const char *what, enum volume_phase phase) {
     const struct volume *v = volume_pick(c, phase);
     if (!nemesis_may(c, "the operator wants: %s volume %" PRIu64, what, v == NULL ? 0 : v->number) || v == NULL) return;
-    if (strcmp(what, "cancel") == 0) WISH(c, volume_stay, .volume = v->number, .move = v->move, .why = "cancelled");
-    if (strcmp(what, "abandon") == 0) WISH(c, volume_abandon, .volume = v->number);
-    if (strcmp(what, "rm") == 0) WISH(c, volume_remove, .volume = v->number);
+    if (strcmp(what, "cancel") == 0) REQUEST(c, volume_stay, .volume = v->number, .move = v->move, .why = "cancelled");
+    if (strcmp(what, "abandon") == 0) REQUEST(c, volume_abandon, .volume = v->number);
+    if (strcmp(what, "rm") == 0) REQUEST(c, volume_remove, .volume = v->number);
 }
 
 static void drain_with_volumes(struct cluster *c) {
     const struct machine *m = machine_at(c, nemesis_pick(c, 0, 1000));
     if (!nemesis_may(c, "agent %s is drained with its volumes", m->h->name)) return;
-    WISH(c, agent_drain, .agent_id = (char *)work_agent_id(m->work), .has_move_volumes = 1, .move_volumes = 1);
+    REQUEST(c, agent_drain, .agent_id = (char *)work_agent_id(m->work), .has_move_volumes = 1, .move_volumes = 1);
 }
 
 static void mount_again(void *ctx) {
@@ -150,10 +150,10 @@ static void volumes_round(struct cluster *c) {
     if (nemesis_one_in(c, 5) && nemesis_may(c, "the source of the next move crashes before it is sealed"))
         c->world->kept->strikes_source = true;
     if (nemesis_one_in(c, 2)) move(c);
-    if (nemesis_one_in(c, 6)) volume_expectation(c, "cancel", VOLUME_MOVING);
-    if (nemesis_one_in(c, 3)) volume_expectation(c, "rm", VOLUME_MOVED);
-    if (nemesis_one_in(c, 3)) volume_expectation(c, "rm", VOLUME_ASIDE);
-    if (nemesis_one_in(c, 20)) volume_expectation(c, nemesis_one_in(c, 2) ? "abandon" : "rm", VOLUME_KEPT);
+    if (nemesis_one_in(c, 6)) volume_precondition(c, "cancel", VOLUME_MOVING);
+    if (nemesis_one_in(c, 3)) volume_precondition(c, "rm", VOLUME_MOVED);
+    if (nemesis_one_in(c, 3)) volume_precondition(c, "rm", VOLUME_ASIDE);
+    if (nemesis_one_in(c, 20)) volume_precondition(c, nemesis_one_in(c, 2) ? "abandon" : "rm", VOLUME_KEPT);
     if (nemesis_one_in(c, 4)) unmount(c);
 }
 
@@ -170,7 +170,7 @@ static void backup_round(struct cluster *c, unsigned backup_one_in, unsigned res
 void kept_round(struct cluster *c) {
     for (enum app app = 0; app < APP_COUNT; app++)
         if (service_of(c, app) == NULL) put(c, app, "good", 3000);
-    if (nemesis_one_in(c, 2)) service_wish(c, (enum app)nemesis_pick(c, 0, APP_COUNT - 1));
+    if (nemesis_one_in(c, 2)) service_request(c, (enum app)nemesis_pick(c, 0, APP_COUNT - 1));
     if (nemesis_one_in(c, 15)) drain_with_volumes(c);
     volumes_round(c);
     backup_round(c, 15, 30);
@@ -190,36 +190,36 @@ static void volume_mend(struct cluster *c, const struct volume *v, bool strays) 
     const struct keeping *kept = c->world->kept;
     bool home_lost = shelf_lost(shelf_of_volume(kept, v));
     if (v->phase == VOLUME_MOVING && home_lost)
-        WISH(c, volume_stay, .volume = v->number, .move = v->move, .why = "cancelled");
+        REQUEST(c, volume_stay, .volume = v->number, .move = v->move, .why = "cancelled");
     else if (volume_current(v) && directories_of(kept, v) == 0 && (home_lost || v->made != VOLUME_UNMADE))
-        WISH(c, volume_abandon, .volume = v->number);
+        REQUEST(c, volume_abandon, .volume = v->number);
     else if ((v->phase == VOLUME_STRAY || (v->phase == VOLUME_KEPT && v->found == FOUND(REPLACED))) && strays &&
              !home_lost && directories_of(kept, v) == 1)
-        WISH(c, volume_choose, .volume = v->number);
+        REQUEST(c, volume_choose, .volume = v->number);
     else if (v->phase == VOLUME_MOVED || v->phase == VOLUME_ASIDE || (v->phase == VOLUME_STRAY && strays) ||
              (v->phase == VOLUME_REMOVING && home_lost))
-        WISH(c, volume_remove, .volume = v->number);
+        REQUEST(c, volume_remove, .volume = v->number);
 }
 
 /* The operator decides where the masters must not. */
 static void slot_mend(struct cluster *c, const struct service *service, const struct slot *slot) {
     const struct home home = slot_home(state_of(c), slot);
-    if (home.kind == HOME_CHOICE) WISH(c, volume_choose, .volume = home.volume->number, .service = service->name);
+    if (home.kind == HOME_CHOICE) REQUEST(c, volume_choose, .volume = home.volume->number, .service = service->name);
     if (home.kind != HOME_APART) return;
     const struct agent *agent = volume_agent(state_of(c), home.volume);
     const struct volume *in_way = state_volume_at(state_of(c), "*", home.other->name, home.volume->home);
     if (home.other->made == VOLUME_UNMADE) in_way = home.other; /* there is nothing to move */
-    if (in_way != NULL && volume_current(in_way)) WISH(c, volume_abandon, .volume = in_way->number);
-    if (agent != NULL) WISH(c, volume_move, .volume = home.other->number, .agent_id = agent->id);
+    if (in_way != NULL && volume_current(in_way)) REQUEST(c, volume_abandon, .volume = in_way->number);
+    if (agent != NULL) REQUEST(c, volume_move, .volume = home.other->number, .agent_id = agent->id);
 }
 
 static void agents_mend(struct cluster *c) {
     const struct state *state = state_of(c);
     for (const struct agent *a = NULL; state != NULL && (a = state_agent_next(state, a == NULL ? 0 : a->number));) {
-        if (a->drained) WISH(c, agent_undrain, .agent_id = a->id);
+        if (a->drained) REQUEST(c, agent_undrain, .agent_id = a->id);
         for (const struct shelf *shelf = c->world->kept->shelves; shelf != NULL; shelf = shelf->next)
             if (shelf_lost(shelf) && memcmp(work_uuid(shelf->work), a->uuid, 16) == 0 && !agent_given_up(a))
-                WISH(c, agent_gone, .agent_id = a->id);
+                REQUEST(c, agent_gone, .agent_id = a->id);
     }
 }
 
@@ -267,7 +267,7 @@ static void moves_under_fire(struct cluster *c) {
         struct machine *m = machine_at(c, nemesis_pick(c, 0, 1000));
         uint64_t ms = nemesis_pick(c, 100, 2500);
         volumes_round(c);
-        if (nemesis_one_in(c, 4)) service_wish(c, (enum app)nemesis_pick(c, 0, APP_COUNT - 1));
+        if (nemesis_one_in(c, 4)) service_request(c, (enum app)nemesis_pick(c, 0, APP_COUNT - 1));
         cluster_run(c, nemesis_pick(c, 0, 1500));
         if (nemesis_one_in(c, 3) && nemesis_may(c, "agent %s crashes for %u ms", m->h->name, (unsigned)ms)) {
             agent_crash(m);
@@ -300,11 +300,11 @@ static void machine_away(struct cluster *c) {
     (void)cluster_until(c, one_unreachable, 20000);
     for (enum app app = 0; app < APP_COUNT; app++) {
         if (nemesis_one_in(c, 2))
-            service_wish(c, app);
+            service_request(c, app);
         else
-            WISH(c, service_remove, .name = (char *)app_names[app]);
+            REQUEST(c, service_remove, .name = (char *)app_names[app]);
     }
-    if (nemesis_one_in(c, 4)) volume_expectation(c, "abandon", VOLUME_KEPT);
+    if (nemesis_one_in(c, 4)) volume_precondition(c, "abandon", VOLUME_KEPT);
     cluster_run(c, 1000);
     for (enum app app = 0; app < APP_COUNT; app++)
         (void)app_runs(c, app, 0);
@@ -316,9 +316,9 @@ static void all_removed(struct cluster *c) {
     for (unsigned ms = 0; !c->red; ms += STEP_MS) {
         if (state_of(c) != NULL && state_service_count(state_of(c)) + state_volume_count(state_of(c)) == 0) return;
         for (enum app app = 0; app < APP_COUNT; app++)
-            if (service_of(c, app) != NULL) WISH(c, service_remove, .name = (char *)app_names[app]);
+            if (service_of(c, app) != NULL) REQUEST(c, service_remove, .name = (char *)app_names[app]);
         EACH_VOLUME(v, state_of(c)) {
-            WISH(c, volume_remove, .volume = v->number);
+            REQUEST(c, volume_remove, .volume = v->number);
         }
         cluster_run(c, STEP_MS);
         if (ms > SETTLE_MS) cluster_red(c, "unsettled", "a service or a volume that was removed is still there");

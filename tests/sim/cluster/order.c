@@ -21,7 +21,7 @@
 #define SIZE      "\"resources\":\"cpus:0.1;mem:32\","
 #define COMMON    "\"command\":\"%" PRIu64 "\",\"user\":\"root\"," SIZE "\"stop_grace_ms\":300,"
 
-#define WISH(c, ...) host_command(nemesis_leader(c), COMMAND(__VA_ARGS__)->message)
+#define REQUEST(c, ...) host_command(nemesis_leader(c), COMMAND(__VA_ARGS__)->message)
 
 static Conclave__Services__Spec *spec_of(const char *text, struct arena *arena) {
     ProtobufCMessage *spec = NULL;
@@ -46,7 +46,7 @@ static void release_put(struct cluster *c, uint64_t release) {
              release, COPIES_DRAIN_MS, COPIES_DELAY_MS);
     app.name = (char *)owned_names[OWNED_APP];
     app.spec = spec_of(text, &arena);
-    WISH(c, service_put_all, .n_puts = 2, .puts = puts);
+    REQUEST(c, service_put_all, .n_puts = 2, .puts = puts);
     arena_done(&arena);
 }
 
@@ -123,10 +123,10 @@ void order_end(struct cluster *c) {
     const struct copy *before = app_serving(c);
     for (unsigned ms = 0; !c->red && (app_serving(c) == NULL || app_serving(c) == before); ms += 500) {
         const struct service *app = leaders(c, OWNED_APP);
-        WISH(c, service_stop, .name = (char *)owned_names[OWNED_WEB]);
+        REQUEST(c, service_stop, .name = (char *)owned_names[OWNED_WEB]);
         if (app != NULL)
-            WISH(c, task_kill, .framework_id = state_framework(nemesis_leader(c)->state, app->framework)->id,
-                 .task_id = (char *)before->id);
+            REQUEST(c, task_kill, .framework_id = state_framework(nemesis_leader(c)->state, app->framework)->id,
+                    .task_id = (char *)before->id);
         cluster_run(c, 500);
         if (ms > SETTLE_MS) cluster_red(c, "restart-held", "%s was killed, and nothing takes its place", before->id);
     }

@@ -27,7 +27,7 @@ int main(int argc, char **argv) {
 #endif
     if (strcmp(mode, COPIER_PACK) == 0 || strcmp(mode, COPIER_PACK_LIVE) == 0)
         rc = tar_pack(COPIER_FD_DIRECTORY, strcmp(mode, COPIER_PACK_LIVE) == 0, &err);
-    else if (strcmp(mode, COPIER_UNPACK) == 0 || strcmp(mode, COPIER_UNPACK_PLAIN) == 0)
+    else if (strcmp(mode, COPIER_UNPACK) == 0 || strcmp(mode, COPIER_UNPACK_UNPRIVILEGED) == 0)
         rc = tar_unpack(COPIER_FD_DIRECTORY, strcmp(mode, COPIER_UNPACK) == 0, &err);
     else
         rc = err_set(&err, ERR_INVALID, "this program is started by the agent");

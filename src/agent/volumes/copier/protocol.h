@@ -7,12 +7,16 @@
 #ifndef CONCLAVE_AGENT_VOLUMES_COPIER_PROTOCOL_H
 #define CONCLAVE_AGENT_VOLUMES_COPIER_PROTOCOL_H
 
-#define COPIER_FD_DIRECTORY 3
-#define COPIER_PACK         "pack"
-#define COPIER_PACK_LIVE    "pack-live" /* files may vanish and shrink meanwhile */
-#define COPIER_UNPACK       "unpack"
-#define COPIER_UNPACK_PLAIN "unpack-plain" /* no file gets a privilege: no set-user-ID bit, no capability */
+#define COPIER_FD_DIRECTORY        3
+#define COPIER_PACK                "pack"
+#define COPIER_PACK_LIVE           "pack-live" /* files may vanish and shrink meanwhile */
+#define COPIER_UNPACK              "unpack"
+#define COPIER_UNPACK_UNPRIVILEGED "unpack-plain" /* no file gets a privilege: no set-user-ID bit, no capability */
 
-enum copier_status { COPIER_DONE, COPIER_FAILED /* trying again would not help */, COPIER_CUT };
+enum copier_status {
+    COPIER_DONE,
+    COPIER_FAILED /* trying again would not help */,
+    COPIER_CUT /* the stream was truncated or damaged */
+};
 
 #endif

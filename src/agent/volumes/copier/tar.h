@@ -9,7 +9,7 @@
 
 #include "base/err.h"
 
-/* Writes the directory to standard output, with its end block also after a failure. It opens every entry by the
+/* Writes the directory to standard output, with its trailer also after a failure. It opens every entry by the
  * descriptor of its directory and follows no link, so a task that writes meanwhile cannot lead it out. */
 int tar_pack(int directory_fd, bool live, struct err *err);
 /* Reads standard input, which may be hostile, into the empty directory. ERR_CLOSED, ERR_CORRUPT: the stream was cut or

@@ -15,7 +15,7 @@
 #define FLUSH_BYTES (8u << 20) /* The disk begins to write while the rest still arrives. */
 #define SAFE                                                                                                           \
     (ARCHIVE_EXTRACT_SECURE_SYMLINKS | ARCHIVE_EXTRACT_SECURE_NODOTDOT | ARCHIVE_EXTRACT_SECURE_NOABSOLUTEPATHS)
-#define FAITHFUL                                                                                                       \
+#define PRESERVE_METADATA                                                                                              \
     (ARCHIVE_EXTRACT_OWNER | ARCHIVE_EXTRACT_PERM | ARCHIVE_EXTRACT_TIME | ARCHIVE_EXTRACT_ACL | ARCHIVE_EXTRACT_XATTR)
 
 struct unpacker {
@@ -59,7 +59,7 @@ static bool attribute_allowed(const struct unpacker *u, const char *name) {
 }
 
 /* Owners are numbers, because the names are those of another machine. */
-static void entry_tame(const struct unpacker *u, struct archive_entry *entry) {
+static void entry_sanitize(const struct unpacker *u, struct archive_entry *entry) {
     const char *name;
     const void *value;
     size_t len;
@@ -101,7 +101,7 @@ static int entry_unpack(struct unpacker *u, struct archive_entry *entry, struct 
     if (top) u->top_times[1] = (struct timespec){archive_entry_mtime(entry), archive_entry_mtime_nsec(entry)};
     if (!link && !tar_carries(mode, archive_entry_rdev(entry))) return 0;
     if (link) archive_entry_set_size(entry, 0); /* Data for a link would be written to whatever it names. */
-    entry_tame(u, entry);
+    entry_sanitize(u, entry);
     if (archive_write_header(u->disk, entry) != ARCHIVE_OK) return write_fail(u, entry, err);
     int rc = 0;
     if (S_ISREG(mode) && archive_entry_size(entry) > 0) {
@@ -135,7 +135,7 @@ static int unpacker_open(struct unpacker *u, struct err *err) {
     (void)archive_read_support_filter_xz(u->tar);
     (void)archive_read_support_filter_zstd(u->tar);
     (void)archive_read_support_format_tar(u->tar);
-    (void)archive_write_disk_set_options(u->disk, SAFE | FAITHFUL);
+    (void)archive_write_disk_set_options(u->disk, SAFE | PRESERVE_METADATA);
     (void)archive_write_disk_set_standard_lookup(u->disk); /* GNU tar writes names into ACLs. */
     return archive_read_open(u->tar, u, NULL, on_input, NULL) == ARCHIVE_OK ? 0 : read_fail(u, err);
 }

@@ -66,7 +66,7 @@ bool directory_is_empty(int dir_fd) {
     return empty;
 }
 
-/* ---- looking ---- */
+/* ---- inspecting ---- */
 
 static void identity_read(int fd, struct directory_identity *ret) {
     struct statx st = {0};
@@ -226,7 +226,7 @@ static int staged_put(const struct volume_place *p, struct volume_mark *mark, st
     return rc ? rc : directory_sync(p->work_fd, p->parent, err);
 }
 
-static void beginnings_drop(const struct volume_place *p) {
+static void init_flags_drop(const struct volume_place *p) {
     char path[NOTE_PATH_BYTES];
     (void)trash(p, note_path(p, NOTE_SEED, path));
     volume_note_drop(p, NOTE_UNOWNED);
@@ -243,7 +243,7 @@ int volume_install(const struct volume_place *p, struct volume_mark *mark, struc
         rc = sys ? err_sys(err, sys, "removing %s", p->directory) : directory_sync(p->work_fd, p->parent, err);
         if (rc) return rc;
     }
-    beginnings_drop(p);
+    init_flags_drop(p);
     return staged_put(p, mark, err);
 }
 
@@ -253,7 +253,7 @@ int volume_make(const struct volume_place *p, struct volume_mark *mark, bool unw
     int fd = volume_stage(p, err);
     if (fd < 0) return fd;
     (void)close(fd);
-    beginnings_drop(p);
+    init_flags_drop(p);
     for (const char *const *note = notes; *note; note++)
         if (mknodat(p->work_fd, note_path(p, *note, path), S_IFREG | 0600, 0) != 0)
             return err_sys(err, errno, "making %s", path);

@@ -6,10 +6,10 @@
  *
  *   volumes/ROLE/NAME/        the data
  *   volumes/ROLE/.NAME/       notes about it:
- *     mark                    sealed (rules.h); written only for a leader that keeps volumes
+ *     mark                    with a checksum (rules.h); written only for a leader that keeps volumes
  *     new/                    a directory that is being made, fetched or loaded
- *     unowned, blank          a new directory has not got its owner yet, and not its files
- *     unwritten               only readers have mounted it
+ *     unowned, blank          flag files: a new directory still needs its owner, and its seed
+ *     unwritten               a flag file: it was only ever mounted read-only
  *     seed.tmp/, seed/        the image's files while they are copied, and when they are whole
  *   volumes/ROLE/..N/         what is being deleted
  *   volumes/.locks            locks.h
@@ -33,7 +33,7 @@
 #define NOTE_SEED         "seed"
 #define NOTE_SEED_TMP     "seed.tmp"
 
-struct volume_place {
+struct volume_place {                  /* the paths of a volume */
     int work_fd;                       /* borrowed */
     char parent[VOLUME_PATH_BYTES];    /* these are relative to it */
     char directory[VOLUME_PATH_BYTES]; /* of the data */

@@ -81,7 +81,7 @@ int volume_condition(const struct volume_state *s) {
     return s->mark.phase == MARK_ARRIVED ? FOUND(ARRIVED) : FOUND(KEPT);
 }
 
-enum volume_verdict volume_judge(const struct volume_state *s, const struct volume_expectation *expected) {
+enum volume_verdict volume_judge(const struct volume_state *s, const struct volume_precondition *expected) {
     int condition = volume_condition(s), expect = expected->expect;
     bool same = expect && volume_has_mark(s, expected->id, expected->generation);
     if (condition == FOUND(MOVED)) return VOLUME_IS_MOVED;
@@ -92,7 +92,7 @@ enum volume_verdict volume_judge(const struct volume_state *s, const struct volu
     case FOUND(KEPT):
         return !expect || same ? VOLUME_USE : VOLUME_IS_ANOTHER;
     case FOUND(ARRIVED):
-        return same ? VOLUME_MARK : VOLUME_IS_UNUSED_COPY;
+        return same ? VOLUME_MARK : VOLUME_IS_UNUSED_REPLICA;
     case FOUND(REPLACED):
         return expect == EXPECT(DIRECTORY) ? VOLUME_MARK : VOLUME_IS_REPLACED;
     case FOUND(MISSING):
@@ -102,11 +102,11 @@ enum volume_verdict volume_judge(const struct volume_state *s, const struct volu
     }
 }
 
-bool volume_needs_seal(const struct volume_state *s, const uint8_t id[16], uint64_t move) {
+bool volume_needs_seal(const struct volume_state *s, const uint8_t id[16], uint64_t new_generation) {
     static const uint8_t damaged[16];
     if (!s->marked || memcmp(s->mark.id, damaged, 16) == 0) return true;
-    if (memcmp(s->mark.id, id, 16) != 0 || s->mark.generation >= move) return false;
-    return s->mark.phase != MARK_MOVED || s->mark.moved_to < move;
+    if (memcmp(s->mark.id, id, 16) != 0 || s->mark.generation >= new_generation) return false;
+    return s->mark.phase != MARK_MOVED || s->mark.moved_to < new_generation;
 }
 
 bool volume_needs_removal(const struct volume_state *s, const uint8_t id[16], uint64_t generation) {
@@ -121,12 +121,12 @@ bool volume_is_replaceable(const struct volume_state *s, const uint8_t id[16]) {
 
 /* ---- words ---- */
 
-const char *volume_fault(enum volume_verdict verdict) {
+const char *volume_verdict_text(enum volume_verdict verdict) {
     static const char *const faults[] = {
         [VOLUME_IS_MISSING] = "is missing",
         [VOLUME_IS_REPLACED] = "was replaced, or its disk is not mounted",
         [VOLUME_IS_ANOTHER] = "belongs to another volume of that name, or to another copy",
-        [VOLUME_IS_UNUSED_COPY] = "is a copy that no move has put into use",
+        [VOLUME_IS_UNUSED_REPLICA] = "is a copy that no move has put into use",
         [VOLUME_IS_MOVED] = "is the old copy of a volume that was moved",
         [VOLUME_IS_NO_DIRECTORY] = "is a file or a symbolic link",
         [VOLUME_IS_IN_TRANSFER] = "is being moved, saved or loaded",
@@ -137,7 +137,7 @@ const char *volume_fault(enum volume_verdict verdict) {
 
 void volume_refusal(enum volume_verdict verdict, const struct volume_names *n, char *ret, size_t size) {
     int len = snprintf(ret, size, "Cannot use the volume %.40s on %.30s: its directory %.100s %s. ", n->name, n->host,
-                       n->path, volume_fault(verdict));
+                       n->path, volume_verdict_text(verdict));
     if (len < 0 || (size_t)len >= size) return;
     ret += len, size -= (size_t)len;
     if (verdict == VOLUME_IS_IN_TRANSFER)

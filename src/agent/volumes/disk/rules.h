@@ -29,12 +29,17 @@ struct directory_identity {
     uint64_t inode, inode_generation, born_ns;
 };
 
-enum mark_phase { MARK_KEPT = 1, MARK_ARRIVED, MARK_MOVED };
+enum mark_phase {
+    MARK_KEPT = 1, /* the volume's current replica */
+    MARK_ARRIVED,  /* a move has fetched it, and nothing has used it yet */
+    MARK_MOVED     /* it was sealed: a move has put another replica into use */
+};
 
 struct volume_mark {
     enum mark_phase phase;
     uint8_t id[16];
-    uint64_t generation, moved_to;
+    uint64_t generation;
+    uint64_t moved_to;                   /* of MARK_MOVED: the generation of the replica that took its place */
     struct directory_identity directory; /* that got the mark */
     char role[ID_BYTES_MAX + 1];
 };
@@ -49,8 +54,8 @@ struct volume_state { /* what is on the disk */
     bool unwritten;          /* it was made for a reader, and no writer has mounted it */
 };
 
-struct volume_expectation { /* VolumeUse, or the same fields of an order */
-    int expect;             /* 0: the cluster does not keep this use */
+struct volume_precondition { /* what a launch or an order requires to be on the disk */
+    int expect;              /* a VolumeUse.Expect (link.proto explains each); 0: the cluster does not keep this use */
     const uint8_t *id;
     uint64_t generation;
 };
@@ -58,11 +63,11 @@ struct volume_expectation { /* VolumeUse, or the same fields of an order */
 enum volume_verdict {
     VOLUME_USE,  /* as it is */
     VOLUME_MAKE, /* a new directory */
-    VOLUME_MARK, /* the directory gets the expectation's mark, as KEPT */
+    VOLUME_MARK, /* the directory gets the precondition's mark, as KEPT */
     VOLUME_IS_MISSING,
     VOLUME_IS_REPLACED,
     VOLUME_IS_ANOTHER, /* it has another mark or generation */
-    VOLUME_IS_UNUSED_COPY,
+    VOLUME_IS_UNUSED_REPLICA,
     VOLUME_IS_MOVED,
     VOLUME_IS_NO_DIRECTORY,
     VOLUME_IS_IN_TRANSFER /* no rule gives this; the caller knows it */
@@ -78,19 +83,20 @@ bool volume_has_directory(const struct volume_state *s);
 /* Whether the directory was made for readers, and so has no files but those of an image. */
 bool volume_is_placeholder(const struct volume_state *s);
 bool volume_has_mark(const struct volume_state *s, const uint8_t id[16], uint64_t generation);
-/* Returns a VolumeFound.Condition, or 0 if there is neither a mark nor a directory. */
+/* Returns a VolumeFound.Condition (log.proto explains each), or 0 if there is neither a mark nor a directory. */
 int volume_condition(const struct volume_state *s);
 
-enum volume_verdict volume_judge(const struct volume_state *s, const struct volume_expectation *expected);
+enum volume_verdict volume_judge(const struct volume_state *s, const struct volume_precondition *expected);
 /* Whether the order to seal applies, and has not been carried out. */
-bool volume_needs_seal(const struct volume_state *s, const uint8_t id[16], uint64_t move);
-/* Whether the order to remove applies. It spares a later copy, which a move has brought while the order still stood. */
+bool volume_needs_seal(const struct volume_state *s, const uint8_t id[16], uint64_t new_generation);
+/* Whether the order to remove applies. It spares a later replica, which a move has brought while the order still
+ * stood. */
 bool volume_needs_removal(const struct volume_state *s, const uint8_t id[16], uint64_t generation);
-/* Whether a copy with this mark may be put in its place without losing anything. */
+/* Whether a replica with this mark may be put in its place without losing anything. */
 bool volume_is_replaceable(const struct volume_state *s, const uint8_t id[16]);
 
 /* What is wrong with the directory, as in "is missing", for a verdict from VOLUME_IS_MISSING on. */
-const char *volume_fault(enum volume_verdict verdict);
+const char *volume_verdict_text(enum volume_verdict verdict);
 
 struct volume_names {
     const char *name, *host, *path;
