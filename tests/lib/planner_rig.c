@@ -245,7 +245,7 @@ void rig_open_with(struct rig *rig, struct made leader, uint32_t agents, struct 
     world_open(&rig->w);
     assert_int_equal(world_apply(&rig->w, leader), OUTCOME_OK);
     rig->pool = pool_new(&(struct pool_view){
-        .state = rig->w.state, .ctx = rig, .places = places, .wanted = wanted, .rescinded = rescinded});
+        .state = rig->w.state, .ctx = rig, .max_tasks = places, .wanted = wanted, .rescinded = rescinded});
     rig->planner = planner_new(&(struct planner_view){.state = rig->w.state,
                                                       .pool = rig->pool,
                                                       .ctx = rig,

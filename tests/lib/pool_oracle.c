@@ -305,7 +305,7 @@ static enum client_state plain_state(const struct node *leaf) {
     const struct client *b = client_of(leaf);
     return !b                                              ? CLIENT_ACTIVE
            : b->subscriber->responsiveness == UNRESPONSIVE ? CLIENT_UNRESPONSIVE
-           : b->declining                                  ? CLIENT_DECLINING
+           : b->has_declined                               ? CLIENT_DECLINING
                                                            : CLIENT_ACTIVE;
 }
 

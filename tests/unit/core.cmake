@@ -22,7 +22,7 @@ conclave_test(test_obligations_world SOURCES test_obligations_world.c LIBS concl
 foreach(name IN ITEMS shares offers copies quota reserved batches gangs lending services random)
   # The oracle judges each offer, from between serve.c and the book.
   conclave_test(test_pool_${name} SOURCES test_pool_${name}.c ../lib/pool_judged.c LIBS conclave_state_world)
-  target_link_options(test_pool_${name} PRIVATE "LINKER:--wrap=book_lend")
+  target_link_options(test_pool_${name} PRIVATE "LINKER:--wrap=offer_make")
 endforeach()
 conclave_test(test_state_quota SOURCES test_state_quota.c LIBS conclave_state_world)
 conclave_test(test_quota_trees SOURCES test_quota_trees.c LIBS conclave_state_world TIMEOUT 600)

@@ -181,7 +181,7 @@ static void a_broken_machine_does_not_eat_the_array(void **unused) {
     const struct batch *batch = batch_rig_put(&b, "*", RUNS(20000, 1) TIMES(1000));
     batch_rig_run(&b, 60 * SECOND);
     assert_in_range(batch->failed, 5, 12);
-    assert_int_equal(batch_queue_shunned(b.rig.queue, batch->number, 0), 1);
+    assert_int_equal(batch_queue_excluded(b.rig.queue, batch->number, 0), 1);
     const struct batch *other = batch_rig_put(&b, "*", RUNS(20000, 1));
     batch_rig_await(&b, other, RIG_TICK_MS);
     b.broken = 0;
@@ -223,11 +223,11 @@ static void thousands_of_waiting_batches_add_no_work(void **unused) {
     batch_rig_run(&b, SECOND);
     struct pool *pool = b.rig.pool;
     struct services_leaf *leaf = services_get(pool, state_batch(b.rig.w.state, 1)->framework);
-    assert_int_equal(leaf->waiting.count, 2001);
+    assert_int_equal(leaf->order.ordered.count, 2001);
     assert_int_equal(state_batch(b.rig.w.state, 2050)->succeeded, 1);
     pool->work = 0;
-    assert_non_null(precedence_next(pool, leaf, NULL, &(struct resources_size){{1500, 777000, 0}}));
-    assert_int_equal(-pool->work, WORK_LOOK);
+    assert_non_null(batch_order_next(pool, leaf, NULL, &(struct resources_size){{1500, 777000, 0}}));
+    assert_int_equal(-pool->work, WORK_VISIT);
 }
 
 int main(void) {

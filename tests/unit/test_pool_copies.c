@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Services in the pool: their share beside frameworks, packing, holds, rooms, and machines on which work fails. */
+ * Services in the pool: their share beside frameworks, packing, reservations, and machines on which work fails. */
 #include "../lib/cmocka_all.h"
 
 #include <stdio.h>
@@ -117,7 +117,7 @@ static void a_copy_without_gpus_does_not_strand_those_of_a_machine(void **unused
     assert_int_equal(first_copy(put("web", 1, SPEC(8), SECOND))->agent, 1);
 }
 
-/* ---- holds ---- */
+/* ---- machine reservations ---- */
 
 static void a_copy_of_a_whole_machine_starts_among_small_tasks(void **unused) {
     (void)unused;
@@ -125,9 +125,9 @@ static void a_copy_of_a_whole_machine_starts_among_small_tasks(void **unused) {
     (void)ADD(.task = small, .run_ms = 15 * SECOND, .run_more_ms = 5 * SECOND);
     players_run(&all, 40 * SECOND);
     const struct service *large = put("large", 1, SPEC(16), POOL_STARVING_MS - SECOND);
-    assert_int_equal(pool_figures(rig.pool).held, 0);
+    assert_int_equal(pool_figures(rig.pool).reserved_machines, 0);
     players_run(&all, 23 * SECOND);
-    assert_true(copies(large) == 1 && pool_figures(rig.pool).held == 0);
+    assert_true(copies(large) == 1 && pool_figures(rig.pool).reserved_machines == 0);
 }
 
 static void no_machine_is_held_where_copies_of_services_stand_in_the_way(void **unused) {
@@ -136,10 +136,10 @@ static void no_machine_is_held_where_copies_of_services_stand_in_the_way(void **
     (void)put("web", 2, SPEC(1), SECOND);
     struct player *busy = ADD(.task = small, .run_ms = 3 * SECOND, .run_more_ms = 2 * SECOND);
     (void)put("large", 1, SPEC(16), 60 * SECOND);
-    assert_true(pool_figures(rig.pool).held == 0 && busy->running > 25);
+    assert_true(pool_figures(rig.pool).reserved_machines == 0 && busy->running > 25);
 }
 
-/* ---- rooms ---- */
+/* ---- slot reservations ---- */
 
 static void a_copy_that_exits_keeps_its_room_in_a_full_cluster(void **unused) {
     (void)unused;
@@ -149,14 +149,14 @@ static void a_copy_that_exits_keeps_its_room_in_a_full_cluster(void **unused) {
     (void)put("rival", 1, SPEC(1), SECOND);
     for (int i = 0; i < 3; i++) {
         rig_report(&rig, first_copy(web), TASK_FAILED);
-        assert_int_equal(pool_figures(rig.pool).rooms, 1);
+        assert_int_equal(pool_figures(rig.pool).slot_reservations, 1);
         players_run(&all, 6 * SECOND);
     }
     assert_int_equal(RIG_DO(&rig, task_kill, .framework_id = state_framework(rig.w.state, web->framework)->id,
                             .task_id = first_copy(web)->id),
                      OUTCOME_OK);
     players_run(&all, SECOND);
-    assert_true(copies(web) == 8 && waits->offers == 0 && pool_figures(rig.pool).rooms == 0);
+    assert_true(copies(web) == 8 && waits->offers == 0 && pool_figures(rig.pool).slot_reservations == 0);
     rig_report(&rig, first_copy(web), TASK_FAILED);
     assert_int_equal(RIG_DO(&rig, service_stop, .name = web->name), OUTCOME_OK);
     players_run(&all, SECOND);
@@ -169,11 +169,11 @@ static void a_new_leader_has_the_rooms_also_after_a_snapshot(void **unused) {
     rig_report(&rig, first_copy(put("web", 1, SPEC(16), SECOND)), TASK_FAILED);
     planner_lead(rig.planner, false);
     pool_term_ended(rig.pool);
-    assert_int_equal(pool_figures(rig.pool).rooms, 1);
+    assert_int_equal(pool_figures(rig.pool).slot_reservations, 1);
     pool_state_replaced(rig.pool);
     planner_state_replaced(rig.planner);
     rig_tick(&rig);
-    assert_int_equal(pool_figures(rig.pool).rooms, 1);
+    assert_int_equal(pool_figures(rig.pool).slot_reservations, 1);
 }
 
 static void an_update_to_smaller_copies_keeps_the_room_for_its_rollback(void **unused) {

@@ -12,8 +12,8 @@ static int end(void **unused) {
     return 0;
 }
 
-static uint64_t berths(void) {
-    return pool_figures(b.rig.pool).berths;
+static uint64_t nominations(void) {
+    return pool_figures(b.rig.pool).nominations;
 }
 
 static void a_gang_that_fits_starts_at_once_and_spreads_without_a_size(void **unused) {
@@ -41,7 +41,7 @@ static void a_gang_starts_among_a_stream_of_small_tasks(void **unused) {
     batch_rig_await(&b, gang, 3 * SECOND);
     assert_int_equal(gang->running, 8);
     assert_int_equal(stream->evictions, 0);
-    assert_int_equal(berths(), 0);
+    assert_int_equal(nominations(), 0);
 }
 
 static void gangs_that_each_need_most_of_the_cluster_take_turns(void **unused) {
@@ -69,7 +69,7 @@ static void a_gang_that_can_never_fit_keeps_nothing(void **unused) {
     for (unsigned tick = 0; tick < 40; tick++) {
         batch_rig_run(&b, RIG_TICK_MS);
         assert_int_equal(stream->running, 11);
-        assert_int_equal(berths(), 0);
+        assert_int_equal(nominations(), 0);
     }
 }
 
@@ -88,11 +88,11 @@ static void a_gang_that_comes_no_closer_gives_up_its_turn(void **unused) {
     batch_rig_await(&b, batch_rig_put(&b, "*", RUNS(ever, 1)), SECOND);
     const struct batch *hopeless = batch_rig_put(&b, "*", GANG(2, ever, 4));
     batch_rig_run(&b, SECOND);
-    assert_int_equal(berths(), 2);
+    assert_int_equal(nominations(), 2);
     batch_rig_await(&b, batch_rig_put(&b, "*", GANG(2, ever, 2)), 31 * SECOND);
     batch_rig_change(&b, hopeless, "cancel");
     batch_rig_run(&b, 11 * SECOND);
-    assert_int_equal(berths(), 0);
+    assert_int_equal(nominations(), 0);
 }
 
 static void a_gang_evicts_for_all_members_or_for_none(void **unused) {
@@ -123,7 +123,7 @@ static void one_evicted_gang_makes_room_for_many(void **unused) {
     assert_int_equal(other->launches, 2);
 }
 
-static void only_what_ends_in_time_fills_the_berths(void **unused) {
+static void only_what_ends_in_time_fills_the_nominations(void **unused) {
     (void)unused;
     batch_rig_open(&b, 2, 4);
     batch_rig_await(&b, batch_rig_put(&b, "*", RUNS(25000, 1) ",'time_limit_ms':60000"), SECOND);
@@ -139,19 +139,19 @@ static void only_what_ends_in_time_fills_the_berths(void **unused) {
     assert_int_equal(endless->launches + slow->launches, 0);
 }
 
-static void fillers_go_when_nothing_else_is_in_the_way(void **unused) {
+static void backfilled_tasks_go_when_nothing_else_is_in_the_way(void **unused) {
     (void)unused;
     batch_rig_open(&b, 2, 4);
     const struct batch *blocker = batch_rig_put(&b, "*", RUNS(ever, 1));
     batch_rig_run(&b, SECOND);
     const struct batch *gang = batch_rig_put(&b, "*", GANG(2, ever, 4));
-    const struct batch *fillers = batch_rig_put(&b, "other", RUNS(ever, 1) TIMES(99));
+    const struct batch *backfilled = batch_rig_put(&b, "other", RUNS(ever, 1) TIMES(99));
     batch_rig_run(&b, 25 * SECOND);
-    assert_int_equal(fillers->running, 7);
-    assert_int_equal(fillers->evictions, 0);
+    assert_int_equal(backfilled->running, 7);
+    assert_int_equal(backfilled->evictions, 0);
     batch_rig_change(&b, blocker, "cancel");
     batch_rig_await(&b, gang, 2 * SECOND);
-    assert_int_equal(fillers->evictions, 7);
+    assert_int_equal(backfilled->evictions, 7);
 }
 
 static void a_held_agent_is_filled_until_its_large_task_fits(void **unused) {
@@ -162,7 +162,7 @@ static void a_held_agent_is_filled_until_its_large_task_fits(void **unused) {
     batch_rig_run(&b, SECOND);
     const struct batch *large = batch_rig_put(&b, "b", RUNS(ever, 4));
     batch_rig_run(&b, 19 * SECOND);
-    assert_int_equal(pool_figures(b.rig.pool).held, 1);
+    assert_int_equal(pool_figures(b.rig.pool).reserved_machines, 1);
     assert_int_equal(stream->running, 0);
     batch_rig_run(&b, 3 * SECOND);
     assert_int_equal(stream->running, 3);
@@ -180,8 +180,8 @@ int main(void) {
         cmocka_unit_test_teardown(a_gang_that_comes_no_closer_gives_up_its_turn, end),
         cmocka_unit_test_teardown(a_gang_evicts_for_all_members_or_for_none, end),
         cmocka_unit_test_teardown(one_evicted_gang_makes_room_for_many, end),
-        cmocka_unit_test_teardown(only_what_ends_in_time_fills_the_berths, end),
-        cmocka_unit_test_teardown(fillers_go_when_nothing_else_is_in_the_way, end),
+        cmocka_unit_test_teardown(only_what_ends_in_time_fills_the_nominations, end),
+        cmocka_unit_test_teardown(backfilled_tasks_go_when_nothing_else_is_in_the_way, end),
         cmocka_unit_test_teardown(a_held_agent_is_filled_until_its_large_task_fits, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -173,7 +173,7 @@ static void what_is_borrowed_keeps_nobody_from_what_is_not_guaranteed(void **unu
 
 /* ---- frameworks ---- */
 
-static void a_hungry_framework_gets_its_guarantee_and_keeps_it_without_further_victims(void **unused) {
+static void an_active_framework_gets_its_guarantee_and_keeps_it_without_further_victims(void **unused) {
     (void)unused;
     batch_rig_open(&b, 4, 4);
     batch_rig_quota(&b, "spark", "cpus:12", NULL);
@@ -201,9 +201,9 @@ static void only_what_a_framework_has_borrowed_is_revocable(void **unused) {
     (void)unused;
     batch_rig_open(&b, 2, 8);
     batch_rig_quota(&b, "*", "cpus:10.5", NULL);
-    const struct player *borrower = ADD(.role = "lab", .task = SMALL, .borrows = true);
+    const struct player *revocable = ADD(.role = "lab", .task = SMALL, .borrows = true);
     batch_rig_run(&b, SECOND);
-    assert_int_equal(borrower->running, 16);
+    assert_int_equal(revocable->running, 16);
     unsigned revocable = 0;
     for (const struct task *task = NULL; (task = state_task_next(b.rig.w.state, task ? task->number : 0));)
         revocable += task->revocable;
@@ -211,8 +211,8 @@ static void only_what_a_framework_has_borrowed_is_revocable(void **unused) {
     service_put("web", 10, 1);
     batch_rig_run(&b, PROMPT_MS);
     assert_int_equal(services_cpus(), 10);
-    assert_int_equal(borrower->running, 6);
-    assert_int_equal(borrower->launched, 16);
+    assert_int_equal(revocable->running, 6);
+    assert_int_equal(revocable->launched, 16);
 }
 
 static void a_refusal_of_what_is_revocable_ends_when_that_is_firm(void **unused) {
@@ -267,7 +267,7 @@ int main(void) {
         cmocka_unit_test_teardown(siblings_do_not_evict_each_other_by_their_parents_guarantee, end),
         cmocka_unit_test_teardown(services_come_before_the_batches_of_their_own_role_at_its_limit, end),
         cmocka_unit_test_teardown(what_is_borrowed_keeps_nobody_from_what_is_not_guaranteed, end),
-        cmocka_unit_test_teardown(a_hungry_framework_gets_its_guarantee_and_keeps_it_without_further_victims, end),
+        cmocka_unit_test_teardown(an_active_framework_gets_its_guarantee_and_keeps_it_without_further_victims, end),
         cmocka_unit_test_teardown(a_framework_that_only_revives_evicts_ever_more_rarely, end),
         cmocka_unit_test_teardown(only_what_a_framework_has_borrowed_is_revocable, end),
         cmocka_unit_test_teardown(a_refusal_of_what_is_revocable_ends_when_that_is_firm, end),

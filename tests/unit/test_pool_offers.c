@@ -390,7 +390,7 @@ struct game {
 
 static const char *const game_roles[FRAMEWORKS] = {"a", "a", "a/b", "c"};
 
-/* No whole offer is made against a refusal. A cut one may be less than what is free. */
+/* No whole offer is made against a refusal. A trimmed one may be less than what is free. */
 static void game_pass(struct game *g, uint64_t ms) {
     for (uint64_t until = g->l.now_ms + ms; g->l.now_ms <= until; g->l.now_ms += SECOND / 4) {
         struct resources offered[AGENTS + 1] = {{0}};
@@ -506,7 +506,7 @@ static void random_answers_lend_nothing_twice_and_lose_nothing(void **state) {
 
 #define MANY 7000
 
-static void a_piece_of_work_is_bounded_and_the_next_one_goes_on(void **state) {
+static void a_cycle_is_bounded_and_the_next_one_goes_on(void **state) {
     struct rig l;
     size_t of_first = 0;
     (void)state;
@@ -515,7 +515,7 @@ static void a_piece_of_work_is_bounded_and_the_next_one_goes_on(void **state) {
     (void)subscribed(&l);
     for (uint64_t before = 0; pool_busy(l.pool); before = pool_next_offer(l.pool)) {
         pool_run(l.pool);
-        assert_in_range(pool_next_offer(l.pool) - before, 0, POOL_PIECE_OFFERS);
+        assert_in_range(pool_next_offer(l.pool) - before, 0, POOL_CYCLE_OFFERS);
     }
     assert_int_equal(pool_figures(l.pool).offers, MANY);
     for (struct offer *o = NULL; (o = pool_offer_from(l.pool, o ? o->number + 1 : 0));) {
@@ -523,7 +523,7 @@ static void a_piece_of_work_is_bounded_and_the_next_one_goes_on(void **state) {
         of_first += o->framework == first;
     }
     assert_int_equal(of_first, MANY / 2);
-    pool_unsubscribed(l.pool, first); /* its offers end in pieces, but none can be answered any more */
+    pool_unsubscribed(l.pool, first); /* its offers end over several cycles, but none can be answered any more */
     assert_null(offer_held(&l, first));
     pass(&l, 0);
     assert_int_equal(pool_figures(l.pool).offers, MANY);
@@ -531,7 +531,7 @@ static void a_piece_of_work_is_bounded_and_the_next_one_goes_on(void **state) {
 }
 
 /* That is 700,000 filters, and none is forgotten. */
-static void every_framework_can_refuse_every_agent_and_the_sated_share_one_rate(void **state) {
+static void every_framework_can_refuse_every_agent_and_the_declining_share_one_rate(void **state) {
     struct rig l;
     struct players all;
     (void)state;
@@ -542,8 +542,8 @@ static void every_framework_can_refuse_every_agent_and_the_sated_share_one_rate(
     players_run(&all, SECOND);
     uint64_t before = pool_next_offer(l.pool);
     players_run(&all, 10 * SECOND);
-    assert_in_range(pool_next_offer(l.pool) - before, 9 * POOL_SATED_PER_SECOND,
-                    10 * POOL_SATED_PER_SECOND + POOL_PIECE_OFFERS);
+    assert_in_range(pool_next_offer(l.pool) - before, 9 * POOL_DECLINING_PER_SECOND,
+                    10 * POOL_DECLINING_PER_SECOND + POOL_CYCLE_OFFERS);
     players_run(&all, 200 * SECOND);
     assert_int_equal(pool_next_offer(l.pool), 100 * MANY);
     assert_false(pool_busy(l.pool));
@@ -569,8 +569,8 @@ static void a_drained_agent_is_offered_to_nobody(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_drained_agent_is_offered_to_nobody),
-        cmocka_unit_test(a_piece_of_work_is_bounded_and_the_next_one_goes_on),
-        cmocka_unit_test(every_framework_can_refuse_every_agent_and_the_sated_share_one_rate),
+        cmocka_unit_test(a_cycle_is_bounded_and_the_next_one_goes_on),
+        cmocka_unit_test(every_framework_can_refuse_every_agent_and_the_declining_share_one_rate),
         cmocka_unit_test(a_refusal_ends_on_time_with_revive_or_when_more_is_free),
         cmocka_unit_test(an_offer_that_nobody_answers_goes_to_the_next_framework),
         cmocka_unit_test(a_leader_that_is_behind_with_reading_waits_the_full_time),

@@ -158,7 +158,7 @@ static void refusals_of_cut_offers_hold_for_any_number_of_roles_until_a_limit_ri
         players[i] = ADD(.role = roles[i], .task = {.cpus = 7, .mem = 128}, .refuse_ms = 600 * SECOND);
     }
     players_run(&all, 2 * SECOND);
-    for (unsigned i = 0; i < 6; i++) /* each agent once, and once more if that offer was cut to the fair share */
+    for (unsigned i = 0; i < 6; i++) /* each agent once, and once more if that offer was trimmed to the fair share */
         assert_in_range(players[i]->offers, 2, 4);
     uint64_t next = pool_next_offer(rig.pool);
     players_run(&all, 2 * SECOND);

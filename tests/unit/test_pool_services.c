@@ -146,7 +146,7 @@ static void a_limit_is_freed_on_other_machines_than_that_of_the_copy(void **unus
         begun("*", "'spec':{'command':'ever','resources':'cpus:1;mem:128','max_per_machine':1}" TIMES(99));
     put("web", 1, SPEC("v1", 3, ""), PROMPT_MS);
     assert_int_equal(running("web"), 1);
-    put("api", 1, SPEC("v1", 2, ""), PROMPT_MS); /* the limit would not have room even so */
+    put("api", 1, SPEC("v1", 2, ""), PROMPT_MS); /* the limit would be exceeded even so */
     assert_settled(batch, 3);
 }
 
@@ -227,7 +227,7 @@ static void a_service_takes_what_a_gang_has_collected(void **unused) {
     batch_rig_run(&b, SECOND);
     assert_int_equal(firm->running, 1);
     (void)begun("*", GANG(2, ever, 4));
-    assert_int_equal(pool_figures(b.rig.pool).berths, 2);
+    assert_int_equal(pool_figures(b.rig.pool).nominations, 2);
     put("web", 1, SPEC("v1", 1, ""), 500);
     assert_int_equal(running("web"), 1);
 }

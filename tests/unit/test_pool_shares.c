@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Fairness as claims: dominant shares down a tree of roles, sated frameworks, cut offers, and holds. */
+ * Fairness as claims: dominant shares down a tree of roles, declining frameworks, trimmed offers, machine reservations. */
 #include "../lib/cmocka_all.h"
 
 #include <stdio.h>
@@ -194,13 +194,13 @@ static void one_busy_framework_is_not_held_up_by_200_that_decline(void **unused)
     assert_true(mean_part(busy->number, 20) > 0.9);
 }
 
-static void a_sated_framework_that_gets_work_is_offered_what_is_freed(void **unused) {
+static void a_declining_framework_that_gets_work_is_offered_what_is_freed(void **unused) {
     (void)unused;
     begin(10, machine);
     struct player *late = ADD(.run_ms = 5 * SECOND, .refuse_ms = 5 * SECOND);
     (void)ADD(.task = small, .run_ms = 3 * SECOND, .run_more_ms = 4 * SECOND, .refuse_ms = 5 * SECOND);
     players_run(&all, 20 * SECOND);
-    assert_int_equal(pool_figures(rig.pool).sated, 1);
+    assert_int_equal(pool_figures(rig.pool).declining, 1);
     late->task = small; /* and no REVIVE */
     players_run(&all, 15 * SECOND);
     assert_true(mean_part(late->number, 10) > 0.45);
@@ -217,7 +217,7 @@ static void one_framework_in_a_role_gets_as_much_as_nine_in_another(void **unuse
     assert_true(part > 0.45 && part < 0.55);
 }
 
-static void two_hundred_hungry_frameworks_get_their_share_from_the_start(void **unused) {
+static void two_hundred_active_frameworks_get_their_share_from_the_start(void **unused) {
     struct player *players[200];
     double sums[200] = {0};
     (void)unused;
@@ -248,7 +248,7 @@ static void a_declined_cut_offer_comes_again_whole(void **unused) {
     assert_int_equal(large->running, 1);
 }
 
-/* ---- holds ---- */
+/* ---- machine reservations ---- */
 
 static uint64_t large_starts_after(void) {
     struct resources least = resources_of("cpus:16");
@@ -257,10 +257,10 @@ static uint64_t large_starts_after(void) {
     players_run(&all, 40 * SECOND);
     struct player *large = ADD(.task = {.cpus = 16, .mem = 128}, .tasks_max = 1, .refuse_ms = 5 * SECOND);
     uint64_t begun_ms = rig.now_ms;
-    pool_least_offer(rig.pool, large->number, 0, &least, true);
+    pool_min_offer(rig.pool, large->number, 0, &least, true);
     while (!large->running && rig.now_ms < begun_ms + 120 * SECOND) {
         players_run(&all, SECOND);
-        assert_in_range(pool_figures(rig.pool).held, 0, 1);
+        assert_in_range(pool_figures(rig.pool).reserved_machines, 0, 1);
     }
     resources_done(&least);
     return rig.now_ms - begun_ms;
@@ -269,7 +269,7 @@ static uint64_t large_starts_after(void) {
 static void a_framework_that_requests_a_whole_machine_gets_it_among_small_tasks(void **unused) {
     (void)unused;
     assert_in_range(large_starts_after(), POOL_STARVING_MS, 32 * SECOND);
-    assert_int_equal(pool_figures(rig.pool).held, 0);
+    assert_int_equal(pool_figures(rig.pool).reserved_machines, 0);
 }
 
 static bool a_task_fits(uint32_t framework, const struct resources *free_now) {
@@ -285,17 +285,17 @@ static void a_young_hold_gives_way_to_a_framework_that_has_nothing(void **unused
     (void)ADD(.task = small, .run_ms = 15 * SECOND, .run_more_ms = 5 * SECOND);
     players_run(&all, 40 * SECOND);
     struct player *first = ADD(.task = {.cpus = 8, .mem = 128}, .tasks_max = 1, .refuse_ms = 5 * SECOND);
-    pool_least_offer(rig.pool, first->number, 0, &half, false);
+    pool_min_offer(rig.pool, first->number, 0, &half, false);
     for (unsigned i = 0; i < 60 && !first->running; i++)
         players_run(&all, SECOND);
     assert_int_equal(first->running, 1);
     players_run(&all, 2 * SECOND);
-    /* The first wants no more, but the pool learns that only when it has held another agent for it. */
+    /* The first wants no more, but the pool learns that only when it has reserved another machine for it. */
     struct player *second = ADD(.task = {.cpus = 16, .mem = 128}, .tasks_max = 1, .refuse_ms = 5 * SECOND);
-    pool_least_offer(rig.pool, second->number, 0, &whole, false);
+    pool_min_offer(rig.pool, second->number, 0, &whole, false);
     players_run(&all, 31 * SECOND);
     assert_int_equal(second->running, 1);
-    assert_in_range(pool_figures(rig.pool).held, 0, 1);
+    assert_in_range(pool_figures(rig.pool).reserved_machines, 0, 1);
     resources_done(&half);
     resources_done(&whole);
 }
@@ -308,7 +308,7 @@ static void a_hold_beside_tasks_that_never_end_lapses(void **unused) {
     players_run(&all, SECOND);
     struct player *busy = ADD(.task = small, .run_ms = 5 * SECOND, .refuse_ms = 5 * SECOND);
     struct player *large = ADD(.task = {.cpus = 16, .mem = 128}, .refuse_ms = 5 * SECOND);
-    pool_least_offer(rig.pool, large->number, 0, &least, true);
+    pool_min_offer(rig.pool, large->number, 0, &least, true);
     players_run(&all, 60 * SECOND);
     /* It cannot know that the task never ends, but it gives up, and the others go on. */
     uint64_t before = busy->launched;
@@ -332,9 +332,9 @@ int main(void) {
         TEST(the_example_of_the_paper_ends_as_in_the_paper),
         TEST(different_dominant_resources_converge_to_equal_shares),
         TEST(one_busy_framework_is_not_held_up_by_200_that_decline),
-        TEST(a_sated_framework_that_gets_work_is_offered_what_is_freed),
+        TEST(a_declining_framework_that_gets_work_is_offered_what_is_freed),
         TEST(one_framework_in_a_role_gets_as_much_as_nine_in_another),
-        TEST(two_hundred_hungry_frameworks_get_their_share_from_the_start),
+        TEST(two_hundred_active_frameworks_get_their_share_from_the_start),
         TEST(a_declined_cut_offer_comes_again_whole),
         TEST(a_framework_that_requests_a_whole_machine_gets_it_among_small_tasks),
         TEST(a_young_hold_gives_way_to_a_framework_that_has_nothing),

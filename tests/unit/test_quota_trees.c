@@ -245,7 +245,7 @@ static void offer_use(struct offer *offer) {
     pool_accepted(t.rig.pool, offer, true);
 }
 
-/* Runs until no offer comes any more. The pool's clock hardly moves, so nothing is held for large tasks. */
+/* Runs until no offer comes any more. The pool's clock hardly moves, so nothing is reserved for large tasks. */
 static void settle(void) {
     for (bool any = true; any;) {
         t.rig.now_ms++;
@@ -284,7 +284,7 @@ static void subscribe(bool guaranteed) {
         snprintf(text, sizeof text, "cpus:%g;mem:%g", (double)team->task.of[CPU] / 1000,
                  (double)team->task.of[MEM] / 1000);
         assert_int_equal(resources_parse_text(text, &least, NULL), 0);
-        pool_least_offer(t.rig.pool, team->framework, 0, &least, false);
+        pool_min_offer(t.rig.pool, team->framework, 0, &least, false);
         resources_done(&least);
     }
     settle();

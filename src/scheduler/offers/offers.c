@@ -69,8 +69,9 @@ static enum answer view_wanted(void *ctx, uint32_t framework, uint32_t role, con
 
 static void view_rescinded(void *ctx, const struct offer *offer, bool unanswered) {
     const struct offers *o = ctx;
-    struct pool_bidder bidder;
-    if (unanswered && pool_bidder_read(o->pool, offer->framework, offer->role, &bidder) && bidder.mood != MOOD_SILENT)
+    struct pool_client client;
+    if (unanswered && pool_client_read(o->pool, offer->framework, offer->role, &client) &&
+        client.state != CLIENT_UNRESPONSIVE)
         log_event(LOG_WARN, "offers_unanswered", "framework=%" PRIu32 " first=%" PRIu64, offer->framework,
                   offer->number);
     sessions_rescind(o->sessions, offer);
@@ -245,7 +246,7 @@ int offers_new(struct leader *lead, uv_loop_t *loop, struct sessions *sessions, 
     o->agents = agents;
     o->first_ms = -1;
     o->pool = pool_new(&(struct pool_view){
-        .state = lead->state, .ctx = o, .places = view_places, .wanted = view_wanted, .rescinded = view_rescinded});
+        .state = lead->state, .ctx = o, .max_tasks = view_places, .wanted = view_wanted, .rescinded = view_rescinded});
     queueing_init(&o->queueing, lead, agents, o->pool);
     slab_init(&o->rules, sizeof(struct offer_rules *));
     o->budget.bytes = lead->stream_bytes ? (int64_t)lead->stream_bytes / 2 : INT64_MAX;
@@ -326,7 +327,7 @@ void offers_revive(struct offers *o, uint32_t framework, uint32_t roles) {
 }
 
 void offers_request(struct offers *o, uint32_t framework, uint32_t role, const struct resources *wanted) {
-    pool_least_offer(offers_pool(o), framework, role, wanted, true);
+    pool_min_offer(offers_pool(o), framework, role, wanted, true);
     offers_wake(o);
 }
 
@@ -344,7 +345,7 @@ void offers_rules_set(struct offers *o, uint32_t framework, struct offer_rules *
     pool_subscribed(offers_pool(o), framework);
     for (uint32_t role = 0; role < state_framework(o->lead->state, framework)->role_count; role++) {
         struct resources least = offer_rules_least(rules, role);
-        pool_least_offer(o->pool, framework, role, &least, false);
+        pool_min_offer(o->pool, framework, role, &least, false);
         resources_done(&least);
     }
     if (!sessions_take_offers(o->sessions, framework)) {

@@ -139,7 +139,7 @@ void planning_alarms(const struct planning *p, struct alarms *ret) {
         char host[64];
         printable_copy(host, sizeof host, s->agent->hostname);
         alarms_add(ret, "WORK_FAILS", 0,
-                   "find a failed task by conclave task ls --all, and read conclave task logs; mend the machine and "
+                   "find a failed task by conclave task ls --all, and read conclave task logs; fix the machine and "
                    "restart its agent, or drain it",
                    "agent %s: %s has failed there %" PRIu32 " times in a row, and succeeds elsewhere", host,
                    s->service->name, s->failures);

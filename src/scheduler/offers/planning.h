@@ -19,7 +19,7 @@ void planning_reset(struct planning *p);
 
 /* Has the planner run soon, if it has something to do. */
 void planning_wake(struct planning *p);
-/* Every master calls it, because followers keep the rooms of slots too. */
+/* Every master calls it, because followers keep the reservations of slots too. */
 void planning_tick(struct planning *p, uint64_t now_ms);
 struct planner *planning_planner(const struct planning *p);
 void planning_alarms(const struct planning *p, struct alarms *ret); /* TIME_ZONE, WORK_FAILS */

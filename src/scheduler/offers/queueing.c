@@ -7,7 +7,7 @@
 #include "scheduler/state/batches/batches.h"
 
 #define AGENTS_RETURN_MS 500 /* a new leader waits so long for all agents, or the first would get all tasks */
-#define PIECES_MAX       4   /* in a row, while each places tasks: one turn of the loop may have ended as many */
+#define CYCLES_MAX       4   /* in a row, while each places tasks: one turn of the loop may have ended as many */
 
 struct proposal {
     struct batch_queue *queue;
@@ -66,7 +66,7 @@ bool queueing_run(struct queueing *q) {
     do {
         before = batch_queue_grants(q->queue);
         pool_run(q->pool);
-    } while (batch_queue_grants(q->queue) > before && ++pieces < PIECES_MAX && pool_busy(q->pool));
+    } while (batch_queue_grants(q->queue) > before && ++pieces < CYCLES_MAX && pool_busy(q->pool));
     batch_queue_flush(q->queue);
     return batch_queue_grants(q->queue) > first;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Runs the queue of batches (queue/queue.h) on a master: it has the clock and the proposals. It works in the pool's own
- * pieces, so no second timer lies between the end of a task and the next launch. */
+ * cycles, so no second timer lies between the end of a task and the next launch. */
 #ifndef CONCLAVE_SCHEDULER_OFFERS_QUEUEING_H
 #define CONCLAVE_SCHEDULER_OFFERS_QUEUEING_H
 

@@ -1,291 +1,290 @@
-/* SPDX-License-Identifier: Apache-2.0
- * Copies that wait for a machine. A new demand seeks: it searches the index, and takes what nobody else has wanted. If
- * it fits nowhere it is parked, and is tried only on agents that change, in its leaf's turn. */
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/pool/demands.h"
+
 #include <stdlib.h>
 
 #include "base/check.h"
 #include "scheduler/pool/private.h"
 
-#define TRIAL_LOANS 256   /* offers that are rescinded for the quota of one copy */
-#define TRIAL_LOOKS 4096  /* at loans, to find those */
-#define YOUNG_MS    60000 /* after which the measured use of a machine knows a copy */
+#define TRIAL_OFFERS 256  /* At most so many offers are rescinded to free quota for one copy. */
+#define TRIAL_VISITS 4096 /* At most so many allocations are visited to find those. */
 
 /* ---- demands ---- */
 
-static void await_end(struct demand *d) {
-    timer_stop(d->pool, &d->awaits);
-    d->awaited_ms = 0;
+void demands_init(struct pool *pool) {
+    queue_init(&pool->demands.searching_leaves);
 }
 
-static void seek_set(struct demand *d, bool seeks) {
+static void wait_end(struct demand *d) {
+    timer_stop(d->pool, &d->retry);
+    d->waiting_since_ms = 0;
+}
+
+static void search_set(struct demand *d, bool searches) {
     struct services_leaf *leaf = d->shape->leaf;
     if (d->batch.gang) {
-        if (!seeks) queue_remove(&d->in_surveys);
-        if (seeks && queue_empty(&d->in_surveys)) queue_push(&d->pool->gangs.surveys, &d->in_surveys);
+        gang_scan_set(d->pool, d, searches);
         return;
     }
-    if (!seeks) ranking_remove(&leaf->seeking, &d->in_seeking);
-    if (seeks && leaf->of_batches) ranking_put(&leaf->seeking, &d->in_seeking, d->key);
-    queue_remove(&d->in_seekers);
-    if (seeks) queue_push(&leaf->seekers, &d->in_seekers);
-    if (queue_empty(&leaf->seekers))
-        queue_remove(&leaf->in_seeking);
-    else if (queue_empty(&leaf->in_seeking))
-        queue_push(&d->pool->seeking, &leaf->in_seeking);
+    if (!searches) ranking_remove(&leaf->demands.searching_by_order, &d->in_searching_by_order);
+    if (searches && leaf->of_batches)
+        ranking_put(&leaf->demands.searching_by_order, &d->in_searching_by_order, batch_order_key(&d->order));
+    queue_remove(&d->in_searching);
+    if (searches) queue_push(&leaf->demands.searching, &d->in_searching);
+    if (queue_empty(&leaf->demands.searching))
+        queue_remove(&leaf->demands.in_searching_leaves);
+    else if (queue_empty(&leaf->demands.in_searching_leaves))
+        queue_push(&d->pool->demands.searching_leaves, &leaf->demands.in_searching_leaves);
 }
 
-/* Puts a waiting demand behind all others of its leaf, or takes it out. A pinned one stands only at its machine. */
-static void turn_set(struct demand *d, bool waits) {
+/* Puts a pending demand behind all others of its leaf, or takes it out. A pinned one waits only at its machine. */
+static void pending_set(struct demand *d, bool waits) {
     struct shape *shape = d->shape;
-    queue_remove(&d->on_machine);
-    if (waits && d->claim) queue_push(&d->claim->claimants, &d->on_machine);
+    queue_remove(&d->in_preferring);
+    if (waits && d->preferred) queue_push(&d->preferred->demands.preferring_demands, &d->in_preferring);
     if (d->pinned || d->batch.gang) return;
-    if (shape->leaf->of_batches) precedence_set(d, waits);
-    queue_remove(&d->in_turn);
-    if (waits) queue_push(&shape->demands, &d->in_turn);
-    if (waits || queue_empty(&shape->demands)) queue_remove(&shape->in_turn);
-    if (waits) queue_push(&shape->leaf->shapes, &shape->in_turn);
-    leaf_want(&shape->leaf->node, !queue_empty(&shape->leaf->shapes));
+    if (shape->leaf->of_batches) batch_order_set(d, waits);
+    queue_remove(&d->in_shape);
+    if (waits) queue_push(&shape->demands.pending_demands, &d->in_shape);
+    if (waits || queue_empty(&shape->demands.pending_demands)) queue_remove(&shape->demands.in_leaf);
+    if (waits) queue_push(&shape->leaf->demands.pending_shapes, &shape->demands.in_leaf);
+    leaf_set_active(&shape->leaf->node, !queue_empty(&shape->leaf->demands.pending_shapes));
 }
 
 struct demand *demand_new(struct pool *pool, const struct demand_terms *terms, const struct demand_owner *owner,
                           void *ctx) {
     struct demand *d = pool_alloc(sizeof *d);
-    CHECK(terms->claim || !terms->pinned);
+    CHECK(terms->preferred || !terms->pinned);
     *d = (struct demand){.pool = pool,
                          .shape = shape_use(pool, terms),
                          .owner = owner,
                          .ctx = ctx,
-                         .claim = terms->claim ? machine_make(pool, terms->claim) : NULL,
-                         .room = terms->room,
+                         .preferred = terms->preferred ? machine_make(pool, terms->preferred) : NULL,
+                         .slot = terms->slot,
                          .service = terms->service,
                          .batch = terms->batch,
                          .packed = terms->packed,
                          .pinned = terms->pinned,
-                         .asking = !terms->claim  ? ASKING_NEW
-                                   : terms->grows ? ASKING_GROWN
-                                                  : ASKING_AGAIN};
-    if (d->claim) d->claim->claims++;
-    if (d->shape->leaf->of_batches) d->asking = ASKING_BORROW;
-    queue_init(&d->in_surveys);
-    queue_init(&d->in_contenders);
-    wish_init(&d->wish, &d->shape->leaf->node);
-    d->wish.need = &d->shape->need;
-    d->wish.size = d->shape->size;
-    queue_init(&d->in_turn);
-    queue_init(&d->in_seekers);
-    queue_init(&d->on_machine);
+                         .headroom_mode = !terms->preferred ? HEADROOM_NEW
+                                          : terms->grows    ? HEADROOM_RESTART_LARGER
+                                                            : HEADROOM_RESTART};
+    if (d->preferred) d->preferred->demands.preference_count++;
+    if (d->shape->leaf->of_batches) d->headroom_mode = HEADROOM_PREEMPTIBLE;
+    demand_gang_init(&d->gang);
+    request_init(&d->request, &d->shape->leaf->node);
+    d->request.need = &d->shape->need;
+    d->request.size = d->shape->size;
+    queue_init(&d->in_shape);
+    queue_init(&d->in_searching);
+    queue_init(&d->in_preferring);
     return d;
 }
 
 void demand_free(struct demand *demand) {
     if (!demand) return;
     demand_count(demand, 0);
-    if (demand->claim) demand->claim->claims--;
-    if (demand->claim) machine_touch(demand->pool, demand->claim);
+    if (demand->preferred) demand->preferred->demands.preference_count--;
+    if (demand->preferred) machine_invalidate(demand->pool, demand->preferred);
     shape_release(demand->pool, demand->shape);
-    bits_clear(&demand->seen);
+    packing_done(&demand->packing);
     free(demand);
-}
-
-void gang_withdraw(struct pool *pool, struct demand *gang) {
-    struct gangs *all = &pool->gangs;
-    bool first = all->collector == gang || all->contenders.next == &gang->in_contenders;
-    berths_trim(pool, &gang->wish, 0);
-    queue_remove(&gang->in_contenders);
-    if (all->surveyed == gang) all->surveyed = NULL;
-    if (all->collector == gang) all->collector = NULL;
-    if (first && !all->collector && !queue_empty(&all->contenders))
-        seek_set(QUEUE_ENTRY(all->contenders.next, struct demand, in_contenders), true);
 }
 
 void demand_count(struct demand *demand, uint32_t count) {
     struct pool *pool = demand->pool;
-    bool waited = demand->wish.count > 0;
+    bool waited = demand->request.count > 0;
     bool of_batches = demand->shape->leaf->of_batches;
-    if (!of_batches) pool->waiting += (uint64_t)count - demand->wish.count;
-    wish_count(pool, &demand->wish, count);
-    if (!demand->batch.gang) berths_trim(pool, &demand->wish, count);
+    if (!of_batches) pool->demands.copy_count += (uint64_t)count - demand->request.count;
+    request_set_count(pool, &demand->request, count);
+    if (!demand->batch.gang) nominations_trim(pool, &demand->request, count);
     if (waited == (count > 0)) return;
-    if (of_batches) pool->batch_demands += (uint64_t)(count > 0) - waited;
-    queue_remove(&demand->wish.in_wishing);
-    if (demand->batch.gang)
-        gang_withdraw(pool, demand);
-    else if (count > 0)
-        queue_push(&pool->wishing, &demand->wish.in_wishing);
-    await_end(demand);
-    wish_unwatch(&demand->wish);
-    demand->seen_unfit = false;
-    turn_set(demand, count > 0);
-    seek_set(demand, count > 0);
+    if (of_batches) pool->demands.batch_count += (uint64_t)(count > 0) - waited;
+    preemption_enlist(pool, &demand->request, count > 0 && !demand->batch.gang);
+    if (demand->batch.gang) gang_withdraw(pool, demand);
+    wait_end(demand);
+    quota_watch_end(&demand->request);
+    packing_restart(&demand->packing);
+    pending_set(demand, count > 0);
+    search_set(demand, count > 0);
+}
+
+void demand_order(struct demand *demand, uint64_t number) {
+    if (batch_order_renumber(demand, number) && ranked_is_in(&demand->in_searching_by_order))
+        ranking_put(&demand->shape->leaf->demands.searching_by_order, &demand->in_searching_by_order,
+                    batch_order_key(&demand->order));
 }
 
 void demand_waited(struct demand *demand, uint64_t ms) {
-    demand->wish.since_ms = demand->pool->now_ms > ms ? demand->pool->now_ms - ms : 0;
+    demand->request.since_ms = demand->pool->now_ms > ms ? demand->pool->now_ms - ms : 0;
 }
 
-uint32_t demand_berths(const struct demand *demand) {
-    return demand->wish.berthed;
+uint32_t demand_nominated(const struct demand *demand) {
+    return request_nominated_tasks(&demand->request.nominations);
 }
 
 void demand_retry(struct demand *demand) {
-    if (demand->wish.count == 0 || !queue_empty(&demand->in_seekers)) return;
-    demand->seen_unfit = false;
-    seek_set(demand, true);
+    if (demand->request.count == 0 || !queue_empty(&demand->in_searching)) return;
+    packing_restart(&demand->packing);
+    search_set(demand, true);
 }
 
-bool demand_parked(const struct demand *demand) {
-    return demand->wish.count > demand->wish.berthed && queue_empty(&demand->in_seekers) &&
-           !ranked_is_in(&demand->awaits.due);
+bool demand_unschedulable(const struct demand *demand) {
+    return demand->request.count > request_nominated_tasks(&demand->request.nominations) &&
+           queue_empty(&demand->in_searching) && !timer_is_set(&demand->retry);
 }
 
 /* ---- placing ---- */
 
-static void on_awaited(struct pool *pool, struct timer *timer) {
+static void on_retry(struct pool *pool, struct timer *timer) {
     (void)pool;
-    demand_retry(QUEUE_ENTRY(timer, struct demand, awaits));
+    demand_retry(QUEUE_ENTRY(timer, struct demand, retry));
 }
 
-/* Rescinds the machine's offers, but waits a moment for a young one. That is likely to be answered, and its ACCEPT
+void demand_retry_at(struct demand *demand, uint64_t due_ms) {
+    timer_set(demand->pool, &demand->retry, due_ms, on_retry);
+}
+
+/* Rescinds the machine's offers, but waits a moment for a recent one. That is likely to be answered, and its ACCEPT
  * would fail. */
-static bool offers_yield(struct pool *pool, struct demand *demand, struct machine *m) {
+static bool offers_rescind_when_due(struct pool *pool, struct demand *demand, struct machine *m) {
     uint64_t due_ms = 0;
-    for (const struct queue *q = m->loans.next; q != &m->loans; q = q->next) {
-        const struct offer *offer = &QUEUE_ENTRY(q, struct loan, on_machine)->offer;
-        if (!offer->accepting) due_ms = offer->made_ms + POOL_PATIENCE_MS;
+    for (const struct allocation *allocation = NULL;
+         (allocation = allocation_on_machine(&m->allocations, allocation));) {
+        const struct offer *offer = &allocation->offer;
+        if (!offer->accepting) due_ms = offer->made_ms + POOL_OFFER_WAIT_MS;
     }
-    if (!demand->awaited_ms) demand->awaited_ms = pool->now_ms;
-    if (due_ms > demand->awaited_ms + POOL_PATIENCE_MS) due_ms = demand->awaited_ms + POOL_PATIENCE_MS;
+    if (!demand->waiting_since_ms) demand->waiting_since_ms = pool->now_ms;
+    if (due_ms > demand->waiting_since_ms + POOL_OFFER_WAIT_MS) due_ms = demand->waiting_since_ms + POOL_OFFER_WAIT_MS;
     if (due_ms > pool->now_ms) {
-        timer_set(pool, &demand->awaits, due_ms, on_awaited);
+        demand_retry_at(demand, due_ms);
         return false;
     }
-    book_rescind_machine(pool, m);
+    machine_rescind_offers(pool, m);
     machine_refresh(pool, m);
     return true;
 }
 
-/* A batch keeps its place in the order. If it was parked it stays so, because no other machine has changed. */
+/* A batch keeps its place in the order. If it was unschedulable it stays so, because no other machine has changed. */
 enum answer demand_grant(struct pool *pool, struct demand *demand, struct machine *m,
                          const struct resources *free_now) {
-    bool held = m->holder == &demand->wish, of_batches = demand->shape->leaf->of_batches;
-    if (!of_batches || ranked_is_in(&demand->awaits.due)) seek_set(demand, true);
-    if (held) hold_release(pool, m);
-    if (!held) demand->wish.since_ms = pool->now_ms;
-    await_end(demand);
-    if (!of_batches) turn_set(demand, true);
+    bool reserved_here = machine_reserver(&m->reservation) == &demand->request,
+         of_batches = demand->shape->leaf->of_batches;
+    if (!of_batches || timer_is_set(&demand->retry)) search_set(demand, true);
+    if (reserved_here) machine_reservation_release(pool, m);
+    if (!reserved_here) demand->request.since_ms = pool->now_ms;
+    wait_end(demand);
+    if (!of_batches) pending_set(demand, true);
     pool->work -= of_batches ? WORK_START : WORK_GRANT;
-    bool taken = demand->owner->grant(demand->ctx, machine_agent(pool, m), free_now); /* it may free the demand */
+    bool taken = demand->owner->grant(demand->ctx, machine_agent(pool, m), free_now); /* This may free the demand. */
     if (!taken) return ANSWER_LATER;
-    m->young = pool->now_ms < m->young_ms ? m->young + 1 : 1;
-    m->young_ms = pool->now_ms + YOUNG_MS;
+    packing_note_start(pool, m);
     return ANSWER_YES;
 }
 
 static enum answer grant(struct pool *pool, struct demand *demand, struct machine *m) {
     struct resources free_now = {0};
-    if (demand->shape->leaf->of_batches && !m->reserved_for) return demand_grant(pool, demand, m, &m->free);
+    if (demand->shape->leaf->of_batches && !m->reserved_roles) return demand_grant(pool, demand, m, &m->free);
     machine_available(pool, m, demand, false, &free_now);
     enum answer answer = demand_grant(pool, demand, m, &free_now);
     resources_done(&free_now);
     return answer;
 }
 
-/* Returns how much the demand lacks, in thousandths of all resources together. */
+/* Returns by how much a copy exceeds the headroom, in thousandths of all resources together. */
 static ledger_sum demand_lacks(const struct pool *pool, const struct demand *demand) {
-    struct allowance allowance;
+    struct headroom headroom;
     ledger_sum sum = 0;
-    ledger_allowance(&pool->ledger, demand->wish.leaf->account, demand->asking, &allowance);
+    ledger_headroom(&pool->ledger, demand->request.leaf->account, demand->headroom_mode, &headroom);
     for (uint32_t i = 0; i < pool->ledger.count; i++) {
-        int64_t needs = resources_unreserved(&demand->wish.need->amounts, pool->ledger.names[i]);
-        if (needs > allowance.milli[i]) sum += needs - allowance.milli[i];
+        int64_t needs = resources_unreserved(&demand->request.need->amounts, pool->ledger.names[i]);
+        if (needs > headroom.milli[i]) sum += needs - headroom.milli[i];
     }
     return sum;
 }
 
-/* Rescinds the offers that take up what the demand may have, but only if that is then enough. */
-static bool offers_make_way(struct pool *pool, const struct demand *demand) {
-    struct loan *chosen[TRIAL_LOANS];
-    unsigned count = 0, looks = 0;
+/* Rescinds the offers that use up the demand's headroom, but only if the copy then fits into it. */
+static bool offers_rescind_for_quota(struct pool *pool, const struct demand *demand) {
+    struct allocation *chosen[TRIAL_OFFERS];
+    unsigned count = 0, visits = 0;
     ledger_sum lacks = demand_lacks(pool, demand);
-    for (struct ranked *at = ranking_from(&pool->loans, 0);
-         at && lacks > 0 && count < TRIAL_LOANS && looks < TRIAL_LOOKS; at = ranked_next(at), looks++) {
-        struct loan *loan = RANKED_ENTRY(at, struct loan, by_number);
-        if (loan->offer.accepting || loan_outbids(loan, demand)) continue;
-        loan_suppose(pool, loan, true);
+    for (struct allocation *allocation = NULL; lacks > 0 && count < TRIAL_OFFERS && visits < TRIAL_VISITS &&
+                                               (allocation = allocation_in_pool(&pool->allocations, allocation));
+         visits++) {
+        if (allocation->offer.accepting || offer_outranks(allocation, demand)) continue;
+        allocation_suppose(pool, allocation, true);
         ledger_sum then = demand_lacks(pool, demand);
         if (then < lacks)
-            chosen[count++] = loan;
+            chosen[count++] = allocation;
         else
-            loan_suppose(pool, loan, false);
+            allocation_suppose(pool, allocation, false);
         if (then < lacks) lacks = then;
     }
-    pool->work -= (int64_t)looks * WORK_LOOK;
+    pool->work -= (int64_t)visits * WORK_VISIT;
     for (unsigned i = 0; i < count; i++)
-        loan_suppose(pool, chosen[i], false);
+        allocation_suppose(pool, chosen[i], false);
     for (unsigned i = 0; i < count && lacks == 0; i++)
-        loan_rescind(pool, chosen[i], false);
+        offer_rescind(pool, chosen[i], false);
     return lacks == 0;
 }
 
-/* Whether its role may take a copy. If only offers stand in the way, it waits a moment for their answers. */
-static enum answer demand_cleared(struct pool *pool, struct demand *demand) {
+/* Whether the quotas allow a copy. If only offers are in the way, it waits a moment for their answers. */
+static enum answer quota_admits(struct pool *pool, struct demand *demand) {
     struct choice choice;
-    if (wish_is_allowed(pool, &demand->wish, demand->asking)) return ANSWER_YES;
-    if (demand->asking != ASKING_NEW || !wish_is_allowed(pool, &demand->wish, ASKING_LATER)) {
-        await_end(demand);
+    if (quota_allows_request(pool, &demand->request, demand->headroom_mode)) return ANSWER_YES;
+    if (demand->headroom_mode != HEADROOM_NEW || !quota_allows_request(pool, &demand->request, HEADROOM_AFTER_OFFERS)) {
+        wait_end(demand);
         return ANSWER_NO;
     }
-    if (!demand->awaited_ms) demand->awaited_ms = pool->now_ms;
-    if (pool->now_ms >= demand->awaited_ms + POOL_PATIENCE_MS) {
-        if (!packing_choose(pool, demand, NULL, false, &choice)) return ANSWER_LATER;
-        if (choice.machine && offers_make_way(pool, demand)) {
-            machines_settle(pool);
-            if (wish_is_allowed(pool, &demand->wish, demand->asking)) return ANSWER_YES;
+    if (!demand->waiting_since_ms) demand->waiting_since_ms = pool->now_ms;
+    if (pool->now_ms >= demand->waiting_since_ms + POOL_OFFER_WAIT_MS) {
+        if (!packing_choose(pool, demand, (struct packing_terms){0}, &choice)) return ANSWER_LATER;
+        if (choice.machine && offers_rescind_for_quota(pool, demand)) {
+            machines_refresh(pool);
+            if (quota_allows_request(pool, &demand->request, demand->headroom_mode)) return ANSWER_YES;
         }
-        await_end(demand);
-        if (!choice.machine && !demand->outbid) return ANSWER_NO;
-        demand->awaited_ms = pool->now_ms;
+        wait_end(demand);
+        if (!choice.machine && !packing_blocked_by_offer(&demand->packing)) return ANSWER_NO;
+        demand->waiting_since_ms = pool->now_ms;
     }
-    timer_set(pool, &demand->awaits, demand->awaited_ms + POOL_PATIENCE_MS, on_awaited);
+    demand_retry_at(demand, demand->waiting_since_ms + POOL_OFFER_WAIT_MS);
     return ANSWER_NO;
 }
 
 enum answer demand_place(struct pool *pool, struct demand *demand, struct machine *seed, bool at_once) {
     struct choice choice;
-    enum answer cleared = demand_cleared(pool, demand);
-    bool beyond_quota = cleared == ANSWER_NO && leaf_has_reservations(pool, demand->wish.leaf);
-    if (cleared == ANSWER_NO && !beyond_quota) seek_set(demand, false);
+    enum answer cleared = quota_admits(pool, demand);
+    bool beyond_quota = cleared == ANSWER_NO && leaf_has_reservations(pool, demand->request.leaf);
+    if (cleared == ANSWER_NO && !beyond_quota) search_set(demand, false);
     if (cleared != ANSWER_YES && !beyond_quota) return cleared;
-    demand->beyond_quota = beyond_quota;
-    bool searched = packing_choose(pool, demand, seed, at_once, &choice);
-    demand->beyond_quota = false;
-    if (!searched) return ANSWER_LATER;
-    if (beyond_quota) demand->seen_unfit = false;
-    if (choice.machine && (!choice.offered || offers_yield(pool, demand, choice.machine)))
+    const struct packing_terms terms = {.seed = seed, .at_once = at_once, .beyond_quota = beyond_quota};
+    if (!packing_choose(pool, demand, terms, &choice)) return ANSWER_LATER;
+    if (beyond_quota) packing_restart(&demand->packing);
+    if (choice.machine && (!choice.offered || offers_rescind_when_due(pool, demand, choice.machine)))
         return grant(pool, demand, choice.machine);
-    if (!choice.machine && !beyond_quota) await_end(demand);
-    if (!choice.machine && demand->outbid)
-        timer_set(pool, &demand->awaits, pool->now_ms + POOL_PATIENCE_MS, on_awaited);
-    seek_set(demand, false);
+    if (!choice.machine && !beyond_quota) wait_end(demand);
+    if (!choice.machine && packing_blocked_by_offer(&demand->packing))
+        demand_retry_at(demand, pool->now_ms + POOL_OFFER_WAIT_MS);
+    search_set(demand, false);
     return ANSWER_NO;
 }
 
-void demands_seek(struct pool *pool) {
-    while (!queue_empty(&pool->seeking) && pool->work > 0) {
-        struct services_leaf *poorest = NULL;
-        if (pool->ledger.guarantees) machines_settle(pool);
-        tree_settle(pool);
-        for (struct queue *q = pool->seeking.next; q != &pool->seeking; q = q->next, pool->work -= WORK_LOOK) {
-            struct services_leaf *leaf = QUEUE_ENTRY(q, struct services_leaf, in_seeking);
-            if (!poorest || leaf_poorer(&leaf->node, &poorest->node)) poorest = leaf;
+void demands_search(struct pool *pool) {
+    while (!queue_empty(&pool->demands.searching_leaves) && pool->work > 0) {
+        struct services_leaf *lowest = NULL;
+        if (pool->ledger.guarantees) machines_refresh(pool);
+        tree_refresh(pool);
+        for (struct queue *q = pool->demands.searching_leaves.next; q != &pool->demands.searching_leaves;
+             q = q->next, pool->work -= WORK_VISIT) {
+            struct services_leaf *leaf = QUEUE_ENTRY(q, struct services_leaf, demands.in_searching_leaves);
+            if (!lowest || leaf_has_lower_share(&leaf->node, &lowest->node)) lowest = leaf;
         }
-        CHECK(poorest);
-        struct demand *demand = poorest->of_batches
-                                    ? RANKED_ENTRY(ranking_from(&poorest->seeking, 0), struct demand, in_seeking)
-                                    : QUEUE_ENTRY(poorest->seekers.next, struct demand, in_seekers);
+        CHECK(lowest);
+        struct demand *demand = lowest->of_batches
+                                    ? RANKED_ENTRY(ranking_from(&lowest->demands.searching_by_order, 0), struct demand,
+                                                   in_searching_by_order)
+                                    : QUEUE_ENTRY(lowest->demands.searching.next, struct demand, in_searching);
         if (demand_place(pool, demand, NULL, false) != ANSWER_LATER) continue;
-        seek_set(demand, true); /* a long search does not hold up the others of its leaf */
+        search_set(demand, true); /* A long search must not delay the other demands of its leaf. */
         return;
     }
 }

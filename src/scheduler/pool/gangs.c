@@ -1,45 +1,64 @@
-/* SPDX-License-Identifier: Apache-2.0
- * A gang starts whole or not at all. A survey of the machines finds the cheapest seat for each member. If all seats are
- * free, the gang starts. If there are too few, even with all tasks gone that will end, it keeps nothing.
- *
- * Otherwise it collects: it gets berths for its seats, and further surveys move them to better ones. Only one gang
- * collects at a time, so no two can each keep what the other needs. Its turn lapses when it has come no closer for as
- * long as a hold would wait. It evicts only if that frees all its seats. */
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/pool/gangs.h"
+
 #include "scheduler/pool/private.h"
+#include "scheduler/pool/victims.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/services/services.h"
 #include "scheduler/state/stock.h"
 
-#define SURVEY_MS       200    /* between two of one gang, at least */
-#define MACHINES_PER_MS 10     /* and longer in a large cluster, or among many batches */
-#define EVICTING_MS     600000 /* by which a turn is longer while its victims are leaving */
-#define WEIGHED_LEAST   64     /* full machines that are compared, beside two for each member */
+#define SCAN_MS 200 /* the least time between two scans for one gang */
+/* The pause is 1 ms longer for so many machines, and for each pending demand of a batch. */
+#define MACHINES_PER_MS 10
+#define EVICTING_MS     600000 /* A turn lasts so much longer while its victims are terminating. */
+#define SCORED_MIN      64     /* So many full machines are scored, plus two for each member. */
 
-enum seat_class {
-    SEAT_FREE,
-    SEAT_COMING, /* offers, or tasks that are leaving, stand in the way */
-    SEAT_EVICTABLE,
-    SEAT_BUSY, /* tasks have to end by themselves */
-    SEAT_STUCK /* and none has ended there for long */
+enum placement_class {
+    PLACEMENT_FREE,
+    PLACEMENT_SOON, /* Offers or terminating tasks are in the way. */
+    PLACEMENT_PREEMPTIBLE,
+    PLACEMENT_BUSY, /* Tasks have to end by themselves. */
+    PLACEMENT_STUCK /* The same, and none has ended there for a long time. */
 };
 
-/* From the highest bits down, a seat's cost has its class, what is missing for it, whether the machine ranks badly,
- * how many members are there before it, and whether it would be a new berth. */
+/* From the highest bits down, the cost of a placement has its class, how much is missing for it, whether the machine
+ * ranks badly, how many members are placed there before it, and whether it would need a new nomination. */
 #define COST_CLASS 60
 #define COST_LACK  12
 #define COST_RANK  11
 #define COST_CROWD 1
-#define LACK_ONE   1024 /* all that a member needs */
+#define LACK_ONE   1024 /* stands for all that one member needs */
 
-static enum seat_class class_of(const struct seat *seat) {
-    return (enum seat_class)(seat->cost >> COST_CLASS);
+static enum placement_class class_of(const struct gang_placement *placement) {
+    return (enum placement_class)(placement->cost >> COST_CLASS);
 }
 
-static struct berth *berth_on(const struct machine *m, const struct demand *gang) {
-    for (const struct queue *q = m->berths.next; q != &m->berths; q = q->next)
-        if (QUEUE_ENTRY(q, struct berth, on_machine)->wish == &gang->wish)
-            return QUEUE_ENTRY(q, struct berth, on_machine);
+static struct nomination *nomination_on(const struct machine *m, const struct demand *gang) {
+    for (struct nomination *nomination = NULL; (nomination = nomination_on_machine(&m->nominations, nomination));)
+        if (nomination->request == &gang->request) return nomination;
     return NULL;
+}
+
+void gangs_init(struct pool *pool) {
+    queue_init(&pool->gangs.scan_queue);
+    queue_init(&pool->gangs.waiting_gangs);
+}
+
+void gang_scan_set(struct pool *pool, struct demand *gang, bool wanted) {
+    if (!wanted) queue_remove(&gang->gang.in_scan_queue);
+    if (wanted && queue_empty(&gang->gang.in_scan_queue))
+        queue_push(&pool->gangs.scan_queue, &gang->gang.in_scan_queue);
+}
+
+void gang_withdraw(struct pool *pool, struct demand *gang) {
+    struct gangs *all = &pool->gangs;
+    bool first = all->accumulating == gang || all->waiting_gangs.next == &gang->gang.in_waiting_gangs;
+    nominations_trim(pool, &gang->request, 0);
+    queue_remove(&gang->gang.in_waiting_gangs);
+    if (all->scanned == gang) all->scanned = NULL;
+    if (all->accumulating == gang) all->accumulating = NULL;
+    if (first && !all->accumulating && !queue_empty(&all->waiting_gangs))
+        gang_scan_set(pool, QUEUE_ENTRY(all->waiting_gangs.next, struct demand, gang.in_waiting_gangs), true);
 }
 
 /* ---- quotas ---- */
@@ -47,28 +66,28 @@ static struct berth *berth_on(const struct machine *m, const struct demand *gang
 static struct resources amounts_of(const struct demand *gang) {
     struct resources all = {0};
     for (uint32_t i = 0; i < gang->batch.gang; i++)
-        resources_sum_add(&all, &gang->wish.need->amounts);
+        resources_sum_add(&all, &gang->request.need->amounts);
     return all;
 }
 
-static bool limits_allow(struct pool *pool, const struct demand *gang, enum asking asking,
+static bool limits_allow(struct pool *pool, const struct demand *gang, enum headroom_mode headroom_mode,
                          const struct resources *all) {
-    struct allowance allowance;
-    berths_suppose(pool, &gang->wish, true);
-    ledger_allowance(&pool->ledger, gang->wish.leaf->account, asking, &allowance);
-    berths_suppose(pool, &gang->wish, false);
-    return allowance_passed(&pool->ledger, &allowance, all) == 0;
+    struct headroom headroom;
+    nominations_suppose(pool, &gang->request, true);
+    ledger_headroom(&pool->ledger, gang->request.leaf->account, headroom_mode, &headroom);
+    nominations_suppose(pool, &gang->request, false);
+    return headroom_exceeded(&pool->ledger, &headroom, all) == 0;
 }
 
 /* ---- the start ---- */
 
-/* Returns how many members fit, and takes them out of the room. `sum`, unless NULL, gets their unreserved part. */
-static uint32_t members_fit(struct pool *pool, const struct demand *gang, struct resources *room, int64_t most,
+/* Returns how many members fit, and takes them out of `available`. `sum`, unless NULL, gets their unreserved part. */
+static uint32_t members_fit(struct pool *pool, const struct demand *gang, struct resources *available, int64_t most,
                             struct resources *sum) {
     struct resources taken;
     uint32_t count = 0;
-    for (; count < most && resources_need_take(gang->wish.need, room, &taken); count++) {
-        resources_remain(room, &taken);
+    for (; count < most && resources_need_take(gang->request.need, available, &taken); count++) {
+        resources_remain(available, &taken);
         if (sum) resources_keep_for(&taken, "*");
         if (sum) resources_sum_add(sum, &taken);
         resources_done(&taken);
@@ -77,366 +96,379 @@ static uint32_t members_fit(struct pool *pool, const struct demand *gang, struct
     return count;
 }
 
-/* A berth that is not ready goes to the front, where the next look ends at once. */
+/* A nomination that is not ready moves to the front, so that the next call ends at once. */
 static bool all_are_ready(struct pool *pool, struct demand *gang) {
-    struct queue *berths = &gang->wish.berths;
-    struct resources room = {0}, all = {0};
-    bool ready = gang->wish.berthed == gang->batch.gang;
-    for (struct queue *q = berths->next; ready && q != berths; q = q->next) {
-        const struct berth *berth = QUEUE_ENTRY(q, struct berth, of_wish);
-        const struct agent *agent = machine_agent(pool, berth->machine);
-        ready = agent && agent->status == AGENT_ACTIVE && !agent_drains(agent) && berth_is_ready(pool, berth, &room) &&
-                members_fit(pool, gang, &room, berth->tasks, &all) == berth->tasks;
-        if (ready) continue;
-        queue_remove(q);
-        queue_push(berths->next, q);
+    struct resources available = {0}, all = {0};
+    bool ready = request_nominated_tasks(&gang->request.nominations) == gang->batch.gang;
+    for (struct nomination *nomination = NULL;
+         ready && (nomination = nomination_of_request(&gang->request.nominations, nomination));) {
+        const struct agent *agent = machine_agent(pool, nomination->machine);
+        ready = agent && agent->status == AGENT_ACTIVE && !agent_drains(agent) &&
+                nomination_is_ready(pool, nomination, &available) &&
+                members_fit(pool, gang, &available, nomination->tasks, &all) == nomination->tasks;
+        if (!ready) nomination_put_first(nomination);
     }
-    ready = ready && limits_allow(pool, gang, ASKING_BORROW, &all);
-    resources_done(&room);
+    ready = ready && limits_allow(pool, gang, HEADROOM_PREEMPTIBLE, &all);
+    resources_done(&available);
     resources_done(&all);
     return ready;
 }
 
 bool gang_start(struct pool *pool, struct demand *gang) {
     struct machine *machines[BATCH_GANG_MAX];
-    struct resources room = {0};
+    struct resources available = {0};
     uint32_t count = 0;
     if (!all_are_ready(pool, gang)) return false;
-    for (const struct queue *q = gang->wish.berths.next; q != &gang->wish.berths; q = q->next) {
-        const struct berth *berth = QUEUE_ENTRY(q, struct berth, of_wish);
-        for (uint32_t i = 0; i < berth->tasks; i++)
-            machines[count++] = berth->machine;
+    for (const struct nomination *nomination = NULL;
+         (nomination = nomination_of_request(&gang->request.nominations, nomination));) {
+        for (uint32_t i = 0; i < nomination->tasks; i++)
+            machines[count++] = nomination->machine;
     }
     gang_withdraw(pool, gang);
     for (uint32_t i = 0; i < count; i++) {
-        agent_free_resources(machine_agent(pool, machines[i]), &room);
-        promises_subtract(pool, machines[i], &(struct outlook){.demand = gang, .berths = BERTHS_NONE}, &room);
-        if (demand_grant(pool, gang, machines[i], &room) != ANSWER_YES) break;
+        agent_free_resources(machine_agent(pool, machines[i]), &available);
+        deductions_apply(pool, machines[i], &(struct deductions){.demand = gang, .nominations = NOMINATIONS_NONE},
+                         &available);
+        if (demand_grant(pool, gang, machines[i], &available) != ANSWER_YES) break;
     }
-    resources_done(&room);
+    resources_done(&available);
     demand_retry(gang);
     return true;
 }
 
-/* ---- the survey ---- */
+/* ---- the scan ---- */
 
-struct survey {
+struct scan {
     struct pool *pool;
     struct demand *gang;
     struct resources amounts; /* of all members */
-    struct warrant warrant;
-    bool may_collect; /* its limits could have room for it */
+    struct preemptor preemptor;
+    bool may_accumulate; /* It is not backing off, and its limits could allow it. */
 };
 
-static uint64_t dearest_cost(const struct survey *s) {
+static uint64_t highest_cost(const struct scan *s) {
     const struct gangs *all = &s->pool->gangs;
-    return all->seat_count < s->gang->batch.gang ? UINT64_MAX : all->seats[all->seat_count - 1].cost;
+    return all->placement_count < s->gang->batch.gang ? UINT64_MAX : all->placements[all->placement_count - 1].cost;
 }
 
-static void seat_offer(const struct survey *s, struct seat seat) {
+static void placement_consider(const struct scan *s, struct gang_placement placement) {
     struct gangs *all = &s->pool->gangs;
-    if (seat.cost >= dearest_cost(s)) return;
-    all->seat_count += all->seat_count < s->gang->batch.gang;
-    uint32_t at = all->seat_count - 1;
-    for (; at > 0 && all->seats[at - 1].cost > seat.cost; at--)
-        all->seats[at] = all->seats[at - 1];
-    all->seats[at] = seat;
+    if (placement.cost >= highest_cost(s)) return;
+    all->placement_count += all->placement_count < s->gang->batch.gang;
+    uint32_t at = all->placement_count - 1;
+    for (; at > 0 && all->placements[at - 1].cost > placement.cost; at--)
+        all->placements[at] = all->placements[at - 1];
+    all->placements[at] = placement;
 }
 
-static bool will_end(const struct survey *s, const struct task *task) {
+static bool will_end(const struct scan *s, const struct task *task) {
     const struct state *state = s->pool->view.state;
-    if (!task->holds || task->kill_wanted || task->framework == s->gang->wish.leaf->framework) return true;
+    if (!task->holds || task->kill_wanted || task->framework == s->gang->request.leaf->framework) return true;
     const struct slot *slot = task->in_slot ? state_slot_of_task(state, task->number) : NULL;
-    return !s->gang->rich && (!slot || state_service(state, slot->service)->job);
+    return !s->gang->gang.over_fair_share && (!slot || state_service(state, slot->service)->job);
 }
 
-/* Computes the room when all tasks have gone that will end, and returns how many places the agent has then. */
-static int64_t room_at_last(const struct survey *s, const struct machine *m, struct resources *ret) {
+/* Computes what is available after all tasks have gone that will end, and returns how many tasks the agent can take
+ * then. */
+static int64_t available_eventually(const struct scan *s, const struct machine *m, struct resources *ret) {
     const struct agent *agent = machine_agent(s->pool, m);
-    int64_t places = s->pool->view.places(s->pool->view.ctx, m->number);
+    int64_t tasks_left = s->pool->view.max_tasks(s->pool->view.ctx, m->number);
     resources_copy(ret, agent_stock(agent));
     for (const struct task *task = agent_task_first(agent); task; task = agent_task_after(agent, task)) {
-        s->pool->work -= WORK_LOOK;
+        s->pool->work -= WORK_VISIT;
         if (will_end(s, task)) continue;
         struct resources taken = task_resources(task);
         resources_remain(ret, &taken);
         resources_done(&taken);
         s->pool->work -= 2 * WORK_SUM;
-        places--;
+        tasks_left--;
     }
-    for (const struct queue *q = m->rooms.next; q != &m->rooms; q = q->next)
-        resources_remain(ret, &QUEUE_ENTRY(q, struct room, on_machine)->need.amounts);
-    resources_keep_for(ret, leaf_role(s->pool, s->gang->wish.leaf));
-    return places;
+    for (const struct slot_reservation *reservation = NULL;
+         (reservation = slot_reservation_on_machine(&m->slot_reservations, reservation));)
+        resources_remain(ret, &reservation->need.amounts);
+    resources_keep_for(ret, leaf_role(s->pool, s->gang->request.leaf));
+    return tasks_left;
 }
 
-static uint64_t lack_of(const struct resources_size *each, uint32_t members, const struct resources_size *room) {
+static uint64_t lack_of(const struct resources_size *each, uint32_t members, const struct resources_size *available) {
     __int128 most = 0;
     for (unsigned axis = 0; axis < AXES; axis++) {
-        __int128 missing = (__int128)each->milli[axis] * members - room->milli[axis];
+        __int128 missing = (__int128)each->milli[axis] * members - available->milli[axis];
         if (each->milli[axis] && missing * LACK_ONE / each->milli[axis] > most)
             most = missing * LACK_ONE / each->milli[axis];
     }
     return (uint64_t)most;
 }
 
-/* Offers the machine's seats of each class up to `last`. */
-static void seats_offer(const struct survey *s, const struct machine *m, enum seat_class last, uint64_t rank) {
+/* Considers the placements on the machine, in each class up to `last`. */
+static void placements_consider(const struct scan *s, const struct machine *m, enum placement_class last,
+                                uint64_t rank) {
     struct pool *pool = s->pool;
     const struct demand *gang = s->gang;
-    const struct berth *own = berth_on(m, gang);
-    struct plan plan = {.warrant = &s->warrant, .outlook = {.demand = gang, .berths = BERTHS_BEFORE, .berth = own}};
-    struct resources room = {0};
-    struct resources_size before = {{0}}; /* the room of the class before */
-    uint32_t seated = 0, each = gang->batch.per_machine;
+    const struct nomination *own = nomination_on(m, gang);
+    struct plan plan = {.preemptor = &s->preemptor,
+                        .deductions = {.demand = gang, .nominations = NOMINATIONS_BEFORE, .nomination = own}};
+    struct resources available = {0};
+    struct resources_size before = {{0}}; /* what was available in the class before */
+    uint32_t placed = 0, each = gang->batch.per_machine;
     int64_t most = each && each < gang->batch.gang ? each : gang->batch.gang;
-    bool stuck = !m->freed_ms || pool->now_ms > m->freed_ms + hold_patience_ms(pool, &gang->wish);
-    for (unsigned class = SEAT_FREE; class <= last && seated < most; class += 1) {
-        int64_t places = machine_places(pool, m);
-        plan.outlook.with_offers = class != SEAT_FREE;
-        if (class == SEAT_EVICTABLE && !own) plan.outlook.berths = BERTHS_EVICTING; /* as it would be in its turn */
-        if (class == SEAT_FREE) {
-            agent_free_resources(machine_agent(pool, m), &room);
-            promises_subtract(pool, m, &plan.outlook, &room);
-        } else if (class == SEAT_BUSY) {
-            places = room_at_last(s, m, &room);
+    bool stuck = !machine_progress_ms(&m->serving) ||
+                 pool->now_ms > machine_progress_ms(&m->serving) + machine_reservation_timeout_ms(pool, &gang->request);
+    for (unsigned class = PLACEMENT_FREE; class <= last && placed < most; class += 1) {
+        int64_t tasks_left = machine_tasks_left(pool, m);
+        plan.deductions.with_offers = class != PLACEMENT_FREE;
+        /* So it would be in its turn. */
+        if (class == PLACEMENT_PREEMPTIBLE && !own) plan.deductions.nominations = NOMINATIONS_EVICTING;
+        if (class == PLACEMENT_FREE) {
+            agent_free_resources(machine_agent(pool, m), &available);
+            deductions_apply(pool, m, &plan.deductions, &available);
+        } else if (class == PLACEMENT_BUSY) {
+            tasks_left = available_eventually(s, m, &available);
         } else {
-            places += victims_room(pool, m, &plan, class == SEAT_EVICTABLE, &room);
+            tasks_left += victims_available(pool, m, &plan, class == PLACEMENT_PREEMPTIBLE, &available);
         }
-        const struct resources_size size = resources_size(&room);
-        for (uint32_t fit = members_fit(pool, gang, &room, places < most ? places : most, NULL); seated < fit;
-             seated++) {
-            uint64_t cost = (uint64_t)(class == SEAT_BUSY && stuck ? SEAT_STUCK : class) << COST_CLASS;
-            if (class >= SEAT_EVICTABLE) cost |= lack_of(&gang->wish.size, seated + 1, &before) << COST_LACK;
-            cost |= (uint64_t)(rank != 0) << COST_RANK | (uint64_t)(gang->packed ? 0 : seated) << COST_CROWD;
-            seat_offer(s, (struct seat){m->number, cost | (!own || seated >= own->tasks)});
+        const struct resources_size size = resources_size(&available);
+        for (uint32_t fit = members_fit(pool, gang, &available, tasks_left < most ? tasks_left : most, NULL);
+             placed < fit; placed++) {
+            uint64_t cost = (uint64_t)(class == PLACEMENT_BUSY && stuck ? PLACEMENT_STUCK : class) << COST_CLASS;
+            if (class >= PLACEMENT_PREEMPTIBLE) cost |= lack_of(&gang->request.size, placed + 1, &before) << COST_LACK;
+            cost |= (uint64_t)(rank != 0) << COST_RANK | (uint64_t)(gang->packed ? 0 : placed) << COST_CROWD;
+            placement_consider(s, (struct gang_placement){m->number, cost | (!own || placed >= own->tasks)});
         }
         before = size;
     }
-    resources_done(&room);
+    resources_done(&available);
 }
 
-/* A higher priority of its role that waits for the machine would evict the gang at once. */
-static bool is_outranked(const struct survey *s, struct machine *m) {
-    struct demand *first = precedence_first(s->pool, s->gang->shape->leaf, m);
-    struct resources room = {0};
+/* A demand of its role with a higher priority that waits for the machine would evict the gang at once. */
+static bool is_outranked(const struct scan *s, struct machine *m) {
+    struct demand *first = batch_order_first(s->pool, s->gang->shape->leaf, m);
+    struct resources available = {0};
     if (!first || first->batch.priority <= s->gang->batch.priority) return false;
-    if (demand_suited(s->pool, first, m, &(uint64_t){0}) == ANSWER_NO) return false;
-    (void)room_at_last(s, m, &room);
-    bool fits = !resources_need_short(first->wish.need, &room);
-    resources_done(&room);
-    return fits && limits_allow(s->pool, s->gang, ASKING_ALONE, &first->wish.need->amounts);
+    if (demand_rank(s->pool, first, m, &(uint64_t){0}) == ANSWER_NO) return false;
+    (void)available_eventually(s, m, &available);
+    bool fits = !resources_need_short(first->request.need, &available);
+    resources_done(&available);
+    return fits && limits_allow(s->pool, s->gang, HEADROOM_AFTER_PREEMPTIBLE, &first->request.need->amounts);
 }
 
-/* Whether seats that are not free are still worth the look at each task. */
-static bool is_worth_weighing(const struct survey *s, const struct machine *m) {
-    const struct berth *first = m->berthed ? QUEUE_ENTRY(m->berths.next, struct berth, on_machine) : NULL;
-    uint64_t dearest = dearest_cost(s) >> COST_CLASS;
-    if (first && first->wish == &s->gang->wish) return true;
-    if (!s->may_collect || dearest == SEAT_FREE || (first && first->evicts)) return false;
-    if (dearest > SEAT_STUCK || s->pool->gangs.weighed < WEIGHED_LEAST + 2 * (uint64_t)s->gang->batch.gang) return true;
-    return dearest > SEAT_EVICTABLE && m->borrower_count > 0 && (s->warrant.title || s->warrant.outranks);
+/* Whether placements that are not free are still worth a visit to each task of the machine. */
+static bool is_worth_scoring(const struct scan *s, const struct machine *m) {
+    const struct nomination *first = nomination_on_machine(&m->nominations, NULL);
+    uint64_t highest = highest_cost(s) >> COST_CLASS;
+    if (first && first->request == &s->gang->request) return true;
+    if (!s->may_accumulate || highest == PLACEMENT_FREE || (first && first->evicts)) return false;
+    if (highest > PLACEMENT_STUCK || s->pool->gangs.scored < SCORED_MIN + 2 * (uint64_t)s->gang->batch.gang)
+        return true;
+    return highest > PLACEMENT_PREEMPTIBLE && preemptible_count(&m->preemptibles) > 0 &&
+           (s->preemptor.guarantee || s->preemptor.by_priority);
 }
 
-/* These two return false if they have to go on in the next piece. */
-static bool machine_survey(const struct survey *s, struct machine *m) {
-    const struct resources_size *size = &s->gang->wish.size;
+/* This function and the next return false if they have to go on in the next cycle. */
+static bool machine_scan(const struct scan *s, struct machine *m) {
+    const struct resources_size *size = &s->gang->request.size;
     uint64_t rank;
-    s->pool->work -= WORK_LOOK;
+    s->pool->work -= WORK_VISIT;
     machine_refresh(s->pool, m);
-    if (!m->takes || m->holder || !resources_size_within(size, &m->total)) return true;
-    bool weighs = is_worth_weighing(s, m);
-    if (!weighs && !resources_size_within(size, &m->spare)) return true;
-    enum answer suited = demand_suited(s->pool, s->gang, m, &rank);
-    if (suited != ANSWER_YES || is_outranked(s, m)) return suited != ANSWER_LATER;
+    if (!machine_is_schedulable(m) || machine_reserver(&m->reservation) || !resources_size_within(size, &m->total))
+        return true;
+    bool scores = is_worth_scoring(s, m);
+    if (!scores && !resources_size_within(size, &m->obtainable)) return true;
+    enum answer ranked_ok = demand_rank(s->pool, s->gang, m, &rank);
+    if (ranked_ok != ANSWER_YES || is_outranked(s, m)) return ranked_ok != ANSWER_LATER;
     s->pool->work -= WORK_REFRESH;
-    s->pool->gangs.weighed += weighs;
-    seats_offer(s, m, weighs ? SEAT_BUSY : SEAT_FREE, rank);
+    s->pool->gangs.scored += scores;
+    placements_consider(s, m, scores ? PLACEMENT_BUSY : PLACEMENT_FREE, rank);
     return true;
 }
 
-/* It goes once round all machines, from where the last one has weighed its last. */
-static bool machines_survey(const struct survey *s) {
+/* It goes once round all machines, and begins behind the last one that an earlier scan has scored. */
+static bool machines_scan(const struct scan *s) {
     struct pool *pool = s->pool;
     struct gangs *all = &pool->gangs;
-    while (dearest_cost(s) > 1) {
-        uint64_t number = bits_next(&pool->linked, all->cursor), weighed = all->weighed;
+    while (highest_cost(s) > 1) {
+        uint64_t number = bits_next(machines_connected(&pool->machines), all->scan_cursor), scored = all->scored;
         if (!number && !all->wrapped) {
             all->wrapped = true;
-            number = bits_next(&pool->linked, all->cursor = 0);
+            number = bits_next(machines_connected(&pool->machines), all->scan_cursor = 0);
         }
-        if (!number || (all->wrapped && number > all->last)) break;
+        if (!number || (all->wrapped && number > all->scan_last)) break;
         struct machine *m = machine_get(pool, number);
-        if (pool->work <= 0 || !machine_survey(s, m)) return false;
-        all->cursor = number;
-        if (all->weighed > weighed && !m->berthed) all->rover = number;
+        if (pool->work <= 0 || !machine_scan(s, m)) return false;
+        all->scan_cursor = number;
+        if (all->scored > scored && !machine_nominated_tasks(&m->nominations)) all->next_start = number;
     }
     return true;
 }
 
-/* ---- collecting ---- */
+/* ---- accumulating ---- */
 
-static uint32_t seats_on(const struct gangs *all, uint32_t agent) {
+static uint32_t placements_on(const struct gangs *all, uint32_t agent) {
     uint32_t count = 0;
-    for (uint32_t i = 0; i < all->seat_count; i++)
-        count += all->seats[i].agent == agent;
+    for (uint32_t i = 0; i < all->placement_count; i++)
+        count += all->placements[i].agent == agent;
     return count;
 }
 
-/* A machine may have gone since the survey has passed it. The gang then has too few berths until the next. */
-static void berths_move(struct pool *pool, struct demand *gang) {
+/* A machine may have gone since the scan has passed it. The gang then has too few nominations until the next scan. */
+static void nominations_move(struct pool *pool, struct demand *gang) {
     const struct gangs *all = &pool->gangs;
-    for (uint32_t i = 0; i < all->seat_count; i++)
-        if (machine_get(pool, all->seats[i].agent)) machine_refresh(pool, machine_get(pool, all->seats[i].agent));
-    for (struct queue *q = gang->wish.berths.next, *next; q != &gang->wish.berths; q = next) {
-        struct berth *berth = QUEUE_ENTRY(q, struct berth, of_wish);
-        next = q->next;
-        if (berth->tasks != seats_on(all, berth->machine->number)) berth_release(pool, berth);
+    for (uint32_t i = 0; i < all->placement_count; i++)
+        if (machine_get(pool, all->placements[i].agent))
+            machine_refresh(pool, machine_get(pool, all->placements[i].agent));
+    for (struct nomination *nomination = nomination_of_request(&gang->request.nominations, NULL), *next; nomination;
+         nomination = next) {
+        next = nomination_of_request(&gang->request.nominations, nomination);
+        if (nomination->tasks != placements_on(all, nomination->machine->number)) nomination_release(pool, nomination);
     }
-    for (uint32_t i = 0; i < all->seat_count; i++) {
-        struct machine *m = machine_get(pool, all->seats[i].agent);
-        if (m && m->takes && !m->holder && !berth_on(m, gang))
-            (void)berth_make(pool, &gang->wish, m, gang->wish.need, seats_on(all, m->number));
-    }
-}
-
-/* A young offer is likely to be answered, and its ACCEPT would fail. */
-static void old_offers_rescind(struct pool *pool, const struct berth *berth) {
-    struct machine *m = berth->machine;
-    struct resources room = {0};
-    bool ready = queue_empty(&m->loans) || berth_is_ready(pool, berth, &room);
-    resources_done(&room);
-    for (struct queue *q = m->loans.next, *next; !ready && q != &m->loans; q = next) {
-        struct loan *loan = QUEUE_ENTRY(q, struct loan, on_machine);
-        next = q->next;
-        if (!loan->offer.accepting && pool->now_ms >= loan->offer.made_ms + POOL_PATIENCE_MS)
-            loan_rescind(pool, loan, false);
+    for (uint32_t i = 0; i < all->placement_count; i++) {
+        struct machine *m = machine_get(pool, all->placements[i].agent);
+        if (m && machine_is_schedulable(m) && !machine_reserver(&m->reservation) && !nomination_on(m, gang))
+            (void)nomination_new(pool, &gang->request, m, gang->request.need, placements_on(all, m->number));
     }
 }
 
-/* Evicts for all berths, or else opens all to fillers. */
-static void berths_tend(const struct survey *s) {
+/* A recent offer is likely to be answered, and its ACCEPT would fail. */
+static void old_offers_rescind(struct pool *pool, const struct nomination *nomination) {
+    struct machine *m = nomination->machine;
+    struct resources available = {0};
+    bool ready = !machine_has_allocations(&m->allocations) || nomination_is_ready(pool, nomination, &available);
+    resources_done(&available);
+    for (struct allocation *allocation = allocation_on_machine(&m->allocations, NULL), *next; !ready && allocation;
+         allocation = next) {
+        next = allocation_on_machine(&m->allocations, allocation);
+        if (!allocation->offer.accepting && pool->now_ms >= allocation->offer.made_ms + POOL_OFFER_WAIT_MS)
+            offer_rescind(pool, allocation, false);
+    }
+}
+
+/* Evicts for all nominations of the gang, or else opens all their machines to backfill. */
+static void nominations_advance(const struct scan *s) {
     struct pool *pool = s->pool;
-    struct wish *wish = &s->gang->wish;
-    bool evicts = wish->berthed == s->gang->batch.gang && dearest_cost(s) >> COST_CLASS <= SEAT_EVICTABLE;
+    struct pending_request *request = &s->gang->request;
+    bool evicts = request_nominated_tasks(&request->nominations) == s->gang->batch.gang &&
+                  highest_cost(s) >> COST_CLASS <= PLACEMENT_PREEMPTIBLE;
     uint64_t due_ms = 0;
-    for (const struct queue *q = wish->berths.next; q != &wish->berths; q = q->next) {
-        const struct berth *berth = QUEUE_ENTRY(q, struct berth, of_wish);
-        const struct resources_size size = resources_size(&berth->need.amounts);
-        struct plan plan = {.warrant = &s->warrant,
-                            .outlook = {s->gang, true, BERTHS_BEFORE, berth},
-                            .need = &berth->need,
-                            .tasks = berth->tasks};
-        uint64_t own_ms = backfill_due_ms(pool, berth->machine, &size);
+    for (const struct nomination *nomination = NULL;
+         (nomination = nomination_of_request(&request->nominations, nomination));) {
+        const struct resources_size size = resources_size(&nomination->need.amounts);
+        struct plan plan = {.preemptor = &s->preemptor,
+                            .deductions = {s->gang, true, NOMINATIONS_BEFORE, nomination},
+                            .need = &nomination->need,
+                            .tasks = nomination->tasks};
+        uint64_t own_ms = backfill_due_ms(pool, nomination->machine, &size);
         if (own_ms > due_ms) due_ms = own_ms;
-        evicts = evicts && victims_choose(pool, berth->machine, &plan);
+        evicts = evicts && victims_choose(pool, nomination->machine, &plan);
     }
-    evicts = evicts && limits_allow(pool, s->gang, ASKING_SOON, &s->amounts);
-    for (const struct queue *q = wish->berths.next; q != &wish->berths; q = q->next) {
-        struct berth *berth = QUEUE_ENTRY(q, struct berth, of_wish);
-        victims_settle(pool, berth->machine, evicts);
-        berth->evicts = evicts;
-        backfill_open(pool, berth->machine, wish, evicts ? 0 : due_ms);
-        old_offers_rescind(pool, berth);
+    evicts = evicts && limits_allow(pool, s->gang, HEADROOM_AFTER_TERMINATING, &s->amounts);
+    for (struct nomination *nomination = NULL;
+         (nomination = nomination_of_request(&request->nominations, nomination));) {
+        victims_finish(pool, nomination->machine, evicts);
+        nomination->evicts = evicts;
+        backfill_open(pool, nomination->machine, request, evicts ? 0 : due_ms);
+        old_offers_rescind(pool, nomination);
     }
 }
 
 static bool is_evicting(const struct demand *gang) {
-    return gang->wish.berthed && QUEUE_ENTRY(gang->wish.berths.next, struct berth, of_wish)->evicts;
+    return request_nominated_tasks(&gang->request.nominations) &&
+           nomination_of_request(&gang->request.nominations, NULL)->evicts;
 }
 
-/* The turn goes round. It is taken out of order by a higher priority of the same role, and by a gang that can evict. */
-static bool turn_take(const struct survey *s) {
+/* Gangs get the turn in the order in which they came. A higher priority of the same role, and a gang that can evict,
+ * take it out of order. */
+static bool turn_take(const struct scan *s) {
     struct gangs *all = &s->pool->gangs;
-    struct demand *gang = s->gang, *other = all->collector;
+    struct demand *gang = s->gang, *other = all->accumulating;
     if (other == gang) return true;
-    if (queue_empty(&gang->in_contenders)) queue_push(&all->contenders, &gang->in_contenders);
-    bool outranks = other && other->wish.leaf == gang->wish.leaf && other->batch.priority < gang->batch.priority;
-    bool evicts = (s->warrant.title || s->warrant.outranks) && dearest_cost(s) >> COST_CLASS <= SEAT_EVICTABLE;
-    if (other ? is_evicting(other) || !(outranks || evicts) : all->contenders.next != &gang->in_contenders && !evicts)
+    if (queue_empty(&gang->gang.in_waiting_gangs)) queue_push(&all->waiting_gangs, &gang->gang.in_waiting_gangs);
+    bool is_higher = other && other->request.leaf == gang->request.leaf && other->batch.priority < gang->batch.priority;
+    bool evicts =
+        (s->preemptor.guarantee || s->preemptor.by_priority) && highest_cost(s) >> COST_CLASS <= PLACEMENT_PREEMPTIBLE;
+    if (other ? is_evicting(other) || !(is_higher || evicts)
+              : all->waiting_gangs.next != &gang->gang.in_waiting_gangs && !evicts)
         return false;
-    queue_remove(&gang->in_contenders);
-    all->collector = gang;
+    queue_remove(&gang->gang.in_waiting_gangs);
+    all->accumulating = gang;
     all->least_lack = UINT64_MAX;
     if (other) gang_withdraw(s->pool, other);
-    if (other) queue_push(all->contenders.next, &other->in_contenders);
+    if (other) queue_push(all->waiting_gangs.next, &other->gang.in_waiting_gangs);
     return true;
 }
 
-static bool turn_has_lapsed(struct pool *pool, const struct demand *gang) {
+static bool turn_has_expired(struct pool *pool, const struct demand *gang) {
     struct gangs *all = &pool->gangs;
     uint64_t lack = 0;
-    for (const struct seat *seat = all->seats; seat < all->seats + all->seat_count; seat++)
-        if (class_of(seat) >= SEAT_BUSY) lack += 1 + (uint32_t)(seat->cost >> COST_LACK);
+    for (const struct gang_placement *placement = all->placements; placement < all->placements + all->placement_count;
+         placement++)
+        if (class_of(placement) >= PLACEMENT_BUSY) lack += 1 + (uint32_t)(placement->cost >> COST_LACK);
     if (lack < all->least_lack) {
         all->least_lack = lack;
-        all->lapse_ms = pool->now_ms + hold_patience_ms(pool, &gang->wish);
+        all->expiry_ms = pool->now_ms + machine_reservation_timeout_ms(pool, &gang->request);
     }
-    return pool->now_ms >= all->lapse_ms + (is_evicting(gang) ? EVICTING_MS : 0);
+    return pool->now_ms >= all->expiry_ms + (is_evicting(gang) ? EVICTING_MS : 0);
 }
 
-static void survey_conclude(const struct survey *s) {
+static void scan_conclude(const struct scan *s) {
     struct pool *pool = s->pool;
     struct demand *gang = s->gang;
-    if (dearest_cost(s) >> COST_CLASS == SEAT_FREE) {
-        berths_move(pool, gang);
+    if (highest_cost(s) >> COST_CLASS == PLACEMENT_FREE) {
+        nominations_move(pool, gang);
         if (gang_start(pool, gang)) return;
-        if (pool->gangs.collector != gang) berths_trim(pool, &gang->wish, 0);
+        if (pool->gangs.accumulating != gang) nominations_trim(pool, &gang->request, 0);
     }
-    if (dearest_cost(s) == UINT64_MAX || !s->may_collect) {
+    if (highest_cost(s) == UINT64_MAX || !s->may_accumulate) {
         gang_withdraw(pool, gang);
     } else if (turn_take(s)) {
-        if (turn_has_lapsed(pool, gang)) {
-            gang->wish.calm_ms = pool->now_ms + POOL_STARVING_MS;
+        if (turn_has_expired(pool, gang)) {
+            gang->gang.gang_backoff_ms = pool->now_ms + POOL_STARVING_MS;
             gang_withdraw(pool, gang);
             return;
         }
-        berths_move(pool, gang);
-        berths_tend(s);
+        nominations_move(pool, gang);
+        nominations_advance(s);
     }
 }
 
-/* ---- one piece of work ---- */
+/* ---- one cycle ---- */
 
-static void survey_due(struct pool *pool, struct timer *timer) {
-    (void)pool;
-    demand_retry(QUEUE_ENTRY(timer, struct demand, awaits));
-}
-
-static struct survey survey_resume(struct pool *pool, struct demand *gang) {
+static struct scan scan_resume(struct pool *pool, struct demand *gang) {
     struct gangs *all = &pool->gangs;
-    struct survey s = {.pool = pool, .gang = gang, .amounts = amounts_of(gang)};
-    bool collects = all->collector == gang;
-    if (all->surveyed != gang) {
-        all->surveyed = gang;
-        all->cursor = all->last = all->rover;
-        all->weighed = all->seat_count = 0;
+    struct scan s = {.pool = pool, .gang = gang, .amounts = amounts_of(gang)};
+    bool accumulates = all->accumulating == gang;
+    if (all->scanned != gang) {
+        all->scanned = gang;
+        all->scan_cursor = all->scan_last = all->next_start;
+        all->scored = all->placement_count = 0;
         all->wrapped = false;
     }
-    tree_settle(pool);
-    berths_suppose(pool, &gang->wish, true);
-    s.warrant = warrant_of(pool, &gang->wish, &s.amounts);
-    berths_suppose(pool, &gang->wish, false);
-    s.warrant.fillers = collects;
-    s.may_collect = pool->now_ms >= gang->wish.calm_ms && limits_allow(pool, gang, ASKING_ALONE, &s.amounts);
-    if (!collects) gang->rich = !s.warrant.title && gang->wish.leaf->share > leaf_fair_share(pool, gang->wish.leaf);
+    tree_refresh(pool);
+    nominations_suppose(pool, &gang->request, true);
+    s.preemptor = preemptor_of(pool, &gang->request, &s.amounts);
+    nominations_suppose(pool, &gang->request, false);
+    s.preemptor.of_backfill = accumulates;
+    s.may_accumulate =
+        pool->now_ms >= gang->gang.gang_backoff_ms && limits_allow(pool, gang, HEADROOM_AFTER_PREEMPTIBLE, &s.amounts);
+    if (!accumulates)
+        gang->gang.over_fair_share =
+            !s.preemptor.guarantee && gang->request.leaf->share > leaf_fair_share(pool, gang->request.leaf);
     pool->work -= WORK_REFRESH + (int64_t)gang->batch.gang * WORK_SUM;
     return s;
 }
 
 void gangs_run(struct pool *pool) {
     struct gangs *all = &pool->gangs;
-    for (bool over = true; over && !queue_empty(&all->surveys) && pool->work > 0;) {
-        struct demand *gang = QUEUE_ENTRY(all->surveys.next, struct demand, in_surveys);
-        struct survey s = survey_resume(pool, gang);
-        over = machines_survey(&s);
+    for (bool over = true; over && !queue_empty(&all->scan_queue) && pool->work > 0;) {
+        struct demand *gang = QUEUE_ENTRY(all->scan_queue.next, struct demand, gang.in_scan_queue);
+        struct scan s = scan_resume(pool, gang);
+        over = machines_scan(&s);
         if (over) {
-            uint64_t pause_ms =
-                pool->linked.count / MACHINES_PER_MS + (all->collector == gang ? 0 : pool->batch_demands);
-            all->surveyed = NULL;
-            queue_remove(&gang->in_surveys);
-            timer_set(pool, &gang->awaits, pool->now_ms + SURVEY_MS + pause_ms, survey_due);
-            survey_conclude(&s);
+            uint64_t pause_ms = machines_connected(&pool->machines)->count / MACHINES_PER_MS +
+                                (all->accumulating == gang ? 0 : pending_batch_demands(&pool->demands));
+            all->scanned = NULL;
+            queue_remove(&gang->gang.in_scan_queue);
+            demand_retry_at(gang, pool->now_ms + SCAN_MS + pause_ms);
+            scan_conclude(&s);
         }
         resources_done(&s.amounts);
     }

@@ -26,7 +26,8 @@ static uint32_t line_find(const struct ledger *l, const char *name, uint32_t lik
 }
 
 static void names_add(struct ledger *l, const struct resources_amounts *amounts) {
-    for (uint32_t i = 0, at = 0; i < amounts->count && l->count < QUOTA_NAMES_MAX; i++, at++) { /* as apply allows */
+    /* Apply allows no more names. */
+    for (uint32_t i = 0, at = 0; i < amounts->count && l->count < QUOTA_NAMES_MAX; i++, at++) {
         at = line_find(l, amounts->items[i].name, at);
         if (at < l->count) continue;
         memcpy(l->names[at], amounts->items[i].name, sizeof l->names[at]);
@@ -61,7 +62,7 @@ struct account *ledger_account(struct ledger *l, const struct state *state, uint
     return NULL;
 }
 
-/* Then it counts in no sum, and its account is made when somebody asks for it. */
+/* Such a role counts in no sum, so its account is made only when somebody asks for it. */
 static bool is_blank(const struct role *role) {
     return !*role->guarantee && resources_empty(&role->used) && resources_empty(&role->reserved);
 }
@@ -92,14 +93,14 @@ void ledger_done(struct ledger *l) {
 
 /* ---- sums ---- */
 
-/* Derives the line's unmet guarantee, and hands the difference to the account above, which has to be next. */
-static void line_settle(struct ledger *l, struct account *account, uint32_t i) {
+/* Derives the line's unmet guarantee, and hands the difference to the account above, which has to be updated next. */
+static void line_update(struct ledger *l, struct account *account, uint32_t i) {
     struct ledger_line *line = &account->lines[i];
-    ledger_sum lacks = line->guarantee - (line->consumed + line->lent + line->kept);
-    ledger_sum unmet = larger(lacks, line->below), firm = larger(lacks + line->evictable, line->firm_below);
+    ledger_sum lacks = line->guarantee - (line->consumed + line->allocated + line->set_aside);
+    ledger_sum unmet = larger(lacks, line->below), regular = larger(lacks + line->preemptible, line->regular_below);
     if (account->above) account->above->lines[i].below += unmet - line->unmet;
-    *(account->above ? &account->above->lines[i].firm_below : &l->unmet[i]) += firm - line->firm_unmet;
-    line->firm_unmet = firm;
+    *(account->above ? &account->above->lines[i].regular_below : &l->unmet[i]) += regular - line->regular_unmet;
+    line->regular_unmet = regular;
     line->unmet = unmet;
 }
 
@@ -108,128 +109,131 @@ bool ledger_follow(struct ledger *l, const struct state *state, struct account *
     bool less = false;
     for (; account; account = account->above) {
         const struct role *role = state_role(state, account->role);
-        if (!role) break; /* its quota has ended, and the ledger is about to be made anew */
+        if (!role) break; /* Its quota has ended, and the ledger is about to be made anew. */
         role_consumed(role, &consumed);
         for (uint32_t i = 0; i < l->count; i++) {
             int64_t now = resources_amount(&consumed, l->names[i]);
             less |= now < account->lines[i].consumed;
             account->lines[i].consumed = now;
-            line_settle(l, account, i);
+            line_update(l, account, i);
         }
     }
     resources_done(&consumed);
     return less;
 }
 
-void ledger_lend(struct ledger *l, struct account *account, const struct resources *resources, int sign) {
+void ledger_add_allocated(struct ledger *l, struct account *account, const struct resources *resources, int sign) {
     for (uint32_t i = 0; i < l->count; i++) {
         int64_t milli = sign * resources_unreserved(resources, l->names[i]);
-        l->lent[i] += milli;
+        l->allocated[i] += milli;
         for (struct account *a = account; a; a = a->above) {
-            a->lines[i].lent += milli;
-            line_settle(l, a, i);
+            a->lines[i].allocated += milli;
+            line_update(l, a, i);
         }
     }
 }
 
-void ledger_keep(struct ledger *l, struct account *account, const struct resources *resources, int sign) {
+void ledger_add_set_aside(struct ledger *l, struct account *account, const struct resources *resources, int sign) {
     for (uint32_t i = 0; account && i < l->count; i++) {
         int64_t milli = sign * resources_unreserved(resources, l->names[i]);
         for (struct account *a = account; a; a = a->above) {
-            a->lines[i].kept += milli;
-            line_settle(l, a, i);
+            a->lines[i].set_aside += milli;
+            line_update(l, a, i);
         }
     }
 }
 
-void ledger_free(struct ledger *l, const struct resources *resources, int sign) {
+void ledger_add_free(struct ledger *l, const struct resources *resources, int sign) {
     for (uint32_t i = 0; l->guarantees && i < l->count; i++)
         l->free[i] += (ledger_sum)sign * resources_unreserved(resources, l->names[i]);
 }
 
-void ledger_evictable(struct ledger *l, struct account *account, const struct resources *resources, int sign) {
+void ledger_add_preemptible(struct ledger *l, struct account *account, const struct resources *resources, int sign) {
     for (uint32_t i = 0; account && i < l->count; i++) {
         int64_t milli = sign * resources_unreserved(resources, l->names[i]);
         for (struct account *a = account; a; a = a->above) {
-            a->lines[i].evictable += milli;
-            line_settle(l, a, i);
+            a->lines[i].preemptible += milli;
+            line_update(l, a, i);
         }
     }
 }
 
-void ledger_leaving(const struct ledger *l, struct account *account, const struct resources *resources, int sign) {
+void ledger_add_terminating(const struct ledger *l, struct account *account, const struct resources *resources,
+                            int sign) {
     for (uint32_t i = 0; account && i < l->count; i++) {
         int64_t milli = sign * resources_unreserved(resources, l->names[i]);
         for (struct account *a = account; a; a = a->above)
-            a->lines[i].leaving += milli;
+            a->lines[i].terminating += milli;
     }
 }
 
-int64_t ledger_spare(const struct ledger *l, uint32_t line) {
+int64_t ledger_surplus(const struct ledger *l, uint32_t line) {
     return amount_of(l->free[line] - l->unmet[line]);
 }
 
-/* ---- what a role may take ---- */
+/* ---- headroom ---- */
 
-/* `slack` is that of the accounts between the role and this one. Copies that return to their rooms do not count each
- * other's, or two of them could wait for ever under a limit that was lowered. */
-static ledger_sum limit_room(const struct ledger_line *line, ledger_sum slack, enum asking asking) {
-    if (line->limit == UNLIMITED || asking == ASKING_INSTEAD) return UNLIMITED;
-    ledger_sum room = line->limit - line->consumed;
-    if (asking != ASKING_LATER) room -= line->lent;
-    if (asking == ASKING_AGAIN) return room;
-    if (asking == ASKING_SOON) room += line->leaving;
-    if (asking == ASKING_ALONE) room += line->evictable;
-    if (asking != ASKING_GROWN) room -= line->kept;
-    ledger_sum unclaimed = slack + larger(room - line->below, 0);
-    return unclaimed < room ? unclaimed : room;
+/* `slack` is that of the accounts between the role and this one. Copies that restart in their slot reservations do not
+ * count each other's, or two of them could wait for ever under a limit that was lowered. */
+static ledger_sum limit_headroom(const struct ledger_line *line, ledger_sum slack, enum headroom_mode headroom_mode) {
+    if (line->limit == UNLIMITED || headroom_mode == HEADROOM_REPLACEMENT) return UNLIMITED;
+    ledger_sum left = line->limit - line->consumed;
+    if (headroom_mode != HEADROOM_AFTER_OFFERS) left -= line->allocated;
+    if (headroom_mode == HEADROOM_RESTART) return left;
+    if (headroom_mode == HEADROOM_AFTER_TERMINATING) left += line->terminating;
+    if (headroom_mode == HEADROOM_AFTER_PREEMPTIBLE) left += line->preemptible;
+    if (headroom_mode != HEADROOM_RESTART_LARGER) left -= line->set_aside;
+    ledger_sum unclaimed = slack + larger(left - line->below, 0);
+    return unclaimed < left ? unclaimed : left;
 }
 
-static ledger_sum free_room(const struct ledger *l, uint32_t i, ledger_sum slack, enum asking asking) {
-    if (l->unmet[i] == slack || asking == ASKING_AGAIN) return UNLIMITED;
-    if (asking == ASKING_BORROW || asking == ASKING_SOON || asking == ASKING_ALONE) return UNLIMITED;
-    ledger_sum spare = l->free[i] - l->unmet[i] + (asking == ASKING_LATER ? l->lent[i] : 0);
-    if (asking == ASKING_GROWN) return spare + slack >= 0 ? UNLIMITED : 0;
-    return slack + larger(spare, 0);
+static ledger_sum guarantee_headroom(const struct ledger *l, uint32_t i, ledger_sum slack,
+                                     enum headroom_mode headroom_mode) {
+    if (l->unmet[i] == slack || headroom_mode == HEADROOM_RESTART) return UNLIMITED;
+    if (headroom_mode == HEADROOM_PREEMPTIBLE || headroom_mode == HEADROOM_AFTER_TERMINATING ||
+        headroom_mode == HEADROOM_AFTER_PREEMPTIBLE)
+        return UNLIMITED;
+    ledger_sum surplus = l->free[i] - l->unmet[i] + (headroom_mode == HEADROOM_AFTER_OFFERS ? l->allocated[i] : 0);
+    if (headroom_mode == HEADROOM_RESTART_LARGER) return surplus + slack >= 0 ? UNLIMITED : 0;
+    return slack + larger(surplus, 0);
 }
 
-void ledger_allowance(const struct ledger *l, const struct account *account, enum asking asking,
-                      struct allowance *ret) {
+void ledger_headroom(const struct ledger *l, const struct account *account, enum headroom_mode headroom_mode,
+                     struct headroom *ret) {
     ret->by_others = 0;
     for (uint32_t i = 0; i < l->count; i++) {
-        ledger_sum slack = 0, firm_slack = 0, most = UNLIMITED;
+        ledger_sum slack = 0, regular_slack = 0, most = UNLIMITED;
         for (const struct account *a = account; a; a = a->above) {
-            ledger_sum room = limit_room(&a->lines[i], slack, asking);
-            if (room < most) most = room;
+            ledger_sum left = limit_headroom(&a->lines[i], slack, headroom_mode);
+            if (left < most) most = left;
             slack += a->lines[i].unmet - a->lines[i].below;
-            firm_slack += a->lines[i].firm_unmet - a->lines[i].firm_below;
+            regular_slack += a->lines[i].regular_unmet - a->lines[i].regular_below;
         }
-        ledger_sum room = free_room(l, i, firm_slack, asking);
-        ret->by_others |= (uint32_t)(room < most) << i;
-        ret->milli[i] = amount_of(room < most ? room : most);
+        ledger_sum left = guarantee_headroom(l, i, regular_slack, headroom_mode);
+        ret->by_others |= (uint32_t)(left < most) << i;
+        ret->milli[i] = amount_of(left < most ? left : most);
     }
 }
 
-uint32_t allowance_passed(const struct ledger *l, const struct allowance *allowance,
-                          const struct resources *resources) {
+uint32_t headroom_exceeded(const struct ledger *l, const struct headroom *headroom, const struct resources *resources) {
     uint32_t lines = 0;
     for (uint32_t i = 0; i < l->count; i++)
-        if (allowance->milli[i] < UNLIMITED && resources_unreserved(resources, l->names[i]) > allowance->milli[i])
+        if (headroom->milli[i] < UNLIMITED && resources_unreserved(resources, l->names[i]) > headroom->milli[i])
             lines |= UINT32_C(1) << i;
     return lines;
 }
 
-/* ---- what a role may take back ---- */
+/* ---- what a guarantee may preempt ---- */
 
-const struct account *ledger_title(const struct ledger *l, const struct account *account, bool firm,
-                                   const struct resources *resources) {
+const struct account *ledger_covering_guarantee(const struct ledger *l, const struct account *account, bool regular,
+                                                const struct resources *resources) {
     ledger_sum slack[QUOTA_NAMES_MAX] = {0};
     for (; account; account = account->above) {
         bool named = false, covered = true;
         for (uint32_t i = 0; i < l->count; i++) {
             const struct ledger_line *line = &account->lines[i];
             int64_t needs = line->guarantee ? resources_unreserved(resources, l->names[i]) : 0;
-            slack[i] += firm ? line->firm_unmet - line->firm_below : line->unmet - line->below;
+            slack[i] += regular ? line->regular_unmet - line->regular_below : line->unmet - line->below;
             named |= needs > 0;
             covered &= needs <= slack[i];
         }
@@ -238,7 +242,7 @@ const struct account *ledger_title(const struct ledger *l, const struct account 
     return NULL;
 }
 
-bool ledger_owed(const struct ledger *l, const struct account *account, struct allowance *ret) {
+bool ledger_unmet_guarantee(const struct ledger *l, const struct account *account, struct headroom *ret) {
     bool any = false, enough = true;
     ret->by_others = 0;
     for (uint32_t i = 0; i < l->count; i++) {
@@ -246,7 +250,7 @@ bool ledger_owed(const struct ledger *l, const struct account *account, struct a
         bool named = false;
         for (const struct account *a = account; a; a = a->above) {
             named |= a->lines[i].guarantee > 0;
-            slack += a->lines[i].firm_unmet - a->lines[i].firm_below;
+            slack += a->lines[i].regular_unmet - a->lines[i].regular_below;
         }
         ret->milli[i] = named ? amount_of(slack) : UNLIMITED;
         any |= slack > 0;
@@ -261,13 +265,13 @@ bool account_within(const struct account *account, const struct account *above) 
     return account != NULL;
 }
 
-bool ledger_shelters(const struct ledger *l, const struct account *account, const struct account *rival) {
+bool ledger_protects(const struct ledger *l, const struct account *account, const struct account *rival) {
     for (; account && !account_within(rival, account); account = account->above) {
         bool used = false, within = true;
         for (const struct ledger_line *line = account->lines; line < account->lines + l->count; line++) {
             if (line->guarantee == 0) continue;
-            used |= line->evictable > 0;
-            within &= line->consumed - line->leaving <= line->guarantee;
+            used |= line->preemptible > 0;
+            within &= line->consumed - line->terminating <= line->guarantee;
         }
         if (used && within) return true;
     }

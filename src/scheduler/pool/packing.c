@@ -1,31 +1,27 @@
-/* SPDX-License-Identifier: Apache-2.0
- * Chooses the machine for one copy, at a cost that does not grow with the cluster.
- *
- * The owner's rank comes first, which spreads the copies of a service. Then comes a machine that needs no offer
- * rescinded. Of the rest, a copy with a size takes the one that strands the fewest devices, and then the one that it
- * leaves fullest, so that large tasks find room later. A copy without a size takes the one with the lowest measured
- * use, because its reservation says nothing.
- *
- * The search sweeps the index from the tightest bucket up, and ends after CANDIDATES machines that are ideal. A demand
- * remembers the others, so the next search goes on behind them. It is parked when a whole sweep has found nothing.
- *
- * The tasks of batches are many and short, so they compare fewer machines, and none where nothing could be gained. */
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/pool/packing.h"
+
 #include "scheduler/pool/private.h"
 
-#define CANDIDATES  32
-#define FITTING_MAX 256  /* once it is known that few are ideal; in a cluster up to this size the best rank is found */
-#define LOOKS_MAX   1024 /* once there is a good choice */
-#define LOOKS_LONG  4096 /* for a first ideal machine: the fullest ones are those that have the service's copies */
-#define LOAD_YOUNG  100  /* thousandths of a machine that a copy is taken to use until it is measured */
-#define LOAD_TASK   10   /* and that each task adds, so that idle machines take turns */
+#define CANDIDATES 32
+/* A search ends after so many machines that fit. So in a cluster up to this size it finds the best rank. */
+#define FITTING_MAX 256
+#define VISITS_MAX  1024 /* A search that has a good choice ends after so many machines. */
+/* It goes on for so many to find one without a copy of the service, since the fullest machines have its copies. */
+#define VISITS_LONG     4096
+#define LOAD_UNMEASURED 100 /* thousandths of a machine that a copy counts for until it is measured */
+#define LOAD_TASK       10  /* thousandths that each task adds, so that idle machines take turns */
+
+#define UNMEASURED_MS 60000 /* After this time, the measured use of a machine includes a new copy. */
+#define SMOOTHING     8     /* measurements over which the use of processors is averaged */
 
 #define BATCH_CANDIDATES 4
-#define BATCH_LOOKS      32 /* once there is a choice */
+#define BATCH_VISITS     32 /* A search for a batch that has a choice ends after so many machines. */
 
-#define RANK_SLIGHT 3 /* the bits of a score's rank that do not come from the spread */
+#define RANK_SLIGHT 3 /* the bits of a score's rank that do not come from spreading copies */
 
 struct score {
-    uint64_t rank, stranded, left; /* compared in this order; the lowest wins */
+    uint64_t rank, stranded, left; /* They are compared in this order, and the lowest wins. */
 };
 
 struct search {
@@ -33,10 +29,10 @@ struct search {
     struct demand *demand;
     struct choice best;
     struct score score;
-    unsigned ideal, fitting, looks;
-    unsigned candidates; /* ideal ones that are enough */
-    bool at_once, postponed;
-    bool out_of_turn; /* of a batch: it leaves what was just freed to the fair order */
+    unsigned ideal, fitting, visits;
+    unsigned candidates; /* So many ideal machines are enough. */
+    bool at_once, beyond_quota, postponed;
+    bool out_of_turn; /* A batch searches by itself, and leaves what was just freed to the fair order. */
 };
 
 /* ---- whether it fits ---- */
@@ -50,29 +46,51 @@ static bool fits_available(const struct pool *pool, const struct demand *demand,
     return fits;
 }
 
-bool demand_fits(const struct pool *pool, const struct demand *demand, const struct machine *m) {
-    if (demand->claim == m) return (demand->pinned ? m->linked : m->takes) && fits_available(pool, demand, m, false);
-    return shape_fits(pool, demand->shape, m, &m->free, &m->size);
+bool demand_fits(const struct pool *pool, const struct demand *demand, const struct machine *m,
+                 enum resource_scope scope) {
+    if (demand->preferred == m)
+        return (demand->pinned ? machine_is_connected(m) : machine_is_schedulable(m)) &&
+               fits_available(pool, demand, m, false);
+    return shape_fits(pool, demand->shape, m, &m->free, &m->size, scope);
 }
 
 static bool fits_in_offers(struct pool *pool, const struct demand *demand, const struct machine *m) {
-    if (queue_empty(&m->loans)) return false;
-    if (demand->claim == m ? !(demand->pinned ? m->linked : m->takes)
-                           : !resources_size_within(&demand->shape->size, &m->spare))
+    if (!machine_has_allocations(&m->allocations)) return false;
+    if (demand->preferred == m ? !(demand->pinned ? machine_is_connected(m) : machine_is_schedulable(m))
+                               : !resources_size_within(&demand->shape->size, &m->obtainable))
         return false;
     pool->work -= WORK_REFRESH;
     return fits_available(pool, demand, m, true);
 }
 
-static bool is_outbid(const struct demand *demand, const struct machine *m) {
-    for (const struct queue *q = m->loans.next; demand->claim != m && q != &m->loans; q = q->next) {
-        const struct loan *loan = QUEUE_ENTRY(q, struct loan, on_machine);
-        if (!loan->offer.accepting && loan_outbids(loan, demand)) return true;
-    }
+static bool is_blocked_by_offer(const struct demand *demand, const struct machine *m) {
+    for (const struct allocation *allocation = NULL;
+         demand->preferred != m && (allocation = allocation_on_machine(&m->allocations, allocation));)
+        if (!allocation->offer.accepting && offer_outranks(allocation, demand)) return true;
     return false;
 }
 
-/* ---- how well ---- */
+/* ---- measured load ---- */
+
+static uint32_t milli_of(uint64_t part, uint64_t whole) {
+    if (whole == 0) return 0;
+    return part < whole ? (uint32_t)((unsigned __int128)part * 1000 / whole) : 1000;
+}
+
+void pool_agent_measured(struct pool *pool, uint32_t agent, struct host_use use) {
+    struct machine *m = machine_get(pool, agent);
+    if (!m) return;
+    m->load.busy_milli =
+        (m->load.busy_milli * (SMOOTHING - 1) + milli_of(use.cpu_milli, use.processors * 1000)) / SMOOTHING;
+    m->load.memory_milli = milli_of(use.mem_used_mb, use.mem_mb);
+}
+
+void packing_note_start(const struct pool *pool, struct machine *m) {
+    m->load.unmeasured = pool->now_ms < m->load.unmeasured_until_ms ? m->load.unmeasured + 1 : 1;
+    m->load.unmeasured_until_ms = pool->now_ms + UNMEASURED_MS;
+}
+
+/* ---- scores ---- */
 
 static uint64_t part_of(int64_t amount, int64_t whole, uint64_t one) {
     return amount > 0 && whole > 0 ? (uint64_t)((unsigned __int128)amount * one / (uint64_t)whole) : 0;
@@ -91,22 +109,24 @@ static uint64_t stranded(const struct machine *m, const struct resources_size *l
 static void packed_score(const struct search *s, const struct machine *m, struct score *ret) {
     struct resources_size left;
     for (unsigned axis = 0; axis < AXES; axis++) {
-        int64_t rest = m->spare.milli[axis] - s->demand->shape->size.milli[axis];
-        left.milli[axis] = rest > 0 ? rest : 0; /* its own room is not spare */
+        int64_t rest = m->obtainable.milli[axis] - s->demand->shape->size.milli[axis];
+        left.milli[axis] = rest > 0 ? rest : 0; /* Its own slot reservation is not in `obtainable`. */
     }
-    uint64_t before = stranded(m, &m->spare), after = stranded(m, &left);
+    uint64_t before = stranded(m, &m->obtainable), after = stranded(m, &left);
     ret->stranded = after > before ? (after - before) / 1000 : 0;
-    const int64_t *total = s->pool->divisor_size.milli;
+    const int64_t *total = tree_divisor_size(&s->pool->tree)->milli;
     ret->left = part_of(left.milli[AXIS_DEVICES], 1000, 1) * SHARE_ONE * 4 +
                 part_of(left.milli[AXIS_PROCESSORS], total[AXIS_PROCESSORS], SHARE_ONE) +
                 part_of(left.milli[AXIS_MEMORY], total[AXIS_MEMORY], SHARE_ONE);
 }
 
 static uint64_t load_of(const struct pool *pool, const struct machine *m) {
-    uint64_t measured = m->busy_milli > m->memory_milli ? m->busy_milli : m->memory_milli;
-    uint64_t tasks = machine_agent(pool, m)->task_count + m->reservations;
-    uint64_t young = pool->now_ms >= m->young_ms ? 0 : m->young < tasks ? m->young : tasks;
-    return measured + LOAD_YOUNG * young + LOAD_TASK * tasks;
+    uint64_t measured = m->load.busy_milli > m->load.memory_milli ? m->load.busy_milli : m->load.memory_milli;
+    uint64_t tasks = machine_agent(pool, m)->task_count + launching_tasks(&m->allocations);
+    uint64_t unmeasured = pool->now_ms >= m->load.unmeasured_until_ms ? 0
+                          : m->load.unmeasured < tasks                ? m->load.unmeasured
+                                                                      : tasks;
+    return measured + LOAD_UNMEASURED * unmeasured + LOAD_TASK * tasks;
 }
 
 static bool is_better(const struct score *a, const struct score *b) {
@@ -121,19 +141,23 @@ enum verdict { VERDICT_UNFIT, VERDICT_FITS, VERDICT_IDEAL };
 static enum verdict consider(struct search *s, struct machine *m) {
     struct score score = {0};
     uint64_t rank;
-    s->pool->work -= WORK_LOOK;
-    s->looks++;
+    s->pool->work -= WORK_VISIT;
+    s->visits++;
     machine_refresh(s->pool, m);
-    if (m->holder && m->holder != &s->demand->wish && s->demand->claim != m) return VERDICT_UNFIT;
-    if (s->out_of_turn && m->freed && bits_has(&s->pool->changed, m->number)) return VERDICT_UNFIT;
-    bool offered = !demand_fits(s->pool, s->demand, m);
+    if (machine_reserver(&m->reservation) && machine_reserver(&m->reservation) != &s->demand->request &&
+        s->demand->preferred != m)
+        return VERDICT_UNFIT;
+    if (s->out_of_turn && machine_flag(&m->serving, SERVE_TASK_ENDED) &&
+        wakeup_is_pending(&s->pool->wakeups, WAKE_FREED, m->number))
+        return VERDICT_UNFIT;
+    bool offered = !demand_fits(s->pool, s->demand, m, ALL_RESOURCES);
     if (offered && (s->at_once || !fits_in_offers(s->pool, s->demand, m))) return VERDICT_UNFIT;
-    if (s->demand->beyond_quota && !demand_lives_on_reserved(s->pool, s->demand, m, offered)) return VERDICT_UNFIT;
-    enum answer admitted = demand_admitted(s->pool, s->demand, m, &rank);
-    s->postponed |= admitted == ANSWER_LATER;
-    if (admitted != ANSWER_YES) return VERDICT_UNFIT;
-    if (offered && is_outbid(s->demand, m)) {
-        s->demand->outbid = true;
+    if (s->beyond_quota && !demand_fits_role_reservation(s->pool, s->demand, m, offered)) return VERDICT_UNFIT;
+    enum answer feasible = demand_feasible(s->pool, s->demand, m, &rank);
+    s->postponed |= feasible == ANSWER_LATER;
+    if (feasible != ANSWER_YES) return VERDICT_UNFIT;
+    if (offered && is_blocked_by_offer(s->demand, m)) {
+        s->demand->packing.blocked_by_offer = true;
         return VERDICT_UNFIT;
     }
     score.rank = (rank & ~(uint64_t)RANK_MINOR) << 1 | (uint64_t)offered << 1 | (rank & RANK_MINOR);
@@ -151,98 +175,104 @@ static enum verdict consider(struct search *s, struct machine *m) {
 
 static bool has_enough(const struct search *s) {
     if (s->postponed || s->ideal >= s->candidates) return true;
-    if (!s->best.machine) return s->looks >= LOOKS_MAX && s->pool->work <= 0;
-    if (s->demand->shape->leaf->of_batches) return s->looks >= (s->best.offered ? LOOKS_MAX : BATCH_LOOKS);
-    if (s->score.rank > RANK_SLIGHT && !s->demand->crowded) return s->looks >= LOOKS_LONG;
-    return s->fitting >= FITTING_MAX || s->looks >= LOOKS_MAX;
+    if (!s->best.machine) return s->visits >= VISITS_MAX && s->pool->work <= 0;
+    if (s->demand->shape->leaf->of_batches) return s->visits >= (s->best.offered ? VISITS_MAX : BATCH_VISITS);
+    if (s->score.rank > RANK_SLIGHT && !s->demand->packing.crowded) return s->visits >= VISITS_LONG;
+    return s->fitting >= FITTING_MAX || s->visits >= VISITS_MAX;
 }
 
-/* Looks at the agents of the set behind *cursor, up to `last`. False: it has stopped before that. */
-static bool sweep_set(struct search *s, const struct bits *set, uint64_t *cursor, uint64_t last) {
+/* Visits the agents of the set after *cursor, up to `last`. Returns false if it has stopped before that. */
+static bool scan_set(struct search *s, const struct bits *set, uint64_t *cursor, uint64_t last) {
     struct demand *d = s->demand;
-    for (uint64_t number; (number = bits_next_except(set, &d->seen, *cursor)) && number <= last; *cursor = number) {
+    for (uint64_t number; (number = bits_next_except(set, &d->packing.visited, *cursor)) && number <= last;
+         *cursor = number) {
         if (has_enough(s)) return false;
         enum verdict verdict = consider(s, machine_get(s->pool, number));
         if (s->postponed) return false;
         s->ideal += verdict == VERDICT_IDEAL;
-        if (verdict != VERDICT_IDEAL) (void)bits_add(&d->seen, number);
-        if (verdict != VERDICT_UNFIT) d->seen_unfit = false;
+        if (verdict != VERDICT_IDEAL) (void)bits_add(&d->packing.visited, number);
+        if (verdict != VERDICT_UNFIT) d->packing.visited_all_unfit = false;
     }
     return true;
 }
 
-static bool sweep(struct search *s) {
+static bool scan(struct search *s) {
     struct pool *pool = s->pool;
-    if (!s->demand->packed) { /* each such search begins where the last one ended */
-        uint64_t begun = pool->rover;
-        if (!sweep_set(s, &pool->indexed, &pool->rover, UINT64_MAX)) return false;
-        pool->rover = 0;
-        return sweep_set(s, &pool->indexed, &pool->rover, begun);
+    if (!s->demand->packed) { /* Each search by load begins where the last one ended. */
+        uint64_t begun = pool->packing.spread_cursor;
+        if (!scan_set(s, index_agents(&pool->index), &pool->packing.spread_cursor, UINT64_MAX)) return false;
+        pool->packing.spread_cursor = 0;
+        return scan_set(s, index_agents(&pool->index), &pool->packing.spread_cursor, begun);
     }
     uint32_t least = bucket_of(&s->demand->shape->size);
-    for (uint64_t bucket = least - 1; (bucket = bits_next(&pool->filled, bucket));) {
+    for (uint64_t bucket = least - 1; (bucket = bits_next(index_filled_buckets(&pool->index), bucket));) {
         uint64_t cursor = 0;
-        if (bucket_reaches((uint32_t)bucket, least) && !sweep_set(s, &pool->buckets[bucket], &cursor, UINT64_MAX))
+        if (bucket_reaches((uint32_t)bucket, least) &&
+            !scan_set(s, index_bucket(&pool->index, bucket), &cursor, UINT64_MAX))
             return false;
     }
     return true;
 }
 
-static void sweep_begin(struct demand *demand) {
-    bits_clear(&demand->seen);
-    demand->seen_unfit = true;
-    demand->outbid = false;
+static void scan_begin(struct demand *demand) {
+    bits_clear(&demand->packing.visited);
+    demand->packing.visited_all_unfit = true;
+    demand->packing.blocked_by_offer = false;
 }
 
 /* With more tasks than machines, no choice for one of them changes how the cluster ends up. */
 static unsigned candidates_of(const struct pool *pool, const struct demand *demand) {
-    if (!demand->shape->leaf->of_batches || demand->wish.count <= pool->indexed.count) return CANDIDATES;
+    if (!demand->shape->leaf->of_batches || demand->request.count <= index_agents(&pool->index)->count)
+        return CANDIDATES;
     return demand->packed ? 1 : BATCH_CANDIDATES;
 }
 
-/* A batch that is parked has found all other machines full. */
+/* A batch that is unschedulable has found all other machines full. */
 static bool seed_is_enough(const struct search *s, const struct machine *seed, enum verdict verdict) {
     if (!s->demand->shape->leaf->of_batches || verdict == VERDICT_UNFIT) return false;
     if (verdict == VERDICT_IDEAL && s->candidates == 1) return true;
-    return seed->freed && s->score.rank == 0 && queue_empty(&s->demand->in_seekers);
+    return machine_flag(&seed->serving, SERVE_TASK_ENDED) && s->score.rank == 0 && !demand_is_searching(s->demand);
 }
 
-bool packing_choose(struct pool *pool, struct demand *demand, struct machine *seed, bool at_once, struct choice *ret) {
+bool packing_choose(struct pool *pool, struct demand *demand, struct packing_terms terms, struct choice *ret) {
+    struct machine *seed = terms.seed;
     struct search s = {.pool = pool,
                        .demand = demand,
                        .candidates = candidates_of(pool, demand),
-                       .at_once = at_once,
+                       .at_once = terms.at_once,
+                       .beyond_quota = terms.beyond_quota,
                        .out_of_turn = !seed && demand->shape->leaf->of_batches};
     bool over = true;
     bool settled = seed && seed_is_enough(&s, seed, consider(&s, seed));
-    if (demand->claim && demand->claim != seed) (void)consider(&s, demand->claim);
+    if (demand->preferred && demand->preferred != seed) (void)consider(&s, demand->preferred);
     if (!demand->pinned && !settled) {
-        if (pool->indexed.count <= FITTING_MAX && (seed || !demand->seen_unfit)) sweep_begin(demand);
-        bool whole = demand->seen_unfit;
+        if (index_agents(&pool->index)->count <= FITTING_MAX && (seed || !demand->packing.visited_all_unfit))
+            scan_begin(demand);
+        bool whole = demand->packing.visited_all_unfit;
         s.fitting = 0;
-        over = sweep(&s);
+        over = scan(&s);
         if (over && !whole && s.ideal == 0) {
-            sweep_begin(demand);
+            scan_begin(demand);
             s.fitting = 0;
-            over = sweep(&s);
+            over = scan(&s);
         }
     }
-    if (s.best.machine) demand->seen_unfit = false;
-    if (s.best.machine) demand->crowded = s.score.rank > RANK_SLIGHT;
+    if (s.best.machine) demand->packing.visited_all_unfit = false;
+    if (s.best.machine) demand->packing.crowded = s.score.rank > RANK_SLIGHT;
     *ret = s.best;
     return s.best.machine || (over && !s.postponed);
 }
 
-bool demand_lives_on_reserved(struct pool *pool, const struct demand *demand, const struct machine *m,
-                              bool with_offers) {
+bool demand_fits_role_reservation(struct pool *pool, const struct demand *demand, const struct machine *m,
+                                  bool with_offers) {
     struct resources available = {0}, taken = {0};
-    struct allowance allowance;
-    if (!(m->reserved_for & demand->wish.leaf->lineage)) return false;
+    struct headroom headroom;
+    if (!(m->reserved_roles & demand->request.leaf->lineage)) return false;
     pool->work -= WORK_REFRESH;
     machine_available(pool, m, demand, with_offers, &available);
-    ledger_allowance(&pool->ledger, demand->wish.leaf->account, demand->asking, &allowance);
+    ledger_headroom(&pool->ledger, demand->request.leaf->account, demand->headroom_mode, &headroom);
     bool lives = resources_need_take(&demand->shape->need, &available, &taken) &&
-                 allowance_passed(&pool->ledger, &allowance, &taken) == 0;
+                 headroom_exceeded(&pool->ledger, &headroom, &taken) == 0;
     resources_done(&available);
     resources_done(&taken);
     return lives;

@@ -1,27 +1,21 @@
-/* SPDX-License-Identifier: Apache-2.0
- * Says who gets what is free on one machine. They come in this order:
- *
- *   1. copies with a claim on it: it has their volume, or the room that their slot has kept
- *   2. whoever has a berth on it, and whoever holds it; all others then get only what is reserved for them
- *   3. after a task has ended, one sated framework, if it is poorer than the next in this list
- *   4. hungry frameworks and waiting copies, in the order of the tree; but a service, or a role that lacks some
- *      of its guarantee, comes before a borrower that it would only evict
- *   5. sated frameworks in turns, POOL_SATED_PER_SECOND for all of them together
- *   6. silent frameworks in turns
- *   7. batches that fill what a hold or a gang has collected */
-#include "base/check.h"
-#include "scheduler/pool/excess.h"
-#include "scheduler/pool/private.h"
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/pool/serve.h"
 
-#define SATED_LOOKS 64 /* for number 3 */
-#define RIVAL_LOOKS 64
-#define OWED_LOOKS  256
+#include "base/check.h"
+#include "scheduler/pool/offer_trim.h"
+#include "scheduler/pool/prefilter.h"
+#include "scheduler/pool/private.h"
+#include "scheduler/pool/victims.h"
+
+#define DECLINING_VISITS 64 /* for rule 3 of serve.h */
+#define RIVAL_VISITS     64
+#define PREEMPTOR_VISITS 256
 
 enum turn {
-    TURN_NOBODY, /* of those who were asked */
-    TURN_AGAIN,  /* somebody has got something, and the order may have changed */
-    TURN_OVER,   /* the machine is held, or waits for the turn of the sated */
-    TURN_LATER   /* go on in the next piece */
+    TURN_NOBODY, /* None of those who were asked takes anything. */
+    TURN_AGAIN,  /* Somebody has got something, and the order may have changed. */
+    TURN_OVER,   /* The machine is reserved, or is deferred. */
+    TURN_LATER   /* It has to go on in the next cycle. */
 };
 
 static enum turn turn_of(enum answer answer) {
@@ -31,308 +25,317 @@ static enum turn turn_of(enum answer answer) {
 /* ---- who could use it ---- */
 
 static bool demand_is_allowed(struct pool *pool, struct demand *demand, const struct machine *m) {
-    return wish_is_allowed(pool, &demand->wish, demand->asking) || demand_lives_on_reserved(pool, demand, m, false);
+    return quota_allows_request(pool, &demand->request, demand->headroom_mode) ||
+           demand_fits_role_reservation(pool, demand, m, false);
 }
 
-/* Finds the first demand of the shape that the machine would take, if it had the resources. */
-static enum answer shape_admitted(struct pool *pool, const struct shape *shape, struct machine *m) {
+/* Whether the machine would take some demand of the shape, if it had the resources. */
+static enum answer shape_feasible(struct pool *pool, const struct shape *shape, struct machine *m) {
     enum answer answer = ANSWER_NO;
     uint64_t rank;
-    for (const struct queue *q = shape->demands.next; q != &shape->demands && answer == ANSWER_NO; q = q->next) {
-        struct demand *demand = QUEUE_ENTRY(q, struct demand, in_turn);
-        if (demand_is_allowed(pool, demand, m)) answer = demand_admitted(pool, demand, m, &rank);
-    }
+    for (struct demand *demand = NULL; answer == ANSWER_NO && (demand = demand_of_shape(&shape->demands, demand));)
+        if (demand_is_allowed(pool, demand, m)) answer = demand_feasible(pool, demand, m, &rank);
     return answer;
 }
 
 static enum answer leaf_takes(struct pool *pool, const struct node *leaf, struct machine *m,
-                              const struct resources *free_now) {
+                              const struct resources *free_now, enum resource_scope scope) {
     struct services_leaf *services = services_of(leaf);
-    if (!services) return bidder_takes(pool, bidder_of(leaf), m, free_now);
+    if (!services) return client_takes(pool, client_of(leaf), m, free_now, scope);
     const struct resources_size size = resources_size(free_now);
     enum answer answer = ANSWER_NO;
     if (services->of_batches) {
-        const struct resources_size *most = m->reserved_for ? &m->total : &size;
-        for (struct demand *d = NULL; answer == ANSWER_NO && (d = precedence_next(pool, services, d, most));)
-            if (shape_fits(pool, d->shape, m, free_now, &size) && demand_is_allowed(pool, d, m))
-                answer = demand_admitted(pool, d, m, &(uint64_t){0});
+        const struct resources_size *most = m->reserved_roles ? &m->total : &size;
+        for (struct demand *d = NULL; answer == ANSWER_NO && (d = batch_order_next(pool, services, d, most));)
+            if (shape_fits(pool, d->shape, m, free_now, &size, scope) && demand_is_allowed(pool, d, m))
+                answer = demand_feasible(pool, d, m, &(uint64_t){0});
         return answer;
     }
-    for (const struct queue *q = services->shapes.next; q != &services->shapes && answer == ANSWER_NO; q = q->next) {
-        const struct shape *shape = QUEUE_ENTRY(q, struct shape, in_turn);
-        pool->work -= WORK_LOOK;
-        if (shape_fits(pool, shape, m, free_now, &size)) answer = shape_admitted(pool, shape, m);
+    for (const struct shape *shape = NULL; answer == ANSWER_NO && (shape = shape_of_leaf(services, shape));) {
+        pool->work -= WORK_VISIT;
+        if (shape_fits(pool, shape, m, free_now, &size, scope)) answer = shape_feasible(pool, shape, m);
     }
     return answer;
 }
 
-static bool has_rival(struct pool *pool, const struct node *leaf, struct machine *m) {
-    for (unsigned looks = 0; looks < RIVAL_LOOKS && (leaf = tree_next(pool, leaf)); looks++)
-        if (leaf_takes(pool, leaf, m, &m->free) == ANSWER_YES) return true;
+static bool has_rival(struct pool *pool, const struct node *leaf, struct machine *m, enum resource_scope scope) {
+    for (unsigned visits = 0; visits < RIVAL_VISITS && (leaf = tree_next(pool, leaf)); visits++)
+        if (leaf_takes(pool, leaf, m, &m->free, scope) == ANSWER_YES) return true;
     return false;
 }
 
-static enum answer line_takes(struct pool *pool, const struct queue *line, const struct loan *loan,
-                              const struct resources *free_now) {
-    enum answer answer = ANSWER_NO;
-    for (const struct queue *q = line->next; q != line && answer == ANSWER_NO; q = q->next) {
-        struct bidder *bidder = QUEUE_ENTRY(q, struct bidder, in_line);
-        if (bidder->node.framework != loan->offer.framework)
-            answer = bidder_takes(pool, bidder, loan->machine, free_now);
-    }
-    return answer;
-}
-
-enum answer loan_wanted_elsewhere(struct pool *pool, const struct loan *loan, bool by_answering) {
-    struct machine *m = loan->machine;
+enum answer offer_wanted_elsewhere(struct pool *pool, const struct allocation *allocation, bool responsive_only) {
+    struct machine *m = allocation->machine;
     struct resources free_now = {0};
     enum answer answer = ANSWER_NO;
     machine_refresh(pool, m);
-    if (m->holder) return m->holder->leaf->framework != loan->offer.framework ? ANSWER_YES : ANSWER_NO;
+    const struct pending_request *reserver = machine_reserver(&m->reservation);
+    if (reserver) return reserver->leaf->framework != allocation->offer.framework ? ANSWER_YES : ANSWER_NO;
     pool->work -= WORK_REFRESH;
     resources_copy(&free_now, &m->free);
-    loan_suppose(pool, loan, true);
-    if (m->takes && resources_add(&free_now, &loan->offer.resources) == 0) {
+    allocation_suppose(pool, allocation, true);
+    if (machine_is_schedulable(m) && resources_add(&free_now, &allocation->offer.resources) == 0) {
         for (const struct node *leaf = NULL; answer == ANSWER_NO && (leaf = tree_next(pool, leaf));)
-            if (leaf->framework != loan->offer.framework) answer = leaf_takes(pool, leaf, m, &free_now);
-        if (answer == ANSWER_NO) answer = line_takes(pool, &pool->sated, loan, &free_now);
-        if (answer == ANSWER_NO && !by_answering) answer = line_takes(pool, &pool->silent, loan, &free_now);
+            if (leaf->framework != allocation->offer.framework)
+                answer = leaf_takes(pool, leaf, m, &free_now, ALL_RESOURCES);
+        if (answer == ANSWER_NO) answer = client_queue_wants(pool, CLIENT_DECLINING, allocation, &free_now);
+        if (answer == ANSWER_NO && !responsive_only)
+            answer = client_queue_wants(pool, CLIENT_UNRESPONSIVE, allocation, &free_now);
     }
-    loan_suppose(pool, loan, false);
+    allocation_suppose(pool, allocation, false);
     resources_done(&free_now);
     return answer;
 }
 
-/* ---- the lines ---- */
+/* ---- declining and unresponsive clients ---- */
 
-/* Finds the next of a line that takes the machine. Each one that is asked goes to the end of the line. */
-static enum answer line_next(struct pool *pool, struct queue *line, struct machine *m, uint64_t looks,
-                             struct bidder **ret) {
-    for (; looks > 0 && m->open && !queue_empty(line); looks--) {
-        *ret = QUEUE_ENTRY(line->next, struct bidder, in_line);
-        enum answer answer = bidder_takes(pool, *ret, m, &m->free);
-        if (answer == ANSWER_LATER) return answer;
-        queue_remove(&(*ret)->in_line);
-        queue_push(line, &(*ret)->in_line);
-        if (answer == ANSWER_YES) return answer;
-    }
-    return ANSWER_NO;
-}
-
-static enum turn line_turn(struct pool *pool, struct machine *m, enum mood mood) {
-    struct bidder *bidder = NULL;
-    enum answer answer =
-        line_next(pool, mood == MOOD_SATED ? &pool->sated : &pool->silent, m, pool->moods[mood], &bidder);
+static enum turn queue_turn(struct pool *pool, struct machine *m, struct serve_mode mode, enum client_state state) {
+    struct client *client = NULL;
+    enum answer answer = client_queue_find(pool, state, m, mode.scope, clients_count(&pool->clients, state), &client);
     if (answer != ANSWER_YES) return turn_of(answer);
-    pool->tokens -= mood == MOOD_SATED;
-    book_lend(pool, bidder, m, &m->free, false);
+    if (state == CLIENT_DECLINING) offer_token_take(&pool->wakeups);
+    offer_make(pool, client, m, &m->free, mode);
     return TURN_AGAIN;
 }
 
-/* Offers freed resources to one sated framework ahead of `next`. Its turn may take tokens that are not there yet. */
-static bool sated_overtakes(struct pool *pool, struct machine *m, const struct node *next) {
-    struct bidder *bidder = NULL;
-    uint64_t looks = pool->moods[MOOD_SATED] < SATED_LOOKS ? pool->moods[MOOD_SATED] : SATED_LOOKS;
-    if (!m->freed || m->sated_asked || m->recalled || pool->tokens <= -POOL_PIECE_OFFERS) return false;
-    m->sated_asked = true;
-    if (line_next(pool, &pool->sated, m, looks, &bidder) != ANSWER_YES || !leaf_poorer(&bidder->node, next))
+/* Offers freed resources to one declining client ahead of `next`. That may take tokens that are not there yet. */
+static bool declining_goes_first(struct pool *pool, struct machine *m, struct serve_mode mode,
+                                 const struct node *next) {
+    struct client *client = NULL;
+    uint64_t declining = clients_count(&pool->clients, CLIENT_DECLINING);
+    uint64_t visits = declining < DECLINING_VISITS ? declining : DECLINING_VISITS;
+    if (!machine_flag(&m->serving, SERVE_TASK_ENDED) || machine_flag(&m->serving, SERVE_DECLINING_ASKED) ||
+        mode.cause != OFFER_IN_ORDER || offer_tokens(&pool->wakeups) <= -POOL_CYCLE_OFFERS)
         return false;
-    pool->tokens--;
-    book_lend(pool, bidder, m, &m->free, false);
+    machine_flag_set(&m->serving, SERVE_DECLINING_ASKED);
+    if (client_queue_find(pool, CLIENT_DECLINING, m, mode.scope, visits, &client) != ANSWER_YES ||
+        !leaf_has_lower_share(&client->node, next))
+        return false;
+    offer_token_take(&pool->wakeups);
+    offer_make(pool, client, m, &m->free, mode);
     return true;
 }
 
 /* ---- the tree ---- */
 
-static bool bidder_holds(struct pool *pool, struct bidder *bidder, struct machine *m) {
-    if (!hold_is_due(pool, &bidder->wish, m) || !resources_need_short(bidder->wish.need, &m->free)) return false;
-    return wish_is_allowed(pool, &bidder->wish, ASKING_NEW) &&
-           bidder_takes(pool, bidder, m, &machine_agent(pool, m)->total) == ANSWER_YES &&
-           hold_take(pool, &bidder->wish, m);
+static bool client_reserves(struct pool *pool, struct client *client, struct machine *m, enum resource_scope scope) {
+    if (!machine_reservation_is_due(pool, &client->request, m) || !resources_need_short(client->request.need, &m->free))
+        return false;
+    return quota_allows_request(pool, &client->request, HEADROOM_NEW) &&
+           client_takes(pool, client, m, &machine_agent(pool, m)->total, scope) == ANSWER_YES &&
+           machine_reservation_take(pool, &client->request, m);
 }
 
-static enum turn bidder_turn(struct pool *pool, struct bidder *bidder, struct machine *m) {
+static enum turn client_turn(struct pool *pool, struct client *client, struct machine *m, struct serve_mode mode) {
     struct resources part = {0};
-    if (bidder_holds(pool, bidder, m)) return TURN_OVER;
-    enum answer answer = bidder_takes(pool, bidder, m, &m->free);
+    if (client_reserves(pool, client, m, mode.scope)) return TURN_OVER;
+    enum answer answer = client_takes(pool, client, m, &m->free, mode.scope);
     if (answer != ANSWER_YES) return turn_of(answer);
-    if (sated_overtakes(pool, m, &bidder->node)) return TURN_AGAIN;
-    bool cut = !bidder->uncut && offer_cut(pool, bidder, m, &part) && has_rival(pool, &bidder->node, m);
-    bidder->uncut = false;
-    book_lend(pool, bidder, m, cut ? &part : &m->free, cut);
+    if (declining_goes_first(pool, m, mode, &client->node)) return TURN_AGAIN;
+    bool trimmed = !client_take_whole_offer(client) && offer_trim(pool, client, m, &part) &&
+                   has_rival(pool, &client->node, m, mode.scope);
+    offer_make(pool, client, m, trimmed ? &part : &m->free, mode)->trimmed = trimmed;
     resources_done(&part);
     return TURN_AGAIN;
 }
 
-static enum turn demand_turn(struct pool *pool, struct demand *demand, struct machine *m, bool fits) {
+static enum turn demand_turn(struct pool *pool, struct demand *demand, struct machine *m, struct serve_mode mode,
+                             bool fits) {
     uint64_t rank;
-    if (!fits && !hold_is_due(pool, &demand->wish, m)) return TURN_NOBODY;
+    if (!fits && !machine_reservation_is_due(pool, &demand->request, m)) return TURN_NOBODY;
     if (!demand_is_allowed(pool, demand, m)) return TURN_NOBODY;
-    enum answer answer = demand_admitted(pool, demand, m, &rank);
+    enum answer answer = demand_feasible(pool, demand, m, &rank);
     if (answer != ANSWER_YES) return turn_of(answer);
-    if (!fits) return hold_take(pool, &demand->wish, m) ? TURN_OVER : TURN_NOBODY;
-    if (demand->claim != m && sated_overtakes(pool, m, demand->wish.leaf)) return TURN_AGAIN;
-    /* While it waited for a better machine, a rival would take this one, and the copy would lose its turn. */
-    bool at_once =
-        demand->shape->leaf->of_batches || m->recalled || (!demand->pinned && has_rival(pool, demand->wish.leaf, m));
+    if (!fits) return machine_reservation_take(pool, &demand->request, m) ? TURN_OVER : TURN_NOBODY;
+    if (demand->preferred != m && declining_goes_first(pool, m, mode, demand->request.leaf)) return TURN_AGAIN;
+    /* If the copy waited for a better machine, a rival would take this one, and the copy would lose its turn. */
+    bool at_once = demand->shape->leaf->of_batches || mode.cause != OFFER_IN_ORDER ||
+                   (!demand->pinned && has_rival(pool, demand->request.leaf, m, mode.scope));
     return turn_of(demand_place(pool, demand, m, at_once));
 }
 
-static enum turn services_turn(struct pool *pool, struct services_leaf *leaf, struct machine *m) {
-    for (struct queue *s = leaf->shapes.next; s != &leaf->shapes; s = s->next) {
-        struct shape *shape = QUEUE_ENTRY(s, struct shape, in_turn);
-        bool fits = shape_fits(pool, shape, m, &m->free, &m->size);
-        pool->work -= WORK_LOOK;
-        if (shape->constraints && bits_has(&shape->unmet, m->number)) continue;
-        for (struct queue *d = shape->demands.next; d != &shape->demands; d = d->next) {
-            enum turn turn = demand_turn(pool, QUEUE_ENTRY(d, struct demand, in_turn), m, fits);
+static enum turn services_turn(struct pool *pool, struct services_leaf *leaf, struct machine *m,
+                               struct serve_mode mode) {
+    for (const struct shape *shape = NULL; (shape = shape_of_leaf(leaf, shape));) {
+        bool fits = shape_fits(pool, shape, m, &m->free, &m->size, mode.scope);
+        pool->work -= WORK_VISIT;
+        if (shape_excludes(shape, m->number)) continue;
+        for (struct demand *d = NULL; (d = demand_of_shape(&shape->demands, d));) {
+            enum turn turn = demand_turn(pool, d, m, mode, fits);
             if (turn != TURN_NOBODY) return turn;
-            if (!fits) break; /* the first has waited longest */
+            if (!fits) break; /* Only the first may reserve the machine, because it has waited longest. */
         }
     }
     return TURN_NOBODY;
 }
 
-/* Only the first in the order may hold the machine. */
-static enum turn batches_turn(struct pool *pool, struct services_leaf *leaf, struct machine *m) {
-    struct demand *d = m->freed ? precedence_first(pool, leaf, m) : NULL;
-    bool starves = d && hold_is_due(pool, &d->wish, m) && !demand_fits(pool, d, m);
-    enum turn turn = starves ? demand_turn(pool, d, m, false) : TURN_NOBODY;
-    for (d = NULL; turn == TURN_NOBODY && (d = precedence_next(pool, leaf, d, m->reserved_for ? &m->spare : &m->size));)
-        if (demand_fits(pool, d, m)) turn = demand_turn(pool, d, m, true);
+/* Only the first demand in the order may reserve the machine. */
+static enum turn batches_turn(struct pool *pool, struct services_leaf *leaf, struct machine *m,
+                              struct serve_mode mode) {
+    struct demand *d = machine_flag(&m->serving, SERVE_TASK_ENDED) ? batch_order_first(pool, leaf, m) : NULL;
+    bool starves = d && machine_reservation_is_due(pool, &d->request, m) && !demand_fits(pool, d, m, mode.scope);
+    enum turn turn = starves ? demand_turn(pool, d, m, mode, false) : TURN_NOBODY;
+    for (d = NULL;
+         turn == TURN_NOBODY && (d = batch_order_next(pool, leaf, d, m->reserved_roles ? &m->obtainable : &m->size));)
+        if (demand_fits(pool, d, m, mode.scope)) turn = demand_turn(pool, d, m, mode, true);
     return turn;
 }
 
-static enum turn leaf_turn(struct pool *pool, struct node *leaf, struct machine *m) {
-    if (bidder_of(leaf)) return bidder_turn(pool, bidder_of(leaf), m);
-    return leaf_is_batches(leaf) ? batches_turn(pool, services_of(leaf), m) : services_turn(pool, services_of(leaf), m);
+static enum turn leaf_turn(struct pool *pool, struct node *leaf, struct machine *m, struct serve_mode mode) {
+    if (client_of(leaf)) return client_turn(pool, client_of(leaf), m, mode);
+    return leaf_is_batches(leaf) ? batches_turn(pool, services_of(leaf), m, mode)
+                                 : services_turn(pool, services_of(leaf), m, mode);
 }
 
-static bool leaf_is_owed(struct pool *pool, const struct node *leaf, const struct machine *m) {
-    struct allowance slack;
+static bool leaf_is_below_guarantee(struct pool *pool, const struct node *leaf, const struct machine *m) {
+    struct headroom slack;
     if (!leaf->account) return false;
-    if (!leaf_is_batches(leaf)) return ledger_owed(&pool->ledger, leaf->account, &slack);
-    const struct demand *first = precedence_next(pool, services_of(leaf), NULL, &m->size);
-    return first && ledger_title(&pool->ledger, leaf->account, false, &first->shape->need.amounts);
+    if (!leaf_is_batches(leaf)) return ledger_unmet_guarantee(&pool->ledger, leaf->account, &slack);
+    const struct demand *first = batch_order_next(pool, services_of(leaf), NULL, &m->size);
+    return first && ledger_covering_guarantee(&pool->ledger, leaf->account, false, &first->shape->need.amounts);
 }
 
-/* Asks those behind a borrower that could evict it. */
-static enum turn owed_turn(struct pool *pool, struct node *leaf, struct machine *m) {
+/* `leaf` would start preemptible work. This first asks the leaves behind it that could evict that work. */
+static enum turn preemptors_turn(struct pool *pool, struct node *leaf, struct machine *m, struct serve_mode mode) {
     enum turn turn = TURN_NOBODY;
     uint32_t role = leaf->role;
-    bool owed = leaf_is_owed(pool, leaf, m);
-    if ((owed && pool->waiting == 0) || leaf_takes(pool, leaf, m, &m->free) != ANSWER_YES) return turn;
-    if (pool->waiting > 0) standings_renew(pool);
-    m->recalled = true;
-    for (unsigned looks = 0; turn == TURN_NOBODY && looks < OWED_LOOKS && (leaf = tree_next(pool, leaf)); looks++) {
-        pool->work -= WORK_LOOK;
-        bool serves = leaf_is_services(leaf) && (owed ? leaf->role == role : role_gives_way(pool, role, leaf));
-        if (serves || (!owed && leaf_is_owed(pool, leaf, m))) turn = leaf_turn(pool, leaf, m);
+    bool below_guarantee = leaf_is_below_guarantee(pool, leaf, m);
+    if ((below_guarantee && pending_copies(&pool->demands) == 0) ||
+        leaf_takes(pool, leaf, m, &m->free, mode.scope) != ANSWER_YES)
+        return turn;
+    if (pending_copies(&pool->demands) > 0) fair_shares_renew(pool);
+    mode.cause = OFFER_BEFORE_PREEMPTIBLE;
+    for (unsigned visits = 0; turn == TURN_NOBODY && visits < PREEMPTOR_VISITS && (leaf = tree_next(pool, leaf));
+         visits++) {
+        pool->work -= WORK_VISIT;
+        bool as_service =
+            leaf_is_services(leaf) && (below_guarantee ? leaf->role == role : role_yields_to_service(pool, role, leaf));
+        if (as_service || (!below_guarantee && leaf_is_below_guarantee(pool, leaf, m)))
+            turn = leaf_turn(pool, leaf, m, mode);
     }
-    m->recalled = false;
     return turn;
 }
 
-static enum turn tree_turn(struct pool *pool, struct machine *m, bool answering_only) {
-    /* Most launches leave only disk and ports. No framework is offered those, or holds an agent where nothing ended. */
-    if (!m->open && !m->freed && !demands_wait(pool)) return TURN_NOBODY;
-    const struct sieve sieve = sieve_of(pool, m);
-    if (!m->takes || (sieve.passes == SIEVE_OWNERS_ONLY && sieve.owner_count == 0)) return TURN_NOBODY;
-    bool still_dry = !m->freed && !capped_eased(pool);
+static enum turn tree_turn(struct pool *pool, struct machine *m, struct serve_mode mode, bool responsive_only) {
+    /* Most launches leave only disk and ports. No framework is offered those, or reserves a machine where no task has
+     * ended. */
+    if (!machine_is_offerable(m) && !machine_flag(&m->serving, SERVE_TASK_ENDED) && !demands_pending(&pool->demands))
+        return TURN_NOBODY;
+    const struct prefilter prefilter = prefilter_of(pool, m, mode.scope);
+    if (!machine_is_schedulable(m) || (prefilter.passes == PASS_OWNERS && prefilter.owner_count == 0))
+        return TURN_NOBODY;
+    bool still_at_quota = !machine_flag(&m->serving, SERVE_TASK_ENDED) && !quota_may_have_grown(pool);
     for (struct node *leaf = NULL;
-         (leaf = sieve.passes == SIEVE_ALL ? tree_next(pool, leaf) : tree_next_sifted(pool, leaf, &sieve));) {
-        struct bidder *bidder = bidder_of(leaf);
-        if (bidder && answering_only && !bidder->subscriber->answers) continue;
+         (leaf = prefilter.passes == PASS_ALL ? tree_next(pool, leaf) : tree_next_filtered(pool, leaf, &prefilter));) {
+        struct client *client = client_of(leaf);
+        if (client && responsive_only && client->subscriber->responsiveness != RESPONSIVE) continue;
         /* A framework at its quota can take only its own reservations. */
-        if (leaf->dry && still_dry && !(m->reserved_for & leaf->lineage)) continue;
-        bool borrows = (pool->ledger.guarantees || pool->waiting > 0) &&
-                       (bidder ? bidder_asking(pool, bidder) == ASKING_BORROW : leaf_is_batches(leaf));
-        enum turn turn = borrows ? owed_turn(pool, leaf, m) : TURN_NOBODY;
-        if (turn == TURN_NOBODY) turn = leaf_turn(pool, leaf, m);
+        if (leaf->at_quota && still_at_quota && !(m->reserved_roles & leaf->lineage)) continue;
+        bool preemptible =
+            (pool->ledger.guarantees || pending_copies(&pool->demands) > 0) &&
+            (client ? client_headroom_mode(pool, client) == HEADROOM_PREEMPTIBLE : leaf_is_batches(leaf));
+        enum turn turn = preemptible ? preemptors_turn(pool, leaf, m, mode) : TURN_NOBODY;
+        if (turn == TURN_NOBODY) turn = leaf_turn(pool, leaf, m, mode);
         if (turn != TURN_NOBODY) return turn;
     }
     return TURN_NOBODY;
 }
 
-/* ---- claims and holds ---- */
+/* ---- preferred and reserved machines ---- */
 
-static enum turn claimants_turn(struct pool *pool, struct machine *m) {
-    for (struct queue *q = m->claimants.next; q != &m->claimants; q = q->next) {
-        struct demand *demand = QUEUE_ENTRY(q, struct demand, on_machine);
-        bool fits = demand_fits(pool, demand, m);
+static enum turn preferring_turn(struct pool *pool, struct machine *m) {
+    for (struct demand *demand = NULL; (demand = demand_preferring(&m->demands, demand));) {
+        bool fits = demand_fits(pool, demand, m, ALL_RESOURCES);
         pool->work -= WORK_REFRESH;
-        enum turn turn = fits || demand->pinned ? demand_turn(pool, demand, m, fits) : TURN_NOBODY;
+        enum turn turn =
+            fits || demand->pinned ? demand_turn(pool, demand, m, (struct serve_mode){0}, fits) : TURN_NOBODY;
         if (turn != TURN_NOBODY) return turn;
     }
     return TURN_NOBODY;
 }
 
-/* The hold ends when the wish fits, whatever comes of it. */
-static enum turn holder_turn(struct pool *pool, struct machine *m) {
-    struct bidder *bidder = bidder_of(m->holder->leaf);
-    struct demand *demand = bidder ? NULL : QUEUE_ENTRY(m->holder, struct demand, wish);
+/* The reservation ends when the request fits, whatever comes of that. */
+static enum turn reserver_turn(struct pool *pool, struct machine *m) {
+    struct pending_request *reserver = machine_reserver(&m->reservation);
+    struct client *client = client_of(reserver->leaf);
+    struct demand *demand = client ? NULL : QUEUE_ENTRY(reserver, struct demand, request);
     enum answer answer;
-    if (m->progressed) hold_progress(pool, m);
-    if (bidder ? resources_need_short(bidder->wish.need, &m->free) != NULL : !demand_fits(pool, demand, m))
+    if (machine_flag(&m->serving, SERVE_PROGRESSED)) machine_reservation_extend(pool, m);
+    if (client ? resources_need_short(client->request.need, &m->free) != NULL
+               : !demand_fits(pool, demand, m, ALL_RESOURCES))
         return TURN_OVER;
-    if (bidder) {
-        answer = bidder_takes(pool, bidder, m, &m->free);
-        if (answer == ANSWER_YES) book_lend(pool, bidder, m, &m->free, false);
+    if (client) {
+        answer = client_takes(pool, client, m, &m->free, ALL_RESOURCES);
+        if (answer == ANSWER_YES) offer_make(pool, client, m, &m->free, (struct serve_mode){0});
     } else {
         answer = demand_place(pool, demand, m, true);
     }
     if (answer == ANSWER_LATER) return TURN_LATER;
-    hold_release(pool, m);
-    m->freed = false; /* or the same wish could hold it again at once */
+    machine_reservation_release(pool, m);
+    machine_flag_clear(&m->serving, SERVE_TASK_ENDED); /* Otherwise the same request could reserve it again at once. */
     return TURN_AGAIN;
 }
 
-/* ---- all of them ---- */
+/* ---- the whole order ---- */
 
-static enum turn sated_turn(struct pool *pool, struct machine *m, enum line line) {
-    if (!m->open || queue_empty(&pool->sated)) return TURN_NOBODY;
-    /* Agents that wait for the sated keep their order, or a few that come back at once would take all tokens. */
-    if (pool->tokens > 0 && (line == LINE_IDLE || pool->idle.count == 0)) return line_turn(pool, m, MOOD_SATED);
-    (void)bits_add(&pool->idle, m->number);
+static enum turn declining_turn(struct pool *pool, struct machine *m, struct serve_mode mode, enum wake_reason reason) {
+    if (!machine_is_offerable(m) || clients_count(&pool->clients, CLIENT_DECLINING) == 0) return TURN_NOBODY;
+    /* Deferred machines keep their order, or a few that come back at once would take all tokens. */
+    if (offer_tokens(&pool->wakeups) > 0 &&
+        (reason == WAKE_DEFERRED || wakeups_count(&pool->wakeups, WAKE_DEFERRED) == 0))
+        return queue_turn(pool, m, mode, CLIENT_DECLINING);
+    wakeup_add(&pool->wakeups, WAKE_DEFERRED, m->number);
     return TURN_OVER;
 }
 
-static enum turn others_turn(struct pool *pool, struct machine *m, enum line line) {
-    enum turn turn = m->owed ? tree_turn(pool, m, true) : TURN_NOBODY;
-    if (turn == TURN_NOBODY && m->owed) turn = line_turn(pool, m, MOOD_SATED);
-    if (turn == TURN_NOBODY) turn = tree_turn(pool, m, false);
-    if (turn == TURN_NOBODY) turn = sated_turn(pool, m, line);
-    return turn == TURN_NOBODY ? line_turn(pool, m, MOOD_SILENT) : turn;
+static enum turn others_turn(struct pool *pool, struct machine *m, struct serve_mode mode, enum wake_reason reason) {
+    enum turn turn = machine_flag(&m->serving, SERVE_OFFER_IGNORED) ? tree_turn(pool, m, mode, true) : TURN_NOBODY;
+    if (turn == TURN_NOBODY && machine_flag(&m->serving, SERVE_OFFER_IGNORED))
+        turn = queue_turn(pool, m, mode, CLIENT_DECLINING);
+    if (turn == TURN_NOBODY) turn = tree_turn(pool, m, mode, false);
+    if (turn == TURN_NOBODY) turn = declining_turn(pool, m, mode, reason);
+    return turn == TURN_NOBODY ? queue_turn(pool, m, mode, CLIENT_UNRESPONSIVE) : turn;
 }
 
-static enum turn one_turn(struct pool *pool, struct machine *m, enum line line) {
-    enum turn turn = claimants_turn(pool, m);
-    if (turn == TURN_NOBODY && m->berthed) turn = turn_of(reclaim_serve(pool, m));
+static enum turn one_turn(struct pool *pool, struct machine *m, enum wake_reason reason) {
+    enum turn turn = preferring_turn(pool, m);
+    if (turn == TURN_NOBODY && machine_nominated_tasks(&m->nominations)) turn = turn_of(preemption_serve(pool, m));
     if (turn != TURN_NOBODY) return turn;
-    if (!m->holder) return m->bucket ? others_turn(pool, m, line) : TURN_NOBODY;
-    turn = holder_turn(pool, m);
+    if (!machine_reserver(&m->reservation))
+        return machine_bucket(&m->index) ? others_turn(pool, m, (struct serve_mode){0}, reason) : TURN_NOBODY;
+    turn = reserver_turn(pool, m);
     if (turn != TURN_OVER || resources_empty(&m->reserved)) return turn;
-    m->reserved_only = true;
-    turn = others_turn(pool, m, line);
-    m->reserved_only = false;
-    return turn;
+    return others_turn(pool, m, (struct serve_mode){.scope = ROLE_RESERVED_ONLY}, reason);
 }
 
-bool machine_serve(struct pool *pool, struct machine *m, enum line line) {
+bool machine_serve(struct pool *pool, struct machine *m, enum wake_reason reason) {
     enum turn turn = TURN_AGAIN;
     for (bool first = true; turn == TURN_AGAIN; first = false) {
         if (!first && pool->work <= 0) return false;
         machine_refresh(pool, m);
-        if (pool->ledger.guarantees && m->linked) machines_settle(pool); /* what is spare depends on all of them */
-        tree_settle(pool);
-        pool->work -= WORK_LOOK;
-        bool all_lent = resources_empty(&m->free) && resources_empty(&m->reserved) && queue_empty(&m->claimants) &&
-                        !m->holder && !m->berthed;
-        turn = m->linked && !all_lent ? one_turn(pool, m, line) : TURN_NOBODY;
-        if (m->fill_until_ms && (turn == TURN_NOBODY || turn == TURN_OVER)) turn = turn_of(backfill_serve(pool, m));
+        /* The surplus depends on all of them. */
+        if (pool->ledger.guarantees && machine_is_connected(m)) machines_refresh(pool);
+        tree_refresh(pool);
+        pool->work -= WORK_VISIT;
+        bool all_allocated = resources_empty(&m->free) && resources_empty(&m->reserved) &&
+                             !demand_preferring(&m->demands, NULL) && !machine_reserver(&m->reservation) &&
+                             !machine_nominated_tasks(&m->nominations);
+        turn = machine_is_connected(m) && !all_allocated ? one_turn(pool, m, reason) : TURN_NOBODY;
+        if (backfill_deadline_ms(&m->backfill) && (turn == TURN_NOBODY || turn == TURN_OVER))
+            turn = turn_of(backfill_serve(pool, m));
     }
     if (turn == TURN_LATER) return false;
-    (void)bits_drop(&pool->changed, m->number); /* what has woken it meanwhile was seen */
-    m->freed = m->progressed = m->sated_asked = false;
+    wakeup_drop(&pool->wakeups, WAKE_FREED, m->number); /* Whatever has woken it meanwhile has been seen. */
+    machine_flag_clear(&m->serving, SERVE_TASK_ENDED | SERVE_PROGRESSED | SERVE_DECLINING_ASKED);
     return true;
+}
+
+void serve_note_task_end(struct pool *pool, struct machine *m, const struct task *task) {
+    machine_flag_set(&m->serving, SERVE_TASK_ENDED);
+    /* On a machine with backfill, preemptibles_follow decides whether the end of a preemptible task is progress. */
+    if (!backfill_has_started(&m->backfill) || !task_is_preemptible(pool->view.state, task))
+        machine_flag_set(&m->serving, SERVE_PROGRESSED);
+    if (machine_flag(&m->serving, SERVE_PROGRESSED)) m->serving.progress_ms = pool->now_ms;
+    m->serving.last_ended_framework = task->framework;
+    machine_wake(pool, m);
 }

@@ -1,16 +1,26 @@
-/* SPDX-License-Identifier: Apache-2.0
- * The services of a role are one leaf, and its demands with equal needs and constraints are one shape. Both live as
- * long as they are used. A shape keeps the verdict of its constraints on each agent, because that is costly. */
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/pool/shapes.h"
+
 #include <stdlib.h>
 
 #include "base/check.h"
 #include "scheduler/pool/private.h"
 #include "scheduler/state/holdings.h"
 
+void shapes_init(struct pool *pool) {
+    slab_init(&pool->shapes.leaves, sizeof(struct services_leaf *));
+    queue_init(&pool->shapes.constrained);
+}
+
+void shapes_done(struct pool *pool) {
+    slab_done(&pool->shapes.leaves);
+    map_done(&pool->shapes.by_hash);
+}
+
 /* ---- leaves ---- */
 
 struct services_leaf *services_get(const struct pool *pool, uint32_t framework) {
-    struct services_leaf **found = slab_get(&pool->services, framework);
+    struct services_leaf **found = slab_get(&pool->shapes.leaves, framework);
     return found ? *found : NULL;
 }
 
@@ -21,10 +31,8 @@ static struct services_leaf *services_use(struct pool *pool, uint32_t framework)
         leaf = pool_alloc(sizeof *leaf);
         leaf_join(pool, &leaf->node, NODE_SERVICES, framework, state_role_by_name(pool->view.state, role)->number);
         leaf->of_batches = state_framework(pool->view.state, framework)->of_batches;
-        queue_init(&leaf->shapes);
-        queue_init(&leaf->seekers);
-        queue_init(&leaf->in_seeking);
-        *(struct services_leaf **)slab_put(&pool->services, framework) = leaf;
+        leaf_demands_init(&leaf->demands);
+        *(struct services_leaf **)slab_put(&pool->shapes.leaves, framework) = leaf;
     }
     leaf->uses++;
     return leaf;
@@ -33,7 +41,7 @@ static struct services_leaf *services_use(struct pool *pool, uint32_t framework)
 void services_release(struct pool *pool, struct services_leaf *leaf) {
     if (--leaf->uses > 0) return;
     leaf_leave(pool, &leaf->node);
-    slab_drop(&pool->services, leaf->node.framework);
+    slab_drop(&pool->shapes.leaves, leaf->node.framework);
     free(leaf);
 }
 
@@ -55,20 +63,19 @@ struct shape *shape_use(struct pool *pool, const struct demand_terms *terms) {
     const struct resources_size size = resources_size(&terms->need->amounts);
     const uint64_t words[] = {terms->framework, terms->constraints, hash64_of(&size, sizeof size)};
     uint64_t hash = hash64_of(words, sizeof words);
-    struct shape *shape = shape_at(map_get(&pool->shapes, hash, has_terms, NULL, terms));
+    struct shape *shape = shape_at(map_get(&pool->shapes.by_hash, hash, has_terms, NULL, terms));
     if (!shape) {
         shape = pool_alloc(sizeof *shape);
         *shape = (struct shape){.leaf = services_use(pool, terms->framework),
                                 .hash = hash,
                                 .constraints = terms->constraints,
-                                .weight = terms->weight ? terms->weight : 1,
+                                .constraint_cost = terms->weight ? terms->weight : 1,
                                 .size = size};
         resources_need_raise(&shape->need, terms->need);
-        queue_init(&shape->demands);
-        queue_init(&shape->in_turn);
+        shape_demands_init(&shape->demands);
         queue_init(&shape->in_constrained);
-        if (shape->constraints) queue_push(&pool->constrained, &shape->in_constrained);
-        map_put(&pool->shapes, hash, (uintptr_t)shape);
+        if (shape->constraints) queue_push(&pool->shapes.constrained, &shape->in_constrained);
+        map_put(&pool->shapes.by_hash, hash, (uintptr_t)shape);
     }
     shape->uses++;
     return shape;
@@ -76,45 +83,47 @@ struct shape *shape_use(struct pool *pool, const struct demand_terms *terms) {
 
 void shape_release(struct pool *pool, struct shape *shape) {
     if (--shape->uses > 0) return;
-    CHECK(map_drop(&pool->shapes, shape->hash, (uintptr_t)shape));
+    CHECK(map_drop(&pool->shapes.by_hash, shape->hash, (uintptr_t)shape));
     queue_remove(&shape->in_constrained);
     services_release(pool, shape->leaf);
     resources_need_done(&shape->need);
-    bits_clear(&shape->met);
-    bits_clear(&shape->unmet);
+    bits_clear(&shape->meeting);
+    bits_clear(&shape->excluded);
     free(shape);
 }
 
 void shapes_forget_agent(struct pool *pool, uint32_t agent) {
-    for (struct queue *q = pool->constrained.next; q != &pool->constrained; q = q->next, pool->work -= WORK_LOOK) {
+    for (struct queue *q = pool->shapes.constrained.next; q != &pool->shapes.constrained;
+         q = q->next, pool->work -= WORK_VISIT) {
         struct shape *shape = QUEUE_ENTRY(q, struct shape, in_constrained);
-        if (!bits_drop(&shape->unmet, agent)) (void)bits_drop(&shape->met, agent);
+        if (!bits_drop(&shape->excluded, agent)) (void)bits_drop(&shape->meeting, agent);
     }
 }
 
 static enum answer shape_meets(struct pool *pool, const struct demand *demand, const struct machine *m) {
     struct shape *shape = demand->shape;
-    if (!shape->constraints || bits_has(&shape->met, m->number)) return ANSWER_YES;
-    if (bits_has(&shape->unmet, m->number)) return ANSWER_NO;
-    if (pool->judging <= 0) return ANSWER_LATER;
-    pool->judging -= WORK_JUDGE * (int64_t)shape->weight;
+    if (!shape->constraints || bits_has(&shape->meeting, m->number)) return ANSWER_YES;
+    if (bits_has(&shape->excluded, m->number)) return ANSWER_NO;
+    if (pool->constraint_work <= 0) return ANSWER_LATER;
+    pool->constraint_work -= WORK_CONSTRAINTS * (int64_t)shape->constraint_cost;
     bool met = demand->owner->meets(demand->ctx, machine_agent(pool, m));
-    (void)bits_add(met ? &shape->met : &shape->unmet, m->number);
+    (void)bits_add(met ? &shape->meeting : &shape->excluded, m->number);
     return met ? ANSWER_YES : ANSWER_NO;
 }
 
-enum answer demand_suited(struct pool *pool, const struct demand *demand, struct machine *m, uint64_t *ret_rank) {
+enum answer demand_rank(struct pool *pool, const struct demand *demand, struct machine *m, uint64_t *ret_rank) {
     enum answer met = shape_meets(pool, demand, m);
     if (met != ANSWER_YES) return met;
     *ret_rank = demand->owner->rank(demand->ctx, machine_agent(pool, m));
-    pool->work -= 3 * WORK_LOOK;
-    m->passed_over |= *ret_rank == RANK_NEVER;
+    pool->work -= 3 * WORK_VISIT;
+    if (*ret_rank == RANK_NEVER) machine_flag_set(&m->serving, SERVE_AWAITS_TASK_RECORD);
     return *ret_rank == RANK_NEVER ? ANSWER_NO : ANSWER_YES;
 }
 
-enum answer demand_admitted(struct pool *pool, const struct demand *demand, struct machine *m, uint64_t *ret_rank) {
-    if (machine_places(pool, m) > m->berthed) return demand_suited(pool, demand, m, ret_rank);
-    pool->work -= WORK_LOOK;
-    m->passed_over = true;
+enum answer demand_feasible(struct pool *pool, const struct demand *demand, struct machine *m, uint64_t *ret_rank) {
+    if (machine_tasks_left(pool, m) > machine_nominated_tasks(&m->nominations))
+        return demand_rank(pool, demand, m, ret_rank);
+    pool->work -= WORK_VISIT;
+    machine_flag_set(&m->serving, SERVE_AWAITS_TASK_RECORD);
     return ANSWER_NO;
 }

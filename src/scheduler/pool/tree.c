@@ -1,26 +1,23 @@
-/* SPDX-License-Identifier: Apache-2.0
- * The tree of roles. Each node keeps those of its children in order that want something, so a change costs the depth
- * times the logarithm of their number, and leaves that want nothing cost nothing.
- *
- * The order is dominant-resource fairness (Ghodsi et al., NSDI 2011) at each level, with the share of a role divided
- * by its weight. Of equal shares, the one that has stood longest comes first. A role has nodes only while a leaf is
- * below it, because the state has what it uses. */
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/pool/tree.h"
+
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "scheduler/pool/prefilter.h"
 #include "scheduler/pool/private.h"
 #include "scheduler/state/holdings.h"
 #include "wire/resources_reserved.h"
 
-#define DRIFT 100 /* the divisor is renewed when the total has moved by one part in so many */
+#define DRIFT 100 /* The divisor is renewed when the total has moved by one part in so many. */
 
 struct role_nodes {
     struct node all, own;
 };
 
-static void node_touch(struct pool *pool, struct node *node) {
+static void node_invalidate(struct pool *pool, struct node *node) {
     for (; node->parent && queue_empty(&node->in_stale); node = node->parent)
-        queue_push(&pool->stale_nodes, &node->in_stale);
+        queue_push(&pool->tree.stale_nodes, &node->in_stale);
 }
 
 uint32_t node_weight(const struct pool *pool, const struct node *node) {
@@ -30,7 +27,7 @@ uint32_t node_weight(const struct pool *pool, const struct node *node) {
 
 static void node_derive(const struct pool *pool, struct node *node) {
     uint32_t weight = node_weight(pool, node);
-    if (ranked_is_in(&node->in_parent)) node->parent->wanting_weight += (uint64_t)weight - node->weight;
+    if (ranked_is_in(&node->in_parent)) node->parent->active_weight += (uint64_t)weight - node->weight;
     node->weight = weight;
     node->weighted = node->share = node_share(pool, node);
     if (weight == WEIGHT_ONE) return;
@@ -43,7 +40,7 @@ static void node_join(struct pool *pool, struct node *node, struct node *parent)
     node->lineage = role_lineage_mask(state_role(pool->view.state, node->role)->name);
     parent->children++;
     queue_init(&node->in_stale);
-    queue_push(&pool->nodes, &node->in_all);
+    queue_push(&pool->tree.all_nodes, &node->in_all);
     node->account = ledger_account(&pool->ledger, pool->view.state, node->role);
     node_derive(pool, node);
 }
@@ -56,13 +53,18 @@ static void node_leave(struct node *node) {
 }
 
 void tree_init(struct pool *pool) {
-    slab_init(&pool->roles, sizeof(struct role_nodes *));
-    queue_init(&pool->nodes);
-    queue_init(&pool->stale_nodes);
+    slab_init(&pool->tree.nodes_by_role, sizeof(struct role_nodes *));
+    queue_init(&pool->tree.all_nodes);
+    queue_init(&pool->tree.stale_nodes);
+}
+
+void tree_done(struct pool *pool) {
+    slab_done(&pool->tree.nodes_by_role);
+    resources_done(&pool->tree.divisor);
 }
 
 static struct role_nodes *role_get(const struct pool *pool, uint32_t role) {
-    struct role_nodes **found = slab_get(&pool->roles, role);
+    struct role_nodes **found = slab_get(&pool->tree.nodes_by_role, role);
     return found ? *found : NULL;
 }
 
@@ -74,9 +76,9 @@ static struct role_nodes *role_make(struct pool *pool, uint32_t role) {
     made = pool_alloc(sizeof *made);
     made->all = (struct node){.kind = NODE_ROLE, .role = role};
     made->own = (struct node){.kind = NODE_OWN, .role = role};
-    node_join(pool, &made->all, above ? &role_make(pool, above)->all : &pool->root);
+    node_join(pool, &made->all, above ? &role_make(pool, above)->all : &pool->tree.root);
     node_join(pool, &made->own, &made->all);
-    *(struct role_nodes **)slab_put(&pool->roles, role) = made;
+    *(struct role_nodes **)slab_put(&pool->tree.nodes_by_role, role) = made;
     return made;
 }
 
@@ -86,67 +88,78 @@ void leaf_join(struct pool *pool, struct node *leaf, enum node_kind kind, uint32
 }
 
 void leaf_leave(struct pool *pool, struct node *leaf) {
-    const struct resources_size lent = leaf->lent;
-    leaf_want(leaf, false);
-    leaf_lend(pool, leaf, &lent, -1);
+    const struct resources_size allocated = leaf->allocated;
+    leaf_set_active(leaf, false);
+    leaf_allocate(pool, leaf, &allocated, -1);
     node_leave(leaf);
     for (struct role_nodes *r = role_get(pool, leaf->role); r && r->own.children == 0 && r->all.children == 1;) {
         struct role_nodes *above = role_get(pool, r->all.parent->role);
         node_leave(&r->own);
         node_leave(&r->all);
-        slab_drop(&pool->roles, r->all.role);
+        slab_drop(&pool->tree.nodes_by_role, r->all.role);
         free(r);
         r = above;
     }
 }
 
-static void lively_follow(struct node *leaf) {
-    uint32_t more = (uint32_t)(ranked_is_in(&leaf->in_parent) && !leaf->dry) - leaf->lively;
+static void eligible_follow(struct node *leaf) {
+    uint32_t more = (uint32_t)(ranked_is_in(&leaf->in_parent) && !leaf->at_quota) - leaf->eligible;
     for (struct node *node = leaf; more && node; node = node->parent)
-        node->lively += more;
+        node->eligible += more;
 }
 
-void leaf_dry(struct node *leaf, bool dry) {
-    leaf->dry = dry;
-    lively_follow(leaf);
+void leaf_set_at_quota(struct node *leaf, bool at_quota) {
+    leaf->at_quota = at_quota;
+    eligible_follow(leaf);
 }
 
-void leaf_want(struct node *leaf, bool wants) {
-    for (struct node *node = leaf; node->parent && ranked_is_in(&node->in_parent) != wants; node = node->parent) {
-        if (wants)
-            ranking_put(&node->parent->wanting, &node->in_parent, node->weighted);
-        else if (node->wanting.count == 0)
-            ranking_remove(&node->parent->wanting, &node->in_parent);
+void leaf_set_active(struct node *leaf, bool is_active) {
+    for (struct node *node = leaf; node->parent && ranked_is_in(&node->in_parent) != is_active; node = node->parent) {
+        if (is_active)
+            ranking_put(&node->parent->active_children, &node->in_parent, node->weighted);
+        else if (node->active_children.count == 0)
+            ranking_remove(&node->parent->active_children, &node->in_parent);
         else
             break;
-        node->parent->wanting_weight += wants ? node->weight : -(uint64_t)node->weight;
+        node->parent->active_weight += is_active ? node->weight : -(uint64_t)node->weight;
     }
-    lively_follow(leaf);
+    eligible_follow(leaf);
 }
 
-/* The sums wrap around, so that absurd amounts do no harm beyond a wrong share while they are lent. */
-void leaf_lend(struct pool *pool, struct node *leaf, const struct resources_size *size, int sign) {
+/* The sums wrap around, so that absurd amounts do no harm beyond a wrong share while they are allocated. */
+void leaf_allocate(struct pool *pool, struct node *leaf, const struct resources_size *size, int sign) {
     for (struct node *node = leaf; node->parent; node = node->parent)
         for (unsigned axis = 0; axis < AXES; axis++)
-            node->lent.milli[axis] = (int64_t)((uint64_t)node->lent.milli[axis] + (uint64_t)(sign * size->milli[axis]));
-    node_touch(pool, leaf);
+            node->allocated.milli[axis] =
+                (int64_t)((uint64_t)node->allocated.milli[axis] + (uint64_t)(sign * size->milli[axis]));
+    node_invalidate(pool, leaf);
 }
 
-void tree_touch(struct pool *pool, uint32_t role, struct node *leaf) {
+void tree_invalidate(struct pool *pool, uint32_t role, struct node *leaf) {
     struct role_nodes *nodes = leaf ? NULL : role_get(pool, role);
     if (leaf || nodes) {
-        node_touch(pool, leaf ? leaf : &nodes->own);
+        node_invalidate(pool, leaf ? leaf : &nodes->own);
         return;
     }
     for (const struct role *r = state_role(pool->view.state, role); r && !nodes;
          r = state_role(pool->view.state, r->above))
         nodes = role_get(pool, r->above);
-    if (nodes) node_touch(pool, &nodes->all);
+    if (nodes) node_invalidate(pool, &nodes->all);
 }
 
-void tree_touch_all(struct pool *pool) {
-    for (struct queue *q = pool->nodes.next; q != &pool->nodes; q = q->next)
-        node_touch(pool, QUEUE_ENTRY(q, struct node, in_all));
+void tree_invalidate_all(struct pool *pool) {
+    for (struct queue *q = pool->tree.all_nodes.next; q != &pool->tree.all_nodes; q = q->next)
+        node_invalidate(pool, QUEUE_ENTRY(q, struct node, in_all));
+}
+
+const char *leaf_role(const struct pool *pool, const struct node *leaf) {
+    const struct role *role = state_role(pool->view.state, leaf->role);
+    return role ? role->name : "*";
+}
+
+struct node *tree_node_after(const struct pool *pool, const struct node *after) {
+    const struct queue *next = after ? after->in_all.next : pool->tree.all_nodes.next;
+    return next != &pool->tree.all_nodes ? QUEUE_ENTRY(next, struct node, in_all) : NULL;
 }
 
 /* ---- shares ---- */
@@ -159,14 +172,15 @@ uint64_t share_of(uint64_t part, int64_t whole) {
 uint64_t node_share(const struct pool *pool, const struct node *node) {
     const struct role *role = node->kind == NODE_ROLE ? state_role(pool->view.state, node->role) : NULL;
     const struct resources *used = role ? &role->used : state_holding(pool->view.state, node->framework, node->role);
-    const struct resources_share dominant = resources_share(used, &pool->divisor);
+    const struct resources_share dominant = resources_share(used, &pool->tree.divisor);
     const struct resources_size size = resources_size(used);
     uint64_t part = (uint64_t)dominant.part;
     int64_t whole = dominant.whole;
-    for (unsigned axis = 0; axis < AXES; axis++) { /* compared by products, so that only the largest is divided */
-        uint64_t held = (uint64_t)size.milli[axis] + (uint64_t)node->lent.milli[axis];
-        int64_t all = pool->divisor_size.milli[axis];
-        if (node->lent.milli[axis] == 0 || all <= 0) continue;
+    /* Products are compared, so that only the largest share needs a division. */
+    for (unsigned axis = 0; axis < AXES; axis++) {
+        uint64_t held = (uint64_t)size.milli[axis] + (uint64_t)node->allocated.milli[axis];
+        int64_t all = pool->tree.divisor_size.milli[axis];
+        if (node->allocated.milli[axis] == 0 || all <= 0) continue;
         if (whole > 0 && (unsigned __int128)held * (uint64_t)whole <= (unsigned __int128)part * (uint64_t)all) continue;
         part = held;
         whole = all;
@@ -174,13 +188,13 @@ uint64_t node_share(const struct pool *pool, const struct node *node) {
     return share_of(part, whole);
 }
 
-void tree_settle(struct pool *pool) {
-    while (!queue_empty(&pool->stale_nodes)) {
-        struct node *node = QUEUE_ENTRY(pool->stale_nodes.next, struct node, in_stale);
+void tree_refresh(struct pool *pool) {
+    while (!queue_empty(&pool->tree.stale_nodes)) {
+        struct node *node = QUEUE_ENTRY(pool->tree.stale_nodes.next, struct node, in_stale);
         queue_remove(&node->in_stale);
         node_derive(pool, node);
         if (ranked_is_in(&node->in_parent) && node->in_parent.key != node->weighted)
-            ranking_put(&node->parent->wanting, &node->in_parent, node->weighted);
+            ranking_put(&node->parent->active_children, &node->in_parent, node->weighted);
         pool->work -= WORK_REFRESH / 2;
     }
 }
@@ -195,12 +209,14 @@ static bool has_outgrown(const struct resources *a, const struct resources *b) {
 
 /* With an exact divisor, each agent that comes or goes would reorder all nodes. */
 void tree_follow_total(struct pool *pool) {
-    if (!pool->total_changed) return;
-    pool->total_changed = false;
-    if (!has_outgrown(&pool->total, &pool->divisor) && !has_outgrown(&pool->divisor, &pool->total)) return;
-    resources_copy(&pool->divisor, &pool->total);
-    pool->divisor_size = resources_size(&pool->divisor);
-    tree_touch_all(pool);
+    if (!pool->tree.total_changed) return;
+    pool->tree.total_changed = false;
+    if (!has_outgrown(machines_total(&pool->machines), &pool->tree.divisor) &&
+        !has_outgrown(&pool->tree.divisor, machines_total(&pool->machines)))
+        return;
+    resources_copy(&pool->tree.divisor, machines_total(&pool->machines));
+    pool->tree.divisor_size = resources_size(&pool->tree.divisor);
+    tree_invalidate_all(pool);
 }
 
 /* ---- the order ---- */
@@ -213,28 +229,30 @@ static struct node *node_after(const struct node *node) {
 }
 
 static struct node *child_first(const struct node *node) {
-    return node->wanting.count > 0 ? RANKED_ENTRY(ranking_from(&node->wanting, 0), struct node, in_parent) : NULL;
+    return node->active_children.count > 0
+               ? RANKED_ENTRY(ranking_from(&node->active_children, 0), struct node, in_parent)
+               : NULL;
 }
 
 struct node *tree_next(const struct pool *pool, const struct node *leaf) {
-    struct node *node = leaf ? node_after(leaf) : child_first(&pool->root);
-    while (node && node->wanting.count > 0)
+    struct node *node = leaf ? node_after(leaf) : child_first(&pool->tree.root);
+    while (node && node->active_children.count > 0)
         node = child_first(node);
     return node;
 }
 
-struct node *tree_first_lively(const struct pool *pool) {
-    struct node *node = child_first(&pool->root);
-    while (node && (node->lively == 0 || node->wanting.count > 0))
-        node = node->lively > 0 ? child_first(node) : node_after(node);
+struct node *tree_first_eligible(const struct pool *pool) {
+    struct node *node = child_first(&pool->tree.root);
+    while (node && (node->eligible == 0 || node->active_children.count > 0))
+        node = node->eligible > 0 ? child_first(node) : node_after(node);
     return node;
 }
 
-struct node *tree_next_sifted(const struct pool *pool, const struct node *leaf, const struct sieve *sieve) {
-    struct node *node = leaf ? node_after(leaf) : child_first(&pool->root);
+struct node *tree_next_filtered(const struct pool *pool, const struct node *leaf, const struct prefilter *prefilter) {
+    struct node *node = leaf ? node_after(leaf) : child_first(&pool->tree.root);
     while (node) {
-        bool passes = sieve_passes(pool, sieve, node);
-        if (passes && node->wanting.count == 0) break;
+        bool passes = prefilter_passes(pool, prefilter, node);
+        if (passes && node->active_children.count == 0) break;
         node = passes ? child_first(node) : node_after(node);
     }
     return node;
@@ -247,7 +265,7 @@ static unsigned depth_of(const struct node *node) {
     return depth;
 }
 
-bool leaf_poorer(const struct node *a, const struct node *b) {
+bool leaf_has_lower_share(const struct node *a, const struct node *b) {
     for (unsigned x = depth_of(a), y = depth_of(b); a->parent != b->parent;) {
         if (x >= y)
             a = a->parent, x--;
@@ -258,22 +276,12 @@ bool leaf_poorer(const struct node *a, const struct node *b) {
     return a->weighted < b->weighted;
 }
 
-bool loan_outbids(const struct loan *loan, const struct demand *demand) {
-    bool borrows = demand->shape->leaf->of_batches;
-    if (!loan->leaf || bidder_of(loan->leaf)->mood != MOOD_HUNGRY || (loan->offer.revocable && !borrows)) return false;
-    for (const struct account *a = loan->account; a && borrows && !loan->offer.revocable; a = a->above)
-        for (const struct ledger_line *line = a->lines; line < a->lines + demand->pool->ledger.count; line++)
-            if (line->guarantee && line->consumed - line->evictable < line->guarantee)
-                return true; /* it would evict the task again */
-    return !leaf_poorer(demand->wish.leaf, loan->leaf);
-}
-
-/* Those below a limit divide that, and not the cluster. */
+/* The roles below a limit divide that limit, and not the cluster. */
 uint64_t role_limit_share(const struct pool *pool, const struct account *account, uint32_t role) {
     uint64_t least = SHARE_ONE;
     if (!account || account->role != role) return least;
     for (uint32_t i = 0; i < pool->ledger.count; i++) {
-        int64_t limit = account->lines[i].limit, total = resources_amount(&pool->divisor, pool->ledger.names[i]);
+        int64_t limit = account->lines[i].limit, total = resources_amount(&pool->tree.divisor, pool->ledger.names[i]);
         if (pool->ledger.least[i] && limit < total && share_of((uint64_t)limit, total) < least)
             least = share_of((uint64_t)limit, total);
     }
@@ -283,11 +291,11 @@ uint64_t role_limit_share(const struct pool *pool, const struct account *account
 /* Hands `whole` down by weights. It recurses as deep as the role's name has parts. */
 static uint64_t part_of(const struct pool *pool, const struct node *node, uint64_t whole, bool on_top) {
     if (!node->parent) return whole;
-    uint64_t weights = node->parent->wanting_weight + (ranked_is_in(&node->in_parent) ? 0 : node->weight);
+    uint64_t weights = node->parent->active_weight + (ranked_is_in(&node->in_parent) ? 0 : node->weight);
     uint64_t part = (uint64_t)((unsigned __int128)part_of(pool, node->parent, whole, on_top) * node->weight / weights);
-    uint64_t room = node->kind == NODE_ROLE ? role_limit_share(pool, node->account, node->role) : SHARE_ONE;
-    if (on_top) room -= node->share < room ? node->share : room;
-    return part < room ? part : room;
+    uint64_t most = node->kind == NODE_ROLE ? role_limit_share(pool, node->account, node->role) : SHARE_ONE;
+    if (on_top) most -= node->share < most ? node->share : most;
+    return part < most ? part : most;
 }
 
 uint64_t leaf_fair_share(const struct pool *pool, const struct node *leaf) {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * A machine on which tasks fail at once always has room, and would use up a whole array in seconds. So after a few
+ * A machine on which tasks fail at once always has free resources, and would use up a whole array in seconds. So after a few
  * failures in a row it gets no tasks of that batch for a time, and then one. The time doubles until one succeeds.
  *
  * That holds only while the batch works elsewhere: it has lately succeeded, or still runs, on a machine where it has
@@ -10,16 +10,16 @@
 #include "scheduler/queue/private.h"
 
 #define FAILURES_BARRED 5
-#define BAR_MS          1000
-#define TRIAL_MS        60000 /* without another failure; long tasks would take hours to succeed */
+#define EXCLUSION_MS    1000
+#define PROBATION_MS    60000 /* without another failure; long tasks would take hours to succeed */
 #define DOUBLINGS_MAX   10
 #define SUCCESS_MS      30000  /* for which a success shows that the batch works */
-#define WITNESS_LOOKS   64     /* at its oldest tasks */
+#define WITNESS_TASKS   64     /* so many of its oldest tasks are checked */
 #define BLAMES_MAX      200000 /* of all batches; further machines are not noted */
 
 struct blame {
     struct ranked by_agent;
-    uint64_t registered; /* of the agent: one that was restarted may have been mended */
+    uint64_t registered; /* of the agent: one that was restarted may have been fixed */
     uint32_t failures, bars;
     uint64_t until_ms;
 };
@@ -59,7 +59,7 @@ void blame_note(struct batch_queue *q, struct entry *e, uint32_t agent, bool fai
     if (blame->registered != record->registered) blame->until_ms = blame->failures = blame->bars = 0;
     blame->registered = record->registered;
     if (++blame->failures < FAILURES_BARRED || q->now_ms < blame->until_ms) return;
-    blame->until_ms = q->now_ms + ((uint64_t)BAR_MS << blame->bars);
+    blame->until_ms = q->now_ms + ((uint64_t)EXCLUSION_MS << blame->bars);
     blame->bars += blame->bars < DOUBLINGS_MAX && e->works_elsewhere;
 }
 
@@ -67,27 +67,27 @@ bool blame_review(const struct batch_queue *q, struct entry *e, const struct bat
     bool before = e->works_elsewhere;
     uint64_t task = 0;
     e->works_elsewhere = e->good_agent && q->now_ms < e->good_ms + SUCCESS_MS && !blame_of(e, e->good_agent);
-    for (unsigned i = 0; !e->works_elsewhere && i < WITNESS_LOOKS && (task = bits_next(&batch->tasks, task)); i++)
+    for (unsigned i = 0; !e->works_elsewhere && i < WITNESS_TASKS && (task = bits_next(&batch->tasks, task)); i++)
         e->works_elsewhere = !blame_of(e, state_task(q->view.state, task)->agent);
-    if (q->now_ms < e->unbar_ms) return before && !e->works_elsewhere;
-    e->unbar_ms = q->now_ms + BAR_MS;
+    if (q->now_ms < e->review_ms) return before && !e->works_elsewhere;
+    e->review_ms = q->now_ms + EXCLUSION_MS;
     return before;
 }
 
-enum standing blame_standing(const struct entry *e, const struct agent *agent) {
+enum trust blame_trust(const struct entry *e, const struct agent *agent) {
     const struct blame *blame = blame_of(e, agent->number);
-    if (!blame || blame->registered != agent->registered) return STANDING_GOOD;
-    if (blame->failures < FAILURES_BARRED || !e->works_elsewhere) return STANDING_DOUBTED;
-    /* A bar ends with a review, which has the pool look again. */
-    if (e->unbar_ms < blame->until_ms + BAR_MS) return STANDING_BARRED;
-    return e->unbar_ms < blame->until_ms + TRIAL_MS ? STANDING_ON_TRIAL : STANDING_DOUBTED;
+    if (!blame || blame->registered != agent->registered) return TRUST_FULL;
+    if (blame->failures < FAILURES_BARRED || !e->works_elsewhere) return TRUST_REDUCED;
+    /* An exclusion ends with a review, which makes the pool search again. */
+    if (e->review_ms < blame->until_ms + EXCLUSION_MS) return TRUST_EXCLUDED;
+    return e->review_ms < blame->until_ms + PROBATION_MS ? TRUST_PROBATION : TRUST_REDUCED;
 }
 
-uint32_t batch_queue_shunned(const struct batch_queue *q, uint64_t batch, uint32_t after) {
+uint32_t batch_queue_excluded(const struct batch_queue *q, uint64_t batch, uint32_t after) {
     const struct entry *e = slab_get(&q->entries, batch);
     for (const struct ranked *at = e ? ranking_from(&e->blamed, (uint64_t)after + 1) : NULL; at; at = ranked_next(at)) {
         const struct agent *agent = state_agent(q->view.state, (uint32_t)at->key);
-        if (agent && blame_standing(e, agent) >= STANDING_ON_TRIAL) return agent->number;
+        if (agent && blame_trust(e, agent) >= TRUST_PROBATION) return agent->number;
     }
     return 0;
 }

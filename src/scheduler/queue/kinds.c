@@ -13,7 +13,7 @@
 #include "wire/resources_use.h"
 
 #define READY_COUNTED 256 /* places, where each has to be looked up in another batch */
-#define RANK_DOUBTED  4
+#define RANK_REDUCED  4
 
 struct kind_key { /* without padding */
     uint64_t framework, constraints, traits, time_limit_ms, gang;
@@ -45,7 +45,7 @@ static bool waits_by_index(const struct batch *batch) {
 }
 
 uint32_t entry_wants(const struct batch_queue *q, const struct entry *e, const struct batch *batch) {
-    uint32_t most = batch && q->now_ms >= e->pause_ms ? batch_startable(q->view.state, batch) : 0, ready = 0;
+    uint32_t most = batch && q->now_ms >= e->backoff_ms ? batch_startable(q->view.state, batch) : 0, ready = 0;
     if (most <= e->granted.count) return 0;
     most -= (uint32_t)e->granted.count;
     if (!waits_by_index(batch)) ready = most;
@@ -78,14 +78,14 @@ static uint64_t kind_rank(void *ctx, const struct agent *agent) {
     const struct batch *batch = state_batch(q->view.state, e->number);
     if (placement_batch_beside(q->view.state, batch, agent).misfit != MISFIT_NONE) return RANK_NEVER;
     if (!kind->key.own) return 0;
-    enum standing standing = blame_standing(e, agent);
-    uint64_t rank = standing == STANDING_GOOD ? 0 : RANK_DOUBTED;
+    enum trust trust = blame_trust(e, agent);
+    uint64_t rank = trust == TRUST_FULL ? 0 : RANK_REDUCED;
     if (kind->key.gang) return rank;
-    uint32_t most = standing == STANDING_ON_TRIAL ? 1 : batch->policy.max_per_machine;
+    uint32_t most = trust == TRUST_PROBATION ? 1 : batch->policy.max_per_machine;
     bool full = most && pool_batch_tasks(q->view.pool, e->number, agent->number) +
-                                pool_promised(q->view.pool, BATCH_TAG(e->number), agent->number, 0) >=
+                                pool_planned_tasks(q->view.pool, BATCH_TAG(e->number), agent->number, 0) >=
                             most;
-    return full || standing == STANDING_BARRED ? RANK_NEVER : rank;
+    return full || trust == TRUST_EXCLUDED ? RANK_NEVER : rank;
 }
 
 static bool kind_grant(void *ctx, const struct agent *agent, const struct resources *free_now) {
@@ -93,7 +93,8 @@ static bool kind_grant(void *ctx, const struct agent *agent, const struct resour
     struct batch_queue *q = kind->q;
     struct entry *e = first_of(kind);
     bool gang = kind->key.gang > 0;
-    if (!gang && (q->starts >= QUEUE_STARTS_MAX || (!e->open && q->errands.count >= QUEUE_COMMANDS_MAX))) return false;
+    if (!gang && (q->starts >= QUEUE_STARTS_MAX || (!e->open && q->proposals.count >= QUEUE_COMMANDS_MAX)))
+        return false;
     if (!e->open && bits_has(&q->due, e->number)) { /* it has changed since its last visit */
         wanted_set(e, entry_wants(q, e, state_batch(q->view.state, e->number)));
         if (e->wanted == 0) return !gang;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The grants of one piece of the pool's work become one BatchLaunch for each batch. Their resources stay reserved until
+ * The grants of one cycle of the pool become one BatchLaunch for each batch. Their resources stay allocated until
  * it is applied (invariant no_overcommit), and their places are not granted again meanwhile. */
 #include <stdlib.h>
 
@@ -11,31 +11,31 @@
 #define PAUSE_FIRST_MS 50
 #define DOUBLINGS_MAX  7
 
-struct errand *errand_new(struct batch_queue *q, struct errand like) {
-    struct errand *errand = malloc(sizeof *errand);
-    CHECK(errand);
-    *errand = like;
-    queue_init(&errand->in_gathered);
-    ranking_put(&q->errands, &errand->by_ticket, ++q->last_ticket);
-    return errand;
+struct proposal *proposal_new(struct batch_queue *q, struct proposal like) {
+    struct proposal *proposal = malloc(sizeof *proposal);
+    CHECK(proposal);
+    *proposal = like;
+    queue_init(&proposal->in_gathered);
+    ranking_put(&q->proposals, &proposal->by_ticket, ++q->last_ticket);
+    return proposal;
 }
 
-void errand_free(struct batch_queue *q, struct errand *errand) {
-    for (uint32_t i = 0; i < errand->count; i++)
-        resources_done(&errand->starts[i].taken);
-    q->starts -= errand->count;
-    ranking_remove(&q->errands, &errand->by_ticket);
-    queue_remove(&errand->in_gathered);
-    bits_clear(&errand->victims);
-    free(errand->starts);
-    free(errand);
+void proposal_free(struct batch_queue *q, struct proposal *proposal) {
+    for (uint32_t i = 0; i < proposal->count; i++)
+        resources_done(&proposal->starts[i].taken);
+    q->starts -= proposal->count;
+    ranking_remove(&q->proposals, &proposal->by_ticket);
+    queue_remove(&proposal->in_gathered);
+    bits_clear(&proposal->victims);
+    free(proposal->starts);
+    free(proposal);
 }
 
 void entry_answered(struct batch_queue *q, struct entry *e, bool effective) {
     (void)bits_add(&q->due, e->number);
     if (effective) e->refusals = 0;
-    if (effective || q->now_ms < e->pause_ms) return;
-    e->pause_ms = q->now_ms + ((uint64_t)PAUSE_FIRST_MS << e->refusals);
+    if (effective || q->now_ms < e->backoff_ms) return;
+    e->backoff_ms = q->now_ms + ((uint64_t)PAUSE_FIRST_MS << e->refusals);
     e->refusals += e->refusals < DOUBLINGS_MAX;
 }
 
@@ -49,13 +49,13 @@ uint32_t place_next(const struct batch_queue *q, const struct entry *e, const st
 
 static struct start *start_append(struct batch_queue *q, struct entry *e) {
     if (!e->open || e->open->count == LAUNCH_STARTS) {
-        e->open = errand_new(q, (struct errand){.type = ERRAND_LAUNCH, .batch = e->number});
+        e->open = proposal_new(q, (struct proposal){.type = PROPOSAL_LAUNCH, .batch = e->number});
         queue_push(&q->gathered, &e->open->in_gathered);
     }
-    struct errand *launch = e->open;
-    if (launch->count == launch->room) {
-        launch->room = launch->room ? 4 * launch->room : 4;
-        struct start *grown = realloc(launch->starts, launch->room * sizeof *grown);
+    struct proposal *launch = e->open;
+    if (launch->count == launch->capacity) {
+        launch->capacity = launch->capacity ? 4 * launch->capacity : 4;
+        struct start *grown = realloc(launch->starts, launch->capacity * sizeof *grown);
         CHECK(grown);
         launch->starts = grown;
     }
@@ -78,16 +78,16 @@ bool launch_add(struct batch_queue *q, struct entry *e, struct demand *demand, c
     if (!plain && !resources_need_take_from(need, free_now, hash64_of(seed, sizeof seed), &start.taken)) return false;
     const struct resources *taken = plain ? &need->amounts : &start.taken;
     struct start *added = start_append(q, e);
-    start.reserves = added == e->open->starts ||
-                     !pool_reserve_more(demand, BATCH_TAG(e->number), agent->number, taken, e->open->starts->offer);
-    if (start.reserves) start.offer = pool_reserve(demand, BATCH_TAG(e->number), agent->number, taken)->number;
+    start.allocates = added == e->open->starts ||
+                      !pool_allocate_more(demand, BATCH_TAG(e->number), agent->number, taken, e->open->starts->offer);
+    if (start.allocates) start.offer = pool_allocate(demand, BATCH_TAG(e->number), agent->number, taken)->number;
     *added = start;
     e->cursor = start.place + 1;
     (void)bits_add(&e->granted, e->cursor);
     return true;
 }
 
-int launch_propose(struct batch_queue *q, struct errand *launch) {
+int launch_propose(struct batch_queue *q, struct proposal *launch) {
     Conclave__Log__BatchStart starts[LAUNCH_STARTS], *list[LAUNCH_STARTS];
     const uint32_t count = launch->count;
     ((struct entry *)slab_get(&q->entries, launch->batch))->open = NULL;
@@ -111,18 +111,19 @@ int launch_propose(struct batch_queue *q, struct errand *launch) {
 }
 
 /* A refusal may lie with the machine, so it counts as a failure there. */
-bool launch_settle(struct batch_queue *q, struct entry *e, const struct errand *launch, const struct outcome *outcome) {
+bool launch_settle(struct batch_queue *q, struct entry *e, const struct proposal *launch,
+                   const struct outcome *outcome) {
     const struct batch *batch = state_batch(q->view.state, e->number);
     bool any = false;
     for (uint32_t i = 0; i < launch->count; i++) {
         const struct start *start = &launch->starts[i];
         bool judged = outcome && i < outcome->task_count, launched = judged && outcome->tasks[i].launched;
-        if (start->reserves) pool_return(q->view.pool, pool_offer(q->view.pool, start->offer));
+        if (start->allocates) pool_return(q->view.pool, pool_offer(q->view.pool, start->offer));
         (void)bits_drop(&e->granted, (uint64_t)start->place + 1);
         any |= launched;
         if (launched) continue;
         e->cursor = 0;
-        if (judged && start->reserves && batch && batch_startable(q->view.state, batch))
+        if (judged && start->allocates && batch && batch_startable(q->view.state, batch))
             blame_note(q, e, start->agent, true);
     }
     return any;

@@ -22,34 +22,34 @@ struct entry { /* for a batch that has not ended, or for which something is due 
     struct bits granted;   /* places plus 1, whose launch is not applied yet */
     uint32_t cursor;       /* the search for a place begins here */
     uint64_t returns;      /* changes when places may wait again */
-    struct errand *open;   /* the launch that takes its next grant */
+    struct proposal *open; /* the launch that takes its next grant */
     bool sweeping;
-    uint32_t refusals; /* commands in a row that did nothing */
-    uint64_t pause_ms; /* nothing is proposed for it before then */
+    uint32_t refusals;   /* commands in a row that did nothing */
+    uint64_t backoff_ms; /* nothing is proposed for it before then */
     struct ranked reminder;
     struct bits followers; /* batches that wait for single indices of it */
-    uint32_t succeeded;    /* when those were last told */
+    uint32_t succeeded;    /* when those were last marked as due */
 
     /* blame.c */
     struct ranking blamed;
     bool works_elsewhere;
     uint32_t good_agent; /* of its last success */
-    uint64_t good_ms, unbar_ms;
+    uint64_t good_ms, review_ms;
 };
 
 struct start {
     uint32_t place, attempt, agent;
     struct resources taken; /* empty: the amounts of the specification */
-    bool reserves;          /* false: an earlier start's reservation has it too */
+    bool allocates;         /* false: an earlier start's allocation has it too */
     uint64_t offer;
 };
 
-struct errand { /* a command that is being gathered, or is in the log */
+struct proposal { /* a command that is being gathered, or is in the log */
     struct ranked by_ticket;
-    enum { ERRAND_LAUNCH, ERRAND_SWEEP, ERRAND_EVICT } type;
+    enum { PROPOSAL_LAUNCH, PROPOSAL_SWEEP, PROPOSAL_EVICT } type;
     uint64_t batch;
     struct start *starts;
-    uint32_t count, room;
+    uint32_t count, capacity;
     struct bits victims;
     struct queue in_gathered;
 };
@@ -66,8 +66,8 @@ struct batch_queue {
     struct ranking reminders;
     struct map kinds;
 
-    struct ranking errands;
-    struct queue gathered; /* struct errand.in_gathered: not proposed yet */
+    struct ranking proposals;
+    struct queue gathered; /* struct proposal.in_gathered: not proposed yet */
     uint64_t last_ticket, grants;
     uint32_t starts, sweeps; /* under way */
     struct bits unswept;     /* batches that wait until fewer sweeps are */
@@ -80,31 +80,32 @@ struct batch_queue {
 /* kinds.c */
 /* Returns how many tasks of the batch the pool should place. */
 uint32_t entry_wants(const struct batch_queue *q, const struct entry *e, const struct batch *batch);
-/* Tells the pool. `batch` may be NULL if nothing is wanted. */
+/* Sets the count of its demand. `batch` may be NULL if nothing is wanted. */
 void kind_follow(struct batch_queue *q, struct entry *e, const struct batch *batch, uint32_t wanted);
 void kind_leave(struct batch_queue *q, struct entry *e);
 void kind_retry(const struct entry *e);
 
 /* launches.c */
-struct errand *errand_new(struct batch_queue *q, struct errand like);
-void errand_free(struct batch_queue *q, struct errand *errand);
+struct proposal *proposal_new(struct batch_queue *q, struct proposal like);
+void proposal_free(struct batch_queue *q, struct proposal *proposal);
 /* Returns the first place from `from` on that could start and was not granted, or BATCH_NO_PLACE. */
 uint32_t place_next(const struct batch_queue *q, const struct entry *e, const struct batch *batch, uint32_t from);
 /* Adds the next place to the entry's launch. False: there is none, or `free_now` is too little. */
 bool launch_add(struct batch_queue *q, struct entry *e, struct demand *demand, const struct agent *agent,
                 const struct resources *free_now);
-int launch_propose(struct batch_queue *q, struct errand *launch);
-/* Gives back what it has reserved. Returns whether it has launched anything. */
-bool launch_settle(struct batch_queue *q, struct entry *e, const struct errand *launch, const struct outcome *outcome);
+int launch_propose(struct batch_queue *q, struct proposal *launch);
+/* Gives back what it has allocated. Returns whether it has launched anything. */
+bool launch_settle(struct batch_queue *q, struct entry *e, const struct proposal *launch,
+                   const struct outcome *outcome);
 /* Notes whether a command for the batch has done something. If not, the next one waits, longer each time. */
 void entry_answered(struct batch_queue *q, struct entry *e, bool effective);
 
 /* blame.c */
 void blame_note(struct batch_queue *q, struct entry *e, uint32_t agent, bool failed);
-/* Returns whether a machine that was barred may take tasks again. */
+/* Returns whether a machine that was excluded may take tasks again. */
 bool blame_review(const struct batch_queue *q, struct entry *e, const struct batch *batch);
-enum standing { STANDING_GOOD, STANDING_DOUBTED, STANDING_ON_TRIAL /* one task at a time */, STANDING_BARRED };
-enum standing blame_standing(const struct entry *e, const struct agent *agent);
+enum trust { TRUST_FULL, TRUST_REDUCED, TRUST_PROBATION /* one task at a time */, TRUST_EXCLUDED };
+enum trust blame_trust(const struct entry *e, const struct agent *agent);
 void blame_forget(struct batch_queue *q, struct entry *e);
 
 #endif

@@ -44,8 +44,8 @@ struct batch_queue *batch_queue_new(const struct batch_queue_view *view) {
 
 void batch_queue_lead(struct batch_queue *q, bool leads) {
     struct entry *e;
-    for (struct ranked *first; (first = ranking_from(&q->errands, 0));)
-        errand_free(q, RANKED_ENTRY(first, struct errand, by_ticket));
+    for (struct ranked *first; (first = ranking_from(&q->proposals, 0));)
+        proposal_free(q, RANKED_ENTRY(first, struct proposal, by_ticket));
     for (uint64_t number = 0; (e = slab_next(&q->entries, number, &number));)
         entry_drop(q, e);
     bits_clear(&q->due);
@@ -109,12 +109,12 @@ void batch_queue_time(struct batch_queue *q, uint64_t cluster_ms) {
 /* ---- visits ---- */
 
 static void sweep_propose(struct batch_queue *q, struct entry *e) {
-    if (e->sweeping || q->now_ms < e->pause_ms) return;
+    if (e->sweeping || q->now_ms < e->backoff_ms) return;
     if (q->sweeps == SWEEPS_MAX) {
         (void)bits_add(&q->unswept, e->number);
         return;
     }
-    uint64_t ticket = errand_new(q, (struct errand){.type = ERRAND_SWEEP, .batch = e->number})->by_ticket.key;
+    uint64_t ticket = proposal_new(q, (struct proposal){.type = PROPOSAL_SWEEP, .batch = e->number})->by_ticket.key;
     e->sweeping = true;
     q->sweeps++;
     if (q->view.propose(q->view.ctx, COMMAND(batch_sweep, .batch = e->number), ticket))
@@ -133,9 +133,9 @@ static void indices_follow(struct batch_queue *q, struct entry *e, const struct 
 }
 
 static void reminder_set(struct batch_queue *q, struct entry *e, const struct batch *batch) {
-    uint64_t due_ms = e->pause_ms > q->now_ms                 ? e->pause_ms
+    uint64_t due_ms = e->backoff_ms > q->now_ms               ? e->backoff_ms
                       : batch_phase(batch) == BATCH_RECEIVING ? q->now_ms + POLL_MS
-                      : e->blamed.count > 0 && e->wanted > 0  ? e->unbar_ms
+                      : e->blamed.count > 0 && e->wanted > 0  ? e->review_ms
                                                               : 0;
     if (due_ms)
         ranking_put(&q->reminders, &e->reminder, due_ms);
@@ -168,7 +168,7 @@ static void visit(struct batch_queue *q, uint64_t number) {
     e->returns = returns;
     uint32_t wanted = entry_wants(q, e, batch);
     if (wanted > 0 && (!q->view.opens(q->view.ctx, batch) || awaits_return(q, e, batch))) {
-        e->pause_ms = q->now_ms + POLL_MS;
+        e->backoff_ms = q->now_ms + POLL_MS;
         wanted = 0;
     }
     kind_follow(q, e, batch, wanted);
@@ -217,18 +217,18 @@ void batch_queue_audit(struct batch_queue *q) {
 /* ---- commands ---- */
 
 static void evictions_propose(struct batch_queue *q) {
-    struct errand *errand = errand_new(q, (struct errand){.type = ERRAND_EVICT});
+    struct proposal *proposal = proposal_new(q, (struct proposal){.type = PROPOSAL_EVICT});
     uint64_t tasks[EVICT_TASKS], cursor = 0;
     size_t count = 0;
     for (; count < EVICT_TASKS && q->victims.count > 0; count++)
-        (void)bits_add(&errand->victims, tasks[count] = bits_take(&q->victims, &cursor));
-    if (q->view.propose(q->view.ctx, COMMAND(task_evict, .n_tasks = count, .tasks = tasks), errand->by_ticket.key))
-        batch_queue_settle(q, errand->by_ticket.key, NULL);
+        (void)bits_add(&proposal->victims, tasks[count] = bits_take(&q->victims, &cursor));
+    if (q->view.propose(q->view.ctx, COMMAND(task_evict, .n_tasks = count, .tasks = tasks), proposal->by_ticket.key))
+        batch_queue_settle(q, proposal->by_ticket.key, NULL);
 }
 
 void batch_queue_flush(struct batch_queue *q) {
     while (!queue_empty(&q->gathered)) {
-        struct errand *launch = QUEUE_ENTRY(q->gathered.next, struct errand, in_gathered);
+        struct proposal *launch = QUEUE_ENTRY(q->gathered.next, struct proposal, in_gathered);
         if (launch_propose(q, launch)) batch_queue_settle(q, launch->by_ticket.key, NULL);
     }
     for (uint64_t task; (task = pool_victim_take(q->view.pool));)
@@ -237,21 +237,21 @@ void batch_queue_flush(struct batch_queue *q) {
 }
 
 void batch_queue_settle(struct batch_queue *q, uint64_t ticket, const struct outcome *outcome) {
-    struct ranked *at = ranking_from(&q->errands, ticket);
+    struct ranked *at = ranking_from(&q->proposals, ticket);
     if (!at || at->key != ticket) return;
-    struct errand *errand = RANKED_ENTRY(at, struct errand, by_ticket);
-    struct entry *e = slab_get(&q->entries, errand->batch);
-    if (errand->type == ERRAND_LAUNCH) {
-        entry_answered(q, e, launch_settle(q, e, errand, outcome));
-    } else if (errand->type == ERRAND_SWEEP) {
+    struct proposal *proposal = RANKED_ENTRY(at, struct proposal, by_ticket);
+    struct entry *e = slab_get(&q->entries, proposal->batch);
+    if (proposal->type == PROPOSAL_LAUNCH) {
+        entry_answered(q, e, launch_settle(q, e, proposal, outcome));
+    } else if (proposal->type == PROPOSAL_SWEEP) {
         e->sweeping = false;
         q->sweeps--;
         entry_answered(q, e, outcome && outcome->code == OUTCOME_OK);
     } else if (!outcome) {
-        bits_add_all(&q->victims, &errand->victims);
+        bits_add_all(&q->victims, &proposal->victims);
         q->evict_ms = q->now_ms + EVICT_AGAIN_MS;
     }
-    errand_free(q, errand);
+    proposal_free(q, proposal);
 }
 
 /* ---- reading ---- */

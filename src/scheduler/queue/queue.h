@@ -44,13 +44,13 @@ void batch_queue_flush(struct batch_queue *q);
 /* The command was applied; or dropped, if `outcome` is NULL. A ticket of an earlier term does nothing. */
 void batch_queue_settle(struct batch_queue *q, uint64_t ticket, const struct outcome *outcome);
 
-/* Looks at the next batch as if it had changed. */
+/* Visits the next batch as if it had changed. */
 void batch_queue_audit(struct batch_queue *q);
 /* Returns how many tasks it has been granted, ever; and how many batches it follows now. */
 uint64_t batch_queue_grants(const struct batch_queue *q);
 uint64_t batch_queue_count(const struct batch_queue *q);
 /* Walks the agents that get no tasks of the batch, or one at a time, because these fail there. 0 begins and ends. */
-uint32_t batch_queue_shunned(const struct batch_queue *q, uint64_t batch, uint32_t after);
+uint32_t batch_queue_excluded(const struct batch_queue *q, uint64_t batch, uint32_t after);
 /* 0, or ERR_CORRUPT if something is due for a batch and the queue does not know. For tests and the simulator. */
 int batch_queue_check(const struct batch_queue *q, struct err *err);
 

@@ -103,7 +103,7 @@ static void line_say(const struct state *state, const struct ledger *ledger, con
 bool guarantees_say(const struct view *view, const struct role *role, const struct resources *need, int64_t *budget,
                     struct buf *ret) {
     struct ledger ledger;
-    struct allowance allowance;
+    struct headroom headroom;
     bool hindered = false;
     if (state_quota_roles(view->state) == 0 || !view->soft->current || *budget <= 0) return false;
     ledger_open(&ledger, view->state);
@@ -111,11 +111,11 @@ bool guarantees_say(const struct view *view, const struct role *role, const stru
     if (ledger.guarantees) free_count(view, &ledger, budget);
     if (ledger.guarantees && state_batch_count(view->state) > 0) batches_count(view->state, &ledger, budget);
     const struct account *account = ledger_account(&ledger, view->state, role->number);
-    ledger_headroom(&ledger, account, HEADROOM_NEW, &allowance);
+    ledger_headroom(&ledger, account, HEADROOM_NEW, &headroom);
     for (uint32_t i = 0; i < ledger.count && !hindered; i++) {
         int64_t needs = need ? resources_unreserved(need, ledger.names[i]) : ledger.least[i];
-        bool by_others = allowance.by_others >> i & 1;
-        hindered = needs > allowance.milli[i] && !(by_others && ledger.free[i] < needs); /* else the cluster is full */
+        bool by_others = headroom.by_others >> i & 1;
+        hindered = needs > headroom.milli[i] && !(by_others && ledger.free[i] < needs); /* else the cluster is full */
         if (hindered && ret && by_others)
             (void)buf_printf(
                 ret, "what is free of %s is kept for the guarantees of other roles; conclave role ls lists them",

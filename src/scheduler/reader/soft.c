@@ -129,9 +129,9 @@ static bool agent_copy(struct soft *s, const struct soft_sources *from) {
     struct pool_agent lent;
     pool_agent_read(offers_pool(from->offers), agent->number, &lent);
     copy->offered = lent.offered;
-    copy->kept = lent.kept;
-    copy->kept_for = lent.kept_for;
-    copy->held_for = lent.held_for;
+    copy->kept = lent.slots_reserved;
+    copy->slots_reserved_for = lent.slots_reserved_for;
+    copy->machine_reserved_for = lent.machine_reserved_for;
     return true;
 }
 
@@ -145,7 +145,7 @@ static bool framework_copy(struct soft *s, const struct soft_sources *from) {
         .number = f->number, .connected = true, .roles = calloc(f->role_count + 1, sizeof *copy->roles)};
     CHECK(copy->roles);
     while (copy->role_count < f->role_count &&
-           pool_bidder_read(offers_pool(from->offers), f->number, copy->role_count, &copy->roles[copy->role_count]))
+           pool_client_read(offers_pool(from->offers), f->number, copy->role_count, &copy->roles[copy->role_count]))
         copy->role_count++;
     return true;
 }

@@ -27,13 +27,13 @@ enum soft_parts { SOFT_AGENTS = 1, SOFT_FRAMEWORKS = 2, SOFT_MEMBERS = 8 };
 
 struct soft_agent {
     uint32_t number;
-    bool here, offerable; /* has said hello to this leader; can start tasks */
-    uint8_t containment;  /* place in soft.containments; 0: not told */
-    uint32_t held_for;    /* a framework whose large task waits for the agent; 0: none */
+    bool here, offerable;          /* has said hello to this leader; can start tasks */
+    uint8_t containment;           /* place in soft.containments; 0: not told */
+    uint32_t machine_reserved_for; /* a framework whose large task waits for the agent; 0: none */
     struct host_use use;
     struct resources offered;
-    struct resources kept; /* for slots between two copies */
-    uint64_t kept_for;     /* as in struct pool_agent */
+    struct resources kept;       /* for slots between two copies */
+    uint64_t slots_reserved_for; /* as in struct pool_agent */
 };
 
 struct soft_framework {
@@ -42,7 +42,7 @@ struct soft_framework {
     struct resources offered;
     struct offer *offers;
     size_t offer_count;
-    struct pool_bidder *roles; /* by their index */
+    struct pool_client *roles; /* by their index */
     uint32_t role_count;
 };
 

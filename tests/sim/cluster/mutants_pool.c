@@ -8,15 +8,15 @@
 #include "scheduler/state/services/service_steps.h"
 
 __typeof__(pool_follow) __real_pool_follow, __wrap_pool_follow;
-__typeof__(tree_touch) __real_tree_touch, __wrap_tree_touch;
+__typeof__(tree_invalidate) __real_tree_invalidate, __wrap_tree_invalidate;
 __typeof__(tree_next) __real_tree_next, __wrap_tree_next;
-__typeof__(bidder_wake) __real_bidder_wake, __wrap_bidder_wake;
-__typeof__(book_rescind_machine) __real_book_rescind_machine, __wrap_book_rescind_machine;
+__typeof__(client_wake) __real_client_wake, __wrap_client_wake;
+__typeof__(machine_rescind_offers) __real_machine_rescind_offers, __wrap_machine_rescind_offers;
 __typeof__(slot_next_ms) __real_slot_next_ms, __wrap_slot_next_ms;
 __typeof__(slot_awaits_turn) __real_slot_awaits_turn, __wrap_slot_awaits_turn;
 __typeof__(quota_refusal) __real_quota_refusal, __wrap_quota_refusal;
-__typeof__(allowance_cap) __real_allowance_cap, __wrap_allowance_cap;
-__typeof__(ledger_allowance) __real_ledger_allowance, __wrap_ledger_allowance;
+__typeof__(headroom_cap) __real_headroom_cap, __wrap_headroom_cap;
+__typeof__(ledger_headroom) __real_ledger_headroom, __wrap_ledger_headroom;
 __typeof__(accounts_follow) __real_accounts_follow, __wrap_accounts_follow;
 
 void __wrap_pool_follow(struct pool *pool, const struct effects *effects) {
@@ -25,8 +25,8 @@ void __wrap_pool_follow(struct pool *pool, const struct effects *effects) {
     __real_pool_follow(pool, MUTANT(FREED_UNSEEN) && frees ? &(struct effects){0} : effects);
 }
 
-void __wrap_tree_touch(struct pool *pool, uint32_t role, struct node *leaf) {
-    if (!MUTANT(SHARE_STALE)) __real_tree_touch(pool, role, leaf);
+void __wrap_tree_invalidate(struct pool *pool, uint32_t role, struct node *leaf) {
+    if (!MUTANT(SHARE_STALE)) __real_tree_invalidate(pool, role, leaf);
 }
 
 /* It exchanges the first two leaves. */
@@ -37,12 +37,12 @@ struct node *__wrap_tree_next(const struct pool *pool, const struct node *leaf) 
     return !leaf ? second : leaf == second ? first : __real_tree_next(pool, leaf == first ? second : leaf);
 }
 
-void __wrap_bidder_wake(struct pool *pool, const struct bidder *bidder, const struct bits *agents) {
-    if (!MUTANT(EXPIRY_UNSEEN)) __real_bidder_wake(pool, bidder, agents);
+void __wrap_client_wake(struct pool *pool, const struct client *client, const struct bits *agents) {
+    if (!MUTANT(EXPIRY_UNSEEN)) __real_client_wake(pool, client, agents);
 }
 
-void __wrap_book_rescind_machine(struct pool *pool, struct machine *m) {
-    if (!MUTANT(OFFER_OUTLIVES)) __real_book_rescind_machine(pool, m);
+void __wrap_machine_rescind_offers(struct pool *pool, struct machine *m) {
+    if (!MUTANT(OFFER_OUTLIVES)) __real_machine_rescind_offers(pool, m);
 }
 
 uint64_t __wrap_slot_next_ms(const struct state *state, const struct slot *slot, uint64_t cluster_ms) {
@@ -57,16 +57,16 @@ const char *__wrap_quota_refusal(const struct state *state, uint32_t role, const
     return MUTANT(LIMIT_UNCHECKED) ? NULL : __real_quota_refusal(state, role, more);
 }
 
-uint32_t __wrap_allowance_cap(const struct pool *pool, const struct allowance *allowance, struct resources *resources) {
-    struct allowance loose = *allowance;
+uint32_t __wrap_headroom_cap(const struct pool *pool, const struct headroom *headroom, struct resources *resources) {
+    struct headroom loose = *headroom;
     for (uint32_t i = 0; MUTANT(OFFER_UNCUT) && i < pool->ledger.count; i++)
         if (!(loose.by_others >> i & 1)) loose.milli[i] = UNLIMITED;
-    return __real_allowance_cap(pool, &loose, resources);
+    return __real_headroom_cap(pool, &loose, resources);
 }
 
-void __wrap_ledger_allowance(const struct ledger *ledger, const struct account *account, enum asking asking,
-                             struct allowance *ret) {
-    __real_ledger_allowance(ledger, account, asking, ret);
+void __wrap_ledger_headroom(const struct ledger *ledger, const struct account *account,
+                            enum headroom_mode headroom_mode, struct headroom *ret) {
+    __real_ledger_headroom(ledger, account, headroom_mode, ret);
     for (uint32_t i = 0; MUTANT(GUARANTEE_LENT) && i < ledger->count; i++)
         if (ret->by_others >> i & 1 && ret->milli[i] >= ledger->least[i] && !account) ret->milli[i] = UNLIMITED;
 }

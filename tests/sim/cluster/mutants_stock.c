@@ -13,11 +13,13 @@ __typeof__(agent_free_resources) __real_agent_free_resources, __wrap_agent_free_
 __typeof__(sessions_operations_redeliver) __real_sessions_operations_redeliver, __wrap_sessions_operations_redeliver;
 
 const struct resources *__wrap_leaf_view(const struct pool *pool, const struct node *leaf, const struct machine *m,
-                                         const struct resources *free_now, struct resources *room) {
-    if (!MUTANT(RESERVED_TO_ALL) || free_now != &m->free) return __real_leaf_view(pool, leaf, m, free_now, room);
-    resources_copy(room, free_now);
-    (void)resources_add(room, &m->reserved);
-    return room;
+                                         const struct resources *free_now, enum resource_scope scope,
+                                         struct resources *scratch) {
+    if (!MUTANT(RESERVED_TO_ALL) || free_now != &m->free)
+        return __real_leaf_view(pool, leaf, m, free_now, scope, scratch);
+    resources_copy(scratch, free_now);
+    (void)resources_add(scratch, &m->reserved);
+    return scratch;
 }
 
 const char *__wrap_conversion_decide(struct apply *a, const Conclave__Log__Accept *accept, uint32_t role,

@@ -1,9 +1,6 @@
-/* SPDX-License-Identifier: Apache-2.0
- * What is reserved on a machine lies beside what is free for all. A leaf sees its own part of it together with the
- * rest, so an offer has all that its role may take. Nobody else is served any differently, and pays one test of two
- * masks.
- *
- * A shared volume is in every offer of its role. By itself it is worth one only while no task and no offer has it. */
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/pool/role_reservations.h"
+
 #include "scheduler/pool/private.h"
 #include "scheduler/state/stock.h"
 
@@ -29,7 +26,7 @@ static void parts_add(const struct taker *taker, const struct resources *from, b
 
 static struct taker taker_of(const struct pool *pool, const struct node *leaf) {
     const struct role *role = state_role(pool->view.state, leaf->role);
-    const struct framework *f = leaf->kind == NODE_BIDDER ? state_framework(pool->view.state, leaf->framework) : NULL;
+    const struct framework *f = leaf->kind == NODE_CLIENT ? state_framework(pool->view.state, leaf->framework) : NULL;
     return (struct taker){role ? role->name : "*", leaf->lineage, !f || framework_can(f, CAP_RESERVATION_REFINEMENT),
                           f && framework_can(f, CAP_SHARED_RESOURCES)};
 }
@@ -46,29 +43,30 @@ void shared_volumes_add(const struct pool *pool, const struct node *leaf, const 
 }
 
 const struct resources *leaf_view(const struct pool *pool, const struct node *leaf, const struct machine *m,
-                                  const struct resources *free_now, struct resources *room) {
-    bool as_it_is = !m->reserved_only && (free_now == &m->free || !resources_have_reserved(free_now));
-    if (as_it_is && !(m->reserved_for & leaf->lineage)) return free_now;
+                                  const struct resources *free_now, enum resource_scope scope,
+                                  struct resources *scratch) {
+    bool as_it_is = scope == ALL_RESOURCES && (free_now == &m->free || !resources_have_reserved(free_now));
+    if (as_it_is && !(m->reserved_roles & leaf->lineage)) return free_now;
     const struct taker taker = taker_of(pool, leaf);
-    parts_add(&taker, &m->reserved, false, room);
-    if (as_it_is && resources_empty(room)) return free_now;
-    parts_add(&taker, free_now, !m->reserved_only, room);
-    return room;
+    parts_add(&taker, &m->reserved, false, scratch);
+    if (as_it_is && resources_empty(scratch)) return free_now;
+    parts_add(&taker, free_now, scope == ALL_RESOURCES, scratch);
+    return scratch;
 }
 
 bool shape_fits(const struct pool *pool, const struct shape *shape, const struct machine *m,
-                const struct resources *free_now, const struct resources_size *size) {
-    if (!m->reserved_for)
+                const struct resources *free_now, const struct resources_size *size, enum resource_scope scope) {
+    if (!m->reserved_roles)
         return resources_size_within(&shape->size, size) && !resources_need_short(&shape->need, free_now);
-    struct resources room = {0};
-    const struct resources *view = leaf_view(pool, &shape->leaf->node, m, free_now, &room);
+    struct resources scratch = {0};
+    const struct resources *view = leaf_view(pool, &shape->leaf->node, m, free_now, scope, &scratch);
     bool fits =
         (view != free_now || resources_size_within(&shape->size, size)) && !resources_need_short(&shape->need, view);
-    resources_done(&room);
+    resources_done(&scratch);
     return fits;
 }
 
-/* ---- with quotas: a reservation is counted when it is made, so to use it takes nothing more ---- */
+/* ---- quotas: a reservation counts from when it is made, so to use it takes no headroom ---- */
 
 bool leaf_has_reservations(const struct pool *pool, const struct node *leaf) {
     const struct role *role = state_role(pool->view.state, leaf->role);
