@@ -508,7 +508,7 @@ def test_a_plain_file_becomes_a_stack_only_when_it_is_taken_over_and_keeps_its_v
     assert plan.startswith("compose.yaml is read as a plain file") and "a volume's name is shared" in plan
     pathlib.Path("compose.override.yaml").write_text("services: {}\n")
     said = site.up()
-    assert "it is read as a plain file" in said and "compose.override.yaml: it is passed over" in said
+    assert "it is read as a plain file" in said and "compose.override.yaml: it is ignored" in said
     assert site.said("store") == "seed row"
     pathlib.Path("compose.override.yaml").unlink()
     site.write({"store": {**database, "hostname": "h"}}, volumes={"taken": None})

@@ -11,7 +11,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void tell(void *ctx, const char *id, const struct report *report) {
+static void on_report(void *ctx, const char *id, const struct report *report) {
     struct json_writer w;
     struct buf text;
     (void)ctx, (void)id;
@@ -60,7 +60,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct arena arena;
     arena_init(&arena, COMPOSE_FILE_ARENA);
     app_try(data, size, &arena);
-    (void)app_file_read(data, size, &(struct app_file_host){NULL, tell}, &arena, &file);
+    (void)app_file_read(data, size, &(struct app_file_host){NULL, on_report}, &arena, &file);
     const char *text = arena_strndup(&arena, (const char *)data, size);
     if (text) (void)selector_judge(text, NULL, 0), (void)placement_rule_read(text, &rule, NULL);
     if (text) (void)health_probe_read(text, &(struct health_check){0});

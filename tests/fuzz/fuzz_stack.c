@@ -26,7 +26,7 @@ static int file(void *arg, const char *path, struct buf *ret, struct err *err) {
 }
 
 /* What ends in "dir" is a directory with a file and such a directory, which has only the file. */
-static int look(void *arg, const char *path, struct stack_entry *ret, struct buf *names, struct err *err) {
+static int path_stat(void *arg, const char *path, struct stack_entry *ret, struct buf *names, struct err *err) {
     size_t len = strlen(path);
     bool directory = len >= 3 && !strcmp(path + len - 3, "dir");
     (void)arg;
@@ -64,7 +64,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         size -= parts[i].len + (mark != NULL);
         data += parts[i].len + (mark != NULL);
     }
-    const struct stack_host host = {.arg = parts, .variable = variable, .file = file, .look = look};
+    const struct stack_host host = {.arg = parts, .variable = variable, .file = file, .stat = path_stat};
     int rc = stack_read(&(struct stack_request){.directory = "/s"}, &host, &stack);
     CHECK((rc == 0) == (stack.mistakes.count == 0));
     for (size_t i = 0; rc == 0 && i < stack.file.count; i++)

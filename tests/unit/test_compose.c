@@ -229,7 +229,7 @@ static void files_of_variables_are_taken_as_typed(void **state) {
     dotenv = NULL;
 }
 
-static void a_trial_passes_over_what_is_missing(void **state) {
+static void a_trial_ignores_what_is_missing(void **state) {
     (void)state;
     const char *yaml = WEB "  image: $U\n  env_file: none\n  environment: [U]\n  x-drain: ${U:?why}";
     assert_int_equal(plain_read(yaml, STACK_MODE_PLAIN_TRIAL, false), 0);
@@ -321,7 +321,7 @@ int main(void) {
         cmocka_unit_test(errors_name_the_line_and_the_key),
         cmocka_unit_test(variables_follow_the_rules_of_a_plain_file),
         cmocka_unit_test(files_of_variables_are_taken_as_typed),
-        cmocka_unit_test(a_trial_passes_over_what_is_missing),
+        cmocka_unit_test(a_trial_ignores_what_is_missing),
         cmocka_unit_test(hostile_documents_meet_a_bound),
         cmocka_unit_test(a_short_restart_policy_replaces_the_limit_of_attempts),
         cmocka_unit_test(a_printed_file_keeps_characters_beyond_16_bits),

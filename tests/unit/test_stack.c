@@ -184,8 +184,8 @@ static void extends_and_include_keep_their_own_directories(void **state) {
     assert_has(plan_of(0), "x-stack: shop\nimage: pg\n.A: db");
     assert_has(plan_of(1), "image: i\n.A: lib\n.B: web\nuser: u");
     assert_refused(FILES("services: {a: {extends: b}, b: {extends: a}, c: {extends: d}}"),
-                   "in a circle\nhas no service d");
-    assert_refused(FILES("include: [compose.yaml, compose.yaml]\n" WEB), "include each other in a circle");
+                   "in a cycle\nhas no service d");
+    assert_refused(FILES("include: [compose.yaml, compose.yaml]\n" WEB), "include each other in a cycle");
 }
 
 static void profiles_and_names_choose_services(void **state) {
@@ -311,7 +311,7 @@ static char manual[20000];
 /* Returns the rule of the section whose table has the key in its first column. -1: none has. */
 static int manual_rule(const char *path) {
     static const char *const titles[] = {
-        [STACK_HONOURED] = "Honoured", [STACK_NOTED] = "Accepted", [STACK_REFUSED] = "Refused"};
+        [STACK_SUPPORTED] = "Honoured", [STACK_NOTED] = "Accepted", [STACK_REFUSED] = "Refused"};
     char word[200];
     int rule = -1;
     (void)snprintf(word, sizeof word, "`%s`", path);
@@ -373,7 +373,7 @@ static void a_service_joins_its_networks(void **state) {
                  "db:sql\nhost-gateway:h\nk:10.1.1.1\n10.1.1.2");
     assert_refused(FILES(WEB "  networks: {a: {ipv4_address: 10.0.0.1}}\n  links: [db]"),
                    "'a' is not declared\nthe cluster gives out the addresses\nthere is no service 'db'");
-    assert_refused(FILES(WEB "  network_mode: service:web"), "leads into a circle");
+    assert_refused(FILES(WEB "  network_mode: service:web"), "leads into a cycle");
     assert_refused(FILES(WEB "networks: {a: {driver_opts: {encrypted: ''}}, b: {driver: macvlan}}"),
                    "not encrypted\nnetworks.b.driver");
 }

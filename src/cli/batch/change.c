@@ -15,7 +15,7 @@ static bool would_change(const char *verb, const char *state) {
 }
 
 /* A name stands for one batch, though its user may think of all that have it. */
-static void namesakes_tell(struct batch_client *c, const Batch *batch, const char *verb) {
+static void namesakes_report(struct batch_client *c, const Batch *batch, const char *verb) {
     if (strcmp(c->word, batch->name) != 0 || !c->word[strspn(c->word, "0123456789")]) return;
     const Conclave__BatchApi__Batches *list =
         batch_ask(c, &conclave__batch_api__batches__descriptor, "?state=active&name=%s", batch_escaped(c, c->word));
@@ -70,7 +70,7 @@ static int one_change(struct batch_client *c, const Batch *batch, const void *ct
 
 static int active_change(struct batch_client *c, const Batch *batch, const void *verb) {
     int rc = one_change(c, batch, verb);
-    if (rc == 0) namesakes_tell(c, batch, verb);
+    if (rc == 0) namesakes_report(c, batch, verb);
     return rc;
 }
 

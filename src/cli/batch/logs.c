@@ -75,8 +75,8 @@ static int task_copy(const BatchTask *task, void *ctx) {
     struct err err = {0};
     if (task->index < l->next || (l->failed && !task->cause)) return 0;
     int rc = attempt_copy(l, task, &at, &err);
-    for (uint32_t index = task->index, looks = 0; l->follows && !has_ended(task) && rc != ERR_FORBIDDEN; looks++) {
-        if (looks) interrupt_sleep_ms(FOLLOW_MS); /* the first look is at once, because the page may be old */
+    for (uint32_t index = task->index, polls = 0; l->follows && !has_ended(task) && rc != ERR_FORBIDDEN; polls++) {
+        if (polls) interrupt_sleep_ms(FOLLOW_MS); /* the first poll is at once, because the page may be old */
         arena_done(&l->c.arena);
         const Batch *batch = batch_get(&l->c, l->number, true);
         task = batch ? task_get(&l->c, l->number, index) : NULL;

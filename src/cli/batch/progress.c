@@ -5,10 +5,10 @@
 
 #include "cli/batch/client.h"
 
-#define SAMPLE_MS 1000
-#define BAR_MOST  30
-#define BAR_LEAST 10
-#define TEXT_ROOM 68 /* beside the bar, which therefore keeps its length while the figures change */
+#define SAMPLE_MS  1000
+#define BAR_MOST   30
+#define BAR_LEAST  10
+#define TEXT_WIDTH 68 /* beside the bar, which therefore keeps its length while the figures change */
 
 /* A sample is taken only when a task has ended, and for no fewer than run at once. So the samples of long tasks, which
  * end in waves, span several waves. */
@@ -35,7 +35,7 @@ const char *rate_text(double rate, char ret[32]) {
 
 const char *progress_text(const Batch *batch, double rate, size_t width, char ret[PROGRESS_BYTES]) {
     uint64_t ended = (uint64_t)batch->succeeded + batch->failed, count = batch->count ? batch->count : 1;
-    size_t bar = width < TEXT_ROOM + BAR_LEAST ? 0 : width < TEXT_ROOM + BAR_MOST ? width - TEXT_ROOM : BAR_MOST;
+    size_t bar = width < TEXT_WIDTH + BAR_LEAST ? 0 : width < TEXT_WIDTH + BAR_MOST ? width - TEXT_WIDTH : BAR_MOST;
     char figure[32];
     struct buf text;
     buf_init(&text, PROGRESS_BYTES);

@@ -8,7 +8,7 @@
 #include "base/rng.h"
 #include "cli/batch/commands.h"
 #include "cli/batch/lines.h"
-#include "cli/batch/slips.h"
+#include "cli/batch/usage_checks.h"
 #include "cli/batch/wait.h"
 #include "cli/service/flags.h"
 #include "cli/service/role_hints.h"
@@ -144,7 +144,7 @@ static int spec_make(struct run *r, struct arena *arena, struct err *err) {
                                     .array = r->array,
                                     .lines = r->lines_path,
                                     .script = r->script};
-    return slips_check(&r->typed, err);
+    return usage_check(&r->typed, err);
 }
 
 /* A number alone is refused as a time, because it means minutes to Slurm and seconds to conclave run. */
@@ -232,7 +232,7 @@ static int terms_complete(struct run *r) {
     r->batch.terms.has_lines = true;
     r->batch.terms.lines = r->lines.count;
     if (rc == 0) input_hash_add(r);
-    if (rc == 0) slips_of_lines_tell(&r->typed, &r->lines);
+    if (rc == 0) usage_lines_report(&r->typed, &r->lines);
     return rc;
 }
 
@@ -274,11 +274,12 @@ static const BatchChanged *lines_send(struct run *r, const BatchChanged *answer)
     return answer;
 }
 
-/* The masters would remove it too, but its lines would take room until then. */
+/* The masters would remove it too, but its lines would take space until then. */
 static int upload_abandon(struct batch_client *c, uint64_t number, bool own) {
     int status = batch_client_end(c, c->err.code);
     if (c->unsure)
-        fprintf(stderr, "conclave: batch %" PRIu64 " runs only if all its lines have come; conclave batch show tells\n",
+        fprintf(stderr,
+                "conclave: batch %" PRIu64 " runs only if all its lines have come; conclave batch show has its state\n",
                 number);
     else if (own && status != EXIT_NO_QUORUM && batch_send(c, number, "", "{}"))
         fputs("conclave: nothing has run\n", stderr);
@@ -296,7 +297,7 @@ static int run_cancel(struct batch_client *c, uint64_t number) {
 }
 
 /* Nobody watches a detached batch, and one that fits no machine or no limit waits for good. */
-static void misfit_tell(struct batch_client *c, uint64_t number) {
+static void misfit_report(struct batch_client *c, uint64_t number) {
     (void)fflush(stdout);
     c->patience = PATIENCE_NONE;
     const Conclave__BatchApi__Why *why =
@@ -308,14 +309,14 @@ static void misfit_tell(struct batch_client *c, uint64_t number) {
 
 static int run_submit(struct run *r) {
     struct batch_client *c = &r->client;
-    role_news_tell(&c->o, r->batch.role, true);
+    role_new_report(&c->o, r->batch.role, true);
     interrupt_catch();
     const BatchChanged *made = put_send(r);
     if (!made) return c->err.code;
     const uint64_t number = made->number;
     bool own = made->changed || r->batch.key == r->key;
     if (!own) fprintf(stderr, "conclave: note: batch %" PRIu64 " has this key, so no other is made\n", number);
-    if (!r->waiting.quiet) slips_of_input_tell(&r->typed);
+    if (!r->waiting.quiet) usage_input_report(&r->typed);
     made = lines_send(r, made);
     buf_done(&r->lines.text);
     if (!made) return upload_abandon(c, number, own);
@@ -324,7 +325,7 @@ static int run_submit(struct run *r) {
             print_row(&made->batch->base);
         else
             printf("%" PRIu64 "\n", number);
-        if (!r->waiting.quiet) misfit_tell(c, number);
+        if (!r->waiting.quiet) misfit_report(c, number);
         return 0;
     }
     uint32_t count = batch_terms_count(&r->batch.terms);

@@ -179,7 +179,7 @@ static int operate(const struct operation *op, int argc, char **argv) {
         int rc = strcmp(op->noun, "task") ? lookup(&o, op->noun, name.text, given.framework, &arena, &row, &err)
                                           : task_name_lookup(&o, &name, given.framework, &arena, &row, &err);
         if (rc == 0) rc = target_check(op, &given, name.text, row, &err);
-        if (rc == 0 && gives_agent_up(op)) volumes_tell_stranded(&o, lookup_text(row, "id"));
+        if (rc == 0 && gives_agent_up(op)) volumes_report_stranded(&o, lookup_text(row, "id"));
         if (rc == 0) rc = command_post(&o, op, &given, row, &err);
         if (rc) code = fail(&err);
         if (rc == 0 && given.force)

@@ -138,7 +138,7 @@ static int change_main(bool adds, int argc, char **argv) {
     change.labels = (char **)(uintptr_t)labels.items;
     change.n_labels = labels.count;
     if (operands_check(&change, &err)) return usage_error(&err);
-    role_news_tell(&o, change.role, true);
+    role_new_report(&o, change.role, true);
     return change_send(&o, adds, &change, &err) ? fail(&err) : 0;
 }
 

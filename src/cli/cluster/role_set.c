@@ -77,7 +77,7 @@ static int terms_send(const struct options *o, Conclave__Roles__Terms *terms, bo
         (void)err_set(&err, ERR_INVALID, "'%.60s' is not the name of a role: " ROLE_RULE, terms->role);
         return usage_error(&err);
     }
-    role_news_tell(o, terms->role, true);
+    role_new_report(o, terms->role, true);
     arena_init(&arena, 2 * (size_t)CLIENT_ANSWER_MAX);
     const Conclave__Roles__Roles *before = roles_ask(o, &arena);
     change.n_roles = 1;

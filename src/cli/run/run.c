@@ -358,10 +358,10 @@ static bool run_prepare(struct run *r, struct service_put *p) {
     struct service_client *c = &p->client;
     struct flag_list volumes = {.count = 0};
     int rc = run_task_fill(&r->task, &p->flags, &c->arena, &c->err);
-    if (rc == 0) role_news_tell(&c->o, r->task.role, true);
+    if (rc == 0) role_new_report(&c->o, r->task.role, true);
     if (rc == 0) volumes = service_flags_take(&p->flags, "volume,v");
     if (rc == 0 && r->host)
-        volumes_tell_elsewhere(c, r->task.role, volumes, r->host);
+        volumes_report_elsewhere(c, r->task.role, volumes, r->host);
     else if (rc == 0)
         rc = volumes_machine_for(c, r->task.role, volumes, &r->host);
     r->task.any_region = r->host != NULL;

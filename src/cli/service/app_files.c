@@ -28,14 +28,14 @@ static void remarks_print(FILE *out, const char *front, const char *id, const st
     if (all->count > REPORT_REMARKS) fprintf(out, "%sand %zu more\n", front, all->count - REPORT_REMARKS);
 }
 
-static void tell_up(void *ctx, const char *id, const struct report *report) {
+static void up_report_print(void *ctx, const char *id, const struct report *report) {
     remarks_print(stderr, "conclave: ", id, &report->faults);
     if (*(bool *)ctx) remarks_print(stderr, "conclave: note: ", id, &report->notes);
 }
 
 int app_files_read(const struct buf *text, const char *path, bool notes, struct arena *arena, struct compose_file *ret,
                    struct err *err) {
-    if (app_file_read(text->data, text->len, &(struct app_file_host){&notes, tell_up}, arena, ret))
+    if (app_file_read(text->data, text->len, &(struct app_file_host){&notes, up_report_print}, arena, ret))
         return err_set(err, ERR_PARSE, "%.100s cannot be taken as it is, and nothing was changed", path);
     if (ret->count == 0 || ret->count > COMPOSE_FILE_SERVICES)
         return err_set(err, ERR_PARSE, "%.100s must have 1 to %d apps", path, COMPOSE_FILE_SERVICES);
@@ -58,7 +58,7 @@ void app_choices_keep(Conclave__Services__Spec *spec, const Conclave__Services__
 
 /* ---- conclave import marathon ---- */
 
-static void tell_import(void *ctx, const char *id, const struct report *report) {
+static void import_report_print(void *ctx, const char *id, const struct report *report) {
     remarks_print(ctx, "refused: ", id, &report->faults);
     remarks_print(ctx, "note: ", id, &report->notes);
 }
@@ -119,7 +119,7 @@ int import_marathon_main(int argc, char **argv) {
     int rc = project_bytes_append(argv[rest], &text, &err);
     if (rc == 0) rc = saved_text_clean(&text, &err);
     size_t refused =
-        rc ? 0 : app_file_read(text.data, text.len, &(struct app_file_host){out, tell_import}, &arena, &file);
+        rc ? 0 : app_file_read(text.data, text.len, &(struct app_file_host){out, import_report_print}, &arena, &file);
     for (size_t i = 0; i < file.count; i++)
         secrets_print(out, &file.services[i]);
     if (rc == 0 && compose) rc = compose_write(&file, compose, &err);

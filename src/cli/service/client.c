@@ -189,7 +189,7 @@ bool service_can_pull(const ServiceView *before, const char *image) {
     if (!image || !old || strcmp(image, old) != 0 || !image_name_moves(image)) return false;
     if (!before->pins_images)
         fprintf(stderr,
-                "conclave: note: %s: below feature level 2 a tag is not looked up anew; name another tag or a digest, "
+                "conclave: note: %s: below feature level 2 a tag is not resolved again; name another tag or a digest, "
                 "or see conclave upgrade check\n",
                 before->services[0]->name);
     return before->pins_images;

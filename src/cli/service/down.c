@@ -33,7 +33,7 @@ int services_remove(struct service_client *c, const struct waiting *how, const c
     if (rc == 0) rc = service_wait(c, how, awaited, count);
     for (size_t i = 0; i < count && rc == 0 && tells_volumes; i++)
         if (before[i] && (service_wanted(before[i]).spec->n_volumes || before[i]->services[0]->n_volumes))
-            volumes_tell_kept(c, names[i]);
+            volumes_report_kept(c, names[i]);
     return rc;
 }
 

@@ -218,13 +218,13 @@ static void emptying_tell(const char *word) {
 }
 
 /* An agent may declare any name, so this is no error. */
-static void slips_tell(const char *resources) {
-    static const char *const slips[][2] = {RESOURCES_SLIPS};
+static void resource_typos_report(const char *resources) {
+    static const char *const typos[][2] = {RESOURCES_TYPOS};
     for (const char *at = resources; at && *at; at += strcspn(at, ";")) {
         at += strspn(at, "; ");
-        for (size_t i = 0, len = strcspn(at, ":; "); i < sizeof slips / sizeof *slips; i++)
-            if (strlen(slips[i][0]) == len && memcmp(at, slips[i][0], len) == 0)
-                fprintf(stderr, "conclave: note: --resources: did you mean '%s' for '%s'?\n", slips[i][1], slips[i][0]);
+        for (size_t i = 0, len = strcspn(at, ":; "); i < sizeof typos / sizeof *typos; i++)
+            if (strlen(typos[i][0]) == len && memcmp(at, typos[i][0], len) == 0)
+                fprintf(stderr, "conclave: note: --resources: did you mean '%s' for '%s'?\n", typos[i][1], typos[i][0]);
     }
 }
 
@@ -270,7 +270,7 @@ int service_flags_set(const struct service_flags *flags, struct compose_service 
     for (size_t i = 0; i < ROW_COUNT; i++)
         if (flags->values[i].count && rows[i].set(&s, rows[i].key, &flags->values[i]))
             return flag_blame(&rows[i], err->text, err);
-    slips_tell(flags->resources.all);
+    resource_typos_report(flags->resources.all);
     for (size_t i = 0; !service->spec->image && i < flags->word_count; i++)
         emptying_tell(flags->words[i]);
     return 0;

@@ -65,7 +65,7 @@ const char *memory_use_cell(const void *row, char ret[CELL_BYTES]) {
                        megabytes(copy->memory_reserved_bytes));
 }
 
-void memory_use_tell(const struct service_client *c, const ServiceView *view) {
+void memory_use_report(const struct service_client *c, const ServiceView *view) {
     bool above = false;
     for (size_t i = 0; i < view->n_copies; i++) {
         const CopyRow *copy = view->copies[i];

@@ -12,6 +12,6 @@ void memory_use_ask(struct service_client *c, ServiceView *view);
 /* The cell of a CopyRow, as in "118M/32M". */
 const char *memory_use_cell(const void *row, char ret[CELL_BYTES]);
 /* Prints a sentence for each copy whose memory is known. */
-void memory_use_tell(const struct service_client *c, const ServiceView *view);
+void memory_use_report(const struct service_client *c, const ServiceView *view);
 
 #endif

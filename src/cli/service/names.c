@@ -32,7 +32,7 @@ static struct project *project_here(struct service_client *c) {
 /* ---- one service ---- */
 
 /* Leaves *ret alone unless the stack has that service. */
-static int stack_look(struct service_client *c, const char *stack, const char *key, ServiceView **ret) {
+static int in_stack_find(struct service_client *c, const char *stack, const char *key, ServiceView **ret) {
     char name[SERVICE_NAME_MAX + 1];
     ServiceView *view = NULL;
     if (!stack || stack_name_check(stack, NULL) || !stack_key_valid(key)) return 0;
@@ -43,14 +43,14 @@ static int stack_look(struct service_client *c, const char *stack, const char *k
 }
 
 /* *ret is the service that has exactly this name, or NULL. That one stays if it is of the file in this directory. */
-static int beside_look(struct service_client *c, const char *key, ServiceView **ret) {
+static int beside_find(struct service_client *c, const char *key, ServiceView **ret) {
     const ServiceRow *exact = *ret ? (*ret)->services[0] : NULL;
     /* Without a quorum no master can say that a name does not exist. */
     if ((exact && (exact->stack || c->stale)) || !project_usual_file()) return 0;
     struct project *p = project_here(c);
     project_read_stack_name(p);
     bool own = exact && exact->source && p->plain_source && !strcmp(exact->source, p->plain_source);
-    int rc = own ? 0 : stack_look(c, p->stack.name, key, ret);
+    int rc = own ? 0 : in_stack_find(c, p->stack.name, key, ret);
     project_done(p);
     free(p);
     return rc;
@@ -79,7 +79,7 @@ static int guess_refuse(struct service_client *c, const char *name, const Servic
                    found->name);
 }
 
-static int anywhere_look(struct service_client *c, const char *name, ServiceView **ret) {
+static int anywhere_find(struct service_client *c, const char *name, ServiceView **ret) {
     ProtobufCMessage *message = NULL;
     const ServiceRow *found = NULL;
     const char *meant = NULL;
@@ -113,15 +113,15 @@ int service_need(struct service_client *c, const char *name, ServiceView **ret) 
     char of_app[SERVICE_NAME_MAX + 1], id[APP_ID_BYTES];
     *ret = NULL;
     if (strchr(name, '/') && app_id_resolve("/", name, id) && id[1]) name = app_service_name(id, of_app);
-    int rc = stack_key_valid(name) ? stack_look(c, c->stack, name, ret) : service_name_check(name, &c->err);
+    int rc = stack_key_valid(name) ? in_stack_find(c, c->stack, name, ret) : service_name_check(name, &c->err);
     if (rc || *ret) return rc;
     if (service_name_check(name, NULL) == 0) rc = service_look(c, name, &c->arena, ret);
     const char *stack = *ret ? (*ret)->services[0]->stack : NULL;
     if (rc == 0 && c->stack && (!stack || strcmp(stack, c->stack) != 0))
         return err_set(&c->err, ERR_NOT_FOUND, "the stack %s has no service %.60s; conclave ps -p %s lists them",
                        c->stack, name, c->stack);
-    if (rc == 0) rc = beside_look(c, name, ret);
-    return rc || *ret ? rc : anywhere_look(c, name, ret);
+    if (rc == 0) rc = beside_find(c, name, ret);
+    return rc || *ret ? rc : anywhere_find(c, name, ret);
 }
 
 /* The name of a service in a stack's file may have dots too, so the longest one that exists is meant. */

@@ -60,7 +60,7 @@ static int operate(enum change_kind kind, bool if_unbalanced, int argc, char **a
                               0,
                               false,
                               "",
-                              "keep the build of the image, and do not look its tag up"};
+                              "keep the build of the image, and do not resolve its tag again"};
     const struct flag table[] = {OPTION_FLAGS(c.o),
                                  WAITING_FLAGS(waiting),
                                  STACK_FLAG(c, "project-name,p"),

@@ -15,11 +15,11 @@ struct subject {
     const struct tree *value; /* of the key */
 };
 
-static bool any_text(const struct tree *value, bool (*holds)(const struct subject *, const char *),
+static bool any_text(const struct tree *value, bool (*applies)(const struct subject *, const char *),
                      const struct subject *s) {
     for (const struct tree_item *item = value->first; item; item = item->next)
-        if (item->value->kind == TREE_TEXT && holds(s, item->value->text)) return true;
-    return value->kind == TREE_TEXT && holds(s, value->text);
+        if (item->value->kind == TREE_TEXT && applies(s, item->value->text)) return true;
+    return value->kind == TREE_TEXT && applies(s, value->text);
 }
 
 static bool needs_shell(const struct subject *s) {
@@ -90,7 +90,7 @@ static bool has_special_file(const struct subject *s) {
 
 static const struct {
     const char *key;
-    bool (*holds)(const struct subject *s);
+    bool (*applies)(const struct subject *s);
     const char *text;
 } differences[] = {
     {"command", needs_shell,
@@ -132,7 +132,7 @@ void plain_notes_print(const char *path, const struct tree *top, const struct co
                 tree_find(tree_find(services, file->services[i].name)->value, differences[d].key);
             s.spec = file->services[i].spec;
             s.value = item ? item->value : NULL;
-            if (!item || !s.spec->image || !differences[d].holds(&s)) continue;
+            if (!item || !s.spec->image || !differences[d].applies(&s)) continue;
             if (!brief) note_print(name, item, differences[d].text);
             differs = true;
             break;
@@ -144,6 +144,5 @@ void plain_notes_print(const char *path, const struct tree *top, const struct co
             name, NULL,
             "it is read as a plain file; with -p NAME it means what Compose means, and --plan says where that differs");
     for (const char *const *other = stack_override_files; by_default && *other; other++)
-        if (access(*other, F_OK) == 0)
-            note_print(*other, NULL, "it is passed over; in a stack (-p NAME) it is merged in");
+        if (access(*other, F_OK) == 0) note_print(*other, NULL, "it is ignored; in a stack (-p NAME) it is merged in");
 }

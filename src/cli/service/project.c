@@ -53,7 +53,7 @@ static const char *environment_get(void *arg, const char *name) {
 }
 
 static struct stack_host host_of(struct project *p) {
-    return (struct stack_host){.arg = p, .variable = environment_get, .file = file_append, .look = stack_path_look};
+    return (struct stack_host){.arg = p, .variable = environment_get, .file = file_append, .stat = stack_path_stat};
 }
 
 const char *project_usual_file(void) {
@@ -267,7 +267,7 @@ int project_read(struct project *p, struct stack_texts services) {
     return 0;
 }
 
-void project_tell(struct project *p, bool plan_only) {
+void project_notes_print(struct project *p, bool plan_only) {
     const struct tree_item *role = p->top ? tree_find(p->top, "x-role") : NULL; /* it may only hold an anchor */
     if (role)
         remark_print("note: ", basename(p->path), role->line,

@@ -42,7 +42,7 @@ int project_read_names(struct project *p);
 /* Finds no more than stack.name and plain_source, and asks no master. */
 void project_read_stack_name(struct project *p);
 /* Prints the first line of a plan, and the notes about the file. */
-void project_tell(struct project *p, bool plan_only);
+void project_notes_print(struct project *p, bool plan_only);
 /* Appends a file as it is, or the standard input for "-". */
 int project_bytes_append(const char *path, struct buf *ret, struct err *err);
 

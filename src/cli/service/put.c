@@ -74,7 +74,7 @@ int service_make(struct service_put *p, bool job) {
     if (rc) return usage_error(&c->err);
     rc = service_look(c, service.name, &c->arena, &before);
     if (rc == 0) rc = taken_check(c, &service, before);
-    if (rc == 0 && !before) role_news_tell(&c->o, service.role, false);
+    if (rc == 0 && !before) role_new_report(&c->o, service.role, false);
     return rc ? rc : put_and_wait(p, &service, before);
 }
 
@@ -167,7 +167,7 @@ int update_main(int argc, char **argv) {
         SHOW_VALUES_FLAG(p.client),
         {"command", FLAG_ABSENT, .help = "the new command stands at the end: conclave update web 'COMMAND'"},
         {"force", FLAG_ABSENT, .help = "conclave restart replaces the copies without a change"},
-        {"pull", FLAG_ABSENT, .help = "conclave restart looks the tag up anew, and so does --image"},
+        {"pull", FLAG_ABSENT, .help = "conclave restart resolves the tag again, and so does --image"},
         {"env-rm", FLAG_ABSENT, .help = "--unset environment.NAME removes a variable"},
     };
     int rest, code;

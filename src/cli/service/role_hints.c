@@ -11,7 +11,7 @@
 
 #define ASK_MS 2000
 
-/* The role above is a part of the name that was typed, and so no slip. */
+/* The role above is a part of the name that was typed, and so no typo. */
 static unsigned distance_of(const char *typed, const char *role) {
     size_t len = strlen(role);
     return !strncmp(typed, role, len) && typed[len] == '/' ? NEAREST_FAR
@@ -40,7 +40,7 @@ enum role_use role_use_ask(const struct options *o, const char *role, char ret_n
     return rc ? ROLE_UNKNOWN : best == 0 ? ROLE_IN_USE : ROLE_NEW;
 }
 
-void role_news_tell(const struct options *o, const char *role, bool only_near) {
+void role_new_report(const struct options *o, const char *role, bool only_near) {
     static char last[ID_BYTES_MAX + 1];
     char near[ID_BYTES_MAX + 1];
     if (!role || !strcmp(role, "*") || !strcmp(role, last)) return;

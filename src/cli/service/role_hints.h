@@ -13,6 +13,6 @@ enum role_use { ROLE_UNKNOWN, ROLE_IN_USE, ROLE_NEW };
 enum role_use role_use_ask(const struct options *o, const char *role, char ret_near[ID_BYTES_MAX + 1]);
 /* Prints a note if the role is new, once for each role in a row. `role` may be NULL. With `only_near` it is silent
  * unless another role may be meant. */
-void role_news_tell(const struct options *o, const char *role, bool only_near);
+void role_new_report(const struct options *o, const char *role, bool only_near);
 
 #endif

@@ -231,7 +231,7 @@ void service_copies_print(const ServiceView *view) {
     view_list_print(view, OUTPUT_TABLE, columns, shown, n);
     free(shown);
     if (waiting <= WAITING_SHOWN) return;
-    bool whole = view->n_copies >= view->services[0]->count; /* copies without room are mostly not listed */
+    bool whole = view->n_copies >= view->services[0]->count; /* copies without capacity are mostly not listed */
     printf("%s%zu more copies wait for a machine\n", whole ? "" : "At least ", waiting - WAITING_SHOWN);
 }
 
@@ -338,7 +338,7 @@ static int ps_show(struct service_client *c, ServiceView *view) {
         services_print(view, job, OUTPUT_TABLE);
         if (view->n_copies) (void)putchar('\n');
         if (view->n_copies && job) runs_print(c, view);
-        if (job) memory_use_tell(c, view);
+        if (job) memory_use_report(c, view);
         if (!job) service_copies_print(view);
         reasons_print(c, view);
         (void)service_health_tell(c, view);
@@ -416,7 +416,7 @@ static int history_show(struct service_client *c, ServiceView *view) {
         version_print(c, view, i);
     if (!view->versions[0]->wanted &&
         !(view->versions[0]->same_build && view->versions[0]->from == view->services[0]->version))
-        service_say(c, "It was rolled back to version %" PRIu64 "; conclave events %s tells when.",
+        service_say(c, "It was rolled back to version %" PRIu64 "; conclave events %s shows when.",
                     view->services[0]->version, view->services[0]->name);
     changes_print(c, view);
     if (view->services[0]->job) (void)putchar('\n');
@@ -480,7 +480,7 @@ int job_history_main(int argc, char **argv) {
 
 /* ---- why ---- */
 
-static const char *room_cell(const void *row, char ret[CELL_BYTES]) {
+static const char *capacity_cell(const void *row, char ret[CELL_BYTES]) {
     const Conclave__Catalog__Machine *m = row;
     if (strcmp(m->kind, "fits") != 0) return cell_printf(ret, "no: %s", m->text);
     return m->avoided ? "yes, but it is avoided after failures there" : "yes";
@@ -489,7 +489,7 @@ static const char *room_cell(const void *row, char ret[CELL_BYTES]) {
 static const struct column machine_columns[] = {
     {"MACHINE", .field = "host"},
     {"COPIES", .field = "copies"},
-    {"ROOM FOR ONE MORE", .cell = room_cell},
+    {"CAPACITY FOR ONE MORE", .cell = capacity_cell},
     {0},
 };
 
@@ -502,7 +502,7 @@ static void why_print(struct service_client *c, const ServiceView *view, const C
     if (s->next_due_wall_ms) service_say(c, "The next run is at %s.", service_time_text(s->next_due_wall_ms, next));
     if (*s->reason) service_say(c, "%s", s->reason);
     (void)service_health_tell(c, view);
-    memory_use_tell(c, view);
+    memory_use_report(c, view);
     service_last_output(c, s, s->reason_task, stdout);
     (void)putchar('\n');
     print_wide(); /* the reasons are what was asked for */
@@ -512,13 +512,14 @@ static void why_print(struct service_client *c, const ServiceView *view, const C
             (void)putchar('\n');
             service_say(c,
                         "What is freed goes to the role with the smallest share. Only tasks of batches and revocable "
-                        "tasks are ended to make room. "
+                        "tasks are evicted to free capacity. "
                         "The role of %s is %s; conclave role ls shows the shares.",
                         s->name, s->role);
             break;
         }
     if (!why->left_out) return;
-    printf("\n%" PRIu64 " more machines are not shown. Of all machines:\n  %u have room\n", why->left_out, why->fit);
+    printf("\n%" PRIu64 " more machines are not shown. Of all machines:\n  %u have the capacity\n", why->left_out,
+           why->fit);
     for (size_t i = 0; i < why->n_misfits; i++)
         service_say(c, "  %u are like %s: %s", why->misfits[i]->machines, why->misfits[i]->example,
                     why->misfits[i]->text);
@@ -546,7 +547,7 @@ static int role_point_to(struct service_client *c, const char *name, int rc) {
     char near[ID_BYTES_MAX + 1];
     if (role_use_ask(&c->o, name, near) != ROLE_IN_USE) return rc;
     return err_set(&c->err, rc,
-                   "%.60s is a role, and no service or job; conclave role show '%.60s' tells who waits in it", name,
+                   "%.60s is a role, and no service or job; conclave role show '%.60s' shows who waits in it", name,
                    name);
 }
 

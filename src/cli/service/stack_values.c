@@ -24,7 +24,7 @@ static int entry_compare(const struct dirent **a, const struct dirent **b) {
     return strcmp((*a)->d_name, (*b)->d_name);
 }
 
-int stack_path_look(void *arg, const char *path, struct stack_entry *ret, struct buf *names, struct err *err) {
+int stack_path_stat(void *arg, const char *path, struct stack_entry *ret, struct buf *names, struct err *err) {
     struct dirent **entries;
     struct stat st;
     (void)arg;

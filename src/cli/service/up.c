@@ -73,7 +73,7 @@ static int service_check(struct up *u, const struct service_change *change, bool
         return err_set(&c->err, ERR_EXISTS, "that name is taken by the app %.100s; choose another id", other->id);
     if (service->role && !role_valid(service->role)) /* masters of 0.1.0 do not check it in a dry run */
         return err_set(&c->err, ERR_EXISTS, "Role '%.40s' is not valid: " ROLE_RULE, service->role);
-    if (!old) role_news_tell(&c->o, service->role, false);
+    if (!old) role_new_report(&c->o, service->role, false);
     /* Who may only view can ask whether all is unchanged. */
     int rc = differs || !u->plan_only ? service_send(c, &trial, &version) : 0;
     if (rc || !differs || u->remove_orphans) return rc;
@@ -138,7 +138,7 @@ static void services_sort(struct up *u) {
         given[i] = u->services[i];
         nodes[i] = (struct order_node){.name = given[i]->name, .spec = given[i]->spec};
     }
-    if (order_rank(nodes, u->count)) return; /* the reader has refused a circle */
+    if (order_rank(nodes, u->count)) return; /* the reader has refused a cycle */
     for (size_t i = 0; i < u->count; i++)
         u->services[nodes[i].rank - 1] = given[i];
 }
@@ -256,7 +256,7 @@ static int up(struct up *u, struct stack_texts names) {
         rc = err_set(&c->err, ERR_INVALID, "--remove-orphans is for a stack; conclave down SERVICE removes a service");
     if (rc) return rc;
     services_sort(u);
-    project_tell(p, u->plan_only);
+    project_notes_print(p, u->plan_only);
     if ((p->is_stack && take_over_prepare(p, u->take_over, &u->plain)) || plan_make(u, &together))
         return err_wrap(&c->err, "nothing was changed");
     if (p->is_stack) rc = orphans_treat(u);
@@ -282,7 +282,7 @@ int up_main(int argc, char **argv) {
          "also change services of another file, or make a stack of a plain one"},
         {"remove-orphans", FLAG_BOOL, &u.remove_orphans, 0, 0, false, "",
          "remove the stack's services that its file has lost"},
-        {"pull", FLAG_BOOL, &u.pull, 0, 0, false, "", "look the tags of the images up anew, and update to new builds"},
+        {"pull", FLAG_BOOL, &u.pull, 0, 0, false, "", "resolve the tags of the images again, and update to new builds"},
         {"plan", FLAG_BOOL, &u.plan_only, 0, 0, false, "", "only show what would change"},
         {"dry-run", FLAG_ABSENT, .help = "the flag is called --plan"},
         {"force-recreate", FLAG_ABSENT, .help = "conclave restart replaces the copies without a change"},

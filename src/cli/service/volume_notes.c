@@ -9,7 +9,7 @@
 #include "cli/service/volume_find.h"
 #include "scheduler/state/volumes/volumes.h"
 
-#define TOLD_MAX 20
+#define NOTES_MAX 20
 
 static void note_print(const VolumeRow *v, const char *what) {
     char line[600], size[24];
@@ -22,19 +22,19 @@ static void note_print(const VolumeRow *v, const char *what) {
 /* Prints a note for each current volume of the query. */
 static void notes_print(struct service_client *c, const struct volume_query *q, const char *what) {
     VolumeList *list = NULL;
-    unsigned told = 0;
+    unsigned reported = 0;
     if (volumes_get(c, q, &c->arena, &list)) return;
     for (size_t i = 0; i < list->n_volumes; i++)
-        if (list->volumes[i]->current && told++ < TOLD_MAX) note_print(list->volumes[i], what);
-    if (told > TOLD_MAX)
-        fprintf(stderr, "conclave: note: so do %u more; conclave volume ls lists them\n", told - TOLD_MAX);
+        if (list->volumes[i]->current && reported++ < NOTES_MAX) note_print(list->volumes[i], what);
+    if (reported > NOTES_MAX)
+        fprintf(stderr, "conclave: note: so do %u more; conclave volume ls lists them\n", reported - NOTES_MAX);
 }
 
-void volumes_tell_kept(struct service_client *c, const char *service) {
+void volumes_report_kept(struct service_client *c, const char *service) {
     notes_print(c, &(struct volume_query){.service = service}, "stays; only conclave volume rm deletes it");
 }
 
-void volumes_tell_stranded(const struct options *o, const char *agent_id) {
+void volumes_report_stranded(const struct options *o, const char *agent_id) {
     struct service_client c = {.o = *o};
     arena_init(&c.arena, CLIENT_ANSWER_MAX);
     notes_print(
@@ -43,7 +43,7 @@ void volumes_tell_stranded(const struct options *o, const char *agent_id) {
     arena_done(&c.arena);
 }
 
-struct volumes_left volumes_left_on(const struct options *o, const char *agent_id, bool tell) {
+struct volumes_left volumes_left_on(const struct options *o, const char *agent_id, bool report) {
     struct service_client c = {.o = *o};
     struct volumes_left left = {0};
     VolumeList *list = NULL;
@@ -55,7 +55,7 @@ struct volumes_left volumes_left_on(const struct options *o, const char *agent_i
         if (!v->current) continue;
         left.moving |= v->moving_to != NULL;
         (void)snprintf(what, sizeof what, "is still there%s%.300s", *v->reason ? ". " : "", v->reason);
-        if (left.count++ < TOLD_MAX && tell) note_print(v, what);
+        if (left.count++ < NOTES_MAX && report) note_print(v, what);
     }
     arena_done(&c.arena);
     return left;
@@ -184,7 +184,7 @@ int volumes_machine_for(struct service_client *c, const char *role, struct flag_
     return 0;
 }
 
-void volumes_tell_elsewhere(struct service_client *c, const char *role, struct flag_list volumes, const char *host) {
+void volumes_report_elsewhere(struct service_client *c, const char *role, struct flag_list volumes, const char *host) {
     for (size_t i = 0; i < volumes.count; i++) {
         VolumeList *all = NULL, *there = NULL;
         (void)mount_volumes(c, role ? role : "*", volumes.items[i], &all);

@@ -6,23 +6,23 @@
 #include "cli/service/client.h"
 
 /* Says which volumes of a removed service stay. */
-void volumes_tell_kept(struct service_client *c, const char *service);
+void volumes_report_kept(struct service_client *c, const char *service);
 /* Says which volumes lie on an agent that is given up. */
-void volumes_tell_stranded(const struct options *o, const char *agent_id);
+void volumes_report_stranded(const struct options *o, const char *agent_id);
 
 struct volumes_left { /* of an agent that is being drained */
     unsigned count;   /* that are still there */
     bool moving;      /* one of them is on its way */
 };
-/* With `tell` it prints each of them, and what is known of why it has not moved. */
-struct volumes_left volumes_left_on(const struct options *o, const char *agent_id, bool tell);
+/* With `report` it prints each of them, and what is known of why it has not moved. */
+struct volumes_left volumes_left_on(const struct options *o, const char *agent_id, bool report);
 
 /* Refuses a service that would begin to write beside one that its file has had, as after a change of its name. */
 int volumes_check_orphans(struct service_client *c, const struct compose_file *file, const char *source,
                           const struct compose_service *service);
 
 /* Says which of a single task's volumes lie on another machine than the one that it names. */
-void volumes_tell_elsewhere(struct service_client *c, const char *role, struct flag_list volumes, const char *host);
+void volumes_report_elsewhere(struct service_client *c, const char *role, struct flag_list volumes, const char *host);
 /* Finds the machine for a single task with these volumes, each SOURCE:/PATH[:ro]. *ret is an agent's id in the client's
  * arena, or NULL for any machine. */
 int volumes_machine_for(struct service_client *c, const char *role, struct flag_list volumes, const char **ret);

@@ -76,11 +76,11 @@ static int ranges_sort(Indices **ranges, size_t *count, struct err *err) {
 }
 
 int batch_array_read(const char *text, struct arena *arena, Conclave__Batches__Terms *terms, struct err *err) {
-    size_t room = 1, count = 0;
+    size_t capacity = 1, count = 0;
     uint32_t most = 0;
     for (const char *at = text; *at; at++)
-        room += *at == ',';
-    Indices **ranges = arena_alloc(arena, room * sizeof *ranges);
+        capacity += *at == ',';
+    Indices **ranges = arena_alloc(arena, capacity * sizeof *ranges);
     do {
         Indices *range = ARENA_MESSAGE(arena, Indices, CONCLAVE__BATCHES__INDICES__INIT);
         if (!ranges || !range) return err_set(err, ERR_LIMIT, "the list of indices is too long");

@@ -72,7 +72,7 @@ void conceal_text(const char *text, struct buf *ret) {
     }
 }
 
-bool spec_hide_variables(Conclave__Services__Spec *spec, Conclave__Services__App *room) {
+bool spec_hide_variables(Conclave__Services__Spec *spec, Conclave__Services__App *app_copy) {
     bool in_options = false, in_patch = spec->app && spec->app->written && strstr(spec->app->written, "\"env\"");
     const bool plain = spec->n_environment > 0;
     for (size_t i = 0; i < spec->n_parameters; i++)
@@ -80,9 +80,9 @@ bool spec_hide_variables(Conclave__Services__Spec *spec, Conclave__Services__App
     spec->n_environment = 0;
     if (in_options) spec->n_parameters = 0;
     if (in_patch) {
-        *room = *spec->app;
-        room->written = NULL;
-        spec->app = room;
+        *app_copy = *spec->app;
+        app_copy->written = NULL;
+        spec->app = app_copy;
     }
     return plain || in_options || in_patch;
 }

@@ -62,14 +62,14 @@ static bool is_hidden(const char *outer, const char *key) {
     return !strcmp(outer, "labels") && (!strcmp(key, "labels") || conceal_name(key, strlen(key)));
 }
 
-static const char *value_text(const struct tree *value, bool hidden, bool values, struct buf *room) {
+static const char *value_text(const struct tree *value, bool hidden, bool values, struct buf *text) {
     if (!value || hidden) return value ? CONCEALED : NULL;
-    value_append(value, false, values, room);
-    return buf_append_byte(room, '\0') || room->failed ? "(too long)" : (const char *)room->data;
+    value_append(value, false, values, text);
+    return buf_append_byte(text, '\0') || text->failed ? "(too long)" : (const char *)text->data;
 }
 
-static void change_tell(const struct compose_comparison *c, const char *path, bool hidden, const struct tree *a,
-                        const struct tree *b) {
+static void change_report(const struct compose_comparison *c, const char *path, bool hidden, const struct tree *a,
+                          const struct tree *b) {
     struct buf before, after;
     buf_init(&before, VALUE_BYTES);
     buf_init(&after, VALUE_BYTES);
@@ -92,7 +92,7 @@ static int trees_compare(const struct compose_comparison *c, struct place outer,
     for (const struct tree_item *item = a && a->kind == TREE_MAP ? a->first : NULL; item; item = item->next)
         if (!tree_find(b, item->key)) changes += trees_compare(c, here, item->key, item->value, NULL);
     if (changes || (!a && !b) || (a && b && (a->kind == TREE_MAP || values_equal(a, b)))) return changes;
-    change_tell(c, path, !c->values && is_hidden(outer.key, key), a, b);
+    change_report(c, path, !c->values && is_hidden(outer.key, key), a, b);
     return 1;
 }
 

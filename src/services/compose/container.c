@@ -78,7 +78,7 @@ void stack_ulimits_read(struct stack_reader *r, const struct tree_item *item) {
     }
 }
 
-/* All copies of a version run one build, so `always` cannot mean each start. It makes each `up` look the tag up. */
+/* All copies of a version run one build, so `always` cannot mean each start. It makes each `up` resolve the tag. */
 void stack_pull_read(struct stack_reader *r, const struct tree_item *item) {
     const char *text = stack_text(r, item);
     if (!text || stack_is_among(text, "||missing|if_not_present|")) return;
@@ -87,7 +87,7 @@ void stack_pull_read(struct stack_reader *r, const struct tree_item *item) {
     else if (stack_is_among(text, "|never|build|daily|weekly|refresh|") || !strncmp(text, "every_", 6))
         stack_note(
             r, item,
-            "'%.20s' has no effect, because an agent pulls what it lacks, and conclave up --pull looks a tag up anew",
+            "'%.20s' has no effect, because an agent pulls what it lacks, and conclave up --pull resolves a tag again",
             text);
     else
         stack_mistake(r, item, "'%.40s' is not one of always, missing, never, build, daily, weekly and every_DURATION",

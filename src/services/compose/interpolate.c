@@ -24,7 +24,7 @@ static size_t name_len(const char *at, const char *end) {
     return *at >= '0' && *at <= '9' ? 0 : len < (size_t)(end - at) ? len : (size_t)(end - at);
 }
 
-/* Returns the brace that closes the one at `open`, or NULL. It lies on the same line. Compose passes over the
+/* Returns the brace that closes the one at `open`, or NULL. It lies on the same line. Compose skips the
  * character behind each opening brace, and takes the line's last brace if they do not pair up. */
 static const char *brace_end(const char *open, const char *end) {
     const char *last = NULL;

@@ -6,12 +6,12 @@
 #include "services/compose/keys.h"
 
 #define READ(key, reader)                                                                                              \
-    { key, STACK_HONOURED, .read = (reader) }
+    { key, STACK_SUPPORTED, .read = (reader) }
 #define GROUP(key, table)                                                                                              \
-    { key, STACK_HONOURED, .keys = (table) }
+    { key, STACK_SUPPORTED, .keys = (table) }
 #define SAME(key) READ(key, stack_same_read)
 #define LOOKED_UP(key)                                                                                                 \
-    { key, .rule = STACK_HONOURED } /* by the reader of another key, a step, or the loader */
+    { key, .rule = STACK_SUPPORTED } /* by the reader of another key, a step, or the loader */
 #define NOTED(key, passes, because)                                                                                    \
     { key, STACK_NOTED, .text = (because), .harmless = (passes) }
 #define NOTED_BY(key, reader)                                                                                          \

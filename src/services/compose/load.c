@@ -148,7 +148,7 @@ static const struct tree_item *service_extend(struct stack_reader *r, const stru
     size_t entered = stack_enter(r, "extends");
     bool valid = name == extends || stack_keys_read(r, stack_extends_keys, extends);
     if (valid && !name) stack_mistake(r, extends, "it needs the key service");
-    if (depth == CHAIN_MAX) stack_mistake(r, extends, "the services extend each other in a circle");
+    if (depth == CHAIN_MAX) stack_mistake(r, extends, "the services extend each other in a cycle");
     valid = valid && name && depth < CHAIN_MAX && stack_text(r, name) && (!file || stack_text(r, file));
     const char *path = valid && file ? stack_path(r, file, file->value->text) : NULL;
     stack_leave(r, entered);
@@ -196,7 +196,7 @@ static const struct tree_item *include_load(struct stack_reader *r, const struct
         (path == entry || stack_keys_read(r, stack_include_keys, entry)) && (!directory || stack_text(r, directory));
     const struct tree_item *paths = valid && path ? stack_list(r, path) : NULL;
     if (valid && !paths) stack_mistake(r, entry, "it needs the key path");
-    if (depth == CHAIN_MAX) stack_mistake(r, entry, "the files include each other in a circle");
+    if (depth == CHAIN_MAX) stack_mistake(r, entry, "the files include each other in a cycle");
     valid = paths && depth < CHAIN_MAX && stack_text(r, paths);
     stack_leave(r, entered);
     if (!valid) return NULL;

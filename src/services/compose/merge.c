@@ -119,7 +119,7 @@ static const struct tree *shaped(struct stack_reader *r, const struct tree_item 
     return shape == PAIRS ? stack_pairs_of(r, item) : shape == LISTED ? list_of(r, item) : item->value;
 }
 
-/* Returns the item whose value holds, which may be a new one. */
+/* Returns the item whose value wins, which may be a new one. */
 static const struct tree_item *merge(struct stack_reader *r, const char *path, const struct tree_item *base,
                                      const struct tree_item *over) {
     enum shape shape = shape_of(path);
@@ -132,9 +132,9 @@ static const struct tree_item *merge(struct stack_reader *r, const char *path, c
         stack_tree_put(r, made, item->key, item, item->value);
     for (const struct tree_item *item = b->first; item; item = item->next) {
         const struct tree_item *earlier = item->key && shape != PAIRS ? tree_find(a, item->key) : NULL;
-        const struct tree_item *holds =
+        const struct tree_item *winner =
             earlier ? merge(r, stack_format(r, "%s/%s", path, item->key), earlier, item) : item;
-        stack_tree_put(r, made, item->key, holds, holds->value);
+        stack_tree_put(r, made, item->key, winner, winner->value);
     }
     struct tree_item *ret = stack_alloc(r, sizeof *ret);
     *ret = (struct tree_item){.key = base->key, .line = base->line, .value = made, .origin = base->origin};

@@ -179,7 +179,7 @@ static bool short_read(struct stack_reader *r, const struct tree_item *item, str
             stack_note(r, item, "'%s' has no effect, because what the machine mounts later does not reach a copy",
                        option);
         else if (!stack_is_among(option, "||ro|rw|nocopy|z|private|rprivate|consistent|cached|delegated|"))
-            stack_note(r, item, "'%.20s' is no option of a mount, and is passed over", option);
+            stack_note(r, item, "'%.20s' is no option of a mount, and is ignored", option);
     }
     return true;
 }
@@ -255,7 +255,7 @@ static void volumes_from_read(struct stack_reader *r, const struct tree_item *se
         if (!other)
             stack_mistake(r, item, "'%.60s' is no service of this stack; mount the same volume in both",
                           item->value->text);
-        if (depth == FROM_CHAIN_MAX) stack_mistake(r, item, "the services take each other's volumes in a circle");
+        if (depth == FROM_CHAIN_MAX) stack_mistake(r, item, "the services take each other's volumes in a cycle");
         if (!other || depth == FROM_CHAIN_MAX || !stack_spend(r, item, 256)) return;
         if (list) mounts_read(r, list, other->key, reads);
         volumes_from_read(r, other, reads, depth + 1);

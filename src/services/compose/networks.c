@@ -143,8 +143,8 @@ static const char *network_share(struct stack_reader *r, const struct tree_item 
         other = stack_service(r, key);
         if (!other || steps == r->stack->file.count) {
             stack_mistake(
-                r, item,
-                other ? "'%.60s' leads into a circle" : "there is no service '%.60s', or no profile enables it", key);
+                r, item, other ? "'%.60s' leads into a cycle" : "there is no service '%.60s', or no profile enables it",
+                key);
             return "none";
         }
         mode = mode_of(r, stack_declared(r, "services", key));

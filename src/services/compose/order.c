@@ -119,6 +119,6 @@ void stack_order_step(struct stack_reader *r) {
     (void)stack_enter(r, "depends_on");
     stack_mistake(
         r, item ? item : r->definition,
-        "%.60s would wait for itself, if only through others or their links; take one service out of the circle",
+        "%.60s would wait for itself, if only through others or their links; take one service out of the cycle",
         r->definition->key);
 }

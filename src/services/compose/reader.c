@@ -180,7 +180,7 @@ static void key_check(struct stack_reader *r, const struct stack_key *keys, cons
     }
     size_t entered = stack_enter(r, item->key);
     if (!strncmp(item->key, "x-", 2)) {
-        if (meant && best <= 1) stack_note(r, item, "this key is passed over; did you mean %s?", meant);
+        if (meant && best <= 1) stack_note(r, item, "this key is ignored; did you mean %s?", meant);
     } else if (meant) {
         stack_mistake(r, item, "there is no such key; did you mean %s?", meant);
     } else {
@@ -194,7 +194,7 @@ static bool is_harmless(const struct stack_key *key, const struct tree *value) {
 }
 
 static void key_read(struct stack_reader *r, const struct stack_key *key, const struct tree_item *item) {
-    if (key->rule == STACK_HONOURED || key->read) {
+    if (key->rule == STACK_SUPPORTED || key->read) {
         if (key->keys && !stack_keys_read(r, key->keys, item) && item->value->kind != TREE_MAP) return;
         if (key->read) key->read(r, item);
     } else if (is_harmless(key, item->value)) {

@@ -41,7 +41,7 @@ struct stack_reader {
 /* ---- the table of keys ---- */
 
 enum stack_rule {
-    STACK_HONOURED,
+    STACK_SUPPORTED,
     STACK_NOTED,  /* it cannot matter here, and gets one note */
     STACK_REFUSED /* unless its value is harmless */
 };
@@ -49,15 +49,15 @@ enum stack_rule {
 struct stack_key {
     const char *name; /* NULL ends a table */
     enum stack_rule rule;
-    /* Is called unless the value is null. HONOURED without `read` and `keys`: another reader looks the key up. */
+    /* Is called unless the value is null. SUPPORTED without `read` and `keys`: another reader looks the key up. */
     void (*read)(struct stack_reader *r, const struct tree_item *item);
     const struct stack_key *keys; /* of a mapping; they are read before `read` is called */
-    const char *text;             /* NOTED: what holds instead. REFUSED: what to do */
+    const char *text;             /* NOTED: what applies instead. REFUSED: what to do */
     const char *harmless;         /* NOTED and REFUSED: values that pass in silence, each between two '|' */
 };
 
-/* Checks the keys of a mapping, and reads them in the order of the table. Other keys that begin with x- are passed
- * over. Returns false after a mistake. */
+/* Checks the keys of a mapping, and reads them in the order of the table. Other keys that begin with x- are
+ * ignored. Returns false after a mistake. */
 bool stack_keys_read(struct stack_reader *r, const struct stack_key *keys, const struct tree_item *item);
 
 /* ---- messages ---- */

@@ -27,7 +27,7 @@ struct stack_host {
     int (*file)(void *arg, const char *path, struct buf *ret, struct err *err);
     /* Says what a path leads to, or ERR_NOT_FOUND. Unless `names` is NULL, it gets those in a directory, sorted, with a
      * NUL after each. May be NULL. */
-    int (*look)(void *arg, const char *path, struct stack_entry *ret, struct buf *names, struct err *err);
+    int (*stat)(void *arg, const char *path, struct stack_entry *ret, struct buf *names, struct err *err);
 };
 
 struct stack_texts {

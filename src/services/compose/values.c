@@ -6,7 +6,7 @@
 #include "wire/secrets/tree.h"
 #include "wire/container_values.h"
 
-#define DEPTH_MAX   32 /* links may lead in a circle */
+#define DEPTH_MAX   32 /* links may lead in a cycle */
 #define NAMES_BYTES (1u << 20)
 #define TOO_LARGE                                                                                                      \
     "has more than the 500 KB that can be shipped; put it into the image, or into a volume (conclave volume load)"
@@ -62,12 +62,12 @@ static uint32_t mode_of(const struct stack_entry *entry) {
 
 static int directory_pack(struct packing *p, const char *inner, unsigned depth);
 
-/* What is no file and no directory is passed over, and so is a link to nothing. */
+/* What is no file and no directory is skipped, and so is a link to nothing. */
 static int entry_pack(struct packing *p, const char *inner, unsigned depth) {
     const struct stack_host *host = p->r->host;
     const char *path = stack_format(p->r, "%s/%s", p->top, inner);
     struct stack_entry found;
-    int rc = host->look(host->arg, path, &found, NULL, &p->err);
+    int rc = host->stat(host->arg, path, &found, NULL, &p->err);
     if (rc || found.kind == STACK_OTHER) return rc == ERR_NOT_FOUND ? 0 : rc;
     if (p->tree.n_entries == SECRET_TREE_ENTRIES_MAX || depth == DEPTH_MAX || !container_path_valid(inner))
         return err_set(&p->err, ERR_LIMIT, "%.100s has more than %d files, or lies too deep; put it into the image",
@@ -87,7 +87,7 @@ static int directory_pack(struct packing *p, const char *inner, unsigned depth) 
     struct buf names;
     buf_init(&names, NAMES_BYTES);
     int rc =
-        host->look(host->arg, *inner ? stack_format(p->r, "%s/%s", p->top, inner) : p->top, &found, &names, &p->err);
+        host->stat(host->arg, *inner ? stack_format(p->r, "%s/%s", p->top, inner) : p->top, &found, &names, &p->err);
     if (rc == 0 && names.failed) rc = err_set(&p->err, ERR_LIMIT, "%.100s " TOO_LARGE, p->top);
     for (size_t at = 0; rc == 0 && at < names.len; at += strlen((const char *)names.data + at) + 1) {
         const char *name = (const char *)names.data + at;
@@ -111,8 +111,8 @@ static int tree_pack(struct packing *p, ProtobufCBinaryData *ret) {
 enum local_kind stack_local_read(struct stack_reader *r, const struct tree_item *item, const char *path,
                                  struct stack_value *ret) {
     struct packing p = {.r = r, .top = path, .tree = CONCLAVE__SECRETS__TREE__INIT};
-    struct stack_entry found = {STACK_FILE, 0644}; /* a host that cannot look has only files */
-    int rc = r->host->look ? r->host->look(r->host->arg, path, &found, NULL, &p.err) : 0;
+    struct stack_entry found = {STACK_FILE, 0644}; /* a host that has no `stat` has only files */
+    int rc = r->host->stat ? r->host->stat(r->host->arg, path, &found, NULL, &p.err) : 0;
     if (rc == 0 && found.kind == STACK_OTHER)
         rc = err_set(&p.err, ERR_INVALID, "%.120s is no file and no directory, so it cannot be shipped", path);
     if (rc == 0) rc = found.kind == STACK_FILE ? content_read(&p, path, &ret->bytes) : tree_pack(&p, &ret->bytes);

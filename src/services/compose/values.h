@@ -14,7 +14,7 @@ enum local_kind stack_local_read(struct stack_reader *r, const struct tree_item 
                                  struct stack_value *ret);
 /* Adds a copy to the stack. */
 struct stack_value *stack_value_add(struct stack_reader *r, const struct stack_value *value);
-/* Returns a use that nothing holds yet. */
+/* Returns a use that no service has yet. */
 Conclave__Services__SecretUse *stack_use_make(struct stack_reader *r, const char *name, const char *target);
 
 #endif

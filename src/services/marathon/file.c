@@ -48,13 +48,13 @@ size_t app_file_read(const void *text, size_t len, const struct app_file_host *h
     *ret = (struct compose_file){.services = arena_alloc(arena, json_object_size(group.apps) * sizeof *ret->services)};
     if (!ret->services) report_fault(&report, "", "The file has too many apps");
     size_t refused = report.faults.count > 0;
-    host->tell(host->ctx, NULL, &report);
+    host->on_report(host->ctx, NULL, &report);
     json_object_foreach(group.apps, id, entry) {
         if (!ret->services) break;
         report = (struct report){0};
         ret->count += app_read(&group, entry, names, arena, &ret->services[ret->count], &report);
         refused += report.faults.count > 0;
-        host->tell(host->ctx, id, &report);
+        host->on_report(host->ctx, id, &report);
     }
     group_done(&group);
     return refused;

@@ -12,12 +12,12 @@
 struct app_file_host {
     void *ctx;
     /* Gets what there is to say about one app, or about the groups if `id` is NULL. An app with a fault is left out. */
-    void (*tell)(void *ctx, const char *id, const struct report *report);
+    void (*on_report)(void *ctx, const char *id, const struct report *report);
 };
 
 /* Whether the text is such JSON, and not a Compose file. */
 bool app_file_is(const void *text, size_t len);
-/* Returns how many times it has told of faults. The services live in the arena. */
+/* Returns how many times it has reported faults. The services live in the arena. */
 size_t app_file_read(const void *text, size_t len, const struct app_file_host *host, struct arena *arena,
                      struct compose_file *ret);
 

@@ -86,7 +86,7 @@ static void group_walk(struct walk *w, json_t *given, const char *id) {
     if (flag_at(given, "enforceRole") && id[1] && !strchr(id + 1, '/')) {
         w->role = id + 1;
         report_note(w->report, w->path,
-                    "enforceRole holds only for the apps of this request; later ones must name their role");
+                    "enforceRole applies only to the apps of this request; later ones must name their role");
     }
     if (id[1] && !json_array_size(apps) && !json_array_size(groups) && (apps || groups))
         report_note(w->report, w->path, "a group exists only while it has an app");

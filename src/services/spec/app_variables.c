@@ -7,9 +7,9 @@
 #include <string.h>
 #include <time.h>
 
-#define LABEL_NAME  "MARATHON_APP_LABEL_"
-#define LABEL_BYTES 512  /* Marathon leaves a longer name or value out */
-#define LABELS_ROOM 4096 /* for all of them, so that the task of the largest specification still fits */
+#define LABEL_NAME   "MARATHON_APP_LABEL_"
+#define LABEL_BYTES  512  /* Marathon leaves a longer name or value out */
+#define LABELS_BYTES 4096 /* for all of them, so that the task of the largest specification still fits */
 
 char *app_time_text(uint64_t wall_ms, char ret[APP_TIME_BYTES]) {
     const time_t seconds = (time_t)(wall_ms / 1000);
@@ -69,13 +69,13 @@ static void ports_add(const struct app_launch *l) {
 }
 
 static void labels_add(const struct app_launch *l) {
-    char names[LABELS_ROOM] = "", name[LABEL_BYTES] = LABEL_NAME;
+    char names[LABELS_BYTES] = "", name[LABEL_BYTES] = LABEL_NAME;
     size_t len = 0, used = 0, start = strlen(LABEL_NAME);
     for (size_t i = 0; i < l->spec->n_labels; i++) {
         const Conclave__Services__Pair *label = l->spec->labels[i];
         size_t key_len = strlen(label->key), value_len = strlen(label->value), end = start;
         size_t bytes = start + 2 * key_len + value_len + 8;
-        if (start + key_len >= LABEL_BYTES || value_len >= LABEL_BYTES || used + bytes > LABELS_ROOM) continue;
+        if (start + key_len >= LABEL_BYTES || value_len >= LABEL_BYTES || used + bytes > LABELS_BYTES) continue;
         bool gap = false;
         for (const char *at = label->key; *at; at++) {
             bool fits = strchr("ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_", upper(*at)) != NULL;

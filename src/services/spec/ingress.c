@@ -10,10 +10,10 @@
 
 #define HOST_KEY (UINT64_C(1) << 63)
 
-static void key_add(struct ingress *to, size_t *room, uint64_t key) {
-    if (to->count == *room) {
-        *room += *room / 2 + 4;
-        to->keys = realloc(to->keys, *room * sizeof *to->keys);
+static void key_add(struct ingress *to, size_t *capacity, uint64_t key) {
+    if (to->count == *capacity) {
+        *capacity += *capacity / 2 + 4;
+        to->keys = realloc(to->keys, *capacity * sizeof *to->keys);
         CHECK(to->keys);
     }
     to->keys[to->count++] = key;
@@ -23,13 +23,13 @@ void ingress_read(const Conclave__Services__Spec *spec, struct ingress *ret) {
     struct proxy_host_walk walk = {0};
     struct public_port port;
     const char *host;
-    size_t room = 0;
+    size_t capacity = 0;
     *ret = (struct ingress){0};
     for (size_t i = 0; i < spec->n_public_ports; i++)
-        if (public_port_parse(spec->public_ports[i], &port)) key_add(ret, &room, public_port_key(port));
+        if (public_port_parse(spec->public_ports[i], &port)) key_add(ret, &capacity, public_port_key(port));
     ret->port_count = ret->count;
     for (size_t len; (len = proxy_host_next(spec, &walk, &host));)
-        key_add(ret, &room, proxy_host_hash(host, len) | HOST_KEY);
+        key_add(ret, &capacity, proxy_host_hash(host, len) | HOST_KEY);
 }
 
 void ingress_copy(struct ingress *ret, const struct ingress *from) {

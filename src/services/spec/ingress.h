@@ -15,7 +15,7 @@ struct ingress {
     uint32_t port_count, count;
 };
 
-/* Passes over what is not valid. */
+/* Skips what is not valid. */
 void ingress_read(const Conclave__Services__Spec *spec, struct ingress *ret);
 void ingress_copy(struct ingress *ret, const struct ingress *from);
 void ingress_done(struct ingress *ingress);

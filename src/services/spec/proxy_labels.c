@@ -25,7 +25,7 @@ static bool is_word(const char *text, const char *word) {
     return ascii_same(text, word, strlen(word) + 1);
 }
 
-/* Passes over the word and its dot, if the text begins with them. */
+/* Skips the word and its dot, if the text begins with them. */
 static bool word_take(const char **text, const char *word) {
     size_t len = strlen(word);
     if (!ascii_same(*text, word, len) || (*text)[len] != '.') return false;

@@ -46,7 +46,7 @@ const char *command_user(const Conclave__Log__Command *command);
 const char *service_action_name(enum service_action action); /* "scale" */
 /* Reads the change at *at, and moves *at behind it. False: there is none. */
 bool past_change_read(const char **at, struct past_change *ret);
-/* Writes `changes` anew, with one more in front. */
+/* Writes `changes` again, with one more in front. */
 void past_changes_write(const struct past_change *newest, const char *earlier,
                         char ret[SERVICE_CHANGES_KEPT * SERVICE_CHANGE_BYTES]);
 

@@ -30,7 +30,7 @@ struct task_recipe {
         *copy; /* NULL for a single task, whose grace period is its agent's unless it states one */
 };
 
-/* The message lives in the arena and borrows from the recipe. The arena must have room for it. */
+/* The message lives in the arena and borrows from the recipe. The arena must have space for it. */
 Mesos__V1__TaskInfo *spec_task(const struct task_recipe *recipe, struct arena *arena);
 
 #endif

@@ -38,10 +38,10 @@ static void *block_take(void *ctx, size_t size) {
     struct block *block = memory->blocks;
     size = (size + sizeof(uint64_t) - 1) / sizeof(uint64_t) * sizeof(uint64_t);
     if (!block || block->size - block->used < size) {
-        size_t room = size > memory->block_size ? size : memory->block_size;
-        block = malloc(sizeof *block + room);
+        size_t capacity = size > memory->block_size ? size : memory->block_size;
+        block = malloc(sizeof *block + capacity);
         CHECK(block);
-        *block = (struct block){.next = memory->blocks, .size = room};
+        *block = (struct block){.next = memory->blocks, .size = capacity};
         memory->blocks = block;
     }
     block->used += size;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/batch/slips.h"
+#include "cli/batch/usage_checks.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -53,7 +53,7 @@ static const char *habit_of(const struct batch_typed *t) {
 }
 
 /* Returns whether the text names a file here that the task will not find, and then says so. */
-static bool local_file_tell(const struct batch_typed *t, const char *text, size_t len) {
+static bool local_file_report(const struct batch_typed *t, const char *text, size_t len) {
     char path[PATH_BYTES];
     struct stat about;
     if (t->script || t->spec->image || t->spec->working_dir || *text == '/' || len >= sizeof path) return false;
@@ -67,14 +67,14 @@ static bool local_file_tell(const struct batch_typed *t, const char *text, size_
     return true;
 }
 
-static void local_files_tell(const struct batch_typed *t) {
+static void local_files_report(const struct batch_typed *t) {
     for (size_t i = 0; i < t->word_count; i++)
         for (const char *at = t->words[i]; *(at += strspn(at, WORD_ENDS)); at += strcspn(at, WORD_ENDS))
-            if (local_file_tell(t, at, strcspn(at, WORD_ENDS))) return;
+            if (local_file_report(t, at, strcspn(at, WORD_ENDS))) return;
 }
 
 /* The first word may be another program than is meant. */
-static void program_tell(const struct batch_typed *t) {
+static void program_report(const struct batch_typed *t) {
     char name[PATH_BYTES];
     struct stat about;
     if (t->script || t->word_count == 0) return;
@@ -92,7 +92,7 @@ static void program_tell(const struct batch_typed *t) {
 }
 
 /* A script may have an array of its own, which such a flag was meant to replace. */
-static void late_flags_tell(const struct batch_typed *t) {
+static void late_flags_report(const struct batch_typed *t) {
     for (size_t i = 1; i < t->word_count && (t->script || (!t->array && !t->lines)); i++) {
         char flag[16];
         (void)snprintf(flag, sizeof flag, "%.*s", (int)strcspn(t->words[i], "="), t->words[i]);
@@ -101,7 +101,7 @@ static void late_flags_tell(const struct batch_typed *t) {
     }
 }
 
-int slips_check(const struct batch_typed *t, struct err *err) {
+int usage_check(const struct batch_typed *t, struct err *err) {
     const char *habit = habit_of(t);
     bool numeric = t->name && !t->name[strspn(t->name, "0123456789")]; /* Snakemake makes such names */
     if (lacks_its_line(t))
@@ -111,9 +111,9 @@ int slips_check(const struct batch_typed *t, struct err *err) {
     if (numeric)
         fprintf(stderr, "conclave: note: commands take the name %s for the number of another batch\n", t->name);
     if (habit) fprintf(stderr, "conclave: note: %s\n", habit);
-    late_flags_tell(t);
-    local_files_tell(t);
-    program_tell(t);
+    late_flags_report(t);
+    local_files_report(t);
+    program_report(t);
     return 0;
 }
 
@@ -126,19 +126,19 @@ static bool input_waits(void) {
     return S_ISFIFO(about.st_mode) && ioctl(STDIN_FILENO, FIONREAD, &bytes) == 0 && bytes > 0;
 }
 
-void slips_of_input_tell(const struct batch_typed *t) {
+void usage_input_report(const struct batch_typed *t) {
     if (!t->lines && !t->script && input_waits())
         fputs("conclave: note: standard input is not read; --lines - makes a task for each of its lines\n", stderr);
 }
 
-void slips_of_lines_tell(const struct batch_typed *t, const struct lines *lines) {
+void usage_lines_report(const struct batch_typed *t, const struct lines *lines) {
     const char *text = (const char *)lines->text.data, *end;
     if (lines->blank)
         fprintf(stderr, "conclave: note: blank lines get no task and no index; the input has %" PRIu32 "\n",
                 lines->blank);
     for (size_t at = 0, index = 1; (end = memchr(text + at, '\n', lines->text.len - at)); index++) {
         at = (size_t)(end - text) + 1;
-        if (index == 1 && !command_has(t, "/$")) (void)local_file_tell(t, text, at - 1);
+        if (index == 1 && !command_has(t, "/$")) (void)local_file_report(t, text, at - 1);
         if (end[-1] != ' ') continue;
         fprintf(stderr, "conclave: note: a space at the end of a line is kept; the first is at index %zu\n", index);
         return;
