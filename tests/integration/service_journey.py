@@ -324,7 +324,7 @@ def a_change_whose_answer_is_lost_is_made_once() -> None:
 
 
 def the_file_of_the_manual_is_compose_and_runs() -> None:
-    examples = [text for page in (TOP / "README.md", *TOP.glob("docs/*.md"))
+    examples = [text for page in (TOP / "README.md", *TOP.glob("docs/**/*.md"))
                 for text in re.findall(r"```yaml\n(.*?)```", page.read_text(encoding="utf-8"), re.S) if re.search("^services:", text, re.M)]
     spec = subprocess.check_output(["bash", TOP / "tools/dev/compose_schema.sh"], text=True).strip()
     schema = ("/usr/bin/python3 -c 'import json, jsonschema, yaml; jsonschema.validate(yaml.safe_load(open(\"shop.yaml\")), "

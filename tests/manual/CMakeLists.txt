@@ -1,0 +1,2 @@
+# The commands of the users' guides, typed as they stand.
+conclave_pytest(test_guides test_guides.py 1200)

@@ -1,0 +1,348 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Every command in a block of a user's guide is typed on `conclave dev`. Each guide gets a new cluster.
+
+A new line in one of these guides is typed without a change here, and must exit with 0. The operator's guides are typed
+by tests/integration/operating.py."""
+
+import gzip
+import json
+import os
+import pathlib
+import re
+import shutil
+import sys
+
+import pytest
+from cluster import TOP
+from guide import User, command_blocks, commands_of, text_of
+from images import tool
+from operating_manual import Manual
+from run_cli import BINARY
+
+sys.path.insert(0, str(TOP / "tests/containers"))
+import stand_ins
+from apart import enter, needs_root
+from rig import WHERE
+
+DEV = ".local/state/conclave/dev"
+SHARED = pathlib.Path("/srv/shared")
+RESOURCES = "cpus:16;mem:32768;disk:10000;ports:[31000-32000]"
+VARIABLES = {
+    "PATH": f"{WHERE}/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+    "LANG": "C.UTF-8",
+    "CONCLAVE_RUN_DIR": str(WHERE / "run"),
+    "CONCLAVE_ELECTION_MS": "3000",
+}
+GUIDES: dict[str, tuple] = {}  # by page: its text, and the function that types it
+
+
+def guide(page: str):
+    return lambda story: GUIDES.setdefault(page, (text_of(page), story))
+
+
+def start(user: User) -> None:
+    user.run(f"conclave dev up --resources '{RESOURCES}'")
+
+
+def copies(user: User, service: str) -> list[dict]:
+    return json.loads(user.run(f"conclave ps {service} -o json"))["copies"]
+
+
+@guide("DEV-CLUSTER.md")
+def dev_cluster(user: User) -> None:
+    user.type("dev status", "m3", "a3")
+    user.type("run --name web", "3 of 3 copies are up")
+    user.type("dev kill leader", "3 before, lost: 0, doubled: 0, restarted: 0")
+    user.type("dev stop leader", "lost: 0, doubled: 0, restarted: 0")
+    user.type("task exec", "^slot 1$", stdin="echo slot $CONCLAVE_SLOT\n")
+    user.type("http.sever", "No module named", "roll", status=1)
+    user.type("dev kill a1")
+    user.follow("events -f", "unreachable")
+    user.follow("log tail -f", "(?i)accept", meanwhile="conclave run true")
+    user.type("state diff", r"\S")
+    user.type("conclave hash", "^AGREE")
+    user.type("dev down")
+    user.run("conclave ps", status=3)
+    user.type("dev clean")
+    assert not (user.home / DEV).exists()
+
+
+@guide("CONCEPTS.md")
+def concepts(user: User) -> None:
+    start(user)
+    user.type("--name web", "3 of 3 copies are up")
+    user.type("job run", "the next run")
+    user.type("batch run", "100 of 100 tasks succeeded")
+    user.type("echo hello", "^hello$")
+
+
+@guide("SERVICES.md")
+def services(user: User) -> None:
+    start(user)
+    user.type("run --name web", "3 of 3 copies are up")
+    address = re.search(r"127\.0\.0\.2\d:\d+", user.type("ps web"))
+    assert address
+    user.follow("logs web -f", "GET /seen", meanwhile=f"curl -s {address[0]}/seen >/dev/null")
+    user.type("inspect web", "replicas: 3")
+    user.type("events web", "web")
+    user.type("scale web 5", "5 of 5 copies are up")
+    user.type("update web --mem", "version 2")
+    user.run("conclave task exec web.1 -- printenv LANG", r"^C\.UTF-8$")
+    user.type("history web", "environment.LANG")
+    user.type("rollback web")
+    assert "LANG" not in user.run("conclave inspect web", "python3 -m")
+    user.type("--health-http")
+    user.type("why web --machine", "127.0.0.21")
+    user.type("logs web.1", "GET / ")
+    user.type("stop web", "stopped")
+    user.type("restart web", "1 of 1")
+    user.type("down web", "removed")
+
+
+@guide("COMPOSE.md")
+def compose(user: User) -> None:
+    start(user)
+    user.write("compose.yaml", user.block("name: shop"))
+    user.type("up --plan", "stack", "shop-db", "shop-migrate", "shop-web")
+    user.type("conclave up", "2 of 2 copies are up")
+    user.run("conclave logs migrate", "migrate found rows")
+    user.until("curl -s http://127.0.0.23/", "^the shop$")
+    user.type("stack show", "db", "migrate", "80")
+    user.type("logs web", "serving the shop")
+    user.type("down", "shop-web: removed")
+
+
+@guide("JOBS.md")
+def jobs(user: User) -> None:
+    start(user)
+    user.type("job run nightly")
+    user.until("conclave job history nightly", "finished")
+    user.type("job ls", "nightly")
+    user.type("logs nightly", "backing up")
+    user.type("update nightly")
+    user.run("conclave inspect nightly", r"30 4 \* \* \*", "Europe/Berlin")
+    user.type("logs nightly.run-1", "backing up")
+    user.type("down nightly", "removed")
+    name = user.type("run -d").split()[-1]
+    user.run(f"conclave down {name}", "removed")
+
+
+@guide("BATCHES.md")
+def batches(user: User) -> None:
+    start(user)
+    user.write(f"{SHARED}/logs/a b.log", "text")
+    user.type("--array 1-100", "100 of 100 tasks succeeded")
+    user.type("gzip")
+    assert os.listdir(SHARED / "logs") == ["a b.log.gz"]
+    user.type("--name fit", "^3$")
+    user.until("conclave batch ls", r"^3 .*running")
+    user.type("batch show", "fit")
+    user.type("batch logs", "^7$")
+    user.type("batch hold")
+    user.run("conclave batch show fit", "held")
+    user.type("batch cancel")
+    user.run("conclave batch wait fit", "cancelled", status=1)
+    user.type("batch retry")
+    user.run("conclave batch cancel fit")  # Its 500 containers would take minutes.
+    user.type("batch wait", "cancelled", status=1)
+    user.type("batch rm")
+    assert "fit" not in user.run("conclave batch ls")
+
+    (SHARED / "in").mkdir()
+    whole, cut = gzip.compress(b"text"), [SHARED / f"in/a{index}.gz" for index in (17, 18, 24)]
+    for file in (SHARED / f"in/a{index:02}.gz" for index in range(1, 25)):
+        file.write_bytes(whole[:12] if file in cut else whole)
+    shown = re.escape(user.block("3 failed")).replace("node3", r"\S+").split("\\\n")[:-1]
+    user.type("--name unpack", *(f"^{line}$" for line in shown), status=1)
+    for file in cut:
+        file.write_bytes(whole)
+    user.type("--lines failed", "3 of 3 tasks succeeded")
+
+    user.write(f"{SHARED}/fetch", f"#!/bin/sh\necho $1 >{SHARED}/fetched-$1")
+    user.write(f"{SHARED}/convert", f"#!/bin/sh\nmv {SHARED}/fetched-$1 {SHARED}/converted-$1")
+    user.write(f"{SHARED}/report", f"#!/bin/sh\nls {SHARED}/converted-* | wc -l >{SHARED}/count")
+    user.type("--after $b")
+    assert (SHARED / "count").read_text() == "100\n"
+
+
+@guide("TASKS.md")
+def tasks(user: User) -> None:
+    start(user)
+    user.write("compose.yaml", "services:\n  db: {image: 'postgres:17', networks: [back]}\nnetworks: {back: }\n")
+    user.write("dump.sql", "the dump")
+    user.run("conclave up && conclave run --name web 'echo serving; sleep 600'")
+    user.stands_for["TASK"] = copies(user, "web")[0]["task"]
+    user.type("hello from", r"^hello from \S")
+    user.type("task ls", "(?i)finished", "(?i)running")
+    user.type("task show", "(?i)running")
+    user.type("task logs", "^serving$")
+    user.type("task stats", "(?i)mem")
+    user.type("exec web.1", "^in web$", stdin="echo in $CONCLAVE_SERVICE\n")
+    user.type("exec db.1", "^shop got the dump$")
+
+
+@guide("CONTAINERS.md")
+def containers(user: User) -> None:
+    start(user)
+    user.write("apt.conf", 'APT::Get::Simulate "true";')
+    user.variables["APT_CONFIG"] = str(user.home / "apt.conf")
+    user.type("os-release", "^ID=debian$")
+    address = re.search(r"127\.0\.0\.2\d:\d+", user.type("--image nginx", "3 of 3 copies are up"))
+    assert address
+    user.until(f"curl -s {address[0]}", "Welcome to nginx")
+    user.type("apt install", r"^\d+ upgraded")
+    user.run("conclave run --host a1 --image debian:12 true && conclave run --host a1 --image acme/web:3 true")
+    stored = f"find {DEV}/a1/cache/images -name "
+    user.run(stored + "index.html | xargs cat", "private")
+    user.type("PRUNE_IMAGES")
+    assert "private" not in user.run(stored + "index.html | xargs -r cat")
+    user.run(stored + "os-release", "os-release")
+
+
+@guide("NETWORKS.md")
+def networks(user: User) -> None:
+    start(user)
+    user.write("compose.yaml", user.block("networks: [front, back]"))
+    user.type("conclave up", "3 of 3 copies are up")
+    user.type("curl http://127.0.0.21/", "^the shop$")
+    user.run("conclave task exec networks-web.1 -- wget -qO- db:5432", "^rows$")
+    user.write("proxied/compose.yaml", user.block("traefik.http.routers.shop.rule"))
+    user.run("conclave down && conclave up proxied/compose.yaml")
+    user.run("curl -s 127.0.0.11:5050/conclave/v1/traefik", r"Host\(`shop.example.com`\)", ":8000")
+    ports = re.findall(r"127\.0\.0\.2\d:(\d+)", user.type("run --name web"))
+    assert len(ports) == 2
+    user.type("+short web.conclave", r"^127\.0\.0\.2\d$")
+    for part in "_web._tcp", "_http._tcp", "endpoints":
+        user.type(part, *ports)
+
+
+@guide("VOLUMES.md")
+def volumes(user: User) -> None:
+    start(user)
+    file = "/var/lib/postgresql/data/table"
+    user.run("conclave agent drain a2")  # The guide moves the volume there.
+    user.type("run --name db")
+    user.run(f"conclave agent undrain a2 && conclave task exec db.1 'echo row >{file}'")
+    user.type("volume ls", "dbdata")
+    user.type("volume move")
+    user.until("conclave ps db", r"running.*127\.0\.0\.22|127\.0\.0\.22.*running")
+    user.run(f"conclave task exec db.1 cat {file}", "^row$")
+    user.type("volume load")
+    user.run("tar -xOf db.tar", "^row$")
+    user.run("conclave run --image debian:12 -v restored:/data:ro cat /data/table", "^row$")
+    user.type("volume rm")
+    assert "restored" not in user.run("conclave volume ls")
+
+
+@guide("SECRETS.md")
+def secrets(user: User) -> None:
+    start(user)
+    user.write("compose.yaml", user.block("POSTGRES_PASSWORD_FILE"))
+    for name in "password.txt", "token", "motd":
+        user.write(name, f"text of {name}")
+    user.run("conclave up && conclave task exec secrets-db.1 'cat $POSTGRES_PASSWORD_FILE'", "text of password.txt")
+    user.type("secret ls", "api-token", "motd", "secrets_password")
+    user.type("secret show", "text of motd")
+    user.type("secret rm")
+    assert "api-token" not in user.run("conclave secret ls")
+    user.write(".docker/config.json", '{"auths": {"ghcr.io": {"auth": "YTpi"}}}')
+    user.type("secret set ghcr")
+    user.write("private/compose.yaml", user.block("x-pull-secret"))
+    user.run("conclave up private/compose.yaml", "1 of 1")
+
+
+@guide("PLACEMENT.md")
+def placement(user: User) -> None:
+    user.variables |= stand_ins.gpu_driver()
+    start(user)
+    user.type("agent ls", "rack:r3")
+    placed = user.type("--name cache", "127.0.0.21", "127.0.0.22")
+    assert "127.0.0.23" not in placed
+    user.type("--gpus 1", f"^{stand_ins.GPU}$")
+
+
+@guide("ROLES.md")
+def roles(user: User) -> None:
+    start(user)
+    user.type("role ls", "^shop .*40", "^ *(shop/)?db .*8")
+    user.type("role show", "db")
+    user.type("role reset")
+    assert "db" not in user.run("conclave role ls")
+    user.write(f"{SHARED}/simulate", "#!/bin/sh\nexec sleep 600")
+    user.type("batch run")
+    user.until("conclave batch show 1", "(?s)48 running.*48 started")
+    user.run("conclave run --name web --cpus 4 --wait 1m 'sleep 600'")
+    user.until("conclave batch show 1", "(?s)44 running.* 0 failed, 4 evicted")
+
+
+@guide("RESERVATIONS.md")
+def reservations(user: User) -> None:
+    start(user)
+    user.stands_for["h1"] = "a1"
+    user.type("reservation ls", "shop .*cpus:3", "shop/db .*cpus:1")
+    user.finish()
+    assert "shop/db" not in user.run("conclave reservation ls", "shop .*cpus:2")
+
+
+@guide("MARATHON.md")
+def marathon(user: User) -> None:
+    start(user)
+    user.type("/v2/apps", '"deployments"')
+    user.until("conclave ps", "shop-web +3/3")
+    user.type("ps shop-web", r"^shop-web\.3\.1 +running")
+    with stand_ins.marathon({"id": "/old", "cmd": "sleep 600", "cpus": 0.1, "mem": 32, "instances": 2}) as curlrc:
+        user.write(".curlrc", curlrc)
+        user.type("marathon.example")
+    user.type("--plan", "old: create")
+    user.type("conclave up", "old: 2 of 2 copies are up")
+
+
+@guide("FROM-SLURM.md")
+def from_slurm(user: User) -> None:
+    start(user)
+    user.write("align.sh", user.block("#SBATCH --job-name=align"))
+    user.write("align", '#!/bin/sh\necho "$@"')
+    _, note, _ = user.block("$ conclave batch run").splitlines()
+    user.type("batch run", f"^{re.escape(note)}\n1$")
+    user.run("conclave batch wait 1", "500 of 500 tasks succeeded")
+    assert (user.home / "logs/align-500.out").read_text() == "sample-500 reference.fa\n"
+
+
+@pytest.fixture(scope="module")
+def outside():
+    enter("test_guides")
+    (WHERE / "bin").mkdir()
+    shutil.copy(BINARY, WHERE / "bin/conclave")
+    with stand_ins.registries():
+        yield
+
+
+@needs_root
+@pytest.mark.parametrize("page", GUIDES)
+@pytest.mark.usefixtures("outside")
+def test_the_commands_of_a_guide_work_as_they_stand(page):
+    text, story = GUIDES[page]
+    user = User(text, WHERE / page.removesuffix(".md").lower(), VARIABLES)
+    assert user.left, "the guide has no commands"
+    tool("mount", "-t", "tmpfs", "shared", SHARED.parent)
+    try:
+        story(user)
+        user.finish()
+    finally:
+        user.run(f"test ! -e {DEV} || conclave dev clean")
+        tool("umount", SHARED.parent)
+
+
+def test_no_guide_has_commands_that_nobody_types():
+    of_operators = Manual().text
+    others = {path.name: path.read_text() for path in (TOP / "docs").glob("*.md") if path.name not in GUIDES}
+    blocks = [(page, block) for page, text in others.items() for block in command_blocks(text)]
+    assert blocks
+    assert [(page, block) for page, block in blocks if block not in of_operators] == []
+    indented = re.compile(r"\n\n {4,}\S")  # a block without a fence
+    assert [page for page, (text, _) in GUIDES.items() if indented.search(re.sub(r"(?s)```.*?```", "-", text))] == []
+
+
+def test_a_block_is_split_into_its_commands():
+    text = "```\na 'b\n c'   # it's d\ne \\\n f\n```\n```yaml\ng: h\n```\n```\n$ i\nj\n```\n```sh\n#!/bin/sh\nk\n```\n"
+    assert commands_of(text) == ["a 'b\n c'", "e \\\n f", "i"]
