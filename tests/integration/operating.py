@@ -442,7 +442,8 @@ class Day:
         self._follow("Give a framework a user", HOST=THREE)
         users = self._hosts[THREE].do("conclave", "user", "ls")
         check("chronos" in users and "spark" in users, users)
-        equal(self._hosts[THREE].do("conclave", "run", "--constraint", "node.attributes.rack==r7", "hostname"), "host4\n")
+        equal(self._hosts[THREE].do("conclave", "run", "hostname"), "host4\n")
+        check("r7" in self._hosts[THREE].do("conclave", "agent", "ls", "-o", "json"), "the agent lacks its attribute from Mesos")
         self._follow("Keep your unit files")
 
     def convert_the_first_release(self) -> None:
