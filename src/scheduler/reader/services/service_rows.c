@@ -306,7 +306,7 @@ static void job_metrics_write(struct json_writer *w, const struct listing *l) {
         char name[160];
         if (!job->job) continue;
         (void)snprintf(name, sizeof name, "conclave_job_last_success_timestamp_seconds{service=\"%s\"}", job->name);
-        prometheus_put(w->out, name, type, "when a run last finished; 0 if none has",
+        prometheus_put(w->out, name, type, "when a run last succeeded; 0 if none has",
                        (double)job->success_wall_ms / 1000);
         type = NULL;
     }
