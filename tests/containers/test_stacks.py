@@ -528,7 +528,8 @@ def test_a_plain_file_becomes_a_stack_only_when_it_is_taken_over_and_keeps_its_v
 
 def test_the_commands_for_tasks_take_the_name_that_the_file_has(site, tmp_path, monkeypatch):
     key = f"db{site.name}"  # No other stack has it.
-    site.write({key: {**ALONE, "environment": ["WHO=db"], "sh": "echo hello"}, "php8.1": {**ALONE, "sh": "echo dotted"}})
+    database = {**ALONE, "environment": ["WHO=db"], "sh": "echo hello"}
+    site.write({key: database, "php8.1": {**ALONE, "sh": "echo dotted"}})
     site.up("-p", site.name)
     assert site.said(key) == "hello"
     whole = site.view(key)["copies"][0]["task"]

@@ -29,7 +29,8 @@ struct task_name {
 };
 
 /* Makes shop-db.1 of a text such as db.1, by the rules of service_need. Without a stack's name, call it only after the
- * text has found no task. ERR_NOT_FOUND then leaves `err` as it is, unless it can name the service that may be meant. */
+ * text has found no task. ERR_NOT_FOUND then leaves `err` as it is, unless it can name the service that may be
+ * meant. */
 int task_name_expand(const struct options *o, struct task_name *name, struct err *err);
 /* Finds the task as lookup.h does, and expands the name if that is needed. */
 int task_name_lookup(const struct options *o, struct task_name *name, const char *framework, struct arena *arena,
