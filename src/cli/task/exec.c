@@ -6,6 +6,7 @@
 #include "cli/task/commands.h"
 #include "cli/task/exec_session.h"
 #include "cli/service/names.h"
+#include "conclave/admin.pb-c.h"
 
 #define LEADER_MS 3000
 
