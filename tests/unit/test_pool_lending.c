@@ -201,9 +201,9 @@ static void only_what_a_framework_has_borrowed_is_revocable(void **unused) {
     (void)unused;
     batch_rig_open(&b, 2, 8);
     batch_rig_quota(&b, "*", "cpus:10.5", NULL);
-    const struct player *revocable = ADD(.role = "lab", .task = SMALL, .borrows = true);
+    const struct player *framework = ADD(.role = "lab", .task = SMALL, .borrows = true);
     batch_rig_run(&b, SECOND);
-    assert_int_equal(revocable->running, 16);
+    assert_int_equal(framework->running, 16);
     unsigned revocable = 0;
     for (const struct task *task = NULL; (task = state_task_next(b.rig.w.state, task ? task->number : 0));)
         revocable += task->revocable;
@@ -211,8 +211,8 @@ static void only_what_a_framework_has_borrowed_is_revocable(void **unused) {
     service_put("web", 10, 1);
     batch_rig_run(&b, PROMPT_MS);
     assert_int_equal(services_cpus(), 10);
-    assert_int_equal(revocable->running, 6);
-    assert_int_equal(revocable->launched, 16);
+    assert_int_equal(framework->running, 6);
+    assert_int_equal(framework->launched, 16);
 }
 
 static void a_refusal_of_what_is_revocable_ends_when_that_is_firm(void **unused) {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Fairness as claims: dominant shares down a tree of roles, declining frameworks, trimmed offers, machine reservations. */
+ * Fairness: dominant shares down a tree of roles, declining frameworks, trimmed offers, machine reservations. */
 #include "../lib/cmocka_all.h"
 
 #include <stdio.h>

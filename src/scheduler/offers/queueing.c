@@ -58,7 +58,7 @@ bool queueing_busy(const struct queueing *q) {
 bool queueing_run(struct queueing *q) {
     const uint64_t first = batch_queue_grants(q->queue);
     uint64_t before;
-    unsigned pieces = 0;
+    unsigned cycles = 0;
     if (queueing_busy(q)) {
         queueing_tick(q);
         batch_queue_run(q->queue);
@@ -66,7 +66,7 @@ bool queueing_run(struct queueing *q) {
     do {
         before = batch_queue_grants(q->queue);
         pool_run(q->pool);
-    } while (batch_queue_grants(q->queue) > before && ++pieces < CYCLES_MAX && pool_busy(q->pool));
+    } while (batch_queue_grants(q->queue) > before && ++cycles < CYCLES_MAX && pool_busy(q->pool));
     batch_queue_flush(q->queue);
     return batch_queue_grants(q->queue) > first;
 }

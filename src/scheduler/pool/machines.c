@@ -82,9 +82,9 @@ void deductions_apply(const struct pool *pool, const struct machine *m, const st
         const struct offer *offer = &allocation->offer;
         if (offer->accepting || !deductions->with_offers) resources_remain(ret, &offer->resources);
     }
-    bool nominated =
+    bool set_aside =
         machine_nominated_tasks(&m->nominations) || slot_reservation_on_machine(&m->slot_reservations, NULL);
-    if (!demand && !nominated && !neighbour_after(state_volumes_of(pool->view.state, agent), NULL)) return;
+    if (!demand && !set_aside && !neighbour_after(state_volumes_of(pool->view.state, agent), NULL)) return;
     struct resources reserved = {0};
     if (!resources_empty(&agent->stock)) resources_split(ret, &reserved); /* Slots keep only unreserved resources. */
     /* Copies that have their home on one machine do not keep resources from each other, or two could wait for ever. */
@@ -274,12 +274,11 @@ void pool_agent_changed(struct pool *pool, uint32_t agent) {
 
 void pool_agent_read(const struct pool *pool, uint32_t agent, struct pool_agent *ret) {
     const struct machine *m = machine_get(pool, agent);
-    *ret = (struct pool_agent){.machine_reserved_for = m && machine_reserver(&m->reservation)
-                                                           ? machine_reserver(&m->reservation)->leaf->framework
-                                                           : 0};
+    *ret = (struct pool_agent){0};
     if (!m) return;
-    if (machine_nominated_tasks(&m->nominations))
-        ret->machine_reserved_for = nomination_on_machine(&m->nominations, NULL)->request->leaf->framework;
+    const struct nomination *oldest = nomination_on_machine(&m->nominations, NULL);
+    const struct pending_request *first = oldest ? oldest->request : machine_reserver(&m->reservation);
+    if (first) ret->machine_reserved_for = first->leaf->framework;
     for (const struct allocation *allocation = NULL; (allocation = allocation_on_machine(&m->allocations, allocation));)
         (void)resources_add(&ret->offered, &allocation->offer.resources);
     for (const struct slot_reservation *reservation = NULL;

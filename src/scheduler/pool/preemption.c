@@ -6,17 +6,16 @@
 #include "scheduler/pool/victims.h"
 #include "wire/resources_reserved.h"
 
-#define PROBE_WORK      8000
-#define REVIEW_MS       1000 /* A nomination is reviewed so often. */
-#define CANDIDATES      16
-#define CANDIDATES_BULK 3     /* With more tasks than machines, most machines will be used anyway. */
-#define VISITS_MAX      64    /* A search that has a choice ends after so many machines. */
-#define NOMINATIONS_MAX 20000 /* So in one grace period, victims are evicted for at most so many tasks. */
-#define BACKOFFS_MAX    10    /* A backoff doubles at most so often. */
-#define SEARCHED_PER_MS 1     /* A search that finds nothing is followed by 1 ms of backoff for so many machines. */
-/* It is so much longer without a guarantee, because every pending service searches. */
-#define NO_GUARANTEE_MS  1000
-#define GROWTH_STEPS_MAX 7 /* The number of tasks for a framework grows fourfold at most so often. */
+#define PROBE_WORK       8000
+#define REVIEW_MS        1000 /* A nomination is reviewed so often. */
+#define CANDIDATES       16
+#define CANDIDATES_BULK  3     /* With more tasks than machines, most machines will be used anyway. */
+#define VISITS_MAX       64    /* A search that has a choice ends after so many machines. */
+#define NOMINATIONS_MAX  20000 /* So in one grace period, victims are evicted for at most so many tasks. */
+#define BACKOFFS_MAX     10    /* A backoff doubles at most so often. */
+#define SEARCHED_PER_MS  1     /* A search that finds nothing is followed by 1 ms of backoff for so many machines. */
+#define NO_GUARANTEE_MS  1000  /* It is so much longer without a guarantee, since every pending service searches. */
+#define GROWTH_STEPS_MAX 7     /* The number of tasks for a framework grows fourfold at most so often. */
 
 static uint64_t backoff_end_ms(const struct pool *pool, uint32_t backoffs) {
     return pool->now_ms + ((uint64_t)REVIEW_MS << (backoffs < BACKOFFS_MAX ? backoffs : BACKOFFS_MAX));

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * A machine on which tasks fail at once always has free resources, and would use up a whole array in seconds. So after a few
- * failures in a row it gets no tasks of that batch for a time, and then one. The time doubles until one succeeds.
+ * A machine on which tasks fail at once always has free resources, and would use up a whole array in seconds. So after
+ * a few failures in a row it gets no tasks of that batch for a time, and then one. The time doubles until one succeeds.
  *
  * That holds only while the batch works elsewhere: it has lately succeeded, or still runs, on a machine where it has
  * not failed. So a batch that fails everywhere ends as fast as any other. */

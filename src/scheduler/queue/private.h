@@ -14,12 +14,12 @@
 /* What the pool knows a batch by, where it asks for the number of a service. */
 #define BATCH_TAG(number) (UINT64_C(1) << 63 | (number))
 
-struct entry { /* for a batch that has not ended, or for which something is due */
+struct entry { /* A batch that has not ended, or for which something is due. */
     uint64_t number;
     struct kind *kind;     /* NULL: nothing of it could start yet */
     struct ranked in_kind; /* while `wanted` is not 0 */
     uint32_t wanted;       /* tasks, or 1 for a gang */
-    struct bits granted;   /* places plus 1, whose launch is not applied yet */
+    struct bits granted;   /* the places, plus 1, whose launch is not applied yet */
     uint32_t cursor;       /* the search for a place begins here */
     uint64_t returns;      /* changes when places may wait again */
     struct proposal *open; /* the launch that takes its next grant */
@@ -44,7 +44,7 @@ struct start {
     uint64_t offer;
 };
 
-struct proposal { /* a command that is being gathered, or is in the log */
+struct proposal { /* A command that is being gathered, or is in the log. */
     struct ranked by_ticket;
     enum { PROPOSAL_LAUNCH, PROPOSAL_SWEEP, PROPOSAL_EVICT } type;
     uint64_t batch;
@@ -70,8 +70,8 @@ struct batch_queue {
     struct queue gathered; /* struct proposal.in_gathered: not proposed yet */
     uint64_t last_ticket, grants;
     uint32_t starts, sweeps; /* under way */
-    struct bits unswept;     /* batches that wait until fewer sweeps are */
-    struct bits victims;     /* whose TaskEvict has to be proposed */
+    struct bits unswept;     /* batches that wait until fewer sweeps are under way */
+    struct bits victims;     /* tasks whose TaskEvict has to be proposed */
     uint64_t evict_ms;       /* but not before then */
     uint64_t back_ms;        /* when the first machine came back from the last outage; 0: none has */
     uint32_t blames;
