@@ -102,14 +102,14 @@ def services(user: User) -> None:
 @guide("COMPOSE.md")
 def compose(user: User) -> None:
     start(user)
-    user.write("compose.yaml", user.block("name: shop"))
-    user.type("up --plan", "stack", "shop-db", "shop-migrate", "shop-web")
+    user.write("compose.yaml", user.block("command: shop migrate"))
+    user.type("up --plan", "stack", "compose-db", "compose-migrate", "compose-web")
     user.type("conclave up", "2 of 2 copies are up")
     user.run("conclave logs migrate", "migrate found rows")
     user.until("curl -s http://127.0.0.23/", "^the shop$")
     user.type("stack show", "db", "migrate", "80")
     user.type("logs web", "serving the shop")
-    user.type("down", "shop-web: removed")
+    user.type("down", "compose-web: removed")
 
 
 @guide("JOBS.md")
