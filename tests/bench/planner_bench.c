@@ -62,7 +62,7 @@ static void pieces(unsigned copies, unsigned services) {
 static void crash_loop(unsigned copies) {
     struct rig rig;
     const unsigned seconds = 600; /* two rounds of five minutes */
-    rig_open(&rig, copies / 100, machine);
+    rig_open(&rig, copies < 1000 ? 10 : copies / 100, machine); /* With fewer than 10, the rig checks every step. */
     put_all(&rig, 100, copies, "{'command':'exit'}");
     rig_run(&rig, 600000);
     uint64_t before = rig.commands;
