@@ -165,7 +165,7 @@ bool client_is_at_quota(struct pool *pool, struct client *client) {
     return quota_is_exhausted(pool, client, &headroom);
 }
 
-/* Asks the framework's own rules about the part that lies within its role's headroom. */
+/* Asks the framework's offer constraints about the part that lies within its role's headroom. */
 static enum answer part_wanted(struct pool *pool, struct client *client, const struct agent *agent,
                                const struct headroom *headroom, const struct resources *free_now) {
     struct resources part = {0};

@@ -111,7 +111,8 @@ void pool_agent_measured(struct pool *pool, uint32_t agent, struct host_use use)
 
 /* ---- frameworks ---- */
 
-/* The framework has a stream, or new rules. It has a client for each of its roles, and none of them is declining. */
+/* The framework has a stream, or new offer constraints. It has a client for each of its roles, and none of them is
+ * declining. */
 void pool_subscribed(struct pool *pool, uint32_t framework);
 /* Its stream has ended. Its offers and the filters of its DECLINEs end too, without an event. */
 void pool_unsubscribed(struct pool *pool, uint32_t framework);

@@ -15,12 +15,13 @@ static bool may_have(const struct taker *taker, const struct resources_part *par
            (taker->shared || !part->shared);
 }
 
-static void parts_add(const struct taker *taker, const struct resources *from, bool plain, struct resources *ret) {
+static void parts_add(const struct taker *taker, const struct resources *from, bool with_unreserved,
+                      struct resources *ret) {
     for (uint32_t i = 0; i < resources_count(from); i++) {
         const struct resources alone = resources_alone(from, i);
         if (resources_roles_mask(&alone) & ~taker->lineage) continue;
         const struct resources_part part = resources_part(from, i);
-        if ((plain || part.role) && may_have(taker, &part)) (void)resources_add(ret, &part.alone);
+        if ((with_unreserved || part.role) && may_have(taker, &part)) (void)resources_add(ret, &part.alone);
     }
 }
 
@@ -76,11 +77,11 @@ bool leaf_has_reservations(const struct pool *pool, const struct node *leaf) {
 }
 
 void reserved_replace(struct resources *r, const struct resources *like) {
-    struct resources reserved = {0}, plain = {0};
+    struct resources reserved = {0}, unreserved = {0};
     resources_split(r, &reserved);
-    resources_copy(&plain, like);
-    resources_split(&plain, &reserved);
+    resources_copy(&unreserved, like);
+    resources_split(&unreserved, &reserved);
     (void)resources_add(r, &reserved);
     resources_done(&reserved);
-    resources_done(&plain);
+    resources_done(&unreserved);
 }

@@ -55,7 +55,7 @@ struct volume_state { /* what is on the disk */
 };
 
 struct volume_precondition { /* what a launch or an order requires to be on the disk */
-    int expect;              /* a VolumeUse.Expect (link.proto explains each); 0: the cluster does not keep this use */
+    int expect;              /* a VolumeUse.Expect (see link.proto); 0: the cluster does not keep the volume */
     const uint8_t *id;
     uint64_t generation;
 };

@@ -48,7 +48,7 @@ static bool tasks_query_read(const struct call *call, const struct batch *batch,
 
 static void shunned_count(const struct call *call, struct batch_question *q) {
     const struct batch_queue *queue = offers_queue(call->parts->offers);
-    for (uint32_t agent; q->shunned < SHUNNED_MAX && (agent = batch_queue_shunned(queue, q->number, q->shunned_agent));
+    for (uint32_t agent; q->shunned < SHUNNED_MAX && (agent = batch_queue_excluded(queue, q->number, q->shunned_agent));
          q->shunned++)
         q->shunned_agent = agent;
 }
