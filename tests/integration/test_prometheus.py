@@ -16,7 +16,8 @@ METRICS = "mkdir www; echo 'visits 7' >www/metrics; exec python3 -m http.server 
 
 
 def block(page: str, word: str) -> str:
-    return next(text for text in re.findall(r"^```\w*\n(.*?)^```", (TOP / page).read_text(), re.M | re.S) if word in text)
+    blocks = re.findall(r"^```\w*\n(.*?)^```", (TOP / page).read_text(), re.M | re.S)
+    return next(text for text in blocks if word in text)
 
 
 @pytest.fixture
