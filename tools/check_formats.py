@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Compares the table "Versions" of docs/internals/FORMATS.md with the constants of the source, and its table "Released formats"
-with the list of releases and this program's version and feature level."""
+"""Compares the table "Versions" of docs/internals/FORMATS.md with the constants of the source, and its table
+"Released formats" with the list of releases and this program's version and feature level."""
 
 import pathlib
 import re

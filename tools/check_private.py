@@ -7,6 +7,7 @@ hide such a member, so this check does. It reads text and knows no types. A rule
 name in the files that include the header, directly or not, and a private member needs a name of its own.
 """
 import fnmatch
+import functools
 import posixpath
 import re
 import sys
@@ -18,6 +19,12 @@ INCLUDE = re.compile(r'^[ \t]*#[ \t]*include[ \t]*"([^"]+)"', re.M)
 NOT_CODE = re.compile(r"""/\*.*?\*/|//[^\n]*|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'""", re.S)
 
 
+@functools.cache
+def includes_of(text: str) -> list[str]:
+    return INCLUDE.findall(text)
+
+
+@functools.cache
 def code_of(text: str) -> str:
     """Removes comments and literals, and keeps the numbers of the lines."""
     return NOT_CODE.sub(lambda match: " " + "\n" * match.group().count("\n"), text)
@@ -27,7 +34,7 @@ def includers(header: str, sources: Mapping[str, str]) -> set[str]:
     """Returns the header and all files that include it, directly or through other headers."""
     included_by: dict[str, list[str]] = {}
     for name, text in sources.items():
-        for target in INCLUDE.findall(text):
+        for target in includes_of(text):
             path = target if "/" in target else posixpath.join(posixpath.dirname(name), target)
             included_by.setdefault(path, []).append(name)
     found, work = {header}, [header]

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""reference_pages.py write|check: makes docs/reference/SETTINGS.md and docs/reference/METRICS.md, or finds that they are stale.
+"""reference_pages.py write|check: makes docs/reference/SETTINGS.md and docs/reference/METRICS.md, or finds that they
+are stale.
 
 The fixed text is in tools/reference. The lists come from the program in CONCLAVE_BIN: its help, and what a master and
 an agent serve on loopback. No value of a sample is used, and the defaults of keys come from their table in the source,

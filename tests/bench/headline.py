@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The headline bench: the five figures of the README beside their peers in one run, as rows for docs/reference/RESULTS.md.
+"""The headline bench: the five figures of the README beside their peers in one run, for
+docs/reference/RESULTS.md.
 
 It has no method of its own. Three figures are those of copies.py, beside Nomad. The commits are those of commit.py at
 1,000 in flight, and the frozen leader is that of failover.py, both beside etcd. Each figure is a median."""

@@ -61,7 +61,7 @@ static void pieces(unsigned copies, unsigned services) {
 /* Commands are counted. An entry of the log holds one or more, so there are at most as many entries. */
 static void crash_loop(unsigned copies) {
     struct rig rig;
-    const unsigned seconds = 600; /* two rounds of five minutes */
+    const unsigned seconds = 600;                               /* two rounds of five minutes */
     rig_open(&rig, copies < 1000 ? 10 : copies / 100, machine); /* With fewer than 10, the rig checks every step. */
     put_all(&rig, 100, copies, "{'command':'exit'}");
     rig_run(&rig, 600000);

@@ -39,7 +39,7 @@ ELSEWHERE = {
     "openstack stack ": None,
 }
 FENCE = re.compile(r"^( *)```\w*\n(.*?)^ *```$", re.M | re.S)
-DATA = re.compile(r"^ *```(?:json|yaml)\n.*?^ *```$", re.M | re.S)
+DATA = re.compile(r"^ *```(?:json|yaml|text)\n.*?^ *```$", re.M | re.S)
 COMMAND = re.compile(r"(?:[A-Z_]+=\S+ )*(?!view )[a-z./][\w./-]* (?!= )")        # not the right `view ROLE`, nor `key = value`
 BEGINS = r"(?:^|\| |^until |^ssh \S+ )"       # what may stand before a command in a line
 STANDS_FOR = re.compile(r"(?<![\w-])[A-Z][A-Z\d]*(?![\w-])(?:\.[A-Z]|,?\.\.\.)?")        # HOST, INDEX.N, NAME,...

@@ -126,11 +126,11 @@ static uint64_t state_bytes(void) {
 
 /* ---- what an agent is sent ---- */
 
-/* The task has this variable once, and the same bytes as from a mould that has served no other. */
-static void is_sent_with(struct batch_mould *used, const struct batch *b, uint32_t place, const char *name,
+/* The task has this variable once, and the same bytes as from a template that has served no other. */
+static void is_sent_with(struct batch_template *used, const struct batch *b, uint32_t place, const char *name,
                          const char *value) {
     const struct task *task = batch_task_at(w.state, b, place);
-    struct batch_mould *fresh = batch_mould_new();
+    struct batch_template *fresh = batch_template_new();
     const struct bytes made = batch_task_info(used, w.state, task), alone = batch_task_info(fresh, w.state, task);
     assert_int_equal(made.len, alone.len);
     assert_memory_equal(made.data, alone.data, made.len);
@@ -149,12 +149,12 @@ static void is_sent_with(struct batch_mould *used, const struct batch *b, uint32
     }
     assert_int_equal(found, 1);
     mesos__v1__task_info__free_unpacked(info, NULL);
-    batch_mould_free(fresh);
+    batch_template_free(fresh);
 }
 
 static void a_task_gets_nothing_of_the_one_sent_before(void **unused) {
     (void)unused;
-    struct batch_mould *mould = batch_mould_new();
+    struct batch_template *cached = batch_template_new();
     const struct batch *array = put("'spec':{'command':'true','resources':'cpus:0.001;mem:1','environment':"
                                     "[{'key':'CONCLAVE_INDEX','value':'x'}]},'array':[{'first':9,'last':10}]");
     const struct batch *lines = put(SPEC ",'lines':2"), *gang = put(GANG);
@@ -164,15 +164,15 @@ static void a_task_gets_nothing_of_the_one_sent_before(void **unused) {
     assert_true(start(array, 0) && start(array, 1) && start(lines, 0) && start(lines, 1));
     assert_true(launch(gang, (struct make_start[]){{0, 1, 1, 31001}, {1, 1, 2, 31001}, {2, 1, 2, 31002}}, 3));
     assert_true(launch(ports, (struct make_start[]){{0, 1, 1, 31003}, {1, 1, 1, 31004}}, 2));
-    is_sent_with(mould, array, 0, "CONCLAVE_INDEX", "9");
-    is_sent_with(mould, array, 1, "CONCLAVE_INDEX", "10");
-    is_sent_with(mould, lines, 0, "CONCLAVE_LINE", "a b");
-    is_sent_with(mould, lines, 1, "CONCLAVE_LINE", "");
-    is_sent_with(mould, gang, 0, "CONCLAVE_RANK", "0");
-    is_sent_with(mould, gang, 1, "CONCLAVE_RANK", "1");
-    is_sent_with(mould, ports, 0, "CONCLAVE_ATTEMPT", "1");
-    is_sent_with(mould, ports, 1, "CONCLAVE_COUNT", "2");
-    batch_mould_free(mould);
+    is_sent_with(cached, array, 0, "CONCLAVE_INDEX", "9");
+    is_sent_with(cached, array, 1, "CONCLAVE_INDEX", "10");
+    is_sent_with(cached, lines, 0, "CONCLAVE_LINE", "a b");
+    is_sent_with(cached, lines, 1, "CONCLAVE_LINE", "");
+    is_sent_with(cached, gang, 0, "CONCLAVE_RANK", "0");
+    is_sent_with(cached, gang, 1, "CONCLAVE_RANK", "1");
+    is_sent_with(cached, ports, 0, "CONCLAVE_ATTEMPT", "1");
+    is_sent_with(cached, ports, 1, "CONCLAVE_COUNT", "2");
+    batch_template_free(cached);
 }
 
 /* ---- arrays ---- */

@@ -56,6 +56,6 @@ def named(top: Path, tree: list[str], paths: list[str]) -> list[str]:
     for path in paths:
         found = [name for name in tree if path and (top / name).is_relative_to((top / path).resolve())]
         if not found:
-            raise ChangeError(f"the tree has no file or directory '{path}': give paths from its top, such as src/agent/dns")
+            raise ChangeError(f"the tree has no file or directory '{path}': give paths from its top, such as src/net")
         names += found
     return names
