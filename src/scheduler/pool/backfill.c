@@ -96,9 +96,3 @@ enum answer backfill_serve(struct pool *pool, struct machine *m) {
     }
     return answer;
 }
-
-void backfill_end(struct machine *m) {
-    for (uint32_t i = 0; m->backfill.has_started && i < preemptible_count(&m->preemptibles); i++)
-        preemptible_at(&m->preemptibles, i)->backfilled = false;
-    m->backfill = (struct machine_backfill){0};
-}

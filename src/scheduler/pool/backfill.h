@@ -8,6 +8,7 @@
 #ifndef CONCLAVE_SCHEDULER_POOL_BACKFILL_H
 #define CONCLAVE_SCHEDULER_POOL_BACKFILL_H
 
+#include "scheduler/pool/preemptibles.h"
 #include "scheduler/pool/pool.h"
 #include "wire/resources_use.h"
 
@@ -41,7 +42,11 @@ void backfill_open(struct pool *pool, struct machine *m, const struct pending_re
 /* Allows backfill on a reserved machine, or evicts the backfilled tasks if only they are in the way. */
 void backfill_review(struct pool *pool, struct machine *m);
 /* Nothing accumulates on the machine any more, so its backfilled tasks become ordinary ones. */
-void backfill_end(struct machine *m);
+static inline void backfill_end(struct machine_backfill *backfill, struct machine_preemptibles *preemptibles) {
+    for (uint32_t i = 0; backfill->has_started && i < preemptible_count(preemptibles); i++)
+        preemptible_at(preemptibles, i)->backfilled = false;
+    *backfill = (struct machine_backfill){0};
+}
 /* Backfills one task. */
 enum answer backfill_serve(struct pool *pool, struct machine *m);
 

@@ -29,7 +29,7 @@ enum offerable { /* For whom enough is free to be worth an offer. */
 };
 
 struct machine {
-    /* Every part may read these, and only machines.c writes them. */
+    /* Every part may read these, and only machine_refresh.c writes them. */
     uint32_t number; /* of its agent */
     enum machine_state state;
     enum offerable offerable;

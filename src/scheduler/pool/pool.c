@@ -191,12 +191,12 @@ void pool_run(struct pool *pool) {
     pool->work = PHASE_WORK;
     offer_timeouts_run(pool);
     pool->work = PHASE_WORK;
-    wakeups_serve(pool, WAKE_FREED);
+    wakeups_serve(pool, WAKE_FREED, machine_serve);
     pool->work = PHASE_WORK;
     quota_waiters_retry(pool);
     wakeups_defer(pool);
     pool->work = PHASE_WORK;
-    wakeups_serve(pool, WAKE_ACTIVE);
+    wakeups_serve(pool, WAKE_ACTIVE, machine_serve);
     pool->work = 2 * PHASE_WORK;
     gangs_run(pool);
     pool->work = 2 * PHASE_WORK;
@@ -204,7 +204,7 @@ void pool_run(struct pool *pool) {
     pool->work = 4 * PHASE_WORK;
     preemption_run(pool);
     pool->work = PHASE_WORK;
-    wakeups_serve(pool, WAKE_DEFERRED);
+    wakeups_serve(pool, WAKE_DEFERRED, machine_serve);
 }
 
 void pool_audit(struct pool *pool, uint32_t agents) {
@@ -235,4 +235,11 @@ struct pool_figures pool_figures(const struct pool *pool) {
                                  .slot_reservations = slot_reservations_count(&pool->slot_reservations),
                                  .nominations = nominations_count(&pool->nominations),
                                  .repairs = pool->repairs};
+}
+
+void pool_agent_changed(struct pool *pool, uint32_t agent) {
+    if (!state_agent(pool->view.state, agent)) return;
+    struct machine *m = machine_make(pool, agent);
+    if (pool->view.max_tasks(pool->view.ctx, agent) == 0) machine_rescind_offers(pool, m);
+    machine_wake(pool, m);
 }

@@ -11,7 +11,8 @@
  *
  * Other directories use pool.h, offer.h, demand.h and ledger.h. Each part below has a header that explains it, with the
  * structs that it keeps inside a machine, a client, a request, a demand or the pool. Only that part and check.c name
- * the members marked as private, which tools/include-rules.txt enforces. Read the parts in this order:
+ * the members marked as private, which tools/include-rules.txt enforces. Calls point down, so a part
+ * whose work needs later parts has that in a further file, such as machine_refresh.c. Read the parts in this order:
  *
  * 1. The core
  *      pool.c                follows the state, and runs one cycle; work.h and timers.h are its tools
@@ -24,6 +25,7 @@
  *      clients               a framework in one role: active, declining or unresponsive
  *      filters               what a client has declined, or has failed to launch on
  *      offer_trim            how large an offer is
+ *      offer_answers.c       what an ACCEPT or a DECLINE does
  *      offer_timeouts        rescinds offers that get no answer
  * 3. Services and batches
  *      requests              tasks that wait, be they of a client or of a demand

@@ -70,6 +70,8 @@ void quota_recheck(struct pool *pool, struct pending_request *request);
 /* Releases those who watch the account, which may be NULL. */
 void quota_waiters_release(struct pool *pool, struct account *account);
 void quota_waiters_release_all(struct pool *pool);
+/* Releases those who watch the surplus, if that has grown. */
+void quota_waiters_follow_surplus(struct pool *pool);
 
 /* ---- events of a client ---- */
 

@@ -45,7 +45,7 @@ bool wakeups_due(const struct pool *pool) {
 
 /* A set that is served to its end begins one agent later the next time. In a fixed order, two frameworks would each get
  * the same agents again and again, and fill them with what the other has no use for. */
-void wakeups_serve(struct pool *pool, enum wake_reason reason) {
+void wakeups_serve(struct pool *pool, enum wake_reason reason, wakeup_handler serve) {
     struct bits *agents = &pool->wakeups.woken_agents[reason];
     uint64_t *cursor = &pool->wakeups.wake_cursors[reason], first = 0;
     for (; pool->work > 0 && agents->count > 0; pool->work -= WORK_VISIT) {
@@ -55,7 +55,7 @@ void wakeups_serve(struct pool *pool, enum wake_reason reason) {
         struct machine *m = machine_get(pool, number);
         if (!first) first = number;
         if (agents->count == 0) *cursor = first;
-        if (!m || machine_serve(pool, m, reason)) continue;
+        if (!m || serve(pool, m, reason)) continue;
         (void)bits_add(agents, number);
         *cursor = number - 1;
         return;

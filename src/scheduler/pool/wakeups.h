@@ -60,8 +60,10 @@ void client_wake(struct pool *pool, const struct client *client, const struct bi
 void client_wake_deferred(struct pool *pool, const struct client *client);
 
 bool wakeups_due(const struct pool *pool);
+/* Returns false if the machine has to be served again in the next cycle. */
+typedef bool (*wakeup_handler)(struct pool *pool, struct machine *m, enum wake_reason reason);
 /* Serves the machines of one set, as far as the work goes. */
-void wakeups_serve(struct pool *pool, enum wake_reason reason);
+void wakeups_serve(struct pool *pool, enum wake_reason reason, wakeup_handler serve);
 /* Defers the machines that were woken for active clients, if no client is active any more. */
 void wakeups_defer(struct pool *pool);
 void wakeups_clear(struct pool *pool);
