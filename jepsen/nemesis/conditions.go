@@ -4,6 +4,7 @@ package nemesis
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"conclave/jepsen/edn"
@@ -13,12 +14,14 @@ import (
 type Conditions interface {
 	SlowSyncs(ids []int, each time.Duration) error
 	Separate(roundTrip time.Duration, loss float64) error
+	Applied(id int) int64 // 0: that master does not answer
 }
 
 const (
 	distanceLoss = 0.01
 	settling     = 2 * time.Second // of a condition, before the leader is struck
 	beyondBound  = 2 * time.Second // for which the leader stays away after a successor was due
+	catchUpLimit = 30 * time.Second
 )
 
 // syncsPlan and distancePlan make a period long enough for a missing successor to show. The bounds themselves are the
@@ -59,6 +62,20 @@ func (n *Nemesis) distance(p Period) error {
 	})
 }
 
+// awaitCatchUp waits until every master has what the leader has now. The bounds are those of one fault, so the master
+// that the last period has struck must be back first.
+func (n *Nemesis) awaitCatchUp(cluster Conditions) error {
+	wanted, deadline := cluster.Applied(n.leader()), time.Now().Add(catchUpLimit)
+	for _, id := range n.ids() {
+		for cluster.Applied(id) < wanted && n.sleep(20*time.Millisecond) {
+			if time.Now().After(deadline) {
+				return fmt.Errorf("m%d has not caught up within %v", id, catchUpLimit)
+			}
+		}
+	}
+	return nil
+}
+
 // under holds a condition for the whole period. Depending on the kind, the leader is killed or frozen in it, and returns
 // only after the condition has ended.
 func (n *Nemesis) under(p Period, targets []int, about edn.Map, set func(Conditions, time.Duration) error) error {
@@ -69,6 +86,9 @@ func (n *Nemesis) under(p Period, targets []int, about edn.Map, set func(Conditi
 	strike, undo := n.cluster.Kill, n.cluster.Start
 	if p.Kind == "freeze" {
 		strike, undo = n.cluster.Pause, n.cluster.Resume
+	}
+	if err := n.awaitCatchUp(cluster); err != nil {
+		return err
 	}
 	n.note("start", p, targets, about)
 	if err := set(cluster, p.Slowness); err != nil {

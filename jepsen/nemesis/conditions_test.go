@@ -17,6 +17,7 @@ import (
 type diary struct {
 	fake
 	lines []string
+	lag   int64 // of master 3; it shrinks with each question
 }
 
 func (d *diary) add(words ...any) error {
@@ -34,6 +35,31 @@ func (d *diary) AgentCount() int                               { return 3 }
 func (d *diary) CutLinks(links []Link) error                   { return d.add("cut", len(links)) }
 func (d *diary) KillAgent(int) error                           { return d.add("kill agent") }
 func (d *diary) StartAgent(int) error                          { return d.add("start agent") }
+
+func (d *diary) Applied(id int) int64 {
+	if id != 3 || d.lag == 0 {
+		return 100
+	}
+	d.lag--
+	_ = d.add("behind")
+	return 99
+}
+
+func TestAConditionBeginsWhenAllMastersHaveCaughtUp(t *testing.T) {
+	recorder, err := history.NewRecorder(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer recorder.Close()
+	d := &diary{lag: 2}
+	plan := []Period{{Family: "F-28", Kind: "alive", Slowness: time.Second}}
+	if err := New(d, recorder, rand.New(rand.NewSource(1))).Run(context.Background(), plan); err != nil {
+		t.Fatal(err)
+	}
+	if got := strings.Join(d.lines, ", "); got != "behind, behind, apart 1s, apart 0s" {
+		t.Error(got)
+	}
+}
 
 func TestTheLeaderIsStruckUnderTheConditionAndAllIsUndone(t *testing.T) {
 	recorder, err := history.NewRecorder(t.TempDir())

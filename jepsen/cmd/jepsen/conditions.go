@@ -67,6 +67,15 @@ func (c *cluster) Separate(roundTrip time.Duration, loss float64) (err error) {
 	return err
 }
 
+func (c *cluster) Applied(id int) int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s := c.seen[id]; time.Since(s.at) < time.Second {
+		return s.Applied
+	}
+	return 0
+}
+
 func (c *cluster) AgentCount() int { return len(c.agents) }
 
 func (c *cluster) CutLinks(links []nemesis.Link) error {
