@@ -51,8 +51,8 @@ void resources_raise(struct resources *most, const struct resources *r);
 /* Cuts a fraction of 0 to 1 out of `whole`. A scalar is rounded up to a multiple of what `unit` has of it, so that at
  * least one such task fits. Devices stay whole, ranges are cut from below, and sets are not cut. `ret` is initialised.
  */
-void resources_cut(const struct resources *whole, struct resources_share fraction, const struct resources *unit,
-                   struct resources *ret);
+void resources_fraction(const struct resources *whole, struct resources_share fraction, const struct resources *unit,
+                        struct resources *ret);
 
 /* Scalars by name, as a limit or a guarantee has them. Unlike in a set, an amount may be 0. */
 #define RESOURCES_AMOUNTS_MAX   16

@@ -65,13 +65,13 @@ static bool grant(void *ctx, const struct agent *agent, const struct resources *
 }
 
 static bool place(struct rig *rig, uint32_t framework, struct make_amount task) {
-    static const struct demand_owner owner = {meets, rank, grant};
+    static const struct demand_callbacks callbacks = {meets, rank, grant};
     struct placing p = {0};
     char text[128];
     (void)snprintf(text, sizeof text, "cpus:%.3f;mem:%.0f;gpus:%.0f", task.cpus, task.mem, task.gpus);
     struct resources_need need = {.amounts = resources_of(text)};
     p.demand = demand_new(rig->pool, &(struct demand_terms){.framework = framework, .need = &need, .packed = true},
-                          &owner, &p);
+                          &callbacks, &p);
     demand_count(p.demand, 1);
     rig_tick(rig);
     demand_free(p.demand);

@@ -24,7 +24,7 @@ static struct resources plain_free(const struct pool *pool, const struct agent *
     agent_free_resources(agent, &free_now);
     for (const struct offer *offer = NULL; (offer = pool_offer_from(pool, offer ? offer->number + 1 : 0));)
         if (offer->agent == agent->number) resources_remain(&free_now, &offer->resources);
-    homes_reserve(pool->view.state, agent, &free_now);
+    pinned_slots_subtract(pool->view.state, agent, &free_now);
     const struct machine *m = machine_get(pool, agent->number);
     for (const struct slot_reservation *reservation = NULL;
          (reservation = slot_reservation_on_machine(&m->slot_reservations, reservation));) {
@@ -242,7 +242,7 @@ static bool services_could(const struct pool *pool, const struct services_leaf *
              q = q->next) {
             const struct demand *d = QUEUE_ENTRY(q, struct demand, in_shape);
             if (!(d->waiting_since_ms && patient) && !resources_need_short(&shape->need, free_now) &&
-                d->owner->meets(d->ctx, agent) && d->owner->rank(d->ctx, agent) != RANK_NEVER &&
+                d->callbacks->meets(d->ctx, agent) && d->callbacks->rank(d->ctx, agent) != RANK_NEVER &&
                 demand_allowed(pool, d))
                 return true;
         }

@@ -84,7 +84,7 @@ static const char *free_short(const struct state *state, const struct version *v
     struct resources free_now = {0};
     agent_free_resources(agent, &free_now);
     resources_keep_for(&free_now, service_role(state, state_service(state, version->service)));
-    if (!agent_has_volume_of(state, agent, version)) homes_reserve(state, agent, &free_now);
+    if (!agent_has_volume_of(state, agent, version)) pinned_slots_subtract(state, agent, &free_now);
     if (leaving && leaving->holds && !agent_overcommitted(agent)) {
         struct resources freed = task_resources(leaving);
         (void)resources_add(&free_now, &freed);
@@ -200,7 +200,7 @@ static struct placement batch_capacity_judge(const struct state *state, const st
     if (!why.what) {
         agent_free_resources(agent, &room);
         resources_keep_for(&room, batch_role(state, batch));
-        homes_reserve(state, agent, &room);
+        pinned_slots_subtract(state, agent, &room);
         why.what = resources_need_short(&batch->policy.need, &room);
         why.misfit = why.what ? MISFIT_FULL : MISFIT_NONE;
     }

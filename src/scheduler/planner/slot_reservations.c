@@ -4,7 +4,7 @@
  *
  * A reservation follows from the slot's record, and is set as the command is applied that ends the copy. So the pool
  * never sees those resources as free, and every master has the reservations. A slot that writes a volume has
- * homes_reserve. */
+ * pinned_slots_subtract. */
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/private.h"
 #include "scheduler/planner/weight.h"

@@ -189,7 +189,7 @@ static bool want_grant(void *ctx, const struct agent *agent, const struct resour
 /* ---- coming and going ---- */
 
 static struct want *want_new(struct planner *p, struct service_note *note, const struct want *like) {
-    static const struct demand_owner owner = {want_meets, want_rank, want_grant};
+    static const struct demand_callbacks callbacks = {want_meets, want_rank, want_grant};
     struct want *w = malloc(sizeof *w);
     CHECK(w);
     *w = *like;
@@ -205,7 +205,7 @@ static struct want *want_new(struct planner *p, struct service_note *note, const
                                        .pinned = w->pinned,
                                        .grows = w->grows,
                                        .service = note->number};
-    w->demand = demand_new(p->view.pool, &terms, &owner, w);
+    w->demand = demand_new(p->view.pool, &terms, &callbacks, w);
     queue_push(w->own ? &note->singles : &note->groups, &w->in_service);
     p->work -= WORK_MACHINE;
     return w;

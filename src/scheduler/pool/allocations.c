@@ -42,7 +42,7 @@ static int64_t scaled(int64_t amount, int64_t to, int64_t from) {
 
 /* An offer counts for the share only as far as its scarcer resource goes. Otherwise one processor with the idle memory
  * of a whole machine would give its framework a high share, and cost it every processor that is freed meanwhile. */
-static struct resources_size offer_weight(const struct pool *pool, const struct resources *resources) {
+static struct resources_size offer_size_for_share(const struct pool *pool, const struct resources *resources) {
     const int64_t *total = tree_divisor_size(&pool->tree)->milli;
     struct resources_size size = resources_size(resources);
     int64_t processors = scaled(size.milli[AXIS_MEMORY], total[AXIS_PROCESSORS], total[AXIS_MEMORY]);
@@ -100,8 +100,9 @@ struct allocation *offer_make(struct pool *pool, struct client *client, struct m
         capped = headroom_cap(pool, &headroom, &part);
     }
     if (reserved) shared_volumes_add(pool, &client->node, m, &part);
-    struct allocation *allocation = allocation_new(pool, &client->node, m, resources, offer_weight(pool, resources),
-                                                   headroom_mode == HEADROOM_PREEMPTIBLE);
+    struct allocation *allocation =
+        allocation_new(pool, &client->node, m, resources, offer_size_for_share(pool, resources),
+                       headroom_mode == HEADROOM_PREEMPTIBLE);
     resources_done(&part);
     allocation->capped = capped;
     allocation->offer.role = client->index;
@@ -209,7 +210,7 @@ void orphaned_offers_end(struct pool *pool) {
         allocation_end(pool, QUEUE_ENTRY(pool->allocations.orphaned.next, struct allocation, in_client));
 }
 
-/* ---- for the owner ---- */
+/* ---- the public interface ---- */
 
 uint64_t pool_next_offer(const struct pool *pool) {
     return pool->allocations.next_offer;

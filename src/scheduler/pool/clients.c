@@ -193,7 +193,7 @@ static enum answer view_accepts(struct pool *pool, struct client *client, struct
     const struct agent *agent = machine_agent(pool, m);
     if (!client->subscriber->regions && agent_is_remote(pool->view.state, agent)) return ANSWER_NO;
     if (has_too_many_unacknowledged(pool, agent, client->node.framework)) {
-        machine_flag_set(&m->serving, SERVE_AWAITS_TASK_RECORD);
+        machine_flag_set(&m->serving, SERVE_AT_TASK_LIMIT);
         return ANSWER_NO;
     }
     if (!pool->view.wanted) return ANSWER_YES;

@@ -16,13 +16,14 @@
 
 struct demand; /* opaque */
 
-struct demand_owner {
+struct demand_callbacks {
     /* Whether the agent meets the constraints. The answer is cached until the agent registers again. */
     bool (*meets)(void *ctx, const struct agent *agent);
     /* Ranks the agent for the next copy, apart from resources: 0 is best. The highest bit must be 0. */
     uint64_t (*rank)(void *ctx, const struct agent *agent);
-    /* The next copy may take what it needs of `free_now` by pool_allocate, after which that set is invalid. The owner
-     * must lower the count, and may free the demand. Or it returns false, because it cannot launch anything now. */
+    /* The next copy may take what it needs of `free_now` by pool_allocate, after which that set is invalid. The
+     * callback must lower the count, and may free the demand. Or it returns false, because it cannot launch anything
+     * now. */
     bool (*grant)(void *ctx, const struct agent *agent, const struct resources *free_now);
 };
 
@@ -43,14 +44,14 @@ struct demand_terms {
     bool packed; /* If this is false, the need is only a guess, so the copy goes where the measured load is lowest. */
     uint32_t preferred;        /* an agent, or 0. The copy has the first turn there, also if the machine is reserved. */
     uint64_t slot;             /* On that agent it may use the reservation of this slot. */
-    bool pinned;               /* It goes to no other agent, and may use what homes_reserve keeps there. */
+    bool pinned;               /* It goes to no other agent, and may use what is kept there for pinned slots. */
     bool grows;                /* It needs more than its predecessor on the preferred agent had. */
     uint64_t service;          /* for pool_planned_tasks */
     struct batch_demand batch; /* if the framework is that of batches */
 };
 
 /* The count is 0 at first. The need is copied. */
-struct demand *demand_new(struct pool *pool, const struct demand_terms *terms, const struct demand_owner *owner,
+struct demand *demand_new(struct pool *pool, const struct demand_terms *terms, const struct demand_callbacks *callbacks,
                           void *ctx);
 void demand_free(struct demand *demand);
 void demand_count(struct demand *demand, uint32_t count);

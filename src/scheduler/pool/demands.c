@@ -6,8 +6,8 @@
 #include "base/check.h"
 #include "scheduler/pool/private.h"
 
-#define TRIAL_OFFERS 256  /* At most so many offers are rescinded to free quota for one copy. */
-#define TRIAL_VISITS 4096 /* At most so many allocations are visited to find those. */
+#define RESCINDED_MAX  256  /* At most so many offers are rescinded to free quota for one copy. */
+#define RESCIND_VISITS 4096 /* At most so many allocations are visited to find those. */
 
 /* ---- demands ---- */
 
@@ -51,13 +51,13 @@ static void pending_set(struct demand *d, bool waits) {
     leaf_set_active(&shape->leaf->node, !queue_empty(&shape->leaf->demands.pending_shapes));
 }
 
-struct demand *demand_new(struct pool *pool, const struct demand_terms *terms, const struct demand_owner *owner,
+struct demand *demand_new(struct pool *pool, const struct demand_terms *terms, const struct demand_callbacks *callbacks,
                           void *ctx) {
     struct demand *d = pool_alloc(sizeof *d);
     CHECK(terms->preferred || !terms->pinned);
     *d = (struct demand){.pool = pool,
                          .shape = shape_use(pool, terms),
-                         .owner = owner,
+                         .callbacks = callbacks,
                          .ctx = ctx,
                          .preferred = terms->preferred ? machine_make(pool, terms->preferred) : NULL,
                          .slot = terms->slot,
@@ -175,7 +175,8 @@ enum answer demand_grant(struct pool *pool, struct demand *demand, struct machin
     wait_end(demand);
     if (!of_batches) pending_set(demand, true);
     pool->work -= of_batches ? WORK_START : WORK_GRANT;
-    bool taken = demand->owner->grant(demand->ctx, machine_agent(pool, m), free_now); /* This may free the demand. */
+    bool taken =
+        demand->callbacks->grant(demand->ctx, machine_agent(pool, m), free_now); /* This may free the demand. */
     if (!taken) return ANSWER_LATER;
     packing_note_start(pool, m);
     return ANSWER_YES;
@@ -204,10 +205,10 @@ static ledger_sum demand_lacks(const struct pool *pool, const struct demand *dem
 
 /* Rescinds the offers that use up the demand's headroom, but only if the copy then fits into it. */
 static bool offers_rescind_for_quota(struct pool *pool, const struct demand *demand) {
-    struct allocation *chosen[TRIAL_OFFERS];
+    struct allocation *chosen[RESCINDED_MAX];
     unsigned count = 0, visits = 0;
     ledger_sum lacks = demand_lacks(pool, demand);
-    for (struct allocation *allocation = NULL; lacks > 0 && count < TRIAL_OFFERS && visits < TRIAL_VISITS &&
+    for (struct allocation *allocation = NULL; lacks > 0 && count < RESCINDED_MAX && visits < RESCIND_VISITS &&
                                                (allocation = allocation_in_pool(&pool->allocations, allocation));
          visits++) {
         if (allocation->offer.accepting || offer_outranks(allocation, demand)) continue;

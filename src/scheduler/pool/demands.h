@@ -14,7 +14,7 @@ struct demand {
     /* Every part may read these. Most come from struct demand_terms. */
     struct pool *pool;
     struct shape *shape;
-    const struct demand_owner *owner;
+    const struct demand_callbacks *callbacks;
     void *ctx;
     struct machine *preferred; /* or NULL */
     uint64_t slot, service;
@@ -132,7 +132,7 @@ void demand_retry_at(struct demand *demand, uint64_t due_ms);
 /* Places one copy on the best machine. `seed` and `at_once` are as in struct packing_terms. ANSWER_NO means that the
  * demand goes on waiting. */
 enum answer demand_place(struct pool *pool, struct demand *demand, struct machine *seed, bool at_once);
-/* Lets the owner start one copy with its part of `free_now`. */
+/* Calls `grant`, which starts one copy with its part of `free_now`. */
 enum answer demand_grant(struct pool *pool, struct demand *demand, struct machine *m, const struct resources *free_now);
 
 #endif

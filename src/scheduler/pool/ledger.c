@@ -63,7 +63,7 @@ struct account *ledger_account(struct ledger *l, const struct state *state, uint
 }
 
 /* Such a role counts in no sum, so its account is made only when somebody asks for it. */
-static bool is_blank(const struct role *role) {
+static bool counts_in_no_sum(const struct role *role) {
     return !*role->guarantee && resources_empty(&role->used) && resources_empty(&role->reserved);
 }
 
@@ -78,7 +78,7 @@ void ledger_open(struct ledger *l, const struct state *state) {
         l->guarantees |= r->quota->guarantee.count > 0;
     }
     for (const struct role *r = NULL; (r = state_role_next(state, r ? r->number : 0));)
-        if (r->quota && !is_blank(r) && role_has_quota(r))
+        if (r->quota && !counts_in_no_sum(r) && role_has_quota(r))
             (void)ledger_follow(l, state, ledger_account(l, state, r->number));
 }
 

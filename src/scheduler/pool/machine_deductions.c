@@ -29,7 +29,7 @@ void deductions_apply(const struct pool *pool, const struct machine *m, const st
     struct resources reserved = {0};
     if (!resources_empty(&agent->stock)) resources_split(ret, &reserved); /* Slots keep only unreserved resources. */
     /* Copies that have their home on one machine do not keep resources from each other, or two could wait for ever. */
-    if (!preferring || !preferring->pinned) homes_reserve(pool->view.state, agent, ret);
+    if (!preferring || !preferring->pinned) pinned_slots_subtract(pool->view.state, agent, ret);
     for (const struct slot_reservation *reservation = NULL;
          (reservation = slot_reservation_on_machine(&m->slot_reservations, reservation));) {
         in_own_slot = preferring && reservation->number == preferring->slot;

@@ -48,7 +48,7 @@ static bool free_derive(const struct pool *pool, struct machine *m, const struct
     deductions_apply(pool, m, &(struct deductions){.with_offers = true}, &obtainable);
     bool anything = !resources_empty(&obtainable) || !resources_empty(&m->free);
     m->obtainable = resources_size(&obtainable);
-    /* homes_reserve keeps nothing where an offer has left too little, so `free` can have more than this. */
+    /* pinned_slots_subtract keeps nothing where an offer has left too little, so `free` can have more than this. */
     for (unsigned axis = 0; axis < AXES; axis++)
         if (m->obtainable.milli[axis] < m->size.milli[axis]) m->obtainable.milli[axis] = m->size.milli[axis];
     resources_done(&obtainable);

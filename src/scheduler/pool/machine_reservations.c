@@ -8,9 +8,9 @@
 
 #define RESERVED_PART 50 /* At most one machine in so many is reserved, but at least one. */
 /* In this first part of its wait, a request expects only tasks of the framework to end that has just ended one. */
-#define CAUTIOUS_MS    30000
-#define TIMEOUT_MIN_MS 30000 /* The timeout is as long as the request has waited, within these two bounds. */
-#define TIMEOUT_MAX_MS 3600000
+#define SAME_FRAMEWORK_MS 30000
+#define TIMEOUT_MIN_MS    30000 /* The timeout is as long as the request has waited, within these two bounds. */
+#define TIMEOUT_MAX_MS    3600000
 
 void machine_reservation_release(struct pool *pool, struct machine *m) {
     if (!m->reservation.reserver) return;
@@ -69,7 +69,7 @@ static bool may_end(const struct pool *pool, const struct pending_request *reque
     const struct slot *slot = task->in_slot ? state_slot_of_task(pool->view.state, task->number) : NULL;
     if (!task->holds || task->kill_wanted) return true;
     if (slot) return state_service(pool->view.state, slot->service)->job;
-    return task->framework == machine_last_ended(&m->serving) || pool->now_ms >= request->since_ms + CAUTIOUS_MS;
+    return task->framework == machine_last_ended(&m->serving) || pool->now_ms >= request->since_ms + SAME_FRAMEWORK_MS;
 }
 
 /* Whether the request would fit after all tasks have ended that may end. */

@@ -50,7 +50,7 @@ int64_t machine_tasks_left(const struct pool *pool, const struct machine *m) {
            launching_tasks(&m->allocations);
 }
 
-/* ---- for the owner ---- */
+/* ---- the public interface ---- */
 
 void pool_agent_read(const struct pool *pool, uint32_t agent, struct pool_agent *ret) {
     const struct machine *m = machine_get(pool, agent);

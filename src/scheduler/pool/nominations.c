@@ -121,7 +121,7 @@ bool nomination_is_ready(struct pool *pool, const struct nomination *nomination,
         .demand = demand, .nominations = demand ? NOMINATIONS_BEFORE : NOMINATIONS_BESIDE, .nomination = nomination};
     pool->work -= WORK_REFRESH;
     if (machine_tasks_left(pool, m) < nomination->tasks) {
-        machine_flag_set(&m->serving, SERVE_AWAITS_TASK_RECORD);
+        machine_flag_set(&m->serving, SERVE_AT_TASK_LIMIT);
         return false;
     }
     agent_free_resources(machine_agent(pool, m), ret);

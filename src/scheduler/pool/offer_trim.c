@@ -46,7 +46,7 @@ bool offer_trim(const struct pool *pool, const struct client *client, const stru
     resources_copy(&unit, &client->largest);
     if (client->request.need) resources_raise(&unit, &client->request.need->amounts);
     /* Take slightly less, so that rounding does not add a whole task. */
-    resources_cut(&m->free, (struct resources_share){(int64_t)(lacks - lacks / 1024), (int64_t)whole}, &unit, ret);
+    resources_fraction(&m->free, (struct resources_share){(int64_t)(lacks - lacks / 1024), (int64_t)whole}, &unit, ret);
     resources_done(&unit);
     const struct resources_size kept = resources_size(ret);
     struct resources_size rest;

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Chooses the machine for one copy, at a cost that does not grow with the cluster.
  *
- * The owner's rank counts first, which spreads the copies of a service. Next, a machine is better if no offer has to be
- * rescinded. Of the rest, a copy that states its size takes the machine where it strands the fewest devices, and then
- * the one that it leaves fullest (best fit). Any other copy takes the one with the lowest measured load.
+ * The demand's own rank counts first, which spreads the copies of a service. Next, a machine is better if no offer has
+ * to be rescinded. Of the rest, a copy that states its size takes the machine where it strands the fewest devices, and
+ * then the one that it leaves fullest (best fit). Any other copy takes the one with the lowest measured load.
  *
  * The search scans the index from the tightest bucket up, and ends after a few ideal machines. A demand remembers the
  * others, so its next search goes on behind them. It is unschedulable when a whole scan has found nothing.

@@ -115,12 +115,13 @@ static void task_follow(struct pool *pool, const struct task *task) {
     bool ended = task_state_terminal(task->state);
     struct machine *m = ended || preemptible ? machine_get(pool, task->agent) : NULL;
     if (m && preemptibles_are_tracked(&m->preemptibles) && preemptible) preemptibles_follow(pool, m, task);
-    if (!m || !ended || !machine_flag(&m->serving, SERVE_AWAITS_TASK_RECORD)) return;
-    machine_flag_clear(&m->serving, SERVE_AWAITS_TASK_RECORD);
+    if (!m || !ended || !machine_flag(&m->serving, SERVE_AT_TASK_LIMIT)) return;
+    machine_flag_clear(&m->serving, SERVE_AT_TASK_LIMIT);
     machine_wake(pool, m);
 }
 
-/* What homes_reserve keeps on an agent follows from its volumes, their claims, and the slots that hold those. */
+/* What pinned_slots_subtract keeps on an agent follows from its volumes, their claims, and the slots that hold
+ * those. */
 static void volume_follow(struct pool *pool, const struct volume *volume) {
     const struct agent *home = volume ? volume_agent(pool->view.state, volume) : NULL;
     if (home) machine_wake(pool, machine_make(pool, home->number));

@@ -70,7 +70,7 @@
 
 enum answer { ANSWER_NO, ANSWER_YES, ANSWER_LATER /* The question is costly, and this cycle has done enough. */ };
 
-/* What the pool asks its owner. None of these functions may change the pool. */
+/* What the pool asks the leader. None of these functions may change the pool. */
 struct pool_view {
     const struct state *state;
     void *ctx;

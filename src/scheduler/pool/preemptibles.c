@@ -9,7 +9,7 @@
 #include "scheduler/state/batches/batches.h"
 #include "wire/resources_reserved.h"
 
-struct tier { /* The tasks of a role's batches that have the same priority, and are not terminating. */
+struct priority_class { /* The tasks of a role's batches that have the same priority, and are not terminating. */
     struct ranked by_priority;
     uint32_t count;
 };
@@ -17,7 +17,7 @@ struct tier { /* The tasks of a role's batches that have the same priority, and 
 struct role_sums { /* The preemptible tasks of one role, without the roles below it. */
     uint32_t count, terminating_count;
     struct resources all, terminating; /* unreserved scalars */
-    struct ranking tiers;
+    struct ranking priority_classes;
 };
 
 void preemptibles_init(struct pool *pool) {
@@ -34,20 +34,21 @@ bool task_is_preemptible(const struct state *state, const struct task *task) {
 
 /* ---- sums ---- */
 
-static uint64_t tier_key(int32_t priority) {
+static uint64_t priority_key(int32_t priority) {
     return (uint64_t)((int64_t)priority + BATCH_PRIORITY_MAX);
 }
 
-static void tier_count(struct role_sums *sums, const struct preemptible *b, int sign) {
+static void priority_class_count(struct role_sums *sums, const struct preemptible *b, int sign) {
     if (!b->batch) return;
-    struct ranked *at = ranking_from(&sums->tiers, tier_key(b->priority));
-    bool known = at && at->key == tier_key(b->priority);
-    struct tier *tier = known ? RANKED_ENTRY(at, struct tier, by_priority) : pool_alloc(sizeof *tier);
-    if (!known) ranking_put(&sums->tiers, &tier->by_priority, tier_key(b->priority));
-    tier->count += (uint32_t)sign;
-    if (tier->count > 0) return;
-    ranking_remove(&sums->tiers, &tier->by_priority);
-    free(tier);
+    struct ranked *at = ranking_from(&sums->priority_classes, priority_key(b->priority));
+    bool known = at && at->key == priority_key(b->priority);
+    struct priority_class *class =
+        known ? RANKED_ENTRY(at, struct priority_class, by_priority) : pool_alloc(sizeof *class);
+    if (!known) ranking_put(&sums->priority_classes, &class->by_priority, priority_key(b->priority));
+    class->count += (uint32_t)sign;
+    if (class->count > 0) return;
+    ranking_remove(&sums->priority_classes, &class->by_priority);
+    free(class);
 }
 
 static void unreserved_keep(struct resources *r) {
@@ -78,7 +79,7 @@ static void preemptible_account(struct pool *pool, struct preemptible *b, int si
         sum_change(&sums->terminating, &taken, sign);
         ledger_add_terminating(&pool->ledger, account, &taken, sign);
     } else {
-        tier_count(sums, b, sign);
+        priority_class_count(sums, b, sign);
         fair_shares_follow(pool, b->role, &taken, sign);
     }
     resources_done(&taken);
@@ -100,7 +101,8 @@ void preemptibles_charge(const struct pool *pool, struct ledger *ledger, int sig
 
 bool preemptibles_below_priority(const struct pool *pool, uint32_t role, int32_t priority) {
     const struct role_sums *sums = slab_get(&pool->preemptibles.sums_by_role, role);
-    return sums && sums->tiers.count > 0 && ranking_from(&sums->tiers, 0)->key < tier_key(priority);
+    return sums && sums->priority_classes.count > 0 &&
+           ranking_from(&sums->priority_classes, 0)->key < priority_key(priority);
 }
 
 bool preemptibles_terminating(const struct pool *pool, uint32_t role) {
@@ -216,9 +218,9 @@ void preemptibles_forget(struct pool *pool) {
     struct role_sums *sums;
     preemptibles_charge(pool, &pool->ledger, -1);
     for (uint64_t role = 0; (sums = slab_next(&pool->preemptibles.sums_by_role, role, &role)); role++) {
-        for (struct ranked *first; (first = ranking_from(&sums->tiers, 0));) {
-            ranking_remove(&sums->tiers, first);
-            free(RANKED_ENTRY(first, struct tier, by_priority));
+        for (struct ranked *first; (first = ranking_from(&sums->priority_classes, 0));) {
+            ranking_remove(&sums->priority_classes, first);
+            free(RANKED_ENTRY(first, struct priority_class, by_priority));
         }
         resources_done(&sums->all);
         resources_done(&sums->terminating);
@@ -235,7 +237,7 @@ void preemptibles_forget(struct pool *pool) {
     }
 }
 
-/* ---- for the owner ---- */
+/* ---- the public interface ---- */
 
 void preemptible_evict(struct pool *pool, struct preemptible *preemptible) {
     preemptible_terminate(pool, preemptible);

@@ -138,7 +138,7 @@ struct search {
     struct pending_request *request;
     struct preemptor preemptor;
     struct resources_need need;
-    bool sizeless;         /* The size of this framework's tasks is unknown, so it needs all that a machine can give. */
+    bool size_unknown;     /* The size of this framework's tasks is unknown, so it needs all that a machine can give. */
     struct headroom slack; /* But it needs no more than this. */
     bool unlimited;        /* The plan ignores the role's limits, because limits_preempt sees to them. */
     bool fits_already;     /* The copy fits on the best machine without any victim. */
@@ -173,7 +173,7 @@ static enum answer machine_plan(struct search *s, struct machine *m, struct plan
     enum answer answer = demand ? demand_rank(pool, demand, m, ret_rank) : ANSWER_YES;
     if (answer != ANSWER_YES) return answer;
     if (!preemptor_may_use(pool, &s->preemptor, m) && !s->fits_already) return ANSWER_NO;
-    if (s->sizeless) {
+    if (s->size_unknown) {
         (void)victims_available(pool, m, ret, true, &available);
         resources_keep_for(&available, "*");
         (void)headroom_cap(pool, &s->slack, &available);
@@ -199,7 +199,7 @@ static bool is_better(const struct search *s, const struct plan *plan, uint64_t 
     if (!s->best || (plan->victims == 0) != (s->plan.victims == 0)) return !s->best || plan->victims == 0;
     if (rank != s->rank) return rank < s->rank;
     if (plan->cost != s->plan.cost) return plan->cost < s->plan.cost;
-    if (plan->victims != s->plan.victims) return (plan->victims < s->plan.victims) != s->sizeless;
+    if (plan->victims != s->plan.victims) return (plan->victims < s->plan.victims) != s->size_unknown;
     return plan->oldest > s->plan.oldest;
 }
 
@@ -254,8 +254,8 @@ static bool search_begin(struct search *s) {
     const struct client *b = client_of(s->request->leaf);
     const struct resources_need *need = s->request->need;
     if (b && !ledger_unmet_guarantee(&s->pool->ledger, b->node.account, &s->slack)) return false;
-    s->sizeless = b && !need && (resources_empty(&b->largest) || b->preemption.offers_unused > 1);
-    if (s->sizeless) {
+    s->size_unknown = b && !need && (resources_empty(&b->largest) || b->preemption.offers_unused > 1);
+    if (s->size_unknown) {
         s->preemptor = (struct preemptor){.request = s->request, .guarantee = b->node.account};
         return true;
     }

@@ -21,12 +21,12 @@ static bool owners_find(const struct machine *m, enum resource_scope scope, stru
         if (scope == ALL_RESOURCES && !resources_reserved_worth_offering(&alone)) continue;
         const struct resources_part part = resources_part(&m->reserved, i);
         uint32_t at = 0;
-        while (at < prefilter->owner_count && strcmp(prefilter->owners[at], part.role) != 0)
+        while (at < prefilter->role_count && strcmp(prefilter->roles[at], part.role) != 0)
             at++;
-        if (at == PREFILTER_OWNERS) return false;
-        if (at < prefilter->owner_count) continue;
+        if (at == PREFILTER_ROLES) return false;
+        if (at < prefilter->role_count) continue;
         prefilter->lineages[at] = role_lineage_mask(part.role);
-        prefilter->owners[prefilter->owner_count++] = part.role;
+        prefilter->roles[prefilter->role_count++] = part.role;
     }
     return true;
 }
@@ -36,9 +36,9 @@ struct prefilter prefilter_of(const struct pool *pool, const struct machine *m, 
     bool may_be_reserved = machine_flag(&m->serving, SERVE_TASK_ENDED) && requests_pending(&pool->requests) > 0;
     if (scope == ROLE_RESERVED_ONLY ||
         (!machine_is_offerable_to_all(m) && !demands_pending(&pool->demands) && !may_be_reserved))
-        prefilter.passes = PASS_OWNERS;
+        prefilter.passes = PASS_RESERVED_ROLES;
     else if (prefilter.line < pool->ledger.count && !may_be_reserved)
-        prefilter.passes = PASS_OWNERS_AND_ELIGIBLE;
+        prefilter.passes = PASS_RESERVED_ROLES_AND_ELIGIBLE;
     if (prefilter.passes != PASS_ALL && !owners_find(m, scope, &prefilter)) prefilter.passes = PASS_ALL;
     return prefilter;
 }
@@ -53,20 +53,21 @@ static bool may_lack(const struct node *node, uint32_t line) {
 
 /* A reservation serves the roles below its own, and the path to it leads through those above. */
 static bool is_served(const struct pool *pool, const struct prefilter *prefilter, const struct node *node) {
-    for (uint32_t i = 0; i < prefilter->owner_count; i++) {
+    for (uint32_t i = 0; i < prefilter->role_count; i++) {
         uint64_t common = node->lineage & prefilter->lineages[i];
         if (common != node->lineage && common != prefilter->lineages[i]) continue;
         const struct role *role = state_role(pool->view.state, node->role);
         if (!role) return false;
-        if (role_is_within(role->name, prefilter->owners[i]) ||
-            (node->kind == NODE_ROLE && role_is_within(prefilter->owners[i], role->name)))
+        if (role_is_within(role->name, prefilter->roles[i]) ||
+            (node->kind == NODE_ROLE && role_is_within(prefilter->roles[i], role->name)))
             return true;
     }
     return false;
 }
 
 bool prefilter_passes(const struct pool *pool, const struct prefilter *prefilter, const struct node *node) {
-    if (prefilter->passes == PASS_OWNERS_AND_ELIGIBLE && (node_has_eligible(node) || may_lack(node, prefilter->line)))
+    if (prefilter->passes == PASS_RESERVED_ROLES_AND_ELIGIBLE &&
+        (node_has_eligible(node) || may_lack(node, prefilter->line)))
         return true;
     return prefilter->passes == PASS_ALL || is_served(pool, prefilter, node);
 }

@@ -10,15 +10,15 @@
 
 #include "scheduler/pool/role_reservations.h"
 
-#define PREFILTER_OWNERS 8
+#define PREFILTER_ROLES 8
 
 struct prefilter { /* It is valid for one machine, until something is allocated. */
-    enum { PASS_ALL, PASS_OWNERS_AND_ELIGIBLE, PASS_OWNERS } passes;
-    uint32_t owner_count;
+    enum { PASS_ALL, PASS_RESERVED_ROLES_AND_ELIGIBLE, PASS_RESERVED_ROLES } passes;
+    uint32_t role_count;
     /* private */
-    const char *owners[PREFILTER_OWNERS]; /* the roles that have free reservations on the machine */
-    uint64_t lineages[PREFILTER_OWNERS];  /* role_lineage_mask of each */
-    uint32_t line;                        /* a line of the ledger that has no surplus */
+    const char *roles[PREFILTER_ROLES]; /* the roles that have free reservations on the machine */
+    uint64_t lineages[PREFILTER_ROLES]; /* role_lineage_mask of each */
+    uint32_t line;                      /* a line of the ledger that has no surplus */
 };
 
 struct prefilter prefilter_of(const struct pool *pool, const struct machine *m, enum resource_scope scope);

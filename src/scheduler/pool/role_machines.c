@@ -21,7 +21,7 @@ void role_machines_leave(struct pool *pool, struct machine *m) {
     m->role_list.listed_role = 0;
 }
 
-static const struct role *first_owner(const struct pool *pool, const struct machine *m) {
+static const struct role *first_reserving_role(const struct pool *pool, const struct machine *m) {
     for (uint32_t i = 0; i < resources_count(&m->reserved); i++) {
         const struct resources alone = resources_alone(&m->reserved, i);
         if (resources_reserved_worth_offering(&alone))
@@ -33,7 +33,7 @@ static const struct role *first_owner(const struct pool *pool, const struct mach
 void role_machines_follow(struct pool *pool, struct machine *m) {
     bool both = machine_is_offerable_to_all(m) && resources_reserved_worth_offering(&m->reserved);
     if (!both) role_machines_leave(pool, m);
-    const struct role *role = both && !m->role_list.listed_role ? first_owner(pool, m) : NULL;
+    const struct role *role = both && !m->role_list.listed_role ? first_reserving_role(pool, m) : NULL;
     if (!role) return;
     struct queue *list = slab_get(&pool->role_machines.lists_by_role, role->number);
     if (!list) queue_init(list = slab_put(&pool->role_machines.lists_by_role, role->number));

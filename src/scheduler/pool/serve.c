@@ -11,15 +11,16 @@
 #define RIVAL_VISITS     64
 #define PREEMPTOR_VISITS 256
 
-enum turn {
-    TURN_NOBODY, /* None of those who were asked takes anything. */
-    TURN_AGAIN,  /* Somebody has got something, and the order may have changed. */
-    TURN_OVER,   /* The machine is reserved, or is deferred. */
-    TURN_LATER   /* It has to go on in the next cycle. */
+/* The result of one step, which asks one group of takers of serve.h about a machine. */
+enum step {
+    STEP_NO_TAKER,  /* None of those who were asked takes anything. */
+    STEP_ALLOCATED, /* Somebody has got something, and the order may have changed. */
+    STEP_STOP,      /* The machine is reserved, or is deferred. */
+    STEP_LATER      /* It has to go on in the next cycle. */
 };
 
-static enum turn turn_of(enum answer answer) {
-    return answer == ANSWER_YES ? TURN_AGAIN : answer == ANSWER_LATER ? TURN_LATER : TURN_NOBODY;
+static enum step step_of(enum answer answer) {
+    return answer == ANSWER_YES ? STEP_ALLOCATED : answer == ANSWER_LATER ? STEP_LATER : STEP_NO_TAKER;
 }
 
 /* ---- who could use it ---- */
@@ -89,13 +90,13 @@ enum answer offer_wanted_elsewhere(struct pool *pool, const struct allocation *a
 
 /* ---- declining and unresponsive clients ---- */
 
-static enum turn queue_turn(struct pool *pool, struct machine *m, struct serve_mode mode, enum client_state state) {
+static enum step queue_step(struct pool *pool, struct machine *m, struct serve_mode mode, enum client_state state) {
     struct client *client = NULL;
     enum answer answer = client_queue_find(pool, state, m, mode.scope, clients_count(&pool->clients, state), &client);
-    if (answer != ANSWER_YES) return turn_of(answer);
+    if (answer != ANSWER_YES) return step_of(answer);
     if (state == CLIENT_DECLINING) offer_token_take(&pool->wakeups);
     offer_make(pool, client, m, &m->free, mode);
-    return TURN_AGAIN;
+    return STEP_ALLOCATED;
 }
 
 /* Offers freed resources to one declining client ahead of `next`. That may take tokens that are not there yet. */
@@ -126,65 +127,66 @@ static bool client_reserves(struct pool *pool, struct client *client, struct mac
            machine_reservation_take(pool, &client->request, m);
 }
 
-static enum turn client_turn(struct pool *pool, struct client *client, struct machine *m, struct serve_mode mode) {
+static enum step client_step(struct pool *pool, struct client *client, struct machine *m, struct serve_mode mode) {
     struct resources part = {0};
-    if (client_reserves(pool, client, m, mode.scope)) return TURN_OVER;
+    if (client_reserves(pool, client, m, mode.scope)) return STEP_STOP;
     enum answer answer = client_takes(pool, client, m, &m->free, mode.scope);
-    if (answer != ANSWER_YES) return turn_of(answer);
-    if (declining_goes_first(pool, m, mode, &client->node)) return TURN_AGAIN;
+    if (answer != ANSWER_YES) return step_of(answer);
+    if (declining_goes_first(pool, m, mode, &client->node)) return STEP_ALLOCATED;
     bool trimmed = !client_take_whole_offer(client) && offer_trim(pool, client, m, &part) &&
                    has_rival(pool, &client->node, m, mode.scope);
     offer_make(pool, client, m, trimmed ? &part : &m->free, mode)->trimmed = trimmed;
     resources_done(&part);
-    return TURN_AGAIN;
+    return STEP_ALLOCATED;
 }
 
-static enum turn demand_turn(struct pool *pool, struct demand *demand, struct machine *m, struct serve_mode mode,
+static enum step demand_step(struct pool *pool, struct demand *demand, struct machine *m, struct serve_mode mode,
                              bool fits) {
     uint64_t rank;
-    if (!fits && !machine_reservation_is_due(pool, &demand->request, m)) return TURN_NOBODY;
-    if (!demand_is_allowed(pool, demand, m)) return TURN_NOBODY;
+    if (!fits && !machine_reservation_is_due(pool, &demand->request, m)) return STEP_NO_TAKER;
+    if (!demand_is_allowed(pool, demand, m)) return STEP_NO_TAKER;
     enum answer answer = demand_feasible(pool, demand, m, &rank);
-    if (answer != ANSWER_YES) return turn_of(answer);
-    if (!fits) return machine_reservation_take(pool, &demand->request, m) ? TURN_OVER : TURN_NOBODY;
-    if (demand->preferred != m && declining_goes_first(pool, m, mode, demand->request.leaf)) return TURN_AGAIN;
-    /* If the copy waited for a better machine, a rival would take this one, and the copy would lose its turn. */
+    if (answer != ANSWER_YES) return step_of(answer);
+    if (!fits) return machine_reservation_take(pool, &demand->request, m) ? STEP_STOP : STEP_NO_TAKER;
+    if (demand->preferred != m && declining_goes_first(pool, m, mode, demand->request.leaf)) return STEP_ALLOCATED;
+    /* If the copy waited for a better machine, a rival would take this one, and the copy would lose its place in the
+     * order. */
     bool at_once = demand->shape->leaf->of_batches || mode.cause != OFFER_IN_ORDER ||
                    (!demand->pinned && has_rival(pool, demand->request.leaf, m, mode.scope));
-    return turn_of(demand_place(pool, demand, m, at_once));
+    return step_of(demand_place(pool, demand, m, at_once));
 }
 
-static enum turn services_turn(struct pool *pool, struct services_leaf *leaf, struct machine *m,
+static enum step services_step(struct pool *pool, struct services_leaf *leaf, struct machine *m,
                                struct serve_mode mode) {
     for (const struct shape *shape = NULL; (shape = shape_of_leaf(leaf, shape));) {
         bool fits = shape_fits(pool, shape, m, &m->free, &m->size, mode.scope);
         pool->work -= WORK_VISIT;
         if (shape_excludes(shape, m->number)) continue;
         for (struct demand *d = NULL; (d = demand_of_shape(&shape->demands, d));) {
-            enum turn turn = demand_turn(pool, d, m, mode, fits);
-            if (turn != TURN_NOBODY) return turn;
+            enum step step = demand_step(pool, d, m, mode, fits);
+            if (step != STEP_NO_TAKER) return step;
             if (!fits) break; /* Only the first may reserve the machine, because it has waited longest. */
         }
     }
-    return TURN_NOBODY;
+    return STEP_NO_TAKER;
 }
 
 /* Only the first demand in the order may reserve the machine. */
-static enum turn batches_turn(struct pool *pool, struct services_leaf *leaf, struct machine *m,
+static enum step batches_step(struct pool *pool, struct services_leaf *leaf, struct machine *m,
                               struct serve_mode mode) {
     struct demand *d = machine_flag(&m->serving, SERVE_TASK_ENDED) ? batch_order_first(pool, leaf, m) : NULL;
     bool starves = d && machine_reservation_is_due(pool, &d->request, m) && !demand_fits(pool, d, m, mode.scope);
-    enum turn turn = starves ? demand_turn(pool, d, m, mode, false) : TURN_NOBODY;
+    enum step step = starves ? demand_step(pool, d, m, mode, false) : STEP_NO_TAKER;
     for (d = NULL;
-         turn == TURN_NOBODY && (d = batch_order_next(pool, leaf, d, m->reserved_roles ? &m->obtainable : &m->size));)
-        if (demand_fits(pool, d, m, mode.scope)) turn = demand_turn(pool, d, m, mode, true);
-    return turn;
+         step == STEP_NO_TAKER && (d = batch_order_next(pool, leaf, d, m->reserved_roles ? &m->obtainable : &m->size));)
+        if (demand_fits(pool, d, m, mode.scope)) step = demand_step(pool, d, m, mode, true);
+    return step;
 }
 
-static enum turn leaf_turn(struct pool *pool, struct node *leaf, struct machine *m, struct serve_mode mode) {
-    if (client_of(leaf)) return client_turn(pool, client_of(leaf), m, mode);
-    return leaf_is_batches(leaf) ? batches_turn(pool, services_of(leaf), m, mode)
-                                 : services_turn(pool, services_of(leaf), m, mode);
+static enum step leaf_step(struct pool *pool, struct node *leaf, struct machine *m, struct serve_mode mode) {
+    if (client_of(leaf)) return client_step(pool, client_of(leaf), m, mode);
+    return leaf_is_batches(leaf) ? batches_step(pool, services_of(leaf), m, mode)
+                                 : services_step(pool, services_of(leaf), m, mode);
 }
 
 static bool leaf_is_below_guarantee(struct pool *pool, const struct node *leaf, const struct machine *m) {
@@ -196,34 +198,34 @@ static bool leaf_is_below_guarantee(struct pool *pool, const struct node *leaf, 
 }
 
 /* `leaf` would start preemptible work. This first asks the leaves behind it that could evict that work. */
-static enum turn preemptors_turn(struct pool *pool, struct node *leaf, struct machine *m, struct serve_mode mode) {
-    enum turn turn = TURN_NOBODY;
+static enum step preemptors_step(struct pool *pool, struct node *leaf, struct machine *m, struct serve_mode mode) {
+    enum step step = STEP_NO_TAKER;
     uint32_t role = leaf->role;
     bool below_guarantee = leaf_is_below_guarantee(pool, leaf, m);
     if ((below_guarantee && pending_copies(&pool->demands) == 0) ||
         leaf_takes(pool, leaf, m, &m->free, mode.scope) != ANSWER_YES)
-        return turn;
+        return step;
     if (pending_copies(&pool->demands) > 0) fair_shares_renew(pool);
     mode.cause = OFFER_BEFORE_PREEMPTIBLE;
-    for (unsigned visits = 0; turn == TURN_NOBODY && visits < PREEMPTOR_VISITS && (leaf = tree_next(pool, leaf));
+    for (unsigned visits = 0; step == STEP_NO_TAKER && visits < PREEMPTOR_VISITS && (leaf = tree_next(pool, leaf));
          visits++) {
         pool->work -= WORK_VISIT;
         bool as_service =
             leaf_is_services(leaf) && (below_guarantee ? leaf->role == role : role_yields_to_service(pool, role, leaf));
         if (as_service || (!below_guarantee && leaf_is_below_guarantee(pool, leaf, m)))
-            turn = leaf_turn(pool, leaf, m, mode);
+            step = leaf_step(pool, leaf, m, mode);
     }
-    return turn;
+    return step;
 }
 
-static enum turn tree_turn(struct pool *pool, struct machine *m, struct serve_mode mode, bool responsive_only) {
+static enum step tree_step(struct pool *pool, struct machine *m, struct serve_mode mode, bool responsive_only) {
     /* Most launches leave only disk and ports. No framework is offered those, or reserves a machine where no task has
      * ended. */
     if (!machine_is_offerable(m) && !machine_flag(&m->serving, SERVE_TASK_ENDED) && !demands_pending(&pool->demands))
-        return TURN_NOBODY;
+        return STEP_NO_TAKER;
     const struct prefilter prefilter = prefilter_of(pool, m, mode.scope);
-    if (!machine_is_schedulable(m) || (prefilter.passes == PASS_OWNERS && prefilter.owner_count == 0))
-        return TURN_NOBODY;
+    if (!machine_is_schedulable(m) || (prefilter.passes == PASS_RESERVED_ROLES && prefilter.role_count == 0))
+        return STEP_NO_TAKER;
     bool still_at_quota = !machine_flag(&m->serving, SERVE_TASK_ENDED) && !quota_may_have_grown(pool);
     for (struct node *leaf = NULL;
          (leaf = prefilter.passes == PASS_ALL ? tree_next(pool, leaf) : tree_next_filtered(pool, leaf, &prefilter));) {
@@ -234,28 +236,28 @@ static enum turn tree_turn(struct pool *pool, struct machine *m, struct serve_mo
         bool preemptible =
             (pool->ledger.guarantees || pending_copies(&pool->demands) > 0) &&
             (client ? client_headroom_mode(pool, client) == HEADROOM_PREEMPTIBLE : leaf_is_batches(leaf));
-        enum turn turn = preemptible ? preemptors_turn(pool, leaf, m, mode) : TURN_NOBODY;
-        if (turn == TURN_NOBODY) turn = leaf_turn(pool, leaf, m, mode);
-        if (turn != TURN_NOBODY) return turn;
+        enum step step = preemptible ? preemptors_step(pool, leaf, m, mode) : STEP_NO_TAKER;
+        if (step == STEP_NO_TAKER) step = leaf_step(pool, leaf, m, mode);
+        if (step != STEP_NO_TAKER) return step;
     }
-    return TURN_NOBODY;
+    return STEP_NO_TAKER;
 }
 
 /* ---- preferred and reserved machines ---- */
 
-static enum turn preferring_turn(struct pool *pool, struct machine *m) {
+static enum step preferring_step(struct pool *pool, struct machine *m) {
     for (struct demand *demand = NULL; (demand = demand_preferring(&m->demands, demand));) {
         bool fits = demand_fits(pool, demand, m, ALL_RESOURCES);
         pool->work -= WORK_REFRESH;
-        enum turn turn =
-            fits || demand->pinned ? demand_turn(pool, demand, m, (struct serve_mode){0}, fits) : TURN_NOBODY;
-        if (turn != TURN_NOBODY) return turn;
+        enum step step =
+            fits || demand->pinned ? demand_step(pool, demand, m, (struct serve_mode){0}, fits) : STEP_NO_TAKER;
+        if (step != STEP_NO_TAKER) return step;
     }
-    return TURN_NOBODY;
+    return STEP_NO_TAKER;
 }
 
 /* The reservation ends when the request fits, whatever comes of that. */
-static enum turn reserver_turn(struct pool *pool, struct machine *m) {
+static enum step reserver_step(struct pool *pool, struct machine *m) {
     struct pending_request *reserver = machine_reserver(&m->reservation);
     struct client *client = client_of(reserver->leaf);
     struct demand *demand = client ? NULL : QUEUE_ENTRY(reserver, struct demand, request);
@@ -263,54 +265,54 @@ static enum turn reserver_turn(struct pool *pool, struct machine *m) {
     if (machine_flag(&m->serving, SERVE_PROGRESSED)) machine_reservation_extend(pool, m);
     if (client ? resources_need_short(client->request.need, &m->free) != NULL
                : !demand_fits(pool, demand, m, ALL_RESOURCES))
-        return TURN_OVER;
+        return STEP_STOP;
     if (client) {
         answer = client_takes(pool, client, m, &m->free, ALL_RESOURCES);
         if (answer == ANSWER_YES) offer_make(pool, client, m, &m->free, (struct serve_mode){0});
     } else {
         answer = demand_place(pool, demand, m, true);
     }
-    if (answer == ANSWER_LATER) return TURN_LATER;
+    if (answer == ANSWER_LATER) return STEP_LATER;
     machine_reservation_release(pool, m);
     machine_flag_clear(&m->serving, SERVE_TASK_ENDED); /* Otherwise the same request could reserve it again at once. */
-    return TURN_AGAIN;
+    return STEP_ALLOCATED;
 }
 
 /* ---- the whole order ---- */
 
-static enum turn declining_turn(struct pool *pool, struct machine *m, struct serve_mode mode, enum wake_reason reason) {
-    if (!machine_is_offerable(m) || clients_count(&pool->clients, CLIENT_DECLINING) == 0) return TURN_NOBODY;
+static enum step declining_step(struct pool *pool, struct machine *m, struct serve_mode mode, enum wake_reason reason) {
+    if (!machine_is_offerable(m) || clients_count(&pool->clients, CLIENT_DECLINING) == 0) return STEP_NO_TAKER;
     /* Deferred machines keep their order, or a few that come back at once would take all tokens. */
     if (offer_tokens(&pool->wakeups) > 0 &&
         (reason == WAKE_DEFERRED || wakeups_count(&pool->wakeups, WAKE_DEFERRED) == 0))
-        return queue_turn(pool, m, mode, CLIENT_DECLINING);
+        return queue_step(pool, m, mode, CLIENT_DECLINING);
     wakeup_add(&pool->wakeups, WAKE_DEFERRED, m->number);
-    return TURN_OVER;
+    return STEP_STOP;
 }
 
-static enum turn others_turn(struct pool *pool, struct machine *m, struct serve_mode mode, enum wake_reason reason) {
-    enum turn turn = machine_flag(&m->serving, SERVE_OFFER_IGNORED) ? tree_turn(pool, m, mode, true) : TURN_NOBODY;
-    if (turn == TURN_NOBODY && machine_flag(&m->serving, SERVE_OFFER_IGNORED))
-        turn = queue_turn(pool, m, mode, CLIENT_DECLINING);
-    if (turn == TURN_NOBODY) turn = tree_turn(pool, m, mode, false);
-    if (turn == TURN_NOBODY) turn = declining_turn(pool, m, mode, reason);
-    return turn == TURN_NOBODY ? queue_turn(pool, m, mode, CLIENT_UNRESPONSIVE) : turn;
+static enum step others_step(struct pool *pool, struct machine *m, struct serve_mode mode, enum wake_reason reason) {
+    enum step step = machine_flag(&m->serving, SERVE_OFFER_IGNORED) ? tree_step(pool, m, mode, true) : STEP_NO_TAKER;
+    if (step == STEP_NO_TAKER && machine_flag(&m->serving, SERVE_OFFER_IGNORED))
+        step = queue_step(pool, m, mode, CLIENT_DECLINING);
+    if (step == STEP_NO_TAKER) step = tree_step(pool, m, mode, false);
+    if (step == STEP_NO_TAKER) step = declining_step(pool, m, mode, reason);
+    return step == STEP_NO_TAKER ? queue_step(pool, m, mode, CLIENT_UNRESPONSIVE) : step;
 }
 
-static enum turn one_turn(struct pool *pool, struct machine *m, enum wake_reason reason) {
-    enum turn turn = preferring_turn(pool, m);
-    if (turn == TURN_NOBODY && machine_nominated_tasks(&m->nominations)) turn = turn_of(preemption_serve(pool, m));
-    if (turn != TURN_NOBODY) return turn;
+static enum step one_step(struct pool *pool, struct machine *m, enum wake_reason reason) {
+    enum step step = preferring_step(pool, m);
+    if (step == STEP_NO_TAKER && machine_nominated_tasks(&m->nominations)) step = step_of(preemption_serve(pool, m));
+    if (step != STEP_NO_TAKER) return step;
     if (!machine_reserver(&m->reservation))
-        return machine_bucket(&m->index) ? others_turn(pool, m, (struct serve_mode){0}, reason) : TURN_NOBODY;
-    turn = reserver_turn(pool, m);
-    if (turn != TURN_OVER || resources_empty(&m->reserved)) return turn;
-    return others_turn(pool, m, (struct serve_mode){.scope = ROLE_RESERVED_ONLY}, reason);
+        return machine_bucket(&m->index) ? others_step(pool, m, (struct serve_mode){0}, reason) : STEP_NO_TAKER;
+    step = reserver_step(pool, m);
+    if (step != STEP_STOP || resources_empty(&m->reserved)) return step;
+    return others_step(pool, m, (struct serve_mode){.scope = ROLE_RESERVED_ONLY}, reason);
 }
 
 bool machine_serve(struct pool *pool, struct machine *m, enum wake_reason reason) {
-    enum turn turn = TURN_AGAIN;
-    for (bool first = true; turn == TURN_AGAIN; first = false) {
+    enum step step = STEP_ALLOCATED;
+    for (bool first = true; step == STEP_ALLOCATED; first = false) {
         if (!first && pool->work <= 0) return false;
         machine_refresh(pool, m);
         /* The surplus depends on all of them. */
@@ -320,11 +322,11 @@ bool machine_serve(struct pool *pool, struct machine *m, enum wake_reason reason
         bool all_allocated = resources_empty(&m->free) && resources_empty(&m->reserved) &&
                              !demand_preferring(&m->demands, NULL) && !machine_reserver(&m->reservation) &&
                              !machine_nominated_tasks(&m->nominations);
-        turn = machine_is_connected(m) && !all_allocated ? one_turn(pool, m, reason) : TURN_NOBODY;
-        if (backfill_deadline_ms(&m->backfill) && (turn == TURN_NOBODY || turn == TURN_OVER))
-            turn = turn_of(backfill_serve(pool, m));
+        step = machine_is_connected(m) && !all_allocated ? one_step(pool, m, reason) : STEP_NO_TAKER;
+        if (backfill_deadline_ms(&m->backfill) && (step == STEP_NO_TAKER || step == STEP_STOP))
+            step = step_of(backfill_serve(pool, m));
     }
-    if (turn == TURN_LATER) return false;
+    if (step == STEP_LATER) return false;
     wakeup_drop(&pool->wakeups, WAKE_FREED, m->number); /* Whatever has woken it meanwhile has been seen. */
     machine_flag_clear(&m->serving, SERVE_TASK_ENDED | SERVE_PROGRESSED | SERVE_DECLINING_ASKED);
     return true;

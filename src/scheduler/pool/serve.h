@@ -23,8 +23,9 @@ enum serve_flag {
     SERVE_PROGRESSED = 1 << 1,      /* A task has ended that was not backfilled. */
     SERVE_DECLINING_ASKED = 1 << 2, /* The declining clients have had their chance by rule 3. */
     SERVE_OFFER_IGNORED = 1 << 3,   /* Its last offer got no answer, so the next goes to a responsive framework. */
-    /* It was passed over because of a task's record, and is woken when a task ends. */
-    SERVE_AWAITS_TASK_RECORD = 1 << 4
+    /* It was passed over because of the number of its tasks, or of their unacknowledged updates, or because a demand's
+     * `rank` refused it. It is woken when a task ends. */
+    SERVE_AT_TASK_LIMIT = 1 << 4
 };
 
 struct machine_serving { /* private */

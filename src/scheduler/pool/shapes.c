@@ -106,7 +106,7 @@ static enum answer shape_meets(struct pool *pool, const struct demand *demand, c
     if (bits_has(&shape->excluded, m->number)) return ANSWER_NO;
     if (pool->constraint_work <= 0) return ANSWER_LATER;
     pool->constraint_work -= WORK_CONSTRAINTS * (int64_t)shape->constraint_cost;
-    bool met = demand->owner->meets(demand->ctx, machine_agent(pool, m));
+    bool met = demand->callbacks->meets(demand->ctx, machine_agent(pool, m));
     (void)bits_add(met ? &shape->meeting : &shape->excluded, m->number);
     return met ? ANSWER_YES : ANSWER_NO;
 }
@@ -114,9 +114,9 @@ static enum answer shape_meets(struct pool *pool, const struct demand *demand, c
 enum answer demand_rank(struct pool *pool, const struct demand *demand, struct machine *m, uint64_t *ret_rank) {
     enum answer met = shape_meets(pool, demand, m);
     if (met != ANSWER_YES) return met;
-    *ret_rank = demand->owner->rank(demand->ctx, machine_agent(pool, m));
+    *ret_rank = demand->callbacks->rank(demand->ctx, machine_agent(pool, m));
     pool->work -= 3 * WORK_VISIT;
-    if (*ret_rank == RANK_NEVER) machine_flag_set(&m->serving, SERVE_AWAITS_TASK_RECORD);
+    if (*ret_rank == RANK_NEVER) machine_flag_set(&m->serving, SERVE_AT_TASK_LIMIT);
     return *ret_rank == RANK_NEVER ? ANSWER_NO : ANSWER_YES;
 }
 
@@ -124,6 +124,6 @@ enum answer demand_feasible(struct pool *pool, const struct demand *demand, stru
     if (machine_tasks_left(pool, m) > machine_nominated_tasks(&m->nominations))
         return demand_rank(pool, demand, m, ret_rank);
     pool->work -= WORK_VISIT;
-    machine_flag_set(&m->serving, SERVE_AWAITS_TASK_RECORD);
+    machine_flag_set(&m->serving, SERVE_AT_TASK_LIMIT);
     return ANSWER_NO;
 }

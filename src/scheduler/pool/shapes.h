@@ -73,7 +73,8 @@ void shape_release(struct pool *pool, struct shape *shape);
 /* Forgets what is cached about an agent, because it has registered again. */
 void shapes_forget_agent(struct pool *pool, uint32_t agent);
 
-/* Whether the machine meets the demand's constraints, and its owner ranks it. Resources are not looked at. */
+/* Whether the machine meets the demand's constraints, and its `rank` callback accepts it. Resources are not looked
+ * at. */
 enum answer demand_rank(struct pool *pool, const struct demand *demand, struct machine *m, uint64_t *ret_rank);
 /* The same, but the agent must also be able to hold one more task. */
 enum answer demand_feasible(struct pool *pool, const struct demand *demand, struct machine *m, uint64_t *ret_rank);

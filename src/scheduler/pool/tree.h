@@ -26,7 +26,7 @@ enum node_kind {
 
 struct node {
     enum node_kind kind;
-    uint32_t role, framework; /* numbers; `framework` is HOLDERS_ALL unless the node is a leaf */
+    uint32_t role, framework; /* numbers; `framework` is ALL_FRAMEWORKS unless the node is a leaf */
     uint64_t lineage;         /* role_lineage_mask of the role */
     uint64_t share;           /* the dominant share, as a part of SHARE_ONE */
     uint32_t weight;          /* WEIGHT_ONE unless it is a NODE_ROLE */

@@ -121,7 +121,7 @@ static bool is_like(const void *need, const void *key, uint64_t value) {
 }
 
 static struct kind *kind_new(struct batch_queue *q, const struct kind_key *key, const struct batch *batch) {
-    static const struct demand_owner owner = {kind_meets, kind_rank, kind_grant};
+    static const struct demand_callbacks callbacks = {kind_meets, kind_rank, kind_grant};
     const struct demand_terms terms = {.framework = batch->framework,
                                        .need = &batch->policy.need,
                                        .constraints = key->constraints,
@@ -134,7 +134,7 @@ static struct kind *kind_new(struct batch_queue *q, const struct kind_key *key, 
                                                  .per_machine = batch->policy.max_per_machine}};
     struct kind *kind = malloc(sizeof *kind);
     CHECK(kind);
-    *kind = (struct kind){.q = q, .key = *key, .demand = demand_new(q->view.pool, &terms, &owner, kind)};
+    *kind = (struct kind){.q = q, .key = *key, .demand = demand_new(q->view.pool, &terms, &callbacks, kind)};
     resources_need_raise(&kind->need, &batch->policy.need);
     map_put(&q->kinds, hash64_of(key, sizeof *key), (uintptr_t)kind);
     return kind;

@@ -68,7 +68,7 @@ static void sub(struct holdings *all, uint64_t key, const struct resources *take
 static void both_add(struct holdings *all, uint32_t framework, uint32_t role, const struct resources *taken) {
     if (!resources_have_scalars(taken)) return;
     add(all, key_of(framework, role), taken);
-    add(all, key_of(HOLDERS_ALL, role), taken);
+    add(all, key_of(ALL_FRAMEWORKS, role), taken);
 }
 
 static void all_drop(struct holdings *all) {
@@ -97,7 +97,7 @@ void holdings_add(struct state *state, uint32_t framework, uint32_t role, const 
 
 void holdings_sub(struct state *state, uint32_t framework, uint32_t role, const struct resources *taken) {
     sub(&state->holdings, key_of(framework, role), taken);
-    sub(&state->holdings, key_of(HOLDERS_ALL, role), taken);
+    sub(&state->holdings, key_of(ALL_FRAMEWORKS, role), taken);
 }
 
 bool holdings_sound(const struct state *state) {

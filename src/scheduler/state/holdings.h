@@ -7,7 +7,7 @@
 
 #include "scheduler/state/state.h"
 
-#define HOLDERS_ALL 0 /* in place of a framework: all of them together */
+#define ALL_FRAMEWORKS 0 /* in place of a framework: all of them together */
 
 /* Returns the scalars that the framework's tasks hold in this very role, without the roles below it. Never NULL. It is
  * borrowed until the next command. */

@@ -86,8 +86,8 @@ static void ranges_shorten(struct amount *list, struct resources_share fraction)
         range->end = range->begin + fraction_up(range->end - range->begin, fraction);
 }
 
-void resources_cut(const struct resources *whole, struct resources_share fraction, const struct resources *unit,
-                   struct resources *ret) {
+void resources_fraction(const struct resources *whole, struct resources_share fraction, const struct resources *unit,
+                        struct resources *ret) {
     resources_copy(ret, whole);
     for (struct resource *part = ret->parts; part < ret->parts + ret->count; part++) {
         if (part->kind == RESOURCE_SCALAR) part->amount.milli = scalar_cut(part, fraction, unit);

@@ -59,8 +59,8 @@ void volume_note_drop(const struct volume_place *p, const char *note);
 
 /* Makes the empty directory NOTE_NEW, and returns its descriptor or an error. */
 int volume_stage(const struct volume_place *p, struct err *err);
-/* Puts that directory, whose files are on the disk, in the place of none, of an empty one, or of one that only readers
- * have had. `mark` may be NULL. */
+/* Puts that directory, whose files are on the disk, in the place of none, of an empty one, or of a placeholder.
+ * `mark` may be NULL. */
 int volume_install(const struct volume_place *p, struct volume_mark *mark, struct err *err);
 /* Moves the directory NOTE_NEW to the trash, if there is one. */
 void volume_unstage(const struct volume_place *p);

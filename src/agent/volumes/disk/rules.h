@@ -51,7 +51,7 @@ struct volume_state { /* what is on the disk */
     struct directory_identity directory;
     bool marked;
     struct volume_mark mark; /* A damaged one is KEPT, and otherwise zero, so it fits no directory. */
-    bool unwritten;          /* it was made for a reader, and no writer has mounted it */
+    bool unwritten;          /* it is a placeholder: made for a read-only mount, and never mounted read-write */
 };
 
 struct volume_precondition { /* what a launch or an order requires to be on the disk */
@@ -80,7 +80,7 @@ int volume_mark_decode(const uint8_t *file, size_t len, struct volume_mark *ret,
 
 bool directory_is(const struct directory_identity *found, const struct directory_identity *noted);
 bool volume_has_directory(const struct volume_state *s);
-/* Whether the directory was made for readers, and so has no files but those of an image. */
+/* Whether the directory is a placeholder, and so has no files but those of an image. */
 bool volume_is_placeholder(const struct volume_state *s);
 bool volume_has_mark(const struct volume_state *s, const uint8_t id[16], uint64_t generation);
 /* Returns a VolumeFound.Condition (log.proto explains each), or 0 if there is neither a mark nor a directory. */

@@ -249,7 +249,7 @@ static const struct resources_need *reservation_needed(const struct state *state
     return NULL;
 }
 
-void homes_reserve(const struct state *state, const struct agent *agent, struct resources *free_now) {
+void pinned_slots_subtract(const struct state *state, const struct agent *agent, struct resources *free_now) {
     const struct volume_list *neighbours = state_volumes_of(state, agent);
     for (const struct volume *v = NULL; (v = neighbour_after(neighbours, v));)
         for (const struct claim *claim = NULL; v->phase == VOLUME_KEPT && (claim = volume_claim_after(v, claim));) {

@@ -81,6 +81,6 @@ bool task_volume_abandoned(const struct state *state, const struct task *task, c
 /* Whether the agent has a volume that the version mounts. */
 bool agent_has_volume_of(const struct state *state, const struct agent *agent, const struct version *version);
 /* Takes out of `free_now` what the slots need that have their home on the agent and are between two copies. */
-void homes_reserve(const struct state *state, const struct agent *agent, struct resources *free_now);
+void pinned_slots_subtract(const struct state *state, const struct agent *agent, struct resources *free_now);
 
 #endif
