@@ -23,8 +23,9 @@ enum element_kind {
     ELEMENT_HOST,         /* of a peer */
     ELEMENT_COPY_PORT,    /* port, copy, port inside */
     ELEMENT_MEMBER,       /* id of a network, address */
-    ELEMENT_BACKEND,      /* service, place, copy */
+    ELEMENT_BACKEND,      /* service, place, copy, whether that is only starting */
     ELEMENT_SERVICE,      /* service, number of backends */
+    ELEMENT_STARTING,     /* service, number of starting backends, local copy that is sent to them */
     ELEMENT_PORT_BACKEND, /* port, place, copy, port inside */
     ELEMENT_PORT,         /* port, number of backends */
     ELEMENT_BOUND_PORT    /* port, number of backends, address of the machine */
@@ -131,6 +132,35 @@ static void members_derive(uint32_t id, const Conclave__Networks__Service *s, st
         ADD(ret, MEMBER, .a = id, .b = i < s->n_serving ? s->serving[i] : s->others[i - s->n_serving]);
 }
 
+static bool is_on(const struct local_copy *copy, const struct held_network *network) {
+    for (size_t i = 0; i < copy->attachment->n_networks; i++)
+        if (!strcmp(copy->attachment->networks[i], network->name)) return true;
+    return false;
+}
+
+/* The starting copies take the places of the backends, and only the local copies of their stack are sent there. */
+static void starting_derive(const struct topology *p, uint32_t address, struct elements *ret) {
+    struct backends b = {0};
+    size_t first = ret->count;
+    for (size_t i = 0; i < p->network_count; i++) {
+        const struct netview_service *found = netview_service(&p->networks[i]->view, address);
+        if (!found || !found->parsed->n_starting || found->parsed->n_serving) continue;
+        backends_offer(p, found->parsed->starting, found->parsed->n_starting, 0, &b);
+        for (const struct queue *q = p->copies.next; q != &p->copies; q = q->next) {
+            const struct local_copy *copy = QUEUE_ENTRY(q, struct local_copy, in_topology);
+            if (topology_copy_at(p, copy->attachment->address) == copy && is_on(copy, p->networks[i]) &&
+                service_meets_starting(topology_service_of(p, copy->attachment), found->parsed))
+                ADD(ret, STARTING, .a = address, .c = copy->attachment->address);
+        }
+    }
+    if (!b.count) ret->count = first;
+    if (ret->count == first) return;
+    for (size_t i = first; i < ret->count; i++)
+        ret->items[i].b = (uint32_t)b.count;
+    for (uint32_t i = 0; i < b.count; i++)
+        ADD(ret, BACKEND, .a = address, .b = i, .c = b.items[i].address, .d = true);
+}
+
 static void service_derive(const struct topology *p, uint32_t address, struct elements *ret) {
     struct backends b = {0};
     bool known = false;
@@ -147,6 +177,7 @@ static void service_derive(const struct topology *p, uint32_t address, struct el
     for (uint32_t i = 0; i < b.count; i++)
         ADD(ret, BACKEND, .a = address, .b = i, .c = b.items[i].address);
     if (known) ADD(ret, SERVICE, .a = address, .b = (uint32_t)b.count);
+    if (known && !b.count) starting_derive(p, address, ret);
 }
 
 /* ---- what the machine needs ---- */
@@ -191,7 +222,8 @@ static const char *set_name(const struct element *e, char ret[SET_NAME_BYTES]) {
                                        [ELEMENT_HOST] = "hosts",       [ELEMENT_COPY_PORT] = "copy_ports",
                                        [ELEMENT_MEMBER] = "network",   [ELEMENT_BACKEND] = "backends",
                                        [ELEMENT_SERVICE] = "services", [ELEMENT_PORT_BACKEND] = "port_backends",
-                                       [ELEMENT_PORT] = "open_ports",  [ELEMENT_BOUND_PORT] = "bound_ports"};
+                                       [ELEMENT_PORT] = "open_ports",  [ELEMENT_BOUND_PORT] = "bound_ports",
+                                       [ELEMENT_STARTING] = "starting"};
     if (e->kind == ELEMENT_MEMBER)
         (void)snprintf(ret, SET_NAME_BYTES, "%s%u", sets[e->kind], (unsigned)e->a);
     else
@@ -201,9 +233,10 @@ static const char *set_name(const struct element *e, char ret[SET_NAME_BYTES]) {
 
 /* Writes the chain that chooses among the element's backends. Returns false if it is of another kind. */
 static bool chooser_name(const struct element *e, char ret[CHAIN_NAME_BYTES]) {
-    if (e->kind != ELEMENT_SERVICE && e->kind < ELEMENT_PORT) return false;
+    bool picks = e->kind == ELEMENT_SERVICE || e->kind == ELEMENT_STARTING;
+    if (!picks && e->kind < ELEMENT_PORT) return false;
     if (e->b)
-        (void)snprintf(ret, CHAIN_NAME_BYTES, "%s%u", e->kind == ELEMENT_SERVICE ? "pick" : "port", (unsigned)e->b);
+        (void)snprintf(ret, CHAIN_NAME_BYTES, "%s%u", picks ? "pick" : "port", (unsigned)e->b);
     else
         (void)snprintf(ret, CHAIN_NAME_BYTES, "refuse");
     return true;
@@ -230,6 +263,7 @@ static void key_print(const char *tag, const struct element *e, struct buf *ret)
     else
         address_print("", e->kind == ELEMENT_MEMBER ? e->b : e->a, ret);
     if (e->kind == ELEMENT_SELF) address_print(" . ", e->a, ret);
+    if (e->kind == ELEMENT_STARTING) address_print(" . ", e->c, ret);
     if (e->kind == ELEMENT_BACKEND || e->kind == ELEMENT_PORT_BACKEND) (void)buf_printf(ret, " . %u", (unsigned)e->b);
 }
 
@@ -303,6 +337,7 @@ static void change_encode(const struct element *e, bool adds, struct set_change 
     } else {
         part_add(&ret->key, e->kind == ELEMENT_MEMBER ? e->b : e->a, 4);
     }
+    if (e->kind == ELEMENT_STARTING) part_add(&ret->key, e->c, 4);
     if (!is_backend(e)) return;
     memcpy(ret->key.bytes + ret->key.len, &e->b, sizeof e->b); /* numgen gives a number of this processor. */
     ret->key.len += sizeof e->b;
@@ -378,7 +413,7 @@ static void all_mark(struct topology *p) {
 static uint64_t backends_count(const struct elements *e) {
     uint64_t count = 0;
     for (size_t i = 0; i < e->count; i++)
-        count += e->items[i].kind == ELEMENT_BACKEND;
+        count += e->items[i].kind == ELEMENT_BACKEND && !e->items[i].d;
     return count;
 }
 

@@ -7,6 +7,7 @@
 
 static const char sets[] =
     "map services { type ipv4_addr : verdict; }\n"
+    "map starting { type ipv4_addr . ipv4_addr : verdict; }\n"
     "map backends { typeof ip daddr . numgen random mod 1 : ip daddr; }\n"
     "map open_ports { type inet_proto . inet_service : verdict; }\n"
     "map bound_ports { type ipv4_addr . inet_proto . inet_service : verdict; }\n"
@@ -48,6 +49,7 @@ static const char translations[] = "chain published {\n"
                                    "}\n"
                                    "chain nat_in {\n"
                                    "  type nat hook prerouting priority -95;\n"
+                                   "  iifname $OWN ip daddr . ip saddr vmap @starting\n"
                                    "  iifname $OWN ip daddr vmap @services\n"
                                    "  ip daddr != 127.0.0.0/8 fib daddr type local goto published\n"
                                    "}\n"

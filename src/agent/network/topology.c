@@ -81,7 +81,7 @@ static int network_change(struct topology *p, size_t place, const Conclave__Netw
     }
     p->settings = network->view.settings;
     p->peers_stale |= changes.peers;
-    p->names_version += changes.names;
+    if (changes.names) network->names_version = ++p->names_version;
     return 0;
 }
 
@@ -149,6 +149,31 @@ int topology_load(struct topology *p, const uint8_t *data, size_t len, struct er
 
 /* ---- copies ---- */
 
+const Conclave__Networks__Service *topology_service_of(const struct topology *p,
+                                                       const Conclave__Networks__Attachment *copy) {
+    const struct held_network *network = copy->n_networks ? topology_network(p, copy->networks[0]) : NULL;
+    const struct netview_service *own = network ? netview_service(&network->view, copy->service) : NULL;
+    return own ? own->parsed : NULL;
+}
+
+bool service_meets_starting(const Conclave__Networks__Service *own, const Conclave__Networks__Service *other) {
+    if (!own || !own->stack || !other->stack || strcmp(own->stack, other->stack) != 0) return false;
+    return !own->proxy || own->address == other->address;
+}
+
+/* Marks the services whose rules name a local copy: its own, and those that have only starting copies. */
+static void copy_mark(struct topology *p, const Conclave__Networks__Attachment *copy) {
+    p->stale_machine = true;
+    service_mark(p, copy->service);
+    for (size_t i = 0; i < copy->n_networks; i++) {
+        const struct held_network *network = topology_network(p, copy->networks[i]);
+        for (size_t k = 0; network && k < network->view.service_count; k++) {
+            const Conclave__Networks__Service *s = network->view.services[k]->parsed;
+            if (s->n_starting && !s->n_serving) service_mark(p, s->address);
+        }
+    }
+}
+
 /* Only a restore of older masters gives an address twice. The newer copy then has it, and the other is killed. */
 static void copy_admit(struct topology *p, struct local_copy *copy) {
     copy->admitted = true;
@@ -156,8 +181,7 @@ static void copy_admit(struct topology *p, struct local_copy *copy) {
     struct local_copy **place = slab_get(&p->copy_addresses, copy->attachment->address);
     if (!place) place = slab_put(&p->copy_addresses, copy->attachment->address);
     *place = copy;
-    p->stale_machine = true;
-    service_mark(p, copy->attachment->service);
+    copy_mark(p, copy->attachment);
 }
 
 void topology_copy_add(struct topology *p, struct local_copy *copy, bool has_run) {
@@ -169,8 +193,7 @@ void topology_copy_remove(struct topology *p, struct local_copy *copy) {
     queue_remove(&copy->in_topology);
     if (topology_copy_at(p, copy->attachment->address) != copy) return;
     slab_drop(&p->copy_addresses, copy->attachment->address);
-    p->stale_machine = true;
-    service_mark(p, copy->attachment->service);
+    copy_mark(p, copy->attachment);
 }
 
 const struct local_copy *topology_copy_at(const struct topology *p, uint32_t address) {

@@ -16,6 +16,7 @@
 struct held_network {
     uint32_t id; /* names its set in the table; never used twice by one process */
     struct netview view;
+    uint64_t names_version; /* of the topology, when the names on this network last changed */
     char name[];
 };
 
@@ -77,6 +78,12 @@ int topology_load(struct topology *p, const uint8_t *data, size_t len, struct er
 void topology_copy_add(struct topology *p, struct local_copy *copy, bool has_run);
 void topology_copy_remove(struct topology *p, struct local_copy *copy);
 const struct local_copy *topology_copy_at(const struct topology *p, uint32_t address); /* NULL unless it is admitted */
+
+/* Returns the service of a copy, or NULL if no view has it. */
+const Conclave__Networks__Service *topology_service_of(const struct topology *p,
+                                                       const Conclave__Networks__Attachment *copy);
+/* Whether a copy of `own`, which may be NULL, is sent to the starting copies of `other`. */
+bool service_meets_starting(const Conclave__Networks__Service *own, const Conclave__Networks__Service *other);
 
 /* Derives the peers, and admits copies. Call it before reading either. */
 void topology_settle(struct topology *p);

@@ -209,9 +209,19 @@ static bool copies_valid(struct ipv4_range pool, const uint32_t *addresses, size
     return count <= NETVIEW_COPIES_MAX;
 }
 
+static bool names_valid(char *const *names, size_t count) {
+    for (size_t i = 0; i < count; i++)
+        if (!container_name_valid(names[i], NETWORK_HOST_NAMES, NETWORK_HOST_MAX)) return false;
+    return true;
+}
+
 static bool service_valid(const struct network_settings *settings, const Service *s) {
-    for (size_t i = 0; i < s->n_names; i++)
-        if (!container_name_valid(s->names[i], NETWORK_HOST_NAMES, NETWORK_HOST_MAX)) return false;
+    if (!names_valid(s->names, s->n_names) || !copies_valid(settings->pool, s->starting, s->n_starting)) return false;
+    for (size_t i = 0; i < s->n_copies; i++) {
+        const Conclave__Networks__Copy *c = s->copies[i];
+        if (!copies_valid(settings->pool, &c->address, 1) || !names_valid(c->names, c->n_names)) return false;
+        if (c->has_container && c->container.len != NETVIEW_CONTAINER_BYTES) return false;
+    }
     for (size_t i = 0; i < s->n_routes; i++) {
         const Conclave__Networks__Route *r = s->routes[i];
         if (!port_valid(r->port) || !port_valid(r->inside) || !copies_valid(settings->pool, r->serving, r->n_serving))
@@ -279,7 +289,9 @@ static void peers_merge(const struct netview *old, const Update *update, struct 
     }
 }
 
+/* The names of copies depend on nearly all that can change. */
 static bool names_equal(const Service *a, const Service *b) {
+    if (a->n_copies || b->n_copies) return false;
     for (size_t i = 0; i < a->n_names && i < b->n_names; i++)
         if (strcmp(a->names[i], b->names[i]) != 0) return false;
     return a->n_names == b->n_names && a->direct == b->direct;

@@ -15,6 +15,8 @@
 #define NETVIEW_FRAME_MAX   ((2u << 20) - 4096) /* bytes of an Update: an agent takes no larger frame */
 #define NETVIEW_ARENA_BYTES (64u << 20)
 
+#define NETVIEW_CONTAINER_BYTES 16 /* of Copy.container */
+
 struct netview_service {
     uint32_t address;
     uint64_t hash;
