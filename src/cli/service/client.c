@@ -268,6 +268,7 @@ static int change_send(struct service_client *c, const struct service_change *ch
     if (rc) return rc;
     const Conclave__Catalog__Changed *answer = (const Conclave__Catalog__Changed *)changed;
     *ret_version = answer->version;
+    if (change->ret_port_unoffered) *change->ret_port_unoffered = answer->port_unoffered;
     for (size_t i = 0; i < answer->n_notes && !change->checked; i++) {
         text_plain(answer->notes[i]);
         fprintf(stderr, "conclave: note: %s: %s\n", change_name(change), answer->notes[i]);

@@ -91,6 +91,7 @@ struct service_change {
     bool keep_build;                   /* CHANGE_RESTART does not */
     bool rebalance;                    /* the history is to call a CHANGE_RESTART so */
     uint64_t number;                   /* the count of CHANGE_SCALE; the version of CHANGE_ROLLBACK, or 0 */
+    bool *ret_port_unoffered;          /* unless NULL: whether no agent offers the fixed ports of `put` */
 };
 /* Returns the version that is wanted after the change. ERR_EXISTS: it was refused, or somebody else came first. */
 int service_send(struct service_client *c, const struct service_change *change, uint64_t *ret_version);

@@ -87,6 +87,9 @@ static bool has_special_file(const struct subject *s) {
 }
 
 #define AS_TYPED "dollars and backslashes stay as they are; in a stack (-p NAME) variables and escapes are replaced"
+#define OF_EACH_FILE                                                                                                   \
+    "an image's HEALTHCHECK and VOLUME are ignored, and a copy without restart always starts again; in a stack (-p "   \
+    "NAME) they are as in Compose"
 
 static const struct {
     const char *key;
@@ -99,8 +102,7 @@ static const struct {
     {RESOURCES_PORTS_KEY, has_range, "a range is one port of that name; in a stack (-p NAME) it is several ports"},
     {RESOURCES_PORTS_KEY, has_fixed_port,
      "the port answers only on the copy's machine, whose agent must offer it; a stack (-p NAME) publishes it on all"},
-    {RESOURCES_PORTS_KEY, has_siblings,
-     "the other services do not reach this one as NAME:PORT; in a stack (-p NAME) they do"},
+    {"image", has_siblings, "the services do not reach each other as NAME:PORT; in a stack (-p NAME) they do"},
     {"volumes", has_named_volume,
      "a volume's name is shared with all other files; in a stack (-p NAME) it begins with the stack's"},
     {"healthcheck", has_own_timings,
@@ -137,6 +139,7 @@ void plain_notes_print(const char *path, const struct tree *top, const struct co
             differs = true;
             break;
         }
+    if (!brief) note_print(name, NULL, OF_EACH_FILE);
     bool special = file_is_special(&s, ".env");
     if (special && !brief) note_print(".env", NULL, AS_TYPED);
     if (brief && (differs || special))

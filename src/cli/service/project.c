@@ -10,6 +10,7 @@
 #include "base/saved_text.h"
 #include "cli/service/app_files.h"
 #include "cli/service/plain_notes.h"
+#include "cli/service/plain_trial.h"
 #include "cli/service/stack_values.h"
 #include "cli/service/volume_find.h"
 #include "cli/term/plain.h"
@@ -126,7 +127,8 @@ static int project_stack_read(struct project *p, struct stack_texts services, bo
         .env_files = texts_of(&p->env_files),
         .profiles = texts_of(&p->profiles),
         .services = services,
-        .name_only = name_only};
+        .name_only = name_only,
+        .strict_mounts = p->strict_mounts};
     free(directory);
     CHECK(request.directory);
     stack_done(&p->stack);
@@ -166,7 +168,8 @@ static bool has_images(const struct project *p) {
     bool found = tree_find(p->top, "include") != NULL;
     for (const struct tree_item *item = services ? services->value->first : NULL; item; item = item->next) {
         if (tree_find(item->value, "x-stack")) return false;
-        found |= tree_find(item->value, "image") || tree_find(item->value, "extends");
+        found |=
+            tree_find(item->value, "image") || tree_find(item->value, "build") || tree_find(item->value, "extends");
     }
     return found;
 }
@@ -175,7 +178,7 @@ static bool needs_stack(struct project *p) {
     return has_images(p) && project_plain_read(p, STACK_MODE_PLAIN_TRIAL, false) != 0;
 }
 
-static bool file_has(const struct project *p, const char *key) {
+bool project_has_service(const struct project *p, const char *key) {
     const struct tree_item *services = tree_find(p->top, "services");
     return services && tree_find(services->value, key);
 }
@@ -189,7 +192,7 @@ static bool file_gives(const struct project *p, const char *name, bool in_stack)
         stack_service_name(p->stack.name, item->key, own);
         if (!strcmp(own, name)) return true;
     }
-    return !in_stack && file_has(p, name);
+    return !in_stack && project_has_service(p, name);
 }
 
 enum trace { TRACE_NONE, TRACE_VOLUME, TRACE_SERVICE };
@@ -225,6 +228,17 @@ static int was_stack(struct project *p, bool *ret) {
     return rc;
 }
 
+/* A file with images that has never run as a plain one is a stack if it cannot run as a plain one now. */
+static int cannot_be_plain(struct project *p, bool refused, bool *ret) {
+    enum trace as_plain = TRACE_NONE;
+    *ret = false;
+    if (!has_images(p)) return 0;
+    int rc = trace_find(p, false, &as_plain);
+    if (rc || as_plain) return rc;
+    *ret = refused;
+    return refused ? 0 : plain_trial_fails(p->client, &p->plain.file, p->plain_source, p->take_over, ret);
+}
+
 /* Tells whether each mistake of the plain file is one in a stack too, so that nothing in it asks for a stack. */
 static bool has_same_mistakes(const struct project *p) {
     for (const struct stack_remark *own = p->plain.mistakes.first; own; own = own->next) {
@@ -245,12 +259,17 @@ int project_read(struct project *p, struct stack_texts services) {
     int rc = project_open(p, &c->err);
     if (rc) return rc;
     if (has_apps(p)) return app_files_read(&p->text, p->path, true, &c->arena, &p->file, &c->err);
-    bool asked = is_asked_as_stack(p), needed = !asked && needs_stack(p);
+    bool asked = is_asked_as_stack(p), needed = !asked && needs_stack(p), instead = false;
     p->is_stack = asked || needed;
     int plain_rc = asked ? 0 : project_plain_read(p, STACK_MODE_PLAIN, false);
-    if (!p->is_stack && (rc = was_stack(p, &p->is_stack)) && !plain_rc) return rc;
+    p->strict_mounts = !p->is_stack;
+    if (!p->is_stack) rc = was_stack(p, &p->is_stack);
+    if (!p->is_stack && rc == 0) rc = cannot_be_plain(p, plain_rc != 0, &instead);
+    if (rc && (!plain_rc || has_images(p))) return rc; /* the other files have their mistakes in any cluster */
+    p->is_stack |= instead;
     if (p->is_stack) rc = project_stack_read(p, services, false);
-    if (!p->is_stack || (needed && rc && has_same_mistakes(p))) {
+    /* A file that is no stack either is left to the plain reading, unless that has other mistakes. */
+    if (!p->is_stack || (rc && (needed || instead) && (!plain_rc || has_same_mistakes(p)))) {
         p->is_stack = false;
         p->file = p->plain.file;
         remarks_print("", &p->plain.mistakes);

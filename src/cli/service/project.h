@@ -9,6 +9,7 @@
 struct project {
     struct service_client *client;
     struct flag_list files, env_files, profiles; /* of the command line */
+    bool take_over;                              /* likewise */
     const char *path;                            /* the first file */
     const char *source;                          /* what the cluster calls it; NULL for a pipe without `name` */
     const char *plain_source;                    /* the same if it were plain */
@@ -18,6 +19,7 @@ struct project {
     struct stack plain;       /* the file in that mode, with the mistakes that make a stack of it */
     bool not_plain;           /* it is a stack for that reason */
     /* private */
+    bool strict_mounts;      /* see struct stack_request */
     struct buf first, piped; /* the bytes of `path`, and of the standard input */
     bool has_first, has_piped;
     struct buf text;        /* `first` as saved_text.h makes it */
@@ -41,6 +43,8 @@ int project_read(struct project *p, struct stack_texts services);
 int project_read_names(struct project *p);
 /* Finds no more than stack.name and plain_source, and asks no master. */
 void project_read_stack_name(struct project *p);
+/* Tells whether the first file, which has been read, defines this service. */
+bool project_has_service(const struct project *p, const char *key);
 /* Prints the first line of a plan, and the notes about the file. */
 void project_notes_print(struct project *p, bool plan_only);
 /* Appends a file as it is, or the standard input for "-". */

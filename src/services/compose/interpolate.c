@@ -48,11 +48,21 @@ static const char *paired_brace_end(const char *open, const char *end) {
     return NULL;
 }
 
+static bool is_in_mount_source(const struct replacing *p) {
+    return !strcmp(p->r->path, "volumes") && (!p->out.len || !memchr(p->out.data, ':', p->out.len));
+}
+
 /* Returns false if that is a mistake. */
 static bool unset_report(struct replacing *p, const char *name) {
     char path[sizeof p->r->path];
+    if (p->r->request->strict_mounts && is_in_mount_source(p)) {
+        stack_mistake(p->r, p->item, "the variable %.60s is not set, so the data would go elsewhere; set it in .env",
+                      name);
+        return false;
+    }
     if (p->r->plain) {
-        stack_mistake(p->r, p->item, "the variable %.60s is not set; write $$%.60s to leave it to the task's shell",
+        stack_mistake(p->r, p->item,
+                      "the variable %.60s is not set; set it in .env, or write $$%.60s to leave it to the task's shell",
                       name, name);
         return false;
     }

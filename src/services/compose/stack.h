@@ -51,6 +51,7 @@ struct stack_request {
     struct stack_texts profiles;  /* none: COMPOSE_PROFILES */
     struct stack_texts services;  /* none: all that the profiles enable */
     bool name_only;               /* only the stack's name is read, or the names of a plain file's services */
+    bool strict_mounts;           /* a variable that is not set is a mistake in the source of a mount */
 };
 
 struct stack_remark {
