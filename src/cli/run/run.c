@@ -28,6 +28,7 @@
 #include "cli/term/interrupt.h"
 #include "cli/client/lookup.h"
 #include "cli/run/run.h"
+#include "cli/service/names.h"
 #include "cli/service/put.h"
 #include "cli/service/role_hints.h"
 #include "cli/task/logs.h"
@@ -358,6 +359,8 @@ static bool run_prepare(struct run *r, struct service_put *p) {
     struct service_client *c = &p->client;
     struct flag_list volumes = {.count = 0};
     int rc = run_task_fill(&r->task, &p->flags, &c->arena, &c->err);
+    if (rc == 0 && !service_flags_last(&p->flags, "image"))
+        rc = service_as_program_check(c, p->flags.words, p->flags.word_count, false);
     if (rc == 0) role_new_report(&c->o, r->task.role, true);
     if (rc == 0) volumes = service_flags_take(&p->flags, "volume,v");
     if (rc == 0 && r->host)

@@ -79,15 +79,21 @@ static int guess_refuse(struct service_client *c, const char *name, const Servic
                    found->name);
 }
 
-static int anywhere_find(struct service_client *c, const char *name, ServiceView **ret) {
+static int services_all(struct service_client *c, ServiceView **ret) {
     ProtobufCMessage *message = NULL;
+    char path[100];
+    (void)snprintf(path, sizeof path, SERVICES_PATH "?limit=%d", SERVICE_ROWS_MAX);
+    int rc = service_get(c, path, &conclave__catalog__services__descriptor, &c->arena, &message);
+    *ret = (ServiceView *)message;
+    return rc;
+}
+
+static int anywhere_find(struct service_client *c, const char *name, ServiceView **ret) {
+    ServiceView *all = NULL;
     const ServiceRow *found = NULL;
     const char *meant = NULL;
     unsigned best = NEAREST_FAR;
-    char path[100];
-    (void)snprintf(path, sizeof path, SERVICES_PATH "?limit=%d", SERVICE_ROWS_MAX);
-    (void)service_get(c, path, &conclave__catalog__services__descriptor, &c->arena, &message);
-    const ServiceView *all = (const ServiceView *)message;
+    (void)services_all(c, &all);
     for (size_t i = 0; all && i < all->n_services; i++) {
         const ServiceRow *s = all->services[i];
         unsigned distance = nearest_distance(name, strlen(name), s->name, strlen(s->name));
@@ -147,6 +153,54 @@ int service_need_of(struct service_client *c, const char *copy, ServiceView **re
     if (service_of_task(c, copy, &len, ret) == 0) return 0;
     c->err = first;
     return rc;
+}
+
+/* ---- a service in the place of a program ---- */
+
+static int meant_command_name(struct service_client *c, const ServiceRow *s, char **words, size_t count) {
+    struct buf rest;
+    if (s->job)
+        return err_set(&c->err, ERR_INVALID,
+                       "%.60s is a job, which takes no arguments: conclave job run %s runs it. For a program of that "
+                       "name, put -- before it",
+                       *words, s->name);
+    buf_init(&rest, 80);
+    for (size_t i = 1; i < count; i++)
+        (void)buf_printf(&rest, words[i][strcspn(words[i], " \t$;&|<>*\"")] ? " '%s'" : " %s", words[i]);
+    bool fits = rest.len && !rest.failed;
+    (void)err_set(&c->err, ERR_INVALID,
+                  "%.60s is a service: conclave task exec %s.1 --%.*s runs that in its container. For a program of "
+                  "that name, put -- before it",
+                  *words, s->name, fits ? (int)rest.len : 8, fits ? (const char *)rest.data : " COMMAND");
+    buf_done(&rest);
+    return ERR_INVALID;
+}
+
+static int stack_service_find(struct service_client *c, const char *word, bool anywhere, const ServiceRow **ret) {
+    struct project *p = project_here(c);
+    ServiceView *view = NULL;
+    if (project_usual_file()) project_read_stack_name(p);
+    /* A command beside a file that has no such service asks no master. */
+    int rc = p->stack.name && project_has_service(p, word) ? in_stack_find(c, p->stack.name, word, &view) : 0;
+    project_done(p);
+    free(p);
+    if (view) *ret = view->services[0];
+    if (rc || view || !anywhere) return rc;
+    rc = services_all(c, &view);
+    for (size_t i = 0; rc == 0 && i < view->n_services && !*ret; i++) {
+        const ServiceRow *s = view->services[i];
+        if (((s->stack || s->job) && !strcmp(s->name, word)) || (s->stack_service && !strcmp(s->stack_service, word)))
+            *ret = s;
+    }
+    return rc;
+}
+
+int service_as_program_check(struct service_client *c, char **words, size_t count, bool anywhere) {
+    const ServiceRow *found = NULL;
+    if (!count || !strcmp(words[-1], "--") || !stack_key_valid(*words)) return 0;
+    int rc = stack_service_find(c, *words, anywhere, &found);
+    if (found) return meant_command_name(c, found, words, count);
+    return rc == ERR_NO_QUORUM ? rc : 0; /* who may not list the services may still run a command */
 }
 
 /* ---- several ---- */

@@ -17,6 +17,12 @@ int service_source_check(struct service_client *c, const ServiceView *view, cons
 /* Takes the operands, or without any those services of compose.yaml, or of the stack of -p, that exist. */
 int service_names_find(struct service_client *c, char **operands, int count, struct service_names *ret);
 
+/* `docker compose run` takes a service before the command, where ours would start a program of that name on a host.
+ * So this refuses a command whose first word is a service of the stack in this directory, or with `anywhere` any job or
+ * service of a stack: ERR_INVALID, with the command that was meant. `words` lie in argv, and a "--" before them says
+ * that they are a program. */
+int service_as_program_check(struct service_client *c, char **words, size_t count, bool anywhere);
+
 /* ---- tasks ---- */
 
 #define TASK_NAME_BYTES 512

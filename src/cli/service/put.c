@@ -4,6 +4,7 @@
 #include "base/rng.h"
 #include "cli/service/app_files.h"
 #include "cli/service/commands.h"
+#include "cli/service/names.h"
 #include "cli/service/role_hints.h"
 #include "cli/term/print.h"
 #include "services/spec/spec_defaults.h"
@@ -72,7 +73,8 @@ int service_make(struct service_put *p, bool job) {
     if (rc == 0) rc = service_flags_apply(&p->flags, &service, &c->arena, &c->err);
     if (rc == 0 && schedule.cron && !p->name) rc = err_set(&c->err, ERR_INVALID, "--cron needs --name");
     if (rc) return usage_error(&c->err);
-    rc = service_look(c, service.name, &c->arena, &before);
+    if (!p->name && !spec.image) rc = service_as_program_check(c, p->flags.words, p->flags.word_count, true);
+    if (rc == 0) rc = service_look(c, service.name, &c->arena, &before);
     if (rc == 0) rc = taken_check(c, &service, before);
     if (rc == 0 && !before) role_new_report(&c->o, service.role, false);
     return rc ? rc : put_and_wait(p, &service, before);
