@@ -224,12 +224,21 @@ static bool awaits_only_checks(const ServiceView *view) {
     return unhealthy && unhealthy + others >= view->services[0]->count;
 }
 
-/* The copies of a stack or an app get as long for their pulls and health checks as they would in an update. */
+/* Returns what an agent does before a copy or a run can begin, such as a pull, or NULL. */
+static const char *run_preparation(const ServiceView *view) {
+    for (size_t i = 0; i < view->n_copies; i++)
+        if (view->copies[i]->progress) return view->copies[i]->progress;
+    return NULL;
+}
+
+/* Copies get as long for their pulls, downloads and health checks as they would in an update. A command of a plain file
+ * is not waited for beyond its downloads. */
 static bool starts_slowly(const struct watch *w, const ServiceView *view) {
     const Conclave__Services__Spec *spec = service_wanted(view).spec;
     struct policy policy;
     bool troubled = view->services[0]->trouble && !awaits_only_checks(view);
-    if ((!spec->stack && !spec->app) || troubled || spec_read(spec, &policy, NULL)) return false;
+    bool may_be_slow = spec->stack || spec->app || spec->image || run_preparation(view);
+    if (!may_be_slow || troubled || spec_read(spec, &policy, NULL)) return false;
     uint64_t deadline_ms = policy.update.deadline_ms;
     policy_done(&policy);
     return clock_mono_ms() - w->begun_ms < deadline_ms;
@@ -277,13 +286,6 @@ static enum outcome held_judge(struct watch *w, const ServiceRow *s) {
     if (hopeless || time_over(w, 0)) return give_up(w, "%s The masters start it when that is so.", s->reason);
     if (!s->trouble) progress_say(w, s->reason);
     return GOES_ON;
-}
-
-/* Returns what the agent does before the run can begin, such as a pull, or NULL. */
-static const char *run_preparation(const ServiceView *view) {
-    for (size_t i = 0; i < view->n_copies; i++)
-        if (view->copies[i]->progress) return view->copies[i]->progress;
-    return NULL;
 }
 
 /* Others wait for this job, so its run is followed to its end. */
