@@ -1,0 +1,174 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What somebody who comes from Docker types first: `up` without -p, `run --image`, and `job run SERVICE COMMAND`."""
+
+import concurrent.futures
+import os
+import pathlib
+import time
+
+import pytest
+from apart import enter, needs_root
+from cluster import Cluster, wait_until
+from rig import PATIENCE, WHERE
+from stack_hosts import fetch
+from test_stacks import ALONE, Site
+
+pytestmark = needs_root
+
+AS_PLAIN, AS_STACK = "compose.yaml is read as a plain file", "compose.yaml is read as the stack"
+PLAIN_WAIT_S = 10  # after which a command gives up on copies that do nothing
+
+
+@pytest.fixture(scope="module")
+def running():
+    enter("first_runs")
+    os.environ["no_proxy"] = "*"
+    made = Site()
+    try:
+        made.cluster.start()
+        made.cluster.ready(PATIENCE)
+        yield made
+    finally:
+        print(made.cluster.tails())
+        made.cluster.stop()
+        made.registry.close()
+
+
+@pytest.fixture
+def go(monkeypatch):
+    """Changes into a directory, whose name is that of its stack."""
+
+    def change(name: str) -> None:
+        (WHERE / name).mkdir(exist_ok=True)
+        monkeypatch.chdir(WHERE / name)
+
+    return change
+
+
+def test_a_port_that_no_agent_offers_makes_a_stack_whose_services_reach_each_other(running, go):
+    go("simple")
+    serve = "exec httpd -f -p 0.0.0.0:%d -h /data"
+    app = {"ports": ["18080:80"], "sh": "until wget -qO /data/got http://db:5432/seed; do sleep 1; done; " + serve % 80}
+    running.write({"app": app, "db": {"volumes": ["rows:/data"], "sh": serve % 5432}}, volumes={"rows": None})
+    assert running.typed("up", "--plan").startswith(f"{AS_STACK} simple")
+    running.up()
+
+    def page():
+        try:
+            return fetch(running.cluster.agents[0].host, 18080, "/got")
+        except OSError:
+            return None
+
+    assert wait_until("the page of db", PATIENCE, page, 0.2) == b"seed\n"
+    assert "simple-db: unchanged" in running.up()
+    assert "simple-db: removed" in running.typed("down")
+
+
+def test_a_lack_of_capacity_or_of_agents_does_not_change_the_reading(running, go):
+    go("large")
+    huge = {"deploy": {"resources": {"reservations": {"cpus": "9999"}}}}
+    for port, reading in ("31000:80", AS_PLAIN), ("80", AS_PLAIN), ("18081:80", AS_STACK):
+        running.write({"large": {**huge, "ports": [port]}})
+        assert running.typed("up", "--plan").startswith(reading), port
+    bare = Cluster(WHERE / "bare", masters=1, agents=0)
+    try:
+        bare.start()
+        bare.ready(PATIENCE)
+        assert bare.conclave("up", "--plan", status=0).stdout.startswith(AS_PLAIN)
+    finally:
+        bare.stop()
+
+
+def test_an_unset_variable_makes_a_stack_but_not_of_a_file_that_has_run(running, go, monkeypatch):
+    go("unset")
+    running.write({"titled": {"environment": ["TITLE=${TITLE}"]}})
+    plan = running.typed("up", "--plan")
+    assert plan.startswith(AS_STACK) and "TITLE is not set, so it is empty" in plan and "$$" not in plan
+    running.write({"titled": {"environment": ["TITLE=${TITLE}"], "sh": ""}})
+    monkeypatch.setenv("TITLE", "t")
+    assert "titled: create" in running.up("-d").splitlines()
+    monkeypatch.delenv("TITLE")
+    for flags in (), ("--take-over",):
+        assert "TITLE is not set; set it" in running.up(*flags, status=1)
+    assert "titled: removed" in running.typed("down").splitlines()
+
+
+def test_an_unset_variable_in_the_source_of_a_mount_is_a_mistake(running, go):
+    go("mounted")
+    for mount in "${DATA}/db:/data", "/srv/$DATA:/data", "rows${DATA}:/data":
+        running.write({"a": {"environment": ["T=${TITLE}"], "volumes": [mount]}}, volumes={"rows": None})
+        said = running.up("--plan", status=1)
+        assert "volumes: the variable DATA is not set" in said and "1 line has" in said and "$$" not in said
+    running.write({"a": {"volumes": ["rows:/data/${PART}"]}}, volumes={"rows": None})
+    assert running.typed("up", "--plan").startswith(AS_STACK)
+
+
+def test_the_names_and_volumes_of_another_file_make_a_stack_unless_it_is_the_same_file(running, go):
+    store = {"volumes": ["files:/data"], "sh": "echo row >>/data/seed; cat /data/seed"}
+    go("first")
+    running.write({"store": store}, volumes={"files": None})
+    assert "read as a plain file" in running.up()
+    go("renamed")
+    running.write({"store": store}, volumes={"files": None})
+    assert "store belongs to another file" in running.up(status=1)
+    go("second")
+    running.write({"store": {"image": running.image("other")}})
+    assert running.typed("up", "--plan").startswith(AS_STACK)
+    assert running.typed("up", "--plan", "--take-over").startswith(AS_PLAIN)
+    running.write({"archive": store}, volumes={"files": None})
+    assert running.up().startswith(AS_STACK)
+    assert running.said("archive") == "seed row"
+
+
+def test_a_file_that_is_no_stack_either_keeps_its_plain_reading(running, go):
+    go("undeclared")
+    running.write({"web": {"ports": ["18082:80"], "volumes": ["undeclared:/data"]}})
+    plan = running.typed("up", "--plan")
+    assert plan.startswith(AS_PLAIN) and "no agent offers the port 18082" in plan
+
+
+def test_of_a_file_with_builds_only_the_builds_are_named(running, go):
+    go("built")
+    pathlib.Path("compose.yaml").write_text(
+        "services:\n  web: {build: ., container_name: w, depends_on: [db]}\n  db: {build: db, networks: [n]}\n"
+        "networks: {n: }\n"
+    )
+    *mistakes, last = running.up(status=1).splitlines()
+    assert len(mistakes) == 2 and all(": build: " in line for line in mistakes) and "2 lines" in last
+
+
+def test_run_and_a_plain_file_wait_for_a_slow_pull(running, go):
+    go("slow")
+    image = running.image("slow")
+    ready = time.monotonic() + PLAIN_WAIT_S + 3
+
+    def linger(path: str) -> None:
+        if "/slow/blobs/" in path:
+            time.sleep(max(0, ready - time.monotonic()))
+
+    running.registry.before = linger
+    running.write({"pulled": {"image": image, "sh": ""}})
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        of_file = pool.submit(running.typed, "up")
+        assert "1 of 1 copies are up" in running.typed("run", "--name", "slow", "--image", image, "sleep", "600")
+        assert "pulled: 1 of 1 copies are up" in of_file.result()
+
+
+def test_a_service_in_the_place_of_a_program_is_refused_with_the_command_that_was_meant(running, go, tmp_path):
+    go("shop")
+    needs = {"depends_on": {"setup": {"condition": "service_completed_successfully"}}}
+    running.write({"touch": {**ALONE, **needs, "sh": ""}, "setup": {**ALONE, "command": "echo"}})
+    running.up()
+    mark = str(tmp_path / "mark")
+    meant = "conclave task exec shop-touch.1 -- ls 'a b'"
+    for verb in ("job", "run"), ("run",), ("run", "-d"):
+        assert "is a service" in running.typed(*verb, "touch", mark, status=None)
+        assert meant in running.typed(*verb, "touch", "ls", "a b", status=None)
+    assert "conclave job run shop-setup runs it" in running.typed("job", "run", "setup", "now", status=1)
+    go("elsewhere")
+    for name in "touch", "shop-touch":
+        assert meant in running.typed("job", "run", name, "ls", "a b", status=1)
+    assert not os.path.exists(mark) and "run-" not in running.typed("job", "ls")
+    running.typed("job", "run", "--", "touch", mark)
+    wait_until("the program of the host", PATIENCE, lambda: os.path.exists(mark), 0.1)
+    running.typed("run", "touch", mark)
