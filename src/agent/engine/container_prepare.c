@@ -141,6 +141,7 @@ static int order_make(struct preparation *p, const struct launch *launch, struct
                                           .confined = task_is_confined(info),
                                           .image_check = labels.image_check,
                                           .image_volumes = labels.image_volumes,
+                                          .unmade_paths = labels.host_paths,
                                           .image_digest = launch->order->image_digest,
                                           .attachment = p->task->attachment,
                                           .image_scope = p->on->role_pulls ? launch->role : NULL,

@@ -28,6 +28,7 @@ struct container_order { /* all borrowed; paths are absolute */
     const Conclave__Networks__Attachment *attachment; /* NULL: it is on no network of a stack */
     uint64_t disk_bytes;                              /* 0: the task asked for none */
     const char *image_check, *image_volumes;          /* as struct task_labels has them */
+    const char *unmade_paths;                         /* LABEL_HOST_PATHS, or NULL */
 };
 
 /* Appends the order's file to `ret`. With an image the commands of `spec` become those of the runtime. */

@@ -118,6 +118,13 @@ static const char *digest_of(const struct reporter *r, const struct instance *ta
                : NULL;
 }
 
+static const char *host_paths_of(const struct reporter *r, const struct instance *task, char *text, size_t size) {
+    return task->prepared && task->path &&
+                   container_dir_text(r->options.store->work_fd, task->path, PREPARER_HOST_PATHS, text, size) == 0
+               ? text
+               : NULL;
+}
+
 static bool wait_status_read(const struct store *store, const struct instance *executor, int *ret) {
     struct exit_record end;
     if (!executor->path || container_dir_exit(store->work_fd, executor->path, &end, NULL) != 0) return false;
@@ -128,7 +135,7 @@ static bool wait_status_read(const struct store *store, const struct instance *e
 static int status_of(const struct reporter *r, const struct instance *task, const struct workload_update *update,
                      const uint8_t uuid[16], const Mesos__V1__TaskStatus *given, struct buf *ret) {
     const struct task_parent *parent = task->parent;
-    char address[64], digest[2 * IMAGE_DIGEST_TEXT], volumes[IMAGE_VOLUMES_BYTES + 1];
+    char address[64], digest[2 * IMAGE_DIGEST_TEXT], volumes[IMAGE_VOLUMES_BYTES + 1], paths[HOST_PATHS_BYTES + 1];
     bool lacks_volumes =
         update->state == TASK_FAILED && task->prepared && task->path &&
         container_dir_text(r->options.store->work_fd, task->path, PREPARER_VOLUMES, volumes, sizeof volumes) == 0 &&
@@ -143,6 +150,7 @@ static int status_of(const struct reporter *r, const struct instance *task, cons
                                        .ip = address_of(r, task, address, sizeof address),
                                        .digest = digest_of(r, task, digest, sizeof digest),
                                        .image_volumes = lacks_volumes ? volumes : NULL,
+                                       .host_paths = host_paths_of(r, task, paths, sizeof paths),
                                        .wall_ms = clock_wall_ms(),
                                        .check = checkups_check(task),
                                        .pid = task->workload.pid,

@@ -47,7 +47,8 @@ bool path_within(const char *path, const char *directory) {
     return *path && !strncmp(path, directory, len) && (path[len] == '/' || !path[len]);
 }
 
-static bool is_shared(const struct job *job, const char *path) {
+bool host_path_permitted(const struct job *job, const char *path) {
+    if (job->order->any_host_path) return true;
     char *list = text_of("%s", job->order->host_paths), real[PATH_MAX];
     if (path_within(path, job->order->work) || path_within(job->order->work, path)) return false;
     for (const char *one; (one = strsep(&list, ",")) != NULL;)
@@ -57,7 +58,7 @@ static bool is_shared(const struct job *job, const char *path) {
 
 int host_path_open(const struct job *job, const char *path, struct err *err) {
     int fd = path_open(AT_FDCWD, path, O_PATH, 0), sys = errno;
-    if (!job->order->any_host_path && !is_shared(job, fd >= 0 ? path_of(fd) : path))
+    if (!host_path_permitted(job, fd >= 0 ? path_of(fd) : path))
         return err_set(
             err, ERR_FORBIDDEN,
             "%.120s is outside this agent's --host-paths, so it needs the right 'host' (in a service, x-host: true)",

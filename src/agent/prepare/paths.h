@@ -16,6 +16,8 @@ int path_make(int dir_fd, const char *path, bool file, const struct job_user *ow
 const char *path_of(int fd);
 /* Tells whether `path` is `directory` or lies below it. */
 bool path_within(const char *path, const char *directory);
+/* Tells whether the task may use a path of the host that has no links. */
+bool host_path_permitted(const struct job *job, const char *path);
 /* Opens a path of the host as O_PATH if the task may use it. Returns the descriptor or an error. */
 int host_path_open(const struct job *job, const char *path, struct err *err);
 

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "agent/common/mount_calls.h"
+#include "agent/prepare/host_mounts.h"
 #include "agent/prepare/named_volume.h"
 #include "agent/prepare/paths.h"
 #include "agent/prepare/secret_files.h"
@@ -51,7 +52,8 @@ static int tmpfs_make(const struct container_volume *v) {
 }
 
 static int source_open(const struct job *job, const struct container_volume *v, struct err *err) {
-    if (v->kind == VOLUME_HOST || v->kind == VOLUME_DEVICE) return host_path_open(job, v->source, err);
+    if (v->kind == VOLUME_HOST) return host_mount_open(job, v->source, err);
+    if (v->kind == VOLUME_DEVICE) return host_path_open(job, v->source, err);
     const char *sandbox = v->of_parent ? job->order->parent_sandbox : job->order->sandbox;
     if (!sandbox) return err_set(err, ERR_INVALID, "the container has no parent");
     int parent = path_open(AT_FDCWD, sandbox, O_PATH, 0);
@@ -88,7 +90,7 @@ int mounts_open(struct job *job, const char *image, struct mounts *mounts, struc
         job->step = text_of("mount the volume %.150s", r->volumes[i].target);
         rc = volume_open(job, &r->volumes[i], image, mounts, err);
     }
-    return rc;
+    return rc ? rc : host_mounts_report(job, err);
 }
 
 static int attach(const struct mounted *m, int target, struct err *err) {

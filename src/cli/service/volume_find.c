@@ -9,7 +9,7 @@
 #include "cli/client/lookup.h"
 #include "scheduler/state/volumes/volumes.h"
 
-#define PATH_BYTES 4096
+#define PATH_BYTES 8192
 
 static void parameter_add(struct buf *path, const char *key, const char *value) {
     if (!value) return;
@@ -28,7 +28,7 @@ static const char *machine_resolve(const struct service_client *c, const char *t
 int volumes_get(struct service_client *c, const struct volume_query *q, struct arena *arena, VolumeList **ret) {
     ProtobufCMessage *message = NULL;
     struct buf path;
-    if (q->name && !volume_name_valid(q->name))
+    if (q->name && !volume_name_valid(q->name) && !(is_host_path(q->name) && strlen(q->name) < HOST_PATH_BYTES))
         return err_set(&c->err, ERR_INVALID, "'%.60s' is not the name of a volume; conclave volume ls lists them",
                        q->name);
     buf_init(&path, PATH_BYTES);

@@ -13,25 +13,30 @@
 
 static void note_print(const VolumeRow *v, const char *what) {
     char line[600], size[24];
-    (void)snprintf(line, sizeof line, "the volume %.60s (%s) on %.64s %s", v->name, size_text(v->bytes, size),
-                   v->machine, what);
+    if (is_host_path(v->name))
+        (void)snprintf(line, sizeof line, "the host path %.100s on %.64s %s", v->name, v->machine, what);
+    else
+        (void)snprintf(line, sizeof line, "the volume %.60s (%s) on %.64s %s", v->name, size_text(v->bytes, size),
+                       v->machine, what);
     text_plain(line);
     fprintf(stderr, "conclave: note: %s\n", line);
 }
 
 /* Prints a note for each current volume of the query. */
-static void notes_print(struct service_client *c, const struct volume_query *q, const char *what) {
+static void notes_print(struct service_client *c, const struct volume_query *q, const char *what, const char *of_path) {
     VolumeList *list = NULL;
     unsigned reported = 0;
     if (volumes_get(c, q, &c->arena, &list)) return;
     for (size_t i = 0; i < list->n_volumes; i++)
-        if (list->volumes[i]->current && reported++ < NOTES_MAX) note_print(list->volumes[i], what);
+        if (list->volumes[i]->current && reported++ < NOTES_MAX)
+            note_print(list->volumes[i], is_host_path(list->volumes[i]->name) ? of_path : what);
     if (reported > NOTES_MAX)
         fprintf(stderr, "conclave: note: so do %u more; conclave volume ls lists them\n", reported - NOTES_MAX);
 }
 
 void volumes_report_kept(struct service_client *c, const char *service) {
-    notes_print(c, &(struct volume_query){.service = service}, "stays; only conclave volume rm deletes it");
+    notes_print(c, &(struct volume_query){.service = service}, "stays; only conclave volume rm deletes it",
+                "stays, and its stack returns to that machine; conclave volume rm forgets the machine");
 }
 
 void volumes_report_stranded(const struct options *o, const char *agent_id) {
@@ -39,7 +44,8 @@ void volumes_report_stranded(const struct options *o, const char *agent_id) {
     arena_init(&c.arena, CLIENT_ANSWER_MAX);
     notes_print(
         &c, &(struct volume_query){.machine = agent_id},
-        "is stranded by this: its directory stays there, and its copies wait until conclave volume abandon or choose");
+        "is stranded by this: its directory stays there, and its copies wait until conclave volume abandon or choose",
+        "is stranded by this: its files stay there, and its copies wait until conclave volume abandon");
     arena_done(&c.arena);
 }
 

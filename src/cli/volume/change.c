@@ -69,7 +69,9 @@ static int remove_one(struct change *ch) {
         }
     if (rc == 0)
         service_say(c, "%s on %s: %s", v->name, v->machine,
-                    v->reachable ? "deleted" : "forgotten; the directory stays on that machine, which was given up");
+                    *v->name == '/' ? "forgotten; the files of a host path stay where they are"
+                    : v->reachable  ? "deleted"
+                                    : "forgotten; the directory stays on that machine, which was given up");
     return rc;
 }
 
@@ -121,7 +123,10 @@ int volume_abandon_main(int argc, char **argv) {
     ch.query.name = argv[rest];
     int rc = volume_find(c, &ch.query, &ch.volume);
     if (rc == 0) rc = change_send(&ch, "abandon");
-    if (rc == 0)
+    if (rc == 0 && *ch.volume->name == '/')
+        service_say(c, "%s on %s: abandoned; its copies may start on any machine, and its files stay where they are",
+                    ch.volume->name, ch.volume->machine);
+    else if (rc == 0)
         service_say(
             c,
             "%s on %s: abandoned; its copies start without it, and what is left of it stays until conclave volume rm",

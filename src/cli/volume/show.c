@@ -39,6 +39,12 @@ static const char *state_cell(const void *row, char ret[CELL_BYTES]) {
     return cell_printf(ret, "%.20s%s", v->state, v->reachable ? "" : ", away");
 }
 
+/* Nobody measures a host path. */
+static const char *size_cell(const void *row, char ret[CELL_BYTES]) {
+    const VolumeRow *v = row;
+    return *v->name == '/' ? NULL : size_text(v->bytes, ret);
+}
+
 static const char *note_cell(const void *row, char ret[CELL_BYTES]) {
     const VolumeRow *v = row;
     (void)ret;
@@ -49,7 +55,7 @@ static const struct column columns[] = {
     {"VOLUME", .field = "name"},
     {"MACHINE", .field = "machine"},
     {"STATE", .cell = state_cell},
-    {"SIZE", .field = "bytes", .format = size_text},
+    {"SIZE", .cell = size_cell},
     {"USERS", .cell = users_cell},
     {"ROLE", .field = "role"},
     {"AGE", .field = "created_wall_ms", .format = age_text},
@@ -58,10 +64,10 @@ static const struct column columns[] = {
 };
 
 static void details_print(const struct service_client *c, const VolumeRow *v) {
-    char state[CELL_BYTES], size[24], user[USERS_BYTES], when[32];
+    char state[CELL_BYTES], size_of[CELL_BYTES], user[USERS_BYTES], when[32];
     service_say(c, "%s on %s", v->name, v->machine);
     service_say(c, "  state      %s", state_cell(v, state));
-    service_say(c, "  size       %s", size_text(v->bytes, size));
+    if (size_cell(v, size_of)) service_say(c, "  size       %s", size_of);
     service_say(c, "  role       %s", v->role);
     service_say(c, "  agent      %s", v->agent_id ? v->agent_id : "forgotten");
     service_say(c, "  created    %s", wall_text(v->created_wall_ms, when));

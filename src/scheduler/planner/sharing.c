@@ -77,8 +77,9 @@ struct home sharing_home(const struct state *state, const struct slot *slot) {
     for (uint32_t i = 0; i < policy->mount_count && home.kind <= HOME_AT; i++) {
         const struct spec_mount *mount = &policy->mounts[i];
         who.follows = service_single(service) || mount->shared;
-        const struct volume *v = mount->writes ? joined_volume(state, &who, version, mount->name) : NULL;
-        if (v && home.kind == HOME_ANY)
+        const struct volume *v =
+            mount->writes && !is_host_path(mount->name) ? joined_volume(state, &who, version, mount->name) : NULL;
+        if (v && !home.volume)
             home = (struct home){.kind = HOME_AT, .volume = v, .agent = volume_agent(state, v)};
         else if (v && memcmp(v->home, home.volume->home, sizeof v->home) != 0) /* apply permits only the other one */
             home = (struct home){

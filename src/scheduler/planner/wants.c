@@ -103,7 +103,7 @@ static uint64_t want_rank(void *ctx, const struct agent *agent) {
     if (misfit != MISFIT_NONE) return misfit == MISFIT_NO_HOST || misfit == MISFIT_NO_ADDRESS ? bar(w) : RANK_NEVER;
     if (!placement_shelters(agent, w->flees_ms)) return RANK_NEVER;
     if (!slot) return 0;
-    if (w->version->policy.mount_count &&
+    if (policy_has_home(&w->version->policy) &&
         (w->pinned ? home_refuses(state, slot, agent) : !slot_may_start_at(state, slot, agent)))
         return RANK_NEVER;
     const struct task *unreachable = state_task(state, slot->task);
@@ -135,7 +135,7 @@ static bool is_still_due(const struct want *w, const struct slot *slot, const st
         return false;
     if (want_awaits_digest(p, w->note, slot)) return false;
     if (!w->pinned && !group_admits(w->note, w->version, agent, &(uint32_t){0})) return false;
-    if (w->version->policy.mount_count == 0) return true;
+    if (!policy_has_home(&w->version->policy)) return true;
     const struct home home = placement_home(p->view.state, slot);
     *ret_claims = home.kind == HOME_AT && !home.claimed;
     if (!home.claimed && (p->now.volumes_unknown || w->note->claiming)) return false;

@@ -11,6 +11,7 @@
 #include "scheduler/state/services/services.h"
 #include "scheduler/state/sight.h"
 #include "scheduler/state/volumes/volumes.h"
+#include "services/spec/spec_paths.h"
 #include "wire/encoding.h"
 
 enum question_kind {                           /* Mesos' first: their plain form is for the leader alone */
@@ -79,7 +80,7 @@ struct question {
     char search[STATE_ID_MAX + 1];      /* question_finds */
     unsigned order;                     /* enum question_order */
     char service[SERVICE_NAME_MAX + 1]; /* only this one; "": all */
-    char volume[VOLUME_NAME_MAX + 1], role[STATE_ID_MAX + 1]; /* likewise, of volumes */
+    char volume[HOST_PATH_BYTES], role[STATE_ID_MAX + 1]; /* likewise, of volumes */
     char source[SERVICE_SOURCE_MAX + 1]; /* only the services of this file or stack, and their volumes */
     unsigned sort;                       /* enum question_sort */
     bool copies;                         /* a list of services has their copies too; one of roles, who waits */

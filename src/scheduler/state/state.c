@@ -39,6 +39,7 @@ static void state_init(struct state *state) {
     slab_init(&state->batch_inputs, sizeof(struct batch_input));
     slab_init(&state->batch_notes, sizeof(struct batch_note));
     slab_init(&state->volumes_moving, sizeof(uint64_t));
+    slab_init(&state->host_paths, sizeof(uint64_t));
     queue_init(&state->history);
     queue_init(&state->removed);
     command_arena_init(&state->arena);

@@ -93,6 +93,7 @@ struct state {
     uint32_t quota_roles; /* quota.h */
     uint64_t quota_changes;
     struct slab_table volumes_moving; /* has the numbers of those in VOLUME_MOVING */
+    struct slab_table host_paths;     /* likewise of those that are host paths */
     uint32_t agents_by_status[AGENT_STATUSES], frameworks_by_status[FRAMEWORK_STATUSES];
     uint64_t tasks_now[TASK_STATES];
     uint64_t tasks_live, tasks_completed;

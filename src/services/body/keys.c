@@ -198,6 +198,8 @@ const struct compose_key compose_keys[] = {
     OF_STACK("x-per-copy", KEY_WORDS, "per_copy"),
     OF_STACK("x-nocopy", KEY_WORDS, "no_copy"),
     OF_STACK("x-beside", KEY_WORDS, "beside"),
+    OF_STACK("x-shared-paths", KEY_LIST, "shared_paths"),
+    OF_STACK("x-existing-paths", KEY_LIST, "existing_paths"),
     {"tmpfs", KEY_WORDS, .field = "tmpfs"},
     {"read_only", KEY_SWITCH, .field = "read_only"},
     {"network_mode", KEY_TEXT, .field = "network_mode"},

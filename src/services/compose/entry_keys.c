@@ -4,7 +4,7 @@
 
 static const struct stack_key bind_keys[] = {
     REFUSED("propagation", "|private|rprivate|", "mounts do not propagate, so remove it"),
-    NOTED("create_host_path", NO, "a path of the machine must exist"),
+    LOOKED_UP("create_host_path"),
     REFUSED("recursive", "|enabled|", "mounts below the path always come along, so remove it"),
     NOTED("selinux", NULL, "nothing is labelled for SELinux"),
     {0},

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "services/compose/keys.h"
 
+#include "services/compose/host_mounts.h"
 #include "services/compose/key_rows.h"
 #include "wire/resources_task.h"
 
@@ -142,6 +143,7 @@ const struct stack_key stack_service_keys[] = {
     NOTED("x-options", NULL, ONLY_PLAIN),
     SAME("x-role"),
     READ("x-host", stack_same_switch_read),
+    READ("x-shared-paths", stack_shared_paths_read),
     READ("x-confined", stack_same_switch_read),
     {"x-schedule", STACK_SUPPORTED, .read = stack_schedule_read, .keys = schedule},
 
@@ -222,6 +224,7 @@ const struct stack_key stack_top_keys[] = {
 };
 
 void (*const stack_steps[])(struct stack_reader *r) = {
-    stack_health_step, stack_volumes_from_step, stack_networks_step,  stack_relative_step,
-    stack_beside_step, stack_order_step,        stack_resources_step, NULL,
+    stack_health_step,    stack_volumes_from_step, stack_networks_step,
+    stack_relative_step,  stack_beside_step,       stack_order_step,
+    stack_resources_step, stack_host_mounts_step,  NULL,
 };

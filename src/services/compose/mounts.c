@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "services/body/numbers.h"
+#include "services/compose/host_mounts.h"
 #include "services/compose/keys.h"
 #include "wire/container_values.h"
 #include "wire/docker_parameters.h"
@@ -130,10 +131,8 @@ static void path_mount(struct stack_reader *r, const struct mount *m) {
                       "the masters (docs/NETWORKS.md)");
     } else if (*m->source != '/') {
         stack_relative_mount(r, m->item, m->source, m->target, m->read_only);
-    } else if (mount_add(r, m, stack_path_join(r, "/", m->source)) && !stack_find(r->definition, "x-host")) {
-        stack_note(r, m->item,
-                   "a path of the machines must exist on each, and lie within the agents' --host-paths unless the "
-                   "service has x-host: true");
+    } else if (mount_add(r, m, stack_path_join(r, "/", m->source))) {
+        stack_host_mount_follow(r, m->item, stack_path_join(r, "/", m->source));
     }
 }
 

@@ -12,6 +12,7 @@
 #include "services/spec/spec_app.h"
 #include "services/spec/spec_networks.h"
 #include "services/spec/spec_order.h"
+#include "services/spec/spec_paths.h"
 #include "services/spec/spec_rules.h"
 #include "wire/container_request.h"
 #include "wire/health_check.h"
@@ -309,10 +310,10 @@ static void schedule_read(struct reading *r, const Conclave__Services__Schedule 
 static void need_read(struct reading *r, const Conclave__Services__Spec *spec, struct policy *ret) {
     struct err cause;
     r->section = "deploy.";
-    if (resources_need_of(spec->resources, spec->n_port_names, &ret->need, &cause))
-        require(r, false, "resources", cause.text);
+    size_t ports = spec_has_local_ports(spec) ? 0 : spec->n_port_names;
+    if (resources_need_of(spec->resources, ports, &ret->need, &cause)) require(r, false, "resources", cause.text);
     require(r, !resources_empty(&ret->need.amounts), "resources", "a copy must take something");
-    for (size_t i = 0; r->rc == 0 && i < spec->n_port_names; i++)
+    for (size_t i = 0; r->rc == 0 && i < ports; i++)
         if (spec_port(spec, i).host && resources_need_fix_port(&ret->need, spec_port(spec, i).host, &cause))
             require(r, false, "resources", cause.text);
     if (resources_compose_limits(spec->cpu_limit, spec->memory_limit, &ret->need.amounts, ret->limits, &cause))
@@ -399,7 +400,7 @@ static void stack_keys_check(struct reading *r, const Conclave__Services__Spec *
     r->section = "";
     if (!spec->stack) {
         bool any = spec->stack_service || spec->n_options || spec->has_global || spec->n_per_copy || spec->n_no_copy ||
-                   spec->n_deploy_labels || spec->n_beside ||
+                   spec->n_deploy_labels || spec->n_beside || spec->n_shared_paths || spec->n_existing_paths ||
                    (spec->health && (spec->health->has_of_image || spec->health->has_start_interval_ms));
         require(r, !any, "x-stack", "is missing, and the service has keys that only a stack has");
         return;
@@ -503,6 +504,7 @@ int spec_read(const Conclave__Services__Spec *spec, struct policy *ret, struct e
     volume_names_read(&r, spec, "x-caches", spec->caches, spec->n_caches);
     stack_keys_check(&r, spec);
     if (r.rc == 0) r.rc = spec_order_check(spec, err);
+    if (r.rc == 0) r.rc = spec_paths_check(spec, err);
     if (r.rc == 0) mounts_read(spec, &policy);
     if (r.rc)
         policy_done(&policy);

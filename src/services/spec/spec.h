@@ -44,7 +44,7 @@ struct rollout {
     uint64_t monitor_ms, delay_ms, deadline_ms;
 };
 
-struct spec_mount { /* a named volume that is no cache */
+struct spec_mount { /* a named volume that is no cache, or a host path (spec_paths.h) */
     char *name;
     bool writes;
     bool shared; /* all copies go to the one machine that has it, as in a stack */
@@ -75,6 +75,7 @@ struct policy {
     struct spec_mount *mounts; /* each name once */
     uint32_t mount_count;
     bool writes; /* one of them */
+    bool hosts;  /* the volumes of services that share its network decide where it runs */
     bool counts; /* a rule of placement depends on where the other copies are */
     bool roams;  /* a constraint asks for a region or a machine, so copies may run outside the masters' region */
 };
@@ -85,6 +86,10 @@ int spec_read(const Conclave__Services__Spec *spec, struct policy *ret, struct e
 void policy_done(struct policy *policy);
 /* Returns the mount of that name, or NULL. */
 const struct spec_mount *policy_mount(const struct policy *policy, const char *name);
+/* Whether volumes or host paths may decide on the machine of a copy. */
+static inline bool policy_has_home(const struct policy *policy) {
+    return policy->mount_count > 0 || policy->hosts;
+}
 
 /* Writes the name of the volume that a stack's service has at an absolute path for which its file names none. */
 void spec_anonymous_volume(const char *stack, const char *key, const char *path, size_t path_len,

@@ -12,9 +12,8 @@
 
 #define STATUS_ARENA_BYTES (4u << 20)
 
-/* Copies the first label of the task's status that has this key and a valid value. */
-static bool label_reported(const struct state *state, const struct task *task, const char *key,
-                           bool (*valid)(const char *), char *ret) {
+bool label_reported(const struct state *state, const struct task *task, const char *key, bool (*valid)(const char *),
+                    char *ret) {
     const struct bytes bytes = task_status(state, task);
     struct arena arena;
     bool found = false;

@@ -199,6 +199,7 @@ static void copy_follow(struct apply *a, struct task *task) {
     if (task->number == found->lost_task) copy_unlist(a, task);
     if (task->number != found->task && task->number != found->old_task) return;
     if (task->number == found->task && task->state == TASK_RUNNING) slot_volumes_made(a, found, task);
+    if (task->number == found->task) slot_paths_follow(a, found, task);
     build_follow(a, found, task);
     unreachable_follow(a, task);
     if (task_state_terminal(task->state) && copy_version(a->state, task)->parsed->n_networks)

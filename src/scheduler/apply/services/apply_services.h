@@ -161,4 +161,15 @@ void slot_volumes_made(struct apply *a, const struct slot *slot, const struct ta
 /* Takes STEP_pin for a slot that is being changed. */
 void slot_pin(struct apply *a, struct slot *slot);
 
+/* ---- apply_paths.c (state/volumes/host_paths.h) ---- */
+/* A new version takes over what the one before it knows of host paths. `before` may be NULL. */
+void version_paths_inherit(struct version *version, const struct version *before);
+/* The service was put or scaled. `renewed`: it has a new version. Returns whether that has changed anything. */
+bool service_paths_settle(struct apply *a, const struct service *service, bool renewed);
+/* Follows what the status of the slot's copy says of its host paths. */
+void slot_paths_follow(struct apply *a, const struct slot *slot, const struct task *task);
+/* apply_build.c: copies the first label of the task's status that has this key and a valid value. */
+bool label_reported(const struct state *state, const struct task *task, const char *key, bool (*valid)(const char *),
+                    char *ret);
+
 #endif

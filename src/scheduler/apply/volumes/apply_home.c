@@ -30,7 +30,8 @@ void slot_volumes_made(struct apply *a, const struct slot *slot, const struct ta
     const struct agent *agent = state_agent(a->state, task->agent);
     for (uint32_t i = 0; i < policy->mount_count; i++) {
         const struct volume *volume = state_volume_at(a->state, role, policy->mounts[i].name, agent->uuid);
-        if (volume && volume->made == VOLUME_UNMADE) volume_change(a->state, volume)->made = VOLUME_UNMARKED;
+        if (volume && volume->made == VOLUME_UNMADE && !volume_is_path(volume))
+            volume_change(a->state, volume)->made = VOLUME_UNMARKED;
     }
 }
 

@@ -24,10 +24,18 @@ static enum outcome_code refuse_moving(struct apply *a, const struct volume *vol
     return apply_refuse(a, "%.60s is being moved: wait, or end that with conclave volume move --cancel", volume->name);
 }
 
+static enum outcome_code refuse_path(struct apply *a, const struct volume *volume) {
+    return apply_refuse(a,
+                        "%.40s is a host path, whose files stay where they are: stop its services, copy the files, "
+                        "conclave volume rm it, and name the new machine in a constraint",
+                        volume->name);
+}
+
 /* ---- moves ---- */
 
 static enum outcome_code mover_check(struct apply *a, const struct volume *v, const struct agent *target) {
     if (v->phase == VOLUME_MOVING) return refuse_moving(a, v);
+    if (volume_is_path(v)) return refuse_path(a, v);
     if (volume_persistent(v))
         return apply_refuse(a, "%.60s is a framework's persistent volume, which stays with its reservation", v->name);
     if (!volume_movable(v))
@@ -185,6 +193,7 @@ static void service_choose(struct apply *a, const struct service *service, const
 enum outcome_code apply_volume_choose(struct apply *a, const Conclave__Log__VolumeChoose *c) {
     const struct volume *volume = state_volume(a->state, c->volume);
     if (!volume) return not_found(a);
+    if (volume_is_path(volume)) return refuse_path(a, volume);
     if (choice_check(a, volume, c->service)) return OUTCOME_REFUSED;
     bool stray = volume->phase == VOLUME_STRAY;
     volume_phase_set(a->state, volume, VOLUME_KEPT);
@@ -236,6 +245,7 @@ enum outcome_code apply_volume_abandon(struct apply *a, const Conclave__Log__Vol
     if (volume->phase == VOLUME_MOVING) return refuse_moving(a, volume);
     const struct task *task = running_task(a->state, volume);
     if (task) return apply_refuse(a, "%.60s runs on this volume: end it first with conclave stop", task->id);
+    if (volume_is_path(volume)) return path_forget(a, volume);
     claims_drop(a->state, volume);
     volume_phase_set(a->state, volume, volume->phase == VOLUME_LEFT ? VOLUME_MOVED : VOLUME_ASIDE);
     volume_tell(a, volume);
@@ -252,6 +262,7 @@ enum outcome_code apply_volume_remove(struct apply *a, const Conclave__Log__Volu
     if (service)
         return apply_refuse(a, "%.63s uses this volume: end it first with conclave stop or down", service->name);
     if (task) return apply_refuse(a, "%.60s still has this volume open: try again when it has ended", task->id);
+    if (volume_is_path(volume)) return path_forget(a, volume);
     claims_drop(a->state, volume);
     if (!agent || agent_given_up(agent)) { /* nobody would delete the directory */
         volume_drop(a->state, volume);

@@ -2,7 +2,8 @@
  * What the apply functions of volumes share:
  *
  *   apply_inventory.c   what agents find
- *   apply_volume.c      what operators want */
+ *   apply_volume.c      what operators want
+ *   apply_paths.c       the homes of host paths */
 #ifndef CONCLAVE_SCHEDULER_APPLY_VOLUMES_APPLY_VOLUMES_H
 #define CONCLAVE_SCHEDULER_APPLY_VOLUMES_APPLY_VOLUMES_H
 
@@ -17,5 +18,7 @@ void move_end(struct apply *a, uint64_t move, const char *why);
 void lineage_settle(struct apply *a, const struct volume *volume);
 /* Returns the later copy of this directory that lineage_settle would put in its place, or NULL. */
 const struct volume *lineage_newer(const struct volume *volume);
+/* Drops the home of a host path with its claims. Its files stay. */
+enum outcome_code path_forget(struct apply *a, const struct volume *volume);
 
 #endif

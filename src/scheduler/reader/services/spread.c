@@ -58,7 +58,7 @@ struct spread spread_of(const struct view *view, const struct service *service, 
     const struct version *version = state_version(view->state, service->version);
     struct spread spread = {0};
     struct zones zones = {0};
-    bool movable = version->policy.mount_count == 0 && service->replacing == 0 && !version->parsed->global;
+    bool movable = !policy_has_home(&version->policy) && service->replacing == 0 && !version->parsed->global;
     if (service->job || service->phase != SERVICE_STEADY) return spread;
     for (const struct slot *slot = NULL; (slot = service_slot_after(service, slot));) {
         const struct task *task = state_task(view->state, slot->task);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "services/spec/spec_paths.h"
 #include "scheduler/reader/services/stack_rows.h"
 
 #include <stdlib.h>
@@ -51,6 +52,7 @@ static void volume_names_write(struct json_writer *w, const struct member *first
         for (uint32_t i = 0; i < m->version->policy.mount_count && count < VOLUMES_MAX; i++) {
             size_t known = 0;
             names[count] = m->version->policy.mounts[i].name;
+            if (is_host_path(names[count])) continue;
             while (strcmp(names[known], names[count]) != 0)
                 known++;
             if (known == count) json_string(w, names[count++]);

@@ -46,10 +46,23 @@ static bool persistent_say(const struct agent *agent, const struct volume *v, st
     return true;
 }
 
+static bool path_say(const struct agent *agent, struct buf *ret) {
+    bool away = !agent || agent->status != AGENT_ACTIVE;
+    if (away)
+        SAY("Its machine %s. Its copies wait for it, unless conclave volume abandon lets them start elsewhere, without "
+            "its files.",
+            agent && !agent_given_up(agent) ? "is unreachable" : "was given up");
+    else
+        SAY("It is a host path, so the copies of its stack that mount it run on this machine. conclave volume rm "
+            "forgets that, and deletes no file.");
+    return away;
+}
+
 static bool kept_say(const struct state *state, const struct volume *v, struct buf *ret) {
     const struct agent *agent = volume_agent(state, v);
     const struct volume *other;
     if (volume_persistent(v)) return persistent_say(agent, v, ret);
+    if (volume_is_path(v)) return path_say(agent, ret);
     if (!agent || agent->status != AGENT_ACTIVE) {
         SAY("Its machine %s. Its copies wait for it, unless conclave volume abandon lets them start empty.",
             agent && !agent_given_up(agent) ? "is unreachable" : "was given up");
@@ -177,7 +190,10 @@ static enum home_wait misfit_say(const struct state *state, const struct slot *s
         SAY("it %s%.100s", misfit_words(why.misfit, home->agent), why.what ? why.what : "");
         if (why.misfit == MISFIT_NOT_READY || why.misfit == MISFIT_SHUT_DOWN) return HOME_WAIT_PASSES;
         if (why.misfit == MISFIT_DRAINED) SAY("; conclave agent undrain lets it start there");
-        if (name) SAY("; conclave volume move %s MACHINE takes it elsewhere", name);
+        if (name && is_host_path(name))
+            SAY("; to start elsewhere without its files, conclave stop the service, and conclave volume rm %s", name);
+        else if (name)
+            SAY("; conclave volume move %s MACHINE takes it elsewhere", name);
         return why.misfit == MISFIT_FULL || why.misfit == MISFIT_NO_HOST ? HOME_WAIT_PASSES : HOME_WAIT_STUCK;
     }
 }
@@ -189,6 +205,12 @@ static const char *first_written(const struct policy *policy) {
     return policy->mounts[i].name;
 }
 
+const char *home_stay_text(const struct policy *policy) {
+    return is_host_path(first_written(policy))
+               ? "a copy stays with the host path that it writes; docs/VOLUMES.md says how to move one"
+               : "a copy stays with its volume, which conclave volume move takes elsewhere";
+}
+
 enum home_wait home_wait_say(const struct view *view, const struct slot *slot, const struct home *home,
                              struct buf *ret) {
     const struct state *state = view->state;
@@ -197,6 +219,13 @@ enum home_wait home_wait_say(const struct view *view, const struct slot *slot, c
         SAY("for a choice: %.64s and %.64s both have a volume %s; conclave volume choose %s --machine HOST says which "
             "one has the data",
             volume_machine(state, v), volume_machine(state, home->other), v->name, v->name);
+        return HOME_WAIT_STUCK;
+    }
+    if (home->kind == HOME_APART && (volume_is_path(v) || volume_is_path(home->other))) {
+        SAY("for its mounts to be on one machine: %.64s has %s, and %.64s has %s; x-shared-paths lets it run apart "
+            "from "
+            "a path, and docs/VOLUMES.md says how to move one",
+            volume_machine(state, v), v->name, volume_machine(state, home->other), home->other->name);
         return HOME_WAIT_STUCK;
     }
     if (home->kind == HOME_APART) {
@@ -211,7 +240,8 @@ enum home_wait home_wait_say(const struct view *view, const struct slot *slot, c
     const struct placement why = placement_at_home(state, slot, home, ready);
     const struct task *earlier = why.misfit == MISFIT_NONE ? slot_earlier_writer(state, slot, home->agent) : NULL;
     if (why.misfit == MISFIT_NONE && (!earlier || earlier->number == slot->old_task)) return HOME_WAIT_NONE;
-    SAY("for %.64s, which has %s: ", v ? volume_machine(state, v) : home->agent->hostname,
+    SAY("for %.64s, %s %s: ", v ? volume_machine(state, v) : home->agent->hostname,
+        v || !state_keeps_volumes(state) ? "which has" : "where its stack already uses",
         v ? v->name : first_written(&state_version(state, slot->version)->policy));
     if (!earlier) return misfit_say(state, slot, home, why, ret);
     SAY("%s has still to end there", earlier->id);

@@ -25,5 +25,7 @@ enum home_wait {
  * `ret` may be NULL. */
 enum home_wait home_wait_say(const struct view *view, const struct slot *slot, const struct home *home,
                              struct buf *ret);
+/* Says why a copy that writes does not leave its machine. */
+const char *home_stay_text(const struct policy *policy);
 
 #endif

@@ -5,14 +5,19 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "scheduler/state/constraints.h"
+#include "scheduler/state/drain.h"
 #include "scheduler/state/quota.h"
 #include "scheduler/state/services/service_steps.h"
+#include "scheduler/state/volumes/host_paths.h"
+#include "scheduler/state/volumes/ties.h"
 
 /* ---- where ---- */
 
 struct search {
     const struct state *state;
     const struct service *service;
+    const struct version *version;
     const char *role;
     struct home home;
 };
@@ -99,30 +104,103 @@ static const struct volume *claimed_volume(const struct search *s, const struct 
         state_claim(s->state, s->role, mount->name, s->service->name, claim_index(s->service, slot));
     const struct volume *volume = claim ? state_volume(s->state, claim->volume) : NULL;
     /* While the claim was dormant, the service of another file may have taken the volume over. */
-    return volume && (claim->slot || is_candidate(s, mount, volume)) ? volume : NULL;
+    return volume && (claim->slot || volume_is_path(volume) || is_candidate(s, mount, volume)) ? volume : NULL;
+}
+
+/* Members of a cluster often have one path, each on the machine that its constraint names. */
+static bool may_follow(const struct search *s, const struct volume *volume) {
+    const struct agent *agent = volume_agent(s->state, volume);
+    return !agent || !constraints_unmet(s->version->parsed, agent);
+}
+
+/* A writer also finds the data of a stack that is down, as after a change of the stack's name. */
+static void path_follow(struct search *s, const struct spec_mount *mount) {
+    bool known = false;
+    for (const struct volume *v = NULL; (v = path_home_after(s->state, s->role, s->service->source, mount->name, v));) {
+        known = true;
+        if (may_follow(s, v) && !lies_at_home(s, &(struct spec_mount){.name = v->name})) home_add(s, v, false);
+    }
+    const struct volume_list *family = state_family(s->state, s->role, mount->name);
+    const struct volume *only = family && family->count == 1 ? family_after(family, NULL) : NULL;
+    if (!known && mount->writes && s->home.kind == HOME_ANY && only && !only->holders && may_follow(s, only))
+        home_add(s, only, false);
+}
+
+/* Returns the agent of one of the service's copies if the slot's own could start there, or NULL. */
+static const struct agent *agent_beside(const struct search *s, const struct service *other) {
+    const struct slot *slot = other->job ? service_slot_last(other) : service_slot_after(other, NULL);
+    const struct task *task = slot ? state_task(s->state, slot->task ? slot->task : slot->old_task) : NULL;
+    const struct agent *agent = task ? state_agent(s->state, task->agent) : NULL;
+    if (!agent || agent->status != AGENT_ACTIVE || agent_drains(agent)) return NULL;
+    bool fits = !constraints_unmet(s->version->parsed, agent) &&
+                !resources_need_short(&s->version->policy.need, &agent->total) &&
+                volumes_obstacle(s->state, s->version, agent).kind == OBSTACLE_NONE;
+    return fits ? agent : NULL;
+}
+
+/* Goes to a volume or a path that the other service needs, if one exists. */
+static void service_follow(struct search *s, const struct service *other) {
+    const struct policy *policy = &state_version(s->state, other->version)->policy;
+    for (uint32_t i = 0; i < policy->mount_count && s->home.kind == HOME_ANY; i++) {
+        const struct spec_mount read = {.name = policy->mounts[i].name};
+        if (is_host_path(read.name))
+            path_follow(s, &read);
+        else if (policy->mounts[i].shared)
+            single_follow(s, &read);
+        if (s->home.kind != HOME_ANY && (s->home.kind != HOME_AT || !may_follow(s, s->home.volume)))
+            s->home = (struct home){.kind = HOME_ANY};
+    }
+}
+
+static bool writes_path(const struct policy *policy) {
+    for (uint32_t i = 0; i < policy->mount_count; i++)
+        if (policy->mounts[i].writes && is_host_path(policy->mounts[i].name)) return true;
+    return false;
+}
+
+/* A copy that runs is moved only for its guests, which could start nowhere else. */
+static void ties_follow(struct search *s, const struct slot *slot) {
+    const struct policy *policy = &s->version->policy;
+    bool runs = slot->task && !copy_unreachable(s->state, slot->task);
+    bool joins = !runs && writes_path(policy) && !s->version->parsed->network_of;
+    const struct agent *beside = NULL;
+    struct ties ties;
+    if (runs && !policy->hosts) return;
+    ties_init(&ties, s->state, s->service);
+    for (const struct service *other; s->home.kind == HOME_ANY && (other = ties_next(&ties));) {
+        if (other != s->service && (!runs || service_is_guest_of(s->state, other, s->service)))
+            service_follow(s, other);
+        if (joins && !beside) beside = agent_beside(s, other);
+    }
+    ties_done(&ties);
+    if (s->home.kind == HOME_ANY && beside) s->home = (struct home){.kind = HOME_AT, .agent = beside};
 }
 
 struct home slot_home(const struct state *state, const struct slot *slot) {
-    const struct policy *policy = &state_version(state, slot->version)->policy;
-    if (policy->mount_count == 0 || !state_keeps_volumes(state)) return (struct home){.kind = HOME_ANY};
-    struct search s = {.state = state, .service = state_service(state, slot->service)};
-    const struct spec_mount *end = policy->mounts + policy->mount_count;
+    const struct version *version = state_version(state, slot->version);
+    const struct policy *policy = &version->policy;
+    if (!policy_has_home(policy) || !state_keeps_volumes(state)) return (struct home){.kind = HOME_ANY};
+    struct search s = {.state = state, .service = state_service(state, slot->service), .version = version};
+    const struct spec_mount *end = policy->mounts ? policy->mounts + policy->mount_count : NULL;
     s.role = service_role(state, s.service);
-    for (const struct spec_mount *mount = policy->mounts; mount < end; mount++) {
+    for (const struct spec_mount *mount = policy->mounts; mount != end; mount++) {
         const struct volume *claimed = claimed_volume(&s, slot, mount);
         if (claimed) home_add(&s, claimed, true);
     }
-    for (const struct spec_mount *mount = policy->mounts; mount < end && s.home.kind <= HOME_AT; mount++) {
+    for (const struct spec_mount *mount = policy->mounts; mount != end && s.home.kind <= HOME_AT; mount++) {
         if (claimed_volume(&s, slot, mount) || lies_at_home(&s, mount)) continue;
-        if (service_single(s.service) || mount->shared)
+        if (is_host_path(mount->name))
+            path_follow(&s, mount);
+        else if (service_single(s.service) || mount->shared)
             single_follow(&s, mount);
         else if (mount->writes && s.home.kind == HOME_ANY)
             idle_follow(&s, mount);
     }
-    const Conclave__Services__Spec *spec = state_version(state, slot->version)->parsed;
+    const Conclave__Services__Spec *spec = version->parsed;
     for (size_t i = 0; i < spec->n_beside && s.home.kind == HOME_ANY; i++)
         single_follow(&s, &(struct spec_mount){.name = spec->beside[i]});
-    if (s.home.kind == HOME_AT) s.home.agent = volume_agent(state, s.home.volume);
+    if (s.home.kind == HOME_ANY && spec->stack && state_keeps_paths(state)) ties_follow(&s, slot);
+    if (s.home.kind == HOME_AT && s.home.volume) s.home.agent = volume_agent(state, s.home.volume);
     return s.home;
 }
 
@@ -193,7 +271,7 @@ const struct task *slot_earlier_writer(const struct state *state, const struct s
 
 bool slot_may_start_at(const struct state *state, const struct slot *slot, const struct agent *agent) {
     const struct version *version = state_version(state, slot->version);
-    if (version->policy.mount_count == 0 || !state_keeps_volumes(state)) return true;
+    if (!policy_has_home(&version->policy) || !state_keeps_volumes(state)) return true;
     const struct home home = slot_home(state, slot);
     return (home.kind == HOME_ANY || (home.kind == HOME_AT && home.agent == agent)) &&
            volumes_obstacle(state, version, agent).kind == OBSTACLE_NONE && !slot_earlier_writer(state, slot, agent);

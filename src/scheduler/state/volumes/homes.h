@@ -9,6 +9,8 @@
  *  - One of several writers takes a volume that no slot holds, or else any machine. Several readers have no home.
  *  - In a stack, all copies that mount a shared volume go where a single copy would. While none of a service's own
  *    volumes exists, it goes to one that another service mounts together with them.
+ *  - A host path (host_paths.h) leads to each home that its stack has at, above or below it, unless the constraints
+ *    rule that machine out. Its first writer goes to where the services that are tied to it run already (ties.h).
  *  - No writer is sent to a volume that a service of another file writes. The leader's exceptions are in
  *    planner/sharing.h. */
 #ifndef CONCLAVE_SCHEDULER_STATE_VOLUMES_HOMES_H
@@ -26,8 +28,9 @@ enum home_kind {
 struct home {
     enum home_kind kind;
     const struct volume *volume, *other;
-    const struct agent *agent; /* of HOME_AT; NULL if the cluster has forgotten it */
-    bool claimed;              /* the slot has claimed `volume` */
+    const struct agent
+        *agent;   /* of HOME_AT; NULL if the cluster has forgotten it. Without `volume`, a tied copy runs there */
+    bool claimed; /* the slot has claimed `volume` */
 };
 
 /* Of the version that the slot is to run. Below feature level 2 it is HOME_ANY. */

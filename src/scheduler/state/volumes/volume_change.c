@@ -58,12 +58,14 @@ void volume_join(struct state *state, struct volume *v) {
         list_enter(neighbours_find(state, v->home), &v->in_home, &state->volume_homes, home_hash(v->home), v->number);
     map_put(&state->volume_places, place_hash(v->role, v->name, v->home), v->number);
     volume_count(state, v, 1);
+    if (volume_is_path(v)) (void)slab_put(&state->host_paths, v->number);
     quota_volume_note(state, v->role, 1);
 }
 
 static void volume_leave(struct state *state, struct volume *v) {
     quota_volume_note(state, v->role, -1);
     volume_count(state, v, -1);
+    if (volume_is_path(v)) slab_drop(&state->host_paths, v->number);
     CHECK(map_drop(&state->volume_places, place_hash(v->role, v->name, v->home), v->number));
     list_leave(v->family, &v->in_family, &state->volume_families, family_hash(v->role, v->name), v->number,
                family_after(v->family, v));
@@ -268,6 +270,7 @@ void volumes_done(struct state *state) {
     slab_done(&state->claims);
     slab_done(&state->volumes);
     slab_done(&state->volumes_moving);
+    slab_done(&state->host_paths);
     map_done(&state->volume_places);
     map_done(&state->volume_families);
     map_done(&state->volume_homes);

@@ -18,7 +18,11 @@ static const char *volume_fault(const struct state *state, const struct volume *
     static const uint8_t nowhere[16];
     bool travels = memcmp(v->target, nowhere, sizeof nowhere) != 0 || v->copied || v->arrived;
     if (!state_keeps_volumes(state)) return "a volume below feature level 2";
-    if (!volume_name_valid(v->name) || !role_valid(v->role)) return "the name or role of a volume";
+    if (!(volume_is_path(v) || volume_name_valid(v->name)) || !role_valid(v->role))
+        return "the name or role of a volume";
+    if (volume_is_path(v) && (state->config.level < HOST_PATHS_LEVEL || strlen(v->name) >= HOST_PATH_BYTES ||
+                              v->phase != VOLUME_KEPT || v->found))
+        return "the home of a host path";
     if (strlen(v->machine) > STATE_TEXT_MAX || strlen(v->failure) > VOLUME_FAILURE_MAX) return "a text of a volume";
     if (v->phase > VOLUME_REMOVING || v->made > VOLUME_MARKED || v->found > FOUND(MOVED))
         return "the phase of a volume";
@@ -82,7 +86,7 @@ static bool family_sound(const struct volume_list *family) {
 }
 
 const char *volumes_fault(const struct state *state) {
-    uint64_t claims = 0, moving = 0, families = 0, homes = 0, in_homes = 0;
+    uint64_t claims = 0, moving = 0, paths = 0, families = 0, homes = 0, in_homes = 0;
     for (const struct volume *v = NULL; (v = state_volume_next(state, v ? v->number : 0));) {
         const char *fault = volume_fault(state, v);
         if (!fault) fault = claims_fault(state, v);
@@ -97,10 +101,11 @@ const char *volumes_fault(const struct state *state) {
         in_homes += first ? v->neighbours->count : 0;
         claims += v->claim_count;
         moving += v->phase == VOLUME_MOVING;
+        paths += volume_is_path(v);
     }
     bool counted = claims == slab_count(&state->claims) && claims == map_count(&state->claim_keys) &&
                    moving == slab_count(&state->volumes_moving) && families == map_count(&state->volume_families) &&
                    homes == map_count(&state->volume_homes) && in_homes == slab_count(&state->volumes) &&
-                   in_homes == map_count(&state->volume_places);
+                   in_homes == map_count(&state->volume_places) && paths == slab_count(&state->host_paths);
     return counted ? NULL : "the indexes of volumes name records that are not there";
 }

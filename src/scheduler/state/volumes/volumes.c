@@ -133,6 +133,11 @@ const struct volume *state_moving_after(const struct state *state, const struct 
                                                                                        : NULL;
 }
 
+const struct volume *state_path_after(const struct state *state, const struct volume *volume) {
+    uint64_t number;
+    return slab_next(&state->host_paths, volume ? volume->number + 1 : 0, &number) ? state_volume(state, number) : NULL;
+}
+
 const struct claim *volume_claim_after(const struct volume *volume, const struct claim *claim) {
     const struct queue *next = claim ? claim->of_volume.next : volume->claims.next;
     return next == &volume->claims ? NULL : QUEUE_ENTRY(next, struct claim, of_volume);
@@ -146,7 +151,7 @@ bool volume_broken(const struct volume *volume) {
 
 bool volume_movable(const struct volume *volume) {
     return volume->phase == VOLUME_KEPT && volume->made != VOLUME_UNMADE && !volume_broken(volume) &&
-           !volume_persistent(volume);
+           !volume_persistent(volume) && !volume_is_path(volume);
 }
 
 const struct volume *volume_awaits_seal(const struct state *state, const struct volume *volume) {

@@ -7,6 +7,7 @@
  *            outlives both. A slot that comes back finds its data again.
  *
  * A framework's persistent volume is such a record too. It has no claims, and is never moved (stock.h).
+ * So is the home of a host path, which has the path as its name (host_paths.h).
  *
  * homes.h says where a slot may run. The agent keeps the mark beside the directory, and reports what it finds.
  *
@@ -21,6 +22,7 @@
 
 #include "conclave/log.pb-c.h"
 #include "scheduler/state/services/services.h"
+#include "services/spec/spec_paths.h"
 #include "wire/container_values.h"
 
 #define VOLUMES_LEVEL      2
@@ -94,6 +96,7 @@ const struct agent *volume_agent(const struct state *state, const struct volume 
 const struct volume *family_after(const struct volume_list *family, const struct volume *volume);
 const struct volume *neighbour_after(const struct volume_list *neighbours, const struct volume *volume);
 const struct volume *state_moving_after(const struct state *state, const struct volume *volume);
+const struct volume *state_path_after(const struct state *state, const struct volume *volume);
 /* Claims come in no order, so no decision of apply may depend on it. */
 const struct claim *volume_claim_after(const struct volume *volume, const struct claim *claim);
 
@@ -103,6 +106,9 @@ static inline bool volume_current(const struct volume *volume) {
 }
 static inline bool volume_persistent(const struct volume *volume) {
     return !resources_empty(&volume->persistent);
+}
+static inline bool volume_is_path(const struct volume *volume) {
+    return is_host_path(volume->name);
 }
 
 /* Whether a slot or a framework counts on this very directory. */

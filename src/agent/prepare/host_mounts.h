@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What LABEL_HOST_PATHS (wire/task_labels.h) asks of the preparer: it makes missing directories of the host, and says
+ * which of the mounted paths are not this machine's own files. */
+#ifndef CONCLAVE_AGENT_PREPARE_HOST_MOUNTS_H
+#define CONCLAVE_AGENT_PREPARE_HOST_MOUNTS_H
+
+#include "agent/prepare/job.h"
+
+/* Like host_path_open, but it first makes a missing directory if the task asks for that and may mount it. */
+int host_mount_open(const struct job *job, const char *path, struct err *err);
+/* Leaves PREPARER_HOST_PATHS for the agent, if the task has the label. */
+int host_mounts_report(const struct job *job, struct err *err);
+
+#endif

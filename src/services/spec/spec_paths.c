@@ -1,0 +1,193 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "services/spec/spec_paths.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+
+#define COUNT(array) (sizeof(array) / sizeof *(array))
+
+/* These belong to the system with all that lies below them. */
+static const char *const system_trees[] = {
+    "/bin",
+    "/boot",
+    "/dev",
+    "/lib",
+    "/lib32",
+    "/lib64",
+    "/proc",
+    "/run",
+    "/sbin",
+    "/sys",
+    "/etc/pki",
+    "/etc/ssl/certs",
+    "/etc/systemd",
+    "/etc/udev",
+    "/tmp/.X11-unix",
+    "/usr/bin",
+    "/usr/include",
+    "/usr/lib",
+    "/usr/lib64",
+    "/usr/libexec",
+    "/usr/local/bin",
+    "/usr/local/sbin",
+    "/usr/sbin",
+    "/usr/share/ca-certificates",
+    "/usr/share/fonts",
+    "/usr/share/zoneinfo",
+    "/var/lib/containerd",
+    "/var/lib/dbus",
+    "/var/lib/docker",
+    "/var/lib/kubelet",
+    "/var/lock",
+    "/var/log/journal",
+    "/var/run",
+};
+
+/* People keep data below some of these, as in /etc/pihole, /usr/share/appdata and /var/lib/mysql. */
+static const char *const system_paths[] = {
+    "/",
+    "/etc",
+    "/tmp",
+    "/usr",
+    "/usr/local",
+    "/usr/share",
+    "/usr/src",
+    "/var",
+    "/var/lib",
+    "/var/log",
+    "/var/tmp",
+    "/etc/group",
+    "/etc/hostname",
+    "/etc/hosts",
+    "/etc/localtime",
+    "/etc/machine-id",
+    "/etc/mtab",
+    "/etc/nsswitch.conf",
+    "/etc/os-release",
+    "/etc/passwd",
+    "/etc/resolv.conf",
+    "/etc/shadow",
+    "/etc/ssl",
+    "/etc/timezone",
+    "/var/log/auth.log",
+    "/var/log/syslog",
+};
+
+bool host_path_within(const char *path, const char *directory) {
+    size_t len = strlen(directory);
+    while (len > 0 && directory[len - 1] == '/')
+        len--;
+    return !strncmp(path, directory, len) && (path[len] == '/' || !path[len]);
+}
+
+bool host_paths_overlap(const char *a, const char *b) {
+    return host_path_within(a, b) || host_path_within(b, a);
+}
+
+bool host_path_is_system(const char *path) {
+    if (host_path_within(path, "/run/media")) return false; /* removable disks */
+    for (size_t i = 0; i < COUNT(system_trees); i++)
+        if (host_path_within(path, system_trees[i])) return true;
+    for (size_t i = 0; i < COUNT(system_paths); i++)
+        if (host_path_within(system_paths[i], path) && host_path_within(path, system_paths[i])) return true;
+    return false;
+}
+
+bool host_paths_have(const char *list, const char *path) {
+    size_t len = strlen(path);
+    for (const char *at = list; *at; at += strcspn(at, ":"), at += *at == ':')
+        if (strcspn(at, ":") == len && !memcmp(at, path, len)) return true;
+    return false;
+}
+
+/* ---- a specification ---- */
+
+bool spec_host_path(const Conclave__Services__Spec *spec, size_t i, char ret[HOST_PATH_BYTES]) {
+    if (!is_host_path(spec->volumes[i])) return false;
+    size_t len = strcspn(spec->volumes[i], ":");
+    if (len >= HOST_PATH_BYTES) return false;
+    memcpy(ret, spec->volumes[i], len);
+    ret[len] = '\0';
+    return true;
+}
+
+bool spec_has_host_paths(const Conclave__Services__Spec *spec) {
+    for (size_t i = 0; i < spec->n_volumes; i++)
+        if (is_host_path(spec->volumes[i])) return true;
+    return false;
+}
+
+bool spec_mount_writes(const Conclave__Services__Spec *spec, size_t i) {
+    return strcmp(strrchr(spec->volumes[i], ':'), ":ro") != 0;
+}
+
+bool spec_path_is_shared(const Conclave__Services__Spec *spec, const char *path) {
+    for (size_t i = 0; i < spec->n_shared_paths; i++)
+        if (host_path_within(path, spec->shared_paths[i])) return true;
+    return false;
+}
+
+/* A directory in the place of /etc/timezone or of a device would harm the machine. Programs meet below /run. */
+bool spec_path_may_be_made(const Conclave__Services__Spec *spec, const char *path) {
+    for (size_t i = 0; i < spec->n_existing_paths; i++)
+        if (!strcmp(path, spec->existing_paths[i])) return false;
+    return !host_path_is_system(path) || host_path_within(path, "/run") || host_path_within(path, "/var/run") ||
+           host_path_within(path, "/dev/shm");
+}
+
+static int list_check(const char *key, char *const *paths, size_t count, struct err *err) {
+    if (count > SPEC_LIST_MAX) return err_set(err, ERR_INVALID, "%s: has more than %d paths", key, SPEC_LIST_MAX);
+    for (size_t i = 0; i < count; i++)
+        if (!is_host_path(paths[i]) || strchr(paths[i], ':'))
+            return err_set(err, ERR_INVALID, "%s: '%.80s' must be an absolute path of the machines, as in /mnt/media",
+                           key, paths[i]);
+    return 0;
+}
+
+int spec_paths_check(const Conclave__Services__Spec *spec, struct err *err) {
+    int rc = list_check("x-shared-paths", spec->shared_paths, spec->n_shared_paths, err);
+    return rc ? rc : list_check("x-existing-paths", spec->existing_paths, spec->n_existing_paths, err);
+}
+
+/* ---- its policy ---- */
+
+void policy_paths_drop(struct policy *policy) {
+    uint32_t kept = 0;
+    policy->writes = false;
+    for (uint32_t i = 0; i < policy->mount_count; i++) {
+        if (is_host_path(policy->mounts[i].name)) {
+            free(policy->mounts[i].name);
+            continue;
+        }
+        policy->writes |= policy->mounts[i].writes;
+        policy->mounts[kept++] = policy->mounts[i];
+    }
+    policy->mount_count = kept;
+}
+
+static struct spec_mount *mount_get(struct policy *policy, const char *path) {
+    const struct spec_mount *known = policy_mount(policy, path);
+    if (known) return &policy->mounts[known - policy->mounts];
+    struct spec_mount *mounts = realloc(policy->mounts, (policy->mount_count + 1) * sizeof *mounts);
+    CHECK(mounts);
+    policy->mounts = mounts;
+    memmove(mounts + 1, mounts, policy->mount_count++ * sizeof *mounts);
+    *mounts = (struct spec_mount){.name = malloc(strlen(path) + 1), .shared = true};
+    CHECK(mounts->name);
+    memcpy(mounts->name, path, strlen(path) + 1);
+    return mounts;
+}
+
+void policy_paths_add(struct policy *policy, const Conclave__Services__Spec *spec, bool stays, const char *remote) {
+    char path[HOST_PATH_BYTES];
+    for (size_t i = 0; i < spec->n_volumes && !spec->global; i++) {
+        if (!spec_host_path(spec, i, path) || host_path_is_system(path) || spec_path_is_shared(spec, path) ||
+            host_paths_have(remote, path))
+            continue;
+        struct spec_mount *mount = mount_get(policy, path);
+        mount->writes |= stays && spec_mount_writes(spec, i);
+        policy->writes |= mount->writes;
+    }
+}
