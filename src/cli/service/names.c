@@ -157,7 +157,7 @@ int service_need_of(struct service_client *c, const char *copy, ServiceView **re
 
 /* ---- a service in the place of a program ---- */
 
-static int meant_command_name(struct service_client *c, const ServiceRow *s, char **words, size_t count) {
+static int meant_command_name(struct service_client *c, const ServiceRow *s, char *const *words, size_t count) {
     struct buf rest;
     if (s->job)
         return err_set(&c->err, ERR_INVALID,
@@ -195,7 +195,7 @@ static int stack_service_find(struct service_client *c, const char *word, bool a
     return rc;
 }
 
-int service_as_program_check(struct service_client *c, char **words, size_t count, bool anywhere) {
+int service_as_program_check(struct service_client *c, char *const *words, size_t count, bool anywhere) {
     const ServiceRow *found = NULL;
     if (!count || !strcmp(words[-1], "--") || !stack_key_valid(*words)) return 0;
     int rc = stack_service_find(c, *words, anywhere, &found);

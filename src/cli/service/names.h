@@ -21,7 +21,7 @@ int service_names_find(struct service_client *c, char **operands, int count, str
  * So this refuses a command whose first word is a service of the stack in this directory, or with `anywhere` any job or
  * service of a stack: ERR_INVALID, with the command that was meant. `words` lie in argv, and a "--" before them says
  * that they are a program. */
-int service_as_program_check(struct service_client *c, char **words, size_t count, bool anywhere);
+int service_as_program_check(struct service_client *c, char *const *words, size_t count, bool anywhere);
 
 /* ---- tasks ---- */
 
