@@ -23,10 +23,12 @@ static struct made random_set(struct draw *draw, const struct state *state) {
     static const char *const kinds[] = {"secret", "secret", "secret", "secret", "config", "other"};
     uint8_t bytes[SECRET_SEAL_BYTES + 4] = {1, (uint8_t)below(draw, 9)};
     char *name = ONE_OF(secret_names);
-    return MAKE(secret_set, .role = (char *)(below(draw, 8) ? "*" : "a/b"), .name = name,
-                .version = version_of(state, name) + (below(draw, 8) != 0), .kind = ONE_OF(kinds),
-                .key_id = {below(draw, 16) ? 16 : 3, bytes}, .sealed = {sizeof bytes - below(draw, 6), bytes},
-                .has_of_file = true, .of_file = below(draw, 2), .has_update = true, .update = below(draw, 2));
+    bool again = state_config(state)->level >= SECRET_AGAIN_LEVEL && below(draw, 6) == 0;
+    return MAKE(secret_set, .has_again = again, .again = again, .role = (char *)(below(draw, 8) ? "*" : "a/b"),
+                .name = name, .version = version_of(state, name) + ((below(draw, 8) != 0) != again),
+                .kind = ONE_OF(kinds), .key_id = {below(draw, 16) ? 16 : 3, bytes},
+                .sealed = {sizeof bytes - below(draw, 6), bytes}, .has_of_file = true, .of_file = below(draw, 2),
+                .has_update = true, .update = below(draw, 2));
 }
 
 /* "web" may wait for the other two, and "job" for "db". */
@@ -45,6 +47,7 @@ static struct made random_put(struct draw *draw, const struct state *state) {
         (char *)condition_name(*need.service == 'j' ? CONDITION_COMPLETED : (enum condition)below(draw, 2));
     need.has_required = below(draw, 4) == 0;
     schedule.has_awaited = schedule.awaited = true;
+    schedule.has_off = schedule.off = state_config(state)->level >= STACK_ORDER_LEVEL && below(draw, 6) == 0;
     spec.command = (char *)"sleep 1";
     spec.schedule = *name == 'j' ? &schedule : NULL;
     spec.secrets = uses;

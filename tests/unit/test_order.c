@@ -3,7 +3,7 @@
 #include "../lib/cmocka_all.h"
 
 #include "planner_rig.h"
-#include "scheduler/state/services/order.h"
+#include "scheduler/state/services/cold_start.h"
 #include "scheduler/state/services/service_steps.h"
 
 #define NEED(name, condition) "{'service':'" name "','condition':'service_" condition "'}"
@@ -185,6 +185,134 @@ static void a_circle_is_found_through_the_state_unless_the_puts_break_it(void **
     assert_int_equal(rig_put(&rig, "d", 1, SPEC("v1", NEED("a", "dancing"))), OUTCOME_REFUSED);
 }
 
+/* ---- stacks ---- */
+
+#define OF_STACK(more) "{'stack':'s','stack_service':'k','stop_grace_ms':5000," more "}"
+#define AFTER(needs)   OF_STACK("'command':'v1','depends_on':[" needs "]")
+#define STACK_DB       OF_STACK("'command':'db','health':{'command':'c'}")
+
+/* web waits for the start of api, and that for a healthy db. */
+static void chain_start(void) {
+    put("db", STACK_DB);
+    put("api", AFTER(NEED("db", "healthy")));
+    put("web", AFTER(NEED("api", "started")));
+    rig_run(&rig, 1000);
+    rig_health(&rig, copy_of("db"), true);
+    rig_run(&rig, 2000);
+    assert_string_equal(serves("web"), "v1");
+}
+
+static void chain_lose(void) {
+    static const char *const names[] = {"web", "api", "db"};
+    for (size_t i = 0; i < 3; i++)
+        rig_report(&rig, copy_of(names[i]), TASK_LOST);
+}
+
+static void stop(const char *name) {
+    assert_int_equal(RIG_DO(&rig, service_stop, .name = (char *)name), OUTCOME_OK);
+}
+
+static void a_cold_start_keeps_the_order_but_a_crash_does_not_wait(void **unused) {
+    (void)unused;
+    chain_start();
+    chain_lose();
+    rig_run(&rig, 20000);
+    assert_true(copy_of("db") && !copy_of("api") && !copy_of("web"));
+    rig_health(&rig, copy_of("db"), true);
+    rig_run(&rig, 6000);
+    assert_string_equal(serves("web"), "v1");
+    end("db", TASK_FAILED);
+    end("api", TASK_FAILED);
+    rig_run(&rig, 3000);
+    assert_true(!*serves("db") && *serves("api"));
+}
+
+static void a_cold_start_waits_for_a_limited_time_and_then_keeps_the_rest_of_the_order(void **unused) {
+    (void)unused;
+    chain_start();
+    chain_lose();
+    rig_run(&rig, COLD_WAIT_MS - 2000);
+    assert_null(copy_of("api"));
+    rig_run(&rig, 15000);
+    assert_true(*serves("api") && *serves("web"));
+    assert_true(service_slot_last(service("web"))->ready_ms > service_slot_last(service("api"))->ready_ms);
+}
+
+static void a_cold_start_believes_no_copy_whose_machine_is_not_heard(void **unused) {
+    (void)unused;
+    chain_start();
+    rig.dead = copy_of("db")->agent;
+    rig_report(&rig, copy_of("api"), TASK_LOST);
+    rig_run(&rig, 10000);
+    assert_null(copy_of("api"));
+    rig.dead = 0;
+    rig_run(&rig, 4000);
+    assert_non_null(copy_of("api"));
+}
+
+static void a_cold_start_does_not_wait_for_a_stopped_service(void **unused) {
+    (void)unused;
+    chain_start();
+    stop("api");
+    stop("db");
+    rig_run(&rig, 2000);
+    assert_int_equal(RIG_DO(&rig, service_restart, .name = (char *)"api"), OUTCOME_OK);
+    rig_run(&rig, 1000);
+    assert_string_equal(serves("api"), "v1");
+}
+
+static void a_stack_ends_in_reverse_whoever_leads_and_no_copy_holds_it_up_for_ever(void **unused) {
+    (void)unused;
+    chain_start();
+    rig.forgetful = true;
+    rig.deaf = copy_of("web")->number;
+    stop("web");
+    stop("api");
+    stop("db");
+    rig_run(&rig, 10000);
+    assert_true(copy_of("web")->kill_wanted && *serves("api") && *serves("db"));
+    rig.deaf = 0;
+    rig_run(&rig, 8000);
+    assert_true(!copy_of("api") && !copy_of("db"));
+}
+
+static void services_that_depend_on_each_other_end_all_the_same(void **unused) {
+    (void)unused;
+    put("a", OF_STACK("'command':'v1'"));
+    put("b", AFTER(NEED("a", "started")));
+    rig_run(&rig, 2000);
+    put("a", OF_STACK("'command':'v2','update':{'monitor_ms':0},'depends_on':[" NEED("b", "started") "]"));
+    rig_run(&rig, 10000);
+    assert_string_equal(serves("a"), "v2");
+    stop("a");
+    stop("b");
+    rig_run(&rig, 2000);
+    assert_true(!copy_of("a") && !copy_of("b"));
+}
+
+static void a_job_that_is_off_never_runs_or_expires_and_holds_nobody_back(void **unused) {
+    (void)unused;
+    put("migrate", OF_STACK("'command':'true','schedule':{'awaited':true,'off':true}"));
+    put("once", OF_STACK("'command':'true','schedule':{'off':true}"));
+    put("web", AFTER(AFTER_MIGRATION));
+    rig_run(&rig, 2000);
+    assert_true(*serves("web") && service("migrate")->slot_count == 0 && service("once")->slot_count == 0);
+    assert_int_equal(service_step(rig.w.state, service("once"), UINT64_MAX / 2), STEP_none);
+}
+
+static void the_same_put_starts_only_the_copies_that_have_ended(void **unused) {
+    (void)unused;
+    assert_int_equal(rig_put(&rig, "db", 2, OF_STACK("'command':'db'")), OUTCOME_OK);
+    rig_run(&rig, 1000);
+    uint64_t first = service_slot_after(service("db"), NULL)->task;
+    end("db", TASK_FINISHED);
+    assert_null(copy_of("db"));
+    assert_int_equal(rig_put(&rig, "db", 2, OF_STACK("'command':'db'")), OUTCOME_OK);
+    rig_run(&rig, 1000);
+    assert_true(*serves("db") && service_slot_after(service("db"), NULL)->task == first);
+    assert_int_equal(rig_put(&rig, "db", 2, OF_STACK("'command':'db'")), OUTCOME_NO_CHANGE);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, opened, closed)
 
 int main(void) {
@@ -197,6 +325,14 @@ int main(void) {
         TEST(what_is_not_required_is_awaited_only_while_it_may_come),
         TEST(a_drain_moves_the_old_copy_of_a_held_update),
         TEST(a_circle_is_found_through_the_state_unless_the_puts_break_it),
+        TEST(a_cold_start_keeps_the_order_but_a_crash_does_not_wait),
+        TEST(a_cold_start_waits_for_a_limited_time_and_then_keeps_the_rest_of_the_order),
+        TEST(a_cold_start_believes_no_copy_whose_machine_is_not_heard),
+        TEST(a_cold_start_does_not_wait_for_a_stopped_service),
+        TEST(a_stack_ends_in_reverse_whoever_leads_and_no_copy_holds_it_up_for_ever),
+        TEST(services_that_depend_on_each_other_end_all_the_same),
+        TEST(a_job_that_is_off_never_runs_or_expires_and_holds_nobody_back),
+        TEST(the_same_put_starts_only_the_copies_that_have_ended),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

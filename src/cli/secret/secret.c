@@ -126,7 +126,9 @@ static int set(struct setting *s, const char *name, const char *path) {
     if (value.len) explicit_bzero(value.data, value.len);
     buf_done(&value);
     if (rc) return rc;
-    service_say(c, "%s: %s version %" PRIu64, name, changed->changed ? "set to" : "unchanged at", changed->version);
+    bool under_way = !changed->changed && changed->n_services;
+    service_say(c, "%s: %s version %" PRIu64 "%s", name, changed->changed ? "set to" : "unchanged at", changed->version,
+                under_way ? ", which not all services have yet" : "");
     if (c->o.output != OUTPUT_TABLE) print_row(&changed->base);
     if (changed->changed && changed->version == 1 && changed->n_services == 0) namesake_note(s, name);
     return updates_wait(s, changed);

@@ -6,22 +6,28 @@
 #include "base/check.h"
 #include "cli/service/commands.h"
 #include "cli/service/names.h"
+#include "cli/service/namesakes.h"
 #include "cli/service/project.h"
+#include "cli/service/sequence.h"
 #include "cli/service/volume_notes.h"
 
-int services_remove(struct service_client *c, const struct waiting *how, const char *source, const char *const *names,
+int services_remove(struct service_client *c, const struct waiting *how, const char *source, const char *const *given,
                     size_t count, bool tells_volumes) {
+    const char **names = arena_alloc(&c->arena, count * sizeof *names);
     ServiceView **before = arena_alloc(&c->arena, count * sizeof(ServiceView *));
     struct awaited *awaited = arena_alloc(&c->arena, count * sizeof *awaited);
     uint64_t version;
     int rc = 0;
-    CHECK(before && awaited);
+    CHECK(names && before && awaited);
     for (size_t i = 0; i < count && rc == 0; i++) {
+        names[i] = given[i];
         before[i] = NULL;
         rc = service_look(c, names[i], &c->arena, &before[i]);
-        awaited[i] = (struct awaited){.name = names[i], .absent = !before[i]};
         if (rc == 0) rc = service_source_check(c, before[i], source, "name the services that you mean");
     }
+    if (rc == 0) services_sequence(names, before, count, true);
+    for (size_t i = 0; i < count && rc == 0; i++)
+        awaited[i] = (struct awaited){.name = names[i], .absent = !before[i]};
     for (size_t i = 0; i < count && count > 1 && rc == 0; i++)
         if (before[i])
             rc = service_send(c, &(struct service_change){CHANGE_REMOVE, .before = before[i], .dry_run = true},
@@ -52,7 +58,7 @@ static int down(struct project *p, const struct waiting *how, char **operands, s
     CHECK(names);
     for (size_t i = 0; i < count && rc == 0; i++) {
         ServiceView *view = NULL;
-        rc = of_file ? 0 : service_need(c, operands[i], &view);
+        rc = of_file ? 0 : service_need_own(c, operands[i], "down", &view);
         if (rc == 0) names[i] = view ? view->services[0]->name : p->file.services[i].name;
     }
     if (rc == 0 && count == 0) service_say(c, "the stack %s has no services, so there is nothing to remove", p->source);

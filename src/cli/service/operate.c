@@ -5,6 +5,8 @@
 #include "base/number.h"
 #include "cli/service/commands.h"
 #include "cli/service/names.h"
+#include "cli/service/namesakes.h"
+#include "cli/service/sequence.h"
 #include "cli/service/wait.h"
 
 /* Reads "web 5", or "web=5" as Swarm has it. The first operand is the name afterwards. */
@@ -48,6 +50,11 @@ static void balanced_drop(const struct service_client *c, struct service_names *
     names->count = kept;
 }
 
+/* Returns the name of the command if it takes a whole stack, or NULL. */
+static const char *stack_command(enum change_kind kind) {
+    return kind == CHANGE_STOP ? "stop" : kind == CHANGE_RESTART ? "restart" : NULL;
+}
+
 static int operate(enum change_kind kind, bool if_unbalanced, int argc, char **argv) {
     struct service_client c = {0};
     struct service_change change = {.kind = kind, .keep_build = if_unbalanced, .rebalance = if_unbalanced};
@@ -78,7 +85,7 @@ static int operate(enum change_kind kind, bool if_unbalanced, int argc, char **a
         return usage_error(&c.err);
     int rc = service_names_find(&c, argv + rest, kind == CHANGE_SCALE ? 1 : argc - rest, &names);
     for (size_t i = 0; i < names.count && rc == 0; i++) {
-        rc = service_need(&c, names.items[i], &before[i]);
+        rc = service_need_own(&c, names.items[i], stack_command(kind), &before[i]);
         if (rc == 0) names.items[i] = before[i]->services[0]->name;
         if (rc == 0) rc = service_source_check(&c, before[i], names.source, "name the services that you mean");
         struct service_change trial = change;
@@ -87,6 +94,7 @@ static int operate(enum change_kind kind, bool if_unbalanced, int argc, char **a
         if (rc == 0 && names.count > 1) rc = service_send(&c, &trial, &awaited[i].version);
     }
     if (rc && names.count > 1) rc = err_wrap(&c.err, "nothing was changed");
+    if (rc == 0) services_sequence(names.items, before, names.count, kind == CHANGE_STOP);
     if (rc == 0 && if_unbalanced) balanced_drop(&c, &names, before);
     for (size_t i = 0; i < names.count && rc == 0; i++) {
         awaited[i] = (struct awaited){.name = names.items[i]};
@@ -100,8 +108,7 @@ static int operate(enum change_kind kind, bool if_unbalanced, int argc, char **a
                         awaited[i].version);
         if (rc == 0 && kind == CHANGE_STOP && before[i]->services[0]->job && before[i]->services[0]->running)
             service_say(&c, "%s: its current run is killed, and queued ones are cancelled", names.items[i]);
-        if (rc == 0 && kind == CHANGE_SCALE && !strcmp(before[i]->services[0]->phase, "paused"))
-            waiting.detach = true; /* the failed update is not this command's result */
+        awaited[i].count_only = kind == CHANGE_SCALE && !strcmp(before[i]->services[0]->phase, "paused");
         if (kind == CHANGE_STOP || (kind == CHANGE_ROLLBACK && before[i]->services[0]->stopped)) awaited[i].version = 0;
     }
     return service_client_end(&c, rc ? rc : service_wait(&c, &waiting, awaited, names.count));

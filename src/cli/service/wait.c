@@ -66,25 +66,44 @@ static enum outcome give_up(const struct watch *w, const char *fmt, ...) {
 
 /* ---- copies that are to end ---- */
 
+/* The masters end a stack in reverse, with a bound on each wait. A command has its services in that order. */
+static bool awaits_its_turn(const struct watch *w, const ServiceView *view) {
+    bool waits = false;
+    for (size_t i = 0; i < view->n_copies; i++)
+        waits |= view->copies[i]->ready;
+    for (const struct watch *other = w->all; other < w; other++)
+        waits |= other->outcome == GOES_ON;
+    return waits && view->services[0]->stack;
+}
+
+static enum outcome copies_end_await(struct watch *w, const ServiceView *view) {
+    struct policy policy;
+    uint64_t grace_ms = 0, drain_ms = 0;
+    if (spec_read(service_wanted(view).spec, &policy, &w->c->err) == 0) {
+        grace_ms = policy.stop_grace_ms;
+        drain_ms = view->services[0]->stopped ? 0 : policy.drain_ms;
+        policy_done(&policy);
+    }
+    char text[sizeof w->said], grace[32];
+    (void)snprintf(text, sizeof text,
+                   "waiting up to %s for its copies to end; conclave task kill --grace 0 COPY ends one now",
+                   duration_text((int64_t)(drain_ms + grace_ms), grace));
+    if (clock_mono_ms() - w->since_ms >= EXPLAIN_MS) progress_say(w, text);
+    if (!time_over(w, drain_ms + grace_ms)) return GOES_ON;
+    return give_up(w, "some copies have not ended yet; conclave ps %s shows them", w->awaited.name);
+}
+
 static enum outcome end_judge(struct watch *w, const ServiceView *view) {
     if (!view || !strcmp(view->services[0]->status, "stopped")) {
         service_say(w->c, "%s: %s", w->awaited.name, view ? "stopped; conclave restart starts it again" : "removed");
         return SUCCEEDED;
     }
     if (!view->services[0]->stopped) return give_up(w, "somebody has started it again");
-    struct policy policy;
-    uint64_t grace_ms = 0;
-    if (spec_read(service_wanted(view).spec, &policy, &w->c->err) == 0) {
-        grace_ms = policy.stop_grace_ms;
-        policy_done(&policy);
-    }
-    char text[sizeof w->said], grace[32];
-    (void)snprintf(text, sizeof text,
-                   "waiting up to %s for its copies to end; conclave task kill --grace 0 COPY ends one now",
-                   duration_text((int64_t)grace_ms, grace));
-    if (clock_mono_ms() - w->since_ms >= EXPLAIN_MS) progress_say(w, text);
-    if (!time_over(w, grace_ms)) return GOES_ON;
-    return give_up(w, "some copies have not ended yet; conclave ps %s shows them", w->awaited.name);
+    if (w->how->ms || !awaits_its_turn(w, view)) return copies_end_await(w, view);
+    w->since_ms = clock_mono_ms();
+    if (*view->services[0]->reason && w->since_ms - w->begun_ms >= EXPLAIN_MS)
+        progress_say(w, view->services[0]->reason);
+    return GOES_ON;
 }
 
 /* ---- updates ---- */
@@ -249,15 +268,18 @@ static enum outcome start_judge(struct watch *w, const ServiceView *view) {
     const struct tally t = copies_tally(view);
     uint64_t now = clock_mono_ms();
     bool all = s->ready + t.finished + t.between >= s->count;
+    if (s->count == 0 && s->running && !s->global) return copies_end_await(w, view);
     if (w->unpinned && s->digest && !w->how->ms) w->since_ms = now; /* the other machines begin their pulls only now */
     w->unpinned = !s->digest;
     if (!all && !t.has_failed && !w->how->ms && starts_slowly(w, view)) w->since_ms = now;
     if (all && w->steady_ms && w->checksum == t.checksum) {
         if (now - w->steady_ms < (t.has_failed ? STEADY_AGAIN_MS : STEADY_MS)) return GOES_ON;
         if (t.surplus && now - w->steady_ms < SURPLUS_MS) return GOES_ON;
-        if (t.surplus) progress_say(w, s->reason);
-        service_say(w->c, "%s: %u of %u copies %s (version %" PRIu64 ")", s->name, t.finished ? t.finished : s->count,
-                    s->count, t.finished ? "have finished" : "are up", s->version);
+        if (t.surplus || (t.finished && s->trouble)) progress_say(w, s->reason);
+        service_say(w->c, "%s: %u of %u copies %s (%sversion %" PRIu64 "%s)", s->name,
+                    t.finished ? t.finished : s->count, s->count, t.finished ? "have finished" : "are up",
+                    w->awaited.count_only ? "the update to " : "", s->version,
+                    w->awaited.count_only ? " stays paused" : "");
         return SUCCEEDED;
     }
     bool may_settle = all && !w->steady_ms;
@@ -317,6 +339,9 @@ static enum outcome job_judge(const struct watch *w, const ServiceView *view) {
     const ServiceRow *job = view->services[0];
     const Conclave__Services__Restart *restart = service_wanted(view).spec->restart;
     char when[32];
+    if (!job->cron && job->last_run && !strcmp(job->last_run->result, "skipped"))
+        return give_up(w, "its run was skipped, because an earlier one had not ended; conclave job run %s tries again",
+                       job->name);
     if (!job->cron)
         service_say(w->c, "%s: it runs once; conclave logs %s -f shows its output", job->name, job->name);
     else if (job->next_due_wall_ms)
@@ -342,6 +367,11 @@ static enum outcome judge(struct watch *w, const ServiceView *view) {
     if (!view || view->services[0]->stopped) return give_up(w, "it is stopped or removed");
     const ServiceRow *s = view->services[0];
     const Conclave__Services__Spec *spec = service_wanted(view).spec;
+    if (w->awaited.count_only) return start_judge(w, view);
+    if (spec_is_off(spec)) {
+        service_say(w->c, "%s: it has 0 replicas, so it does not run", s->name);
+        return SUCCEEDED;
+    }
     if (s->waits_for && !(s->job && s->cron)) return held_judge(w, s);
     if (spec_is_awaited(spec)) return run_judge(w, view);
     if (s->job) return job_judge(w, view);

@@ -21,6 +21,7 @@ struct awaited {
     const char *name;
     uint64_t version; /* that is to run; 0: the copies are to end */
     bool absent;      /* it did not exist when the command began */
+    bool count_only;  /* its update was paused before, so only the number of copies is awaited */
 };
 
 /* Waits for all services at once. Returns 0, an error, or 1 after saying why one of them is not as it should be. */

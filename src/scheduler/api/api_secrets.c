@@ -12,6 +12,7 @@
 #include "scheduler/api/run_rights.h"
 #include "scheduler/node/keyring.h"
 #include "scheduler/state/batches/batches.h"
+#include "scheduler/state/services/order.h"
 #include "scheduler/state/sight.h"
 #include "wire/json.h"
 #include "wire/secrets/tree.h"
@@ -123,7 +124,14 @@ struct change {
     struct asked asked;
     uint64_t version;
     bool updates;
+    bool again; /* the newest version has this value already */
 };
+
+/* Whether the service is on its way to its wanted version, or has failed on it. */
+static bool is_unsettled(const struct state *state, const struct service *s) {
+    const struct version *wanted = state_version(state, s->version);
+    return s->phase != SERVICE_STEADY || (spec_is_awaited(wanted->parsed) && !wanted->succeeded);
+}
 
 static void changed_reply(const struct change *c, bool changed) {
     const struct state *state = c->call.lead->state;
@@ -135,9 +143,10 @@ static void changed_reply(const struct change *c, bool changed) {
     out.version = c->version;
     out.applied = state_applied_index(state);
     out.services = list;
-    for (const struct service *s = NULL; changed && c->updates && (s = state_service_next(state, s ? s->number : 0));) {
+    for (const struct service *s = NULL; c->updates && (s = state_service_next(state, s ? s->number : 0));) {
         if (out.n_services == SERVICE_PUTS_MAX || !service_follows_secret(state, s, c->asked.role, c->asked.name))
             continue;
+        if (c->again && !is_unsettled(state, s) && !service_lacks_secret(state, s, c->asked.name, c->version)) continue;
         Conclave__Secrets__Updated *row = list[out.n_services] = &rows[out.n_services];
         conclave__secrets__updated__init(row);
         row->name = s->name;
@@ -152,8 +161,8 @@ static void on_applied(void *ctx, int status, const struct outcome *outcome) {
     struct change *c = ctx;
     if (status)
         reply_outcome_unknown(c->call.x);
-    else if (outcome->code == OUTCOME_OK)
-        changed_reply(c, true);
+    else if (outcome->code == OUTCOME_OK || outcome->code == OUTCOME_NO_CHANGE)
+        changed_reply(c, outcome->code == OUTCOME_OK);
     else
         http_reply_text(c->call.x, outcome->code == OUTCOME_NOT_FOUND ? 404 : 409, outcome->reason);
     free(c);
@@ -219,6 +228,14 @@ static bool is_same(const struct call *call, const struct secret *before, const 
     return same;
 }
 
+static bool is_lacked(const struct state *state, const struct secret *newest) {
+    for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));)
+        if (service_follows_secret(state, s, newest->role, newest->name) &&
+            service_lacks_secret(state, s, newest->name, newest->version))
+            return true;
+    return false;
+}
+
 static void put_serve(struct change *c, bool may_wait);
 
 static void on_client_gone(void *ctx) {
@@ -276,7 +293,12 @@ static void put_serve(struct change *c, bool may_wait) {
         return;
     }
     bool same = is_same(&c->call, before, &put);
-    c->version = set.version = (before ? before->version : 0) + !same;
+    bool lacked = same && c->updates && is_lacked(c->call.lead->state, before);
+    /* Below that level only a new version updates services, and then all that mount it. */
+    c->again = same && (!lacked || state_config(c->call.lead->state)->level >= SECRET_AGAIN_LEVEL);
+    same &= !lacked;
+    c->version = set.version = (before ? before->version : 0) + !c->again;
+    set.has_again = set.again = c->again;
     set.role = c->asked.role;
     set.name = c->asked.name;
     set.kind = put.kind;

@@ -51,7 +51,9 @@ static uint64_t values_bytes(const struct state *state, const struct service *se
 static const struct service *follower_after(const struct state *state, const struct service *service,
                                             const Conclave__Log__SecretSet *c) {
     while (c->update && c->version > 1 && (service = state_service_next(state, service ? service->number : 0)))
-        if (service_follows_secret(state, service, c->role, c->name)) return service;
+        if (service_follows_secret(state, service, c->role, c->name) &&
+            (!c->again || service_lacks_secret(state, service, c->name, c->version)))
+            return service;
     return NULL;
 }
 
@@ -81,7 +83,7 @@ static enum outcome_code growth_check(struct apply *a, const Conclave__Log__Secr
     size_t at = 0;
     uint64_t bytes = bounds_count(RECORD_SECRET, c->sealed.len), jobs = 0;
     ret->count = 0;
-    if (state_secret_count(a->state) >= STATE_SECRETS_MAX)
+    if (!c->again && state_secret_count(a->state) >= STATE_SECRETS_MAX)
         return apply_refuse(a, "There are %d versions of secrets already: remove some with conclave secret rm",
                             STATE_SECRETS_MAX);
     for (const struct service *service = NULL; (service = follower_after(a->state, service, c));) {
@@ -101,26 +103,7 @@ static enum outcome_code growth_check(struct apply *a, const Conclave__Log__Secr
     return full ? apply_refuse(a, "%s", full) : OUTCOME_OK;
 }
 
-enum outcome_code apply_secret_set(struct apply *a, const Conclave__Log__SecretSet *c) {
-    return prepared_secret_apply(a, c, NULL);
-}
-
-enum outcome_code prepared_secret_apply(struct apply *a, const Conclave__Log__SecretSet *c,
-                                        struct prepared_puts *prepared) {
-    const char *fault = secret_fields_fault(c->role, c->name, c->kind, c->sealed.len);
-    if (fault || c->key_id.len != 16) return apply_refuse(a, "%s", fault ? fault : "The id of a key has 16 bytes");
-    const struct secret *before = state_secret(a->state, c->role, c->name, 0);
-    if (c->version != (before ? before->version + 1 : 1) || c->version > UINT32_MAX) {
-        (void)apply_refuse(a, "Somebody else has changed %s meanwhile: repeat this", c->name);
-        return OUTCOME_CONFLICT;
-    }
-    if (before && secret_kind_differs(before, c->kind))
-        return apply_refuse(a, SECRET_OTHER_KIND, c->name, before->kind);
-    struct followers followers;
-    if (growth_check(a, c, prepared, &followers) != OUTCOME_OK) {
-        followers_drop(&followers);
-        return OUTCOME_REFUSED;
-    }
+static void secret_add(struct apply *a, const Conclave__Log__SecretSet *c, const struct secret *before) {
     if (before) secret_leave(a->state, before->number);
     struct secret *secret = secret_put(a->state, ++a->state->secret_last);
     text_set(&secret->role, c->role);
@@ -132,9 +115,32 @@ enum outcome_code prepared_secret_apply(struct apply *a, const Conclave__Log__Se
     secret->of_file = c->of_file;
     secret->created_wall_ms = a->wall_ms;
     secret_join(a->state, secret);
+}
+
+enum outcome_code apply_secret_set(struct apply *a, const Conclave__Log__SecretSet *c) {
+    return prepared_secret_apply(a, c, NULL);
+}
+
+enum outcome_code prepared_secret_apply(struct apply *a, const Conclave__Log__SecretSet *c,
+                                        struct prepared_puts *prepared) {
+    const char *fault = secret_fields_fault(c->role, c->name, c->kind, c->sealed.len);
+    if (fault || c->key_id.len != 16) return apply_refuse(a, "%s", fault ? fault : "The id of a key has 16 bytes");
+    const struct secret *before = state_secret(a->state, c->role, c->name, 0);
+    if (c->version != (before ? before->version : 0) + !c->again || c->version > UINT32_MAX || (c->again && !before)) {
+        (void)apply_refuse(a, "Somebody else has changed %s meanwhile: repeat this", c->name);
+        return OUTCOME_CONFLICT;
+    }
+    if (before && secret_kind_differs(before, c->kind))
+        return apply_refuse(a, SECRET_OTHER_KIND, c->name, before->kind);
+    struct followers followers;
+    if (growth_check(a, c, prepared, &followers) != OUTCOME_OK) {
+        followers_drop(&followers);
+        return OUTCOME_REFUSED;
+    }
+    if (!c->again) secret_add(a, c, before);
     for (const struct follower *f = followers.items; f < followers.items + followers.count; f++)
         service_respecify(a, f->service, f->parsed, f->spec);
-    return OUTCOME_OK;
+    return c->again && followers.count == 0 ? OUTCOME_NO_CHANGE : OUTCOME_OK;
 }
 
 static bool version_names(const struct state *state, const struct version *version,

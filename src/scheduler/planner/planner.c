@@ -49,13 +49,14 @@ static struct service_note *note_follow(struct planner *p, const struct service 
         wants_drop(note);
         note->retry_ms = note->zone_ms = 0;
         note->surplus = (struct surplus){0};
+        note->cold = (struct cold_wait){0};
         census_clear(&note->census);
     }
     note->revision = service->revision;
     note->phase = service->phase;
     note->proven = service->proven;
     for (const struct version *v = NULL; (v = service_version_after(service, v));)
-        if (v->policy.mount_count) (void)bits_add(&p->mounting, service->number);
+        if (policy_has_home(&v->policy)) (void)bits_add(&p->mounting, service->number);
     walk_begin(p, note);
     return note;
 }
@@ -136,12 +137,13 @@ static void service_follow(struct planner *p, const struct service *s) {
         p->reservations_stale = true;
         p->reservation_at = 0;
     }
+    if (before->stopped != s->stopped) p->needed_until_ms = 0;
     if (p->leads) service_mark(p, note_follow(p, s));
 }
 
 /* The slots that have waited for the version's digest, or for other services, can go on. */
 static void version_follow(struct planner *p, const struct version *version) {
-    if (*version->image_volumes)
+    if (*version->image_volumes || *version->written_files)
         (void)bits_add(&p->mounting, note_follow(p, state_service(p->view.state, version->service))->number);
     if (*version->digest || version->cleared)
         walk_begin(p, note_follow(p, state_service(p->view.state, version->service)));
@@ -188,6 +190,8 @@ void planner_lead(struct planner *p, bool leads) {
     slab_done(&p->grouped_slots);
     bits_clear(&p->due);
     bits_clear(&p->mounting);
+    bits_clear(&p->needed);
+    p->needed_until_ms = 0;
     p->reminders = (struct ranking){0};
     p->under_way = 0;
     p->leads = leads;

@@ -9,6 +9,7 @@
  *   visit.c        what one service needs
  *   wants.c        slots that wait for a machine: their demands in the pool, and their launches
  *   surplus.c      copies that were scaled away, and serve until the remaining ones do
+ *   sequence.c     the order of a stack at a cold start, and when it ends
  *   slot_reservations.c        the room that a slot keeps between two copies
  *   suspects.c     machines on which work fails that succeeds elsewhere
  *   zone_spread.c  counts the copies of each service by zone

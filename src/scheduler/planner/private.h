@@ -65,6 +65,14 @@ struct census {          /* of one revision of a global service */
     } pass;
 };
 
+struct cold_wait {
+    uint64_t asked_ms;  /* when a slot last asked; 0: none has */
+    uint64_t begun_ms;  /* when the first one did */
+    uint64_t since_ms;  /* COLD_WAIT_MS counts from here */
+    uint64_t missed_ms; /* when a dependency was last found missing */
+    bool held;          /* the last answer */
+};
+
 struct service_note {
     uint64_t number;
     uint64_t revision; /* these three decide the steps of all slots, so a change has them all looked at */
@@ -77,6 +85,7 @@ struct service_note {
     bool counted;                      /* each slot has been looked at in this term, so those are whole */
     bool regrouped;                    /* they have changed since its wants were last tried */
     struct census census;
+    struct cold_wait cold;
 
     struct bits changed; /* slots to look at */
     bool walking;        /* and all behind `walked` */
@@ -116,6 +125,10 @@ struct planner {
 
     struct slab_table silent; /* by agent: when it was last seen without a link while it had a new copy */
     uint32_t probed;          /* all_machines_away goes on behind this agent */
+
+    /* sequence.c */
+    struct bits needed;       /* services on which one depends that is ending */
+    uint64_t needed_until_ms; /* from when they are found anew */
 
     /* zone_spread.c */
     bool zoned; /* an agent has had a zone in this term */
@@ -177,6 +190,12 @@ typedef bool (*slot_parked)(const struct planner *p, const struct service_note *
 uint64_t surplus_judge(struct planner *p, struct service_note *note, const struct service *service, slot_parked parked);
 /* Whether the slot's STEP_retire waits. All slots are looked at when that may have changed. */
 bool surplus_holds(const struct state *state, const struct service_note *note, const struct slot *slot);
+
+/* sequence.c */
+/* Whether the slot's launch waits for what its version depends on. Ask again after POLL_MS. */
+bool cold_start_holds(struct planner *p, struct service_note *note, const struct slot *slot);
+/* Whether a stopped service keeps its copies and its record, until the stopped ones that depend on it have ended. */
+bool end_holds(struct planner *p, const struct service *service);
 
 /* global.c */
 /* Goes on counting, and sets *count at the end. Returns when it has to be called again; UINT64_MAX: never. */

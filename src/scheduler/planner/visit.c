@@ -140,8 +140,9 @@ static enum step machine_await(struct visit *v, const struct slot *slot, const s
 static enum step launch_plan(struct visit *v, const struct slot *slot) {
     const struct planner_now *now = &v->planner->now;
     if (now->agents_return || want_awaits_digest(v->planner, v->note, slot)) return STEP_none;
+    if (cold_start_holds(v->planner, v->note, slot)) return STEP_none;
     if (state_version(v->state, slot->version)->policy.counts && !v->note->counted) return STEP_none;
-    if (state_version(v->state, slot->version)->policy.mount_count == 0) return machine_await(v, slot, NULL);
+    if (!policy_has_home(&state_version(v->state, slot->version)->policy)) return machine_await(v, slot, NULL);
     const struct home home = placement_home(v->state, slot);
     if (slot->old_task && slot_writes_alone(v->state, slot))
         return !slot->old_stop_ms && (home.kind == HOME_ANY || home_takes(v, slot, &home)) ? STEP_make_room : STEP_none;
@@ -223,6 +224,7 @@ static bool key_missing(const struct visit *v, const struct slot *slot, enum ste
 
 static bool step_waits(struct visit *v, const struct slot *slot, enum step step) {
     if (home_holds(v, slot, step)) return true;
+    if (step == STEP_retire) return (slot->task || slot->old_task) && end_holds(v->planner, v->service);
     if (step == STEP_give_up) return all_machines_away(v, slot);
     if (step == STEP_time_out) return verdict_missing(v, slot);
     /* A copy that cannot leave before its maintenance must not take the turn of one that can. */
@@ -418,6 +420,10 @@ void service_visit(struct planner *p, struct service_note *note, const struct se
     enum step step = service_step(v.state, service, p->now.cluster_ms);
     if (step == STEP_none || step == STEP_grow) {
         slots_visit(&v, step == STEP_grow);
+        return;
+    }
+    if (step == STEP_forget && end_holds(p, service)) { /* The order may lead through it to others. */
+        service_remind(p, note, p->now.mono_ms + POLL_MS);
         return;
     }
     step_add(&v, step, NULL);

@@ -124,6 +124,12 @@
  * skipping them. */
 #define LEVEL_FIELDS(X)                                                                                                \
     X(log, config, 1000, STATE_LEVEL_MAX + 1)                                                                          \
+    X(services, schedule, 410, 3)                                                                                      \
+    X(log, secret_set, 410, 3)                                                                                         \
+    X(services, spec, 490, 3)                                                                                          \
+    X(services, spec, 491, 3)                                                                                          \
+    X(services, spec, 450, 3)                                                                                          \
+    X(services, spec, 308, 3)                                                                                          \
     X(services, restart, 400, 3)                                                                                       \
     X(log, task_launch, 360, 2)                                                                                        \
     X(log, config, 300, 2)                                                                                             \

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "scheduler/state/services/order.h"
 #include "scheduler/state/state_private.h"
 #include "wire/names.h"
 
@@ -78,6 +79,14 @@ bool service_follows_secret(const struct state *state, const struct service *ser
     for (size_t i = 0; (use = spec_secret(spec, i)); i++)
         if (!use->seed && !strcmp(use->name, name)) return !strcmp(service_role(state, service), role);
     return false;
+}
+
+bool service_lacks_secret(const struct state *state, const struct service *service, const char *name,
+                          uint64_t version) {
+    const Conclave__Services__SecretUse *use;
+    for (size_t i = 0; (use = spec_secret(state_version(state, service->version)->parsed, i)); i++)
+        if (!use->seed && !strcmp(use->name, name) && use->version != version) return true;
+    return version > 1 && (service->phase == SERVICE_PAUSED || (!service->stopped && job_lacks_run(state, service)));
 }
 
 /* ---- changes ---- */

@@ -13,6 +13,7 @@
 #include "services/spec/spec_secrets.h"
 
 #define STATE_SECRETS_MAX        20000 /* versions */
+#define SECRET_AGAIN_LEVEL       3     /* has SecretSet.again */
 #define SECRET_SEAL_BYTES        28    /* that sealing adds: a nonce and a tag */
 #define CAPABILITY_HOLDS_SECRETS 256   /* as in link.proto */
 
@@ -51,5 +52,8 @@ const Conclave__Services__SecretUse *spec_secret_missing(const struct state *sta
  * had its one run is left alone, and so is a volume's first content. */
 bool service_follows_secret(const struct state *state, const struct service *service, const char *role,
                             const char *name);
+/* Whether such a service will not get this version by itself: it wants an earlier one, or its update or run with this
+ * one has failed. */
+bool service_lacks_secret(const struct state *state, const struct service *service, const char *name, uint64_t version);
 
 #endif

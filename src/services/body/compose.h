@@ -32,6 +32,7 @@ struct compose_service {
     unsigned line;     /* where it begins */
     bool has_revision; /* these three come from compose_bodies_read, and `pull` also from a stack */
     uint64_t revision, pull;
+    bool restart_implied; /* its stack has no restart policy for it, and `spec` has that of Swarm */
 };
 
 struct compose_file {

@@ -6,6 +6,7 @@
 #include "services/body/keys.h"
 #include "services/body/duration.h"
 #include "services/body/tree.h"
+#include "services/spec/spec_order.h"
 #include "wire/json_lex.h"
 #include "wire/resources_compose.h"
 
@@ -150,7 +151,10 @@ static void keys_print(struct printer *p, const struct compose_key *key, Protobu
             if (p->amounts) amount_print(p, key);
             break;
         case KEY_COUNT:
-            if (p->service->has_count) json_u64(key_print(p, key), p->service->count);
+            if (spec_is_off(p->service->spec))
+                json_u64(key_print(p, key), 0);
+            else if (p->service->has_count)
+                json_u64(key_print(p, key), p->service->count);
             break;
         case KEY_ROLE:
             text_print(p, key, p->service->role);

@@ -67,6 +67,17 @@ void stack_failure_action_read(struct stack_reader *r, const struct tree_item *i
         stack_same_read(r, item);
 }
 
+/* Compose takes `resources` from that group too, but any other key there shows that the file was written for Swarm. */
+void stack_restart_imply(struct stack_reader *r) {
+    const struct tree_item *deploy = stack_find(r->definition, "deploy");
+    if (!deploy || r->spec->restart || r->spec->schedule || r->spec->global) return;
+    for (const struct tree_item *item = deploy->value->first; item; item = item->next) {
+        if (!item->key || !strcmp(item->key, "resources") || !stack_find(deploy, item->key)) continue;
+        r->service->restart_implied = stack_set(r, item, "deploy.restart_policy.condition", "any");
+        return;
+    }
+}
+
 /* ---- constraints ---- */
 
 /* Returns the constraint in our words, or NULL if every machine meets it. Swarm ignores the case of its subject. */

@@ -36,6 +36,7 @@ stack_key_reader stack_option_read, stack_options_read, stack_privileged_read, s
 stack_key_reader stack_mode_read, stack_replicas_read, stack_restart_read, stack_condition_read, stack_constraints_read,
     stack_failure_action_read, stack_schedule_read;
 void stack_resources_step(struct stack_reader *r);
+void stack_restart_imply(struct stack_reader *r); /* Gives the entered service the policy of Swarm, if that is meant. */
 
 /* networks.c, ports.c */
 stack_key_reader stack_networks_read, stack_container_name_read, stack_endpoint_mode_read;

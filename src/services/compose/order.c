@@ -112,6 +112,10 @@ void stack_order_step(struct stack_reader *r) {
             if (dependency_condition(spec->depends_on[k]) == CONDITION_COMPLETED)
                 job_make(r, service_named(file, spec->depends_on[k]->service));
     }
+    for (size_t i = 0; i < file->count; i++) { /* Only now is it known which services are jobs. */
+        stack_service_enter(r, &file->services[i]);
+        stack_restart_imply(r);
+    }
     const char *cycle = order_rank(nodes, file->count);
     if (!cycle) return;
     stack_service_enter(r, service_named(file, cycle));

@@ -29,6 +29,8 @@ int spec_order_check(const Conclave__Services__Spec *spec, struct err *err) {
     if (spec_is_awaited(spec) && spec->schedule->cron)
         return err_set(err, ERR_INVALID,
                        "x-schedule.awaited: such a job runs once for each version, so it has no cron");
+    if (spec_is_off(spec) && spec->schedule->cron)
+        return err_set(err, ERR_INVALID, "deploy.replicas: conclave stop switches a job with a cron entry off");
     if (spec->n_depends_on > SPEC_DEPENDENCIES_MAX)
         return err_set(err, ERR_INVALID, "depends_on: has more than %d services", SPEC_DEPENDENCIES_MAX);
     for (size_t i = 0; i < spec->n_depends_on; i++) {

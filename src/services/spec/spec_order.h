@@ -19,6 +19,10 @@ static inline bool spec_is_awaited(const Conclave__Services__Spec *spec) {
     return spec->schedule && spec->schedule->awaited;
 }
 
+static inline bool spec_is_off(const Conclave__Services__Spec *spec) {
+    return spec->schedule && spec->schedule->off;
+}
+
 /* A part of spec_read. */
 int spec_order_check(const Conclave__Services__Spec *spec, struct err *err);
 

@@ -8,6 +8,7 @@
 #include "base/name_set.h"
 #include "scheduler/apply/apply_role.h"
 #include "scheduler/apply/services/apply_services.h"
+#include "scheduler/apply/volumes/apply_written_files.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/services/builds.h"
 #include "scheduler/state/services/order.h"
@@ -100,10 +101,12 @@ static void version_add(struct apply *a, struct service *service, struct version
         version->ordinal = other->ordinal + 1;
     version->created_wall_ms = a->wall_ms;
     version->keeps_image_volumes = keeps_image_volumes(service, version->parsed);
+    written_files_begin(a, version);
     version->replaces_early = state_knows_silence(a->state) && !service->job;
     version->pins = can_pin(a->state, version->parsed);
     if (version->pins && !pull && before && text_equal(before->parsed->image, version->parsed->image))
         text_set(&version->digest, before->digest);
+    version_paths_inherit(version, before);
     version_join(a->state, version);
     version_want(a, service, version, SERVICE_UPDATING);
     versions_trim(a->state, service, true); /* failed versions go first, because a rollback needs the others */
@@ -118,13 +121,13 @@ void service_respecify(struct apply *a, const struct service *known, Conclave__S
     struct version *version = version_begin(a, spec);
     version->parsed = parsed;
     ingress_copy(&version->ingress, &before->ingress);
-    if (*before->image_volumes)
+    if (*before->image_volumes || *before->written_files)
         CHECK(spec_read(parsed, &version->policy, NULL) == 0);
     else
         policy_copy(&version->policy, &before->policy);
     version_add(a, service, version, false);
     version->root_right = root_right;
-    if (spec_is_awaited(version->parsed) && !service->stopped) job_run_now(a, service);
+    if (spec_is_awaited(version->parsed) && !spec_is_off(version->parsed) && !service->stopped) job_run_now(a, service);
 }
 
 static enum outcome_code growth_check(struct apply *a, struct bytes spec) {
@@ -155,10 +158,20 @@ static enum outcome_code secrets_check(struct apply *a, const char *role, const 
     return apply_refuse(a, "The secrets and configs of one copy have at most 1,500 KB: put some into the image");
 }
 
-/* Whether the same put gives an awaited job another run, because the last one has not succeeded. */
-static bool runs_again(const struct state *state, const struct service *known) {
-    const struct version *wanted = state_version(state, known->version);
-    return spec_is_awaited(wanted->parsed) && !wanted->succeeded && known->open == 0;
+/* As in Compose, the same put of a stack's service starts the copies again that its restart policy has let end. */
+static bool starts_again(const struct state *state, const struct service *known) {
+    return state_config(state)->level >= STACK_ORDER_LEVEL && state_version(state, known->version)->parsed->stack &&
+           !known->job && known->phase == SERVICE_STEADY && known->open < known->slot_count;
+}
+
+static void slots_reopen(struct state *state, const struct service *service) {
+    for (const struct slot *at = NULL; service->open < service->slot_count && (at = service_slot_after(service, at));) {
+        if (at->result == SLOT_OPEN) continue;
+        struct slot *slot = slot_change(state, at->number);
+        slot->result = SLOT_OPEN;
+        slot->not_before_ms = slot->failures = 0;
+        slot_changed(state, slot);
+    }
 }
 
 /* Marathon lets an app be made again at once after its deletion, so one that is being removed counts as absent for a
@@ -239,11 +252,12 @@ enum outcome_code put_apply(struct apply *a, const Conclave__Log__ServicePut *c,
     bool revived = revives(a->state, c, known);
     bool same = known && !revived && spec_equal(spec, state_version(a->state, known->version)->spec);
     bool differs = !same || (c->pull && can_pin(a->state, c->spec));
-    bool counts = c->has_count && !c->spec->schedule, runs = differs && c->spec->schedule && !c->spec->schedule->cron;
-    runs |= same && runs_again(a->state, known);
-    if (!differs && !runs && !known->stopped && !(counts && c->count != known->count) &&
+    bool counts = c->has_count && !c->spec->schedule, reopens = same && starts_again(a->state, known);
+    bool runs = differs && c->spec->schedule && !c->spec->schedule->cron && !spec_is_off(c->spec);
+    runs |= same && job_lacks_run(a->state, known);
+    if (!differs && !runs && !reopens && !known->stopped && !(counts && c->count != known->count) &&
         (!c->source || text_equal(c->source, known->source)))
-        return OUTCOME_NO_CHANGE;
+        return service_paths_settle(a, known, false) ? OUTCOME_OK : OUTCOME_NO_CHANGE;
     if (differs && growth_check(a, spec) != OUTCOME_OK) return OUTCOME_REFUSED;
     if (runs && slot_growth_refusal(a->state)) return apply_refuse(a, "%s", slot_growth_refusal(a->state));
     if (!known) known = service_make(a, c);
@@ -258,9 +272,11 @@ enum outcome_code put_apply(struct apply *a, const Conclave__Log__ServicePut *c,
     }
     service_address_give(a, c);
     if (c->source) text_set(&service->source, c->source);
+    (void)service_paths_settle(a, service, differs);
     if (revived) service->created_wall_ms = a->wall_ms;
     service->stopped = service->removed = false;
     if (runs) job_run_now(a, service);
+    if (reopens) slots_reopen(a->state, service);
     return OUTCOME_OK;
 }
 
@@ -296,7 +312,7 @@ static enum outcome_code put_judge(struct apply *a, const struct prepared_puts *
     if (code != OUTCOME_OK) return code;
     const struct bytes spec = prepared->spec;
     if (known && !known->removed && !c->pull && spec_equal(spec, state_version(state, known->version)->spec) &&
-        !runs_again(state, known))
+        !job_lacks_run(state, known))
         return OUTCOME_OK;
     if (!known && state_service_count(state) + ++load->services > STATE_SERVICES_MAX)
         return apply_refuse(a, "There would be more than %d services and jobs: remove some with conclave down",
@@ -344,6 +360,7 @@ enum outcome_code apply_service_scale(struct apply *a, const Conclave__Log__Serv
     struct service *service = service_revise(a, known->number);
     service->count = c->count;
     service->stopped = false;
+    (void)service_paths_settle(a, service, false);
     return OUTCOME_OK;
 }
 

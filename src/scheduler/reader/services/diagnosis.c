@@ -44,6 +44,7 @@ struct exam {
     struct spread spread;
     bool has_home; /* a copy on a silent machine has, so it will not start elsewhere */
     uint32_t alive, finished, resting;
+    uint32_t unretired;            /* copies that nobody has begun to end */
     uint32_t surplus;              /* copies that were scaled away, and still serve */
     const struct slot *last_ended; /* the newest run with an end of its own */
 };
@@ -104,7 +105,8 @@ static void slot_examine(struct exam *e, const struct slot *slot) {
     e->alive += slot->task || slot->old_task;
     e->d->running += is_running(task) || is_running(state_task(state, slot->old_task));
     if (!slot_wanted(e->service, slot)) {
-        e->surplus += slot_endpoint(state, slot) != NULL;
+        e->unretired += task && !slot->stop_ms;
+        e->surplus += !e->service->stopped && slot_endpoint(state, slot);
         return;
     }
     if (slot_is_spare(state, slot)) {
@@ -351,6 +353,7 @@ static const char *update_trouble(const struct exam *e) {
 
 static const char *last_run_trouble(const struct exam *e) {
     const struct slot *run = e->service->job ? e->last_ended : NULL;
+    if (run && spec_is_off(e->wanted->parsed) && run->version != e->service->version) return NULL;
     if (!run || (run->result != SLOT_FAILED && run->result != SLOT_LOST)) return NULL;
     SAY(e, "The run %s %s", run->label, run->result == SLOT_LOST ? "was lost" : "has failed");
     say_witness(e, slot_end(e->view->state, run, 0), false);
@@ -387,6 +390,19 @@ static const char *order_trouble(const struct exam *e) {
     return "waiting";
 }
 
+static const char *finished_trouble(const struct exam *e) {
+    bool ended = e->finished && !e->service->job && e->service->phase == SERVICE_STEADY;
+    const struct service *dependant = ended ? order_dependant(e->view->state, e->service, e->budget) : NULL;
+    if (!dependant) return NULL;
+    say_who(e, e->finished, "has exited with 0", "have exited with 0");
+    SAY(e,
+        ", but %s depends on it: conclave up starts it again. Write restart: always if it is to stay up, or await "
+        "service_completed_successfully if it is to end",
+        dependant->name);
+    if (e->last_ended) e->d->witness = slot_end(e->view->state, e->last_ended, 0);
+    return e->finished == e->d->count ? "finished" : "running";
+}
+
 static const char *key_trouble(const struct exam *e) {
     const struct secret *lost = version_secret_lost(e->view->state, e->wanted, &e->view->soft->keys);
     if (!lost) return NULL;
@@ -412,6 +428,7 @@ static const char *job_status(const struct exam *e) {
             last->label);
     if (e->service->open) return e->d->running ? "running" : "starting";
     if (e->wanted->parsed->schedule->cron) return "scheduled";
+    if (spec_is_off(e->wanted->parsed) && !e->d->reason.len) SAY(e, "It has 0 replicas, so it does not run");
     return e->last_ended && e->last_ended->result == SLOT_CANCELLED ? "cancelled" : "finished";
 }
 
@@ -481,11 +498,12 @@ static const char *service_status(const struct exam *e) {
 }
 
 static const char *status_of(const struct exam *e) {
-    static const char *(*const troubles[])(
-        const struct exam *) = {key_trouble,       order_trouble,       home_trouble,  stuck_trouble,
-                                update_trouble,    capacity_trouble,    quota_trouble, placing_trouble,
-                                failing_trouble,   unreachable_trouble, clock_trouble, last_run_trouble,
-                                misplaced_trouble, maintenance_trouble}; /* the first one that applies is told */
+    static const char *(*const troubles[])(const struct exam *) = {
+        key_trouble,      order_trouble,     home_trouble,       stuck_trouble,       update_trouble, capacity_trouble,
+        quota_trouble,    placing_trouble,   failing_trouble,    unreachable_trouble, clock_trouble,  last_run_trouble,
+        finished_trouble, misplaced_trouble, maintenance_trouble}; /* the first one that applies is told */
+    if (e->service->stopped && e->unretired && service_ends_in_order(e->view->state, e->service))
+        SAY(e, "Its copies end after those of the stopped services that depend on it");
     if (e->service->removed) return "removing";
     if (e->service->stopped) return e->alive ? "stopping" : "stopped";
     for (size_t i = 0; i < sizeof troubles / sizeof *troubles; i++) {
@@ -496,6 +514,8 @@ static const char *status_of(const struct exam *e) {
     const struct order_wait wait = order_wait(e->view->state, e->wanted);
     if (wait.dependency) order_say(e->view->state, e->service, wait, &e->d->reason);
     if (wait.dependency) return "waiting";
+    if (e->due.example && cold_start_say(e->view, e->due.example, &e->d->reason))
+        return e->service->job ? job_status(e) : "starting";
     return e->service->job ? job_status(e) : service_status(e);
 }
 

@@ -2,6 +2,11 @@
 #include "scheduler/reader/services/order_reasons.h"
 
 #include <inttypes.h>
+#include <string.h>
+
+#include "scheduler/state/services/cold_start.h"
+
+static const char *const goals[] = {"start", "be healthy", "finish"};
 
 static void obstacle_say(const struct state *state, struct order_wait wait, struct buf *ret) {
     const char *name = wait.dependency->service;
@@ -18,7 +23,6 @@ static void obstacle_say(const struct state *state, struct order_wait wait, stru
 }
 
 void order_say(const struct state *state, const struct service *service, struct order_wait wait, struct buf *ret) {
-    static const char *const goals[] = {"start", "be healthy", "finish"};
     const struct version *wanted = state_version(state, service->version);
     if (wanted->ordinal == 1)
         (void)buf_printf(ret, "It");
@@ -28,6 +32,36 @@ void order_say(const struct state *state, const struct service *service, struct 
                      goals[dependency_condition(wait.dependency)]);
     obstacle_say(state, wait, ret);
     if (!service->job && service->counts.ready) (void)buf_printf(ret, "; the old copies serve meanwhile");
+}
+
+static bool is_linked(const void *view, const struct task *copy) {
+    return !view_agent_silent(view, copy->agent);
+}
+
+bool cold_start_say(const struct view *view, const struct slot *slot, struct buf *ret) {
+    if (slot_cold_cause(view->state, slot) == COLD_NONE) return false;
+    const Conclave__Services__Dependency *awaited = cold_start_awaits(
+        view->state, state_version(view->state, slot->version), (struct cold_witness){is_linked, view});
+    if (awaited)
+        (void)buf_printf(ret, "It was down, and waits for %s to %s; after %d min it starts all the same",
+                         awaited->service, goals[dependency_condition(awaited)], COLD_WAIT_MS / 60000);
+    return awaited != NULL;
+}
+
+/* A file that states a restart policy expects that end, unless a dependant needs the service to be healthy. */
+const struct service *order_dependant(const struct state *state, const struct service *service, int64_t *budget) {
+    const Conclave__Services__Spec *own = state_version(state, service->version)->parsed;
+    for (const struct service *s = NULL;
+         own->stack && *budget > 0 && (s = state_service_next(state, s ? s->number : 0)); --*budget) {
+        const Conclave__Services__Spec *spec = state_version(state, s->version)->parsed;
+        bool works = !s->stopped && (s->open > 0 || (s->job && spec->schedule->cron));
+        for (size_t i = 0; works && i < spec->n_depends_on; i++) {
+            const Conclave__Services__Dependency *need = spec->depends_on[i];
+            if (strcmp(need->service, service->name) != 0 || (need->has_required && !need->required)) continue;
+            if (!own->restart || dependency_condition(need) == CONDITION_HEALTHY) return s;
+        }
+    }
+    return NULL;
 }
 
 void order_write(struct json_writer *w, const struct state *state, const struct service *service) {

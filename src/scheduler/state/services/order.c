@@ -23,6 +23,8 @@ static enum order_state job_judge(const struct state *state, const struct servic
     const struct version *wanted = state_version(state, job->version);
     bool cron = wanted->parsed->schedule->cron != NULL;
     if (wanted->succeeded) return ORDER_MET;
+    if (spec_is_off(wanted->parsed) && job->stopped) return ORDER_MET;
+    if (spec_is_off(wanted->parsed)) return job->open || version_held(wanted) ? ORDER_PENDING : ORDER_MET;
     if (condition != CONDITION_COMPLETED && (cron ? !version_held(wanted) : has_started(state, job))) return ORDER_MET;
     if (job->stopped) return ORDER_STOPPED;
     return cron || job->open ? ORDER_PENDING : ORDER_FAILED;
@@ -66,6 +68,11 @@ struct order_wait order_wait(const struct state *state, const struct version *ve
         if (found > ret.state) ret = (struct order_wait){found, version->parsed->depends_on[i]};
     }
     return ret;
+}
+
+bool job_lacks_run(const struct state *state, const struct service *job) {
+    const struct version *wanted = state_version(state, job->version);
+    return spec_is_awaited(wanted->parsed) && !spec_is_off(wanted->parsed) && !wanted->succeeded && job->open == 0;
 }
 
 /* ---- cycles ---- */

@@ -2,9 +2,9 @@
  * The order in which services start: depends_on. Pure.
  *
  * A version that depends on others is *blocked* until all of them are as it asks. Then the planner proposes STEP_clear,
- * and the version never waits again. So a copy that ends is started again whatever the others do, and an update that
+ * and the version never waits again. So a copy that fails is started again whatever the others do, and an update that
  * has begun is not left half done. While the wanted version is blocked, the slots go on with the versions that they
- * have (invariant starts_in_order).
+ * have (invariant starts_in_order). cold_start.h has the one other wait, which is bounded.
  *
  * A condition is about the wanted version of the other service. One command puts all services of a file, so a new web
  * server never takes the migration of the version before for its own. */
@@ -37,6 +37,8 @@ enum order_state order_judge(const struct state *state, const struct version *ve
                              const Conclave__Services__Dependency *dependency);
 /* Returns what the version waits for, if it is blocked. What needs an operator comes first. */
 struct order_wait order_wait(const struct state *state, const struct version *version);
+/* Whether others await this job, and it needs another run, because none of its wanted version has succeeded. */
+bool job_lacks_run(const struct state *state, const struct service *job);
 /* Returns the name of a service that would wait for itself after these puts, or NULL. */
 const char *order_cycle(const struct state *state, Conclave__Log__ServicePut *const *puts, size_t count);
 

@@ -433,7 +433,7 @@ enum step service_step(const struct state *state, const struct service *service,
     const struct version *wanted = state_version(state, service->version);
     if (version_held(wanted) && !service->stopped && order_wait(state, wanted).state == ORDER_MET) return STEP_clear;
     if (service->job) {
-        bool once = !wanted->parsed->schedule->cron && !spec_is_awaited(wanted->parsed);
+        bool once = !wanted->parsed->schedule->cron && !spec_is_awaited(wanted->parsed) && !spec_is_off(wanted->parsed);
         bool over = once && service->open == 0 && cluster_ms >= time_add(service->progress_ms, JOB_ONCE_KEPT_MS);
         return over ? STEP_expire : STEP_none;
     }

@@ -170,8 +170,13 @@ bool slot_wanted(const struct service *service, const struct slot *slot) {
     return !service->stopped && (service->job ? !slot->cancelled : slot->index <= service->count);
 }
 
+bool service_ends_in_order(const struct state *state, const struct service *service) {
+    return state_config(state)->level >= STACK_ORDER_LEVEL && state_version(state, service->version)->parsed->stack;
+}
+
 const struct task *slot_endpoint(const struct state *state, const struct slot *slot) {
-    if (state_service(state, slot->service)->stopped || slot->cancelled) return NULL;
+    const struct service *service = state_service(state, slot->service);
+    if ((service->stopped && !service_ends_in_order(state, service)) || slot->cancelled) return NULL;
     if (phase_old_serves(slot_phase(slot)) && slot_copy_ready(state, slot, true))
         return state_task(state, slot->old_task);
     return slot_copy_phase(slot) == SLOT_SERVING ? state_task(state, slot->task) : NULL;

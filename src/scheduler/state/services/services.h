@@ -21,6 +21,7 @@
 #define SERVICE_VERSIONS   10   /* older versions are dropped unless they are in use */
 #define JOB_QUEUE_MAX      10   /* runs that have not ended; further ones are skipped */
 #define SERVICE_PUTS_MAX   1000 /* in one command */
+#define STACK_ORDER_LEVEL  3    /* has the reverse order, jobs that are off, and puts that start ended copies */
 #define SLOT_ENDS          3
 #define SLOT_LABEL_MAX     31
 #define REAL_RUN_MS        500 /* a copy that exits with 0 any sooner has done no work */
@@ -141,6 +142,8 @@ uint64_t restart_delay_ms(const struct policy *policy, uint32_t failures);
 bool service_in_outage(const struct service *service);
 /* Whether the slot is to have a copy: its service is not stopped, and was not scaled below it. */
 bool slot_wanted(const struct service *service, const struct slot *slot);
+/* Whether the copies of a stopped service serve until STEP_retire, so that the planner can end a stack in reverse. */
+bool service_ends_in_order(const struct state *state, const struct service *service);
 /* Returns the one copy of the slot to which clients are sent, or NULL. A new copy takes the place of the old one when
  * it has been healthy for the time of `monitor`. A slot that was scaled away serves until STEP_retire. */
 const struct task *slot_endpoint(const struct state *state, const struct slot *slot);

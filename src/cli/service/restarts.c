@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/service/restarts.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "services/spec/spec_order.h"
+
+/* The masters record a creation from feature level 3 on. */
+static bool may_be_older(const ServiceView *view) {
+    return view->n_changes == 0 || strcmp(view->changes[view->n_changes - 1]->action, "create") != 0;
+}
+
+static bool specs_differ(Conclave__Services__Spec *a, Conclave__Services__Spec *b) {
+    struct buf lines;
+    buf_init(&lines, COMPOSE_FILE_MAX);
+    unsigned count =
+        compose_diff(&(struct compose_service){.spec = a}, &(struct compose_service){.spec = b}, false, &lines);
+    buf_done(&lines);
+    return count > 0;
+}
+
+void restarts_keep(struct compose_service *service, const ServiceView *before) {
+    Conclave__Services__Spec *spec = service->spec, *stored = service_wanted(before).spec, older = *spec;
+    Conclave__Services__Schedule schedule;
+    const Conclave__Catalog__Run *run = before->services[0]->last_run;
+    bool has_run = spec_is_off(spec) && !spec_is_off(stored) && run && !strcmp(run->result, "finished");
+    if (!may_be_older(before) || !(has_run || (service->restart_implied && !stored->restart))) return;
+    if (has_run) {
+        schedule = *spec->schedule;
+        schedule.has_off = schedule.off = false;
+        older.schedule = &schedule;
+    } else {
+        older.restart = NULL;
+    }
+    if (specs_differ(&older, stored)) return;
+    if (has_run)
+        *spec->schedule = schedule;
+    else
+        spec->restart = NULL;
+    fprintf(stderr, "conclave: note: %s: %s\n", service->name,
+            has_run ? "it has 0 replicas, but has run already; from its next change on it does not run"
+                    : "from its next change on it also starts again after exit status 0, as under Swarm; write "
+                      "restart: on-failure to keep it as it is");
+}
+
+bool restarts_are_due(const ServiceView *view) {
+    const ServiceRow *s = view ? view->services[0] : NULL;
+    for (size_t i = 0; s && s->stack && !s->job && !s->stopped && !s->deployment && i < view->n_copies; i++) {
+        const char *status = view->copies[i]->status;
+        if (view->copies[i]->slot <= s->count && (!strcmp(status, "finished") || !strcmp(status, "failed") ||
+                                                  !strcmp(status, "lost") || !strcmp(status, "cancelled")))
+            return true;
+    }
+    return false;
+}
+
+int restarts_ensure(struct service_client *c, const ServiceView *before, uint64_t *version) {
+    ServiceView *now = NULL;
+    int rc = restarts_are_due(before) ? service_look(c, before->services[0]->name, &c->arena, &now) : 0;
+    if (rc || !now || now->services[0]->revision != before->services[0]->revision) return rc;
+    return service_send(c, &(struct service_change){CHANGE_RESTART, now, .keep_build = true}, version);
+}

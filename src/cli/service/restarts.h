@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What `up` does about the copies of a stack that end, or are not to start. */
+#ifndef CONCLAVE_CLI_SERVICE_RESTARTS_H
+#define CONCLAVE_CLI_SERVICE_RESTARTS_H
+
+#include "cli/service/client.h"
+
+/* Release 0.2.0 gave no service the restart policy of Swarm, and ran a job with 0 replicas. If nothing else differs
+ * from a service that may be from then, this takes the new reading back, and prints a note. */
+void restarts_keep(struct compose_service *service, const ServiceView *before);
+/* Whether a put of the same version starts copies again that have ended for good. `view` may be NULL. */
+bool restarts_are_due(const ServiceView *view);
+/* Call it after that put. Below feature level 3 the put has changed nothing, so this restarts the service, and sets the
+ * version that is then wanted. */
+int restarts_ensure(struct service_client *c, const ServiceView *before, uint64_t *version);
+
+#endif

@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Keeps the order of a stack's depends_on where apply does not: at a cold start (cold_start.h), and in reverse when its
+ * services end. Each wait has a bound. A new leader begins that of a cold start anew. */
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "scheduler/planner/private.h"
+#include "scheduler/state/services/cold_start.h"
+
+#define REPORT_MS     2000  /* for an agent that has returned to report what it has lost */
+#define COLD_GAP_MS   10000 /* without a slot that asks; the next one then belongs to another cold start */
+#define COLD_CHAIN    5     /* so many services in a row may each use up their wait */
+#define KILL_SLACK_MS 10000 /* beyond its grace, a copy on a silent machine is not awaited */
+#define LOOKED_SLOTS  1000
+
+/* ---- a cold start ---- */
+
+struct hearing {
+    const struct planner *planner;
+    uint64_t since_ms; /* 0: the state is believed */
+};
+
+static bool is_heard(const void *ctx, const struct task *copy) {
+    const struct hearing *h = ctx;
+    return !h->since_ms || h->planner->view.heard(h->planner->view.ctx, copy->agent, h->since_ms);
+}
+
+static bool waits_itself(const struct planner *p, const char *name) {
+    const struct service_note *note = slab_get(&p->services, state_service_by_name(p->view.state, name)->number);
+    return note && note->cold.held && p->now.mono_ms < note->cold.asked_ms + COLD_GAP_MS;
+}
+
+bool cold_start_holds(struct planner *p, struct service_note *note, const struct slot *slot) {
+    enum cold_cause cause = slot_cold_cause(p->view.state, slot);
+    struct cold_wait *cold = &note->cold;
+    uint64_t now = p->now.mono_ms;
+    if (cause == COLD_NONE || want_has(p, note, slot->number)) return false;
+    if (cold->asked_ms == now) return cold->held; /* One answer serves all its slots. */
+    if (!cold->asked_ms || now >= cold->asked_ms + COLD_GAP_MS)
+        *cold = (struct cold_wait){.begun_ms = now, .since_ms = now, .missed_ms = now};
+    cold->asked_ms = now;
+    const struct hearing hearing = {p, cause == COLD_MACHINE ? cold->begun_ms : 0};
+    const Conclave__Services__Dependency *awaited = cold_start_awaits(
+        p->view.state, state_version(p->view.state, slot->version), (struct cold_witness){is_heard, &hearing});
+    p->work -= WORK_MACHINE;
+    if (awaited) cold->missed_ms = now;
+    if (awaited && cold->held && waits_itself(p, awaited->service)) cold->since_ms = now;
+    bool in_time = now < cold->since_ms + COLD_WAIT_MS && now < cold->begun_ms + (uint64_t)COLD_CHAIN * COLD_WAIT_MS;
+    cold->held = in_time && (awaited || (cause == COLD_MACHINE && now < cold->missed_ms + REPORT_MS));
+    return cold->held;
+}
+
+/* ---- the end ---- */
+
+static bool copy_may_work(const struct planner *p, uint64_t task, uint64_t version, uint64_t stop_ms) {
+    if (!task || copy_unreachable(p->view.state, task)) return false;
+    uint64_t grace_ms = state_version(p->view.state, version)->policy.stop_grace_ms;
+    return !stop_ms || p->now.cluster_ms < time_add(stop_ms, grace_ms + KILL_SLACK_MS);
+}
+
+static bool is_ending(const struct planner *p, const struct service *service) {
+    const struct slot *slot = NULL;
+    if (!service->stopped || map_count(&service->machines) == 0) return false;
+    for (unsigned n = 0; n < LOOKED_SLOTS && (slot = service_slot_before(service, slot)); n++)
+        if (copy_may_work(p, slot->task, slot->version, slot->stop_ms) ||
+            copy_may_work(p, slot->old_task, slot->old_version, slot->old_stop_ms))
+            return true;
+    return slot != NULL;
+}
+
+/* Finds all that the services which are ending depend on, also through others. */
+static void needed_find(struct planner *p) {
+    const struct state *state = p->view.state;
+    struct order_node *nodes = malloc((state_service_count(state) + 1) * sizeof *nodes);
+    struct bits listed = {0};
+    size_t count = 0;
+    CHECK(nodes);
+    bits_clear(&p->needed);
+    for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));)
+        if (is_ending(p, s) && bits_add(&listed, s->number))
+            nodes[count++] = (struct order_node){.name = s->name, .spec = state_version(state, s->version)->parsed};
+    for (size_t i = 0; i < count; i++)
+        for (size_t k = 0; k < nodes[i].spec->n_depends_on; k++) {
+            const struct service *s = state_service_by_name(state, nodes[i].spec->depends_on[k]->service);
+            if (s) (void)bits_add(&p->needed, s->number);
+            if (s && bits_add(&listed, s->number))
+                nodes[count++] = (struct order_node){.name = s->name, .spec = state_version(state, s->version)->parsed};
+        }
+    if (order_rank(nodes, count)) bits_clear(&p->needed); /* A rollback can close a cycle, which would never end. */
+    p->work -= (int64_t)(count + state_service_count(state) / WORK_MACHINE);
+    p->needed_until_ms = p->now.mono_ms + POLL_MS;
+    bits_clear(&listed);
+    free(nodes);
+}
+
+bool end_holds(struct planner *p, const struct service *service) {
+    if (!service->stopped || !service_ends_in_order(p->view.state, service)) return false;
+    if (p->now.mono_ms >= p->needed_until_ms) needed_find(p);
+    return bits_has(&p->needed, service->number);
+}
