@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "services/spec/spec.h"
+#include "services/spec/templates.h"
 
 static void unstated_set(Conclave__Services__Spec *spec, bool unstated) {
     spec->has_memory_unstated = spec->memory_unstated = unstated;
@@ -18,6 +19,7 @@ void spec_defaults_mark(Conclave__Services__Spec *spec) {
     bool unstated = !spec->resources || (spec->memory_unstated && resources_compose_suffices(spec->resources));
     spec->has_image_defaults = spec->image_defaults = spec->image != NULL;
     unstated_set(spec, spec->image && unstated);
+    spec->has_docker_names = spec->docker_names = spec_needs_docker_names(spec);
 }
 
 static bool specs_equal(const Conclave__Services__Spec *a, const Conclave__Services__Spec *b) {
@@ -33,10 +35,27 @@ static bool is_marked(const Conclave__Services__Spec *spec) {
     return spec->has_image_defaults || spec->has_memory_unstated;
 }
 
+/* No copy can start with braces in its host name, so that has no older meaning to keep. */
+void spec_names_settle(Conclave__Services__Spec *spec, const Conclave__Services__Spec *stored, uint32_t level) {
+    Conclave__Services__Spec older = *spec;
+    if (!spec->docker_names || spec_host_name_is_template(spec)) return;
+    older.has_docker_names = older.docker_names = false;
+    if (level < SPEC_DOCKER_NAMES_LEVEL || (stored && specs_equal(&older, stored))) *spec = older;
+}
+
 void spec_defaults_settle(Conclave__Services__Spec *spec, const Conclave__Services__Spec *stored, uint32_t level) {
     Conclave__Services__Spec older = *spec;
     older.has_image_defaults = older.image_defaults = false;
     unstated_set(&older, false);
     bool may_equal = is_marked(spec) && stored && !is_marked(stored);
     if (level < SPEC_DEFAULTS_LEVEL || (may_equal && specs_equal(&older, stored))) *spec = older;
+}
+
+const char *spec_names_lack(const Conclave__Services__Spec *spec) {
+    Conclave__Services__Spec alone = *spec;
+    if (spec->docker_names || !spec_needs_docker_names(spec)) return NULL;
+    alone.network_of = NULL;
+    return spec_needs_docker_names(&alone)
+               ? "templates such as {{.Task.Slot}} stay text"
+               : "it has its machine's host name, and not that of the copy in network_mode,";
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The defaults of an image that came with feature level 2: no limit of memory unless one is stated, and the stop signal
  * for the first process alone. A version keeps the meaning with which it was stored, so two fields of the specification
- * say whether they apply. No key sets them. Pure. */
+ * say whether they apply. No key sets them. The same holds for Spec.docker_names, which came with level 3. Pure. */
 #ifndef CONCLAVE_SERVICES_SPEC_SPEC_DEFAULTS_H
 #define CONCLAVE_SERVICES_SPEC_SPEC_DEFAULTS_H
 
@@ -19,7 +19,12 @@ void spec_defaults_mark(Conclave__Services__Spec *spec);
 /* Takes them back if the cluster's level does not have them, or if they are all that differs from `stored`, which may
  * be NULL. Applying an unchanged file after an upgrade then replaces no copy. */
 void spec_defaults_settle(Conclave__Services__Spec *spec, const Conclave__Services__Spec *stored, uint32_t level);
+/* The same for `docker_names`. Call it last, when all else is as it would be stored. */
+void spec_names_settle(Conclave__Services__Spec *spec, const Conclave__Services__Spec *stored, uint32_t level);
+/* Returns what a specification lacks without that field, as the start of a sentence; or NULL. */
+const char *spec_names_lack(const Conclave__Services__Spec *spec);
 
-#define SPEC_DEFAULTS_LEVEL 2
+#define SPEC_DEFAULTS_LEVEL     2
+#define SPEC_DOCKER_NAMES_LEVEL 3
 
 #endif

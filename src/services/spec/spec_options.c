@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "services/spec/spec_rules.h"
+#include "services/spec/templates.h"
 #include "wire/docker_parameters.h"
 #include "wire/pattern.h"
 #include "wire/uri.h"
@@ -62,6 +63,7 @@ static int pattern_check(const char *text, struct err *err) {
 int spec_options_check(const Conclave__Services__Spec *spec, struct err *err) {
     struct container_request request;
     int rc = spec->stack || spec->n_parameters ? request_read(spec, &request, err) : 0;
+    if (rc == 0) rc = spec_templates_check(spec, err);
     for (size_t i = 0; rc == 0 && i < spec->n_rules; i++)
         rc = pattern_check(spec->rules[i], err);
     for (size_t i = 0; rc == 0 && i < spec->n_fetch; i++) {
