@@ -28,6 +28,7 @@ static void as_resolv_conf(const uint8_t *data, size_t len) {
 static void forward(const struct dns_query *query, const uint8_t *response, size_t len) {
     uint8_t bytes[DNS_QUERY_MAX];
     struct dns_query again;
+    (void)dns_reverse_read(query->text, &(uint32_t){0});
     CHECK(dns_query_read(bytes, dns_query_write(query, bytes), false, &again));
     CHECK(!again.fault && !strcmp(again.text, query->text) && again.udp_max == query->udp_max);
     if (dns_response_matches(response, len, query->id, query)) (void)dns_response_failed(response);

@@ -39,6 +39,7 @@ static void topology_use(struct topology *p, struct rules *rules, char *link) {
         CHECK(names.data[i] == '\n' || (names.data[i] >= ' ' && names.data[i] < 127 && names.data[i] != '#'));
     buf_done(&names);
     CHECK(!names_resolve(p, &attachment, link, addresses, &count) || count <= NETVIEW_COPIES_MAX);
+    (void)names_reverse(p, &attachment, attachment.address + 1, (char[NAMES_BYTES]){0});
     topology_copy_remove(p, &copy);
 }
 

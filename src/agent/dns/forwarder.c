@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -93,7 +94,7 @@ static void attempt_next(struct forward *f) {
     struct dns_forwarder *owner = f->owner;
     dns_channel_close(f->channel);
     f->channel = NULL;
-    if (owner->only) {
+    if (!f->servers.count && owner->only) {
         if (f->tried++ == 0 && attempt_begin(f, owner->only, ONLY_MS)) return;
         if (!uv_is_active((uv_handle_t *)&owner->retry)) (void)uv_timer_start(&owner->retry, on_retry, RETRY_MS, 0);
         return;
@@ -121,19 +122,26 @@ static const struct resolv_servers *servers_now(struct dns_forwarder *owner, uin
     return &owner->servers;
 }
 
-/* Returns the forward of an equal query, or a new one, or NULL if there is no room. */
-static struct forward *forward_for(struct dns_forwarder *owner, const struct dns_request *request) {
-    struct forward wanted = {.owner = owner, .query = request->query};
+static bool servers_equal(const struct resolv_servers *a, const struct resolv_servers *b) {
+    for (unsigned i = 0; i < a->count && i < b->count; i++)
+        if (strcmp(a->hosts[i], b->hosts[i]) != 0) return false;
+    return a->count == b->count;
+}
+
+/* Returns the forward of an equal query to the same servers, or a new one, or NULL if there is no room. */
+static struct forward *forward_for(struct dns_forwarder *owner, const struct dns_request *request,
+                                   const struct resolv_servers *servers) {
+    struct forward wanted = {.owner = owner, .query = request->query, .servers = *servers};
     wanted.len = dns_query_write(&wanted.query, wanted.bytes);
     for (struct queue *q = owner->forwards.next; q != &owner->forwards; q = q->next) {
         struct forward *f = QUEUE_ENTRY(q, struct forward, on_list);
-        if (f->query.stream == wanted.query.stream && f->len == wanted.len && !memcmp(f->bytes, wanted.bytes, f->len))
+        if (f->query.stream == wanted.query.stream && f->len == wanted.len && !memcmp(f->bytes, wanted.bytes, f->len) &&
+            servers_equal(&f->servers, servers))
             return f;
     }
     struct forward *f = owner->sockets < owner->sockets_max ? malloc(sizeof *f) : NULL;
     if (!f) return NULL;
     *f = wanted;
-    if (!owner->only) f->servers = *servers_now(owner, request->begun_ms);
     f->until_ms = request->begun_ms + TIMEOUT_MS - RETRY_MS;
     owner->sockets++;
     queue_init(&f->requests);
@@ -141,8 +149,8 @@ static struct forward *forward_for(struct dns_forwarder *owner, const struct dns
     return f;
 }
 
-void dns_forward(struct dns_forwarder *owner, struct dns_request *request) {
-    struct forward *f = owner->requests < REQUESTS_MAX ? forward_for(owner, request) : NULL;
+void dns_forward_to(struct dns_forwarder *owner, struct dns_request *request, const struct resolv_servers *servers) {
+    struct forward *f = owner->requests < REQUESTS_MAX ? forward_for(owner, request, servers) : NULL;
     if (!f) {
         dns_request_fail(request, DNS_SERVFAIL);
         return;
@@ -150,6 +158,10 @@ void dns_forward(struct dns_forwarder *owner, struct dns_request *request) {
     owner->requests++;
     queue_push(&f->requests, &request->on_list);
     if (!f->channel) attempt_next(f);
+}
+
+void dns_forward(struct dns_forwarder *owner, struct dns_request *request) {
+    dns_forward_to(owner, request, owner->only ? &(struct resolv_servers){0} : servers_now(owner, request->begun_ms));
 }
 
 void dns_forwarder_init(struct dns_forwarder *owner, uv_loop_t *loop, const char *own, const char *only,

@@ -26,6 +26,8 @@ void dns_forwarder_init(struct dns_forwarder *forwarder, uv_loop_t *loop, const 
                         unsigned sockets_max);
 /* Takes over the request. It gets SERVFAIL if no server helps, or if too many are under way. */
 void dns_forward(struct dns_forwarder *forwarder, struct dns_request *request);
+/* The same with other servers than the host's. */
+void dns_forward_to(struct dns_forwarder *forwarder, struct dns_request *request, const struct resolv_servers *servers);
 /* Fails what is under way. The struct must stay until the loop has turned. */
 void dns_forwarder_close(struct dns_forwarder *forwarder);
 

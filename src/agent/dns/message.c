@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "base/ipv4.h"
+
 #define FLAG_RESPONSE            0x8000u
 #define FLAG_OPCODE              0x7800u
 #define FLAG_AUTHORITATIVE       0x0400u
@@ -193,4 +195,13 @@ bool dns_response_failed(const uint8_t *data) {
 void dns_response_address(uint8_t *data, const struct dns_query *q) {
     dns_store16(data, q->id);
     memcpy(data + DNS_HEADER_BYTES, q->name, q->name_len);
+}
+
+bool dns_reverse_read(const char *text, uint32_t *ret_address) {
+    const char *domain = strstr(text, ".in-addr.arpa");
+    uint32_t reversed;
+    if (!domain || domain[strlen(".in-addr.arpa")] || !ipv4_parse(text, (size_t)(domain - text), &reversed))
+        return false;
+    *ret_address = __builtin_bswap32(reversed);
+    return true;
 }

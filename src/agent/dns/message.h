@@ -19,6 +19,7 @@
 enum dns_type {
     DNS_A = 1,
     DNS_SOA = 6,
+    DNS_PTR = 12,
     DNS_AAAA = 28,
     DNS_SRV = 33,
     DNS_OPT = 41,
@@ -75,6 +76,8 @@ size_t dns_reply_add(struct dns_reply *reply, enum dns_section section, struct d
 void dns_reply_end(struct dns_reply *reply);
 /* Marks an ended reply as a Stale Answer (RFC 8914), which dig shows. That needs EDNS and some room. */
 void dns_reply_mark_stale(struct dns_reply *reply);
+/* Reads a name such as 4.3.2.1.in-addr.arpa, in lower case. Returns false for any other. */
+bool dns_reverse_read(const char *text, uint32_t *ret_address);
 /* Writes a valid name, given with dots, as labels. Returns the length. */
 size_t dns_name_write(const char *text, uint8_t *ret);
 

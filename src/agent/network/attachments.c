@@ -10,6 +10,7 @@
 #include "agent/common/preparer.h"
 #include "agent/common/sealed.h"
 #include "agent/network/hosts_file.h"
+#include "agent/network/kernel/resolver.h"
 #include "agent/network/names.h"
 #include "agent/network/private.h"
 #include "agent/store/container_dir.h"
@@ -29,7 +30,7 @@ static int file_write(const struct attached_copy *a, const char *name, const voi
     return rc;
 }
 
-static void names_renew(struct attached_copy *a) {
+static void names_renew(struct attached_copy *a, uint64_t version) {
     const struct fabric *f = a->fabric;
     char sandbox[TASK_PATH_MAX], path[TASK_PATH_MAX + 16], answer[32];
     struct err err = {0};
@@ -42,10 +43,10 @@ static void names_renew(struct attached_copy *a) {
         int len = snprintf(answer, sizeof answer, "%s %u", f->topology.tag, (unsigned)f->tunnel.mtu);
         a->answered = file_write(a, PREPARER_HOSTS, lines.data, lines.len, &err) == 0 &&
                       file_write(a, PREPARER_JOINED, answer, (size_t)len, &err) == 0;
-        if (a->answered) a->names_version = f->topology.names_version;
+        if (a->answered) a->names_version = version;
         if (!a->answered) log_event(LOG_WARN, "network_not_joined", "task=%s %s", a->task->key.task_id, err.text);
     } else if (hosts_file_update(f->options.store->work_fd, path, &lines) || a->task->workload.up_ms) {
-        a->names_version = f->topology.names_version; /* A copy that runs without the marks has removed them. */
+        a->names_version = version; /* A copy that runs without the marks has removed them. */
     }
     buf_done(&lines);
 }
@@ -58,7 +59,8 @@ void attachments_ruled(struct fabric *f) {
 void attachments_serve(struct fabric *f) {
     for (struct queue *q = f->topology.copies.next; q != &f->topology.copies; q = q->next) {
         struct attached_copy *a = attached_of(q);
-        if (a->ruled && (!a->answered || a->names_version != f->topology.names_version)) names_renew(a);
+        uint64_t version = names_version(&f->topology, a->copy.attachment);
+        if (a->ruled && (!a->answered || a->names_version != version)) names_renew(a, version);
     }
 }
 
@@ -79,6 +81,13 @@ static Conclave__Networks__Attachment *attachment_copy(const Conclave__Networks_
     return ret;
 }
 
+static void servers_take(struct local_copy *copy, const struct container_texts *given) {
+    for (size_t i = 0; i < given->n && copy->server_count < COPY_SERVERS_MAX; i++)
+        if (strcmp(given->items[i], RESOLVER_TEXT) != 0)
+            copy->server_count +=
+                ipv4_parse(given->items[i], strlen(given->items[i]), &copy->servers[copy->server_count]);
+}
+
 struct attached_copy *attachment_new(struct fabric *f, struct instance *task, const struct launch_task *launched) {
     struct attached_copy *a = calloc(1, sizeof *a);
     struct container_request request;
@@ -92,6 +101,7 @@ struct attached_copy *attachment_new(struct fabric *f, struct instance *task, co
     CHECK(a->copy.mappings);
     a->copy.port_count = request.port_n;
     memcpy(a->copy.mappings, request.mappings, request.port_n * sizeof *a->copy.mappings);
+    servers_take(&a->copy, &request.dns);
     topology_copy_add(&f->topology, &a->copy, a->answered);
     return a;
 }

@@ -14,6 +14,8 @@
 #define CLIENTS_MAX  8
 #define FORWARDS_MAX 32
 
+_Static_assert(COPY_SERVERS_MAX <= RESOLV_SERVERS_MAX, "the forwarder takes all servers of a copy");
+
 struct gateway {
     struct queue on_list;
     const struct topology *topology;
@@ -31,22 +33,13 @@ static const struct local_copy *asker_of(const struct topology *p, const struct 
     return from.sin_family == AF_INET ? topology_copy_at(p, ntohl(from.sin_addr.s_addr)) : NULL;
 }
 
-static void on_request(void *ctx, struct dns_request *request) {
-    struct gateway *gateway = ctx;
-    const struct topology *p = gateway->topology;
-    const struct local_copy *asker = asker_of(p, request);
+/* Each of these two returns false if the name is none of the asker's networks. */
+static bool addresses_answer(const struct topology *p, const struct local_copy *asker, struct dns_request *request) {
     const struct dns_query *query = &request->query;
     uint32_t addresses[NETVIEW_COPIES_MAX];
     size_t count = 0;
-    if (!asker || query->class_code != DNS_CLASS_IN ||
-        !names_resolve(p, asker->attachment, query->text, addresses, &count)) {
-        if (asker && !asker->attachment->isolated)
-            dns_forward(&gateway->forwarder, request);
-        else
-            dns_request_fail(request, DNS_REFUSED);
-        return;
-    }
     struct dns_reply reply;
+    if (!names_resolve(p, asker->attachment, query->text, addresses, &count)) return false;
     dns_reply_begin(&reply, query, DNS_NOERROR);
     for (size_t i = 0; i < count && (query->type == DNS_A || query->type == DNS_ANY); i++) {
         const uint32_t address = htonl(addresses[(i + query->id) % count]); /* Clients take the first. */
@@ -55,6 +48,63 @@ static void on_request(void *ctx, struct dns_request *request) {
     }
     dns_reply_end(&reply);
     dns_request_reply(request, reply.data, reply.len);
+    return true;
+}
+
+static bool labels_fit(const char *name) {
+    for (size_t len; (len = strcspn(name, ".")) > 0 && len <= DNS_LABEL_MAX; name += len + 1)
+        if (!name[len]) return true;
+    return false;
+}
+
+/* No other server knows an address of our blocks, and a server that logs its clients would wait for one. */
+static bool reverse_answer(const struct topology *p, const struct local_copy *asker, struct dns_request *request) {
+    const struct dns_query *query = &request->query;
+    char name[NAMES_BYTES];
+    uint8_t labels[DNS_NAME_MAX];
+    uint32_t address;
+    struct dns_reply reply;
+    if (!dns_reverse_read(query->text, &address)) return false;
+    bool known = names_reverse(p, asker->attachment, address, name) && labels_fit(name);
+    if (!known && !topology_peer(p, address)) return false;
+    dns_reply_begin(&reply, query, known ? DNS_NOERROR : DNS_NXDOMAIN);
+    if (known && (query->type == DNS_PTR || query->type == DNS_ANY))
+        (void)dns_reply_add(
+            &reply, DNS_ANSWER,
+            (struct dns_record){DNS_HEADER_BYTES, DNS_PTR, TTL_S, labels, dns_name_write(name, labels)});
+    dns_reply_end(&reply);
+    dns_request_reply(request, reply.data, reply.len);
+    return true;
+}
+
+/* The agent's loopback is not the copy's, and no rule keeps the agent from the copies of other networks. */
+static bool may_ask(const struct topology *p, uint32_t server) {
+    return server >> 24 != 0 && server >> 24 < 224 && !ipv4_is_loopback(server) && !topology_peer(p, server) &&
+           !ipv4_range_has(p->settings.service_pool, server);
+}
+
+/* A refusal makes the copy's resolver go on to the next server of its resolv.conf, which has those of `dns` too. */
+static void forward(struct gateway *gateway, const struct local_copy *asker, struct dns_request *request) {
+    struct resolv_servers own = {0};
+    for (; own.count < asker->server_count && may_ask(gateway->topology, asker->servers[own.count]); own.count++)
+        (void)snprintf(own.hosts[own.count], IPV4_TEXT_BYTES, IPV4_FORMAT, IPV4_PARTS(asker->servers[own.count]));
+    if (asker->attachment->isolated || (asker->server_count && !own.count))
+        dns_request_fail(request, DNS_REFUSED);
+    else if (own.count)
+        dns_forward_to(&gateway->forwarder, request, &own);
+    else
+        dns_forward(&gateway->forwarder, request);
+}
+
+static void on_request(void *ctx, struct dns_request *request) {
+    struct gateway *gateway = ctx;
+    const struct topology *p = gateway->topology;
+    const struct local_copy *asker = asker_of(p, request);
+    if (!asker)
+        dns_request_fail(request, DNS_REFUSED);
+    else if (request->query.class_code != DNS_CLASS_IN ||
+             !(reverse_answer(p, asker, request) || addresses_answer(p, asker, request)))
+        forward(gateway, asker, request);
 }
 
 static void gateway_open(struct gateways *g, uint32_t address) {

@@ -13,6 +13,11 @@
 #include "agent/common/preparer.h"
 #include "agent/prepare/relay_request.h"
 
+/* Docker gives these to every container. */
+#define IPV6_HOSTS                                                                                                     \
+    "::1 ip6-localhost ip6-loopback\nfe00:: ip6-localnet\nff00:: ip6-mcastprefix\nff02::1 ip6-allnodes\nff02::2 "      \
+    "ip6-allrouters\n"
+
 struct names {
     const struct container_request *request;
     const struct cni_result *network;
@@ -53,12 +58,12 @@ static bool is_remote_server(const char *line) {
            strcmp(address, "::1") != 0;
 }
 
-/* Servers of different sources are never mixed, because a resolver may ask any of them first. The gateway of a
- * stack passes other names on to the same source, and /etc/hosts has its own names but for tasks.NAME. */
+/* Servers of different sources are never mixed, because a resolver may ask any of them first. The resolver of a
+ * stack passes other names on to the same source, and /etc/hosts has most of its own names. */
 static void servers_print(const struct names *names, FILE *to) {
     const struct container_request *r = names->request;
     const struct container_texts *given = r->dns.n ? &r->dns : &names->network->servers;
-    if (names->network->gateway && !given->n) (void)fprintf(to, "nameserver %s\n", names->network->gateway);
+    if (names->network->resolver) (void)fprintf(to, "nameserver %s\n", names->network->resolver);
     for (size_t i = 0; i < given->n; i++)
         (void)fprintf(to, "nameserver %s\n", given->items[i]);
     if (given->n) return;
@@ -92,6 +97,7 @@ static void hosts_print(const struct names *names, FILE *to) {
     const struct container_request *r = names->request;
     bool own = r->network || names->network->hosts;
     if (own || !lines_copy("/etc/hosts", NULL, to)) (void)fputs("127.0.0.1 localhost\n::1 localhost\n", to);
+    if (names->network->hosts) (void)fputs(IPV6_HOSTS, to);
     const char *address = *names->network->address ? names->network->address : "127.0.1.1";
     if (r->domainname)
         (void)fprintf(to, "%s %s.%s %s\n", address, names->host, r->domainname, names->host);

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "agent/prepare/oci_process.h"
 
+#include <limits.h>
 #include <string.h>
 #include <sys/prctl.h>
+#include <unistd.h>
 
 #include "agent/prepare/gpu_files.h"
 #include "wire/secrets/task_secrets.h"
@@ -59,7 +61,9 @@ static void path_extend(json_t *env, const char *name, const char *directory) {
 static json_t *env_make(const struct job *job, const json_t *image, const char *home) {
     json_t *env = json_pack("[s]", "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin");
     const json_t *own = json_object_get(image, "Env");
+    char host[HOST_NAME_MAX + 1] = "";
     env_set(env, text_of("HOME=%s", home));
+    if (job->order->has_address && gethostname(host, sizeof host) == 0) env_set(env, text_of("HOSTNAME=%s", host));
     for (size_t i = 0; i < json_array_size(own); i++)
         env_set(env, json_string_value(json_array_get(own, i)));
     for (size_t i = 0; i < job->order->n_env; i++)

@@ -11,6 +11,7 @@
 #include "agent/common/sealed.h"
 #include "agent/network/kernel/interfaces.h"
 #include "agent/network/kernel/netlink.h"
+#include "agent/network/kernel/resolver.h"
 #include "base/number.h"
 #include "base/text_file.h"
 #include "wire/overlay/layout.h"
@@ -58,18 +59,22 @@ static int inner_make(int fd, uint32_t address, uint32_t mtu) {
     return sys ? sys : route_add(fd, (struct ipv4_range){0, 0}, gateway_of(address), inner.index);
 }
 
-static int interfaces_make(const char *tag, uint32_t address, uint32_t mtu, struct err *err) {
+/* A guest finds the interfaces made. Its host lacks the resolver if an older agent has started it, and may have changed
+ * the network so that it cannot have one. */
+static int network_make(const char *tag, uint32_t address, uint32_t mtu, bool guest, struct err *err) {
     char name[INTERFACE_NAME_BYTES];
     int host = open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC), own = open("/proc/1/ns/net", O_RDONLY | O_CLOEXEC);
     if (host < 0 || own < 0 || setns(own, CLONE_NEWNET) != 0) return err_sys(err, errno, "entering its network");
-    int inside = netlink_open(NETLINK_ROUTE);
+    int inside = netlink_open(NETLINK_ROUTE), firewall = netlink_open(NETLINK_NETFILTER);
     if (setns(host, CLONE_NEWNET) != 0) return err_sys(err, errno, "returning to the host's network");
     int outside = netlink_open(NETLINK_ROUTE);
-    if (inside < 0 || outside < 0) return err_sys(err, errno, "opening netlink");
+    if (inside < 0 || outside < 0 || firewall < 0) return err_sys(err, errno, "opening netlink");
     interface_name(tag, address, name);
-    int sys = outer_make(outside, name, address, mtu, own);
-    if (!sys) sys = inner_make(inside, address, mtu);
-    return sys ? err_sys(err, sys, "making the interface %s", name) : 0;
+    int sys = guest ? 0 : outer_make(outside, name, address, mtu, own);
+    if (!sys && !guest) sys = inner_make(inside, address, mtu);
+    if (sys) return err_sys(err, sys, "making the interface %s", name);
+    sys = resolver_redirect(inside, firewall, address, gateway_of(address));
+    return sys && !guest ? err_sys(err, sys, "leading the name server " RESOLVER_TEXT " to the gateway") : 0;
 }
 
 int stack_network_join(const struct job *job, struct cni_result *ret, struct err *err) {
@@ -78,11 +83,11 @@ int stack_network_join(const struct job *job, struct cni_result *ret, struct err
     struct buf lines;
     buf_init(&lines, HOSTS_BYTES_MAX);
     int rc = rules_await(job, tag, &mtu, err);
-    if (rc == 0 && !job->order->guest) rc = interfaces_make(tag, address, mtu, err);
+    if (rc == 0) rc = network_make(tag, address, mtu, job->order->guest, err);
     if (rc == 0) rc = file_load(job->dir_fd, PREPARER_HOSTS, &lines, err);
     if (rc) return rc;
     ret->hosts = text_of("%.*s", (int)lines.len, lines.len ? (const char *)lines.data : "");
-    ret->gateway = text_of(IPV4_FORMAT, IPV4_PARTS(gateway_of(address)));
+    ret->resolver = RESOLVER_TEXT;
     ret->address = text_of(IPV4_FORMAT, IPV4_PARTS(address));
     return file_replace(job->dir_fd, PREPARER_ADDRESS, ret->address, strlen(ret->address), false, err);
 }

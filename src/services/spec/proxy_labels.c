@@ -81,6 +81,23 @@ bool spec_is_proxied(const Spec *spec) {
     return proxy_label_next(spec, &(size_t){0}, &label);
 }
 
+/* Whether the last part of an image's name or of a path is that, whatever its tag or its digest. */
+static bool is_called_traefik(const char *text) {
+    const char *name = text && strrchr(text, '/') ? strrchr(text, '/') + 1 : text;
+    return name && strcspn(name, ":@") == strlen("traefik") && !strncmp(name, "traefik", strlen("traefik"));
+}
+
+bool spec_runs_proxy(const Spec *spec) {
+    static const char provider[] = "/conclave/v1/traefik";
+    for (size_t i = 0; i < spec->n_arguments; i++)
+        if (strstr(spec->arguments[i], provider)) return true;
+    for (size_t i = 0; i < spec->n_environment; i++)
+        if (strstr(spec->environment[i]->value, provider)) return true;
+    return is_called_traefik(spec->image) || is_called_traefik(spec->stack_service) ||
+           (spec->n_entrypoint && is_called_traefik(spec->entrypoint[0])) ||
+           (spec->n_arguments && is_called_traefik(spec->arguments[0]));
+}
+
 /* ---- host names ---- */
 
 /* Returns the length of the next name in the rule, or 0 at its end. */

@@ -24,6 +24,8 @@ bool proxy_label_next(const Conclave__Services__Spec *spec, size_t *at, struct p
 const char *proxy_kind_name(enum proxy_kind kind); /* "routers" */
 /* Whether the service is on a network and has such labels. */
 bool spec_is_proxied(const Conclave__Services__Spec *spec);
+/* Whether the service is the proxy itself: it, its image or its program is called traefik, or it names our route. */
+bool spec_runs_proxy(const Conclave__Services__Spec *spec);
 
 struct proxy_host_walk { /* begins as all zeros */
     size_t label;
