@@ -44,6 +44,10 @@ SEEN = {
         "test_the_masters_keep_the_order_and_a_failed_migration_leaves_the_old_copies": "depends_on.condition",
         "test_a_private_registry_and_the_secret_fields_of_a_task_take_secrets_of_the_role": "x-pull-secret",
     },
+    "test_host_mounts.py": {
+        "test_a_path_that_could_not_be_mounted_gets_no_home": "volumes[].bind.create_host_path",
+        "test_a_path_that_the_file_calls_shared_has_no_home": "x-shared-paths",
+    },
     "test_networks.py": {
         "test_a_name_reaches_every_copy_on_other_machines": "networks.aliases links container_name",
         "test_the_gateway_answers_by_the_askers_networks": "extra_hosts",

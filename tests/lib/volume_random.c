@@ -28,7 +28,19 @@ static const struct volume *volume_draw(struct draw *draw, const struct state *s
     return volume;
 }
 
-static struct made random_put(struct draw *draw) {
+/* Services of one stack, whose host paths are equal, nested or apart. */
+static void stack_draw(struct draw *draw, char *name, Conclave__Services__Spec *spec) {
+    static const char *const paths[] = {"/srv/db:/data", "/srv/db:/data:ro", "/srv:/data:ro", "/srv/db/wal:/data",
+                                        "/srv/web:/data"};
+    static char *shared[] = {(char *)"/srv/db"};
+    spec->stack = (char *)"shop";
+    spec->stack_service = name;
+    spec->volumes[0] = ONE_OF(paths);
+    spec->shared_paths = shared;
+    spec->n_shared_paths = below(draw, 8) == 0;
+}
+
+static struct made random_put(struct draw *draw, const struct state *state) {
     static const char *const names[] = {"web", "db", "job"}, *const sources[] = {NULL, NULL, NULL, "other"};
     static const char *const firsts[] = {"data:/data", "data:/data", "data:/data:ro", "wal:/data"};
     char *name = ONE_OF(names), *volumes[] = {ONE_OF(firsts), (char *)"wal:/wal"};
@@ -42,6 +54,7 @@ static struct made random_put(struct draw *draw) {
     spec.schedule = *name == 'j' ? &schedule : NULL;
     update.has_monitor_ms = true;
     update.order = below(draw, 8) ? NULL : (char *)"start-first";
+    if (state_config(state)->level >= HOST_PATHS_LEVEL && below(draw, 4) == 0) stack_draw(draw, name, &spec);
     return MAKE(service_put, .name = name, .spec = &spec, .source = ONE_OF(sources), .has_count = *name == 'w',
                 .count = 1 + below(draw, 3));
 }
@@ -116,7 +129,7 @@ struct made volume_random(struct draw *draw, const struct state *state) {
     config.level = state_leader(state)->index ? level_max() : 1;
     if (!state_leader(state)->index) return make_leader_seeded(1, "0123456789abcdef", &config);
     if (!state_keeps_volumes(state) && state_applied_index(state) >= RAISED_AT) return make_config(&config);
-    if (kind == 0) return random_put(draw);
+    if (kind == 0) return random_put(draw, state);
     if (kind < 7 && agent) return random_inventory(draw, state, agent);
     if (kind < 10 && agent && volume) return random_wish(draw, volume, agent);
     if (kind == 10 && agent && state_keeps_volumes(state))

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
@@ -94,6 +95,7 @@ static bool is_remote(const char *path) {
     if (stat(path, &st) != 0 || statfs(path, &fs) != 0) return false;
     for (size_t i = 0; i < sizeof remote_types / sizeof *remote_types; i++)
         if ((uint32_t)fs.f_type == remote_types[i]) return true;
+    if (fs.f_type == TMPFS_MAGIC && path_within(path, "/run")) return true;
     return !S_ISDIR(st.st_mode) && !S_ISREG(st.st_mode);
 }
 

@@ -143,7 +143,7 @@ static void service_follow(struct planner *p, const struct service *s) {
 
 /* The slots that have waited for the version's digest, or for other services, can go on. */
 static void version_follow(struct planner *p, const struct version *version) {
-    if (*version->image_volumes || *version->written_files)
+    if (*version->image_volumes || *version->written_files || version->knows_paths || version->follows_guests)
         (void)bits_add(&p->mounting, note_follow(p, state_service(p->view.state, version->service))->number);
     if (*version->digest || version->cleared)
         walk_begin(p, note_follow(p, state_service(p->view.state, version->service)));

@@ -18,7 +18,7 @@ void stack_shared_paths_read(struct stack_reader *r, const struct tree_item *lis
 void stack_host_mount_follow(struct stack_reader *r, const struct tree_item *item, const char *path) {
     const struct tree_item *create = stack_find(stack_find(item, "bind"), "create_host_path");
     bool creates = true;
-    if (create && stack_switch(r, create, &creates) && !creates && spec_path_may_be_made(r->spec, path))
+    if (create && stack_switch(r, create, &creates) && !creates && spec_path_may_be_made(r->spec, path, false))
         STACK_APPEND(r, r->spec, existing_paths, (char *)path);
     if (!stack_find(r->definition, "x-host"))
         stack_note(r, item,

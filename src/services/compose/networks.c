@@ -8,8 +8,7 @@
 
 #define SHARES        "service:"
 #define CONTAINER     "container:"
-#define SHARED_BRIDGE "bridge"             /* the network of all stacks that ask for Docker's default one */
-#define HOME_PATH     "/run/conclave-home" /* of the volume that keeps two services on one machine */
+#define SHARED_BRIDGE "bridge" /* the network of all stacks that ask for Docker's default one */
 
 /* ---- the top-level key ---- */
 
@@ -129,9 +128,9 @@ static void home_share(struct stack_reader *r, const struct tree_item *item, str
     struct compose_service *own = r->service;
     if (!has_kept_volume(own->spec) || has_kept_volume(other->spec)) return;
     const char *key = stack_format(r, "%s-home", own->name + strlen(r->stack->name) + 1);
-    (void)stack_volume_mount(r, item, key, HOME_PATH, false);
+    (void)stack_volume_mount(r, item, key, STACK_HOME_PATH, false);
     stack_service_enter(r, other);
-    (void)stack_volume_mount(r, item, key, HOME_PATH, true);
+    (void)stack_volume_mount(r, item, key, STACK_HOME_PATH, true);
     stack_service_enter(r, own);
 }
 

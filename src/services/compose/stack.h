@@ -15,6 +15,8 @@
 
 #define STACK_REMARKS_MAX 200 /* mistakes, and as many notes */
 
+#define STACK_HOME_PATH "/run/conclave-home" /* of the volume that keeps two services on one machine */
+
 struct stack_entry {
     enum { STACK_FILE, STACK_DIRECTORY, STACK_OTHER } kind;
     unsigned mode;
@@ -51,7 +53,7 @@ struct stack_request {
     struct stack_texts profiles;  /* none: COMPOSE_PROFILES */
     struct stack_texts services;  /* none: all that the profiles enable */
     bool name_only;               /* only the stack's name is read, or the names of a plain file's services */
-    bool strict_mounts;           /* a variable that is not set is a mistake in the source of a mount */
+    bool strict_mounts;           /* has_unset_mount is a mistake */
 };
 
 struct stack_remark {
@@ -91,8 +93,9 @@ struct stack { /* a plain file has only `file`, `mistakes` and `err` */
     struct stack_volume *volumes;
     struct stack_value *values;
     struct stack_remarks mistakes, notes;
-    struct err err;     /* counts the mistakes, or says what has ended the reading of a plain file */
-    struct arena arena; /* holds all of this */
+    bool has_unset_mount; /* the source of a mount has a variable that is not set */
+    struct err err;       /* counts the mistakes, or says what has ended the reading of a plain file */
+    struct arena arena;   /* holds all of this */
 };
 
 /* Returns 0, or the code of ret->err, which is ERR_PARSE for mistakes. Either way the result is filled in, and needs

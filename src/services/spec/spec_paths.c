@@ -6,74 +6,20 @@
 
 #include "base/check.h"
 
-#define COUNT(array) (sizeof(array) / sizeof *(array))
-
 /* These belong to the system with all that lies below them. */
-static const char *const system_trees[] = {
-    "/bin",
-    "/boot",
-    "/dev",
-    "/lib",
-    "/lib32",
-    "/lib64",
-    "/proc",
-    "/run",
-    "/sbin",
-    "/sys",
-    "/etc/pki",
-    "/etc/ssl/certs",
-    "/etc/systemd",
-    "/etc/udev",
-    "/tmp/.X11-unix",
-    "/usr/bin",
-    "/usr/include",
-    "/usr/lib",
-    "/usr/lib64",
-    "/usr/libexec",
-    "/usr/local/bin",
-    "/usr/local/sbin",
-    "/usr/sbin",
-    "/usr/share/ca-certificates",
-    "/usr/share/fonts",
-    "/usr/share/zoneinfo",
-    "/var/lib/containerd",
-    "/var/lib/dbus",
-    "/var/lib/docker",
-    "/var/lib/kubelet",
-    "/var/lock",
-    "/var/log/journal",
-    "/var/run",
-};
+static const char system_trees[] =
+    "/bin:/boot:/dev:/lib:/lib32:/lib64:/proc:/sbin:/sys:/etc/pki:/etc/ssl/certs:/etc/systemd:/etc/udev:"
+    "/run/containerd:/run/dbus:/run/lock:/run/log:/run/systemd:/run/udev:/run/user:/tmp/.X11-unix:"
+    "/usr/bin:/usr/include:/usr/lib:/usr/lib64:/usr/libexec:/usr/local/bin:/usr/local/sbin:/usr/sbin:"
+    "/usr/share/ca-certificates:/usr/share/fonts:/usr/share/zoneinfo:"
+    "/var/lib/containerd:/var/lib/dbus:/var/lib/docker:/var/lib/kubelet:/var/lock:/var/log/journal:/var/run";
 
-/* People keep data below some of these, as in /etc/pihole, /usr/share/appdata and /var/lib/mysql. */
-static const char *const system_paths[] = {
-    "/",
-    "/etc",
-    "/tmp",
-    "/usr",
-    "/usr/local",
-    "/usr/share",
-    "/usr/src",
-    "/var",
-    "/var/lib",
-    "/var/log",
-    "/var/tmp",
-    "/etc/group",
-    "/etc/hostname",
-    "/etc/hosts",
-    "/etc/localtime",
-    "/etc/machine-id",
-    "/etc/mtab",
-    "/etc/nsswitch.conf",
-    "/etc/os-release",
-    "/etc/passwd",
-    "/etc/resolv.conf",
-    "/etc/shadow",
-    "/etc/ssl",
-    "/etc/timezone",
-    "/var/log/auth.log",
-    "/var/log/syslog",
-};
+/* People keep data below some of these, as in /etc/pihole, /run/media, /usr/share/appdata and /var/lib/mysql. */
+static const char system_paths[] =
+    "/:/etc:/run:/tmp:/usr:/usr/local:/usr/share:/usr/src:/var:/var/lib:/var/log:/var/tmp:"
+    "/etc/group:/etc/hostname:/etc/hosts:/etc/localtime:/etc/machine-id:/etc/mtab:/etc/nsswitch.conf:"
+    "/etc/os-release:/etc/passwd:/etc/resolv.conf:/etc/shadow:/etc/ssl:/etc/timezone:"
+    "/var/log/auth.log:/var/log/syslog";
 
 bool host_path_within(const char *path, const char *directory) {
     size_t len = strlen(directory);
@@ -87,12 +33,11 @@ bool host_paths_overlap(const char *a, const char *b) {
 }
 
 bool host_path_is_system(const char *path) {
-    if (host_path_within(path, "/run/media")) return false; /* removable disks */
-    for (size_t i = 0; i < COUNT(system_trees); i++)
-        if (host_path_within(path, system_trees[i])) return true;
-    for (size_t i = 0; i < COUNT(system_paths); i++)
-        if (host_path_within(system_paths[i], path) && host_path_within(path, system_paths[i])) return true;
-    return false;
+    for (const char *at = system_trees; *at; at += strcspn(at, ":"), at += *at == ':') {
+        size_t len = strcspn(at, ":");
+        if (!strncmp(path, at, len) && (path[len] == '/' || !path[len])) return true;
+    }
+    return host_paths_have(system_paths, path);
 }
 
 bool host_paths_have(const char *list, const char *path) {
@@ -129,12 +74,13 @@ bool spec_path_is_shared(const Conclave__Services__Spec *spec, const char *path)
     return false;
 }
 
-/* A directory in the place of /etc/timezone or of a device would harm the machine. Programs meet below /run. */
-bool spec_path_may_be_made(const Conclave__Services__Spec *spec, const char *path) {
+/* A directory in the place of /etc/timezone or of a device would harm the machine. Where a remote path is missing, its
+ * file system is not mounted. But what lies in memory must be made again after each boot. */
+bool spec_path_may_be_made(const Conclave__Services__Spec *spec, const char *path, bool remote) {
     for (size_t i = 0; i < spec->n_existing_paths; i++)
         if (!strcmp(path, spec->existing_paths[i])) return false;
-    return !host_path_is_system(path) || host_path_within(path, "/run") || host_path_within(path, "/var/run") ||
-           host_path_within(path, "/dev/shm");
+    return !(remote || host_path_is_system(path)) || host_path_within(path, "/run") ||
+           host_path_within(path, "/var/run") || host_path_within(path, "/dev/shm");
 }
 
 static int list_check(const char *key, char *const *paths, size_t count, struct err *err) {

@@ -28,8 +28,8 @@ bool spec_has_host_paths(const Conclave__Services__Spec *spec);
 bool spec_mount_writes(const Conclave__Services__Spec *spec, size_t i);
 /* Whether x-shared-paths covers the path. */
 bool spec_path_is_shared(const Conclave__Services__Spec *spec, const char *path);
-/* Whether the specification lets an agent make the directory. */
-bool spec_path_may_be_made(const Conclave__Services__Spec *spec, const char *path);
+/* Whether the specification lets an agent make the directory. `remote`: an agent has reported it so. */
+bool spec_path_may_be_made(const Conclave__Services__Spec *spec, const char *path, bool remote);
 /* Returns ERR_INVALID with the key named. */
 int spec_paths_check(const Conclave__Services__Spec *spec, struct err *err);
 

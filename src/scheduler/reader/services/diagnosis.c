@@ -365,7 +365,7 @@ static const char *misplaced_trouble(const struct exam *e) {
     say_who(e, e->spread.misplaced, "runs on", "run on machines such as");
     SAY(e, " %.64s, which no longer meets %.100s: ", e->spread.misplaced_on->hostname, e->spread.constraint);
     if (e->wanted->policy.writes)
-        SAY(e, "a copy stays with its volume, which conclave volume move takes elsewhere");
+        SAY(e, "%s", home_stay_text(&e->wanted->policy));
     else
         SAY(e, "conclave rebalance %s moves the copies", e->service->name);
     return "running";
@@ -376,7 +376,7 @@ static const char *maintenance_trouble(const struct exam *e) {
     say_who(e, e->spread.awaiting_window, "runs on", "run on machines such as");
     SAY(e, " %.64s, whose maintenance is near: ", e->spread.vacating->hostname);
     if (e->wanted->policy.writes)
-        SAY(e, "a copy stays with its volume, which conclave volume move takes elsewhere");
+        SAY(e, "%s", home_stay_text(&e->wanted->policy));
     else
         SAY(e, "a copy leaves in its turn, and when a machine without such an early window has capacity");
     return "running";

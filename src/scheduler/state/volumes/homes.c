@@ -145,7 +145,7 @@ static void service_follow(struct search *s, const struct service *other) {
         const struct spec_mount read = {.name = policy->mounts[i].name};
         if (is_host_path(read.name))
             path_follow(s, &read);
-        else if (policy->mounts[i].shared)
+        else if (policy->mounts[i].shared || service_single(other))
             single_follow(s, &read);
         if (s->home.kind != HOME_ANY && (s->home.kind != HOME_AT || !may_follow(s, s->home.volume)))
             s->home = (struct home){.kind = HOME_ANY};

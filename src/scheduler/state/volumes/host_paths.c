@@ -38,7 +38,6 @@ static const char *used_above(const struct state *state, const struct agent *age
     return deepest;
 }
 
-/* Where a remote path is missing, its file system is not mounted. */
 bool version_unmade_paths(const struct state *state, const struct version *version, const struct agent *agent,
                           char ret[HOST_PATHS_BYTES]) {
     const Conclave__Services__Spec *spec = version->parsed;
@@ -48,7 +47,7 @@ bool version_unmade_paths(const struct state *state, const struct version *versi
     *ret = '\0';
     for (size_t i = 0; i < spec->n_volumes && len < HOST_PATHS_BYTES; i++) {
         if (!spec_host_path(spec, i, path)) continue;
-        bool may_be_made = spec_path_may_be_made(spec, path) && !host_paths_have(version->remote_paths, path);
+        bool may_be_made = spec_path_may_be_made(spec, path, host_paths_have(version->remote_paths, path));
         const char *unmade = may_be_made ? used_above(state, agent, path) : path;
         if (unmade) len += (size_t)snprintf(ret + len, HOST_PATHS_BYTES - len, "%s%s", len ? ":" : "", unmade);
     }

@@ -1,0 +1,167 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Host paths in stacks, and the keys that a service gets from the others. tests/unit/test_host_paths.c has the
+variants of placement. Both agents see the same files, so the tests ask where a copy runs."""
+
+import json
+import os
+import shutil
+
+import pytest
+from apart import enter, needs_root
+from cluster import wait_until
+from fuse_directory import fuse_directory
+from rig import PATIENCE, WHERE
+from test_stacks import ALONE, Site
+
+pytestmark = needs_root
+
+IDLE = {**ALONE, "sh": ""}
+
+
+@pytest.fixture(scope="module")
+def running():
+    enter("host_mounts")
+    os.environ["no_proxy"] = "*"
+    made = Site()
+    try:
+        made.cluster.start()
+        made.cluster.ready(PATIENCE)
+        yield made
+    finally:
+        print(made.cluster.tails())
+        made.cluster.stop()
+        made.registry.close()
+
+
+@pytest.fixture
+def site(running, request, monkeypatch):
+    """Each test has a directory, whose name is that of its stack. Its host paths lie in it."""
+    name = f"t{[one.name for one in request.session.items].index(request.node.name)}"
+    (WHERE / name).mkdir()
+    monkeypatch.chdir(WHERE / name)
+    monkeypatch.setattr(running, "up", lambda *words, **more: Site.up(running, "-p", name, *words, **more))
+    running.name, running.data = name, WHERE / name / "data"
+    yield running
+    running.typed("down", "-d", "-p", name)
+
+
+def copies(site, name: str, key: str = "host") -> list:
+    return [copy[key] for copy in site.view(f"{site.name}-{name}")["copies"]]
+
+
+def homes(site) -> list:
+    rows = json.loads(site.cluster.conclave("volume", "ls", "-o", "json", status=0).stdout)["volumes"]
+    return [(row["name"], row["machine"]) for row in rows if row["name"].startswith(f"{WHERE / site.name}/")]
+
+
+def test_a_single_copy_stays_with_its_path_and_stops_first_and_its_readers_follow(site):
+    def write(version: int) -> None:
+        db = {**ALONE, "sh": f"while :; do echo {version} >>/data/rows; sleep 0.1; done"}
+        backup = {**IDLE, "volumes": [f"{site.data}:/data:ro"], "deploy": {"replicas": 2}}
+        everywhere = {**backup, "deploy": {"mode": "global"}}
+        site.write({"db": {**db, "volumes": [f"{site.data}:/data"]}, "backup": backup, "everywhere": everywhere})
+
+    site.data.mkdir()
+    write(1)
+    said = site.up()
+    home = copies(site, "db")
+    write(2)
+    site.up()
+    assert copies(site, "db") == home and copies(site, "backup") == 2 * home
+    assert len(set(copies(site, "everywhere"))) == 2
+    assert "so it stays on its first machine" in said and "so it runs on the machine of db" in said
+    assert "its stack returns to that machine" in site.typed("down", "-p", site.name)
+    write(3)
+    site.up()
+    assert copies(site, "db") == home and homes(site) == [(str(site.data), *home)]
+    wait_until("the third version", PATIENCE, lambda: "3" in (site.data / "rows").read_text(), 0.1)
+    rows = (site.data / "rows").read_text().split()
+    assert rows == sorted(rows) and set(rows) == set("123")
+
+    other = ({"a1", "a2"} - set(home)).pop()
+    assert "is a host path, whose files stay" in site.typed("volume", "move", site.data, other, status=1)
+    site.typed("agent", "drain", *home)
+    site.typed("restart", "-d", f"{site.name}-db")
+    waits = f"for {home[0]}, which has {site.data}"
+    wait_until("the reason", PATIENCE, lambda: waits in site.typed("why", f"{site.name}-db", status=None), 0.2)
+    site.typed("agent", "undrain", *home)
+    site.typed("down", "-p", site.name)
+    assert "forgotten" in site.typed("volume", "rm", site.data)
+    assert homes(site) == [] and (site.data / "rows").exists()
+
+
+def test_a_missing_directory_is_made_at_its_first_use_and_never_at_its_home(site):
+    path, name = site.data / "new" / "deep", f"{site.name}-app"
+    site.write({"app": {**IDLE, "volumes": [f"{path}:/config"], "restart": "always"}})
+    site.up()
+    assert path.stat().st_mode & 0o777 == 0o755
+    home = copies(site, "app")
+    site.typed("down", "-p", site.name)
+    shutil.rmtree(site.data)
+    assert "is missing on this agent, and is not made" in site.up(status=1)
+    assert not site.data.exists() and homes(site) == [(str(path), *home)]
+    site.typed("volume", "abandon", path)
+    site.until(name, lambda view: view["services"][0]["running"])
+    assert path.is_dir()
+
+
+def test_a_path_that_could_not_be_mounted_gets_no_home(site):
+    mount = {"type": "bind", "source": str(site.data), "target": "/data", "bind": {"create_host_path": False}}
+    site.write({"app": {**IDLE, "volumes": [mount], "restart": "no"}})
+    assert "is not made" in site.up(status=1)
+    assert not site.data.exists() and homes(site) == []
+
+
+def moves(site, **keys) -> bool:
+    """Whether an update takes a writer of the path to the other machine."""
+    for host in "a1", "a2":
+        deploy = {"placement": {"constraints": [f"node.hostname == {host}"]}}
+        site.write({"app": {**IDLE, "volumes": [f"{site.data}:/data"], "deploy": deploy, **keys}})
+        site.up()
+    return copies(site, "app") == ["a2"] and homes(site) == []
+
+
+def test_a_path_that_the_file_calls_shared_has_no_home(site):
+    assert moves(site, **{"x-shared-paths": [str(site.data.parent)]})
+
+
+@pytest.mark.skipif(not os.access("/dev/fuse", os.W_OK), reason="this machine has no FUSE")
+def test_a_path_on_fuse_has_no_home(site):
+    with fuse_directory(site.data):
+        assert moves(site)
+        site.typed("down", "-p", site.name)
+
+
+def test_nothing_restarts_when_other_services_come_and_go(site):
+    rows, mail = ({**IDLE, "volumes": [f"{name}:/data"]} for name in ("rows", "mail"))
+    optional = {"tool": {"condition": "service_started", "required": False}}
+    own = {
+        "rows": {**rows, "deploy": {"placement": {"constraints": ["node.hostname == a2"]}}},
+        "mail": {**mail, "deploy": {"placement": {"constraints": ["node.hostname == a2"]}}, "depends_on": optional},
+        "files": {**IDLE, "volumes": [f"{site.data}:/data"]},
+        "vpn": {"sh": ""},
+        "setup": {**ALONE, "command": ["echo", "done"]},
+    }
+    tool, volumes = {"tool": {**IDLE, "profiles": ["debug"]}}, {"rows": None, "mail": None, "queue": None}
+    waiter = {**IDLE, "depends_on": {"setup": {"condition": "service_completed_successfully"}}}
+    others = {
+        "backup": {**IDLE, "volumes": ["rows:/a:ro", "mail:/b:ro"]},
+        "viewer": {**IDLE, "volumes": [f"{site.data}:/data:ro"], "depends_on": ["files"]},
+        "guest": {"sh": "", "network_mode": "service:vpn", "volumes": ["queue:/data"]},
+    }
+    site.write({**own, **tool, "waiter": waiter}, volumes=volumes)
+    site.up()
+    tasks = {name: copies(site, name, "task") for name in own}
+    for more, words in ({**others, "waiter": waiter}, ("--profile", "debug")), ({}, ("--remove-orphans",)):
+        site.write({**own, **tool, **more}, volumes=volumes)
+        said = site.up(*words)
+        assert [name for name in own if f"{site.name}-{name}: unchanged" not in said] == []
+        assert {name: copies(site, name, "task") for name in own} == tasks
+
+
+def test_the_owner_of_a_network_stays_with_the_path_of_its_guest(site):
+    guest = {"sh": "", "network_mode": "service:vpn", "volumes": [f"{site.data}:/data"]}
+    for version in "12":
+        site.write({"vpn": {"sh": f"echo {version}"}, "guest": guest})
+        site.up()
+        assert copies(site, "vpn") == [homes(site)[0][1]]
