@@ -6,6 +6,7 @@ of its own (apart.enter)."""
 import contextlib
 import ctypes
 import functools
+import glob
 import json
 import os
 import pathlib
@@ -201,6 +202,16 @@ class Hosts(Stacks):
         """Waits until no alarm of networks stands."""
         ours = ("NETWORK", "PUBLIC")
         wait_until("no alarm", PATIENCE, lambda: not any(code.startswith(ours) for code, _ in self.alarms()), 0.3)
+
+
+def network_inside(hosts: Hosts, copy: dict) -> str:
+    name = hosts.cli("task", "exec", copy["task"], "--", "readlink", "/proc/self/ns/net").stdout.strip()
+    for path in glob.glob("/proc/[0-9]*/root/www/large"):
+        namespace = path.replace("root/www/large", "ns/net")
+        with contextlib.suppress(OSError):
+            if os.readlink(namespace) == name:
+                return namespace
+    raise AssertionError(f"no process is in {name}")
 
 
 def kernel_inventory(run=tool) -> list:

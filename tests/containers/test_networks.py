@@ -6,7 +6,6 @@ With CONCLAVE_TEST_TIMES=1 the masters stay down for a minute, and a lost machin
 
 import contextlib
 import functools
-import glob
 import json
 import os
 import select
@@ -18,7 +17,7 @@ from apart import enter, name_server, needs_root
 from cluster import request, wait_until
 from images import tool
 from rig import PATIENCE, WHERE
-from stack_hosts import NET, OUTSIDE, Hosts, Load, fetch, kernel_inventory, network_of, who
+from stack_hosts import NET, OUTSIDE, Hosts, Load, fetch, kernel_inventory, network_inside, network_of, who
 
 pytestmark = needs_root
 TIMED = bool(os.environ.get("CONCLAVE_TEST_TIMES"))
@@ -88,7 +87,7 @@ def test_a_name_reaches_every_copy_on_other_machines(hosts):
 
 def test_the_gateway_answers_by_the_askers_networks(hosts):
     lookups = "nslookup -type=a tasks.web $GW; nslookup -type=a web $GW; nslookup -type=a a.example $GW"
-    gateway = "GW=$(awk '/ machine$/ {print $1}' /etc/hosts); grep -m1 nameserver /etc/resolv.conf | grep -q $GW && "
+    gateway = "GW=$(awk '/ machine$/ {print $1}' /etc/hosts) && "
     told = hosts.inside("shop-proxy", f"{gateway}({lookups}; nslookup -type=a db $GW; grep printer /etc/hosts)")
     wanted = [*(copy["network_address"] for copy in hosts.copies("shop-web")), address_of(hosts, "shop-web")]
     assert all(f"Address: {address}\n" in told for address in [*wanted, "192.0.2.7"]), told
@@ -153,7 +152,7 @@ def test_a_second_stack_has_its_own_network_and_ports(hosts):
     assert hosts.is_refused("blog-one", f"{address_of(hosts, 'shop-web')}:8000")
     assert hosts.asks("blog-one", hosts.agents[0].host)[1] == "one"
     resolv_conf = hosts.inside("blog-one", "cat /etc/resolv.conf").splitlines()
-    assert resolv_conf == ["nameserver 192.0.2.53", "search blog.example", "options ndots:3"]
+    assert resolv_conf == ["nameserver 127.0.0.11", "nameserver 192.0.2.53", "search blog.example", "options ndots:3"]
     hosts.down("blog")
 
 
@@ -257,16 +256,6 @@ def test_no_change_so_far_has_needed_the_whole_table(hosts):
 
 def all_answer(host: str, timeout: float) -> bool:
     return all(who(host, timeout=timeout) for _ in range(20))
-
-
-def network_inside(hosts: Hosts, copy: dict) -> str:
-    name = hosts.cli("task", "exec", copy["task"], "--", "readlink", "/proc/self/ns/net").stdout.strip()
-    for path in glob.glob("/proc/[0-9]*/root/www/large"):
-        namespace = path.replace("root/www/large", "ns/net")
-        with contextlib.suppress(OSError):
-            if os.readlink(namespace) == name:
-                return namespace
-    raise AssertionError(f"no process is in {name}")
 
 
 def arrives(client: socket.socket, server: socket.socket) -> bool:
@@ -446,7 +435,8 @@ def test_a_pool_that_has_the_machines_themselves_is_named_and_cuts_none_off(host
 
 
 def test_the_pool_and_the_tunnel_port_can_change(hosts):
-    hosts.cli("config", "set", "network_pool", "10.64.0.0/16")
+    """The machines lie in the new pool, but in none of its blocks that are in use."""
+    hosts.cli("config", "set", "network_pool", "10.64.0.0/12")
     hosts.cli("config", "set", "tunnel_port", "4790")
     hosts.up("shop", SHOP.replace("VERSION", "one"))
     assert heard(hosts, "shop-proxy", "web:8000")[2].startswith("10.64.")

@@ -4,6 +4,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "agent/network/kernel/connections.h"
 #include "agent/network/kernel/netfilter.h"
 #include "agent/network/kernel/netlink.h"
 #include "agent/network/listeners.h"
@@ -32,6 +33,24 @@ static void answer_lay(int kernel, const uint8_t *data, size_t len) {
 static void on_route(void *ctx, struct ipv4_range to, uint32_t index) {
     (void)ctx, (void)index;
     CHECK(to.bits <= 32);
+}
+
+static void on_connection(void *ctx, const struct connection *c) {
+    (void)ctx;
+    CHECK(!c->udp || c->phase == CONNECTION_UNBOUND);
+}
+
+/* The answers of a walk have the sequence number 0. */
+static void as_connection(const uint8_t *data, size_t len) {
+    static uint8_t answer[sizeof(struct nlmsghdr) + PAYLOAD_MAX];
+    const struct nlmsghdr head = {.nlmsg_len = (uint32_t)(sizeof head + len), .nlmsg_type = NLMSG_MIN_TYPE};
+    int ends[2];
+    CHECK(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK, 0, ends) == 0);
+    memcpy(answer, &head, sizeof head);
+    memcpy(answer + sizeof head, data, len);
+    CHECK(send(ends[1], answer, head.nlmsg_len, 0) > 0 && connections_walk_step(ends[0], on_connection, NULL));
+    (void)close(ends[0]);
+    (void)close(ends[1]);
 }
 
 static void as_netlink(const uint8_t *data, size_t len) {
@@ -66,5 +85,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
     CHECK(!listener_read(line, &listener) || (listener.port <= UINT16_MAX && listener.state <= UINT8_MAX));
     free(line);
     if (len > 0 && len <= PAYLOAD_MAX) as_netlink(data, len);
+    if (len <= PAYLOAD_MAX) as_connection(data, len);
     return 0;
 }

@@ -33,6 +33,11 @@ static struct made random_put(struct draw *draw) {
     spec.n_networks = below(draw, 4) ? 1 : 2;
     spec.public_ports = &port;
     spec.n_public_ports = below(draw, 2);
+    if (!spec.n_public_ports && below(draw, 4) == 0) {
+        spec.port_names = &port;
+        spec.n_port_names = 1;
+        spec.has_ports_local = spec.ports_local = true;
+    }
     spec.update = &update;
     spec.has_drain_ms = update.has_monitor_ms = true;
     spec.drain_ms = 300 * below(draw, 2);

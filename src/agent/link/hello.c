@@ -143,7 +143,9 @@ int hello_make(const struct agent_profile *profile, const struct store *store, c
     hello.capabilities = CONCLAVE__LINK__CAPABILITY__KEEPS_VOLUMES | CONCLAVE__LINK__CAPABILITY__PINS_IMAGES |
                          CONCLAVE__LINK__CAPABILITY__ANY_STOP_SIGNAL | CONCLAVE__LINK__CAPABILITY__CONFINES |
                          CONCLAVE__LINK__CAPABILITY__RUNS_STACKS | CONCLAVE__LINK__CAPABILITY__JOINS_NETWORKS;
+    hello.capabilities |= CONCLAVE__LINK__CAPABILITY__OPENS_LOCAL_PORTS;
     hello.capabilities |= CONCLAVE__LINK__CAPABILITY__HOLDS_SECRETS;
+    hello.capabilities |= CONCLAVE__LINK__CAPABILITY__KEEPS_FILES;
     hello.has_ephemeral = hello.ephemeral = profile->ephemeral;
     if (*profile->domain.zone) hello.region = unconst(profile->domain.region);
     if (*profile->domain.zone) hello.zone = unconst(profile->domain.zone);

@@ -102,6 +102,7 @@ static uint64_t table_find(const struct fabric *f) {
 /* The last network has gone, and so has the table. */
 static void withdraw(struct fabric *f) {
     if (f->present && topology_is_empty(&f->topology)) (void)interfaces_sweep(f->topology.tag, NULL);
+    if (f->present) review_finish(&f->review);
     if (f->present) (void)unlinkat(f->options.store->meta_fd, KEPT_FILE, 0);
     descriptors_close(f);
     tunnel_done(&f->tunnel);
@@ -136,6 +137,7 @@ static void on_applied(void *ctx, const struct err *failure) {
     struct fabric *f = ctx;
     bool whole = f->change.whole, removal = !f->rules.loaded;
     if (!failure) flows_release(f);
+    if (!f->closing) review_change_note(&f->review, &f->change);
     rules_change_done(&f->change);
     if (f->closing) return;
     f->failure = (struct err){0};
@@ -181,20 +183,33 @@ static void rules_follow(struct fabric *f) {
         return;
     } else {
         f->failure = (struct err){0};
+        review_change_note(&f->review, &f->change);
         attachments_serve(f);
     }
     rules_change_done(&f->change);
 }
 
-/* Rules for a pool in which the host itself lies could cut it off. */
+/* Returns the address of a machine, our own if possible, that stacks use too; or 0. */
+static uint32_t host_taken(const struct topology *p) {
+    if (topology_peer(p, p->host)) return p->host;
+    for (size_t i = 0; ipv4_range_has(p->settings.service_pool, p->host) && i < p->network_count; i++)
+        if (netview_service(&p->networks[i]->view, p->host)) return p->host;
+    for (size_t i = 0; i < p->peer_count; i++)
+        if (ipv4_range_has(p->settings.pool, p->peers[i].host) && topology_peer(p, p->peers[i].host))
+            return p->peers[i].host;
+    return 0;
+}
+
+/* Routes and rules for the address of a machine could cut it off. */
 static int host_prepare(struct fabric *f, struct err *err) {
     struct topology *p = &f->topology;
     struct err unsaved = {0};
     if (!f->tunnel.mtu) tunnel_survey(&f->tunnel, f->routes_fd, p);
-    if (ipv4_range_has(p->settings.pool, p->host) || ipv4_range_has(p->settings.service_pool, p->host))
+    uint32_t taken = host_taken(p);
+    if (taken)
         return err_set(err, ERR_INVALID,
-                       "its own address " IPV4_FORMAT " lies in network_pool or service_pool: set another pool",
-                       IPV4_PARTS(p->host));
+                       "%s address " IPV4_FORMAT " is in use in network_pool or service_pool: set another pool",
+                       taken == p->host ? "its own" : "another machine's", IPV4_PARTS(taken));
     if (f->unsaved && views_save(f, &unsaved) != 0 && !f->present) return err_set(err, ERR_IO, "%s", unsaved.text);
     f->present = true;
     if (!f->rules.loaded || p->stale_all || slab_count(&p->stale_services)) listeners_look(p, clock_mono_ms());
@@ -249,6 +264,7 @@ static void on_tick(uv_timer_t *timer) {
         firewall_look(f);
         if (++f->ticks % SURVEY_TICKS == 0) tunnel_survey(&f->tunnel, f->routes_fd, &f->topology);
         listeners_look(&f->topology, clock_mono_ms());
+        if (f->rules.loaded) review_tick(&f->review);
         if (f->tunnel.index) f->findings = probes_round(f->probes_fd, &f->topology, f->tunnel.mtu);
     }
     on_soon(timer);
@@ -321,6 +337,7 @@ struct fabric *fabric_open(const struct fabric_options *options) {
     topology_init(&f->topology, options->host);
     rules_init(&f->rules);
     gateways_init(&f->gateways, options->loop, &f->topology, options->upstream);
+    review_init(&f->review, options->loop, &f->topology);
     (void)uv_timer_init(options->loop, &f->tick);
     (void)uv_timer_init(options->loop, &f->soon);
     f->tick.data = f->soon.data = f;
@@ -336,6 +353,7 @@ void fabric_recovered(struct fabric *f) {
 void fabric_close(struct fabric *f) {
     f->closing = true;
     gateways_follow(&f->gateways, false);
+    review_close(&f->review);
     uv_close((uv_handle_t *)&f->tick, NULL);
     uv_close((uv_handle_t *)&f->soon, NULL);
 }

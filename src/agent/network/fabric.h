@@ -4,6 +4,7 @@
  *
  *   topology    what the leader has said, and what runs here
  *   rules       the nftables table that follows from it, which nft applies
+ *   review      brings the connections that the kernel tracks up to those rules, by their verdicts
  *   tunnel      the VXLAN device and its routes
  *   probes      which peers answer
  *   listeners   which public ports the host uses itself

@@ -35,8 +35,7 @@ static bool would_lose_clients(const struct topology *p, const struct listener *
     if (!bound && ipv4_is_loopback(p->host)) bound = p->host;
     if (!l->ipv4 || !l->address) return l->ipv4;
     if (bound) return l->address == bound;
-    return !ipv4_range_has(p->settings.pool, l->address) &&
-           (!ipv4_is_loopback(l->address) || l->address == INADDR_LOOPBACK);
+    return !topology_peer(p, l->address) && (!ipv4_is_loopback(l->address) || l->address == INADDR_LOOPBACK);
 }
 
 /* TCP's listeners come first, so its connections need not be read. */
@@ -58,18 +57,18 @@ static void file_look(struct topology *p, const char *path, bool udp, const stru
 }
 
 void listeners_look(struct topology *p, uint64_t now_ms) {
-    const struct held_network *public = p->publishes ? topology_network(p, NETWORK_PUBLIC) : NULL;
+    const struct held_network *public = topology_network(p, NETWORK_PUBLIC);
     struct slab_table wanted;
     bool protocols[2] = {false, false};
     const uint64_t *seen_ms;
     slab_init(&wanted, sizeof(uint32_t));
     for (size_t i = 0; public && i < public->view.service_count; i++) {
         const Conclave__Networks__Service *s = public->view.services[i]->parsed;
-        for (size_t k = 0; k < s->n_routes; k++) {
-            bool udp = s->routes[k]->udp;
-            uint32_t key = s->routes[k]->port << 1 | udp;
-            if (!slab_get(&wanted, key)) *(uint32_t *)slab_put(&wanted, key) = s->routes[k]->address;
-            protocols[udp] = true;
+        const Conclave__Networks__Route *route;
+        for (size_t k = 0; (route = service_route(s, k)); k++) {
+            if (!topology_opens(p, s, k) || slab_get(&wanted, route_port(route))) continue;
+            *(uint32_t *)slab_put(&wanted, route_port(route)) = route->address;
+            protocols[route->udp != 0] = true;
         }
     }
     if (protocols[0]) file_look(p, "/proc/net/tcp", false, &wanted, now_ms);

@@ -8,6 +8,7 @@
 #include "agent/network/kernel/netfilter.h"
 #include "agent/network/nft.h"
 #include "agent/network/probes.h"
+#include "agent/network/review.h"
 #include "agent/network/rules.h"
 #include "agent/network/tunnel.h"
 
@@ -30,6 +31,7 @@ struct fabric {
     struct rules rules;
     struct tunnel tunnel;
     struct gateways gateways;
+    struct review review;
     struct nft_run nft;
     struct rules_change change;                     /* that nft is applying */
     int lock_fd, routes_fd, firewall_fd, probes_fd; /* -1 while there is no network */

@@ -40,6 +40,7 @@ static void answers_read(int fd, struct topology *p) {
         memcpy(&icmp, packet + at, sizeof icmp);
         if (icmp.un.echo.id != htons(PING_ID)) continue;
         peer->missed = 0;
+        peer->unheard = false;
         if (icmp.un.echo.sequence == htons(PING_LARGE)) peer->missed_large = 0;
     }
 }
@@ -65,6 +66,7 @@ static void peer_judge(struct topology *p, struct peer_block *peer, struct probe
         peer->silent = silent;
         p->stale_all = true;
     }
+    peer->unheard |= silent;
     if (peer->missed) peer->missed_large = 0;
     if (silent && ret->silent++ == 0) ret->silent_host = peer->host;
     if (peer->missed_large >= PEER_MISSES && ret->narrow++ == 0) ret->narrow_host = peer->host;

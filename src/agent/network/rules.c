@@ -21,8 +21,11 @@ enum element_kind {
     ELEMENT_COPY,         /* copy, hash: its interface leads to its chain */
     ELEMENT_SELF,         /* copy */
     ELEMENT_HOST,         /* of a peer */
+    ELEMENT_BLOCK,        /* that is in use */
     ELEMENT_COPY_PORT,    /* port, copy, port inside */
     ELEMENT_MEMBER,       /* id of a network, address */
+    ELEMENT_KNOWN,        /* copy. It is not in the table, and only tells when the copy has gone */
+    ELEMENT_VIRTUAL,      /* service */
     ELEMENT_BACKEND,      /* service, place, copy, whether that is only starting */
     ELEMENT_SERVICE,      /* service, number of backends */
     ELEMENT_STARTING,     /* service, number of starting backends, local copy that is sent to them */
@@ -98,21 +101,26 @@ static void backends_offer(const struct topology *p, const uint32_t *addresses, 
     }
 }
 
-static uint32_t port_of(const Conclave__Networks__Route *route) {
-    return route->port << 1 | (route->udp != 0);
+/* Offers those copies of a route to which this machine sends clients. */
+static void route_offer(const struct topology *p, const Conclave__Networks__Service *s, size_t place,
+                        struct backends *to) {
+    const Conclave__Networks__Route *route = service_route(s, place);
+    for (size_t i = 0; i < route->n_serving; i++)
+        if (place < s->n_routes || topology_copy_at(p, route->serving[i]))
+            backends_offer(p, &route->serving[i], 1, route->inside, to);
 }
 
 /* A port has a route for each version that has it, and the first is that of the wanted one. */
 static void ports_derive(const struct topology *p, const Conclave__Networks__Service *s, struct elements *ret) {
-    for (size_t i = 0, first; i < s->n_routes; i++) {
-        uint32_t port = port_of(s->routes[i]), address = s->routes[i]->address;
+    for (size_t i = 0, first; service_route(s, i); i++) {
+        uint32_t port = route_port(service_route(s, i)), address = service_route(s, i)->address;
         struct backends b = {0};
-        for (first = 0; port_of(s->routes[first]) != port;)
+        if (!topology_opens(p, s, i) || slab_get(&p->ports_taken, port)) continue;
+        for (first = 0; route_port(service_route(s, first)) != port || !topology_opens(p, s, first);)
             first++;
-        if (first < i || slab_get(&p->ports_taken, port)) continue;
-        for (size_t k = i; k < s->n_routes; k++)
-            if (port_of(s->routes[k]) == port)
-                backends_offer(p, s->routes[k]->serving, s->routes[k]->n_serving, s->routes[k]->inside, &b);
+        if (first < i) continue;
+        for (size_t k = i; service_route(s, k); k++)
+            if (route_port(service_route(s, k)) == port && topology_opens(p, s, k)) route_offer(p, s, k, &b);
         for (uint32_t k = 0; k < b.count; k++)
             ADD(ret, PORT_BACKEND, .a = port, .b = k, .c = b.items[k].address, .d = b.items[k].inside);
         if (address)
@@ -161,6 +169,11 @@ static void starting_derive(const struct topology *p, uint32_t address, struct e
         ADD(ret, BACKEND, .a = address, .b = i, .c = b.items[i].address, .d = true);
 }
 
+static void known_derive(const Conclave__Networks__Service *s, struct elements *ret) {
+    for (size_t i = 0; i < s->n_serving + s->n_others; i++)
+        ADD(ret, KNOWN, .a = i < s->n_serving ? s->serving[i] : s->others[i - s->n_serving]);
+}
+
 static void service_derive(const struct topology *p, uint32_t address, struct elements *ret) {
     struct backends b = {0};
     bool known = false;
@@ -169,13 +182,15 @@ static void service_derive(const struct topology *p, uint32_t address, struct el
         if (!found) continue;
         known = true;
         backends_offer(p, found->parsed->serving, found->parsed->n_serving, 0, &b);
+        known_derive(found->parsed, ret);
         if (!is_public(p->networks[i]))
             members_derive(p->networks[i]->id, found->parsed, ret);
-        else if (p->publishes)
+        else
             ports_derive(p, found->parsed, ret);
     }
     for (uint32_t i = 0; i < b.count; i++)
         ADD(ret, BACKEND, .a = address, .b = i, .c = b.items[i].address);
+    if (known) ADD(ret, VIRTUAL, .a = address);
     if (known) ADD(ret, SERVICE, .a = address, .b = (uint32_t)b.count);
     if (known && !b.count) starting_derive(p, address, ret);
 }
@@ -211,19 +226,22 @@ static void machine_derive(const struct topology *p, struct elements *ret) {
         const struct local_copy *copy = QUEUE_ENTRY(q, struct local_copy, in_topology);
         if (topology_copy_at(p, copy->attachment->address) == copy) copy_derive(p, copy, ret);
     }
-    for (size_t i = 0; i < p->peer_count; i++)
+    for (size_t i = 0; i < p->peer_count; i++) {
+        ADD(ret, BLOCK, .a = p->peers[i].block);
         if (peer_is_remote(p, &p->peers[i])) ADD(ret, HOST, .a = p->peers[i].host);
+    }
 }
 
 /* ---- the script ---- */
 
 static const char *set_name(const struct element *e, char ret[SET_NAME_BYTES]) {
-    static const char *const sets[] = {[ELEMENT_COPY] = "copies",      [ELEMENT_SELF] = "selves",
-                                       [ELEMENT_HOST] = "hosts",       [ELEMENT_COPY_PORT] = "copy_ports",
-                                       [ELEMENT_MEMBER] = "network",   [ELEMENT_BACKEND] = "backends",
-                                       [ELEMENT_SERVICE] = "services", [ELEMENT_PORT_BACKEND] = "port_backends",
-                                       [ELEMENT_PORT] = "open_ports",  [ELEMENT_BOUND_PORT] = "bound_ports",
-                                       [ELEMENT_STARTING] = "starting"};
+    static const char *const sets[] = {[ELEMENT_COPY] = "copies",       [ELEMENT_SELF] = "selves",
+                                       [ELEMENT_HOST] = "hosts",        [ELEMENT_COPY_PORT] = "copy_ports",
+                                       [ELEMENT_MEMBER] = "network",    [ELEMENT_BACKEND] = "backends",
+                                       [ELEMENT_SERVICE] = "services",  [ELEMENT_PORT_BACKEND] = "port_backends",
+                                       [ELEMENT_PORT] = "open_ports",   [ELEMENT_BOUND_PORT] = "bound_ports",
+                                       [ELEMENT_STARTING] = "starting", [ELEMENT_BLOCK] = "blocks",
+                                       [ELEMENT_VIRTUAL] = "virtuals"};
     if (e->kind == ELEMENT_MEMBER)
         (void)snprintf(ret, SET_NAME_BYTES, "%s%u", sets[e->kind], (unsigned)e->a);
     else
@@ -374,6 +392,23 @@ static void left_note(const struct element *gone, const struct elements *now, st
     ret->left[ret->left_count++] = gone->c;
 }
 
+static void gone_note(const struct element *e, struct rules_change *ret) {
+    if (e->kind != ELEMENT_KNOWN) return;
+    ret->gone = array_grow(ret->gone, ret->gone_count, sizeof *ret->gone);
+    ret->gone[ret->gone_count++] = e->a;
+}
+
+/* Whether flows that never end by themselves may be on a wrong way once this element has come or gone. */
+static bool redirects(const struct element *e) {
+    bool is_port = e->kind == ELEMENT_COPY_PORT || e->kind >= ELEMENT_PORT_BACKEND;
+    return e->kind == ELEMENT_BLOCK || e->kind == ELEMENT_VIRTUAL || (is_port && (e->a & 1));
+}
+
+static void difference_add(struct difference *d, struct elements *to, const struct element *e) {
+    if (e->kind != ELEMENT_KNOWN) element_add(to, *e);
+    d->change->redirects |= redirects(e);
+}
+
 /* Takes `now` in the place of `installed`. */
 static void elements_replace(struct elements *installed, struct elements *now, struct difference *d) {
     elements_sort(now);
@@ -381,9 +416,10 @@ static void elements_replace(struct elements *installed, struct elements *now, s
         int order = i == installed->count ? 1
                     : k == now->count     ? -1
                                           : element_order(&installed->items[i], &now->items[k]);
-        if (order < 0) element_add(&d->deletes, installed->items[i]);
+        if (order < 0) difference_add(d, &d->deletes, &installed->items[i]);
+        if (order < 0) gone_note(&installed->items[i], d->change);
         if (order < 0 && is_backend(&installed->items[i])) left_note(&installed->items[i], now, d->change);
-        if (order > 0) element_add(&d->adds, now->items[k]);
+        if (order > 0) difference_add(d, &d->adds, &now->items[k]);
         i += order <= 0;
         k += order >= 0;
     }
@@ -436,12 +472,22 @@ static void changes_print(struct rules *r, struct topology *p, struct rules_chan
     free(d.adds.items);
 }
 
+/* All is derived anew, so any copy may be missing afterwards. */
+static void all_drop(struct rules *r, struct rules_change *ret) {
+    const struct elements *installed;
+    for (uint64_t address = 0; (installed = slab_next(&r->services, address, &address)); address++)
+        for (size_t i = 0; i < installed->count; i++)
+            gone_note(&installed->items[i], ret);
+    ret->redirects = true;
+    rules_forget(r);
+}
+
 void rules_derive(struct rules *r, struct topology *p, struct rules_change *ret) {
     bool empty = topology_is_empty(p);
     *ret = (struct rules_change){.whole = !r->loaded || empty ||
                                           memcmp(&r->settings, &p->settings, sizeof r->settings) != 0};
     buf_init(&ret->script, SCRIPT_BYTES_MAX);
-    if (ret->whole) rules_forget(r);
+    if (ret->whole) all_drop(r, ret);
     if (ret->whole) ruleset_print_removal(p->tag, &ret->script);
     if (ret->whole && !empty) ruleset_print(p, &ret->script);
     if (!empty) changes_print(r, p, ret);
@@ -454,6 +500,7 @@ void rules_derive(struct rules *r, struct topology *p, struct rules_change *ret)
 void rules_change_done(struct rules_change *change) {
     buf_done(&change->script);
     free(change->left);
+    free(change->gone);
     free(change->direct);
     *change = (struct rules_change){0};
 }

@@ -32,6 +32,9 @@ struct rules_change {
     bool whole;        /* it replaces the table */
     uint32_t *left;    /* the copies that get no more clients from here; they ascend */
     size_t left_count;
+    uint32_t *gone; /* the copies that a view has lost; another may still have them */
+    size_t gone_count;
+    bool redirects;            /* Flows that began before may lead where a new one would not, beyond those of `left`. */
     struct set_change *direct; /* the same as the script, if that only changes a few elements of services; or NULL */
     size_t direct_count;
 };

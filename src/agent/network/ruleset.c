@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agent/network/kernel/connections.h"
 #include "agent/network/rules.h"
 
 static const char sets[] =
@@ -16,6 +17,8 @@ static const char sets[] =
     "map copies { type ifname : verdict; }\n"
     "set selves { type ipv4_addr . ipv4_addr; }\n"
     "set hosts { type ipv4_addr; }\n"
+    "set blocks { type ipv4_addr; }\n"
+    "set virtuals { type ipv4_addr; }\n"
     "set " RULES_FLOWS_SET " { type ipv4_addr . ipv4_addr . inet_proto . inet_service . inet_service;\n"
     "  flags dynamic, timeout; timeout 5m; size 4096; }\n"
     "set " RULES_UNLISTED_SET " { type ipv4_addr; flags dynamic, timeout; timeout 5m; size 1048576; }\n"
@@ -35,7 +38,11 @@ static const char guards[] =
     "  iifname $OURS goto guard_ours\n"
     "  udp dport $TUNNEL_PORT @th,96,24 $VNI goto guard_tunnel\n"
     "}\n"
-    "chain raw_out { type filter hook output priority -300; udp dport $TUNNEL_PORT @th,96,24 $VNI notrack; }\n";
+    "chain raw_out {\n"
+    "  type filter hook output priority -300;\n"
+    "  udp dport $TUNNEL_PORT @th,96,24 $VNI notrack\n"
+    "  " CONNECTION_PROMPT_MATCH " notrack\n"
+    "}\n";
 
 /* The priority lets the host's own translations go first. A packet for 127.0.0.1 that comes from outside is left for
  * the kernel to drop. A port is public at all addresses but those of $PRIVATE: an agent that shares its host has only
@@ -43,7 +50,7 @@ static const char guards[] =
 static const char translations[] = "chain published {\n"
                                    "  ip daddr . meta l4proto . th dport vmap @bound_ports\n"
                                    "  ip daddr $PRIVATE return\n"
-                                   "  ip daddr $POOL th dport 53 return\n"
+                                   "  th dport 53 ip daddr & $BLOCK_MASK @blocks return\n"
                                    "  meta l4proto { tcp, udp } dnat ip to meta l4proto . th dport map @copy_ports\n"
                                    "  meta l4proto . th dport vmap @open_ports\n"
                                    "}\n"
@@ -60,8 +67,8 @@ static const char translations[] = "chain published {\n"
                                    "}\n"
                                    "chain nat_source {\n"
                                    "  type nat hook postrouting priority 95;\n"
-                                   "  ip saddr $POOL ip daddr != $POOL oifname != \"lo\" masquerade fully-random\n"
-                                   "  oifname $TUNNEL ip saddr != $POOL masquerade fully-random\n"
+                                   "  ip saddr . ip saddr @selves oifname != $OURS masquerade fully-random\n"
+                                   "  oifname $TUNNEL ip saddr & $BLOCK_MASK != @blocks masquerade fully-random\n"
                                    "  oifname $OURS ip saddr 127.0.0.0/8 masquerade fully-random\n"
                                    "  ip saddr . ip daddr @selves masquerade fully-random\n"
                                    "}\n";
@@ -83,11 +90,12 @@ static const char witness[] = "chain flow_note {\n"
                               "}\n";
 
 /* A connection is judged once, on the machine that begins it. The chain of a copy accepts its networks, and then goes
- * to `outside` or to `refuse`. */
+ * to `outside` or to `refuse`. Of the two pools only what is in use is ours, and the rest is outside. */
 static const char policy[] = "chain outside {\n"
-                             "  ct original ip daddr $SERVICE_POOL goto refuse\n"
+                             "  ct original ip daddr @virtuals goto refuse\n"
                              "  ct status dnat accept\n"
-                             "  ip daddr $POOL goto refuse\n"
+                             "  oifname $OURS goto refuse\n"
+                             "  ip daddr & $BLOCK_MASK @blocks goto refuse\n"
                              "  accept\n"
                              "}\n"
                              "chain from_copy { ct state != new drop; iifname vmap @copies; drop; }\n"
@@ -133,7 +141,7 @@ void ruleset_print(const struct topology *p, struct buf *ret) {
     char table[RULES_TABLE_BYTES];
     rules_table_name(p->tag, table);
     range_define("POOL", p->settings.pool, ret);
-    range_define("SERVICE_POOL", p->settings.service_pool, ret);
+    (void)buf_printf(ret, "define BLOCK_MASK = " IPV4_FORMAT "\n", IPV4_PARTS(block_of(UINT32_MAX)));
     if (shares)
         (void)buf_printf(ret, "define PRIVATE = { 0.0.0.0-" IPV4_FORMAT ", " IPV4_FORMAT "-255.255.255.255 }\n",
                          IPV4_PARTS(p->host - 1), IPV4_PARTS(p->host + 1));

@@ -201,9 +201,17 @@ const struct local_copy *topology_copy_at(const struct topology *p, uint32_t add
     return place ? *place : NULL;
 }
 
-static bool list_has(const uint32_t *list, size_t count, uint32_t address) {
+bool addresses_have(const uint32_t *list, size_t count, uint32_t address) {
     for (size_t i = 0; i < count; i++)
         if (list[i] == address) return true;
+    return false;
+}
+
+bool topology_opens(const struct topology *p, const Conclave__Networks__Service *s, size_t route) {
+    const Conclave__Networks__Route *r = service_route(s, route);
+    if (route < s->n_routes) return p->publishes;
+    for (size_t i = 0; i < r->n_serving; i++)
+        if (topology_copy_at(p, r->serving[i])) return true;
     return false;
 }
 
@@ -215,8 +223,8 @@ static bool is_known(const struct topology *p, const Conclave__Networks__Attachm
         const struct netview_peer *block = own ? netview_peer(&network->view, block_of(a->address)) : NULL;
         if (!block || block->host != p->host) return false;
         const Conclave__Networks__Service *s = own->parsed;
-        if (s->n_others < NETVIEW_COPIES_MAX && !list_has(s->others, s->n_others, a->address) &&
-            s->n_serving < NETVIEW_COPIES_MAX && !list_has(s->serving, s->n_serving, a->address))
+        if (s->n_others < NETVIEW_COPIES_MAX && !addresses_have(s->others, s->n_others, a->address) &&
+            s->n_serving < NETVIEW_COPIES_MAX && !addresses_have(s->serving, s->n_serving, a->address))
             return false;
     }
     return true;

@@ -11,6 +11,7 @@
 #include "wire/container_request.h"
 
 #define TOPOLOGY_NETWORKS_MAX 20000
+#define COPY_SERVERS_MAX      3
 #define PEER_MISSES           3 /* pings in a row, after which a peer is passed over */
 
 struct held_network {
@@ -25,6 +26,8 @@ struct local_copy {
     Conclave__Networks__Attachment *attachment; /* owned */
     struct container_port *mappings;            /* of this machine that lead to it; owned */
     size_t port_count;
+    uint32_t servers[COPY_SERVERS_MAX]; /* the IPv4 addresses under its key `dns` */
+    size_t server_count;
     bool admitted; /* Its networks know it, so it has rules. */
 };
 
@@ -34,6 +37,7 @@ struct peer_block {
     uint8_t missed;       /* small pings in a row without an answer, the one under way included */
     uint8_t missed_large; /* the same for pings of full size */
     bool silent;          /* It has missed PEER_MISSES small ones. */
+    bool unheard;         /* It was silent, and has not answered since, if only because it is not needed. */
 };
 
 struct topology {
@@ -84,6 +88,10 @@ const Conclave__Networks__Service *topology_service_of(const struct topology *p,
                                                        const Conclave__Networks__Attachment *copy);
 /* Whether a copy of `own`, which may be NULL, is sent to the starting copies of `other`. */
 bool service_meets_starting(const Conclave__Networks__Service *own, const Conclave__Networks__Service *other);
+
+/* Whether this machine is to answer at the port of that route (service_route), if no program of the host has it. */
+bool topology_opens(const struct topology *p, const Conclave__Networks__Service *s, size_t route);
+bool addresses_have(const uint32_t *list, size_t count, uint32_t address);
 
 /* Derives the peers, and admits copies. Call it before reading either. */
 void topology_settle(struct topology *p);

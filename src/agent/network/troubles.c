@@ -30,7 +30,7 @@ static void host_judge(const struct fabric *f, struct alarm_list *list) {
     if (f->tunnel.overlap.found) {
         const struct ipv4_range range = f->tunnel.overlap.range;
         a = alarm_add(list, "NETWORK_OVERLAP");
-        SAY(a->text, "its network " IPV4_FORMAT "/%u%s%.15s overlaps %s, so packets for one of the two go astray",
+        SAY(a->text, "its network " IPV4_FORMAT "/%u%s%.15s overlaps %s, and loses the addresses that stacks get there",
             IPV4_PARTS(range.base), (unsigned)range.bits, *f->tunnel.overlap.interface ? " on " : "",
             f->tunnel.overlap.interface,
             ipv4_ranges_overlap(range, f->topology.settings.pool) ? "network_pool" : "service_pool");

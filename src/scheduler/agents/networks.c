@@ -233,10 +233,9 @@ void agents_networks_restart(struct agents *a, bool current) {
 
 /* Such an agent refuses all copies, and so has networks, and an alarm of its own, only for moments. */
 static void overlap_alarm(const struct state *state, struct alarms *ret) {
-    const struct network_settings settings = network_settings_of(state_config(state));
     for (const struct address_block *b = NULL; (b = state_block_next(state, b ? b->number : 0));) {
-        bool in_first = ipv4_range_has(settings.pool, b->host);
-        if (!in_first && !ipv4_range_has(settings.service_pool, b->host)) continue;
+        bool in_first = state_block_at(state, b->host) != NULL;
+        if (!in_first && !state_lease_at(state, b->host)) continue;
         const struct agent *agent = state_agent(state, b->agent);
         char host[64];
         if (agent_given_up(agent)) continue;

@@ -97,6 +97,7 @@ void agents_send_leader(struct agents *a, struct agent_link *l) {
 }
 
 _Static_assert(CAPABILITY_JOINS_NETWORKS == CONCLAVE__LINK__CAPABILITY__JOINS_NETWORKS, "as in link.proto");
+_Static_assert(CAPABILITY_OPENS_LOCAL_PORTS == CONCLAVE__LINK__CAPABILITY__OPENS_LOCAL_PORTS, "as in link.proto");
 _Static_assert(CAPABILITY_HOLDS_SECRETS == CONCLAVE__LINK__CAPABILITY__HOLDS_SECRETS, "the state has its number");
 _Static_assert(CAPABILITY_PINS_IMAGES == CONCLAVE__LINK__CAPABILITY__PINS_IMAGES &&
                    CAPABILITY_ANY_STOP_SIGNAL == CONCLAVE__LINK__CAPABILITY__ANY_STOP_SIGNAL &&

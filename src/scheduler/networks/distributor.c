@@ -108,7 +108,8 @@ static bool networks_equal(const Conclave__Services__Spec *a, const Conclave__Se
  * service is a candidate already. */
 static bool may_be_public(const struct distributor *distributor, const struct version *v, const struct version *seen) {
     const Conclave__Services__Spec *a = v->parsed, *b = seen ? seen->parsed : NULL;
-    if (!b || a->labels != b->labels || a->deploy_labels != b->deploy_labels || a->public_ports != b->public_ports)
+    if (!b || a->labels != b->labels || a->deploy_labels != b->deploy_labels || a->public_ports != b->public_ports ||
+        a->ports_local)
         return version_is_public(v);
     return distributor->public && number_set_has(&distributor->public->candidates, v->service) && version_is_public(v);
 }

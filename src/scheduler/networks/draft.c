@@ -7,11 +7,15 @@
 
 #include "base/check.h"
 #include "base/slab.h"
+#include "scheduler/networks/copy_entry.h"
+#include "scheduler/state/services/slot_phase.h"
 #include "scheduler/state/silence.h"
 #include "services/spec/proxy_labels.h"
 
 #define SERVICE_COST 8 /* units of work, beside its slots */
 #define VERSIONS_MAX 4 /* that serve public ports at a time */
+
+#define ENTRIES_BYTES_MAX (512u << 10) /* of one view. Further copies have no names, so that it still fits a frame. */
 
 /* ---- sets of numbers ---- */
 
@@ -53,7 +57,9 @@ struct copies {
 struct found {       /* of one service so far */
     uint64_t slot;   /* the last one that was looked at; 0: none */
     uint64_t newest; /* of the versions that have a copy on the network; 0: none has */
-    struct copies serving, others;
+    struct copies serving, others, starting;
+    Conclave__Networks__Copy *entries[2 * NETVIEW_COPIES_MAX];
+    size_t entry_count;
     size_t version_count;
     struct {
         uint64_t number;
@@ -72,6 +78,8 @@ struct draft {
     enum draft_phase phase;
     uint64_t at; /* in the list or table of that phase */
     struct found found;
+    struct arena entries; /* has those of `found` */
+    size_t entries_bytes;
     struct slab_table owners; /* struct port_owner by public_port_key */
     struct netview view;
     struct number_set agents, services;
@@ -88,7 +96,7 @@ void network_key(const struct state *state, const struct service *service, const
 }
 
 bool version_is_public(const struct version *version) {
-    return version->parsed->n_public_ports > 0 || spec_is_proxied(version->parsed);
+    return spec_public_port_count(version->parsed) > 0 || spec_is_proxied(version->parsed);
 }
 
 static bool is_on(const struct draft *d, const struct version *version) {
@@ -109,7 +117,7 @@ static const struct version *wanted_on(const struct draft *d, const struct servi
 static void ports_claim(struct draft *d, const struct service *service, uint64_t number, int64_t *budget) {
     const Conclave__Services__Spec *spec = state_version(d->state, number)->parsed;
     uint64_t rank = number | (uint64_t)(number == service->version) << 63;
-    for (size_t i = 0; i < spec->n_public_ports; i++, --*budget) {
+    for (size_t i = 0; i < spec_public_port_count(spec); i++, --*budget) {
         const struct public_port port = spec_public_port(spec, i);
         if (public_port_judge(state_config(d->state), port) != PORT_ALLOWED) continue;
         struct port_owner *owner = slab_get(&d->owners, public_port_key(port));
@@ -137,15 +145,17 @@ static struct copies *serving_of(struct found *f, uint64_t version) {
 static void routes_add(struct draft *d, const struct service *service, struct arena *arena,
                        Conclave__Networks__Service *to) {
     to->routes = arena_alloc(arena, (size_t)VERSIONS_MAX * SPEC_PUBLIC_PORTS_MAX * sizeof(void *));
-    CHECK(to->routes);
+    to->local_routes = arena_alloc(arena, (size_t)VERSIONS_MAX * SPEC_PORTS_MAX * sizeof(void *));
+    CHECK(to->routes && to->local_routes);
     for (size_t i = 0; i < d->found.version_count; i++) {
         const struct version *version = state_version(d->state, d->found.versions[i].number);
-        for (size_t k = 0; version && k < version->parsed->n_public_ports; k++) {
+        for (size_t k = 0; version && k < spec_public_port_count(version->parsed); k++) {
             const struct public_port port = spec_public_port(version->parsed, k);
             const struct port_owner *owner = slab_get(&d->owners, public_port_key(port));
             if (!owner || owner->service != service->number) continue;
-            Conclave__Networks__Route *route = to->routes[to->n_routes++] = arena_alloc(arena, sizeof *route);
+            Conclave__Networks__Route *route = arena_alloc(arena, sizeof *route);
             CHECK(route);
+            *(port.local ? &to->local_routes[to->n_local_routes++] : &to->routes[to->n_routes++]) = route;
             conclave__networks__route__init(route);
             route->port = port.port;
             route->udp = port.udp;
@@ -163,14 +173,38 @@ static void copies_add(struct copies *copies, uint32_t address) {
     if (copies && copies->count < NETVIEW_COPIES_MAX) copies->addresses[copies->count++] = address;
 }
 
-static void copy_note(struct draft *d, uint64_t task, uint64_t version, const struct task *endpoint) {
+/* A copy that has become unhealthy counts too, because its successor may need it to become healthy. */
+static bool is_starting(const struct slot *slot, const struct task *copy) {
+    return copy->number == slot->task && slot_copy_phase(slot) == SLOT_STARTING && copy->state == TASK_RUNNING &&
+           !copy->kill_wanted;
+}
+
+/* The names of a slot stay with the copy that gets its clients, and otherwise go to its newest one. */
+static void entry_add(struct draft *d, const struct slot *slot, const struct task *copy, uint64_t version,
+                      const struct task *endpoint) {
+    uint64_t holder = endpoint ? endpoint->number : slot->task ? slot->task : slot->old_task;
+    if (d->entries_bytes >= ENTRIES_BYTES_MAX) return;
+    Conclave__Networks__Copy *entry = d->found.entries[d->found.entry_count++] =
+        copy_entry_of(d->state, slot, state_version(d->state, version), copy, &d->entries);
+    entry->address = copy_address(d->state, copy->number);
+    entry->has_yields = entry->yields = copy->number != holder;
+    d->entries_bytes += conclave__networks__copy__get_packed_size(entry);
+}
+
+static void copy_note(struct draft *d, const struct slot *slot, uint64_t task, uint64_t version,
+                      const struct task *endpoint) {
     uint32_t address = task && is_on(d, state_version(d->state, version)) ? copy_address(d->state, task) : 0;
     if (!address) return;
     if (version > d->found.newest) d->found.newest = version;
     number_set_add(&d->agents, state_task(d->state, task)->agent);
     bool serves = endpoint && endpoint->number == task;
     if (serves && !*d->name) copies_add(serving_of(&d->found, version), address);
-    if (serves || *d->name) copies_add(serves ? &d->found.serving : &d->found.others, address);
+    struct copies *list = serves ? &d->found.serving : &d->found.others;
+    if (*d->name && list->count < NETVIEW_COPIES_MAX) {
+        entry_add(d, slot, state_task(d->state, task), version, endpoint);
+        if (!serves && is_starting(slot, state_task(d->state, task))) copies_add(&d->found.starting, address);
+    }
+    copies_add(list, address);
 }
 
 /* Returns false if the budget has run out. A service drops its last slots, so one that has gone was at the end. A job
@@ -180,9 +214,9 @@ static bool slots_walk(struct draft *d, const struct service *service, int64_t *
     if (d->found.slot && !slot) return true;
     while ((slot = service_slot_after(service, slot))) {
         const struct task *endpoint = slot_listed(d->state, slot);
-        copy_note(d, slot->task, slot->version, endpoint);
-        copy_note(d, slot->old_task, slot->old_version, endpoint);
-        copy_note(d, slot->lost_task, slot->lost_version, endpoint);
+        copy_note(d, slot, slot->task, slot->version, endpoint);
+        copy_note(d, slot, slot->old_task, slot->old_version, endpoint);
+        copy_note(d, slot, slot->lost_task, slot->lost_version, endpoint);
         d->found.slot = slot->number;
         if (--*budget <= 0 && !service->job) return false;
     }
@@ -194,6 +228,7 @@ static void names_add(const struct draft *d, const struct service *service, cons
     size_t len = strlen(d->name);
     to->stack = spec->stack;
     to->has_direct = to->direct = spec->direct;
+    to->has_proxy = to->proxy = spec_runs_proxy(spec);
     if (spec->stack_service && host_name_valid(spec->stack_service)) to->names[to->n_names++] = spec->stack_service;
     to->names[to->n_names++] = service->name;
     for (size_t i = 0; i < spec->n_aliases; i++)
@@ -212,6 +247,10 @@ static void service_finish(struct draft *d, const struct service *service, const
     entry.n_serving = d->found.serving.count;
     entry.others = d->found.others.addresses;
     entry.n_others = d->found.others.count;
+    entry.starting = d->found.starting.addresses;
+    entry.n_starting = d->found.starting.count;
+    entry.copies = d->found.entries;
+    entry.n_copies = d->found.entry_count;
     if (*d->name)
         names_add(d, service, version->parsed, &entry);
     else
@@ -229,6 +268,8 @@ static bool service_walk(struct draft *d, const struct service *service, int64_t
     if (service && !version) version = state_version(d->state, d->found.newest);
     if (version) service_finish(d, service, version);
     memset(&d->found, 0, sizeof d->found);
+    arena_done(&d->entries);
+    arena_init(&d->entries, NETVIEW_ARENA_BYTES);
     *budget -= SERVICE_COST;
     return true;
 }
@@ -286,6 +327,7 @@ struct draft *draft_new(const struct state *state, const char *key, const struct
     if (at) (void)snprintf(d->name, sizeof d->name, "%.*s", (int)(at - key), key);
     d->view.settings = network_settings_of(state_config(state));
     slab_init(&d->owners, sizeof(struct port_owner));
+    arena_init(&d->entries, NETVIEW_ARENA_BYTES);
     return d;
 }
 
@@ -306,5 +348,6 @@ void draft_free(struct draft *d) {
     number_set_done(&d->agents);
     number_set_done(&d->services);
     slab_done(&d->owners);
+    arena_done(&d->entries);
     free(d);
 }

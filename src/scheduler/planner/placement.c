@@ -1,57 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/planner/placement.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
-#include "mesos/v1/mesos.pb-c.h"
 #include "scheduler/planner/groups.h"
 #include "scheduler/planner/sharing.h"
 #include "scheduler/state/batches/batches.h"
 #include "scheduler/state/services/builds.h"
+#include "scheduler/state/constraints.h"
 #include "scheduler/state/domains.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/maintenance.h"
 #include "scheduler/state/networks.h"
 #include "scheduler/state/secrets.h"
 #include "scheduler/state/stock.h"
+#include "scheduler/state/volumes/written_files.h"
 #include "wire/container_values.h"
-#include "wire/protobuf.h"
 #include "wire/resources_use.h"
 #include "wire/task_labels.h"
 
-#define INFO_ARENA_BYTES (4u << 20)
-
-/* An agent tells an attribute that looks like a number as a scalar, so "3" equals "3.0". */
-static bool attribute_is(const Mesos__V1__AgentInfo *info, const char *key, const char *value) {
-    for (size_t i = 0; info && i < info->n_attributes; i++) {
-        const Mesos__V1__Attribute *attribute = info->attributes[i];
-        char *end;
-        if (strcmp(attribute->name, key) != 0) continue;
-        if (attribute->text && strcmp(attribute->text->value, value) == 0) return true;
-        if (attribute->scalar && strtod(value, &end) == attribute->scalar->value && !*end) return true;
-    }
-    return false;
-}
-
 const char *placement_spec_unmet(const Conclave__Services__Spec *spec, const struct agent *agent) {
-    struct arena arena;
-    ProtobufCMessage *info = NULL;
-    const char *broken = NULL;
-    arena_init(&arena, INFO_ARENA_BYTES);
-    for (size_t i = 0; i < spec->n_constraints && !broken; i++) {
-        struct constraint c;
-        CHECK(constraint_read(spec->constraints[i], &c, NULL) == 0); /* spec_read has seen it */
-        if (c.subject == CONSTRAINT_ATTRIBUTE && !info && agent->info.len > 0)
-            (void)protobuf_parse(&mesos__v1__agent_info__descriptor, agent->info.data, agent->info.len, 0, &arena,
-                                 &info, NULL);
-        bool equal = c.subject == CONSTRAINT_ATTRIBUTE
-                         ? attribute_is((const Mesos__V1__AgentInfo *)info, c.key, c.value)
-                         : strcmp(c.subject == CONSTRAINT_ID ? agent->id : agent->hostname, c.value) == 0;
-        if (equal != c.equal) broken = spec->constraints[i];
-    }
-    arena_done(&arena);
+    const char *broken = constraints_unmet(spec, agent);
     return broken || !spec->n_rules ? broken : rules_unmet(spec, agent);
 }
 
@@ -112,6 +82,8 @@ static const char *ability_missing(const Conclave__Services__Spec *spec, bool pi
     if (spec->confined && !(agent->capabilities & CAPABILITY_CONFINES)) return "confine an image";
     if ((spec->n_networks || spec->network_of) && !(agent->capabilities & CAPABILITY_JOINS_NETWORKS))
         return "join the network of a stack";
+    if (spec->ports_local && !(agent->capabilities & CAPABILITY_OPENS_LOCAL_PORTS))
+        return "open a port that is not among its resources";
     if (pinned && image_disk_path(spec->image) && !agent_pins_images(agent))
         return "check the digest of an image on its disk";
     const Conclave__Services__Health *health = spec->health;
@@ -131,6 +103,8 @@ struct placement placement_beside(const struct state *state, const struct versio
     uint32_t most = version->policy.max_per_machine;
     const struct obstacle obstacle = volumes_obstacle(state, version, agent);
     const char *missing = ability_missing(version->parsed, *version->digest, agent);
+    if (!missing && !(agent->capabilities & CAPABILITY_KEEPS_FILES) && version_has_kept_files(state, version))
+        missing = "keep a file that a copy writes";
     if (agent_is_remote(state, agent) && !version->policy.roams && !agent_has_volume_of(state, agent, version))
         return (struct placement){MISFIT_REMOTE, NULL};
     if (missing) return (struct placement){MISFIT_TOO_OLD, missing};
@@ -282,7 +256,7 @@ struct placement placement_of_volume(const struct state *state, const struct vol
     if (!agent_keeps_volumes(agent)) return (struct placement){MISFIT_TOO_OLD, "keep volumes"};
     if (agent->ephemeral) return (struct placement){MISFIT_EPHEMERAL, NULL};
     for (uint32_t i = 0, count = volume_companions(state, volume, movers); i < count && why.misfit == MISFIT_NONE; i++)
-        why = state_volume_at(state, movers[i]->role, movers[i]->name, agent->uuid) ||
+        why = volume_is_path(movers[i]) || state_volume_at(state, movers[i]->role, movers[i]->name, agent->uuid) ||
                       volume_arriving_at(state, movers[i]->role, movers[i]->name, agent) ||
                       volume_task_on(state, movers[i], agent, NULL)
                   ? (struct placement){MISFIT_VOLUME, movers[i]->name}

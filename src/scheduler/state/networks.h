@@ -16,10 +16,12 @@
 #include "scheduler/state/services/services.h"
 #include "services/spec/spec_networks.h"
 
-#define NETWORKS_LEVEL            2
-#define CAPABILITY_JOINS_NETWORKS 512 /* as in link.proto */
-#define NETWORK_MACHINES_MAX      5000
-#define PUBLISHERS_ALL_MAX        1000 /* In a larger cluster, only agents with the attribute `ingress` publish. */
+#define NETWORKS_LEVEL               2
+#define CAPABILITY_JOINS_NETWORKS    512 /* as in link.proto */
+#define LOCAL_PORTS_LEVEL            3
+#define CAPABILITY_OPENS_LOCAL_PORTS 1048576
+#define NETWORK_MACHINES_MAX         5000
+#define PUBLISHERS_ALL_MAX           1000 /* In a larger cluster, only agents with the attribute `ingress` publish. */
 
 struct address_block {
     BLOCK_RECORD(RECORD_FIELD_MEMBER)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The keys `ports` and `expose` of a stack. A port with a public side is published on every machine. One without it, or
- * with `mode: host`, is a port of the copy's own machine, as in a plain file. */
+ * with `mode: host`, is a port of the copy's own machine, as in a plain file. The leader decides whether such a port
+ * is a resource (scheduler/api/services/host_ports.h). */
 #include <string.h>
 
 #include "base/ipv4.h"
@@ -67,7 +68,12 @@ static const char *address_read(struct stack_reader *r, const struct port_entry 
 static void port_add(struct stack_reader *r, const struct port_entry *e, const char *address, uint32_t port,
                      const char *inside) {
     Conclave__Services__Spec *spec = r->spec;
-    if (port && spec->n_networks && !e->of_machine)
+    bool is_public = port && spec->n_networks && !e->of_machine;
+    if (is_public)
+        stack_note(r, e->item,
+                   "a copy sees a private address of network_pool for clients that come through another machine; mode: "
+                   "host keeps the client's address");
+    if (is_public)
         once_add(r, &spec->public_ports, &spec->n_public_ports,
                  stack_format(r, "%s%u:%s", address, (unsigned)port, inside));
     else if (*address)

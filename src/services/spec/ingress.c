@@ -27,6 +27,8 @@ void ingress_read(const Conclave__Services__Spec *spec, struct ingress *ret) {
     *ret = (struct ingress){0};
     for (size_t i = 0; i < spec->n_public_ports; i++)
         if (public_port_parse(spec->public_ports[i], &port)) key_add(ret, &capacity, public_port_key(port));
+    for (size_t i = spec->n_public_ports; i < spec_public_port_count(spec); i++)
+        key_add(ret, &capacity, public_port_key(spec_public_port(spec, i)));
     ret->port_count = ret->count;
     for (size_t len; (len = proxy_host_next(spec, &walk, &host));)
         key_add(ret, &capacity, proxy_host_hash(host, len) | HOST_KEY);

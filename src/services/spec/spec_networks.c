@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/number.h"
+#include "services/spec/spec_container.h"
 #include "wire/overlay/layout.h"
 #include "wire/container_values.h"
 #include "wire/resources_need.h"
@@ -32,8 +33,21 @@ bool public_port_parse(const char *text, struct public_port *ret) {
     return port.port && port.inside;
 }
 
+bool spec_has_local_ports(const Conclave__Services__Spec *spec) {
+    return spec->ports_local && spec->n_networks && !spec->app && spec->n_port_names && spec_port(spec, 0).host;
+}
+
+size_t spec_public_port_count(const Conclave__Services__Spec *spec) {
+    return spec->n_public_ports + (spec_has_local_ports(spec) ? spec->n_port_names : 0);
+}
+
 struct public_port spec_public_port(const Conclave__Services__Spec *spec, size_t index) {
     struct public_port port = {0};
+    if (index >= spec->n_public_ports) {
+        const struct spec_port own = spec_port(spec, index - spec->n_public_ports);
+        return (struct public_port){
+            .port = own.host, .inside = own.inside ? own.inside : own.host, .udp = own.udp, .local = true};
+    }
     CHECK(public_port_parse(spec->public_ports[index], &port));
     return port;
 }
@@ -42,6 +56,8 @@ uint16_t spec_first_inside_port(const Conclave__Services__Spec *spec) {
     struct public_port port = {0};
     for (size_t i = 0; i < spec->n_public_ports; i++)
         if (public_port_parse(spec->public_ports[i], &port) && !port.udp) return port.inside;
+    for (size_t i = spec->n_public_ports; i < spec_public_port_count(spec); i++)
+        if (!spec_public_port(spec, i).udp) return spec_public_port(spec, i).inside;
     for (size_t i = 0; i < spec->n_expose; i++)
         if ((port.inside = inside_parse(spec->expose[i], &port.udp)) && !port.udp) return port.inside;
     return 0;
@@ -124,7 +140,7 @@ int spec_networks_check(const Conclave__Services__Spec *spec, struct err *err) {
     if (spec->n_aliases > SPEC_ALIASES_MAX || spec->n_links > SPEC_ALIASES_MAX)
         return err_set(err, ERR_INVALID, "networks: a service has at most %d aliases, and as many links",
                        SPEC_ALIASES_MAX);
-    if (spec->n_public_ports > SPEC_PUBLIC_PORTS_MAX || spec->n_expose > SPEC_PUBLIC_PORTS_MAX)
+    if (spec_public_port_count(spec) > SPEC_PUBLIC_PORTS_MAX || spec->n_expose > SPEC_PUBLIC_PORTS_MAX)
         return err_set(err, ERR_INVALID, "ports: a service has at most %d; for more, use network_mode: host",
                        SPEC_PUBLIC_PORTS_MAX);
     int rc = names_check(spec, err);

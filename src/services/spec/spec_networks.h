@@ -17,11 +17,16 @@ struct public_port {
     uint32_t address; /* of the machine; 0: all of its addresses */
     uint16_t port, inside;
     bool udp;
+    bool local; /* It answers only on the machines of the copies. */
 };
 
 /* Reads [ADDRESS:]PORT:INSIDE[/udp]. */
 bool public_port_parse(const char *text, struct public_port *ret);
-/* The specification must have been checked. */
+/* Whether its `port_names` are local public ports, and so no resources. */
+bool spec_has_local_ports(const Conclave__Services__Spec *spec);
+/* Counts `public_ports`, and then those. */
+size_t spec_public_port_count(const Conclave__Services__Spec *spec);
+/* The specification must have been checked, unless the port is a local one. */
 struct public_port spec_public_port(const Conclave__Services__Spec *spec, size_t index);
 /* Returns a number below PUBLIC_PORT_KEYS that is the same for two ports which cannot both be published. */
 static inline uint32_t public_port_key(struct public_port port) {

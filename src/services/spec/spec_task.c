@@ -10,6 +10,7 @@
 #include "services/spec/spec_networks.h"
 #include "services/spec/spec_options.h"
 #include "services/spec/spec_secrets.h"
+#include "services/spec/templates.h"
 #include "wire/container_values.h"
 #include "wire/health_check.h"
 #include "wire/resources_mesos.h"
@@ -109,6 +110,27 @@ static void variable_copy(void *ctx, const char *name, const char *value) {
     variable_add(to->arena, to->all, text_copy(to->arena, name), text_copy(to->arena, value));
 }
 
+static struct template_values template_values_of(const struct task_recipe *recipe) {
+    const struct copy_identity *copy = recipe->copy;
+    return (struct template_values){.spec = recipe->spec,
+                                    .service = copy ? copy->service : recipe->name,
+                                    .task_id = recipe->task_id,
+                                    .agent_id = recipe->agent_id,
+                                    .machine = copy && copy->host ? copy->host : "",
+                                    .slot = copy ? copy->slot : 1};
+}
+
+static char *value_filled(struct arena *arena, const struct task_recipe *recipe, char *value) {
+    if (!recipe->spec->docker_names || !template_found(value)) return value;
+    const struct template_values values = template_values_of(recipe);
+    struct buf filled;
+    buf_init(&filled, SPEC_PACKED_MAX + TEMPLATES_GROWTH_MAX);
+    template_fill(value, &values, &filled);
+    if (buf_append_byte(&filled, '\0') == 0 && !filled.failed) value = text_copy(arena, (const char *)filled.data);
+    buf_done(&filled);
+    return value;
+}
+
 static Mesos__V1__Environment *environment_of(struct arena *arena, const struct task_recipe *recipe,
                                               const struct copy_ports *ports) {
     const Conclave__Services__Spec *spec = recipe->spec;
@@ -130,7 +152,7 @@ static Mesos__V1__Environment *environment_of(struct arena *arena, const struct 
     else if (ports->count && (spec_network(spec) || spec_port(spec, 0).host))
         port_variables_add(arena, ret, ports);
     for (size_t i = 0; i < spec->n_environment; i++)
-        variable_add(arena, ret, spec->environment[i]->key, spec->environment[i]->value);
+        variable_add(arena, ret, spec->environment[i]->key, value_filled(arena, recipe, spec->environment[i]->value));
     for (size_t i = 0; (use = spec_secret(spec, i)); i++) {
         if (!use->variable) continue;
         variable_add(arena, ret, use->variable, NULL);
@@ -166,6 +188,8 @@ static void stack_labels_add(struct arena *arena, Mesos__V1__Labels *to, const s
     const Conclave__Services__Health *h = recipe->spec->health;
     if (recipe->spec->image)
         label_add(arena, to, LABEL_IMAGE_VOLUMES, (char *)(recipe->image_volumes ? LABEL_REPORT : LABEL_LAYER));
+    label_add(arena, to, LABEL_KEPT_FILES, (char *)recipe->kept_files);
+    label_add(arena, to, LABEL_HOST_PATHS, (char *)recipe->host_paths);
     if (!h) return;
     label_add(arena, to, LABEL_START_INTERVAL,
               number_text(arena, h->has_start_interval_ms ? h->start_interval_ms : START_CHECK_MS));
@@ -182,6 +206,7 @@ static void stack_labels_add(struct arena *arena, Mesos__V1__Labels *to, const s
 static uint16_t port_asked(const Conclave__Services__Spec *spec, const Conclave__Services__Health *check,
                            const struct copy_ports *ports) {
     if (!check || check->has_port) return check ? (uint16_t)check->port : 0;
+    if (spec_has_local_ports(spec)) return spec_public_port(spec, spec->n_public_ports + check->port_index).inside;
     return check->port_index < ports->count ? ports->inside[check->port_index] : spec_first_inside_port(spec);
 }
 
@@ -388,6 +413,16 @@ static Mesos__V1__ContainerInfo *container_of(struct arena *arena, const Conclav
     return ret;
 }
 
+static void host_name_set(struct arena *arena, const struct task_recipe *recipe,
+                          Mesos__V1__ContainerInfo__DockerInfo *to) {
+    const struct template_values values = template_values_of(recipe);
+    for (size_t i = 0; spec_host_name_is_template(recipe->spec) && i < to->n_parameters; i++)
+        if (!strcmp(to->parameters[i]->key, "hostname"))
+            template_host_name(&values, to->parameters[i]->value = memory(arena, HOST_NAME_BYTES));
+    if (recipe->copy && recipe->copy->host_name && !spec_option(recipe->spec, "hostname"))
+        parameter_add(arena, to, "hostname", text_copy(arena, recipe->copy->host_name));
+}
+
 static void image_volumes_add(struct arena *arena, const struct task_recipe *recipe, Mesos__V1__ContainerInfo *to) {
     const Conclave__Services__Spec *spec = recipe->spec;
     Mesos__V1__Volume **all = memory(arena, (to->n_volumes + IMAGE_VOLUMES_MAX) * sizeof(Mesos__V1__Volume *));
@@ -397,6 +432,19 @@ static void image_volumes_add(struct arena *arena, const struct task_recipe *rec
         spec_anonymous_volume(spec->stack, spec->stack_service, at, strcspn(at, ":"), text);
         (void)snprintf(text + strlen(text), IMAGE_VOLUMES_BYTES + 1, ":%.*s", (int)strcspn(at, ":"), at);
         to->volumes[to->n_volumes++] = volume_of(arena, spec, text);
+    }
+}
+
+/* The value of such a config still travels beside the launch, and the volume begins with it. */
+static void kept_files_redirect(struct arena *arena, const char *list, Mesos__V1__ContainerInfo *to) {
+    for (size_t i = 0; i < to->n_volumes; i++) {
+        Mesos__V1__Volume__Source *source = to->volumes[i]->source;
+        if (!source || !source->secret || to->volumes[i]->mode != MESOS__V1__VOLUME__MODE__RW ||
+            !label_list_has(list, source->secret->reference->name))
+            continue;
+        source->docker_volume = MESOS(volume__source__docker_volume);
+        source->docker_volume->name = source->secret->reference->name;
+        source->secret = NULL;
     }
 }
 
@@ -446,6 +494,8 @@ Mesos__V1__TaskInfo *spec_task(const struct task_recipe *recipe, struct arena *a
     CHECK(resources_to_mesos(recipe->taken, recipe->allocation_role, arena, &task->n_resources, &task->resources) == 0);
     task->container = container_of(arena, spec, &ports);
     if (recipe->image_volumes) image_volumes_add(arena, recipe, task->container);
+    if (recipe->kept_files) kept_files_redirect(arena, recipe->kept_files, task->container);
+    if (spec->image && spec->docker_names) host_name_set(arena, recipe, task->container->docker);
     if (spec->image) build_set(arena, recipe, task->container->docker);
     limits_set(arena, policy->limits, task);
     task->command = command_of(arena, spec->command, spec->arguments, spec->n_arguments);

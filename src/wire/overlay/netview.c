@@ -222,8 +222,8 @@ static bool service_valid(const struct network_settings *settings, const Service
         if (!copies_valid(settings->pool, &c->address, 1) || !names_valid(c->names, c->n_names)) return false;
         if (c->has_container && c->container.len != NETVIEW_CONTAINER_BYTES) return false;
     }
-    for (size_t i = 0; i < s->n_routes; i++) {
-        const Conclave__Networks__Route *r = s->routes[i];
+    for (size_t i = 0; service_route(s, i); i++) {
+        const Conclave__Networks__Route *r = service_route(s, i);
         if (!port_valid(r->port) || !port_valid(r->inside) || !copies_valid(settings->pool, r->serving, r->n_serving))
             return false;
     }

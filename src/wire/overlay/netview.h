@@ -44,6 +44,16 @@ uint64_t netview_digest(const struct netview *view);
 const struct netview_service *netview_service(const struct netview *view, uint32_t address);
 const struct netview_peer *netview_peer(const struct netview *view, uint32_t block);
 
+/* Counts through `routes` and then `local_routes`. NULL is the end. */
+static inline const Conclave__Networks__Route *service_route(const Conclave__Networks__Service *s, size_t i) {
+    if (i < s->n_routes) return s->routes[i];
+    return i - s->n_routes < s->n_local_routes ? s->local_routes[i - s->n_routes] : NULL;
+}
+
+static inline uint32_t route_port(const Conclave__Networks__Route *route) {
+    return route->port << 1 | (route->udp != 0);
+}
+
 /* Makes space for one more item in an array that has only ever grown by this, and returns the array. */
 void *array_grow(void *items, size_t count, size_t item_size);
 

@@ -84,17 +84,25 @@ static int answers_take(struct netlink_bytes rest, uint32_t sequence, void (*eac
     return -1;
 }
 
+int netlink_send(int fd, const struct netlink_request *r) {
+    return send(fd, r->bytes, r->head.nlmsg_len, 0) < 0 ? errno : 0;
+}
+
+int netlink_receive(int fd, uint32_t sequence, void (*each)(void *ctx, struct netlink_bytes payload), void *ctx) {
+    uint8_t answer[ANSWER_BYTES];
+    ssize_t len = recv(fd, answer, sizeof answer, 0);
+    if (len < 0) return errno == EINTR ? -1 : errno;
+    return answers_take((struct netlink_bytes){answer, (size_t)len}, sequence, each, ctx);
+}
+
 int netlink_call(int fd, struct netlink_request *r, void (*each)(void *ctx, struct netlink_bytes payload), void *ctx) {
     static uint32_t sequence;
-    uint8_t answer[ANSWER_BYTES];
-    int code = -1;
     r->head.nlmsg_seq = ++sequence;
-    if (send(fd, r->bytes, r->head.nlmsg_len, 0) < 0) return errno;
-    while (code < 0) {
-        ssize_t len = recv(fd, answer, sizeof answer, 0);
-        if (len < 0 && errno != EINTR) return errno;
-        if (len >= 0) code = answers_take((struct netlink_bytes){answer, (size_t)len}, r->head.nlmsg_seq, each, ctx);
-    }
+    int code = netlink_send(fd, r);
+    if (code) return code;
+    do
+        code = netlink_receive(fd, r->head.nlmsg_seq, each, ctx);
+    while (code < 0);
     return code;
 }
 

@@ -43,6 +43,11 @@ void netlink_nest_end(struct netlink_request *r, size_t nest);
  * Returns 0 or an errno. */
 int netlink_call(int fd, struct netlink_request *r, void (*each)(void *ctx, struct netlink_bytes payload), void *ctx);
 
+/* The two halves of that, for a long answer on a socket that has no other use meanwhile. The second takes what one
+ * read brings, and returns -1 if more is to come. `sequence` is that of the request, which netlink_begin sets to 0. */
+int netlink_send(int fd, const struct netlink_request *r);
+int netlink_receive(int fd, uint32_t sequence, void (*each)(void *ctx, struct netlink_bytes payload), void *ctx);
+
 /* Sends requests that lie one behind the other, and that ask for no answer. Returns 0, or the errno of one that has
  * failed. */
 int netlink_batch(int fd, const uint8_t *requests, size_t len);

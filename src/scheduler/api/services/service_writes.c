@@ -9,6 +9,7 @@
 #include "conclave/catalog.pb-c.h"
 #include "scheduler/api/aside.h"
 #include "scheduler/api/confinement.h"
+#include "scheduler/api/services/host_ports.h"
 #include "scheduler/api/services/put_links.h"
 #include "scheduler/api/volumes/volume_advice.h"
 #include "scheduler/planner/constraint_advice.h"
@@ -32,6 +33,7 @@ struct change {
     uint64_t if_revision, dry_run, pull, rebalance;
     bool conditional; /* it has if_revision */
     bool runs;        /* it may start a run of a job */
+    bool port_unoffered;
     struct volume_notes notes;
 };
 
@@ -46,6 +48,7 @@ static void changed_reply(struct change *c, bool changed) {
     for (out.notes = notes; out.n_notes < c->notes.count; out.n_notes++)
         notes[out.n_notes] = c->notes.texts[out.n_notes];
     out.name = c->name;
+    out.has_port_unoffered = out.port_unoffered = c->port_unoffered;
     out.changed = changed;
     out.applied = state_applied_index(state);
     if (service) {
@@ -127,21 +130,11 @@ void root_right_note(const struct call *call, const char *name, Conclave__Log__C
 
 /* A copy would wait for such a port for ever. */
 static void fixed_port_note(const struct state *state, const Conclave__Services__Spec *spec, struct volume_notes *ret) {
-    const struct agent *agent = state_agent_next(state, 0);
-    struct policy policy;
-    if (!agent || !spec->n_port_names || !spec_port(spec, 0).host || ret->count == VOLUME_NOTES_MAX ||
-        spec_read(spec, &policy, NULL))
-        return;
-    for (; agent; agent = state_agent_next(state, agent->number)) {
-        const char *missing = resources_need_short(&policy.need, &agent->total);
-        if (!missing || strcmp(missing, RESOURCES_PORTS_KEY) != 0) break;
-    }
-    policy_done(&policy);
-    if (agent) return;
+    if (ret->count == VOLUME_NOTES_MAX) return;
     (void)snprintf(ret->texts[ret->count++], VOLUME_NOTE_BYTES,
                    "no agent offers the %s %u, so no copy can start; add it to the ports in the agents' --resources%s",
                    spec->n_port_names > 1 ? "ports that begin with" : "port", spec_port(spec, 0).host,
-                   spec->stack ? "" : ", or publish it from a stack (-p NAME)");
+                   host_ports_advice(state, spec));
 }
 
 static void constraints_note(const struct state *state, const Conclave__Services__Spec *spec,
@@ -174,7 +167,8 @@ static void propose(const struct call *call, struct change *c, const struct comm
     }
     if (command->type == COMMAND_service_scale)
         volume_scale_notes(call->lead->state, command->message->service_scale, &c->notes);
-    if (put) fixed_port_note(call->lead->state, put->spec, &c->notes);
+    c->port_unoffered = put && host_ports_unoffered(call->lead->state, put->spec);
+    if (c->port_unoffered) fixed_port_note(call->lead->state, put->spec, &c->notes);
     if (put) constraints_note(call->lead->state, put->spec, &c->notes);
     if (c->dry_run) {
         if (!put || puts_would_pass(call, &put, 1, NULL)) changed_reply(c, false);
@@ -190,6 +184,7 @@ static void propose(const struct call *call, struct change *c, const struct comm
 
 static void defaults_settle(const struct state *state, const char *name, Conclave__Services__Spec *spec) {
     const struct service *known = state_service_by_name(state, name);
+    host_ports_settle(state, name, spec);
     spec_defaults_settle(spec, known ? state_version(state, known->version)->parsed : NULL, state_config(state)->level);
 }
 

@@ -42,14 +42,16 @@ void member_ipv4(struct json_writer *w, const char *key, uint32_t address) {
 
 /* A machine prefers its own copies, so a public port there leads to one of them. */
 static void public_ports_write(struct json_writer *w, const Conclave__Services__Spec *spec) {
-    for (size_t i = 0; i < spec->n_public_ports && i < SPEC_PORTS_MAX; i++) {
+    for (size_t i = 0; i < spec_public_port_count(spec) && i < SPEC_PORTS_MAX; i++) {
         const struct public_port port = spec_public_port(spec, i);
         if (port.address) continue;
         json_begin_object(w);
-        member_string(w, "name", strrchr(spec->public_ports[i], ':') + 1);
+        member_string(w, "name",
+                      port.local ? spec_port(spec, i - spec->n_public_ports).name
+                                 : strrchr(spec->public_ports[i], ':') + 1);
         member_u64(w, "port", port.port);
         member_string(w, "protocol", port.udp ? "udp" : "tcp");
-        member_bool(w, "published", true);
+        if (!port.local) member_bool(w, "published", true);
         json_end_object(w);
     }
 }
