@@ -37,6 +37,7 @@ cat <<'TEXT'
                               pool: Spark, Hadoop, Cassandra and a web service at once, in three roles
   ./dev containers NAME       crash_matrix (resumable); figures: the start of images and the cost of hostile tasks;
                               applications: nginx, PostgreSQL, Redis and Celery are updated and stopped under load;
+                              real_names: nginx and a cluster of etcd use the names that Docker gives them;
                               shop [PART...]: examples/shop takes orders on three hosts under faults (--help);
                               tenant_nginx: a user who may only run images runs nginx;
                               traefik: Traefik serves two stacks by their host names, over HTTPS;
