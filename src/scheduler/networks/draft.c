@@ -13,6 +13,7 @@
 #include "services/spec/proxy_labels.h"
 
 #define SERVICE_COST 8 /* units of work, beside its slots */
+#define ENTRY_COST   2 /* for the names of a copy */
 #define VERSIONS_MAX 4 /* that serve public ports at a time */
 
 #define ENTRIES_BYTES_MAX (512u << 10) /* of one view. Further copies have no names, so that it still fits a frame. */
@@ -267,10 +268,10 @@ static bool service_walk(struct draft *d, const struct service *service, int64_t
     if (service && !slots_walk(d, service, budget)) return false;
     if (service && !version) version = state_version(d->state, d->found.newest);
     if (version) service_finish(d, service, version);
+    *budget -= SERVICE_COST + ENTRY_COST * (int64_t)d->found.entry_count;
     memset(&d->found, 0, sizeof d->found);
     arena_done(&d->entries);
     arena_init(&d->entries, NETVIEW_ARENA_BYTES);
-    *budget -= SERVICE_COST;
     return true;
 }
 

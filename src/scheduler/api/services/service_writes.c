@@ -150,6 +150,17 @@ static void constraints_note(const struct state *state, const Conclave__Services
                            advice.meant, *advice.meant ? "?" : "");
 }
 
+/* `notes` may be NULL. */
+static void names_settle(const struct state *state, Conclave__Log__ServicePut *put, struct volume_notes *notes) {
+    const struct service *known = state_service_by_name(state, put->name);
+    uint32_t level = state_config(state)->level;
+    spec_names_settle(put->spec, known ? state_version(state, known->version)->parsed : NULL, level);
+    const char *lack = notes && level < SPEC_DOCKER_NAMES_LEVEL ? spec_names_lack(put->spec) : NULL;
+    if (lack && notes->count < VOLUME_NOTES_MAX)
+        (void)snprintf(notes->texts[notes->count++], VOLUME_NOTE_BYTES,
+                       "%s below feature level %d; see conclave upgrade check", lack, SPEC_DOCKER_NAMES_LEVEL);
+}
+
 static void propose(const struct call *call, struct change *c, const struct command *command) {
     Conclave__Log__ServicePut *put = command->message->service_put;
     struct err err;
@@ -161,6 +172,7 @@ static void propose(const struct call *call, struct change *c, const struct comm
     root_right_note(call, c->name, command->message);
     if (put) put_secrets_settle(call->lead->state, put, c->dry_run);
     if (put) puts_ports_settle(call->lead->state, &put, 1);
+    if (put) names_settle(call->lead->state, put, &c->notes);
     if (put && !c->dry_run && puts_order_check(call->lead->state, &put, 1, &err)) { /* a file may reverse an order */
         call_reply_text(call, 409, err.text);
         return;
@@ -428,6 +440,8 @@ static void bodies_propose(struct aside *aside) {
     for (size_t i = 0; i < count && rc == 0; i++)
         put_secrets_settle(call->lead->state, puts[i], b->dry_run);
     if (rc == 0) puts_ports_settle(call->lead->state, puts, count);
+    for (size_t i = 0; i < count && rc == 0; i++)
+        names_settle(call->lead->state, puts[i], NULL);
     if (rc == 0) rc = puts_order_check(call->lead->state, puts, count, &b->err);
     if (rc == 0 && b->dry_run) rc = roles_keep(b);
     if (rc) {
