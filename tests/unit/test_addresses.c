@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "planner_rig.h"
+#include "scheduler/api/services/host_ports.h"
 #include "scheduler/state/command.h"
 #include "scheduler/state/networks.h"
 
@@ -19,7 +20,7 @@ static void cluster_open(uint32_t agents, const char *pool) {
     config.has_level = true;
     config.level = NETWORKS_LEVEL;
     rig_open_with(&rig, make_leader_seeded(1, WORLD_CLUSTER, &config), agents,
-                  (struct make_amount){.cpus = 64, .mem = 64000});
+                  (struct make_amount){.cpus = 64, .mem = 64000, .port_begin = 31000, .port_end = 31099});
     config.has_level = false;
     config.network_pool = (char *)pool;
     if (pool) assert_int_equal(rig_apply(&rig, make_config(&config)), OUTCOME_OK);
@@ -158,6 +159,41 @@ static void a_guest_runs_beside_its_host_and_ends_with_it(void **unused) {
     assert_int_equal(first_copy("a-guest")->agent, first_copy("a-vpn")->agent);
 }
 
+static bool becomes_local(const char *name, const char *port) {
+    Conclave__Services__Spec spec = CONCLAVE__SERVICES__SPEC__INIT;
+    char *network = (char *)"n", *ports[] = {(char *)port};
+    spec.command = (char *)"v1", spec.stack = (char *)"a", spec.stack_service = (char *)"s";
+    spec.networks = &network, spec.port_names = ports;
+    spec.n_networks = spec.n_port_names = 1;
+    host_ports_settle(rig.w.state, name, &spec);
+    return spec.ports_local;
+}
+
+static void a_fixed_port_that_no_agent_offers_is_a_local_one_from_level_3_on(void **unused) {
+    (void)unused;
+    static const char local[] = IN("a", ",'port_names':['80:80'],'ports_local':true");
+    Conclave__Log__Config config = CONCLAVE__LOG__CONFIG__INIT;
+    cluster_open(2, NULL);
+    assert_false(becomes_local("a-web", "80:80"));
+    assert_refused(rig_put(&rig, "a-web", 1, local), "level 3");
+    config.has_level = true;
+    config.level = LOCAL_PORTS_LEVEL;
+    assert_int_equal(rig_apply(&rig, make_config(&config)), OUTCOME_OK);
+    assert_true(becomes_local("a-web", "80:80"));
+    assert_false(becomes_local("a-web", "31000:80"));
+    assert_false(becomes_local("a-web", "22:22"));
+    assert_false(becomes_local("a-web", "5051:80"));
+    assert_refused(rig_put(&rig, "a-web", 1, IN("a", ",'port_names':['22:22'],'ports_local':true")), "public_ports");
+    put("a-web", 1, local);
+    assert_null(first_copy("a-web"));
+    assert_int_equal(RIG_DO(&rig, agent_inventory, .agent = 2, .registered = state_agent(rig.w.state, 2)->registered,
+                            .capabilities = CAPABILITY_JOINS_NETWORKS | CAPABILITY_OPENS_LOCAL_PORTS),
+                     OUTCOME_OK);
+    rig_run(&rig, 15000);
+    assert_int_equal(first_copy("a-web")->agent, 2);
+    assert_true(becomes_local("a-web", "31000:80"));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(a_new_copy_does_not_get_the_address_of_the_last, cluster_close),
@@ -166,6 +202,7 @@ int main(void) {
         cmocka_unit_test_teardown(a_public_port_has_one_owner, cluster_close),
         cmocka_unit_test_teardown(a_host_name_belongs_to_one_role, cluster_close),
         cmocka_unit_test_teardown(a_guest_runs_beside_its_host_and_ends_with_it, cluster_close),
+        cmocka_unit_test_teardown(a_fixed_port_that_no_agent_offers_is_a_local_one_from_level_3_on, cluster_close),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
