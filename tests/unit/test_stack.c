@@ -230,8 +230,11 @@ static void resources_have_dockers_units(void **state) {
         "  deploy: {replicas: 2.0, resources: {limits: {cpus: 0, memory: 0}, reservations: {memory: 1G, cpus: 5e-1}}}",
         "replicas: 2\n!limits\nmemory: 1024M\ncpus: 0.5");
     assert_int_equal(spec_read(stack.file.services[0].spec, &policy, NULL), 0);
-    assert_true(policy.limits[1].milli == RESOURCE_UNLIMITED && policy.restart.condition == RESTART_ON_FAILURE);
+    assert_true(policy.limits[1].milli == RESOURCE_UNLIMITED && policy.restart.condition == RESTART_ANY);
     policy_done(&policy);
+    assert_means(WEB "  deploy: {resources: {limits: {cpus: 1}}, replicas: }", "!restart_policy");
+    assert_means(WEB "  deploy: {labels: {a: b}}\n  restart: on-failure", "condition: on-failure");
+    assert_means(WEB "  deploy: {mode: replicated-job, replicas: 0}", "replicas: 0\n!restart_policy");
     assert_means(
         WEB "  deploy: {placement: {constraints: [node.role == manager, node.Labels.a==b, node.platform.os == linux]}}",
         "constraints: [\"node.labels.a==b\"]");

@@ -44,6 +44,14 @@ void restarts_keep(struct compose_service *service, const ServiceView *before) {
                       "restart: on-failure to keep it as it is");
 }
 
+static void level_note(const struct compose_service *service, const ServiceView *now) {
+    if (!spec_is_off(service_wanted(now).spec))
+        fprintf(stderr,
+                "conclave: note: %s: below feature level 3 a job with 0 replicas runs all the same; see conclave "
+                "upgrade check\n",
+                service->name);
+}
+
 bool restarts_are_due(const ServiceView *view) {
     const ServiceRow *s = view ? view->services[0] : NULL;
     for (size_t i = 0; s && s->stack && !s->job && !s->stopped && !s->deployment && i < view->n_copies; i++) {
@@ -55,9 +63,11 @@ bool restarts_are_due(const ServiceView *view) {
     return false;
 }
 
-int restarts_ensure(struct service_client *c, const ServiceView *before, uint64_t *version) {
+int restarts_ensure(struct service_client *c, const struct service_change *put, uint64_t *version) {
     ServiceView *now = NULL;
-    int rc = restarts_are_due(before) ? service_look(c, before->services[0]->name, &c->arena, &now) : 0;
-    if (rc || !now || now->services[0]->revision != before->services[0]->revision) return rc;
+    bool off = spec_is_off(put->put->spec), due = restarts_are_due(put->before);
+    int rc = off || due ? service_look(c, put->put->name, &c->arena, &now) : 0;
+    if (now && off) level_note(put->put, now);
+    if (rc || !now || !due || now->services[0]->revision != put->before->services[0]->revision) return rc;
     return service_send(c, &(struct service_change){CHANGE_RESTART, now, .keep_build = true}, version);
 }

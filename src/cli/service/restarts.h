@@ -10,8 +10,8 @@
 void restarts_keep(struct compose_service *service, const ServiceView *before);
 /* Whether a put of the same version starts copies again that have ended for good. `view` may be NULL. */
 bool restarts_are_due(const ServiceView *view);
-/* Call it after that put. Below feature level 3 the put has changed nothing, so this restarts the service, and sets the
- * version that is then wanted. */
-int restarts_ensure(struct service_client *c, const ServiceView *before, uint64_t *version);
+/* Call it after each put. Below feature level 3 such a put has changed nothing, so this restarts the service, and sets
+ * the version that is then wanted. There it also notes a job that runs although it has 0 replicas. */
+int restarts_ensure(struct service_client *c, const struct service_change *put, uint64_t *version);
 
 #endif

@@ -197,6 +197,8 @@ static void propose(const struct call *call, struct change *c, const struct comm
 static void defaults_settle(const struct state *state, const char *name, Conclave__Services__Spec *spec) {
     const struct service *known = state_service_by_name(state, name);
     host_ports_settle(state, name, spec);
+    if (spec->schedule && state_config(state)->level < STACK_ORDER_LEVEL)
+        spec->schedule->has_off = spec->schedule->off = false;
     spec_defaults_settle(spec, known ? state_version(state, known->version)->parsed : NULL, state_config(state)->level);
 }
 

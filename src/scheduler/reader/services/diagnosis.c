@@ -567,6 +567,7 @@ void diagnose(const struct view *view, const struct service *service, int64_t *b
     ret->unhealthy = e.unhealthy.count;
     ret->status = status_of(&e);
     ret->waits = !strcmp(ret->status, "waiting");
+    if (waiting_slot(&e) && ret->trouble && !ret->misfits) (void)cold_start_say(view, waiting_slot(&e), &ret->reason);
     if (waiting_slot(&e)) batch_obstacle_say(view, waiting_slot(&e), budget, &ret->reason);
     ret->avoidance = avoidance_of(view, service);
     if (ret->avoidance.count) avoidance_say(&e);

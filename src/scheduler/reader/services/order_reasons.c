@@ -43,8 +43,9 @@ bool cold_start_say(const struct view *view, const struct slot *slot, struct buf
     const Conclave__Services__Dependency *awaited = cold_start_awaits(
         view->state, state_version(view->state, slot->version), (struct cold_witness){is_linked, view});
     if (awaited)
-        (void)buf_printf(ret, "It was down, and waits for %s to %s; after %d min it starts all the same",
-                         awaited->service, goals[dependency_condition(awaited)], COLD_WAIT_MS / 60000);
+        (void)buf_printf(ret, "%s waits for %s to %s, and after %d min it starts all the same",
+                         ret->len ? "; it" : "It was down, and", awaited->service, goals[dependency_condition(awaited)],
+                         COLD_WAIT_MS / 60000);
     return awaited != NULL;
 }
 
