@@ -16,6 +16,7 @@ from test_stacks import ALONE, Site
 pytestmark = needs_root
 
 AS_PLAIN, AS_STACK = "compose.yaml is read as a plain file", "compose.yaml is read as the stack"
+USAGE = 64
 PLAIN_WAIT_S = 10  # after which a command gives up on copies that do nothing
 
 
@@ -99,6 +100,12 @@ def test_an_unset_variable_in_the_source_of_a_mount_is_a_mistake(running, go):
         running.write({"a": {"environment": ["T=${TITLE}"], "volumes": [mount]}}, volumes={"rows": None})
         said = running.up("--plan", status=1)
         assert "volumes: the variable DATA is not set" in said and "1 line has" in said and "$$" not in said
+    running.write({"a": {"volumes": [{"type": "bind", "source": "${DATA}/db", "target": "/data"}]}})
+    assert "the variable DATA is not set, so the data" in running.up("-p", "mounted", status=1)
+    running.write({"a": {**ALONE, "volumes": ["rows${DATA:-}:/data"], "sh": ""}}, volumes={"rows": None})
+    running.up("-p", "inuse")
+    running.write({"a": {**ALONE, "volumes": ["rows${DATA}:/data"], "sh": ""}}, volumes={"rows": None})
+    assert "inuse-a: unchanged" in running.up("-p", "inuse")
     running.write({"a": {"volumes": ["rows:/data/${PART}"]}}, volumes={"rows": None})
     assert running.typed("up", "--plan").startswith(AS_STACK)
 
@@ -133,7 +140,7 @@ def test_of_a_file_with_builds_only_the_builds_are_named(running, go):
         "services:\n  web: {build: ., container_name: w, depends_on: [db]}\n  db: {build: db, networks: [n]}\n"
         "networks: {n: }\n"
     )
-    *mistakes, last = running.up(status=1).splitlines()
+    *mistakes, last = (line for line in running.up(status=1).splitlines() if ": note: " not in line)
     assert len(mistakes) == 2 and all(": build: " in line for line in mistakes) and "2 lines" in last
 
 
@@ -154,20 +161,20 @@ def test_run_and_a_plain_file_wait_for_a_slow_pull(running, go):
         assert "pulled: 1 of 1 copies are up" in of_file.result()
 
 
-def test_a_service_in_the_place_of_a_program_is_refused_with_the_command_that_was_meant(running, go, tmp_path):
+def test_a_service_in_the_place_of_a_program_is_refused_with_the_command_that_was_meant(running, go):
     go("shop")
     needs = {"depends_on": {"setup": {"condition": "service_completed_successfully"}}}
     running.write({"touch": {**ALONE, **needs, "sh": ""}, "setup": {**ALONE, "command": "echo"}})
     running.up()
-    mark = str(tmp_path / "mark")
+    mark = str(WHERE / "mark")
     meant = "conclave task exec shop-touch.1 -- ls 'a b'"
     for verb in ("job", "run"), ("run",), ("run", "-d"):
         assert "is a service" in running.typed(*verb, "touch", mark, status=None)
         assert meant in running.typed(*verb, "touch", "ls", "a b", status=None)
-    assert "conclave job run shop-setup runs it" in running.typed("job", "run", "setup", "now", status=1)
+    assert "conclave job run shop-setup runs it" in running.typed("job", "run", "setup", "now", status=USAGE)
     go("elsewhere")
     for name in "touch", "shop-touch":
-        assert meant in running.typed("job", "run", name, "ls", "a b", status=1)
+        assert meant in running.typed("job", "run", name, "ls", "a b", status=USAGE)
     assert not os.path.exists(mark) and "run-" not in running.typed("job", "ls")
     running.typed("job", "run", "--", "touch", mark)
     wait_until("the program of the host", PATIENCE, lambda: os.path.exists(mark), 0.1)

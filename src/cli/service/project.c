@@ -250,6 +250,24 @@ static bool has_same_mistakes(const struct project *p) {
     return p->plain.mistakes.count > 0;
 }
 
+/* A stack that runs with a variable missing from a mount has its data there, and may go on. */
+static bool mounts_are_in_use(struct project *p) {
+    for (const struct compose_service *s = p->stack.file.services; s < p->stack.file.services + p->stack.file.count;
+         s++) {
+        ServiceView *view = NULL;
+        if (!s->spec->n_volumes) continue;
+        if (service_look(p->client, s->name, &p->client->arena, &view) || !view) return false;
+        const Conclave__Services__Spec *running = service_wanted(view).spec;
+        for (size_t i = 0; i < s->spec->n_volumes; i++) {
+            size_t k = 0;
+            while (k < running->n_volumes && strcmp(running->volumes[k], s->spec->volumes[i]) != 0)
+                k++;
+            if (k == running->n_volumes) return false;
+        }
+    }
+    return true;
+}
+
 static bool has_apps(const struct project *p) {
     return p->path && p->files.count <= 1 && !p->client->stack && app_file_is(p->text.data, p->text.len);
 }
@@ -262,12 +280,15 @@ int project_read(struct project *p, struct stack_texts services) {
     bool asked = is_asked_as_stack(p), needed = !asked && needs_stack(p), instead = false;
     p->is_stack = asked || needed;
     int plain_rc = asked ? 0 : project_plain_read(p, STACK_MODE_PLAIN, false);
-    p->strict_mounts = !p->is_stack;
     if (!p->is_stack) rc = was_stack(p, &p->is_stack);
     if (!p->is_stack && rc == 0) rc = cannot_be_plain(p, plain_rc != 0, &instead);
     if (rc && (!plain_rc || has_images(p))) return rc; /* the other files have their mistakes in any cluster */
     p->is_stack |= instead;
     if (p->is_stack) rc = project_stack_read(p, services, false);
+    if (p->is_stack && p->stack.has_unset_mount && (rc || !mounts_are_in_use(p))) {
+        p->strict_mounts = true;
+        rc = project_stack_read(p, services, false);
+    }
     /* A file that is no stack either is left to the plain reading, unless that has other mistakes. */
     if (!p->is_stack || (rc && (needed || instead) && (!plain_rc || has_same_mistakes(p)))) {
         p->is_stack = false;

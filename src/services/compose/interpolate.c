@@ -49,15 +49,19 @@ static const char *paired_brace_end(const char *open, const char *end) {
 }
 
 static bool is_in_mount_source(const struct replacing *p) {
+    if (!strcmp(p->r->path, "volumes.source") || !strcmp(p->r->path, "driver_opts.device")) return true;
     return !strcmp(p->r->path, "volumes") && (!p->out.len || !memchr(p->out.data, ':', p->out.len));
 }
 
 /* Returns false if that is a mistake. */
 static bool unset_report(struct replacing *p, const char *name) {
     char path[sizeof p->r->path];
+    p->r->stack->has_unset_mount |= is_in_mount_source(p);
     if (p->r->request->strict_mounts && is_in_mount_source(p)) {
-        stack_mistake(p->r, p->item, "the variable %.60s is not set, so the data would go elsewhere; set it in .env",
-                      name);
+        stack_mistake(p->r, p->item,
+                      "the variable %.60s is not set, so the data would go elsewhere; set it in .env, or write "
+                      "${%.60s:-} if it may be empty",
+                      name, name);
         return false;
     }
     if (p->r->plain) {
