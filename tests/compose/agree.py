@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Compares how Conclave and Docker Compose read the files of a stack. Only plans are made, so nothing starts.
 
-agree.py files DIRECTORY     every Compose file below the directory; at least 90% must be taken
+agree.py files DIRECTORY     every Compose file below the directory, with -p and without; each time 90% must be taken
 agree.py variables [CASES]   generated .env files, env_files, interpolations and commands
 """
 
@@ -25,7 +25,7 @@ from run_cli import BINARY
 
 VERSION = "5.5.1"
 LEAST_SHARE = 0.9
-NAME = "trial"
+AS_STACK = "-p", "trial", "--profile", "*"
 TIMES = ("interval", "timeout", "start_period", "start_interval", "delay", "window", "monitor", "stop_grace_period")
 
 
@@ -52,21 +52,22 @@ class Readers:
         how = {"capture_output": True, "text": True, "errors": "replace", "stdin": subprocess.DEVNULL}
         return subprocess.run(words, cwd=path.parent, env=variables, timeout=300, check=False, **how)
 
-    def theirs(self, path: pathlib.Path) -> dict | None:
-        done = self.run(path, self.compose, "-p", NAME, "-f", path.name, "--profile", "*", "config", "--format", "json")
+    def theirs(self, path: pathlib.Path, flags: tuple = AS_STACK) -> dict | None:
+        done = self.run(path, self.compose, *flags, "-f", path.name, "config", "--format", "json")
         return json.loads(done.stdout.replace("$$", "$")) if done.returncode == 0 else None
 
-    def ours(self, path: pathlib.Path) -> tuple[dict | None, list[str]]:
-        """The keys of each service's plan, or else the mistakes."""
-        flags = "--profile", "*", "--plan", "--show-values", "-o", "json"
-        done = self.run(path, BINARY, "up", "-p", NAME, path.name, *flags)
+    def ours(self, path: pathlib.Path, flags: tuple = AS_STACK) -> tuple[dict | None, list[str]]:
+        """The keys of each service's plan with the lines of stderr, or else the mistakes."""
+        done = self.run(path, BINARY, "up", *flags, "-f", path.name, "--plan", "--show-values", "-o", "json")
         if done.returncode not in (0, 1):
             sys.exit(f"{path}: conclave exited with {done.returncode}:\n{done.stderr}")
         if done.returncode:
             said = [line for line in done.stderr.splitlines() if ": note: " not in line and "read as the" not in line]
             return None, said[:-1] or said
-        rows = [row for row in map(json.loads, done.stdout.splitlines()) if "stack_service" in row]
-        return {row["stack_service"]: dict(re.findall(r"^\+ (.*?): (.*)$", row["changes"], re.M)) for row in rows}, []
+        rows = [row for row in map(json.loads, done.stdout.splitlines()) if "changes" in row]
+        keys = [dict(re.findall(r"^\+ (.*?): (.*)$", row["changes"], re.M)) for row in rows]
+        names = [row.get("stack_service", row["name"]) for row in rows]
+        return dict(zip(names, keys, strict=True)), done.stderr.splitlines()
 
 
 # ---- one service ----
@@ -189,8 +190,8 @@ def ports_differ(got: dict, want: dict):
             yield key, got.get(key), sorted(theirs)
 
 
-def cluster_name(service: str) -> str:
-    return f"{NAME}-{re.sub('[_.]', '-', service.lower())}"
+def cluster_name(service: str, whole: dict) -> str:
+    return re.sub("[_.]", "-", f"{whole['name']}-{service.lower()}")
 
 
 def mode_of(want: dict, whole: dict) -> str:
@@ -209,7 +210,7 @@ def networks_differ(name: str, got: dict, want: dict, whole: dict):
         if further in ("bridge", "default"):
             break
         mode = further
-    theirs = cluster_name(mode[8:]) if mode.startswith("service:") else mode
+    theirs = cluster_name(mode[8:], whole) if mode.startswith("service:") else mode
     if got.get("x-network-of", got.get("network_mode", "")) != theirs:
         yield "network_mode", got.get("x-network-of", got.get("network_mode")), theirs
     if set(listed(got, "networks")) != set(joined):
@@ -223,12 +224,12 @@ def networks_differ(name: str, got: dict, want: dict, whole: dict):
 def order_differs(got: dict, want: dict, whole: dict):
     ours = {one["service"]: one.get("condition", "service_started") for one in listed(got, "depends_on")}
     theirs = {
-        cluster_name(key): one["condition"]
+        cluster_name(key, whole): one["condition"]
         for key, one in want.get("depends_on", {}).items()
         if key in whole["services"]
     }
     if mode_of(want, whole).startswith("service:"):
-        theirs.setdefault(cluster_name(mode_of(want, whole)[8:]), "service_started")
+        theirs.setdefault(cluster_name(mode_of(want, whole)[8:], whole), "service_started")
     if ours != theirs:
         yield "depends_on", ours, theirs
 
@@ -280,6 +281,27 @@ def differences(plan: dict, whole: dict, root: pathlib.Path) -> list[str]:
     return found
 
 
+def unnamed_differences(plan: dict, whole: dict, said: list[str]) -> list[str]:
+    """Of a plain file. What it reads otherwise needs a note of the plan, which says what a stack would do."""
+    if set(plan) != set(whole["services"]):
+        return [f"the services are {sorted(plan)}, and not {sorted(whole['services'])}"]
+    noted = set(re.findall(r"line \d+: (\w+): .*stack \(-p NAME\)", "\n".join(said)))
+    found = ["no note says that the services do not reach each other"] * (len(plan) > 1 and "image" not in noted)
+    if any(".env: " in line for line in said) or "env_file" in noted:
+        noted.add("environment")
+    for name, got in plan.items():
+        want = whole["services"][name]
+        parts = [one(got, want) for one in (pairs_differ, process_differs, numbers_differ, options_differ)]
+        parts += [mounts_differ(got, want, whole, pathlib.Path("/no/relative/mounts"))]
+        ports = {":".join(filter(None, (one.get("published"), str(one["target"])))) for one in want.get("ports", [])}
+        if set(listed(got, "ports")) != ports or any(":" in one for one in ports):
+            parts.append(iter([("ports", got.get("ports"), sorted(ports))]))
+        for key, ours, theirs in itertools.chain(*parts):
+            if key.split(".")[0] not in noted:
+                found.append(f"{name}: {key}: {ours!r:.150} here, and {theirs!r:.150} in Compose, without a note")
+    return found
+
+
 # ---- real files ----
 
 
@@ -306,32 +328,37 @@ def stand_ins_make(whole: dict, root: pathlib.Path, cluster: Cluster) -> None:
                 )
 
 
-def files_compare(readers: Readers, cluster: Cluster, source: pathlib.Path, root: pathlib.Path) -> bool:
-    shutil.copytree(source, root / "files")
+def files_compare(readers: Readers, cluster: Cluster, root: pathlib.Path, paths: list, flags: tuple) -> bool:
     tally: collections.Counter = collections.Counter()
-    for path in sorted(p for p in (root / "files").rglob("*") if p.suffix in (".yml", ".yaml")):
-        whole, name = readers.theirs(path), path.relative_to(root / "files")
+    for path in paths:
+        whole, name = readers.theirs(path, flags), path.relative_to(root / "files")
         if not whole or not whole.get("services"):
             tally["other"] += 1
             continue
         stand_ins_make(whole, root, cluster)
-        plan, mistakes = readers.ours(path)
+        plan, said = readers.ours(path, flags)
+        mistakes = [] if plan else said
+        plain = any("is read as a plain file" in line for line in said)
         if is_beyond_reading(whole):
             tally["beyond"] += 1
-            named = any(re.search(r"line \d+: (build|volumes.*docker\.sock)", line) for line in mistakes)
+            named = any(re.search(r"line \d+: (build|volumes.*docker\.sock)", line) for line in (said if plain else mistakes))
             found = [] if named else ["it needs a build or docker.sock, and is not refused for that"]
         else:
             tally["taken" if plan else "refused"] += 1
-            found = differences(plan, whole, root) if plan else []
+            tally["plain"] += bool(plan and plain)
+            found = []
+            if plan:
+                found = unnamed_differences(plan, whole, said) if plain else differences(plan, whole, root)
             print(*(f"refused {name}: {line.removeprefix('conclave: ')}\n" for line in mistakes), sep="", end="")
         tally["differ"] += bool(found)
         print(*(f"DIFFERS {name}: {line}\n" for line in found), sep="", end="", flush=True)
-    print(f"Compose itself takes no services from {tally['other']} of the YAML files.")
+    print(f"{'With' if flags else 'Without'} -p, Compose itself takes no services from {tally['other']} of the YAML files.")
     fair = tally["taken"] + tally["refused"]
     print(
         f"{tally['beyond']} files need a build or docker.sock. Of the other {fair}, {tally['taken']} are taken", end=""
     )
-    print(f" ({100 * tally['taken'] / max(fair, 1):.1f}%). {tally['differ']} files differ from Compose's reading.")
+    print(f" ({100 * tally['taken'] / max(fair, 1):.1f}%), {tally['plain']} of them as plain files.")
+    print(f"{tally['differ']} files differ from Compose's reading without saying so.")
     return fair > 0 and tally["taken"] >= LEAST_SHARE * fair and not tally["differ"]
 
 
@@ -435,13 +462,16 @@ def main() -> int:
     compose = arguments.compose or compose_program()
     with tempfile.TemporaryDirectory() as scratch:
         root = pathlib.Path(scratch).resolve()
-        cluster = Cluster(root / "cluster", masters=1, agents=0)
+        cluster = Cluster(root / "cluster", masters=1, agents=1)  # The ports that it offers decide a reading.
         try:
             cluster.start()
             cluster.ready(120)
             readers = Readers(compose, cluster, root / "home")
             if arguments.what == "files":
-                return not files_compare(readers, cluster, pathlib.Path(arguments.operand), root)
+                shutil.copytree(arguments.operand, root / "files")
+                paths = sorted(one for one in (root / "files").rglob("*") if one.suffix in (".yml", ".yaml"))
+                passed = [files_compare(readers, cluster, root, paths, flags) for flags in (AS_STACK, ())]
+                return not all(passed)
             return not variables_compare(readers, root, int(arguments.operand), arguments.seed)
         finally:
             cluster.stop()
