@@ -207,7 +207,7 @@ static void no_copy_may_make_a_directory_that_has_had_data_or_is_the_systems(voi
     char unmade[HOST_PATHS_BYTES];
     (void)unused;
     uint32_t home = put("db", 1, WRITES, "");
-    put("other", 1, "'/srv/db/logs:/a:ro','/etc/timezone:/b','/srv/new:/c:ro','/run/app:/d','/opt/x:/e:ro'",
+    put("other", 1, "'/srv/db/logs:/a:ro','/etc/timezone:/b','/srv/new:/c:ro','/var/run/app:/d','/opt/x:/e:ro'",
         ",'existing_paths':['/opt/x']");
     const struct version *version = state_version(rig.w.state, service_of("other")->version);
     assert_true(version_unmade_paths(rig.w.state, version, agent(home), unmade));

@@ -19,6 +19,7 @@
 #include "scheduler/state/services/services.h"
 #include "services/body/compose.h"
 #include "services/spec/spec_defaults.h"
+#include "services/spec/spec_paths.h"
 #include "services/spec/zones.h"
 #include "wire/json.h"
 
@@ -199,6 +200,8 @@ static void defaults_settle(const struct state *state, const char *name, Conclav
     host_ports_settle(state, name, spec);
     if (spec->schedule && state_config(state)->level < STACK_ORDER_LEVEL)
         spec->schedule->has_off = spec->schedule->off = false;
+    /* Below that level no path has a home, and none is made. */
+    if (state_config(state)->level < HOST_PATHS_LEVEL) spec->n_shared_paths = spec->n_existing_paths = 0;
     spec_defaults_settle(spec, known ? state_version(state, known->version)->parsed : NULL, state_config(state)->level);
 }
 
