@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """What a container needs the rights `host` and `run as root` for."""
+import json
 import re
 
 from rig import PATIENCE, WHERE, Tasks, docker, main, plain, volume
@@ -92,6 +93,17 @@ class HostRights:
         run("eve", "eves", *mount, *key)
         for said in "task=bobs.* state=TASK_FAILED .*--host-paths", "task=eves.* state=TASK_RUNNING":
             wait_until(said, PATIENCE, lambda: re.search(said, self.cluster.agents[0].log.read_text()))
+
+    def a_stack_makes_a_missing_directory_only_where_it_may_mount_it(self):
+        places = {"inside": "open/new/deep", "outside": "open-not/new", "linked": "open/out/new"}
+        services = {name: {"image": self.image, "command": ["sleep", "600"], "x-role": "bob", "network_mode": "none",
+                           "volumes": [f"{WHERE}/{place}:/v"]} for name, place in places.items()}
+        (WHERE / "made.yaml").write_text(json.dumps({"services": services}))
+        equal(self.cluster.cli(self.secrets["bob"], "up", "-d", "-p", "made", "-f", f"{WHERE}/made.yaml").returncode, 0)
+        for name, state in ("inside", "RUNNING"), ("outside", "FAILED"), ("linked", "FAILED"):
+            said = f"task=made-{name}.* state=TASK_{state}"
+            wait_until(said, PATIENCE, lambda: re.search(said, self.cluster.agents[0].log.read_text()))
+        equal([(WHERE / place).exists() for place in places.values()], [True, False, False])
 
 
 if __name__ == "__main__":
