@@ -49,7 +49,9 @@ static const char *paired_brace_end(const char *open, const char *end) {
 }
 
 static bool is_in_mount_source(const struct replacing *p) {
-    if (!strcmp(p->r->path, "volumes.source") || !strcmp(p->r->path, "driver_opts.device")) return true;
+    if (!strcmp(p->r->path, "volumes.source")) return true;
+    /* Files leave a device empty on purpose, to get an ordinary volume. */
+    if (!strcmp(p->r->path, "driver_opts.device")) return p->item->value && strchr(p->item->value->text, '/');
     return !strcmp(p->r->path, "volumes") && (!p->out.len || !memchr(p->out.data, ':', p->out.len));
 }
 
