@@ -126,6 +126,21 @@ def test_a_port_with_mode_host_keeps_the_clients_address(hosts):
     hosts.down("edge")
 
 
+def test_services_with_one_port_of_mode_host_get_a_machine_each(hosts):
+    ports = "ports: [{target: 8000, published: 5432, mode: host}]"
+    text = "services:\n" + service("one", "!= a1", ports) + service("two", "!= a1", ports)
+    hosts.up("pair", text)
+    for name in "pair-one", "pair-two":
+        copy = hosts.copies(name)[0]
+        answer = wait_until(name, PATIENCE, functools.partial(who, hosts.agent_of(copy).host, 5432))
+        assert answer == [copy["task"], OUTSIDE]
+    hosts.up("pair", text + service("three", "!= a1", ports), "--detach")
+    assert "with mode: host to pair-" in hosts.cli("why", "pair-three", status=None).stdout
+    hosts.cli("scale", "pair-one", "0")
+    wait_until("the third", PATIENCE, lambda: hosts.copies("pair-three"), 0.2)
+    hosts.down("pair")
+
+
 def test_mode_host_gives_no_port_that_could_not_be_published(hosts, held):
     a2 = hosts.agents[1]
     text = "services:\n" + service("one", "== a2", "ports: [{target: 8000, published: PORT, mode: host}]")

@@ -70,6 +70,9 @@ struct found {       /* of one service so far */
 
 struct port_owner {
     uint64_t rank, service;
+    bool local;
+    uint64_t local_user; /* the last service that has it as a local port */
+    bool shared;         /* Several have. */
 };
 
 struct draft {
@@ -81,7 +84,8 @@ struct draft {
     struct found found;
     struct arena entries; /* has those of `found` */
     size_t entries_bytes;
-    struct slab_table owners; /* struct port_owner by public_port_key */
+    struct slab_table owners;       /* struct port_owner by public_port_key */
+    struct slab_table local_owners; /* the number of a service, by agent and then public_port_key */
     struct netview view;
     struct number_set agents, services;
 };
@@ -123,7 +127,12 @@ static void ports_claim(struct draft *d, const struct service *service, uint64_t
         if (public_port_judge(state_config(d->state), port) != PORT_ALLOWED) continue;
         struct port_owner *owner = slab_get(&d->owners, public_port_key(port));
         if (!owner) owner = slab_put(&d->owners, public_port_key(port));
-        if (rank > owner->rank) *owner = (struct port_owner){rank, service->number};
+        owner->shared |= port.local && owner->local_user && owner->local_user != service->number;
+        if (port.local) owner->local_user = service->number;
+        if (rank <= owner->rank) continue;
+        owner->rank = rank;
+        owner->service = service->number;
+        owner->local = port.local;
     }
 }
 
@@ -143,6 +152,31 @@ static struct copies *serving_of(struct found *f, uint64_t version) {
     return &f->versions[i].serving;
 }
 
+static bool has_route(const struct draft *d, const struct service *service, uint64_t version, struct public_port port) {
+    const struct port_owner *owner = slab_get(&d->owners, public_port_key(port));
+    if (!owner || !owner->local || !owner->shared) return owner && owner->service == service->number;
+    return port.local &&
+           (owner->service == service->number || version == service->version || version == service->previous);
+}
+
+/* While a port passes from one service to another, a machine may have copies of both. Its rules can name only one. */
+static void local_route_narrow(struct draft *d, const struct service *service, struct arena *arena,
+                               Conclave__Networks__Route *route) {
+    uint32_t *kept = arena_alloc(arena, (route->n_serving + 1) * sizeof *kept);
+    size_t count = 0;
+    CHECK(kept);
+    for (size_t i = 0; i < route->n_serving; i++) {
+        const struct address_block *block = state_block_at(d->state, route->serving[i]);
+        if (!block) continue;
+        uint64_t key = (uint64_t)block->agent * PUBLIC_PORT_KEYS + route_port(route),
+                 *owner = slab_get(&d->local_owners, key);
+        if (!owner) *(owner = slab_put(&d->local_owners, key)) = service->number;
+        if (*owner == service->number) kept[count++] = route->serving[i];
+    }
+    route->serving = kept;
+    route->n_serving = count;
+}
+
 static void routes_add(struct draft *d, const struct service *service, struct arena *arena,
                        Conclave__Networks__Service *to) {
     to->routes = arena_alloc(arena, (size_t)VERSIONS_MAX * SPEC_PUBLIC_PORTS_MAX * sizeof(void *));
@@ -152,8 +186,7 @@ static void routes_add(struct draft *d, const struct service *service, struct ar
         const struct version *version = state_version(d->state, d->found.versions[i].number);
         for (size_t k = 0; version && k < spec_public_port_count(version->parsed); k++) {
             const struct public_port port = spec_public_port(version->parsed, k);
-            const struct port_owner *owner = slab_get(&d->owners, public_port_key(port));
-            if (!owner || owner->service != service->number) continue;
+            if (!has_route(d, service, version->number, port)) continue;
             Conclave__Networks__Route *route = arena_alloc(arena, sizeof *route);
             CHECK(route);
             *(port.local ? &to->local_routes[to->n_local_routes++] : &to->routes[to->n_routes++]) = route;
@@ -164,6 +197,8 @@ static void routes_add(struct draft *d, const struct service *service, struct ar
             route->inside = port.inside;
             route->serving = d->found.versions[i].serving.addresses;
             route->n_serving = d->found.versions[i].serving.count;
+            if (port.local && ((struct port_owner *)slab_get(&d->owners, public_port_key(port)))->shared)
+                local_route_narrow(d, service, arena, route);
         }
     }
 }
@@ -327,6 +362,7 @@ struct draft *draft_new(const struct state *state, const char *key, const struct
     d->phase = at ? DRAFT_SERVICES : DRAFT_OWNERS;
     if (at) (void)snprintf(d->name, sizeof d->name, "%.*s", (int)(at - key), key);
     d->view.settings = network_settings_of(state_config(state));
+    slab_init(&d->local_owners, sizeof(uint64_t));
     slab_init(&d->owners, sizeof(struct port_owner));
     arena_init(&d->entries, NETVIEW_ARENA_BYTES);
     return d;
@@ -348,6 +384,7 @@ void draft_free(struct draft *d) {
     netview_done(&d->view);
     number_set_done(&d->agents);
     number_set_done(&d->services);
+    slab_done(&d->local_owners);
     slab_done(&d->owners);
     arena_done(&d->entries);
     free(d);

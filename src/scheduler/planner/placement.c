@@ -116,6 +116,8 @@ struct placement placement_beside(const struct state *state, const struct versio
     if (version->parsed->n_networks && !copy_address_left(state, agent))
         return (struct placement){MISFIT_NO_ADDRESS, NULL};
     if (!guest_may_start(state, version, agent)) return (struct placement){MISFIT_NO_HOST, version->parsed->network_of};
+    const struct service *rival = local_port_rival(state, version, agent);
+    if (rival) return (struct placement){MISFIT_PORT_IN_USE, rival->name};
     if (most && service_copies_on(state_service(state, version->service), agent->number) + more >= most)
         return (struct placement){MISFIT_PER_MACHINE, NULL};
     return (struct placement){MISFIT_NONE, NULL};

@@ -22,6 +22,7 @@ enum misfit {
     MISFIT_VOLUME,      /* volumes_obstacle says more; `what` is the volume */
     MISFIT_NO_ADDRESS,  /* its blocks are full, and network_pool has no other */
     MISFIT_NO_HOST,     /* no copy of `what` runs there, in whose network it is to run */
+    MISFIT_PORT_IN_USE, /* a copy of `what` has one of its local ports there */
     MISFIT_RESERVED,    /* it would fit but for reservations; `what` is the resource */
     MISFIT_GROUP,       /* the other copies keep it away (groups.h); `what` is the rule. Only readers say this */
     MISFIT_SHUT_DOWN,   /* how readers explain MISFIT_UNREACHABLE and MISFIT_NOT_READY, if that is the cause */

@@ -34,6 +34,8 @@ static const struct {
                            "get no address, because network_pool is used up"},
     [MISFIT_NO_HOST] = {"no-host", "runs no copy whose network it could share, of ",
                         "run no copy whose network it could share, of "},
+    [MISFIT_PORT_IN_USE] = {"port-in-use", "has given its port with mode: host to ",
+                            "have given its port with mode: host to "},
     [MISFIT_GROUP] = {"rule", "cannot take another copy by the rule ", "cannot take another copy by the rule "},
     [MISFIT_SHUT_DOWN] = {"shut-down", "is shut down", "are shut down"},
     [MISFIT_DOWN] = {"maintenance", "is down for maintenance", "are down for maintenance"},

@@ -207,6 +207,30 @@ bool guest_may_start(const struct state *state, const struct version *version, c
     return !(host->number == slot->task ? slot->stop_ms : slot->old_stop_ms);
 }
 
+/* ---- local ports ---- */
+
+static bool local_port_shared(const Conclave__Services__Spec *a, const Conclave__Services__Spec *b) {
+    for (size_t i = a->n_public_ports; i < spec_public_port_count(a); i++)
+        for (size_t k = b->n_public_ports; k < spec_public_port_count(b); k++)
+            if (public_port_key(spec_public_port(a, i)) == public_port_key(spec_public_port(b, k))) return true;
+    return false;
+}
+
+/* A service that is giving the port up is no rival, or two that swap their ports would wait for each other. */
+const struct service *local_port_rival(const struct state *state, const struct version *version,
+                                       const struct agent *agent) {
+    if (!spec_has_local_ports(version->parsed)) return NULL;
+    for (const struct task *t = agent_task_first(agent); t; t = agent_task_after(agent, t)) {
+        const struct version *other = copy_version(state, t);
+        if (!other || other->service == version->service || !local_port_shared(version->parsed, other->parsed))
+            continue;
+        const struct service *rival = state_service(state, other->service);
+        if (!rival->removed && local_port_shared(version->parsed, state_version(state, rival->version)->parsed))
+            return rival;
+    }
+    return NULL;
+}
+
 /* ---- addresses are handed out in turn, so that an old rule meets no new owner ---- */
 
 uint32_t block_next_free(const struct state *state) {

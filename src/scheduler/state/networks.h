@@ -91,6 +91,10 @@ const struct task *guest_host(const struct state *state, const struct version *g
 /* Whether a copy of the version could be launched on the agent now, as far as its host goes. */
 bool guest_may_start(const struct state *state, const struct version *version, const struct agent *agent);
 
+/* Returns another service that has a copy on the agent, and keeps one of the version's local ports there; or NULL. */
+const struct service *local_port_rival(const struct state *state, const struct version *version,
+                                       const struct agent *agent);
+
 /* Whether a copy of the service runs this version, or may come to run it without an operator. */
 bool version_in_use(const struct service *service, const struct version *version);
 

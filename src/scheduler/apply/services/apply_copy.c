@@ -255,6 +255,7 @@ bool copy_wanted(const struct state *state, const Conclave__Log__Accept *accept,
     if (agent && state_version(state, slot->version)->parsed->n_networks && !copy_address_left(state, agent))
         return false;
     if (agent && !guest_may_start(state, state_version(state, slot->version), agent)) return false;
+    if (agent && local_port_rival(state, state_version(state, slot->version), agent)) return false;
     return (!agent || slot_may_start_at(state, slot, agent)) && service->framework == accept->framework &&
            service->revision == of->revision && slot_next_id(state, slot, id) == of->attempt &&
            strcmp(id, launch->task_id) == 0 && (most == 0 || service_copies_on(service, accept->agent) < most);

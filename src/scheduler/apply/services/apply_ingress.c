@@ -110,11 +110,28 @@ static enum outcome_code check_end(struct check *c, enum outcome_code code) {
     return code;
 }
 
-static enum outcome_code ports_compare(const struct check *c, const struct ingress *other, const char *owner) {
-    uint64_t key = key_shared(*c->keys, other, 0, other->port_count);
+static enum outcome_code port_refuse(const struct check *c, uint64_t key, const char *owner) {
     if (!key) return OUTCOME_OK;
     return apply_refuse(c->a, "The public port %u%s belongs to %.63s: publish another port, or remove it there",
                         (unsigned)(key >> 1), key & 1 ? "/udp" : "", owner);
+}
+
+static enum outcome_code ports_compare(const struct check *c, const struct ingress *other, const char *owner) {
+    return port_refuse(c, key_shared(*c->keys, other, 0, other->port_count), owner);
+}
+
+/* Services of one stack may have the same local port, because their copies are kept apart. Local ports come last. */
+static enum outcome_code put_ports_compare(const struct check *c, const struct ingress *other,
+                                           const Conclave__Log__ServicePut *put) {
+    if (!spec_has_local_ports(c->spec) || !spec_has_local_ports(put->spec) ||
+        strcmp(put->spec->stack, c->spec->stack) != 0 || strcmp(put_role(c->a->state, put), c->role) != 0)
+        return ports_compare(c, other, put->name);
+    uint32_t first_local = other->port_count - (uint32_t)put->spec->n_port_names;
+    uint64_t key = key_shared(*c->keys, other, 0, first_local);
+    for (uint32_t i = 0; !key && i < c->own->port_count - c->spec->n_port_names; i++)
+        for (uint32_t k = first_local; k < other->port_count; k++)
+            if (other->keys[k] == c->own->keys[i]) key = other->keys[k];
+    return port_refuse(c, key, put->name);
 }
 
 static enum outcome_code hosts_compare(const struct check *c, const struct ingress *other, const Spec *spec) {
@@ -185,7 +202,7 @@ enum outcome_code ingress_puts_check(struct apply *a, const struct prepared_puts
         const Conclave__Log__ServicePut *before = puts[k < i ? k : k - i];
         const struct ingress *other = &prepared->items[k < i ? k : k - i].ingress;
         if (k < i)
-            code = ports_compare(&c, other, before->name);
+            code = put_ports_compare(&c, other, before);
         else if (strcmp(put_role(a->state, before), c.role) != 0)
             code = hosts_compare(&c, other, before->spec);
     }
