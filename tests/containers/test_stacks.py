@@ -226,7 +226,7 @@ def test_the_keys_of_starting_and_ending(site):
     site.write(
         {
             "signal": {"sh": script, "stop_signal": "SIGUSR1", "stop_grace_period": "60s"},
-            "done": {"sh": "exit 0"},
+            "done": {"sh": "exit 0", "restart": "on-failure"},
             "again": {"sh": "sleep 1; exit 0", "restart": "always"},
             "never": {"sh": "exit 1", "restart": "no"},
             "twice": {"sh": "exit 1", "deploy": retried},
