@@ -117,7 +117,7 @@ def test_services_and_containers_have_dockers_names(hosts):
         **{name: set() for name in ("shop-db-3", "shop-hidden-1", "shop_hidden")},
     }
     resolves(hosts, app, {**wanted, **{f"{name}.shop_default": found for name, found in wanted.items()}})
-    resolves(hosts, app, {"db.shop_back": set()})
+    resolves(hosts, app, {"db.shop_back": set(), "db-1": addresses(one), "db_2": addresses(two), "named-1": set()})
     assert reached(hosts, app, host_name) == two["task"] and run(hosts, two, "echo $HOSTNAME") == host_name
     assert f"{two['network_address']} shop-db-2.shop_default shop-db-2 " in run(hosts, app, "cat /etc/hosts")
 

@@ -38,6 +38,7 @@ static struct made random_put(struct draw *draw) {
         spec.n_port_names = 1;
         spec.has_ports_local = spec.ports_local = true;
     }
+    spec.has_docker_names = spec.docker_names = spec.n_networks == 2 && !spec.n_public_ports;
     spec.update = &update;
     spec.has_drain_ms = update.has_monitor_ms = true;
     spec.drain_ms = 300 * below(draw, 2);

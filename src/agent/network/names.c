@@ -253,6 +253,23 @@ static bool link_has(const Attachment *copy, const char *link, struct query q) {
     return given && is_name(q, given);
 }
 
+/* With a link to db, Compose also gives the name db-1. A link without a name is stored only as a dependency. Other
+ * copies do not get this name, because it may be a machine's. */
+static bool linked_answer(const struct asker *a, struct query q, struct answer *ret) {
+    char name[NAMES_BYTES];
+    struct place at;
+    for (struct walk walk = {0}; a->copy->n_needs && place_next(a, true, &walk, &at);) {
+        const Service *s = at.service;
+        size_t len = s->n_names > 1 ? strlen(s->names[0]) : q.len;
+        if (q.len <= len || strncasecmp(q.name, s->names[0], len) != 0) continue;
+        if (!is_among((struct query){s->names[1], strlen(s->names[1])}, a->copy->needs, a->copy->n_needs)) continue;
+        if (name_make(name, "%s%c%s", s->stack, q.name[len], q.name) &&
+            copies_answer(a, s, (struct query){name, strlen(name)}, ret))
+            return true;
+    }
+    return false;
+}
+
 /* ---- DNS ---- */
 
 bool names_resolve(const struct topology *p, const Attachment *copy, const char *name, uint32_t ret[NETVIEW_COPIES_MAX],
@@ -264,7 +281,7 @@ bool names_resolve(const struct topology *p, const Attachment *copy, const char 
         uint32_t address = link_has(copy, copy->links[i], q) ? link_address(&a, copy->links[i]) : 0;
         answer_add(&answer, &address, address != 0);
     }
-    bool known = answer.count || look_up(&a, q, &answer);
+    bool known = answer.count || look_up(&a, q, &answer) || linked_answer(&a, q, &answer);
     memcpy(ret, answer.addresses, answer.count * sizeof *ret);
     *ret_count = answer.count;
     return known;

@@ -318,6 +318,10 @@ Conclave__Networks__Attachment *attachment_of(const struct state *state, const s
     ret->has_guest = ret->guest = guest;
     ret->links = spec->links;
     ret->n_links = spec->n_links;
+    ret->needs = arena_alloc(arena, spec->n_depends_on * sizeof(char *));
+    CHECK(ret->needs);
+    for (; ret->n_needs < spec->n_depends_on; ret->n_needs++)
+        ret->needs[ret->n_needs] = spec->depends_on[ret->n_needs]->service;
     return ret;
 }
 

@@ -11,10 +11,11 @@
 struct copy_identity { /* A copy finds these in its environment. */
     const char *service;
     uint64_t version, slot;
-    uint64_t due;     /* It counts only if the specification has a schedule. */
-    const char *host; /* these two count only for an app */
-    uint64_t version_wall_ms;
-    bool spared; /* The masters decide when it ends for its health, and not its agent. */
+    uint64_t due;             /* It counts only if the specification has a schedule. */
+    const char *host;         /* the name of its machine */
+    uint64_t version_wall_ms; /* It counts only for an app. */
+    const char *host_name;    /* of the copy in whose network it runs; NULL: there is none */
+    bool spared;              /* The masters decide when it ends for its health, and not its agent. */
 };
 
 struct task_recipe {
@@ -24,7 +25,9 @@ struct task_recipe {
     const struct resources *taken;
     const char *allocation_role; /* NULL: the resources name none */
     const char *digest;          /* of the build of its image that it must run, or NULL */
+    const char *kept_files;      /* the list of configs that lie in volumes (spec_files.h), or NULL */
     const char *image_volumes;   /* that the version has learned, which may be none yet; NULL: it keeps none */
+    const char *host_paths;      /* the value of LABEL_HOST_PATHS, or NULL */
     bool pull;                   /* the agent looks the image's tag up, even if it has a build of it */
     const struct copy_identity
         *copy; /* NULL for a single task, whose grace period is its agent's unless it states one */
