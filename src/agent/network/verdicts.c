@@ -29,7 +29,7 @@ static void service_note(struct verdicts *v, const Conclave__Networks__Service *
     copies_note(v, s->others, s->n_others);
     for (size_t i = 0; (route = service_route(s, i)); i++) {
         if (!topology_opens(v->topology, s, i) || slab_get(&v->topology->ports_taken, route_port(route))) continue;
-        struct port_use *use = entry_of(&v->ports, route_port(route));
+        struct port_use *use = entry_of(&v->port_uses, route_port(route));
         if (!use->service) *use = (struct port_use){.service = s->address, .bound = route->address};
     }
 }
@@ -37,7 +37,7 @@ static void service_note(struct verdicts *v, const Conclave__Networks__Service *
 void verdicts_prepare(struct verdicts *v) {
     const struct topology *p = v->topology;
     slab_done(&v->copies);
-    slab_done(&v->ports);
+    slab_done(&v->port_uses);
     v->crowded = false;
     for (size_t i = 0; i < p->network_count; i++)
         for (size_t k = 0; k < p->networks[i]->view.service_count; k++)
@@ -48,7 +48,7 @@ void verdicts_prepare(struct verdicts *v) {
         copies_note(v, &copy->attachment->address, 1);
         for (size_t i = 0; i < copy->port_count; i++) {
             const struct container_port *port = &copy->mappings[i];
-            struct port_use *use = entry_of(&v->ports, (uint32_t)port->host << 1 | port->udp);
+            struct port_use *use = entry_of(&v->port_uses, (uint32_t)port->host << 1 | port->udp);
             use->own_copy = (struct socket_address){copy->attachment->address, port->inside};
         }
     }
@@ -95,7 +95,7 @@ static enum way way_of(const struct verdicts *v, struct socket_address called, b
     uint32_t port = (uint32_t)called.port << 1 | udp, address = called.address;
     if (!is_own(v, address))
         return ipv4_range_has(p->settings.service_pool, address) ? service_way(p, address, server) : WAY_NONE;
-    const struct port_use *use = slab_get(&v->ports, port);
+    const struct port_use *use = slab_get(&v->port_uses, port);
     if (!use) return WAY_NONE;
     if (use->service && use->bound == address) return route_way(p, use->service, port, server);
     if (ipv4_is_loopback(p->host) ? address != p->host : ipv4_is_loopback(address) && address != INADDR_LOOPBACK)
@@ -160,12 +160,12 @@ void verdicts_init(struct verdicts *v, const struct topology *topology) {
     slab_init(&v->own_addresses, 1);
     slab_init(&v->departures, sizeof(uint64_t));
     slab_init(&v->copies, 1);
-    slab_init(&v->ports, sizeof(struct port_use));
+    slab_init(&v->port_uses, sizeof(struct port_use));
 }
 
 void verdicts_done(struct verdicts *v) {
     slab_done(&v->own_addresses);
     slab_done(&v->departures);
     slab_done(&v->copies);
-    slab_done(&v->ports);
+    slab_done(&v->port_uses);
 }

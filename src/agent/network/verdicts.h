@@ -21,7 +21,7 @@ struct verdicts {
     struct slab_table own_addresses; /* has those of the host as keys; the caller fills it */
     struct slab_table departures;    /* uint64_t by address: when a copy left the views; the caller fills it */
     /* private */
-    struct slab_table copies, ports;
+    struct slab_table copies, port_uses;
     bool crowded;
 };
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The fixed ports of a copy's own machine, which `mode: host` asks for in a stack. They are resources if an agent offers
- * them. Otherwise they are public ports that answer only where a copy runs, with the owners and rights of all public
- * ports. The leader chooses, and no key does, so one file serves clusters of every level. */
+ * The fixed ports of a copy's own machine, which `mode: host` asks for in a stack. They are resources if an agent
+ * offers them. Otherwise each is a local port: a public port that answers only where a copy runs, with the owner and
+ * rights of any other. The leader chooses, and no key does, so one file serves clusters of every level. */
 #ifndef CONCLAVE_SCHEDULER_API_SERVICES_HOST_PORTS_H
 #define CONCLAVE_SCHEDULER_API_SERVICES_HOST_PORTS_H
 
