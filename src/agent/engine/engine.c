@@ -8,6 +8,7 @@
 
 #include "agent/engine/container_prepare.h"
 #include "agent/engine/pending_secrets.h"
+#include "agent/engine/reclaim.h"
 #include "agent/engine/recovery.h"
 #include "agent/engine/retention.h"
 #include "agent/lifecycle/checkups.h"
@@ -32,6 +33,7 @@ struct engine {
     struct reporter *reporter;
     struct host_watch *host;
     struct retention *retention;
+    struct reclaim *reclaim; /* NULL before the start and after the close, or without memory */
     struct lifecycle *lifecycle;
     struct executors *executors;
     struct pending_secrets secrets;
@@ -95,6 +97,7 @@ static void on_second(uv_timer_t *timer) {
     if (executors_exist(e->executors)) e->flush_wanted = true;
     reporter_tick(e->reporter);
     cgroup_spares_tick(&e->spares, &e->options.scope->groups);
+    if (e->reclaim) host_watch_work_lacks(e->host, reclaim_tick(e->reclaim));
     lifecycle_tick(e->lifecycle, host_watch_tick(e->host));
     retention_sweep(e->retention, host_watch_room(e->host));
 }
@@ -161,6 +164,7 @@ static void forget(struct engine *e, struct instance *task) {
     e->flush_wanted = true;
     if (task->workload.batch) cgroup_spares_stir(&e->spares);
     bool spare = task->workload.batch && last->state == TASK_FINISHED;
+    if (e->reclaim) reclaim_task_ended(e->reclaim);
     if (task->path) retention_keep(e->retention, &task->key, task->path, clock_wall_ms(), spare);
     task_table_remove(e->tasks, task);
 }
@@ -564,6 +568,8 @@ int engine_open(const struct engine_options *options, struct engine **ret, struc
     (void)uv_timer_init(options->loop, &e->gather_timer);
     e->turn_check.data = e->gather_timer.data = e->second_timer.data = e;
     (void)uv_check_start(&e->turn_check, on_turn);
+    e->reclaim =
+        reclaim_new(&(struct reclaim_options){options->loop, e->store, host_watch_room(e->host), e->retention});
     (void)uv_timer_start(&e->second_timer, on_second, 1000, 1000);
     uint64_t began_us = clock_mono_us();
     rc = recover(e, err);
@@ -585,6 +591,8 @@ void engine_close(struct engine *e) {
     lifecycle_close(e->lifecycle);
     retention_close(e->retention);
     uv_close((uv_handle_t *)&e->turn_check, NULL);
+    if (e->reclaim) reclaim_close(e->reclaim);
+    e->reclaim = NULL;
     uv_close((uv_handle_t *)&e->second_timer, NULL);
     uv_close((uv_handle_t *)&e->gather_timer, NULL);
 }

@@ -123,22 +123,39 @@ static bool over(const struct retention *r, const struct kept *k, const struct r
     return age_ms > r->options.kept_age_ms || (room->disk_short && age_ms > KEPT_SHORT_MS);
 }
 
+static void batch_add(struct retention *r, struct kept *k, bool blank_wanted) {
+    r->paths[r->n] = strdup(k->path);
+    r->becomes[r->n].number = blank_wanted && k->spare && r->blank_n + r->n < BLANKS_MAX ? ++r->last_blank : 0;
+    if (r->paths[r->n]) r->n++;
+    kept_drop(r->options.tasks, k);
+}
+
+static void batch_start(struct retention *r, bool blanks_wanted) {
+    r->again = clock_mono_ms() >= r->again_ms || (r->blank_n && !blanks_wanted);
+    if (r->again) r->blank_n = 0;
+    if (r->n == 0 && !r->again) return;
+    r->work.data = r;
+    r->working = uv_queue_work(r->options.loop, &r->work, on_work, on_work_done) == 0;
+}
+
 void retention_sweep(struct retention *r, const struct room *room) {
     struct kept *k;
     struct task_table *tasks = r->options.tasks;
     uint64_t now = clock_wall_ms();
     if (r->working) return;
     bool blanks_wanted = clock_mono_ms() < r->blanks_until_ms && !room->disk_short;
-    while (r->n < BATCH && (k = kept_oldest(tasks)) != NULL && over(r, k, room, now)) {
-        if (kept_count(tasks) > r->options.kept_max) k = kept_least_wanted(tasks);
-        r->paths[r->n] = strdup(k->path);
-        r->becomes[r->n].number = blanks_wanted && k->spare && r->blank_n + r->n < BLANKS_MAX ? ++r->last_blank : 0;
-        if (r->paths[r->n]) r->n++;
-        kept_drop(tasks, k);
-    }
-    r->again = clock_mono_ms() >= r->again_ms || (r->blank_n && !blanks_wanted);
-    if (r->again) r->blank_n = 0;
-    if (r->n == 0 && !r->again) return;
-    r->work.data = r;
-    r->working = uv_queue_work(r->options.loop, &r->work, on_work, on_work_done) == 0;
+    while (r->n < BATCH && (k = kept_oldest(tasks)) != NULL && over(r, k, room, now))
+        batch_add(r, kept_count(tasks) > r->options.kept_max ? kept_least_wanted(tasks) : k, blanks_wanted);
+    batch_start(r, blanks_wanted);
+}
+
+/* An eighth at a time spares the newest, and does not take long for many. */
+bool retention_shrink(struct retention *r) {
+    struct kept *k;
+    if (r->working) return true;
+    size_t wanted = kept_count(r->options.tasks) / 8 + 1;
+    while (r->n < BATCH && r->n < wanted && (k = kept_oldest(r->options.tasks)) != NULL)
+        batch_add(r, k, false);
+    if (r->n) batch_start(r, false);
+    return r->working;
 }

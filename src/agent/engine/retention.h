@@ -33,6 +33,8 @@ void retention_keep(struct retention *r, const struct launch_key *key, const cha
                     bool spare);
 /* Removes the oldest ones that are over the bounds, or that the disk has no room for. */
 void retention_sweep(struct retention *r, const struct room *room);
+/* Begins to remove the oldest directories, however young. Returns false if none is left, and none is being removed. */
+bool retention_shrink(struct retention *r);
 /* Hands out a blank, if there is one. Spare directories become blanks as long as
  * somebody asks for them. */
 bool retention_blank(struct retention *r, struct blank *ret);

@@ -148,6 +148,10 @@ void host_watch_removed(struct host_watch *h, const char *stays) {
     host_watch_judge(h);
 }
 
+void host_watch_work_lacks(struct host_watch *h, const char *text) {
+    h->facts.work_lacks = text;
+}
+
 bool host_watch_tick(struct host_watch *h) {
     uint64_t before = h->facts.disk_free;
     disk_read(h);

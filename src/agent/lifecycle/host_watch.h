@@ -31,6 +31,8 @@ void host_watch_judge(struct host_watch *h);
 /* Directories of ended tasks were removed. `stays` says which could not be, and why; NULL: all could. It is borrowed
  * until the next call. */
 void host_watch_removed(struct host_watch *h, const char *stays);
+/* Work has lacked room on the disk, as `text` says; NULL: none has lately. It is borrowed until the next call. */
+void host_watch_work_lacks(struct host_watch *h, const char *text);
 /* A task could not be started, and the host is to blame. */
 void host_watch_start_failed(struct host_watch *h, const char *why);
 void host_watch_start_done(struct host_watch *h);

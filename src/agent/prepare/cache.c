@@ -27,6 +27,7 @@
 struct entry {
     char *key;
     uint64_t bytes, used_ns;
+    const struct cache *cache;
 };
 
 static bool lock(int fd, const char *name, short type, int command) {
@@ -151,7 +152,7 @@ static bool entry_look(const struct cache *c, char *name, struct entry *ret) {
     }
     (void)text_file_read(c->dir_fd, text_of("%s/size", name), size, sizeof size);
     *ret = (struct entry){name, strtoull(size, NULL, 10),
-                          (uint64_t)st.st_mtim.tv_sec * 1000000000 + (uint64_t)st.st_mtim.tv_nsec};
+                          (uint64_t)st.st_mtim.tv_sec * 1000000000 + (uint64_t)st.st_mtim.tv_nsec, c};
     return true;
 }
 
@@ -160,19 +161,44 @@ static int by_use(const void *a, const void *b) {
     return x->used_ns < y->used_ns ? -1 : x->used_ns > y->used_ns;
 }
 
-static void entries_trim(const struct cache *c) {
+struct entries {
+    struct entry *all;
+    size_t n;
+    uint64_t bytes;
+};
+
+static void entries_add(const struct cache *c, struct entries *to) {
     struct dirent **names;
     int count = scandirat(c->dir_fd, ".", &names, NULL, NULL);
-    struct entry *entries = count > 0 ? calloc((size_t)count, sizeof *entries) : NULL;
-    uint64_t total = 0;
-    size_t n = 0;
-    if (!entries) return;
+    struct entry *more = count > 0 ? realloc(to->all, (to->n + (size_t)count) * sizeof *more) : NULL;
+    if (!more) return;
+    to->all = more;
     for (int i = 0; i < count; i++)
-        if (entry_look(c, names[i]->d_name, &entries[n])) total += entries[n++].bytes;
-    qsort(entries, n, sizeof *entries, by_use);
-    for (size_t i = 0; i < n && total > c->bytes_max; i++)
-        if (evict(c, entries[i].key)) total -= entries[i].bytes;
-    free(entries);
+        if (entry_look(c, names[i]->d_name, &more[to->n])) to->bytes += more[to->n++].bytes;
+}
+
+/* Evicts the oldest until they had so many bytes, and frees the list. Returns whether it has evicted any. */
+static bool entries_evict(struct entries *e, uint64_t bytes) {
+    uint64_t gone = 0;
+    bool any = false;
+    if (e->n) qsort(e->all, e->n, sizeof *e->all, by_use);
+    for (size_t i = 0; i < e->n && gone < bytes; i++)
+        if (evict(e->all[i].cache, e->all[i].key)) gone += e->all[i].bytes, any = true;
+    free(e->all);
+    return any;
+}
+
+bool caches_shrink(const struct cache *caches, size_t count, uint64_t bytes) {
+    struct entries e = {0};
+    for (size_t i = 0; i < count; i++)
+        entries_add(&caches[i], &e);
+    return entries_evict(&e, bytes);
+}
+
+static void entries_trim(const struct cache *c) {
+    struct entries e = {0};
+    entries_add(c, &e);
+    (void)entries_evict(&e, e.bytes > c->bytes_max ? e.bytes - c->bytes_max : 0);
 }
 
 void cache_trim(const struct cache *c) {

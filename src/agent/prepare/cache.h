@@ -44,5 +44,8 @@ uint64_t cache_measure(const struct cache *c, const char *path);
 int cache_size_save(const struct cache *c, const char *path, struct err *err);
 /* Removes what dead makers have left, and the least recently used entries above the bound that nobody uses. */
 void cache_trim(const struct cache *c);
+/* Removes the least recently used entries of all these caches that nobody uses, until those had so many bytes. Returns
+ * whether it has removed any. Their locks must be a file of their own. */
+bool caches_shrink(const struct cache *caches, size_t count, uint64_t bytes);
 
 #endif

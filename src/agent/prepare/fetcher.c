@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "agent/common/crash_point.h"
+#include "agent/common/disk_room.h"
 #include "agent/prepare/cache.h"
 #include "agent/prepare/damage.h"
 #include "agent/prepare/download.h"
@@ -201,6 +202,16 @@ static int uri_fetch(struct fetcher *f, struct err *err) {
     return rc && !is_new && f->shared->damaged ? cached_use(f, &is_new, err) : rc;
 }
 
+/* A file needs room twice on its way through the cache, so further attempts go without that. */
+static int uri_fit(struct fetcher *f, struct err *err) {
+    int rc = uri_fetch(f, err);
+    while (rc && (f->uri.cache ? disk_room_lacked(err) : job_room_made(&f->job, f->job.dir_fd, err))) {
+        f->uri.cache = false;
+        rc = uri_fetch(f, err);
+    }
+    return rc;
+}
+
 static int fetch_all(struct fetcher *f, struct err *err) {
     const Conclave__Prepare__Order *o = f->job.order;
     f->shared = mmap(NULL, sizeof *f->shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
@@ -211,7 +222,7 @@ static int fetch_all(struct fetcher *f, struct err *err) {
         rc = uri_read(o->command->uris[f->index], &f->uri, err);
         f->uri.confined = o->confined;
         if (rc == 0) rc = progress_tell(f, err);
-        if (rc == 0) rc = uri_fetch(f, err);
+        if (rc == 0) rc = uri_fit(f, err);
     }
     return rc;
 }

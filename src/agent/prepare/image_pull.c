@@ -7,24 +7,23 @@
 #include <sha2.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "agent/common/crash_point.h"
+#include "agent/common/disk_room.h"
+#include "agent/common/preparer.h"
 #include "agent/common/sealed.h"
 #include "agent/prepare/fetcher_program.h"
 #include "agent/prepare/image_store.h"
 #include "agent/prepare/tool.h"
 #include "base/text_file.h"
 
-#define STALL_SECONDS  300
-#define FREE_BYTES_MIN (256u << 20) /* a pull leaves this much of the disk to the agent */
+#define STALL_SECONDS 300
 
 /* ---- tools ---- */
 
 static int on_tick(void *ctx, struct err *err) {
     struct pull *p = ctx;
-    struct statvfs disk;
     uint64_t bytes = cache_measure(&p->cache, p->tmp);
     p->stalled = bytes == p->bytes ? p->stalled + 1 : 0;
     p->bytes = bytes;
@@ -33,8 +32,7 @@ static int on_tick(void *ctx, struct err *err) {
     if (bytes > p->cache.bytes_max)
         return err_set(err, ERR_LIMIT, "it needs more than the %.0f MB of the agent's --image-store-mb",
                        (double)p->cache.bytes_max / MEGABYTE);
-    if (fstatvfs(p->cache.dir_fd, &disk) == 0 && disk.f_bavail * disk.f_frsize < FREE_BYTES_MIN)
-        return err_set(err, ERR_LIMIT, "the agent's disk is nearly full");
+    if (!disk_reserve_await(PREPARER_FD_CACHE, p->cache.dir_fd)) return err_set(err, ERR_LIMIT, DISK_NEARLY_FULL);
     return p->stalled < STALL_SECONDS ? 0 : err_set(err, ERR_TIMEOUT, "nothing arrived for %d s", STALL_SECONDS);
 }
 

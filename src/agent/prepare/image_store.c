@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agent/common/disk_room.h"
 #include "agent/common/preparer.h"
 #include "agent/common/sealed.h"
 #include "agent/prepare/image_pull.h"
@@ -59,6 +60,7 @@ static int attempt(void *ctx, struct failure *ret_failure, struct err *err) {
     *p->digest = '\0';
     p->repaired = false;
     int rc = p->repository ? registry_pull(p, err) : disk_pull(p, err);
+    if (rc && disk_room_lacked(err)) return rc; /* The next task may find room. */
     if (rc) {
         ret_failure->kind = p->repaired ? FAILURE_PASSING : p->repository ? registry_failure(err) : FAILURE_LASTING;
         return rc;
@@ -107,6 +109,8 @@ int image_store_get(const struct job *job, const char **ret_path, struct err *er
     p.key = key_of(&p);
     p.tmp = text_of("%s.tmp", p.key);
     if (fresh || !pull_name_use(&p, p.key, 0) || pull_lacks_original(&p)) rc = pull_once(&p, store, fresh, err);
+    while (rc && job_room_made(job, p.cache.dir_fd, err))
+        rc = pull_once(&p, store, fresh, err);
     if (rc == 0) rc = digest_tell(&p, fresh, err);
     if (rc == 0) *ret_path = text_of("%s/%s", store, p.entry);
     return rc;

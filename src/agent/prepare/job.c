@@ -8,9 +8,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agent/common/disk_room.h"
 #include "agent/common/preparer.h"
 #include "agent/common/sealed.h"
 #include "base/check.h"
+
+#define ROOM_ATTEMPTS_MAX 32
 
 char *text_of(const char *fmt, ...) {
     va_list ap;
@@ -55,6 +58,13 @@ _Noreturn void job_exit(const struct job *job, int rc, const struct err *err) {
         *at = ' ';
     if (line) (void)dprintf(STDERR_FILENO, "%s\n", line);
     _exit(rc ? 1 : 0);
+}
+
+bool job_room_made(const struct job *job, int disk_fd, const struct err *err) {
+    static unsigned attempts; /* Others may take the room each time. */
+    if (!disk_room_lacked(err) || ++attempts > ROOM_ATTEMPTS_MAX) return false;
+    job_progress(job, "Waiting for room on the agent's disk");
+    return disk_room_grow(PREPARER_FD_CACHE, disk_fd);
 }
 
 void job_progress(const struct job *job, const char *text) {

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The preparer's program (agent/common/preparer.h). `conclave-prepare` gets a container ready, and
  * `conclave-prepare release` gives back its network. `conclave-prepare prune IMAGE...` runs in the directory of the
- * caches, and removes all other images that no task uses.
+ * caches, and removes all other images that no task uses. `conclave-prepare shrink` runs there too, removes the oldest
+ * of the images and files that no task uses, and fails if there are none.
  *
  * It works with two mount namespaces. The task's view hides the work directory and the host's /tmp, and the fetcher
  * runs there. The host's view has those covers removed, and images and volumes are opened there. The shim ends up with
@@ -37,6 +38,8 @@
 #include "agent/common/sealed.h"
 #include "agent/shim/shim.h"
 #include "wire/container_values.h"
+
+#define SHRINK_BYTES (4u << 20) /* at least, so that small files do not take a process each */
 
 struct preparer {
     struct job job;
@@ -199,6 +202,18 @@ static int prune(struct job *job, char *const *kept, struct err *err) {
     return image_store_prune(kept, err);
 }
 
+static _Noreturn void shrink(void) {
+    const char *const names[] = {"images", "files"};
+    struct cache caches[2];
+    size_t count = 0;
+    int fd = path_open(AT_FDCWD, ".", O_PATH, 0);
+    if (fd < 0 || dup2(fd, PREPARER_FD_CACHE) < 0) _exit(1);
+    int locks = open(CACHE_LOCKS, O_RDWR | O_CLOEXEC);
+    for (size_t i = 0; locks >= 0 && i < sizeof names / sizeof *names; i++)
+        count += cache_open(names[i], locks, 0, &caches[count], NULL) == 0;
+    _exit(caches_shrink(caches, count, SHRINK_BYTES) ? 0 : 1);
+}
+
 int main(int argc, char **argv) {
     static struct preparer p = {.task_view = -1};
     struct err err = {0};
@@ -206,6 +221,7 @@ int main(int argc, char **argv) {
     (void)umask(022);
     if (argc > 1 && !strcmp(argv[1], "release")) job_exit(&p.job, release(&p.job, &err), &err);
     if (argc > 1 && !strcmp(argv[1], "prune")) job_exit(&p.job, prune(&p.job, argv + 2, &err), &err);
+    if (argc > 1 && !strcmp(argv[1], "shrink")) shrink();
     int rc = prepare(&p, &err);
     if (rc == 0) (void)unlinkat(p.job.dir_fd, PREPARER_PROGRESS, 0);
     job_exit(&p.job, rc, &err);

@@ -29,6 +29,7 @@ static const struct {
     [ROOM_SANDBOX] = {"AGENT_SANDBOX_STAYS", "end what keeps it there; the agent tries again by itself"},
     [ROOM_KILL] = {"AGENT_TASK_STAYS", "look at its processes on that host: a frozen control group must be thawed, a "
                                        "disk or mount that they wait for must answer"},
+    [ROOM_WORK] = {"AGENT_DISK_SHORT", "free space on the file system of its --work-dir, or move volumes away"},
 };
 
 const char *room_code(enum room_lack lack) {
@@ -130,6 +131,7 @@ bool room_judge(struct room *r, const struct room_facts *f) {
     }
     changed |= tell(r, ROOM_SANDBOX, f->sandbox_stays);
     changed |= tell(r, ROOM_KILL, f->kill_stays);
+    changed |= tell(r, ROOM_WORK, f->work_lacks);
     return changed;
 }
 

@@ -37,6 +37,7 @@ enum room_lack {
     ROOM_REMOVALS,    /* tasks end faster than their sandboxes are removed */
     ROOM_SANDBOX,     /* Sandboxes cannot be removed. This and the following raise an alarm, but stop no offers. */
     ROOM_KILL,        /* a task that was killed does not end */
+    ROOM_WORK,        /* work has lacked room on the disk, with nothing left to drop */
     ROOM_LACKS
 };
 
@@ -54,6 +55,7 @@ struct room_facts {
     int directory_errno;                 /* of the work directory (store.h) */
     const char *sandbox_stays;           /* which, and why; NULL: all were removed */
     const char *kill_stays;              /* which tasks do not end; NULL: none */
+    const char *work_lacks;              /* the text of ROOM_WORK, or NULL */
 };
 
 struct room {

@@ -6,12 +6,14 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 #include <uv.h>
 
 #include "agent/common/crash_point.h"
 #include "agent/common/embedded.h"
 #include "agent/common/last_line.h"
+#include "agent/common/preparer.h"
 #include "agent/host/spawn.h"
 
 #define READ_BYTES   (60u << 10)
@@ -134,12 +136,15 @@ static int program_open(void) {
     return high;
 }
 
-static int child_spawn(uv_loop_t *loop, struct copier *c, const char *mode, int directory_fd, int program_fd) {
+static int child_spawn(uv_loop_t *loop, struct copier *c, const char *mode, int directory_fd, int cache_fd,
+                       int program_fd) {
     char program[32];
     char *argv[] = {(char[]){"conclave-copy"}, (char *)(uintptr_t)mode, NULL}, *env[] = {crash_point_variable(), NULL};
     bool packs = c->events->data != NULL;
-    uv_stdio_container_t stdio[] = {[STDERR_FILENO] = {.flags = UV_INHERIT_FD, .data.fd = c->errors_fd},
-                                    [COPIER_FD_DIRECTORY] = {.flags = UV_INHERIT_FD, .data.fd = directory_fd}};
+    uv_stdio_container_t stdio[] = {
+        [STDERR_FILENO] = {.flags = UV_INHERIT_FD, .data.fd = c->errors_fd},
+        [COPIER_FD_DIRECTORY] = {.flags = UV_INHERIT_FD, .data.fd = directory_fd},
+        [COPIER_FD_CACHE] = {.flags = cache_fd < 0 ? UV_IGNORE : UV_INHERIT_FD, .data.fd = cache_fd}};
     stdio[packs ? STDOUT_FILENO : STDIN_FILENO] =
         (uv_stdio_container_t){.flags = UV_CREATE_PIPE | (packs ? UV_WRITABLE_PIPE : UV_READABLE_PIPE),
                                .data.stream = (uv_stream_t *)&c->stream};
@@ -153,8 +158,8 @@ static int child_spawn(uv_loop_t *loop, struct copier *c, const char *mode, int 
     return CRASH_POINT(packs ? "volume send" : "volume receive", uv_spawn(loop, &c->process, &options));
 }
 
-int copier_start(uv_loop_t *loop, const char *mode, int directory_fd, const struct copier_events *events, void *ctx,
-                 struct copier **ret, struct err *err) {
+int copier_start(uv_loop_t *loop, int work_fd, const char *mode, int directory_fd, const struct copier_events *events,
+                 void *ctx, struct copier **ret, struct err *err) {
     struct copier *c = malloc(sizeof *c + (events->data ? READ_BYTES : 0));
     int errors_fd = memfd_create("stderr", MFD_CLOEXEC), program_fd = c && errors_fd >= 0 ? program_open() : -1;
     if (program_fd < 0) {
@@ -165,7 +170,10 @@ int copier_start(uv_loop_t *loop, const char *mode, int directory_fd, const stru
     }
     *c = (struct copier){.events = events, .ctx = ctx, .errors_fd = errors_fd, .handles = 2};
     (void)uv_pipe_init(loop, &c->stream, 0);
-    int rc = child_spawn(loop, c, mode, directory_fd, program_fd), bytes = SOCKET_BYTES;
+    if (!events->data) (void)mkdirat(work_fd, CACHE_DIRECTORY, 0700);
+    int cache_fd = openat(work_fd, CACHE_DIRECTORY, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    int rc = child_spawn(loop, c, mode, directory_fd, cache_fd, program_fd), bytes = SOCKET_BYTES;
+    if (cache_fd >= 0) (void)close(cache_fd);
     c->stream.data = c->process.data = c;
     (void)close(program_fd);
     if (rc) {

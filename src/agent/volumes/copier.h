@@ -23,8 +23,8 @@ struct copier_events {
 };
 
 /* `events` is borrowed. No event comes from inside a call. */
-int copier_start(struct uv_loop_s *loop, const char *mode, int directory_fd, const struct copier_events *events,
-                 void *ctx, struct copier **ret, struct err *err);
+int copier_start(struct uv_loop_s *loop, int work_fd, const char *mode, int directory_fd,
+                 const struct copier_events *events, void *ctx, struct copier **ret, struct err *err);
 /* Kills it. No event follows. */
 void copier_stop(struct copier *c);
 /* Stops or resumes `data`. */

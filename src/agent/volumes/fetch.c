@@ -119,7 +119,9 @@ static void on_piece(void *ctx, const uint8_t *data, size_t len) {
     if (!f->copier) {
         struct err err = {0};
         int fd = volume_stage(&f->volume->place, &err);
-        int rc = fd < 0 ? fd : copier_start(f->owner->options.loop, COPIER_UNPACK, fd, &events, f, &f->copier, &err);
+        int rc = fd < 0 ? fd
+                        : copier_start(f->owner->options.loop, f->owner->options.store->work_fd, COPIER_UNPACK, fd,
+                                       &events, f, &f->copier, &err);
         if (fd >= 0) (void)close(fd);
         if (rc) {
             fail(f, err.text);

@@ -113,7 +113,7 @@ static int load_begin(struct volumes *v, struct volume *volume, const struct loa
     if (!l) return err_set(err, ERR_BUSY, "it copies too many volumes now: try again later");
     const char *mode = piece->privileges ? COPIER_UNPACK : COPIER_UNPACK_UNPRIVILEGED;
     int fd = volume_stage(&volume->place, err);
-    rc = fd < 0 ? fd : copier_start(v->options.loop, mode, fd, &events, l, &l->copier, err);
+    rc = fd < 0 ? fd : copier_start(v->options.loop, v->options.store->work_fd, mode, fd, &events, l, &l->copier, err);
     if (fd >= 0) (void)close(fd);
     if (rc) {
         free(l);

@@ -88,9 +88,9 @@ void sender_start(struct volumes *v, struct volume *volume, struct http_exchange
         return;
     }
     int fd = directory_open(volume, &err);
-    int rc =
-        fd < 0 ? fd
-               : copier_start(v->options.loop, live ? COPIER_PACK_LIVE : COPIER_PACK, fd, &events, s, &s->copier, &err);
+    int rc = fd < 0 ? fd
+                    : copier_start(v->options.loop, v->options.store->work_fd, live ? COPIER_PACK_LIVE : COPIER_PACK,
+                                   fd, &events, s, &s->copier, &err);
     if (fd >= 0) (void)close(fd);
     if (rc) {
         http_reply_format(x, fd < 0 ? 410 : 503, "%s cannot read the volume: %s", v->options.hostname, err.text);

@@ -10,33 +10,58 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agent/volumes/copier/attributes.h"
 #include "agent/volumes/copier/tar.h"
-#include "agent/volumes/disk/place.h"
 #include "wire/volume_stream.h"
 
 #define BLOCK_BYTES    (256u << 10)
-#define DEPTH_MAX      512
-#define PATH_BYTES_MAX ((DEPTH_MAX + 2) * (NAME_MAX + 1))
+#define SPARSE_NAME    "GNU.sparse.name="
+#define COMMENT        "comment="
+#define PATH_BYTES_MAX ((TAR_DEPTH_MAX + 2) * (NAME_MAX + 1))
 
 struct packer {
     bool live;
+    bool in_sparse_header; /* that of a file with holes is being written */
     struct archive *tar, *disk;
     struct archive_entry_linkresolver *links;
     struct hash_stream *hash;
     uint64_t bytes;
-    char path[PATH_BYTES_MAX]; /* of the entry at hand: "./a/b" */
-    DIR *open[DEPTH_MAX];      /* the directories that lead to it, */
-    size_t ends[DEPTH_MAX];    /* and the lengths of their paths */
+    char path[PATH_BYTES_MAX];  /* of the entry at hand: "./a/b" */
+    DIR *open[TAR_DEPTH_MAX];   /* the directories that lead to it, */
+    size_t ends[TAR_DEPTH_MAX]; /* and the lengths of their paths */
     size_t depth;
     uint8_t block[BLOCK_BYTES];
 };
 
-static la_ssize_t on_output(struct archive *tar, void *ctx, const void *data, size_t len) {
-    struct packer *p = ctx;
-    (void)tar;
+static bool output_put(struct packer *p, const char *data, size_t len) {
     hash_stream_add(p->hash, data, len);
     p->bytes += len;
-    return fwrite(data, 1, len, stdout) == len ? (la_ssize_t)len : -1;
+    return fwrite(data, 1, len, stdout) == len;
+}
+
+/* Returns where the keyword stands, if the bytes are records of pax: "LENGTH KEYWORD=VALUE\n". Otherwise NULL. */
+static const char *keyword_find(const char *records, size_t len, const char *keyword) {
+    for (size_t at = 0, length; at < len; at += length) {
+        size_t i = at;
+        for (length = 0; i < len && length < len && records[i] >= '0' && records[i] <= '9'; i++)
+            length = length * 10 + (size_t)(records[i] - '0');
+        if (length > len - at || i >= at + length || records[i++] != ' ') return NULL;
+        if (at + length - i >= strlen(keyword) && !memcmp(records + i, keyword, strlen(keyword))) return records + i;
+    }
+    return NULL;
+}
+
+/* If a file with holes needs the keyword `path`, libarchive gives SPARSE_NAME the path as it has cut it for the old
+ * header, and all readers prefer that. So that record becomes a comment of the same length. */
+static la_ssize_t on_output(struct archive *tar, void *ctx, const void *bytes, size_t len) {
+    struct packer *p = ctx;
+    const char *data = bytes;
+    const char *wrong =
+        p->in_sparse_header && keyword_find(data, len, "path=") ? keyword_find(data, len, SPARSE_NAME) : NULL;
+    size_t done = wrong ? (size_t)(wrong - data) + strlen(COMMENT) : 0;
+    (void)tar;
+    if (wrong && (!output_put(p, data, (size_t)(wrong - data)) || !output_put(p, COMMENT, strlen(COMMENT)))) return -1;
+    return output_put(p, data + done, len - done) ? (la_ssize_t)len : -1;
 }
 
 /* The end of a long path tells most. */
@@ -80,18 +105,6 @@ static int data_pack(struct packer *p, int fd, struct archive_entry *entry, stru
     return rc ? rc : range_pack(p, -1, at, size, err);
 }
 
-/* The stamp names this one directory, and no copy of it. */
-static void stamp_drop(struct archive_entry *entry) {
-    struct archive_entry *all = archive_entry_clone(entry);
-    const char *name;
-    const void *value;
-    size_t len;
-    archive_entry_xattr_clear(entry);
-    for (archive_entry_xattr_reset(all); archive_entry_xattr_next(all, &name, &value, &len) == ARCHIVE_OK;)
-        if (strcmp(name, VOLUME_STAMP) != 0) archive_entry_xattr_add_entry(entry, name, value, len);
-    archive_entry_free(all);
-}
-
 /* `handle` is the entry as O_PATH, and `fd` is open for reading if it is a file or a directory. */
 static int entry_describe(struct packer *p, int handle, int fd, const struct stat *st, struct archive_entry *entry,
                           struct err *err) {
@@ -109,7 +122,10 @@ static int entry_describe(struct packer *p, int handle, int fd, const struct sta
         int status = archive_read_disk_entry_from_file(p->disk, entry, fd, st);
         if (status < (p->live ? ARCHIVE_WARN : ARCHIVE_OK)) return fail(p, p->disk, err);
     }
-    if (p->depth == 0) stamp_drop(entry);
+    (void)snprintf(text, sizeof text, "/proc/self/fd/%d", handle);
+    int sys = attributes_read(text, entry);
+    if (sys == E2BIG) return err_set(err, ERR_LIMIT, "%s has more extended attributes than a tar can hold", shown(p));
+    if (sys) return err_sys(err, sys, "reading the extended attributes of %s", shown(p));
     archive_entry_unset_ctime(entry);
     return 0;
 }
@@ -118,8 +134,10 @@ static int entry_write(struct packer *p, int handle, int fd, const struct stat *
     struct archive_entry *entry = archive_entry_new(), *spare = NULL;
     int rc = entry ? entry_describe(p, handle, fd, st, entry, err) : err_set(err, ERR_NOMEM, "out of memory");
     if (rc == 0) archive_entry_linkify(p->links, &entry, &spare);
+    p->in_sparse_header = rc == 0 && archive_entry_sparse_count(entry) > 0;
     /* A name that is no UTF-8 gives a warning, and is stored as it is. */
     if (rc == 0 && archive_write_header(p->tar, entry) < ARCHIVE_WARN) rc = fail(p, p->tar, err);
+    p->in_sparse_header = false;
     if (rc == 0 && S_ISREG(st->st_mode) && !archive_entry_hardlink(entry)) rc = data_pack(p, fd, entry, err);
     if (rc == 0 && archive_write_finish_entry(p->tar) != ARCHIVE_OK) rc = fail(p, p->tar, err);
     archive_entry_free(entry);
@@ -128,8 +146,8 @@ static int entry_write(struct packer *p, int handle, int fd, const struct stat *
 
 /* Takes the descriptor. */
 static int directory_enter(struct packer *p, int fd, struct err *err) {
-    if (p->depth == DEPTH_MAX)
-        return err_set(err, ERR_LIMIT, "%s lies deeper than %d directories", shown(p), DEPTH_MAX);
+    if (p->depth == TAR_DEPTH_MAX)
+        return err_set(err, ERR_LIMIT, "%s lies deeper than %d directories", shown(p), TAR_DEPTH_MAX);
     p->open[p->depth] = fdopendir(fd);
     if (!p->open[p->depth]) return err_sys(err, errno, "reading %s", shown(p));
     p->ends[p->depth++] = strlen(p->path);
@@ -188,7 +206,7 @@ static int packer_open(struct packer *p, struct err *err) {
     if (!p->tar || !p->disk || !p->links || !p->hash) return err_set(err, ERR_NOMEM, "out of memory");
     archive_entry_linkresolver_set_strategy(p->links, ARCHIVE_FORMAT_TAR_PAX_INTERCHANGE);
     (void)archive_read_disk_set_symlink_logical(p->disk); /* The only links that it sees are those of /proc/self/fd. */
-    (void)archive_read_disk_set_behavior(p->disk, ARCHIVE_READDISK_NO_FFLAGS);
+    (void)archive_read_disk_set_behavior(p->disk, ARCHIVE_READDISK_NO_FFLAGS | ARCHIVE_READDISK_NO_XATTR);
     if (archive_write_set_format_pax(p->tar) != ARCHIVE_OK ||
         archive_write_set_format_option(p->tar, "pax", "xattrheader", "SCHILY") != ARCHIVE_OK ||
         archive_write_set_bytes_per_block(p->tar, 0) != ARCHIVE_OK ||

@@ -8,6 +8,7 @@
 #define CONCLAVE_AGENT_VOLUMES_COPIER_PROTOCOL_H
 
 #define COPIER_FD_DIRECTORY        3
+#define COPIER_FD_CACHE            4 /* to ask for room (agent/common/disk_room.h) */
 #define COPIER_PACK                "pack"
 #define COPIER_PACK_LIVE           "pack-live" /* files may vanish and shrink meanwhile */
 #define COPIER_UNPACK              "unpack"

@@ -9,6 +9,8 @@
 
 #include "base/err.h"
 
+#define TAR_DEPTH_MAX 512 /* directories, with the top */
+
 /* Writes the directory to standard output, with its trailer also after a failure. It opens every entry by the
  * descriptor of its directory and follows no link, so a task that writes meanwhile cannot lead it out. */
 int tar_pack(int directory_fd, bool live, struct err *err);
