@@ -78,6 +78,19 @@ int task_labels_read(const Mesos__V1__TaskInfo *task, struct task_labels *ret, s
     return 0;
 }
 
+const char *task_kept_files(const Mesos__V1__TaskInfo *task) {
+    for (size_t i = 0; task->labels && i < task->labels->n_labels; i++)
+        if (!strcmp(task->labels->labels[i]->key, LABEL_KEPT_FILES) && task->labels->labels[i]->value)
+            return task->labels->labels[i]->value;
+    return "";
+}
+
+bool label_list_has(const char *list, const char *name) {
+    for (const char *at = list; *at; at += strcspn(at, ":"), at += *at == ':')
+        if (strcspn(at, ":") == strlen(name) && !strncmp(at, name, strlen(name))) return true;
+    return false;
+}
+
 bool task_is_confined(const Mesos__V1__TaskInfo *task) {
     for (size_t i = 0; task->labels && i < task->labels->n_labels; i++)
         if (!strcmp(task->labels->labels[i]->key, LABEL_CONFINED)) return true;

@@ -41,6 +41,10 @@ enum { OWN_INTERVAL = 'i', OWN_TIMEOUT = 't', OWN_START_PERIOD = 'p', OWN_START_
 #define LABEL_EARLY_INTERVAL "conclave/early_interval"
 #define LABEL_ALSO_CHECKED   "conclave/also_checked"
 
+/* These named volumes, joined by ':', each hold one file that the task's secrets bring. The agent does not report such a
+ * volume until that file has been written. */
+#define LABEL_KEPT_FILES "conclave/kept_files"
+
 /* The task belongs to the batch of this number, so its last status carries a conclave.batches.TaskEnd. */
 #define LABEL_BATCH "conclave/batch"
 
@@ -70,6 +74,10 @@ struct task_labels {
 
 /* ERR_INVALID: a label with our prefix is unknown, is repeated, or has a wrong value. */
 int task_labels_read(const Mesos__V1__TaskInfo *task, struct task_labels *ret, struct err *err);
+/* Returns the value of LABEL_KEPT_FILES, or "". */
+const char *task_kept_files(const Mesos__V1__TaskInfo *task);
+/* Whether the name is among those that are joined by ':'. */
+bool label_list_has(const char *list, const char *name);
 /* Whether the task has LABEL_CONFINED, whatever else is wrong with its labels. */
 bool task_is_confined(const Mesos__V1__TaskInfo *task);
 

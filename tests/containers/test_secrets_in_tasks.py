@@ -215,6 +215,7 @@ def test_relative_mounts_are_shipped_or_become_volumes(site, image):
         "/cache:",
         "/state:",
     ]
+    site.inside("blog-web", "echo row >/data/rows")
     (blog / "data/seed").write_text("other")
     said = site.up(blog)
     assert "./data has changed, but that does not reach blog-web" in said and "unchanged" in said

@@ -11,6 +11,7 @@
 #include "agent/shim/shim.h"
 #include "wire/secrets/task_secrets.h"
 #include "wire/protobuf.h"
+#include "wire/task_labels.h"
 
 #define PAYLOAD_ARENA (8u << 20)
 
@@ -85,7 +86,7 @@ const char *pending_secrets_judge(struct pending_secrets *held, const struct lau
         pending_secrets_drop(held);
     if (held->failure.code) return held->failure.text;
     if (held->fd || (executor_is_custom(task->info->executor) && !task->executor)) return NULL;
-    return task_secret_next(task->info->command, task->info->container, &at, &named)
+    return task_secret_next(task->info->command, task->info->container, &at, &named) || *task_kept_files(task->info)
                ? "The leader has not sent the task's secrets: conclave secret ls shows whether they still exist"
                : NULL;
 }

@@ -12,7 +12,7 @@
 
 #include "agent/common/crash_point.h"
 #include "agent/prepare/paths.h"
-#include "agent/prepare/secret_files.h"
+#include "agent/prepare/shipped_files.h"
 #include "agent/prepare/tool.h"
 #include "agent/common/preparer.h"
 #include "agent/common/tree.h"
@@ -95,15 +95,14 @@ static int fill(const struct job *job, const struct container_volume *v, const c
                 struct err *err) {
     if (flock(notes, LOCK_EX) != 0) return err_sys(err, errno, "locking its notes");
     int rc = volume_seed_finish(notes, directory, err);
+    const Conclave__Secrets__Item *shipped = shipped_item(job, v);
+    if (rc == 0 && shipped) return shipped_files_put(job, shipped, notes, directory, err);
     if (rc || faccessat(notes, NOTE_BLANK, F_OK, 0) != 0) return rc;
     if (!directory_is_empty(directory)) {
         (void)unlinkat(notes, NOTE_BLANK, 0);
         return 0;
     }
-    const Conclave__Secrets__Item *shipped = secret_find(job, ITEM_USE(SEED), v->target);
-    int tree = shipped ? secret_mount_make(job, shipped, err) : 0;
-    if (tree < 0) return tree;
-    int source = shipped ? path_open(tree, ".", O_RDONLY | O_DIRECTORY, 0) : image_directory_open(image, v->target);
+    int source = image_directory_open(image, v->target);
     if (source >= 0) {
         rc = seed_make(job, v->source, source, notes, err);
         (void)close(source);
@@ -129,7 +128,10 @@ int named_volume_open(const struct job *job, const struct container_volume *v, c
     int notes = volume_notes_open(&place);
     if (notes < 0 && errno != ENOENT) return err_sys(err, errno, "opening %s", place.notes);
     if (notes >= 0) rc = fill(job, v, image, notes, directory, err);
+    while (rc && job_room_made(job, directory, err))
+        rc = fill(job, v, image, notes, directory, err);
     if (notes >= 0) (void)close(notes);
     (void)close(place.work_fd);
-    return rc ? rc : directory;
+    const Conclave__Secrets__Item *shipped = shipped_item(job, v);
+    return rc ? rc : shipped && !shipped->directory ? shipped_file_open(directory, err) : directory;
 }

@@ -14,6 +14,7 @@
 #include "agent/volumes/volumes_private.h"
 #include "base/log.h"
 #include "wire/container_request.h"
+#include "wire/task_labels.h"
 
 struct claim_item {
     struct volume *volume;
@@ -64,8 +65,9 @@ static struct volume_precondition precondition_of(const struct launch_task *laun
 /* ---- checking a launch ---- */
 
 static int provision(const struct volumes *v, struct volume *volume, const struct volume_precondition *expected,
-                     bool writes, struct err *err) {
+                     bool writes, bool watched, struct err *err) {
     enum volume_verdict verdict;
+    if (watched && !expected->expect) writes = false; /* until its file changes */
     int rc = volume_adopt(volume, expected, &verdict, err);
     if (rc == 0 && verdict == VOLUME_MAKE) {
         struct volume_mark mark;
@@ -73,6 +75,7 @@ static int provision(const struct volumes *v, struct volume *volume, const struc
         rc = volume_make(&volume->place, expected->expect ? &mark : NULL, !writes && v->level >= 2, err);
     }
     if (rc == 0 && writes) volume_note_drop(&volume->place, NOTE_UNWRITTEN);
+    if (rc == 0 && watched && !writes) rc = volume_watch_begin(volume, err);
     return rc ? rc : volume_refresh(volume, err);
 }
 
@@ -92,7 +95,8 @@ static int admit(struct volumes *v, const struct launch_task *launched, const st
             return ERR_FORBIDDEN;
         }
     }
-    if (rc == 0 && act) rc = provision(v, volume, &expected, !mount->read_only, &err);
+    bool watched = label_list_has(task_kept_files(launched->info), mount->source);
+    if (rc == 0 && act) rc = provision(v, volume, &expected, !mount->read_only, watched, &err);
     if (rc) (void)snprintf(ret_why, WORKLOAD_TEXT_MAX, "Cannot use the volume %.200s: %s", mount->source, err.text);
     return rc;
 }

@@ -84,6 +84,8 @@ void volumes_archive_handle(struct volumes *v, const struct http_request *reques
         http_reply_text(x, 503, "The agent is out of memory");
     } else if (strcmp(request->method, "GET") == 0) {
         save(v, volume, request);
+    } else if (strcmp(request->method, "POST") == 0 && is_set(request, "compare")) {
+        shipped_answer(volume, request);
     } else if (!piece_read(request, &piece)) {
         http_reply_text(x, 400, "Expecting load=ID of at most 64 bytes, offset=NUMBER, and hash= of 32 hex digits");
     } else if (strcmp(request->method, "POST") == 0) {

@@ -67,6 +67,7 @@ int volume_refresh(struct volume *volume, struct err *err) {
     const struct volume_state before = volume->state, *now = &volume->state;
     int rc = volume_inspect(&volume->place, &volume->state, err);
     if (rc) return rc;
+    (void)volume_watch(volume);
     int condition = volume_condition(now);
     if ((condition == FOUND(MISSING) || condition == FOUND(REPLACED)) && condition != volume_condition(&before))
         log_event(LOG_WARN, "volume_lost", "directory=%s %s", volume->place.directory,
@@ -150,6 +151,7 @@ void volumes_scan(struct volumes *v, bool recover) {
         struct volume *volume = v->table[i];
         if (recover) volume_recover(&volume->place);
         bool known = volume_refresh(volume, NULL) == 0;
+        if (known && v->recovered) volume_unwatch(v, volume);
         if (known && !volume->state.marked && volume->state.entry == ENTRY_NONE && !volume->users && !volume->refs) {
             volume_notes_discard(&volume->place);
             free(volume);
@@ -182,7 +184,7 @@ static bool describe(struct volume *volume, Conclave__Log__VolumeFound *ret) {
     ret->name = (char *)(uintptr_t)volume->name;
     if (volume->arrival.listed) return arrival_describe(&volume->arrival, ret);
     int condition = volume_condition(s);
-    if (condition == FOUND(PLAIN) && !volume->writers && (s->entry == ENTRY_EMPTY || s->unwritten)) return false;
+    if (condition == FOUND(PLAIN) && (s->unwritten || (!volume->writers && s->entry == ENTRY_EMPTY))) return false;
     ret->condition = (Conclave__Log__VolumeFound__Condition)condition;
     ret->has_mark = ret->has_generation = s->marked;
     ret->mark = (ProtobufCBinaryData){.data = s->mark.id, .len = sizeof s->mark.id};

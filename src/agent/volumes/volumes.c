@@ -28,6 +28,8 @@ void volumes_leader_lost(struct volumes *v) {
 static void on_tick(uv_timer_t *timer) {
     struct volumes *v = timer->data;
     if (clock_mono_ms() >= v->scan_ms) volumes_scan(v, false);
+    for (size_t i = 0; i < v->n; i++)
+        if (v->table[i]->writers) (void)volume_watch(v->table[i]);
     claims_grant(v);
     orders_run(v);
     loads_reap(v);

@@ -87,6 +87,15 @@ void volume_refusal_of(const struct volumes *v, const struct volume *volume, enu
 /* Sends the list if the leader has another one. */
 void volumes_report(struct volumes *v);
 
+/* A placeholder that is watched holds a shipped file, and becomes a volume when a copy writes that. */
+int volume_watch_begin(const struct volume *volume, struct err *err);
+/* Makes it a volume if that has happened. Returns whether it is watched, and is certain to be as it was shipped. */
+bool volume_watch(struct volume *volume);
+/* Deletes such a placeholder if no task has it. */
+void volume_unwatch(struct volumes *v, struct volume *volume);
+/* Answers how the volume differs from the files that were shipped into it, and how the request's Tree does. */
+void shipped_answer(const struct volume *volume, const struct http_request *request);
+
 /* Lets each waiting task mount its volumes, if no earlier task of its writer is left. */
 void claims_grant(struct volumes *v);
 void claims_free(struct volumes *v);

@@ -10,7 +10,10 @@
 
 #include "base/check.h"
 #include "cli/service/secret_client.h"
+#include "cli/service/shipped_edits.h"
+#include "services/spec/spec_files.h"
 #include "services/spec/spec_secrets.h"
+#include "wire/task_labels.h"
 
 struct planned_value {
     struct planned_value *next;
@@ -18,6 +21,8 @@ struct planned_value {
     const struct stack_value *value; /* NULL: it is external */
     uint64_t version;
     bool differs, wanted; /* from the newest version; by some service */
+    bool asked, arrives;  /* whether it would reach its volume */
+    const char *edit_for; /* a service whose volume is to get an edit, or NULL */
 };
 
 static int entry_compare(const struct dirent **a, const struct dirent **b) {
@@ -88,12 +93,38 @@ static void planned_want(const struct service_client *c, struct planned_value *p
     p->wanted = true;
 }
 
-/* Returns the use by which the service has filled that volume already, or NULL. */
-static const Conclave__Services__SecretUse *seed_before(const ServiceView *before, const char *name) {
-    const Conclave__Services__Spec *spec = before ? service_wanted(before).spec : NULL;
+/* Returns the use by which the service has that value in a volume already, or NULL. */
+static const Conclave__Services__SecretUse *use_before(const ServiceView *before, const char *name) {
+    const VersionRow *wanted = before ? service_version(before, before->services[0]->version) : NULL;
+    const Conclave__Services__Spec *spec = wanted ? service_wanted(before).spec : NULL;
     for (size_t i = 0; spec && i < spec->n_configs; i++)
-        if (spec->configs[i]->seed && !strcmp(spec->configs[i]->name, name)) return spec->configs[i];
+        if (!strcmp(spec->configs[i]->name, name) &&
+            (spec->configs[i]->seed || (wanted->written_files && label_list_has(wanted->written_files, name))))
+            return spec->configs[i];
     return NULL;
+}
+
+static void unkept_note(const struct service_client *c, const struct planned_value *p, const ServiceView *before) {
+    const ServiceRow *row = before->services[0];
+    const VersionRow *wanted = service_version(before, row->version);
+    if (wanted && !wanted->keeps_files && row->count <= 1 && spec_has_keepable_file(wanted->stored, p->name))
+        service_say(c,
+                    "note: what the present version of %s writes to %s ends with its copy; from feature level 3 on, "
+                    "the next version keeps it",
+                    row->name, p->value->source);
+}
+
+/* A service stays with the version that it has if an edit would not arrive, so that nothing restarts in vain. */
+static uint32_t shipped_version(struct service_client *c, struct planned_value *p, const char *service,
+                                const Conclave__Services__SecretUse *use, const ServiceView *before) {
+    const Conclave__Services__SecretUse *old = use_before(before, use->name);
+    bool is_edit = old && old->version != p->version;
+    if (!use->seed && before) unkept_note(c, p, before);
+    if (!use->seed && before && !old) return (uint32_t)p->version;
+    if (!p->asked) p->arrives = shipped_edits_arrive(c, p->role, p->value, service, is_edit);
+    p->asked = true;
+    if (is_edit && p->arrives) p->edit_for = service;
+    return is_edit && !p->arrives ? old->version : (uint32_t)p->version;
 }
 
 int values_plan(struct service_client *c, struct values_plan *plan, const struct stack *stack,
@@ -104,18 +135,20 @@ int values_plan(struct service_client *c, struct values_plan *plan, const struct
     for (size_t i = 0; (use = spec_secret(service->spec, i)); i++) {
         int rc = planned_find(c, plan, stack, role, use->name, &p);
         if (rc) return rc;
-        const Conclave__Services__SecretUse *seed = use->seed ? seed_before(before, use->name) : NULL;
+        bool shipped = p->value && (use->seed || spec_file_is_keepable(service->spec, use));
         use->has_version = true;
-        use->version = seed ? seed->version : (uint32_t)p->version;
-        if (!seed) planned_want(c, p);
-        if (seed && p->value && seed->version != p->version)
-            service_say(c, "note: %s has changed, but that does not reach %s, whose volume %s was filled before",
-                        p->value->source, service->name, use->name);
+        use->version = shipped ? shipped_version(c, p, service->name, use, before) : (uint32_t)p->version;
+        if (use->version == p->version) planned_want(c, p);
     }
     if (!service->spec->pull_secret) return 0;
     int rc = planned_find(c, plan, stack, role, service->spec->pull_secret, &p);
     if (rc == 0) planned_want(c, p);
     return rc;
+}
+
+void values_confirm(struct service_client *c, const struct values_plan *plan) {
+    for (const struct planned_value *p = plan->first; p; p = p->next)
+        if (p->edit_for) (void)shipped_edits_arrive(c, p->role, p->value, p->edit_for, false);
 }
 
 int values_apply(struct service_client *c, const struct values_plan *plan) {

@@ -19,5 +19,7 @@ int values_plan(struct service_client *c, struct values_plan *plan, const struct
                 const struct compose_service *service, const ServiceView *before);
 /* Sets those that have changed. */
 int values_apply(struct service_client *c, const struct values_plan *plan);
+/* Names the edits that have not arrived after all, because a copy has written to their volume since the plan. */
+void values_confirm(struct service_client *c, const struct values_plan *plan);
 
 #endif

@@ -267,7 +267,9 @@ static int up(struct up *u, struct stack_texts names) {
     if (rc) return rc;
     for (size_t i = 0; i < u->count; i++)
         u->awaited[i] = (struct awaited){.name = u->services[i]->name, .version = u->versions[i]};
-    return service_wait(c, &u->waiting, u->awaited, u->count);
+    rc = service_wait(c, &u->waiting, u->awaited, u->count);
+    if (rc == 0) values_confirm(c, &u->values);
+    return rc;
 }
 
 int up_main(int argc, char **argv) {

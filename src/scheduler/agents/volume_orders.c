@@ -8,6 +8,7 @@
 #include "base/hex.h"
 #include "net/credential.h"
 #include "scheduler/state/volumes/homes.h"
+#include "scheduler/state/volumes/written_files.h"
 #include "scheduler/state/services/service_steps.h"
 #include "scheduler/state/stock.h"
 #include "wire/executor_info.h"
@@ -19,6 +20,7 @@
 #define EXPECT(name) CONCLAVE__LINK__VOLUME_USE__EXPECT__##name
 #define ORDER(name)  CONCLAVE__LINK__VOLUME_ORDER__WHAT__##name
 
+_Static_assert(CAPABILITY_KEEPS_FILES == CONCLAVE__LINK__CAPABILITY__KEEPS_FILES, "as in link.proto");
 _Static_assert(CAPABILITY_KEEPS_VOLUMES == CONCLAVE__LINK__CAPABILITY__KEEPS_VOLUMES,
                "the state keeps the link's bits");
 _Static_assert(AGENT_VOLUMES_MAX == CONCLAVE__LINK__VOLUMES__LIMIT__VOLUMES_MAX, "one frame lists an agent's volumes");

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "scheduler/state/services/builds.h"
 #include "scheduler/state/services/desired.h"
+#include "scheduler/state/volumes/written_files.h"
 #include "services/spec/spec_task.h"
 #include "wire/task_view.h"
 
@@ -62,6 +63,7 @@ static Conclave__Log__TaskLaunch *launch_of(const struct state *state, const str
                                        .taken = taken,
                                        .allocation_role = service_role(state, service),
                                        .digest = *version->digest ? version->digest : NULL,
+                                       .kept_files = version_kept_files(state, version, arena),
                                        .image_volumes = version->keeps_image_volumes ? version->image_volumes : NULL,
                                        .pull = version_lacks_digest(version),
                                        .copy = &copy};

@@ -338,7 +338,9 @@
     X(280, cleared, FLAG)             /* what it depends on was there once, so it waits no more (order.h) */           \
     X(281, succeeded, FLAG)           /* a run of it has finished */                                                   \
     X(399, author, TEXT)              /* who made it (service_history.h); "": that is not known */                     \
-    X(400, replaces_early, FLAG)      /* it was made at a level that has that default: silence.h */
+    X(400, replaces_early, FLAG)      /* it was made at a level that has that default: silence.h */                    \
+    X(440, keeps_files, FLAG)         /* a file that its copy writes becomes a volume: written_files.h */              \
+    X(441, written_files, TEXT)       /* those that have, joined by ':' */
 
 #define SLOT_RECORD(X)                                                                                                 \
     X(1, number, U64)                                                                                                  \

@@ -52,8 +52,10 @@ static void file_mount(struct stack_reader *r, const struct tree_item *item, con
     use->mode = stack_format(r, "%04o", value->mode);
     use->has_writable = use->writable = !read_only;
     STACK_APPEND(r, r->spec, configs, use);
-    stack_note(r, item, "%.80s is shipped as the config %s%s", value->source, value->name,
-               read_only ? "" : "; what a copy writes to it ends with that copy");
+    const char *written = r->spec->global || (r->service->has_count && r->service->count > 1)
+                              ? "; with several copies, what one writes to it ends with that copy"
+                              : "; once the copy writes to it, it is kept as a volume of that name";
+    stack_note(r, item, "%.80s is shipped as the config %s%s", value->source, value->name, read_only ? "" : written);
 }
 
 void stack_relative_mount(struct stack_reader *r, const struct tree_item *item, const char *source, const char *target,
@@ -111,7 +113,7 @@ void stack_relative_step(struct stack_reader *r) {
         if (!value->item || strcmp(value->kind, SECRET_KIND_DIRECTORY) != 0) continue;
         if (!value->written) volume_forget(r->stack, value->name);
         if (value->written)
-            stack_note(r, value->item, "%.80s fills the volume %s when that is new; with :ro, each change is shipped",
+            stack_note(r, value->item, "%.80s fills the volume %s; edits arrive until a copy changes something there",
                        value->source, value->name);
         else
             stack_note(r, value->item, "%.80s is shipped as the config %s", value->source, value->name);

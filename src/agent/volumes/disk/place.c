@@ -232,6 +232,8 @@ static void init_flags_drop(const struct volume_place *p) {
     volume_note_drop(p, NOTE_UNOWNED);
     volume_note_drop(p, NOTE_BLANK);
     volume_note_drop(p, NOTE_UNWRITTEN);
+    volume_note_drop(p, NOTE_WATCHED);
+    volume_note_drop(p, NOTE_SHIPPED);
 }
 
 int volume_install(const struct volume_place *p, struct volume_mark *mark, struct err *err) {

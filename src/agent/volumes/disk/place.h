@@ -10,6 +10,8 @@
  *     new/                    a directory that is being made, fetched or loaded
  *     unowned, blank          flag files: a new directory still needs its owner, and its seed
  *     unwritten               a flag file: it was only ever mounted read-only
+ *     watched                 a flag file: it is mounted read-write, but stays `unwritten` while it is as it was shipped
+ *     shipped, and others     shipped.h
  *     seed.tmp/, seed/        the image's files while they are copied, and when they are whole
  *   volumes/ROLE/..N/         what is being deleted
  *   volumes/.locks            locks.h
@@ -30,6 +32,8 @@
 #define NOTE_UNOWNED      "unowned"
 #define NOTE_BLANK        "blank"
 #define NOTE_UNWRITTEN    "unwritten"
+#define NOTE_WATCHED      "watched"
+#define NOTE_SHIPPED      "shipped"
 #define NOTE_SEED         "seed"
 #define NOTE_SEED_TMP     "seed.tmp"
 

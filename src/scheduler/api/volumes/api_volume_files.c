@@ -23,7 +23,7 @@ static bool value_pass(const struct call *call, const char *name, struct buf *ta
 
 /* Only who may run as root in the role could leave a set-user-ID program in its volumes by a task. */
 static void archive_pass(const struct call *call, const struct agent *agent, const char *role) {
-    static const char *const passed[] = {"name", "live", "load", "offset", "last", "hash"};
+    static const char *const passed[] = {"name", "live", "load", "offset", "last", "hash", "compare"};
     char name[VALUE_BYTES] = "volume";
     bool privileges = caller_may(call->caller, RIGHT_ADMIN) || caller_runs(call->caller, role, "root");
     bool good = call_query_text(call, "name", name, sizeof name - strlen(".tar"));

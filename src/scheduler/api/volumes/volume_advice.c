@@ -7,6 +7,7 @@
 #include "scheduler/api/volumes/volume_users.h"
 #include "scheduler/planner/sharing.h"
 #include "scheduler/reader/volumes/volume_reasons.h"
+#include "services/spec/spec_files.h"
 
 #define LISTED_MAX 8 /* alarms of one code */
 
@@ -153,6 +154,7 @@ static void left_note(const struct request *w, struct volume_notes *ret) {
     const struct policy *old = &version->policy;
     struct policy learned = {0}; /* the new version will find these in its image again */
     policy_image_volumes_add(&learned, version->parsed, version->image_volumes);
+    policy_written_files_add(&learned, w->spec, version->written_files);
     for (const struct spec_mount *mount = old->mounts; mount < old->mounts + old->mount_count; mount++) {
         if (!mount->writes || policy_mount(&w->policy, mount->name) || policy_mount(&learned, mount->name)) continue;
         if (caches(w->spec, mount->name))

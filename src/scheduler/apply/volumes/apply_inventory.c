@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "scheduler/apply/volumes/apply_volumes.h"
+#include "scheduler/apply/volumes/apply_written_files.h"
 #include "scheduler/state/bounds.h"
 
 #define SIZE_NEWS 32 /* a size is news when it has changed by this part */
@@ -253,6 +254,7 @@ static void found_follow(struct apply *a, const struct agent *agent, const Found
         transfer_follow(a, source, agent, f);
     else
         directory_follow(a, volume ? volume : volume_add(a, f->role, f->name, agent), f);
+    if (!source && !volume) written_files_follow(a, state_volume_at(a->state, f->role, f->name, agent->uuid));
 }
 
 /* ---- no directory ---- */

@@ -190,6 +190,8 @@ static void version_write(struct json_writer *w, const struct view *view, const 
     if (*v->failure) member_string(w, "failure", v->failure);
     if (*v->digest) member_string(w, "digest", v->digest);
     if (v->same_build) member_bool(w, "same_build", true);
+    if (v->keeps_files) member_bool(w, "keeps_files", true);
+    if (*v->written_files) member_string(w, "written_files", v->written_files);
     if (v->rebalance) member_bool(w, "rebalance", true);
     if (from) member_u64(w, "from", from->ordinal);
     if (failed) member_string(w, "failed_task", failed->id);

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "scheduler/state/silence.h"
 #include "scheduler/state/volumes/volume_change.h"
+#include "services/spec/spec_files.h"
 #include "services/spec/stored_spec.h"
 
 /* ---- counters ---- */
@@ -124,6 +125,8 @@ bool version_parse(struct version *version) {
     version->parsed = stored_spec_unpack(spec.data, spec.len);
     if (!version->parsed || spec_read(version->parsed, &version->policy, NULL) != 0) return false;
     ingress_read(version->parsed, &version->ingress);
+    if (version->keeps_files ? !spec_has_keepable_file(version->parsed, NULL) : *version->written_files) return false;
+    policy_written_files_add(&version->policy, version->parsed, version->written_files);
     if (!version->keeps_image_volumes) return !*version->image_volumes;
     if (!version->parsed->stack || !version->parsed->image || !spec_image_volumes_valid(version->image_volumes))
         return false;

@@ -1,0 +1,124 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/service/shipped_edits.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "cli/service/volume_find.h"
+#include "cli/term/plain.h"
+#include "services/spec/spec_secrets.h"
+#include "wire/protobuf.h"
+#include "wire/secrets/tree.h"
+#include "wire/volume_stream.h"
+
+#define ASK_MS     10000
+#define PATH_BYTES 4096
+
+static bool is_directory(const struct stack_value *value) {
+    return !strcmp(value->kind, SECRET_KIND_DIRECTORY);
+}
+
+static ProtobufCBinaryData tree_of(struct service_client *c, const struct stack_value *value) {
+    Conclave__Secrets__Tree tree = CONCLAVE__SECRETS__TREE__INIT;
+    Conclave__Secrets__Tree__Entry file = CONCLAVE__SECRETS__TREE__ENTRY__INIT, *entries[] = {&file};
+    if (is_directory(value)) return value->bytes;
+    file.path = (char *)SHIPPED_FILE;
+    file.mode = value->mode;
+    file.has_content = true;
+    file.content = value->bytes;
+    tree.entries = entries;
+    tree.n_entries = 1;
+    uint8_t *packed = arena_alloc(&c->arena, conclave__secrets__tree__get_packed_size(&tree));
+    CHECK(packed);
+    return (ProtobufCBinaryData){conclave__secrets__tree__pack(&tree, packed), packed};
+}
+
+/* Returns the agent's answer, or NULL with an error. */
+static const char *agent_ask(struct service_client *c, const VolumeRow *v, ProtobufCBinaryData tree, struct err *err) {
+    struct answer answer;
+    struct buf path;
+    if (!v->agent_id) return (void)err_set(err, ERR_NOT_FOUND, "the cluster has forgotten that machine"), NULL;
+    buf_init(&path, PATH_BYTES);
+    (void)buf_append_str(&path, VOLUMES_PATH "/archive?compare=true&agent=");
+    url_component(v->agent_id, &path);
+    (void)buf_append_str(&path, "&role=");
+    url_component(v->role, &path);
+    CHECK(buf_printf(&path, "&name=%s%c", v->name, '\0') == 0);
+    const struct request request = {.method = "POST",
+                                    .path = (const char *)path.data,
+                                    .bytes = tree.data,
+                                    .byte_count = tree.len,
+                                    .headers = {"Content-Type: " VOLUME_STREAM_TYPE},
+                                    .timeout_ms = ASK_MS};
+    int rc = client_ask(&c->o, &request, &answer, err);
+    buf_done(&path);
+    if (rc == ERR_INVALID) (void)err_set(err, rc, "a master or that agent is too old; see conclave upgrade check");
+    if (rc) return NULL;
+    const char *text = arena_strndup(&c->arena, answer.body.len ? (const char *)answer.body.data : "", answer.body.len);
+    answer_done(&answer);
+    CHECK(text);
+    return text;
+}
+
+/* Returns the rests of the lines that begin with the word, joined by commas. */
+static char *names_of(struct service_client *c, const char *answer, const char *word) {
+    char *ret = arena_alloc(&c->arena, strlen(answer) + 1), *end = ret;
+    size_t len = strlen(word);
+    CHECK(ret);
+    for (const char *line = answer; *line; line += strcspn(line, "\n"), line += *line == '\n')
+        if (!strncmp(line, word, len) && line[len] == ' ')
+            end = mempcpy(stpcpy(end, end == ret ? "" : ", "), line + len + 1, strcspn(line + len + 1, "\n"));
+    *end = '\0';
+    text_plain(ret);
+    return ret;
+}
+
+static void conflict_tell(struct service_client *c, const struct stack_value *value, const char *service,
+                          const char *edited, const char *changed) {
+    service_say(c, "note: %s has changed, but that does not reach %s, because a copy has written to the volume %s",
+                value->source, service, value->name);
+    if (is_directory(value)) service_say(c, "  edited here: %s", edited);
+    if (is_directory(value)) service_say(c, "  changed by a copy: %s", changed);
+    service_say(c,
+                "  To begin anew with your files: conclave stop, conclave volume save %s FILE for what the copy wrote, "
+                "conclave volume rm %s, and conclave up. Mount it with :ro if no copy needs to write there.",
+                value->name, value->name);
+}
+
+static bool arrives_at(struct service_client *c, const VolumeRow *v, const struct stack_value *value,
+                       const char *service, bool is_new) {
+    struct err err = {0};
+    const char *answer = agent_ask(c, v, tree_of(c, value), &err);
+    if (answer && strncmp(answer, SHIPPED_UNKNOWN, strlen(SHIPPED_UNKNOWN)) != 0) {
+        const char *edited = names_of(c, answer, SHIPPED_EDITED), *changed = names_of(c, answer, SHIPPED_CHANGED);
+        if (*edited && *changed) conflict_tell(c, value, service, edited, changed);
+        return !*changed;
+    }
+    text_plain(err.text);
+    if (is_new && answer)
+        service_say(c,
+                    "note: %s has changed, but that does not reach %s yet, because it is not known whether a copy has "
+                    "changed the volume %s; conclave restart %s finds that out, and then repeat this",
+                    value->source, service, value->name, service);
+    else if (is_new)
+        service_say(c,
+                    "note: %s has changed, but that does not reach %s yet, because its volume on %s cannot be read: %s",
+                    value->source, service, v->machine, err.text);
+    return false;
+}
+
+bool shipped_edits_arrive(struct service_client *c, const char *role, const struct stack_value *value,
+                          const char *service, bool is_new) {
+    VolumeList *list = NULL;
+    if (volumes_get(c, &(struct volume_query){.name = value->name, .role = role}, &c->arena, &list)) {
+        text_plain(c->err.text);
+        if (is_new)
+            service_say(c, "note: %s has changed, but that does not reach %s: %s", value->source, service, c->err.text);
+        return false;
+    }
+    for (size_t i = 0; i < list->n_volumes; i++)
+        if (list->volumes[i]->current && strcmp(list->volumes[i]->state, "new") != 0 &&
+            !arrives_at(c, list->volumes[i], value, service, is_new))
+            return false;
+    return true;
+}

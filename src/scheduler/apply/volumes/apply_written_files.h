@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The changes by which a written file becomes a volume of its service (state/volumes/written_files.h). */
+#ifndef CONCLAVE_SCHEDULER_APPLY_VOLUMES_APPLY_WRITTEN_FILES_H
+#define CONCLAVE_SCHEDULER_APPLY_VOLUMES_APPLY_WRITTEN_FILES_H
+
+#include "scheduler/apply/apply.h"
+#include "scheduler/state/volumes/written_files.h"
+
+/* For a version that is being made, and has its service. */
+void written_files_begin(struct apply *a, struct version *version);
+/* For a volume that an agent has reported for the first time. */
+void written_files_follow(struct apply *a, const struct volume *volume);
+
+#endif
