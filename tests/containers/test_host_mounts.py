@@ -2,6 +2,7 @@
 """Host paths in stacks, and the keys that a service gets from the others. tests/unit/test_host_paths.c has the
 variants of placement. Both agents see the same files, so the tests ask where a copy runs."""
 
+import contextlib
 import json
 import os
 import shutil
@@ -18,14 +19,27 @@ pytestmark = needs_root
 IDLE = {**ALONE, "sh": ""}
 
 
+def older_write(site, version: str) -> None:
+    mount = {"type": "bind", "source": f"{WHERE}/older/data", "target": "/data", "bind": {"create_host_path": False}}
+    site.write({"db": {**ALONE, "sh": f"echo {version}", "volumes": [mount]}})
+
+
 @pytest.fixture(scope="module")
 def running():
+    """The stack `older` runs since before the cluster had feature level 3."""
     enter("host_mounts")
     os.environ["no_proxy"] = "*"
     made = Site()
+    made.cluster.masters[0].arguments += ["--feature-level", "2"]
     try:
         made.cluster.start()
         made.cluster.ready(PATIENCE)
+        (WHERE / "older" / "data").mkdir(parents=True)
+        with contextlib.chdir(WHERE / "older"):
+            older_write(made, "1")
+            made.up("-p", "older")
+            made.plan_at_level_2 = made.typed("up", "--plan", "-p", "older")
+        made.typed("config", "set", "level", "3", status=None)  # a released program has no such level
         yield made
     finally:
         print(made.cluster.tails())
@@ -112,6 +126,22 @@ def test_a_path_that_could_not_be_mounted_gets_no_home(site):
     assert not site.data.exists() and homes(site) == []
 
 
+def test_a_service_from_before_the_level_is_unchanged_and_its_next_version_stays_where_it_runs(site):
+    def copy() -> dict:
+        return site.view("older-db")["copies"][0]
+
+    before = copy()
+    older_write(site, "1")
+    for said in site.plan_at_level_2, Site.up(site, "-p", "older"):
+        assert "older-db: unchanged" in said and "may move away from its host paths until its next change" in said
+    assert copy()["task"] == before["task"]
+    older_write(site, "2")
+    Site.up(site, "-p", "older")
+    assert copy()["task"] != before["task"] and copy()["host"] == before["host"]
+    assert "may move away" not in site.typed("up", "--plan", "-p", "older")
+    site.typed("down", "-d", "-p", "older")
+
+
 def moves(site, **keys) -> bool:
     """Whether an update takes a writer of the path to the other machine."""
     for host in "a1", "a2":
@@ -149,6 +179,7 @@ def test_nothing_restarts_when_other_services_come_and_go(site):
         "viewer": {**IDLE, "volumes": [f"{site.data}:/data:ro"], "depends_on": ["files"]},
         "guest": {"sh": "", "network_mode": "service:vpn", "volumes": ["queue:/data"]},
     }
+    site.data.mkdir()
     site.write({**own, **tool, "waiter": waiter}, volumes=volumes)
     site.up()
     tasks = {name: copies(site, name, "task") for name in own}
@@ -161,6 +192,7 @@ def test_nothing_restarts_when_other_services_come_and_go(site):
 
 def test_the_owner_of_a_network_stays_with_the_path_of_its_guest(site):
     guest = {"sh": "", "network_mode": "service:vpn", "volumes": [f"{site.data}:/data"]}
+    site.data.mkdir()
     for version in "12":
         site.write({"vpn": {"sh": f"echo {version}"}, "guest": guest})
         site.up()

@@ -156,6 +156,7 @@ static void left_note(const struct request *w, struct volume_notes *ret) {
     policy_image_volumes_add(&learned, version->parsed, version->image_volumes);
     policy_written_files_add(&learned, w->spec, version->written_files);
     for (const struct spec_mount *mount = old->mounts; mount < old->mounts + old->mount_count; mount++) {
+        if (is_host_path(mount->name)) continue;
         if (!mount->writes || policy_mount(&w->policy, mount->name) || policy_mount(&learned, mount->name)) continue;
         if (caches(w->spec, mount->name))
             NOTE("the volume %.60s becomes a cache, so a new copy may start on another machine without its files",
@@ -175,6 +176,11 @@ static const char *first_written(const struct policy *policy) {
 }
 
 static void copies_note(const struct policy *policy, struct volume_notes *ret) {
+    if (is_host_path(first_written(policy))) {
+        NOTE("all copies share the host path %.100s, so they run on its machine; x-shared-paths lets them spread",
+             first_written(policy));
+        return;
+    }
     if (policy_mount(policy, first_written(policy))->shared) {
         NOTE("all copies share the volume %.60s, so they run on its machine; x-per-copy: true gives each its own",
              first_written(policy));

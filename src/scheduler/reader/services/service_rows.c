@@ -9,6 +9,7 @@
 #include "scheduler/reader/services/copy_rows.h"
 #include "scheduler/reader/demand.h"
 #include "scheduler/reader/services/diagnosis.h"
+#include "scheduler/state/volumes/host_paths.h"
 #include "scheduler/state/networks.h"
 #include "scheduler/reader/machines.h"
 #include "scheduler/reader/services/order_reasons.h"
@@ -66,15 +67,21 @@ static void networks_write(struct json_writer *w, const struct state *state, con
     texts_write(w, "public_ports", spec->public_ports, spec->n_public_ports);
 }
 
-static void stack_write(struct json_writer *w, const struct version *version) {
+static void stack_write(struct json_writer *w, const struct state *state, const struct version *version) {
     const struct policy *policy = &version->policy;
     member_string(w, "stack", version->parsed->stack);
     member_string(w, "stack_service", version->parsed->stack_service);
     if (version->parsed->global) member_bool(w, "global", true);
     member_array(w, "volumes");
     for (uint32_t i = 0; i < policy->mount_count; i++)
-        json_string(w, policy->mounts[i].name);
+        if (!is_host_path(policy->mounts[i].name)) json_string(w, policy->mounts[i].name);
     json_end_array(w);
+    if (!state_keeps_paths(state)) return;
+    member_array(w, "host_paths");
+    for (uint32_t i = 0; i < policy->mount_count; i++)
+        if (is_host_path(policy->mounts[i].name)) json_string(w, policy->mounts[i].name);
+    json_end_array(w);
+    member_bool(w, "knows_paths", version->knows_paths || !spec_has_host_paths(version->parsed));
 }
 
 static void row_write(struct json_writer *w, const struct state *state, const struct diagnosis *d) {
@@ -104,7 +111,7 @@ static void row_write(struct json_writer *w, const struct state *state, const st
     spec_command_write(w, wanted->parsed);
     if (*wanted->digest) member_string(w, "digest", wanted->digest);
     if (*s->source) member_string(w, "source", s->source);
-    if (wanted->parsed->stack) stack_write(w, wanted);
+    if (wanted->parsed->stack) stack_write(w, state, wanted);
     networks_write(w, state, s);
     member_string(w, "framework", state_framework(state, s->framework)->id);
     member_u64(w, "created_wall_ms", s->created_wall_ms);
