@@ -190,7 +190,6 @@ static void stack_labels_add(struct arena *arena, Mesos__V1__Labels *to, const s
         label_add(arena, to, LABEL_IMAGE_VOLUMES, (char *)(recipe->image_volumes ? LABEL_REPORT : LABEL_LAYER));
     label_add(arena, to, LABEL_KEPT_FILES, (char *)recipe->kept_files);
     label_add(arena, to, LABEL_HOST_PATHS, (char *)recipe->host_paths);
-    label_add(arena, to, LABEL_KEPT_FILES, (char *)recipe->kept_files);
     if (!h) return;
     label_add(arena, to, LABEL_START_INTERVAL,
               number_text(arena, h->has_start_interval_ms ? h->start_interval_ms : START_CHECK_MS));
