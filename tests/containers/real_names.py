@@ -46,7 +46,8 @@ MEMBER = """
 x-member: &member
   image: DEBIAN
   command: [etcd, --data-dir=/tmp/data, --listen-peer-urls=http://0.0.0.0:2380, --listen-client-urls=http://0.0.0.0:2379]
-  healthcheck: {test: [CMD, etcdctl, endpoint, health], interval: 2s, start_interval: 1s, start_period: 30s, timeout: 20s}
+  healthcheck:
+    {test: [CMD, etcdctl, endpoint, health], interval: 2s, start_interval: 1s, start_period: 30s, timeout: 20s}
   stop_signal: SIGKILL
   x-drain: 0s
 services:
@@ -102,7 +103,8 @@ def test_nginx_follows_a_backend_through_an_update(hosts, backend):
         hosts.down("site")
 
 
-@pytest.mark.parametrize("stack, services", [("three", THREE_SERVICES), ("one", THREE_COPIES)], ids=["services", "copies"])
+@pytest.mark.parametrize("stack, services", [("three", THREE_SERVICES), ("one", THREE_COPIES)],
+                         ids=["services", "copies"])
 def test_three_members_of_etcd_find_each_other(hosts, stack, services):
     names = [f"three-etcd{n}" for n in (1, 2, 3)] if stack == "three" else ["one-etcd"]
     up(hosts, stack, MEMBER + services)
@@ -111,7 +113,8 @@ def test_three_members_of_etcd_find_each_other(hosts, stack, services):
     assert hosts.inside(names[0], "etcdctl member list").count(", started, ") == 3
     hosts.inside(names[0], "etcdctl put greeting hello")
     for member in "etcd1", "etcd2", "etcd3":
-        assert hosts.inside(names[-1], f"etcdctl --endpoints {member}:2379 get greeting").split() == ["greeting", "hello"]
+        told = hosts.inside(names[-1], f"etcdctl --endpoints {member}:2379 get greeting")
+        assert told.split() == ["greeting", "hello"]
     hosts.down(stack)
 
 

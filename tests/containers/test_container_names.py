@@ -65,7 +65,8 @@ def run(hosts: Hosts, copy: dict, line: str) -> str:
 def looked_up(hosts: Hosts, copy: dict, *names: str) -> dict:
     """The addresses that 127.0.0.11 gives for each name."""
     told = run(hosts, copy, "; ".join(f"echo @; nslookup -type=a {name} 127.0.0.11" for name in names))
-    return {name: set(re.findall(r"Address: ([\d.]+)$", part, re.M)) for name, part in zip(names, told.split("@")[1:])}
+    parts = zip(names, told.split("@")[1:], strict=True)
+    return {name: set(re.findall(r"Address: ([\d.]+)$", part, re.M)) for name, part in parts}
 
 
 def resolves(hosts: Hosts, copy: dict, wanted: dict) -> None:
@@ -103,7 +104,8 @@ def test_dockers_resolver_answers_by_udp_and_tcp(hosts):
 
 
 def test_services_and_containers_have_dockers_names(hosts):
-    (app,), (named,), (one, two) = running(hosts, "shop-app"), running(hosts, "shop-named"), running(hosts, "shop-db", 2)
+    (app,), (named,) = running(hosts, "shop-app"), running(hosts, "shop-named")
+    one, two = running(hosts, "shop-db", 2)
     assert reached(hosts, app, "shop-db-2") == two["task"]
     db, host_name = virtual(hosts, "shop-db"), run(hosts, two, "hostname")
     wanted = {
@@ -123,8 +125,8 @@ def test_services_and_containers_have_dockers_names(hosts):
 
 
 def test_an_address_leads_back_to_its_name(hosts):
-    (app,), (hidden,), (one, _) = running(hosts, "shop-app"), running(hosts, "shop-hidden"), running(hosts, "shop-db", 2)
-    (db,) = virtual(hosts, "shop-db")
+    (app,), (hidden,) = running(hosts, "shop-app"), running(hosts, "shop-hidden")
+    (one, _), (db,) = running(hosts, "shop-db", 2), virtual(hosts, "shop-db")
     for address, words in ((one["network_address"], "name = shop-db-1.shop_default"), (db, "name = db.shop_default"),
                            (hidden["network_address"], "NXDOMAIN")):
         assert words in run(hosts, app, f"nslookup {address} 127.0.0.11")
@@ -156,11 +158,11 @@ services:
       OURS: '{{.Service.Name}} {{.Task.Slot}} {{.Task.ID}} {{.Node.Hostname}} {{index .Service.Labels "a.b"}}'
       TASK: "{{.Task.Name}}"
       NODE: "{{.Node.ID}}"
-      OTHERS: "%s"
+      OTHERS: "BRACES"
     deploy: {replicas: 2, labels: {a.b: c}}
-""" % others)
+""".replace("BRACES", others))
     copies = running(hosts, "tpl-node", 2)
-    for slot, (copy, peer) in enumerate(zip(copies, reversed(copies)), 1):
+    for slot, (copy, peer) in enumerate(zip(copies, reversed(copies), strict=True), 1):
         told = run(hosts, copy, 'hostname; printf "%s\\n" "$OURS" "$OTHERS" "$TASK" "$NODE"').splitlines()
         assert told[:3] == [f"{copy['host']}-n{slot}", f"tpl_node {slot} {copy['task']} {copy['host']} c", others]
         assert told[4] in hosts.cli("agent", "ls", "-o", "json").stdout
@@ -188,12 +190,12 @@ services:
   web:
     <<: *quick
     ports: ["8080:8000"]
-    healthcheck: {test: test -e /tmp/healthy, %s}
+    healthcheck: {test: test -e /tmp/healthy, PATIENT}
     deploy: {replicas: 2}
   client: *quick
   traefik: *quick
 networks: {default: {name: shop_default, external: true}}
-""" % PATIENT, "--detach")
+""".replace("PATIENT", PATIENT), "--detach")
     (client,), (proxy,), (one, two) = (running(hosts, "late-client"), running(hosts, "late-traefik"),
                                        running(hosts, "late-web", 2))
     (stranger,), (address,) = running(hosts, "shop-app"), virtual(hosts, "late-web")
