@@ -5,6 +5,8 @@
 #include "cli/service/app_files.h"
 #include "cli/service/commands.h"
 #include "cli/service/names.h"
+#include "cli/service/namesakes.h"
+#include "cli/service/restarts.h"
 #include "cli/service/role_hints.h"
 #include "cli/term/print.h"
 #include "services/spec/spec_defaults.h"
@@ -20,9 +22,14 @@ bool service_compare(const struct service_client *c, struct compose_service *ser
         service->spec->user = old.spec->image ? (char *)options_user() : old.spec->user;
     app_choices_keep(service->spec, old.spec);
     spec_defaults_settle(service->spec, old.spec, SPEC_DEFAULTS_LEVEL);
+    restarts_keep(service, before);
     if (!service->role) service->role = old.role;
     if (!service->has_count && !service->spec->schedule) service->has_count = old.has_count, service->count = old.count;
-    return compose_diff(&old, service, c->show_values, ret) > 0;
+    if (compose_diff(&old, service, c->show_values, ret) > 0) return true;
+    if (spec_names_lack(old.spec))
+        fprintf(stderr, "conclave: note: %s: %s until its next change at feature level %d\n", service->name,
+                spec_names_lack(old.spec), SPEC_DOCKER_NAMES_LEVEL);
+    return false;
 }
 
 static int put_and_wait(struct service_put *p, const struct compose_service *service, const ServiceView *before) {
@@ -140,7 +147,7 @@ static int update(struct service_put *p) {
         (void)err_set(&c->err, ERR_INVALID, "give a new command, or flags for what is to change");
         return usage_error(&c->err);
     }
-    int rc = service_need(c, p->name, &before);
+    int rc = service_need_own(c, p->name, NULL, &before);
     if (rc) return rc;
     p->name = before->services[0]->name;
     struct compose_service service = service_wanted(before);
