@@ -29,7 +29,8 @@ services:
     command: SERVE
     environment: {V: VERSION}
     stop_signal: SIGKILL
-    healthcheck: {x-tcp: true, x-port: 8000, interval: 1s, timeout: 60s}
+    expose: [8000]
+    healthcheck: {x-tcp: true, interval: 1s, timeout: 60s}
     deploy: {replicas: 2, update_config: {monitor: 0s}}
 configs:
   proxy:

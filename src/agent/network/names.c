@@ -132,7 +132,8 @@ static bool network_strip(struct query *q, const char *network, size_t len) {
 
 /* Every name that is derived from a service begins with its stack's. This saves making them for other names. */
 static bool begins_as(struct query q, const Service *s) {
-    size_t len = s->stack && s->n_names ? strlen(s->stack) : q.len, more = s->n_names ? strlen(s->names[0]) : 0;
+    if (!s->stack || !s->n_names) return false;
+    size_t len = strlen(s->stack), more = strlen(s->names[0]);
     return q.len > len + more && !strncasecmp(q.name, s->stack, len) &&
            !strncasecmp(q.name + len + 1, s->names[0], more);
 }
