@@ -168,6 +168,15 @@ def test_edits_of_a_directory_arrive_until_a_copy_changes_it(site):
     site.up("conf")
     assert seen() == edited
 
+    for note in site.volume(".conf_local_conf", site.copy("conf-web")["host"]).glob("shipped"):
+        note.unlink()  # as if an older agent had filled it
+    (top / "conf/same").write_text("y")
+    assert "conclave restart conf-" in site.up("conf") and seen() == edited
+    site.typed("restart", "conf-web")
+    site.up("conf")
+    edited["same"] = "y"
+    assert seen() == edited
+
     site.inside("conf-web", "echo mine >/conf/new/own")
     (top / "conf/a").write_text("three")
     task, said = site.copy("conf-web")["task"], site.up("conf")
@@ -187,7 +196,7 @@ def test_edits_of_a_directory_arrive_until_a_copy_changes_it(site):
 
 IDS = 0, 1, 65534, 2**21, 2**31 - 1, 2**31, 2**32 - 2
 SECONDS = 0, -1, -2, -(2**31) + 1, 2**31, 2**33, 1_700_000_000
-PIECES = b"a", b"=", b"%", b"%3D", b"%25", b" ", b"\n", b"\\", b"\xff", b"\xc3", b"..", b"-", b"._", "é".encode(), "e\u0301".encode()  # fmt: skip
+PIECES = [*b"a|=|%|%3D|%25| |\n|\\|\xff|\xc3|..|-|._".split(b"|"), "é".encode(), "e\u0301".encode()]
 
 
 def odd_name(rng: random.Random, most: int) -> bytes:

@@ -3,11 +3,13 @@
 
 #include "maintenance_random.h"
 #include "scheduler/state/command.h"
+#include "scheduler/state/secrets.h"
 #include "scheduler/state/volumes/volumes.h"
 
 #define MAKE(...)       make_packed(COMMAND(__VA_ARGS__)->message)
 #define ONE_OF(choices) ((char *)(choices)[below(draw, sizeof(choices) / sizeof *(choices))])
 #define RAISED_AT       1500 /* index */
+#define SHIPPED_NAME    (char *)"shop_local_a"
 
 static uint32_t below(struct draw *draw, uint32_t n) {
     return draw->below(draw->ctx, n);
@@ -40,6 +42,26 @@ static void stack_draw(struct draw *draw, char *name, Conclave__Services__Spec *
     spec->n_shared_paths = below(draw, 8) == 0;
 }
 
+/* A service of that stack with a file that its copy may write. */
+static void file_mount(char *name, Conclave__Services__Spec *spec) {
+    static Conclave__Services__SecretUse use, *list = &use;
+    conclave__services__secret_use__init(&use);
+    use.name = SHIPPED_NAME;
+    use.has_version = use.has_writable = use.writable = true;
+    use.version = 1;
+    spec->stack = (char *)"shop";
+    spec->stack_service = name;
+    spec->image = (char *)"oci:/image:1";
+    spec->configs = &list;
+    spec->n_configs = 1;
+}
+
+static struct made file_ship(void) {
+    static uint8_t sealed[SECRET_SEAL_BYTES + 4];
+    return MAKE(secret_set, .role = (char *)"*", .name = SHIPPED_NAME, .version = 1, .kind = (char *)"config",
+                .key_id = {16, sealed}, .sealed = {sizeof sealed, sealed});
+}
+
 static struct made random_put(struct draw *draw, const struct state *state) {
     static const char *const names[] = {"web", "db", "job"}, *const sources[] = {NULL, NULL, NULL, "other"};
     static const char *const firsts[] = {"data:/data", "data:/data", "data:/data:ro", "wal:/data"};
@@ -55,6 +77,10 @@ static struct made random_put(struct draw *draw, const struct state *state) {
     update.has_monitor_ms = true;
     update.order = below(draw, 8) ? NULL : (char *)"start-first";
     if (state_config(state)->level >= HOST_PATHS_LEVEL && below(draw, 4) == 0) stack_draw(draw, name, &spec);
+    if (state_config(state)->level >= 3 && below(draw, 4) == 0) {
+        if (!state_secret(state, "*", SHIPPED_NAME, 1)) return file_ship();
+        file_mount(name, &spec);
+    }
     return MAKE(service_put, .name = name, .spec = &spec, .source = ONE_OF(sources), .has_count = *name == 'w',
                 .count = 1 + below(draw, 3));
 }
@@ -67,6 +93,7 @@ static void found_draw(struct draw *draw, const struct state *state, Conclave__L
     conclave__log__volume_found__init(ret);
     ret->role = v ? v->role : (char *)"*";
     ret->name = v ? v->name : ONE_OF(names);
+    if (!v && state_secret(state, "*", SHIPPED_NAME, 1) && below(draw, 2)) ret->name = SHIPPED_NAME;
     ret->condition =
         below(draw, 2) ? FOUND(KEPT) : (Conclave__Log__VolumeFound__Condition)(1 + below(draw, FOUND(MOVED)));
     ret->has_mark = ret->condition != FOUND(PLAIN);
