@@ -10,7 +10,7 @@
  *     new/                    a directory that is being made, fetched or loaded
  *     unowned, blank          flag files: a new directory still needs its owner, and its seed
  *     unwritten               a flag file: it was only ever mounted read-only
- *     watched                 a flag file: it is mounted read-write, but stays `unwritten` while it is as it was shipped
+ *     watched                 a flag file: it is mounted read-write, but stays `unwritten` while it is as shipped
  *     shipped, and others     shipped.h
  *     seed.tmp/, seed/        the image's files while they are copied, and when they are whole
  *   volumes/ROLE/..N/         what is being deleted
