@@ -62,6 +62,7 @@ static const char *label_read(const char *key, const char *value, struct task_la
         (void)number_parse(value, strlen(value), UINT32_MAX, &ret->early_interval_ms);
     if (!strcmp(key, LABEL_IMAGE_CHECK)) ret->image_check = value;
     if (!strcmp(key, LABEL_IMAGE_VOLUMES)) ret->image_volumes = value;
+    if (!strcmp(key, LABEL_HOST_PATHS)) ret->host_paths = value;
     if (strncmp(key, LABEL_PREFIX, strlen(LABEL_PREFIX)) != 0) return NULL;
     return "is not known: use " LABEL_WORKING_DIR ", " LABEL_STOP_SIGNAL ", " LABEL_STOP_SCOPE ", " LABEL_CHECK_ADDRESS
            " or another prefix";

@@ -36,13 +36,21 @@
 #define IMAGE_VOLUMES_BYTES  1024
 enum { OWN_INTERVAL = 'i', OWN_TIMEOUT = 't', OWN_START_PERIOD = 'p', OWN_START_INTERVAL = 's', OWN_RETRIES = 'r' };
 
+/* With this label the agent makes the missing directories among the host paths that the task may mount. Its value lists
+ * the directories that it must never make, also as the parent of another, joined by ':'. LABEL_NONE makes none at all.
+ * Once the paths are mounted, the task's status has the same label. There it lists those that are no files of this
+ * machine's own: sockets, devices, what /run has in memory, and what lies on a network, cluster or FUSE file system. */
+#define LABEL_HOST_PATHS "conclave/host_paths"
+#define LABEL_NONE       "none"
+#define HOST_PATHS_BYTES 4096 /* of either value, with its NUL */
+
 /* Two more for a health check. Until its first result it runs after the milliseconds of LABEL_EARLY_INTERVAL, if that
  * is sooner. It passes only if the probe in each LABEL_ALSO_CHECKED passes too (health_probe_read). */
 #define LABEL_EARLY_INTERVAL "conclave/early_interval"
 #define LABEL_ALSO_CHECKED   "conclave/also_checked"
 
-/* These named volumes, joined by ':', each hold one file that the task's secrets bring. The agent does not report such a
- * volume until that file has been written. */
+/* These named volumes, joined by ':', each hold one file that the task's secrets bring. The agent does not report such
+ * a volume until that file has been written. */
 #define LABEL_KEPT_FILES "conclave/kept_files"
 
 /* The task belongs to the batch of this number, so its last status carries a conclave.batches.TaskEnd. */
@@ -70,6 +78,7 @@ struct task_labels {
     bool spared;                                   /* LABEL_UNHEALTHY */
     uint64_t start_interval_ms, early_interval_ms; /* 0: not set */
     const char *image_check, *image_volumes;       /* borrowed, or NULL */
+    const char *host_paths;                        /* likewise */
 };
 
 /* ERR_INVALID: a label with our prefix is unknown, is repeated, or has a wrong value. */

@@ -63,6 +63,10 @@ def copies(site, name: str, key: str = "host") -> list:
     return [copy[key] for copy in site.view(f"{site.name}-{name}")["copies"]]
 
 
+def why_awaited(site, name: str, words: str) -> None:
+    wait_until(words, PATIENCE, lambda: words in site.typed("why", f"{site.name}-{name}", status=None), 0.2)
+
+
 def homes(site) -> list:
     rows = json.loads(site.cluster.conclave("volume", "ls", "-o", "json", status=0).stdout)["volumes"]
     return [(row["name"], row["machine"]) for row in rows if row["name"].startswith(f"{WHERE / site.name}/")]
@@ -96,8 +100,7 @@ def test_a_single_copy_stays_with_its_path_and_stops_first_and_its_readers_follo
     assert "is a host path, whose files stay" in site.typed("volume", "move", site.data, other, status=1)
     site.typed("agent", "drain", *home)
     site.typed("restart", "-d", f"{site.name}-db")
-    waits = f"for {home[0]}, which has {site.data}"
-    wait_until("the reason", PATIENCE, lambda: waits in site.typed("why", f"{site.name}-db", status=None), 0.2)
+    why_awaited(site, "db", f"for {home[0]}, which has {site.data}")
     site.typed("agent", "undrain", *home)
     site.typed("down", "-p", site.name)
     assert "forgotten" in site.typed("volume", "rm", site.data)
@@ -112,7 +115,8 @@ def test_a_missing_directory_is_made_at_its_first_use_and_never_at_its_home(site
     home = copies(site, "app")
     site.typed("down", "-p", site.name)
     shutil.rmtree(site.data)
-    assert "is missing on this agent, and is not made" in site.up(status=1)
+    site.typed("up", "-d", "-p", site.name)
+    why_awaited(site, "app", "is missing on this agent, and is not made")
     assert not site.data.exists() and homes(site) == [(str(path), *home)]
     site.typed("volume", "abandon", path)
     site.until(name, lambda view: view["services"][0]["running"])

@@ -83,6 +83,7 @@ static void job_keep(struct arena *arena, const struct compose_service *service,
     schedule->awaited = stored->schedule->awaited;
     ret->schedule = schedule;
     if (service->restart_implied) ret->restart = NULL;
+    if (ret->health && ret->health->of_image) ret->health = NULL; /* as compose_finish does for a job */
 }
 
 /* ---- all of them ---- */
@@ -96,10 +97,9 @@ static bool specs_differ(Spec *a, Spec *b) {
     return count > 0;
 }
 
-void derived_keys_keep(struct arena *arena, const struct compose_file *file, struct compose_service *service,
-                       const ServiceView *before) {
-    Spec *spec = service->spec, *stored = before ? service_wanted(before).spec : NULL;
-    if (!stored || !stored->stack || !spec->stack) return;
+void derived_keys_keep(struct arena *arena, struct compose_service *service, const ServiceView *before) {
+    Spec *spec = service->spec, *stored = service_wanted(before).spec;
+    if (!service->stack || !stored->stack) return;
     const ServiceRow *row = before->services[0];
     if (!row->has_knows_paths) spec->n_shared_paths = spec->n_existing_paths = 0; /* the level has no use for them */
     if (!own_mounts_equal(spec, stored)) return;
@@ -110,10 +110,9 @@ void derived_keys_keep(struct arena *arena, const struct compose_file *file, str
     if (row->has_knows_paths || has_guest_volume(stored))
         kept.volumes = stored->volumes, kept.n_volumes = stored->n_volumes;
     if (!row->knows_paths && !stored->n_existing_paths) kept.n_existing_paths = 0; /* nothing is made for it anyway */
-    if (needs_may_stay(file, spec, stored))
+    if (needs_may_stay(service->stack, spec, stored))
         kept.depends_on = stored->depends_on, kept.n_depends_on = stored->n_depends_on;
     job_keep(arena, service, stored, &kept);
-    if (!kept.user && !kept.image) kept.user = stored->user;
     if (specs_differ(&kept, stored)) return;
     if (kept.schedule && !spec->schedule) {
         service->has_count = service->restart_implied = false;
@@ -127,7 +126,7 @@ void derived_keys_keep(struct arena *arena, const struct compose_file *file, str
 void host_paths_note(const struct compose_service *service, const ServiceView *before) {
     const Spec *spec = service->spec;
     char path[HOST_PATH_BYTES];
-    if (!before || !spec->stack || spec->global || before->services[0]->knows_paths || service->count > 1) return;
+    if (!spec->stack || spec->global || before->services[0]->knows_paths || service->count > 1) return;
     for (size_t i = 0; i < spec->n_volumes; i++) {
         if (!spec_host_path(spec, i, path) || !spec_mount_writes(spec, i) || host_path_is_system(path)) continue;
         fprintf(stderr,

@@ -4,6 +4,7 @@
 #include "base/rng.h"
 #include "cli/service/app_files.h"
 #include "cli/service/commands.h"
+#include "cli/service/derived_keys.h"
 #include "cli/service/names.h"
 #include "cli/service/namesakes.h"
 #include "cli/service/restarts.h"
@@ -11,7 +12,7 @@
 #include "cli/term/print.h"
 #include "services/spec/spec_defaults.h"
 
-bool service_compare(const struct service_client *c, struct compose_service *service, const ServiceView *before,
+bool service_compare(struct service_client *c, struct compose_service *service, const ServiceView *before,
                      struct buf *ret) {
     if (!before) {
         if (!service->spec->user && !service->spec->image) service->spec->user = (char *)options_user();
@@ -21,11 +22,13 @@ bool service_compare(const struct service_client *c, struct compose_service *ser
     if (!service->spec->user && !service->spec->image)
         service->spec->user = old.spec->image ? (char *)options_user() : old.spec->user;
     app_choices_keep(service->spec, old.spec);
+    derived_keys_keep(&c->arena, service, before);
     spec_defaults_settle(service->spec, old.spec, SPEC_DEFAULTS_LEVEL);
     restarts_keep(service, before);
     if (!service->role) service->role = old.role;
     if (!service->has_count && !service->spec->schedule) service->has_count = old.has_count, service->count = old.count;
     if (compose_diff(&old, service, c->show_values, ret) > 0) return true;
+    host_paths_note(service, before);
     if (spec_names_lack(old.spec))
         fprintf(stderr, "conclave: note: %s: %s until its next change at feature level %d\n", service->name,
                 spec_names_lack(old.spec), SPEC_DOCKER_NAMES_LEVEL);

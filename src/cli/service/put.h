@@ -21,7 +21,7 @@ int service_make(struct service_put *put, bool job);
 /* Takes the user, the role and the count from the existing service, unless they are given. So the same file changes
  * nothing when another operator applies it. `before` is NULL for a new service, which runs as the caller. Appends what
  * differs, and returns whether anything does. */
-bool service_compare(const struct service_client *c, struct compose_service *service, const ServiceView *before,
+bool service_compare(struct service_client *c, struct compose_service *service, const ServiceView *before,
                      struct buf *ret);
 
 #endif

@@ -73,7 +73,7 @@ void volume_uses_make(const struct state *state, const struct task *task, struct
     for (uint32_t i = 0; i < policy->mount_count; i++) {
         const struct spec_mount *mount = &policy->mounts[i];
         const struct volume *volume = state_volume_at(state, service_role(state, service), mount->name, agent->uuid);
-        if (!volume) continue;
+        if (!volume || volume_is_path(volume)) continue;
         Conclave__Link__VolumeUse *use = use_add(volume, ret);
         if (!mount->writes || service_rollout(state, service)->overlaps) continue;
         (void)snprintf(ret->writer, sizeof ret->writer, "%s.%" PRIu64, service->name, claim_index(service, slot));
@@ -167,7 +167,7 @@ bool volume_orders_make(const struct state *state, const struct agent *agent, co
         arena_alloc(arena, ((own ? own->count : 0) + VOLUMES_MOVING_MAX) * sizeof(Conclave__Link__VolumeOrder *));
     if (!ret->orders) return false;
     for (const struct volume *v = NULL; (v = neighbour_after(own, v));) {
-        Conclave__Link__VolumeOrder__What what = wanted_at_home(state, v);
+        Conclave__Link__VolumeOrder__What what = volume_is_path(v) ? 0 : wanted_at_home(state, v);
         if (what) order_add(state, v, what, secret, arena, ret);
     }
     for (const struct volume *v = NULL; (v = state_moving_after(state, v));)

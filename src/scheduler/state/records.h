@@ -337,10 +337,14 @@
     X(252, volumes_index, U64)        /* of the entry that last added to them */                                       \
     X(280, cleared, FLAG)             /* what it depends on was there once, so it waits no more (order.h) */           \
     X(281, succeeded, FLAG)           /* a run of it has finished */                                                   \
-    X(399, author, TEXT)              /* who made it (service_history.h); "": that is not known */                     \
-    X(400, replaces_early, FLAG)      /* it was made at a level that has that default: silence.h */                    \
-    X(440, keeps_files, FLAG)         /* a file that its copy writes becomes a volume: written_files.h */              \
-    X(441, written_files, TEXT)       /* those that have, joined by ':' */
+    X(390, knows_paths, FLAG)         /* host_paths.h explains these four */                                           \
+    X(391, stays_with_paths, FLAG)                                                                                     \
+    X(392, remote_paths, TEXT)                                                                                         \
+    X(393, follows_guests, FLAG)                                                                                       \
+    X(399, author, TEXT)         /* who made it (service_history.h); "": that is not known */                          \
+    X(400, replaces_early, FLAG) /* it was made at a level that has that default: silence.h */                         \
+    X(440, keeps_files, FLAG)    /* a file that its copy writes becomes a volume: written_files.h */                   \
+    X(441, written_files, TEXT)  /* those that have, joined by ':' */
 
 #define SLOT_RECORD(X)                                                                                                 \
     X(1, number, U64)                                                                                                  \

@@ -23,6 +23,8 @@
 #define COMPOSE_MARATHON                                                                                               \
     "this is an app of Marathon; post it to /v2/apps, or give its JSON to conclave up, without -p and other files"
 
+struct compose_file;
+
 struct compose_service {
     const char *name; /* NULL for a body, because the path names the service */
     const char *role; /* x-role; NULL: not given */
@@ -32,7 +34,8 @@ struct compose_service {
     unsigned line;     /* where it begins */
     bool has_revision; /* these three come from compose_bodies_read, and `pull` also from a stack */
     uint64_t revision, pull;
-    bool restart_implied; /* its stack has no restart policy for it, and `spec` has that of Swarm */
+    bool restart_implied;             /* its stack has no restart policy for it, and `spec` has that of Swarm */
+    const struct compose_file *stack; /* the enabled services of the stack that it was read with, or NULL */
 };
 
 struct compose_file {

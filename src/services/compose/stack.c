@@ -122,8 +122,10 @@ static void services_find(struct stack_reader *r, const struct scope *variables)
         if (item->value->tag != TAG_RESET && is_enabled(r, active, item)) service_add(r, item);
     if (stack->file.count == 0 && r->faults == 0)
         stack_mistake(r, services, "no service is enabled; name a profile with --profile");
+    const struct compose_file *all = memcpy(stack_alloc(r, sizeof *all), &stack->file, sizeof *all);
     for (size_t i = 0; i < stack->file.count; i++) {
         const char *key = stack->file.services[i].spec->stack_service;
+        stack->file.services[i].stack = all;
         if (r->request->services.count == 0 || texts_have(r->request->services, key)) service_choose(r, key);
     }
 }

@@ -114,8 +114,8 @@ void policy_paths_drop(struct policy *policy) {
 }
 
 static struct spec_mount *mount_get(struct policy *policy, const char *path) {
-    const struct spec_mount *known = policy_mount(policy, path);
-    if (known) return &policy->mounts[known - policy->mounts];
+    for (uint32_t i = 0; i < policy->mount_count; i++)
+        if (!strcmp(policy->mounts[i].name, path)) return &policy->mounts[i];
     struct spec_mount *mounts = realloc(policy->mounts, (policy->mount_count + 1) * sizeof *mounts);
     CHECK(mounts);
     policy->mounts = mounts;

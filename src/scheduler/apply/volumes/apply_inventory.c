@@ -264,6 +264,7 @@ static bool absence_ends(const struct volume *v) {
 }
 
 bool absence_is_news(const struct volume *v) {
+    if (volume_is_path(v)) return false; /* no agent lists those */
     return absence_ends(v) || (v->made == VOLUME_MARKED && v->found != FOUND(MISSING));
 }
 

@@ -16,7 +16,6 @@ static bool is_touched(const struct volume *volume) {
 
 enum outcome_code path_forget(struct apply *a, const struct volume *volume) {
     if (is_touched(volume)) return OUTCOME_NO_CHANGE;
-    volume_tell(a, volume);
     claims_drop(a->state, volume);
     volume_drop(a->state, volume);
     return OUTCOME_OK;

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "scheduler/state/silence.h"
 #include "scheduler/state/volumes/volume_change.h"
+#include "scheduler/state/volumes/host_paths.h"
 #include "services/spec/spec_files.h"
 #include "services/spec/stored_spec.h"
 
@@ -127,11 +128,13 @@ bool version_parse(struct version *version) {
     ingress_read(version->parsed, &version->ingress);
     if (version->keeps_files ? !spec_has_keepable_file(version->parsed, NULL) : *version->written_files) return false;
     policy_written_files_add(&version->policy, version->parsed, version->written_files);
-    if (!version->keeps_image_volumes) return !*version->image_volumes;
-    if (!version->parsed->stack || !version->parsed->image || !spec_image_volumes_valid(version->image_volumes))
+    if (version->keeps_image_volumes
+            ? !version->parsed->stack || !version->parsed->image || !spec_image_volumes_valid(version->image_volumes)
+            : *version->image_volumes != '\0')
         return false;
     policy_image_volumes_add(&version->policy, version->parsed, version->image_volumes);
-    return true;
+    version_paths_derive(version);
+    return strlen(version->remote_paths) < HOST_PATHS_BYTES;
 }
 
 void service_join(struct state *state, struct service *service) {
