@@ -2,9 +2,12 @@
 #include "scheduler/planner/copy_launch.h"
 
 #include "base/check.h"
+#include "scheduler/state/networks.h"
 #include "scheduler/state/services/builds.h"
+#include "scheduler/state/services/copy_names.h"
 #include "scheduler/state/services/desired.h"
 #include "scheduler/state/volumes/written_files.h"
+#include "scheduler/state/volumes/host_paths.h"
 #include "services/spec/spec_task.h"
 #include "wire/task_view.h"
 
@@ -32,6 +35,16 @@ static ProtobufCBinaryData packed(struct arena *arena, const ProtobufCMessage *m
     return (ProtobufCBinaryData){protobuf_c_message_pack(message, data), data};
 }
 
+/* Returns the host name of the copy in whose network a copy of this version would run, or NULL. */
+static const char *shared_host_name(const struct state *state, const struct version *version, const struct agent *agent,
+                                    struct arena *arena) {
+    const struct task *host = version->parsed->network_of ? guest_host(state, version, agent, UINT64_MAX) : NULL;
+    const struct slot *slot = host ? state_slot_of_task(state, host->number) : NULL;
+    char *name = slot ? memory(arena, HOST_NAME_BYTES) : NULL;
+    if (name) (void)copy_host_name(state, slot, copy_version(state, host), host, name);
+    return name;
+}
+
 static Conclave__Log__TaskLaunch *launch_of(const struct state *state, const struct slot *slot,
                                             const struct agent *agent, const struct resources *taken,
                                             struct arena *arena) {
@@ -54,7 +67,9 @@ static Conclave__Log__TaskLaunch *launch_of(const struct state *state, const str
                                        slot->due,
                                        agent->hostname,
                                        is_newest ? desired->wall_ms : version->created_wall_ms,
+                                       shared_host_name(state, version, agent, arena),
                                        .spared = !service->job && state_config(state)->level >= 2};
+    char *unmade = version->knows_paths ? memory(arena, HOST_PATHS_BYTES) : NULL;
     const struct task_recipe recipe = {.spec = version->parsed,
                                        .policy = &version->policy,
                                        .name = service->name,
@@ -65,6 +80,8 @@ static Conclave__Log__TaskLaunch *launch_of(const struct state *state, const str
                                        .digest = *version->digest ? version->digest : NULL,
                                        .kept_files = version_kept_files(state, version, arena),
                                        .image_volumes = version->keeps_image_volumes ? version->image_volumes : NULL,
+                                       .host_paths =
+                                           version_unmade_paths(state, version, agent, unmade) ? unmade : NULL,
                                        .pull = version_lacks_digest(version),
                                        .copy = &copy};
     Mesos__V1__TaskInfo *task = spec_task(&recipe, arena);
