@@ -52,6 +52,10 @@ void host_watch_removed(struct host_watch *h, const char *stays) {
     host_watch_judge(h);
 }
 
+void host_watch_work_lacks(struct host_watch *h, const char *text) {
+    (void)h, (void)text;
+}
+
 void host_watch_start_failed(struct host_watch *h, const char *why) {
     room_start_failed(&h->room, why, clock_mono_ms());
     host_watch_judge(h);
