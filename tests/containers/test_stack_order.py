@@ -201,6 +201,14 @@ def test_scale_to_0_returns_when_the_copies_have_ended(site):
     assert row(site, "web")["running"] == 0
 
 
+def test_scale_waits_for_its_copies_while_an_update_is_paused(site):
+    pauses = "deploy.update_config.failure_action=pause"
+    site.typed("run", "--name", "paused", "--drain", "0s", "--set", pauses, "sleep 600")
+    site.typed("update", "paused", "exit 1", status=1)
+    assert "2 of 2 copies are up (the update to version 2 stays paused)" in site.typed("scale", "paused", "2")
+    site.typed("down", "paused")
+
+
 def test_after_a_loss_of_power_the_application_starts_behind_its_database(site):
     """The application's machine is back first, while the masters still take the database for healthy."""
     slow_database(site)

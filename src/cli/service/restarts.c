@@ -39,7 +39,7 @@ void restarts_keep(struct compose_service *service, const ServiceView *before) {
     else
         spec->restart = NULL;
     fprintf(stderr, "conclave: note: %s: %s\n", service->name,
-            has_run ? "it has 0 replicas, but has run already; from its next change on it does not run"
+            has_run ? "it has 0 replicas, but has run already; from its next change at feature level 3 on it does not"
                     : "from its next change on it also starts again after exit status 0, as under Swarm; write "
                       "restart: on-failure to keep it as it is");
 }

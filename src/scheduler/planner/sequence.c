@@ -34,7 +34,7 @@ bool cold_start_holds(struct planner *p, struct service_note *note, const struct
     enum cold_cause cause = slot_cold_cause(p->view.state, slot);
     struct cold_wait *cold = &note->cold;
     uint64_t now = p->now.mono_ms;
-    if (cause == COLD_NONE || want_has(p, note, slot->number)) return false;
+    if (cause == COLD_NONE) return false;
     if (cold->asked_ms == now) return cold->held; /* One answer serves all its slots. */
     if (!cold->asked_ms || now >= cold->asked_ms + COLD_GAP_MS)
         *cold = (struct cold_wait){.begun_ms = now, .since_ms = now, .missed_ms = now};

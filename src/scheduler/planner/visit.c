@@ -140,7 +140,7 @@ static enum step machine_await(struct visit *v, const struct slot *slot, const s
 static enum step launch_plan(struct visit *v, const struct slot *slot) {
     const struct planner_now *now = &v->planner->now;
     if (now->agents_return || want_awaits_digest(v->planner, v->note, slot)) return STEP_none;
-    if (cold_start_holds(v->planner, v->note, slot)) return STEP_none;
+    if (!want_has(v->planner, v->note, slot->number) && cold_start_holds(v->planner, v->note, slot)) return STEP_none;
     if (state_version(v->state, slot->version)->policy.counts && !v->note->counted) return STEP_none;
     if (!policy_has_home(&state_version(v->state, slot->version)->policy)) return machine_await(v, slot, NULL);
     const struct home home = placement_home(v->state, slot);
