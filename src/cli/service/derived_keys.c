@@ -7,7 +7,6 @@
 #include "base/check.h"
 #include "services/compose/stack.h"
 #include "services/spec/spec_order.h"
-#include "services/spec/spec_paths.h"
 
 typedef Conclave__Services__Spec Spec;
 typedef Conclave__Services__Dependency Dependency;
@@ -101,7 +100,6 @@ void derived_keys_keep(struct arena *arena, struct compose_service *service, con
     Spec *spec = service->spec, *stored = service_wanted(before).spec;
     if (!service->stack || !stored->stack) return;
     const ServiceRow *row = before->services[0];
-    if (!row->has_knows_paths) spec->n_shared_paths = spec->n_existing_paths = 0; /* the level has no use for them */
     if (!own_mounts_equal(spec, stored)) return;
     Spec kept = *spec;
     kept.beside = stored->beside, kept.n_beside = stored->n_beside;
@@ -121,17 +119,4 @@ void derived_keys_keep(struct arena *arena, struct compose_service *service, con
                 service->name);
     }
     *spec = kept;
-}
-
-void host_paths_note(const struct compose_service *service, const ServiceView *before) {
-    const Spec *spec = service->spec;
-    char path[HOST_PATH_BYTES];
-    if (!spec->stack || spec->global || before->services[0]->knows_paths || service->count > 1) return;
-    for (size_t i = 0; i < spec->n_volumes; i++) {
-        if (!spec_host_path(spec, i, path) || !spec_mount_writes(spec, i) || host_path_is_system(path)) continue;
-        fprintf(stderr,
-                "conclave: note: %s: it may move away from its host paths until its next change at feature level %d\n",
-                service->name, HOST_PATHS_LEVEL);
-        return;
-    }
 }

@@ -13,7 +13,5 @@
 
 /* Takes back the changes of those keys, unless the service changes anyway. It does so only for a stack's file. */
 void derived_keys_keep(struct arena *arena, struct compose_service *service, const ServiceView *before);
-/* Prints a note if the service, which is unchanged, writes a host path that has no home yet. */
-void host_paths_note(const struct compose_service *service, const ServiceView *before);
 
 #endif

@@ -8,12 +8,14 @@
 #include "cli/service/names.h"
 #include "cli/service/namesakes.h"
 #include "cli/service/restarts.h"
+#include "cli/service/path_notes.h"
 #include "cli/service/role_hints.h"
 #include "cli/term/print.h"
 #include "services/spec/spec_defaults.h"
 
 bool service_compare(struct service_client *c, struct compose_service *service, const ServiceView *before,
                      struct buf *ret) {
+    host_paths_settle(c, service, before);
     if (!before) {
         if (!service->spec->user && !service->spec->image) service->spec->user = (char *)options_user();
         return compose_diff(NULL, service, c->show_values, ret) > 0;
@@ -28,7 +30,7 @@ bool service_compare(struct service_client *c, struct compose_service *service, 
     if (!service->role) service->role = old.role;
     if (!service->has_count && !service->spec->schedule) service->has_count = old.has_count, service->count = old.count;
     if (compose_diff(&old, service, c->show_values, ret) > 0) return true;
-    host_paths_note(service, before);
+    host_paths_unchanged_note(service, before);
     if (spec_names_lack(old.spec))
         fprintf(stderr, "conclave: note: %s: %s until its next change at feature level %d\n", service->name,
                 spec_names_lack(old.spec), SPEC_DOCKER_NAMES_LEVEL);

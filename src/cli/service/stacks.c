@@ -111,7 +111,7 @@ static const struct column service_columns[] = {
 };
 
 static const char *size_cell(const void *row, char ret[CELL_BYTES]) {
-    return size_text(((const VolumeRow *)row)->bytes, ret);
+    return *((const VolumeRow *)row)->name == '/' ? NULL : size_text(((const VolumeRow *)row)->bytes, ret);
 }
 
 static const struct column volume_columns[] = {

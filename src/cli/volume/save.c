@@ -138,6 +138,9 @@ static int volume_save(struct save *s) {
     VolumeRow *v = NULL;
     int rc = volume_find(&s->client, &s->query, &v);
     if (rc) return rc;
+    if (*v->name == '/')
+        return err_set(err, ERR_EXISTS, "%.100s is a host path, whose files Conclave never reads; use tar on %.60s",
+                       v->name, v->machine);
     if (!v->agent_id)
         return err_set(err, ERR_NOT_FOUND, "the cluster has forgotten %.60s, which has %.60s; start its agent again",
                        v->machine, v->name);

@@ -70,6 +70,7 @@ static Conclave__Log__TaskLaunch *launch_of(const struct state *state, const str
                                        shared_host_name(state, version, agent, arena),
                                        .spared = !service->job && state_config(state)->level >= 2};
     char *unmade = version->knows_paths ? memory(arena, HOST_PATHS_BYTES) : NULL;
+    if (!version_unmade_paths(state, version, agent, unmade)) unmade = NULL;
     const struct task_recipe recipe = {.spec = version->parsed,
                                        .policy = &version->policy,
                                        .name = service->name,
@@ -80,8 +81,7 @@ static Conclave__Log__TaskLaunch *launch_of(const struct state *state, const str
                                        .digest = *version->digest ? version->digest : NULL,
                                        .kept_files = version_kept_files(state, version, arena),
                                        .image_volumes = version->keeps_image_volumes ? version->image_volumes : NULL,
-                                       .host_paths =
-                                           version_unmade_paths(state, version, agent, unmade) ? unmade : NULL,
+                                       .host_paths = unmade,
                                        .pull = version_lacks_digest(version),
                                        .copy = &copy};
     Mesos__V1__TaskInfo *task = spec_task(&recipe, arena);

@@ -7,6 +7,7 @@
 
 #include "scheduler/reader/reservation_rows.h"
 #include "scheduler/reader/volumes/volume_reasons.h"
+#include "scheduler/state/volumes/host_paths.h"
 #include "wire/prometheus.h"
 
 #define USERS_MAX    100
@@ -158,6 +159,7 @@ void volumes_write(struct json_writer *w, const struct question *q, const struct
     json_end_array(w);
     member_u64(w, "left_out", page.left_out);
     member_bool(w, "kept", state_keeps_volumes(view->state));
+    if (state_keeps_paths(view->state)) member_bool(w, "host_paths", true);
     free(all);
 }
 
