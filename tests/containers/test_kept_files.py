@@ -192,6 +192,22 @@ def test_edits_of_a_directory_arrive_until_a_copy_changes_it(site):
     site.down("conf")
 
 
+def test_the_first_and_the_last_file_of_a_directory_are_edits_too(site):
+    web = "command: sleep 600, volumes: [./sites:/sites, ./data:/data]"
+    site.project("ends", {}, web=web)
+    site.up("ends")
+    site.inside("ends-web", "echo row >/data/rows")
+    top = site.project("ends", {"sites/a": "one", "data/late": "x"}, web=web)
+    said = site.up("ends")
+    assert "./data has changed, but" in said and "./sites has changed, but" not in said
+    assert site.inside("ends-web", "find /sites /data -type f") == ["/sites/a", "/data/rows"]
+    (top / "sites/a").unlink()
+    site.up("ends")
+    assert site.inside("ends-web", "find /sites -type f") == []
+    assert "ends-web: unchanged" in site.up("ends")
+    site.down("ends")
+
+
 # ---- save and load ----
 
 IDS = 0, 1, 65534, 2**21, 2**31 - 1, 2**31, 2**32 - 2

@@ -142,7 +142,7 @@ static int entry_put(const struct shipment *s, const ShippedEntry *e) {
     const ShippedEntry *old = s->before.changing ? NULL : shipped_find(&s->before, e->path);
     const char *name;
     struct stat st;
-    if (shipped_entries_equal(old, e) && old->mode == e->mode) return 0;
+    if (old && shipped_entries_equal(old, e) && old->mode == e->mode) return 0;
     int parent = parent_open(s, e, &name);
     if (parent < 0) return errno;
     if (!old || fstatat(parent, name, &st, AT_SYMLINK_NOFOLLOW) != 0)

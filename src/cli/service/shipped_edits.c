@@ -86,7 +86,7 @@ static void conflict_tell(struct service_client *c, const struct stack_value *va
 }
 
 static bool arrives_at(struct service_client *c, const VolumeRow *v, const struct stack_value *value,
-                       const char *service, bool is_new) {
+                       const char *service, enum shipped_news news) {
     struct err err = {0};
     const char *answer = agent_ask(c, v, tree_of(c, value), &err);
     if (answer && strncmp(answer, SHIPPED_UNKNOWN, strlen(SHIPPED_UNKNOWN)) != 0) {
@@ -95,12 +95,14 @@ static bool arrives_at(struct service_client *c, const VolumeRow *v, const struc
         return !*changed;
     }
     text_plain(err.text);
-    if (is_new && answer)
+    if (news == SHIPPED_FIRST && answer)
+        conflict_tell(c, value, service, "all files", "the volume was made before them, and is not empty");
+    else if (news == SHIPPED_EDIT && answer)
         service_say(c,
                     "note: %s has changed, but that does not reach %s yet, because it is not known whether a copy has "
                     "changed the volume %s; conclave restart %s finds that out, and then repeat this",
                     value->source, service, value->name, service);
-    else if (is_new)
+    else if (news != SHIPPED_SAME)
         service_say(c,
                     "note: %s has changed, but that does not reach %s yet, because its volume on %s cannot be read: %s",
                     value->source, service, v->machine, err.text);
@@ -108,17 +110,17 @@ static bool arrives_at(struct service_client *c, const VolumeRow *v, const struc
 }
 
 bool shipped_edits_arrive(struct service_client *c, const char *role, const struct stack_value *value,
-                          const char *service, bool is_new) {
+                          const char *service, enum shipped_news news) {
     VolumeList *list = NULL;
     if (volumes_get(c, &(struct volume_query){.name = value->name, .role = role}, &c->arena, &list)) {
         text_plain(c->err.text);
-        if (is_new)
+        if (news != SHIPPED_SAME)
             service_say(c, "note: %s has changed, but that does not reach %s: %s", value->source, service, c->err.text);
         return false;
     }
     for (size_t i = 0; i < list->n_volumes; i++)
         if (list->volumes[i]->current && strcmp(list->volumes[i]->state, "new") != 0 &&
-            !arrives_at(c, list->volumes[i], value, service, is_new))
+            !arrives_at(c, list->volumes[i], value, service, news))
             return false;
     return true;
 }

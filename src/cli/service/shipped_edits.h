@@ -7,8 +7,14 @@
 #include "cli/service/client.h"
 #include "services/compose/stack.h"
 
-/* Returns whether the value would arrive, or has. `is_new`: the service has other files than these. */
+enum shipped_news {
+    SHIPPED_SAME, /* the service has these files already, or does not exist */
+    SHIPPED_EDIT, /* it has others */
+    SHIPPED_FIRST /* it has none, because the directory was empty or missing */
+};
+
+/* Returns whether the value would arrive, or has. */
 bool shipped_edits_arrive(struct service_client *c, const char *role, const struct stack_value *value,
-                          const char *service, bool is_new);
+                          const char *service, enum shipped_news news);
 
 #endif

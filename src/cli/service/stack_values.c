@@ -72,8 +72,8 @@ static int version_ask(struct service_client *c, struct planned_value *p) {
     return 0;
 }
 
-static int planned_find(struct service_client *c, struct values_plan *plan, const struct stack *stack, const char *role,
-                        const char *name, struct planned_value **ret) {
+static int planned_find(struct service_client *c, struct values_plan *plan, const struct stack_value *value,
+                        const char *role, const char *name, struct planned_value **ret) {
     struct planned_value **at = &plan->first;
     while (*at && (strcmp((*at)->name, name) != 0 || strcmp((*at)->role, role) != 0))
         at = &(*at)->next;
@@ -82,12 +82,12 @@ static int planned_find(struct service_client *c, struct values_plan *plan, cons
     *ret = *at;
     CHECK(*ret);
     if (known) return 0;
-    **ret = (struct planned_value){.role = role, .name = name, .value = stack_value_find(stack, name)};
+    **ret = (struct planned_value){.role = role, .name = name, .value = value};
     return version_ask(c, *ret);
 }
 
 static void planned_want(const struct service_client *c, struct planned_value *p) {
-    if (p->differs && !p->wanted)
+    if (p->value && p->differs && !p->wanted)
         service_say(c, "%s %s: %s from %s", strcmp(p->value->kind, SECRET_KIND_SECRET) ? "config" : "secret", p->name,
                     p->version == 1 ? "create" : "update", p->value->source);
     p->wanted = true;
@@ -121,10 +121,51 @@ static uint32_t shipped_version(struct service_client *c, struct planned_value *
     bool is_edit = old && old->version != p->version;
     if (!use->seed && before) unkept_note(c, p, before);
     if (!use->seed && before && !old) return (uint32_t)p->version;
-    if (!p->asked) p->arrives = shipped_edits_arrive(c, p->role, p->value, service, is_edit);
+    enum shipped_news news = is_edit ? SHIPPED_EDIT : before && !old ? SHIPPED_FIRST : SHIPPED_SAME;
+    if (!p->asked) p->arrives = shipped_edits_arrive(c, p->role, p->value, service, news);
     p->asked = true;
     if (is_edit && p->arrives) p->edit_for = service;
     return is_edit && !p->arrives ? old->version : (uint32_t)p->version;
+}
+
+static bool mounts_at(const Conclave__Services__Spec *spec, const Conclave__Services__SecretUse *seed) {
+    size_t name = strlen(seed->name), target = seed->target ? strlen(seed->target) : 0;
+    for (size_t i = 0; target && i < spec->n_volumes; i++) {
+        const char *v = spec->volumes[i];
+        if (!strncmp(v, seed->name, name) && v[name] == ':' && strcspn(v + name + 1, ":") == target &&
+            !strncmp(v + name + 1, seed->target, target))
+            return true;
+    }
+    return false;
+}
+
+/* The reader ships nothing of an empty directory. But to remove its last file is an edit too. */
+static void emptied_add(struct service_client *c, const struct stack *stack, Conclave__Services__Spec *spec,
+                        const Conclave__Services__Spec *old) {
+    for (size_t i = 0; old && i < old->n_configs; i++) {
+        const Conclave__Services__SecretUse *seed = old->configs[i];
+        if (!seed->seed || stack_value_find(stack, seed->name) || !mounts_at(spec, seed)) continue;
+        Conclave__Services__SecretUse **all = arena_alloc(&c->arena, (spec->n_configs + 1) * sizeof(void *));
+        Conclave__Services__SecretUse *use = arena_alloc(&c->arena, sizeof *use);
+        CHECK(all && use);
+        *use = *seed;
+        for (size_t k = 0; k < spec->n_configs; k++)
+            all[k] = spec->configs[k];
+        all[spec->n_configs++] = use;
+        spec->configs = all;
+    }
+}
+
+/* Returns NULL for an external one. */
+static const struct stack_value *value_of(struct service_client *c, const struct stack *stack,
+                                          const Conclave__Services__SecretUse *use) {
+    const struct stack_value *value = stack_value_find(stack, use->name);
+    if (value || !use->seed) return value;
+    struct stack_value *empty = arena_alloc(&c->arena, sizeof *empty);
+    CHECK(empty);
+    *empty = (struct stack_value){
+        .name = use->name, .kind = SECRET_KIND_DIRECTORY, .source = "an empty directory", .bytes.data = (uint8_t *)""};
+    return empty;
 }
 
 int values_plan(struct service_client *c, struct values_plan *plan, const struct stack *stack,
@@ -132,8 +173,9 @@ int values_plan(struct service_client *c, struct values_plan *plan, const struct
     const char *role = service->role ? service->role : before ? before->services[0]->role : "*";
     Conclave__Services__SecretUse *use;
     struct planned_value *p;
+    if (before) emptied_add(c, stack, service->spec, service_wanted(before).spec);
     for (size_t i = 0; (use = spec_secret(service->spec, i)); i++) {
-        int rc = planned_find(c, plan, stack, role, use->name, &p);
+        int rc = planned_find(c, plan, value_of(c, stack, use), role, use->name, &p);
         if (rc) return rc;
         bool shipped = p->value && (use->seed || spec_file_is_keepable(service->spec, use));
         use->has_version = true;
@@ -141,14 +183,15 @@ int values_plan(struct service_client *c, struct values_plan *plan, const struct
         if (use->version == p->version) planned_want(c, p);
     }
     if (!service->spec->pull_secret) return 0;
-    int rc = planned_find(c, plan, stack, role, service->spec->pull_secret, &p);
+    int rc = planned_find(c, plan, stack_value_find(stack, service->spec->pull_secret), role,
+                          service->spec->pull_secret, &p);
     if (rc == 0) planned_want(c, p);
     return rc;
 }
 
 void values_confirm(struct service_client *c, const struct values_plan *plan) {
     for (const struct planned_value *p = plan->first; p; p = p->next)
-        if (p->edit_for) (void)shipped_edits_arrive(c, p->role, p->value, p->edit_for, false);
+        if (p->edit_for) (void)shipped_edits_arrive(c, p->role, p->value, p->edit_for, SHIPPED_SAME);
 }
 
 int values_apply(struct service_client *c, const struct values_plan *plan) {
