@@ -8,6 +8,7 @@
 #include "scheduler/state/command.h"
 #include "scheduler/state/services/service_steps.h"
 #include "wire/container_values.h"
+#include "wire/task_labels.h"
 
 #define MAKE(...)       make_packed(COMMAND(__VA_ARGS__)->message)
 #define ONE_OF(choices) ((char *)(choices)[below(draw, sizeof(choices) / sizeof *(choices))])
@@ -133,19 +134,17 @@ static struct made random_launch(struct draw *draw, const struct state *state, c
     return made;
 }
 
-/* The task runs, and says which build of its image. */
-static struct made report_of_build(const struct state *state, const struct task *task, bool rare_build,
-                                   uint8_t number) {
+/* The task runs, and its status has this label. */
+static struct made report_labelled(const struct state *state, const struct task *task, const char *key,
+                                   const char *value, uint8_t number) {
     Mesos__V1__Label label = MESOS__V1__LABEL__INIT, *list[] = {&label};
     Mesos__V1__Labels labels = MESOS__V1__LABELS__INIT;
     Mesos__V1__TaskID id = MESOS__V1__TASK_ID__INIT;
     Mesos__V1__TaskStatus status = MESOS__V1__TASK_STATUS__INIT;
     Conclave__Log__LaunchId launch = CONCLAVE__LOG__LAUNCH_ID__INIT;
     uint8_t uuid[16] = {number}, packed[256];
-    char digest[IMAGE_DIGEST_TEXT];
-    (void)snprintf(digest, sizeof digest, "sha256:%064d", rare_build);
-    label.key = (char *)IMAGE_DIGEST_LABEL;
-    label.value = digest;
+    label.key = (char *)key;
+    label.value = (char *)value;
     labels.labels = list;
     labels.n_labels = 1;
     id.value = task->id;
@@ -159,11 +158,16 @@ static struct made report_of_build(const struct state *state, const struct task 
 }
 
 static struct made random_report(struct draw *draw, const struct state *state, const struct task *task,
-                                 bool has_image) {
+                                 const struct version *version) {
     static const uint32_t ends[] = {TASK_FAILED, TASK_FINISHED, TASK_LOST, TASK_KILLING, TASK_GONE};
     uint32_t kind = below(draw, 48), now = task->kill_wanted ? TASK_KILLED : kind < 5 ? ends[kind] : TASK_RUNNING;
     uint8_t number = (uint8_t)below(draw, 200);
-    if (has_image && now == TASK_RUNNING && kind > 8) return report_of_build(state, task, kind > 42, number);
+    char digest[IMAGE_DIGEST_TEXT];
+    (void)snprintf(digest, sizeof digest, "sha256:%064d", kind > 42);
+    if (version->pins && now == TASK_RUNNING && kind > 8)
+        return report_labelled(state, task, IMAGE_DIGEST_LABEL, digest, number);
+    if (version->knows_paths && now == TASK_RUNNING && kind > 8)
+        return report_labelled(state, task, LABEL_HOST_PATHS, kind > 36 ? "/srv/db:/srv/web" : "", number);
     return make_report(task->agent, state_framework(state, task->framework)->id, task->id, task->launch, now, now,
                        number);
 }
@@ -177,7 +181,7 @@ static struct made random_for_slot(struct draw *draw, const struct state *state,
     const struct task *task = state_task(state, slot->old_task && below(draw, 2) ? slot->old_task : slot->task);
     if (step == STEP_launch) return random_launch(draw, state, slot);
     if (step != STEP_none || !task) return make_step(service, slot, step);
-    return random_report(draw, state, task, state_version(state, service->version)->pins);
+    return random_report(draw, state, task, state_version(state, service->version));
 }
 
 static struct made signed_by(const char *principal, const struct command *command) {

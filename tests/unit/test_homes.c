@@ -596,7 +596,7 @@ static uint32_t below(void *ctx, uint32_t n) {
 /* The second replica is loaded from a snapshot again and again, so its queues and indexes have another history. */
 static void replicas_agree_whatever_agents_and_operators_say(void **unused) {
     (void)unused;
-    unsigned phases[VOLUME_REMOVING + 1] = {0}, arrivals = 0;
+    unsigned phases[VOLUME_REMOVING + 1] = {0}, arrivals = 0, paths = 0;
     for (uint64_t seed = 1; seed <= 6; seed++) {
         struct rng rng;
         struct draw draw = {.below = below, .ctx = &rng, .cluster_ms = 1000};
@@ -612,7 +612,7 @@ static void replicas_agree_whatever_agents_and_operators_say(void **unused) {
             assert_int_equal(world_try(&b, made), 0);
             assert_true(hash128_equal(state_hash(a.state), state_hash(b.state)));
             for (const struct volume *v = NULL; (v = state_volume_next(a.state, v ? v->number : 0));)
-                phases[v->phase]++, arrivals += v->predecessor != 0;
+                phases[v->phase]++, arrivals += v->predecessor != 0, paths += volume_is_path(v);
             if (step % 200) continue;
             if (step % 3000 == 0) state_begin_incarnation(a.state, state_incarnation(a.state) + 1, a.index);
             buf_clear(&bytes);
@@ -626,6 +626,7 @@ static void replicas_agree_whatever_agents_and_operators_say(void **unused) {
     for (unsigned phase = 0; phase <= VOLUME_REMOVING; phase++)
         assert_true(phases[phase] > 0);
     assert_true(arrivals > 0);
+    assert_true(paths > 0);
 }
 
 /* ---- ephemeral agents ---- */

@@ -153,6 +153,8 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     version->scout = version->volumes_index = 1;
     version->keeps_image_volumes = true;
     text_set(&version->image_volumes, "/data");
+    version->follows_guests = true;
+    text_set(&version->remote_paths, "/mnt/media");
     version->keeps_files = true;
     text_set(&version->written_files, "shop_local_acme.json");
     text_set(&version->digest, "sha256:0");
