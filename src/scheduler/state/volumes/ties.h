@@ -15,7 +15,8 @@ struct ties {
 };
 
 void ties_init(struct ties *ties, const struct state *state, const struct service *service);
-/* Returns the service itself, and then those tied to it, also through others. The nearest come first. NULL is the end. */
+/* Returns the service itself, and then those tied to it, also through others. The nearest come first.
+ * NULL is the end. */
 const struct service *ties_next(struct ties *ties);
 void ties_done(struct ties *ties);
 
