@@ -8,6 +8,7 @@
 #include "cli/service/down.h"
 #include "cli/service/names.h"
 #include "cli/service/put.h"
+#include "cli/service/restarts.h"
 #include "cli/service/role_hints.h"
 #include "cli/service/stack_values.h"
 #include "cli/service/take_over.h"
@@ -23,7 +24,7 @@ struct up {
     struct waiting waiting;
     struct take_over plain;
     struct values_plan values;
-    bool take_over, pull, plan_only, remove_orphans;
+    bool pull, plan_only, remove_orphans;
     bool differs; /* some service does */
     size_t count; /* of the services that are meant */
     struct compose_service *services[COMPOSE_FILE_SERVICES];
@@ -88,7 +89,7 @@ static int service_plan(struct up *u, size_t i) {
     ServiceView *before = NULL;
     struct buf changes;
     int rc = service_look(c, service->name, &c->arena, &before);
-    if (rc == 0 && !u->take_over)
+    if (rc == 0 && !p->take_over)
         rc = service_source_check(c, before, p->source,
                                   p->is_stack
                                       ? "names are shared by the whole cluster, so rename yours or give --take-over"
@@ -106,7 +107,7 @@ static int service_plan(struct up *u, size_t i) {
     u->differs |= differs;
     u->changes[i] =
         (struct service_change){CHANGE_PUT, before, service, p->source, .dry_run = true, .checked = true, .pull = pull};
-    const char *action = !old ? "create" : differs ? "update" : old->stopped ? "start" : "unchanged";
+    const char *action = !old ? "create" : differs ? "update" : old->stopped || restarts_are_due(before) ? "start" : "unchanged";
     rc = service_check(u, &u->changes[i], differs);
     if (rc) {
         const char *file = p->is_stack ? p->stack.files[service - p->file.services] : basename(p->path);
@@ -257,13 +258,15 @@ static int up(struct up *u, struct stack_texts names) {
     if (rc) return rc;
     services_sort(u);
     project_notes_print(p, u->plan_only);
-    if ((p->is_stack && take_over_prepare(p, u->take_over, &u->plain)) || plan_make(u, &together))
+    if ((p->is_stack && take_over_prepare(p, p->take_over, &u->plain)) || plan_make(u, &together))
         return err_wrap(&c->err, "nothing was changed");
     if (p->is_stack) rc = orphans_treat(u);
     if (rc || u->plan_only) return rc;
     rc = values_apply(c, &u->values);
     if (rc == 0 && u->plain.count) rc = plain_end(u);
     if (rc == 0) rc = changes_make(u, together);
+    for (size_t i = 0; i < u->count && rc == 0; i++)
+        rc = restarts_ensure(c, &u->changes[i], &u->versions[i]);
     if (rc) return rc;
     for (size_t i = 0; i < u->count; i++)
         u->awaited[i] = (struct awaited){.name = u->services[i]->name, .version = u->versions[i]};
@@ -280,7 +283,7 @@ int up_main(int argc, char **argv) {
         WAITING_FLAGS(u.waiting),
         SHOW_VALUES_FLAG(u.client),
         PROJECT_FLAGS(u.project),
-        {"take-over", FLAG_BOOL, &u.take_over, 0, 0, false, "",
+        {"take-over", FLAG_BOOL, &u.project.take_over, 0, 0, false, "",
          "also change services of another file, or make a stack of a plain one"},
         {"remove-orphans", FLAG_BOOL, &u.remove_orphans, 0, 0, false, "",
          "remove the stack's services that its file has lost"},
