@@ -59,6 +59,12 @@ static bool has_named_volume(const struct subject *s) {
     return false;
 }
 
+static bool writes_host_path(const struct subject *s) {
+    for (size_t i = 0; i < s->spec->n_volumes; i++)
+        if (*s->spec->volumes[i] == '/' && !strstr(s->spec->volumes[i], ":ro")) return true;
+    return false;
+}
+
 static bool mounts_docker(const struct subject *s) {
     for (size_t i = 0; i < s->spec->n_volumes; i++)
         if (strstr(s->spec->volumes[i], "docker.sock")) return true;
@@ -111,6 +117,8 @@ static const struct {
     {"image", has_siblings, "the services do not reach each other as NAME:PORT; in a stack (-p NAME) they do"},
     {"volumes", has_named_volume,
      "a volume's name is shared with all other files; in a stack (-p NAME) it begins with the stack's"},
+    {"volumes", writes_host_path,
+     "a copy may move away from the host path that it writes; in a stack (-p NAME) a single copy stays with it"},
     {"volumes", mounts_docker, "no Docker daemon behind docker.sock knows the copies; a stack (-p NAME) refuses it"},
     {"healthcheck", has_own_timings,
      "interval and timeout are 5s and start_period is 10s by default; a stack (-p NAME) has Docker's 30s, 30s and 0s"},
