@@ -349,8 +349,8 @@ def the_file_of_the_manual_is_compose_and_runs() -> None:
 
 def a_file_from_docker_is_told_all_its_mistakes_and_then_works_as_there() -> None:
     file = WHERE / "compose.yaml"
-    file.write_text("services:\n  api:\n    build: a\n    ports: [{target: 80}]\n  db:\n    deploy: {resources: {limits: {pids: 1}}}\nnetworks: {}\n")
-    typed("conclave up", "line 3: build", "line 4: ports", "line 6: deploy.resources.limits", "line 7: networks", "4 lines", status=ERROR)
+    file.write_text("services:\n  api:\n    container_name: a\n    ports: [{target: 80}]\n  db:\n    deploy: {resources: {limits: {pids: 1}}}\nnetworks: {}\n")
+    typed("conclave up", "line 3: container_name", "line 4: ports", "line 6: deploy.resources.limits", "line 7: networks", "4 lines", status=ERROR)
     file.write_text("services:\n" + "".join(f'  {name}: {{command: "echo {name}\\nsleep 600", restart: unless-stopped}}\n' for name in ("api", "db")))
     equal(typed("conclave up -d db").count("create"), 1, "services that are made")
     typed("conclave up -d && conclave ps", "echo api sleep 600")
