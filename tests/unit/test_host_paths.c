@@ -3,6 +3,7 @@
 #include "../lib/cmocka_all.h"
 
 #include "planner_rig.h"
+#include "scheduler/state/constraints.h"
 #include "scheduler/agents/volume_orders.h"
 #include "scheduler/state/services/builds.h"
 #include "scheduler/state/volumes/host_paths.h"
@@ -267,8 +268,22 @@ static void services_that_start_at_once_end_up_together(void **unused) {
 
 #define T(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
+static void apply_compares_numeric_attributes_without_floating_point(void **unused) {
+    static const char *const numbers[] = {"0", "1", "-1", "2.5", "0.001", "1.2345", "3.14159", "22.04", "999999999999"};
+    const size_t count = sizeof numbers / sizeof *numbers;
+    const double three = 3, huge = 1e300;
+    (void)unused;
+    for (size_t i = 0; i < count * count; i++) {
+        double scalar = strtod(numbers[i / count], NULL);
+        assert_int_equal(scalar_is_decimal(&scalar, numbers[i % count]), i / count == i % count);
+    }
+    assert_true(scalar_is_decimal(&three, "3.0") && scalar_is_decimal(&three, "+03."));
+    assert_false(scalar_is_decimal(&three, "3x") || scalar_is_decimal(&three, "") || scalar_is_decimal(&huge, "0"));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(apply_compares_numeric_attributes_without_floating_point),
         T(a_writer_stays_and_stops_first_under_any_leader_and_after_down),
         T(system_paths_shared_paths_and_several_copies_have_no_home),
         T(the_last_of_several_copies_stays_and_later_ones_join_it),

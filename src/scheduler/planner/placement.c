@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/planner/placement.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -20,8 +21,13 @@
 #include "wire/resources_use.h"
 #include "wire/task_labels.h"
 
+static bool scalar_is(const double *scalar, const char *text) {
+    char *end;
+    return strtod(text, &end) == *scalar && !*end;
+}
+
 const char *placement_spec_unmet(const Conclave__Services__Spec *spec, const struct agent *agent) {
-    const char *broken = constraints_unmet(spec, agent);
+    const char *broken = constraints_unmet(spec, agent, scalar_is);
     return broken || !spec->n_rules ? broken : rules_unmet(spec, agent);
 }
 

@@ -110,7 +110,7 @@ static const struct volume *claimed_volume(const struct search *s, const struct 
 /* Members of a cluster often have one path, each on the machine that its constraint names. */
 static bool may_follow(const struct search *s, const struct volume *volume) {
     const struct agent *agent = volume_agent(s->state, volume);
-    return !agent || !constraints_unmet(s->version->parsed, agent);
+    return !agent || !constraints_unmet(s->version->parsed, agent, scalar_is_decimal);
 }
 
 /* A writer also finds the data of a stack that is down, as after a change of the stack's name. */
@@ -132,7 +132,7 @@ static const struct agent *agent_beside(const struct search *s, const struct ser
     const struct task *task = slot ? state_task(s->state, slot->task ? slot->task : slot->old_task) : NULL;
     const struct agent *agent = task ? state_agent(s->state, task->agent) : NULL;
     if (!agent || agent->status != AGENT_ACTIVE || agent_drains(agent)) return NULL;
-    bool fits = !constraints_unmet(s->version->parsed, agent) &&
+    bool fits = !constraints_unmet(s->version->parsed, agent, scalar_is_decimal) &&
                 !resources_need_short(&s->version->policy.need, &agent->total) &&
                 volumes_obstacle(s->state, s->version, agent).kind == OBSTACLE_NONE;
     return fits ? agent : NULL;
