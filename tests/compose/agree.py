@@ -341,7 +341,8 @@ def files_compare(readers: Readers, cluster: Cluster, root: pathlib.Path, paths:
         plain = any("is read as a plain file" in line for line in said)
         if is_beyond_reading(whole):
             tally["beyond"] += 1
-            named = any(re.search(r"line \d+: (build|volumes.*docker\.sock)", line) for line in (said if plain else mistakes))
+            lines = said if plain else mistakes
+            named = any(re.search(r"line \d+: (build|volumes.*docker\.sock)", line) for line in lines)
             found = [] if named else ["it needs a build or docker.sock, and is not refused for that"]
         else:
             tally["taken" if plan else "refused"] += 1
@@ -352,7 +353,7 @@ def files_compare(readers: Readers, cluster: Cluster, root: pathlib.Path, paths:
             print(*(f"refused {name}: {line.removeprefix('conclave: ')}\n" for line in mistakes), sep="", end="")
         tally["differ"] += bool(found)
         print(*(f"DIFFERS {name}: {line}\n" for line in found), sep="", end="", flush=True)
-    print(f"{'With' if flags else 'Without'} -p, Compose itself takes no services from {tally['other']} of the YAML files.")
+    print(f"{'With' if flags else 'Without'} -p: Compose takes no services from {tally['other']} of the YAML files.")
     fair = tally["taken"] + tally["refused"]
     print(
         f"{tally['beyond']} files need a build or docker.sock. Of the other {fair}, {tally['taken']} are taken", end=""

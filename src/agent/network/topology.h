@@ -86,7 +86,7 @@ const struct local_copy *topology_copy_at(const struct topology *p, uint32_t add
 /* Returns the service of a copy, or NULL if no view has it. */
 const Conclave__Networks__Service *topology_service_of(const struct topology *p,
                                                        const Conclave__Networks__Attachment *copy);
-/* Whether a copy of `own`, which may be NULL, is sent to the starting copies of `other`. */
+/* Whether a copy of `own`, which may be NULL, is sent to a starting copy of `other`. */
 bool service_meets_starting(const Conclave__Networks__Service *own, const Conclave__Networks__Service *other);
 
 /* Whether this machine is to answer at the port of that route (service_route), if no program of the host has it. */

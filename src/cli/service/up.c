@@ -107,7 +107,10 @@ static int service_plan(struct up *u, size_t i) {
     u->differs |= differs;
     u->changes[i] =
         (struct service_change){CHANGE_PUT, before, service, p->source, .dry_run = true, .checked = true, .pull = pull};
-    const char *action = !old ? "create" : differs ? "update" : old->stopped || restarts_are_due(before) ? "start" : "unchanged";
+    const char *action = !old                                       ? "create"
+                         : differs                                  ? "update"
+                         : old->stopped || restarts_are_due(before) ? "start"
+                                                                    : "unchanged";
     rc = service_check(u, &u->changes[i], differs);
     if (rc) {
         const char *file = p->is_stack ? p->stack.files[service - p->file.services] : basename(p->path);
