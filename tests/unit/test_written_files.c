@@ -166,11 +166,31 @@ static void a_version_from_level_2_keeps_its_meaning(void **unused) {
     assert_string_equal(version_of("web")->written_files, FILE_NAME);
 }
 
+/* A master that loads a snapshot finds them in that order, and must number their volumes and claims alike. */
+static void mounts_have_the_order_of_the_specification_whichever_file_is_written_first(void **unused) {
+    static uint8_t sealed[SECRET_SEAL_BYTES + 4];
+    (void)unused;
+    assert_int_equal(RIG_DO(&rig, secret_set, .role = (char *)"*", .name = (char *)"shop_local_b", .version = 1,
+                            .kind = (char *)"config", .key_id = {16, sealed}, .sealed = {sizeof sealed, sealed}),
+                     OUTCOME_OK);
+    uint32_t home = put("web", 1,
+                        "{'command':'v1','image':'oci:/i:1','stack':'shop','stack_service':'s','configs':["
+                        "{'name':'" FILE_NAME "','version':1,'target':'/a','writable':true},"
+                        "{'name':'shop_local_b','version':1,'target':'/b','writable':true}]}");
+    report(home, ALL_CAPABILITIES, "shop_local_b");
+    rig_run(&rig, 30000);
+    written_on(home);
+    assert_string_equal(version_of("web")->written_files, "shop_local_b:" FILE_NAME);
+    assert_int_equal(version_of("web")->policy.mount_count, 2);
+    assert_string_equal(version_of("web")->policy.mounts[0].name, FILE_NAME);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(an_unwritten_file_lets_copies_overlap_and_fail_over),
+        TEST(mounts_have_the_order_of_the_specification_whichever_file_is_written_first),
         TEST(a_written_file_keeps_its_copy_at_home_and_stops_it_first),
         TEST(a_copy_that_has_started_elsewhere_returns_to_the_written_file),
         TEST(several_copies_and_a_service_with_volumes_elsewhere_keep_the_config),

@@ -99,20 +99,6 @@ int spec_paths_check(const Conclave__Services__Spec *spec, struct err *err) {
 
 /* ---- its policy ---- */
 
-void policy_paths_drop(struct policy *policy) {
-    uint32_t kept = 0;
-    policy->writes = false;
-    for (uint32_t i = 0; i < policy->mount_count; i++) {
-        if (is_host_path(policy->mounts[i].name)) {
-            free(policy->mounts[i].name);
-            continue;
-        }
-        policy->writes |= policy->mounts[i].writes;
-        policy->mounts[kept++] = policy->mounts[i];
-    }
-    policy->mount_count = kept;
-}
-
 static struct spec_mount *mount_get(struct policy *policy, const char *path) {
     for (uint32_t i = 0; i < policy->mount_count; i++)
         if (!strcmp(policy->mounts[i].name, path)) return &policy->mounts[i];

@@ -33,10 +33,8 @@ bool spec_path_may_be_made(const Conclave__Services__Spec *spec, const char *pat
 /* Returns ERR_INVALID with the key named. */
 int spec_paths_check(const Conclave__Services__Spec *spec, struct err *err);
 
-/* Takes the host paths out of the policy's mounts. */
-void policy_paths_drop(struct policy *policy);
 /* Adds the host paths that are neither the system's, nor shared, nor in the list `remote`. Only with `stays` do they
- * count as written. They come first, so the order of mounts does not depend on when a version has learned others. */
+ * count as written. */
 void policy_paths_add(struct policy *policy, const Conclave__Services__Spec *spec, bool stays, const char *remote);
 
 #endif

@@ -65,6 +65,6 @@ bool build_volumes_take(struct apply *a, const struct slot *slot, const struct t
     struct version *changed = version_change(a->state, version->number);
     text_set(&changed->image_volumes, all);
     changed->volumes_index = a->index;
-    policy_image_volumes_add(&changed->policy, changed->parsed, found);
+    version_mounts_derive(changed);
     return true;
 }

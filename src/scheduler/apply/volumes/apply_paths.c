@@ -54,7 +54,7 @@ void version_paths_inherit(struct version *version, const struct version *before
         version->follows_guests = before->follows_guests;
         text_set(&version->remote_paths, before->remote_paths);
     }
-    version_paths_derive(version);
+    version_mounts_derive(version);
 }
 
 /* The data lies where the copy that has the clients runs, or else where the last one ran. */
@@ -78,7 +78,7 @@ static bool host_tie(struct apply *a, const struct service *guest, const struct 
     for (const struct version *v = NULL; (v = service_version_after(host, v));) {
         struct version *changed = version_change(a->state, v->number);
         changed->follows_guests = true;
-        version_paths_derive(changed);
+        version_mounts_derive(changed);
     }
     return true;
 }
@@ -96,7 +96,7 @@ bool service_paths_settle(struct apply *a, const struct service *service, bool r
         struct version *changed = version_change(a->state, v->number);
         changed->knows_paths = true;
         changed->stays_with_paths = stays;
-        version_paths_derive(changed);
+        version_mounts_derive(changed);
     }
     if (changes) service_paths_pin(a, service);
     return host_tie(a, service, wanted) || changes;
@@ -133,7 +133,7 @@ void slot_paths_follow(struct apply *a, const struct slot *slot, const struct ta
         paths_release(a, slot, task, remote);
         struct version *changed = version_change(a->state, version->number);
         text_set(&changed->remote_paths, remote);
-        version_paths_derive(changed);
+        version_mounts_derive(changed);
     }
     if (task->state == TASK_RUNNING || (ended && reported && !task->started_wall_ms))
         paths_claim(a, slot, task, slot->version);

@@ -14,7 +14,7 @@ static void file_list(struct version *version, const char *name) {
     char all[SPEC_SECRETS_MAX * (VOLUME_NAME_MAX + 1)];
     (void)snprintf(all, sizeof all, "%s%s%s", version->written_files, *version->written_files ? ":" : "", name);
     text_set(&version->written_files, all);
-    policy_written_files_add(&version->policy, version->parsed, all);
+    version_mounts_derive(version);
 }
 
 void written_files_begin(struct apply *a, struct version *version) {

@@ -120,6 +120,24 @@ struct slot *slot_put(struct state *state, uint64_t number) {
     return tally_touch(state, RECORD_SLOT, number);
 }
 
+static void learned_mounts_add(const struct version *version, struct policy *policy) {
+    policy_written_files_add(policy, version->parsed, version->written_files);
+    policy_image_volumes_add(policy, version->parsed, version->image_volumes);
+    if (version->knows_paths)
+        policy_paths_add(policy, version->parsed, version->stays_with_paths, version->remote_paths);
+    policy->hosts = version->follows_guests && !version->parsed->global;
+}
+
+void version_mounts_derive(struct version *version) {
+    struct policy made, old = version->policy;
+    CHECK(spec_read(version->parsed, &made, NULL) == 0);
+    learned_mounts_add(version, &made);
+    version->policy = made;
+    version->policy.need = old.need; /* the pool may have borrowed from it */
+    old.need = made.need;
+    policy_done(&old);
+}
+
 bool version_parse(struct version *version) {
     const struct bytes spec = version->spec;
     if (spec.len == 0 || spec.len > SPEC_PACKED_MAX) return false;
@@ -127,13 +145,11 @@ bool version_parse(struct version *version) {
     if (!version->parsed || spec_read(version->parsed, &version->policy, NULL) != 0) return false;
     ingress_read(version->parsed, &version->ingress);
     if (version->keeps_files ? !spec_has_keepable_file(version->parsed, NULL) : *version->written_files) return false;
-    policy_written_files_add(&version->policy, version->parsed, version->written_files);
     if (version->keeps_image_volumes
             ? !version->parsed->stack || !version->parsed->image || !spec_image_volumes_valid(version->image_volumes)
             : *version->image_volumes != '\0')
         return false;
-    policy_image_volumes_add(&version->policy, version->parsed, version->image_volumes);
-    version_paths_derive(version);
+    learned_mounts_add(version, &version->policy);
     return strlen(version->remote_paths) < HOST_PATHS_BYTES;
 }
 

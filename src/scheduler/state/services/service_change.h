@@ -25,6 +25,9 @@ struct version *version_put(struct state *state, uint64_t number);
 struct slot *slot_put(struct state *state, uint64_t number);
 /* Derives `parsed` and `policy`. False: the specification is not valid. */
 bool version_parse(struct version *version);
+/* Derives the policy again after the version has learned of a written file, an image's volume or a host path. The order
+ * of its mounts must not depend on when it learned what, because a master that loads a snapshot cannot know that. */
+void version_mounts_derive(struct version *version);
 void service_join(struct state *state, struct service *service);
 void version_join(struct state *state, struct version *version);
 void slot_join(struct state *state, struct slot *slot);

@@ -4,13 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-void version_paths_derive(struct version *version) {
-    version->policy.hosts = version->follows_guests && !version->parsed->global;
-    if (!version->knows_paths) return;
-    policy_paths_drop(&version->policy);
-    policy_paths_add(&version->policy, version->parsed, version->stays_with_paths, version->remote_paths);
-}
-
 static bool claim_counts(const struct state *state, const struct claim *claim, const char *path, const char *source) {
     if (strcmp(claim->source, source) != 0) return false;
     const struct service *service = state_service_by_name(state, claim->service);

@@ -22,9 +22,6 @@ static inline bool state_keeps_paths(const struct state *state) {
     return state_config(state)->level >= HOST_PATHS_LEVEL;
 }
 
-/* Brings the version's policy in step with those fields. */
-void version_paths_derive(struct version *version);
-
 /* Returns the next home of a path at, above or below this one that a service of the file has claimed, and does not call
  * shared. NULL begins, and is the end. */
 const struct volume *path_home_after(const struct state *state, const char *role, const char *source, const char *path,
