@@ -77,7 +77,7 @@ static void shrinker_start(struct reclaim *r) {
     (void)snprintf(directory, sizeof directory, "%.4000s/" CACHE_DIRECTORY, r->options.store->work);
     const uv_process_options_t options = {
         .exit_cb = on_exited, .file = program, .args = argv, .env = env, .cwd = directory};
-    int rc = uv_spawn(r->options.loop, &r->shrinker, &options);
+    int rc = CRASH_POINT("shrink", uv_spawn(r->options.loop, &r->shrinker, &options));
     r->shrinker.data = r;
     r->shrinks = true;
     r->handles++;

@@ -122,7 +122,7 @@ static int file_put(const struct shipment *s, const ShippedEntry *e, int parent,
     ssize_t n = CRASH_POINT("shipped files", write(fd, e->content.data, e->content.len));
     if (n >= 0) errno = ENOSPC; /* if it was short */
     bool done = n == (ssize_t)e->content.len && fchown(fd, st->st_uid, st->st_gid) == 0 &&
-                fchmod(fd, st->st_mode & 0777) == 0 && fsync(fd) == 0 &&
+                fchmod(fd, st->st_mode & 0777) == 0 && CRASH_POINT("shipped files", fsync(fd)) == 0 &&
                 CRASH_POINT("shipped files", renameat(s->notes, NOTE_INCOMING, parent, name)) == 0;
     int sys = done ? 0 : errno;
     (void)close(fd);
@@ -149,7 +149,7 @@ static int entry_put(const struct shipment *s, const ShippedEntry *e) {
         st = (struct stat){.st_uid = s->uid, .st_gid = s->gid, .st_mode = e->mode};
     if (old && old->mode != e->mode) st.st_mode = e->mode;
     int sys = e->has_content ? file_put(s, e, parent, name, &st) : directory_put(parent, name, &st);
-    if (!sys && fsync(parent) != 0) sys = errno;
+    if (!sys && CRASH_POINT("shipped files", fsync(parent)) != 0) sys = errno;
     (void)close(parent);
     return sys;
 }

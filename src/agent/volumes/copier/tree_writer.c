@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agent/common/crash_point.h"
 #include "agent/common/disk_room.h"
 #include "agent/volumes/copier/attributes.h"
 #include "agent/volumes/copier/protocol.h"
@@ -206,9 +207,11 @@ static void file_flush(struct tree_writer *w, size_t least) {
 int tree_writer_data(struct tree_writer *w, struct archive_entry *entry, const void *data, size_t len, int64_t offset,
                      struct err *err) {
     for (size_t done = 0; done < len;) {
+        const char *rest = (const char *)data + done;
         ssize_t n;
         int sys;
-        WITH_ROOM(w, sys, errno_of(n = pwrite(w->file, (const char *)data + done, len - done, offset + (off_t)done)));
+        WITH_ROOM(w, sys,
+                  errno_of(n = CRASH_POINT("volume data", pwrite(w->file, rest, len - done, offset + (off_t)done))));
         if (sys) return fail(entry, sys, err);
         done += (size_t)n;
     }
@@ -220,7 +223,7 @@ int tree_writer_data(struct tree_writer *w, struct archive_entry *entry, const v
 /* A hole at the end has no data. */
 int tree_writer_finish(struct tree_writer *w, struct archive_entry *entry, struct err *err) {
     int sys = lseek(w->file, 0, SEEK_END) != archive_entry_size(entry)
-                  ? errno_of(ftruncate(w->file, archive_entry_size(entry)))
+                  ? errno_of(CRASH_POINT("volume data", ftruncate(w->file, archive_entry_size(entry))))
                   : 0;
     file_flush(w, FLUSH_MIN_BYTES);
     if (!sys) WITH_ROOM(w, sys, metadata_give(w, w->file, entry));
