@@ -15,14 +15,20 @@
 #include "services/spec/spec_secrets.h"
 #include "wire/task_labels.h"
 
+struct planned_use {
+    struct planned_use *next;
+    Conclave__Services__SecretUse *use;
+};
+
 struct planned_value {
     struct planned_value *next;
     const char *role, *name;
     const struct stack_value *value; /* NULL: it is external */
     uint64_t version;
-    bool differs, wanted; /* from the newest version; by some service */
-    bool asked, arrives;  /* whether it would reach its volume */
-    const char *edit_for; /* a service whose volume is to get an edit, or NULL */
+    struct planned_use *uses; /* of that version */
+    bool differs, wanted;     /* from the newest version; by some service */
+    bool asked, arrives;      /* whether it would reach its volume */
+    const char *edit_for;     /* a service whose volume is to get an edit, or NULL */
 };
 
 static int entry_compare(const struct dirent **a, const struct dirent **b) {
@@ -180,13 +186,27 @@ int values_plan(struct service_client *c, struct values_plan *plan, const struct
         bool shipped = p->value && (use->seed || spec_file_is_keepable(service->spec, use));
         use->has_version = true;
         use->version = shipped ? shipped_version(c, p, service->name, use, before) : (uint32_t)p->version;
-        if (use->version == p->version) planned_want(c, p);
+        if (use->version != p->version) continue;
+        struct planned_use *one = arena_alloc(&c->arena, sizeof *one);
+        CHECK(one);
+        *one = (struct planned_use){p->uses, use};
+        p->uses = one;
+        planned_want(c, p);
     }
     if (!service->spec->pull_secret) return 0;
     int rc = planned_find(c, plan, stack_value_find(stack, service->spec->pull_secret), role,
                           service->spec->pull_secret, &p);
     if (rc == 0) planned_want(c, p);
     return rc;
+}
+
+int values_plan_renew(struct service_client *c, const struct values_plan *plan) {
+    for (struct planned_value *p = plan->first; p; p = p->next) {
+        if (p->value && p->wanted && version_ask(c, p)) return c->err.code;
+        for (const struct planned_use *one = p->uses; one; one = one->next)
+            one->use->version = (uint32_t)p->version;
+    }
+    return 0;
 }
 
 void values_confirm(struct service_client *c, const struct values_plan *plan) {

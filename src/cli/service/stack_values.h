@@ -17,6 +17,8 @@ int stack_path_stat(void *arg, const char *path, struct stack_entry *ret, struct
 /* Gives the service's secrets and configs the versions that they will have. `before` may be NULL. */
 int values_plan(struct service_client *c, struct values_plan *plan, const struct stack *stack,
                 const struct compose_service *service, const ServiceView *before);
+/* Call this after services were removed, because a value of the file goes with its last user. */
+int values_plan_renew(struct service_client *c, const struct values_plan *plan);
 /* Sets those that have changed. */
 int values_apply(struct service_client *c, const struct values_plan *plan);
 /* Names the edits that have not arrived after all, because a copy has written to their volume since the plan. */

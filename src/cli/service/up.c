@@ -225,9 +225,9 @@ static int orphans_treat(struct up *u) {
         else
             fprintf(stderr, "conclave: note: %s is not in the file any more; --remove-orphans removes it\n", s->name);
     }
-    return rc || u->plan_only
-               ? rc
-               : services_remove(&u->client, &(struct waiting){.ms = u->waiting.ms}, p->source, names, count, true);
+    if (rc || u->plan_only || count == 0) return rc;
+    rc = services_remove(&u->client, &(struct waiting){.ms = u->waiting.ms}, p->source, names, count, true);
+    return rc ? rc : values_plan_renew(&u->client, &u->values);
 }
 
 /* The plain services must have ended before the stack's write their volumes, even with --detach. */
