@@ -144,6 +144,30 @@ def test_of_a_file_with_builds_only_the_builds_are_named(running, go):
     assert len(mistakes) == 2 and all(": build: " in line for line in mistakes) and "2 lines" in last
 
 
+def test_a_renamed_service_keeps_the_files_that_its_orphan_had(running, go):
+    go("rename")
+    service = {**ALONE, "volumes": ["./conf:/conf:ro"], "secrets": ["word"], "sh": "cat /conf /run/secrets/word"}
+    pathlib.Path("word").write_text("word\n")
+    for name, text in ("old", "one"), ("old", "two"), ("new", "two"), ("newer", "three"):
+        pathlib.Path("conf").write_text(text + "\n")
+        running.write({name: service}, secrets={"word": {"file": "word"}})
+        running.up("--remove-orphans")
+        assert running.said(name) == f"{text} word"
+
+
+def test_what_would_not_be_shared_or_kept_together_gets_a_note(running, go):
+    go("noted")
+    pathlib.Path("one.db").write_text("")
+    backup = ["./data/up:/up:ro", "./one.db:/db:ro", "./database:/b"]
+    mounts = {"app": ["./data:/data", "./one.db:/db"], "backup": backup}
+    running.write({name: {"volumes": own} for name, own in mounts.items()})
+    plan = running.up("--plan")
+    assert plan.count("lies within") == 1 and "./data/up lies within ./data," in plan
+    assert "a mount of ./one.db with :ro does not show" in plan
+    running.write({"wanderer": {"volumes": ["/srv/db:/data"], "deploy": {"replicas": 0}}})
+    assert "may move away from the host path that it writes" in running.up()
+
+
 def test_run_and_a_plain_file_wait_for_a_slow_pull(running, go):
     go("slow")
     image = running.image("slow")
@@ -172,6 +196,7 @@ def test_a_service_in_the_place_of_a_program_is_refused_with_the_command_that_wa
         assert "is a service" in running.typed(*verb, "touch", mark, status=None)
         assert meant in running.typed(*verb, "touch", "ls", "a b", status=None)
     assert "conclave job run shop-setup runs it" in running.typed("job", "run", "setup", "now", status=USAGE)
+    assert "conclave task exec shop-touch.1 -- ls" in running.typed("job", "run", "touch ls", status=USAGE)
     go("elsewhere")
     for name in "touch", "shop-touch":
         assert meant in running.typed("job", "run", name, "ls", "a b", status=USAGE)

@@ -157,21 +157,23 @@ int service_need_of(struct service_client *c, const char *copy, ServiceView **re
 
 /* ---- a service in the place of a program ---- */
 
-static int meant_command_name(struct service_client *c, const ServiceRow *s, char *const *words, size_t count) {
+static int meant_command_name(struct service_client *c, const ServiceRow *s, const char *first, char *const *words,
+                              size_t count) {
     struct buf rest;
     if (s->job)
         return err_set(&c->err, ERR_INVALID,
                        "%.60s is a job, which takes no arguments: conclave job run %s runs it. For a program of that "
                        "name, put -- before it",
-                       *words, s->name);
+                       first, s->name);
     buf_init(&rest, 80);
+    (void)buf_append_str(&rest, *words + strlen(first));
     for (size_t i = 1; i < count; i++)
         (void)buf_printf(&rest, words[i][strcspn(words[i], " \t$;&|<>*\"")] ? " '%s'" : " %s", words[i]);
     bool fits = rest.len && !rest.failed;
     (void)err_set(&c->err, ERR_INVALID,
                   "%.60s is a service: conclave task exec %s.1 --%.*s runs that in its container. For a program of "
                   "that name, put -- before it",
-                  *words, s->name, fits ? (int)rest.len : 8, fits ? (const char *)rest.data : " COMMAND");
+                  first, s->name, fits ? (int)rest.len : 8, fits ? (const char *)rest.data : " COMMAND");
     buf_done(&rest);
     return ERR_INVALID;
 }
@@ -197,9 +199,12 @@ static int stack_service_find(struct service_client *c, const char *word, bool a
 
 int service_as_program_check(struct service_client *c, char *const *words, size_t count, bool anywhere) {
     const ServiceRow *found = NULL;
-    if (!count || !strcmp(words[-1], "--") || !stack_key_valid(*words)) return 0;
-    int rc = stack_service_find(c, *words, anywhere, &found);
-    if (found) return meant_command_name(c, found, words, count);
+    char first[STACK_KEY_MAX + 2];
+    if (!count || !strcmp(words[-1], "--")) return 0;
+    (void)snprintf(first, sizeof first, "%.*s", (int)strcspn(*words, " "), *words); /* it may be a line for a shell */
+    if (!stack_key_valid(first)) return 0;
+    int rc = stack_service_find(c, first, anywhere, &found);
+    if (found) return meant_command_name(c, found, first, words, count);
     return rc == ERR_NO_QUORUM ? rc : 0; /* who may not list the services may still run a command */
 }
 

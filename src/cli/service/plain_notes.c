@@ -150,7 +150,8 @@ void plain_notes_print(const char *path, const struct tree *top, const struct co
             s.spec = file->services[i].spec;
             s.value = item ? item->value : NULL;
             if (!item || !s.spec->image || !differences[d].applies(&s)) continue;
-            if (!brief) note_print(name, item, differences[d].text);
+            bool splits_data = differences[d].applies == writes_host_path;
+            if (!brief || splits_data) note_print(name, item, differences[d].text);
             differs = true;
             break;
         }

@@ -70,9 +70,10 @@ static void port_add(struct stack_reader *r, const struct port_entry *e, const c
     Conclave__Services__Spec *spec = r->spec;
     bool is_public = port && spec->n_networks && !e->of_machine;
     if (is_public)
-        stack_note(r, e->item,
-                   "a copy sees a private address of network_pool for clients that come through another machine; mode: "
-                   "host keeps the client's address");
+        stack_note(
+            r, e->item,
+            "a copy sees a private address of network_pool for clients that come through another machine; mode: "
+            "host keeps the client's address, but answers only on the copy's machine, so name that in a constraint");
     if (is_public)
         once_add(r, &spec->public_ports, &spec->n_public_ports,
                  stack_format(r, "%s%u:%s", address, (unsigned)port, inside));

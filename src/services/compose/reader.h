@@ -30,12 +30,13 @@ struct stack_reader {
     /* These three are NULL outside of a service. */
     struct compose_service *service;
     Conclave__Services__Spec *spec;
-    const struct tree_item *definition; /* its key is the service's name in the file */
-    char path[160];                     /* of the key that is being read, which begins each message */
-    unsigned faults;                    /* mistakes so far, also those that repeat an earlier one */
-    size_t spent;                       /* see stack_spend */
-    bool plain;                         /* the mode is not STACK_MODE_STACK */
-    bool placeholder;                   /* in a trial, stack_interpolate has put one for a variable that is not set */
+    const struct tree_item *definition;     /* its key is the service's name in the file */
+    char path[160];                         /* of the key that is being read, which begins each message */
+    unsigned faults;                        /* mistakes so far, also those that repeat an earlier one */
+    size_t spent;                           /* see stack_spend */
+    struct relative_mount *relative_mounts; /* those so far; private to relative.c */
+    bool plain;                             /* the mode is not STACK_MODE_STACK */
+    bool placeholder; /* in a trial, stack_interpolate has put one for a variable that is not set */
 };
 
 /* ---- the table of keys ---- */

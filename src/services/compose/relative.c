@@ -58,6 +58,36 @@ static void file_mount(struct stack_reader *r, const struct tree_item *item, con
     stack_note(r, item, "%.80s is shipped as the config %s%s", value->source, value->name, read_only ? "" : written);
 }
 
+struct relative_mount {
+    struct relative_mount *next;
+    const char *path, *source;
+    bool is_file, writes;
+};
+
+static bool lies_within(const char *path, const char *directory) {
+    size_t len = strlen(directory);
+    return !strncmp(path, directory, len) && path[len] == '/';
+}
+
+/* Under Compose each of two such mounts shows what is written to the other. Here they have files of their own. */
+static void overlaps_note(struct stack_reader *r, const struct tree_item *item, struct relative_mount own) {
+    for (const struct relative_mount *m = r->relative_mounts; m && stack_spend(r, item, 1); m = m->next) {
+        const struct relative_mount *inner = lies_within(own.path, m->path) ? &own : m, *outer = inner == m ? &own : m;
+        if ((own.writes || m->writes) && lies_within(inner->path, outer->path))
+            stack_note(r, item,
+                       "%.60s lies within %.60s, but what is written to one does not show in the other; to share it, "
+                       "mount the same directory",
+                       inner->source, outer->source);
+        else if (own.is_file && own.writes != m->writes && !strcmp(own.path, m->path))
+            stack_note(r, item,
+                       "a mount of %.60s with :ro does not show what another copy writes to it; to share it, mount its "
+                       "directory",
+                       own.source);
+    }
+    own.next = r->relative_mounts;
+    *(r->relative_mounts = stack_alloc(r, sizeof own)) = own;
+}
+
 void stack_relative_mount(struct stack_reader *r, const struct tree_item *item, const char *source, const char *target,
                           bool read_only) {
     const char *path = stack_path(r, item, source),
@@ -68,7 +98,9 @@ void stack_relative_mount(struct stack_reader *r, const struct tree_item *item, 
     enum local_kind found = value ? LOCAL_FILE : stack_local_read(r, item, path, &fresh);
     if (found == LOCAL_BAD) return;
     if (!value && found >= LOCAL_FILE) value = stack_value_add(r, &fresh);
-    if (value && strcmp(value->kind, SECRET_KIND_DIRECTORY) != 0) {
+    bool is_file = value && strcmp(value->kind, SECRET_KIND_DIRECTORY) != 0;
+    overlaps_note(r, item, (struct relative_mount){NULL, path, source, is_file, !read_only});
+    if (is_file) {
         file_mount(r, item, value, target, read_only);
         return;
     }
