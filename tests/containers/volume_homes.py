@@ -56,7 +56,7 @@ class Homes:
         return path
 
     def _prints(self, service: str, line: str) -> None:
-        wait_until(line, PATIENCE, lambda: self._typed("logs", service).strip().endswith(line))
+        wait_until(line, PATIENCE, lambda: self._typed("logs", service, status=None).strip().endswith(line))
 
     def _remove(self, name: str) -> None:
         """An agent's report may add or drop a directory meanwhile."""
@@ -90,8 +90,11 @@ class Homes:
             self._says(count, "run", "--image", self.image, "-v", "notes:/n", "echo >>/n/lines; wc -l </n/lines")
 
     def another_file_does_not_share_the_volume_by_accident(self):
-        self._says("give your volume another name", "up", self._file("blog", "rows"), status=1)
-        self._typed("ps", "blog-db", status=1)
+        self._says('"blog_rows:/data"', "up", self._file("blog", "rows"), "--plan")  # A new file becomes a stack.
+        self._typed("up", self._file("news", "own"), "--wait", "2m")
+        self._says("give your volume another name", "up", self._file("news", "rows"), status=1)
+        self._typed("down", "news-db")
+        self._typed("volume", "rm", "own")
         pinned = self._file("blog", "rows", deploy=f', placement: {{constraints: ["node.hostname == {self._home("rows")}"]}}')
         self._says("both have the same directory", "up", pinned, "--plan")
 
