@@ -5,6 +5,9 @@
 
 #include "base/check.h"
 #include "cli/service/volume_find.h"
+#include "cli/term/plain.h"
+#include "conclave/admin.pb-c.h"
+#include "services/spec/spec_paths.h"
 #include "wire/container_values.h"
 
 static const struct compose_service *service_by(const struct project *p, const char *name, bool in_stack) {
@@ -24,6 +27,8 @@ static int refuse(struct project *p, const char *what, const char *name) {
                    "services as a stack, and keeps their volumes",
                    basename(p->path), what, name);
 }
+
+/* ---- volumes ---- */
 
 static void name_replace(struct project *p, char **texts, size_t count, const char *from, const char *to) {
     size_t len = strlen(from);
@@ -91,6 +96,104 @@ static int volume_prepare(struct project *p, const ServiceView *running, struct 
     return 0;
 }
 
+/* ---- host paths ---- */
+
+static bool mounts_near(const Conclave__Services__Spec *spec, const char *path, bool writing) {
+    char own[HOST_PATH_BYTES];
+    for (size_t i = 0; i < spec->n_volumes; i++)
+        if (spec_host_path(spec, i, own) && !host_path_is_system(own) && host_paths_overlap(own, path) &&
+            (!writing || spec_mount_writes(spec, i)))
+            return true;
+    return false;
+}
+
+static bool has_single_writer(const struct project *p, const char *path) {
+    for (const struct compose_service *s = p->file.services; s < p->file.services + p->file.count; s++)
+        if (!s->spec->global && s->count <= 1 && !spec_path_is_shared(s->spec, path) &&
+            mounts_near(s->spec, path, true))
+            return true;
+    return false;
+}
+
+/* Finds a path of the plain service that its successor would look for on any machine. A reader follows its writer. */
+static bool path_find(const struct project *p, const Conclave__Services__Spec *spec,
+                      const Conclave__Services__Spec *old, char ret[HOST_PATH_BYTES]) {
+    for (size_t i = 0; i < spec->n_volumes; i++)
+        if (spec_host_path(spec, i, ret) && !host_path_is_system(ret) && !spec_path_is_shared(spec, ret) &&
+            mounts_near(old, ret, false) && (spec_mount_writes(spec, i) || !has_single_writer(p, ret)))
+            return true;
+    return false;
+}
+
+struct machine {
+    const char *agent, *host;
+};
+
+/* Finds where the slot's copy runs, or else where its last one ran. */
+static bool machine_find(const CopyRow *copy, struct machine *ret) {
+    *ret = copy->started_wall_ms ? (struct machine){copy->agent, copy->host} : (struct machine){0};
+    for (size_t i = 0; !ret->host && i < copy->n_ends; i++)
+        if (copy->ends[i]->started_wall_ms) *ret = (struct machine){copy->ends[i]->agent, copy->ends[i]->host};
+    return ret->agent && ret->host;
+}
+
+static bool is_pinned(const Conclave__Services__Spec *spec, struct machine to) {
+    struct constraint c;
+    for (size_t i = 0; i < spec->n_constraints; i++)
+        if (constraint_read(spec->constraints[i], &c, NULL) == 0 && c.equal && c.subject != CONSTRAINT_ATTRIBUTE &&
+            !strcmp(c.value, c.subject == CONSTRAINT_ID ? to.agent : to.host))
+            return true;
+    return false;
+}
+
+/* Who may not list the agents has to write the constraint. */
+static bool is_only_machine(struct service_client *c, struct machine machine) {
+    ProtobufCMessage *message = NULL;
+    if (service_get(c, "/conclave/v1/agents", &conclave__admin__agents__descriptor, &c->arena, &message)) return false;
+    const Conclave__Admin__Agents *all = (const Conclave__Admin__Agents *)message;
+    return all->n_agents == 1 && !strcmp(all->agents[0]->hostname, machine.host);
+}
+
+/* A plain service gives its host paths no home, so only a constraint leads its successor to the files. Returns 1 if it
+ * lacks that, and says so. */
+static int paths_check(struct project *p, const char *name) {
+    const struct compose_service *service = service_by(p, name, false);
+    struct machine first = {0}, machine;
+    char path[HOST_PATH_BYTES], line[1200];
+    ServiceView *view = NULL;
+    if (service->spec->global || !spec_has_host_paths(service->spec)) return 0;
+    int rc = service_look(p->client, name, &p->client->arena, &view);
+    if (rc || !view || (service->count > 1 && view->services[0]->count > 1)) return rc;
+    if (!path_find(p, service->spec, service_wanted(view).spec, path)) return 0;
+    for (size_t i = 0; i < view->n_copies; i++) {
+        if (!machine_find(view->copies[i], &machine)) continue;
+        if (is_pinned(service->spec, machine)) return 0;
+        if (!first.host) first = machine;
+    }
+    if (!first.host || is_only_machine(p->client, first)) return 0;
+    (void)snprintf(line, sizeof line,
+                   "%.64s has its files in %.200s on %.255s, but the stack's copy could start on another machine, with "
+                   "an empty directory; add \"node.hostname == %.255s\" to its deploy.placement.constraints, or list "
+                   "the path in x-shared-paths if every machine has the files",
+                   name, path, first.host, first.host);
+    text_plain(line);
+    fprintf(stderr, "conclave: %s\n", line);
+    return 1;
+}
+
+static int all_paths_check(struct project *p, const struct take_over *plain) {
+    bool refused = false;
+    for (size_t i = 0; i < plain->count; i++) {
+        int rc = paths_check(p, plain->services[i]);
+        if (rc < 0) return rc;
+        refused |= rc > 0;
+    }
+    if (!refused) return 0;
+    return err_set(&p->client->err, ERR_EXISTS,
+                   "the take-over could part services from their host paths; change the file as said above, and repeat "
+                   "the command");
+}
+
 int take_over_prepare(struct project *p, bool permitted, struct take_over *ret) {
     ServiceView *plain = NULL, *running = NULL;
     bool known = p->plain_source && strlen(p->plain_source) <= SERVICE_SOURCE_MAX;
@@ -102,6 +205,7 @@ int take_over_prepare(struct project *p, bool permitted, struct take_over *ret) 
         if (!permitted) return refuse(p, "service", s->name);
         ret->services[ret->count++] = s->name;
     }
+    if (rc == 0) rc = all_paths_check(p, ret);
     if (rc == 0 && known) rc = services_of_source(p->client, p->source, &running);
     for (struct stack_volume *volume = p->stack.volumes; rc == 0 && known && volume; volume = volume->next)
         rc = volume_prepare(p, running, volume, permitted, ret->count == 0);

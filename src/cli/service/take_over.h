@@ -10,8 +10,9 @@ struct take_over {
     size_t count;
 };
 
-/* Finds what the plain file has left. ERR_EXISTS: there is something, and `permitted` is false. While plain services
- * exist they write the volumes, so the stack's services get those only when this is called again after their end. */
+/* Finds what the plain file has left. ERR_EXISTS: there is something, and `permitted` is false; or a service could
+ * start on another machine than the one that has its host paths. While plain services exist they write the volumes, so
+ * the stack's services get those only when this is called again after their end. */
 int take_over_prepare(struct project *p, bool permitted, struct take_over *ret);
 
 #endif
