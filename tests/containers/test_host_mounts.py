@@ -67,6 +67,10 @@ def why_awaited(site, name: str, words: str) -> None:
     wait_until(words, PATIENCE, lambda: words in site.typed("why", f"{site.name}-{name}", status=None), 0.2)
 
 
+def on(host: str) -> dict:
+    return {"deploy": {"placement": {"constraints": [f"node.hostname == {host}"]}}}
+
+
 def homes(site) -> list:
     rows = json.loads(site.cluster.conclave("volume", "ls", "-o", "json", status=0).stdout)["volumes"]
     return [(row["name"], row["machine"]) for row in rows if row["name"].startswith(f"{WHERE / site.name}/")]
@@ -98,13 +102,59 @@ def test_a_single_copy_stays_with_its_path_and_stops_first_and_its_readers_follo
 
     other = ({"a1", "a2"} - set(home)).pop()
     assert "is a host path, whose files stay" in site.typed("volume", "move", site.data, other, status=1)
-    site.typed("agent", "drain", *home)
+    said = site.typed("agent", "drain", *home)
+    assert f"conclave volume rm {site.data}," in said and "--move-volumes" not in said
+    said = site.typed("agent", "drain", *home, "--wait", status=1)
+    assert "no command moves a host path" in said and "--move-volumes" not in said
     site.typed("restart", "-d", f"{site.name}-db")
     why_awaited(site, "db", f"for {home[0]}, which has {site.data}")
     site.typed("agent", "undrain", *home)
     site.typed("down", "-p", site.name)
     assert "forgotten" in site.typed("volume", "rm", site.data)
     assert homes(site) == [] and (site.data / "rows").exists()
+    site.write({"db": {**IDLE, "volumes": [f"{site.data}:/data"], **on(other)}})
+    site.up()
+    assert homes(site) == [(str(site.data), other)]
+
+
+def test_a_take_over_is_refused_until_a_constraint_names_the_machine_of_the_files(site):
+    pg, reader = ({"sh": "", "volumes": [f"{site.data}:/data{mode}"]} for mode in ("", ":ro"))
+    site.data.mkdir()
+    site.write({"pg": pg, "reader": reader})
+    assert "it is read as a plain file" in Site.up(site)
+    before = site.view("pg")["copies"][0]
+    for keys in {}, on(({"a1", "a2"} - {before["host"]}).pop()):
+        site.write({"pg": {**pg, **keys}, "reader": reader})
+        said = site.up("--take-over", status=1)
+        assert f'add "node.hostname == {before["host"]}"' in said and "nothing was changed" in said
+        assert site.view("pg")["copies"][0]["task"] == before["task"] and homes(site) == []
+    site.write({"pg": {**pg, **on(before["host"])}, "reader": reader})
+    site.up("--take-over")
+    assert copies(site, "pg") == [before["host"]] and homes(site) == [(str(site.data), before["host"])]
+    site.until(f"{site.name}-reader", lambda view: [copy.get("host") for copy in view["copies"]] == [before["host"]])
+
+
+def test_a_path_without_a_home_gets_a_note_while_several_machines_could_become_that(site):
+    def noted(**keys) -> bool:
+        site.write({"app": {**IDLE, "volumes": [f"{site.data}/:/data"], **keys}})
+        return f"{site.data} has no home yet" in site.typed("up", "--plan", "-p", site.name)
+
+    assert not noted(**on("a2")) and not noted(**{"x-shared-paths": [str(site.data)]}) and noted()
+    assert "a missing directory is made empty there; if the files exist already, name their machine" in site.up()
+    for typed in f"{site.data}/", f"{site.data.parent}//./x/../data":
+        assert site.typed("volume", "show", typed).startswith(f"{site.data} on ")
+    site.typed("down", "-p", site.name)
+    assert not noted()
+    assert "forgotten" in site.typed("volume", "rm", f"{site.data}/")
+    assert noted()
+
+
+def test_a_template_in_the_source_of_a_mount_gets_a_note(site):
+    site.write({"app": {**IDLE, "volumes": [f"{site.data}{{{{.Task.Slot}}}}:/t"]}})
+    assert "x-per-copy: true gives each copy its own" in site.up()
+    assert f"{site.name}-app: unchanged" in site.up()
+    site.write({"app": {**IDLE, "volumes": ["t:/t"]}}, volumes={"t": {"name": "t{{.Task.Slot}}"}})
+    assert "takes no template; x-per-copy" in site.up(status=1)
 
 
 def test_a_missing_directory_is_made_at_its_first_use_and_never_at_its_home(site):
@@ -149,8 +199,7 @@ def test_a_service_from_before_the_level_is_unchanged_and_its_next_version_stays
 def moves(site, **keys) -> bool:
     """Whether an update takes a writer of the path to the other machine."""
     for host in "a1", "a2":
-        deploy = {"placement": {"constraints": [f"node.hostname == {host}"]}}
-        site.write({"app": {**IDLE, "volumes": [f"{site.data}:/data"], "deploy": deploy, **keys}})
+        site.write({"app": {**IDLE, "volumes": [f"{site.data}:/data"], **on(host), **keys}})
         site.up()
     return copies(site, "app") == ["a2"] and homes(site) == []
 

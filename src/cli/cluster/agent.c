@@ -152,9 +152,16 @@ static int drain_judge(struct drain *d, const Conclave__Admin__Agent *a) {
     if (!over) return -1;
     if (left.count) (void)volumes_left_on(d->o, a->id, true);
     if (!d->wait || !stuck) return 0;
-    fprintf(stderr, "conclave: %s does not become empty by itself: %s\n", a->id,
-            moves ? "conclave volume move NAME MACHINE says why a machine does not take a volume"
-                  : "give --move-volumes, or --within 0 to end the copies that stay with their volumes");
+    if (left.paths)
+        fprintf(stderr,
+                "conclave: %s does not become empty by itself: no command moves a host path, so end its stack with "
+                "conclave down, copy the files, run conclave volume rm PATH, name the new machine in a constraint, and "
+                "run conclave up; or give --within 0 to end the copies until the machine is back\n",
+                a->id);
+    if (!left.paths || left.count > left.paths)
+        fprintf(stderr, "conclave: %s does not become empty by itself: %s\n", a->id,
+                moves ? "conclave volume move NAME MACHINE says why a machine does not take a volume"
+                      : "give --move-volumes, or --within 0 to end the copies that stay with their volumes");
     return 1;
 }
 

@@ -25,15 +25,34 @@ static const char *machine_resolve(const struct service_client *c, const char *t
     return lookup_has_name((const Conclave__Admin__Agent *)agent, typed) ? lookup_text(agent, "id") : typed;
 }
 
+/* A stack's file may write /srv//db/ for the path that the cluster calls /srv/db. */
+static const char *path_tidy(const char *path, char ret[HOST_PATH_BYTES]) {
+    size_t end = 0;
+    for (size_t len; *(path += strspn(path, "/")); path += len) {
+        len = strcspn(path, "/");
+        if (len == 2 && !strncmp(path, "..", 2)) {
+            while (end > 0 && ret[--end] != '/')
+                continue;
+        } else if (len > 1 || *path != '.') {
+            ret[end++] = '/';
+            memcpy(ret + end, path, len);
+            end += len;
+        }
+    }
+    ret[end] = '\0';
+    return end ? ret : "/";
+}
+
 int volumes_get(struct service_client *c, const struct volume_query *q, struct arena *arena, VolumeList **ret) {
     ProtobufCMessage *message = NULL;
     struct buf path;
+    char tidy[HOST_PATH_BYTES];
     if (q->name && !volume_name_valid(q->name) && !(is_host_path(q->name) && strlen(q->name) < HOST_PATH_BYTES))
         return err_set(&c->err, ERR_INVALID, "'%.60s' is not the name of a volume; conclave volume ls lists them",
                        q->name);
     buf_init(&path, PATH_BYTES);
     (void)buf_printf(&path, VOLUMES_PATH "?limit=%d", STATE_VOLUMES_MAX);
-    parameter_add(&path, "name", q->name);
+    parameter_add(&path, "name", q->name && is_host_path(q->name) ? path_tidy(q->name, tidy) : q->name);
     parameter_add(&path, "role", q->role);
     parameter_add(&path, "service", q->service);
     parameter_add(&path, "source", q->source);

@@ -59,6 +59,7 @@ struct volumes_left volumes_left_on(const struct options *o, const char *agent_i
         const VolumeRow *v = list->volumes[i];
         char what[400];
         if (!v->current) continue;
+        left.paths += is_host_path(v->name);
         left.moving |= v->moving_to != NULL;
         (void)snprintf(what, sizeof what, "is still there%s%.300s", *v->reason ? ". " : "", v->reason);
         if (left.count++ < NOTES_MAX && report) note_print(v, what);

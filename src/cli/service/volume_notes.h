@@ -12,6 +12,7 @@ void volumes_report_stranded(const struct options *o, const char *agent_id);
 
 struct volumes_left { /* of an agent that is being drained */
     unsigned count;   /* that are still there */
+    unsigned paths;   /* of those, the host paths, which no command moves */
     bool moving;      /* one of them is on its way */
 };
 /* With `report` it prints each of them, and what is known of why it has not moved. */

@@ -70,6 +70,11 @@ static void copy_say(const struct view *view, const struct task *task, const str
         SAY("is a run of the job %s, and runs until it ends; --within sets a limit", service->name);
     else if (!slot_wanted(service, slot))
         SAY("was scaled away, and serves until the remaining copies of %s are healthy", service->name);
+    else if (home.agent == agent && home.volume && volume_is_path(home.volume))
+        SAY("stays with the host path %.200s, which no command moves; end its stack with conclave down, copy the "
+            "files, "
+            "run conclave volume rm %.200s, name the new machine in a constraint, and run conclave up",
+            home.volume->name, home.volume->name);
     else if (home.kind > HOME_AT || home.agent == agent)
         SAY("%s", agent->move_volumes ? "leaves when its volume is moved"
                                       : "stays with its volume; --move-volumes takes both along");

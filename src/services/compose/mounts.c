@@ -54,7 +54,10 @@ void stack_volumes_read(struct stack_reader *r, const struct tree_item *item) {
         bool external;
         if (!stack_keys_read(r, stack_volume_keys, volume)) continue;
         const char *name = stack_object_name(r, volume, &external);
-        if (!volume_name_valid(name))
+        if (strstr(name, "{{"))
+            stack_mistake(r, volume,
+                          "the name of a volume takes no template; x-per-copy: true gives each copy its own");
+        else if (!volume_name_valid(name))
             stack_mistake(r, volume, "'%.60s' is no name of a volume; use at most %d letters, digits and ._-", name,
                           VOLUME_NAME_MAX);
         driver_options_check(r, stack_find(volume, "driver_opts"));
@@ -125,6 +128,11 @@ static void anonymous_mount(struct stack_reader *r, const struct mount *m, const
 }
 
 static void path_mount(struct stack_reader *r, const struct mount *m) {
+    if (strstr(m->source, "{{"))
+        stack_note(r, m->item,
+                   "a template in the source of a mount stays text, so all copies mount '%.60s'; a named volume with "
+                   "x-per-copy: true gives each copy its own",
+                   m->source);
     if (strstr(m->source, "docker.sock") || strstr(m->source, "docker_engine")) {
         stack_mistake(r, m->item,
                       "there is no Docker daemon behind docker.sock; remove that mount, and let the program ask "

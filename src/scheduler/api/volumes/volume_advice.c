@@ -7,6 +7,8 @@
 #include "scheduler/api/volumes/volume_users.h"
 #include "scheduler/planner/sharing.h"
 #include "scheduler/reader/volumes/volume_reasons.h"
+#include "scheduler/state/constraints.h"
+#include "scheduler/state/volumes/host_paths.h"
 #include "services/spec/spec_files.h"
 
 #define LISTED_MAX 8 /* alarms of one code */
@@ -191,6 +193,41 @@ static void copies_note(const struct policy *policy, struct volume_notes *ret) {
          first_written(policy));
 }
 
+static bool has_several_machines(const struct request *w) {
+    unsigned count = 0;
+    for (const struct agent *a = NULL; count < 2 && (a = state_agent_next(w->state, a ? a->number : 0));)
+        count += !agent_given_up(a) && !constraints_unmet(w->spec, a, scalar_is_decimal);
+    return count > 1;
+}
+
+/* Whether the service writes the path already, or homes.h has a machine for it. */
+static bool path_is_placed(const struct request *w, const char *path) {
+    const struct volume_list *family = state_family(w->state, w->role, path);
+    const Conclave__Services__Spec *old = w->known ? state_version(w->state, w->known->version)->parsed : NULL;
+    char own[HOST_PATH_BYTES];
+    for (size_t i = 0; old && i < old->n_volumes; i++)
+        if (spec_host_path(old, i, own) && !strcmp(own, path) && spec_mount_writes(old, i)) return true;
+    return path_home_after(w->state, w->role, w->source, path, NULL) ||
+           (family && family->count == 1 && !family_after(family, NULL)->holders);
+}
+
+/* Nobody asks the machines which of them has the files. */
+static void homeless_note(const struct request *w, struct volume_notes *ret) {
+    const Conclave__Services__Spec *spec = w->spec;
+    char path[HOST_PATH_BYTES];
+    if (!spec->stack || spec->global || w->count > 1 || !state_keeps_paths(w->state)) return;
+    for (size_t i = 0; i < spec->n_volumes; i++) {
+        if (!spec_host_path(spec, i, path) || !spec_mount_writes(spec, i) || host_path_is_system(path) ||
+            spec_path_is_shared(spec, path) || path_is_placed(w, path))
+            continue;
+        if (has_several_machines(w))
+            NOTE("%.100s has no home yet, so the machine of the first copy becomes its home%s; if the files exist "
+                 "already, name their machine in deploy.placement.constraints, as in \"node.hostname == NAME\"",
+                 path, spec_path_may_be_made(spec, path, false) ? ", and a missing directory is made empty there" : "");
+        return;
+    }
+}
+
 static int request_check(const struct request *w, struct volume_notes *ret, struct err *err) {
     const struct policy *policy = &w->policy;
     int rc = caches_check(w, err);
@@ -201,6 +238,7 @@ static int request_check(const struct request *w, struct volume_notes *ret, stru
         else if (ret)
             unwritten_note(w, policy->mounts[i].name, ret);
     }
+    if (rc == 0 && ret) homeless_note(w, ret);
     if (rc || !ret || !policy->writes) return rc;
     if (!state_keeps_volumes(w->state))
         NOTE("this cluster does not keep the volume %.60s until its feature level is raised; see conclave status",
