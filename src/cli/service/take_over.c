@@ -19,13 +19,15 @@ static const struct compose_service *service_by(const struct project *p, const c
 static int refuse(struct project *p, const char *what, const char *name) {
     const struct stack_remark *cause = p->plain.mistakes.first;
     if (p->not_plain && cause)
-        fprintf(stderr, "conclave: %.60s: line %u: %s\n", basename(p->path), cause->line, cause->text);
+        fprintf(stderr, "conclave: %.60s cannot stay a plain file: line %u: %s\n", basename(p->path), cause->line,
+                cause->text);
     else if (p->not_plain)
-        fprintf(stderr, "conclave: %.60s: %s\n", basename(p->path), p->plain.err.text);
-    return err_set(&p->client->err, ERR_EXISTS,
-                   "%.40s has run as a plain file, and its %s %.40s exists; conclave up --take-over restarts its "
-                   "services as a stack, and keeps their volumes",
-                   basename(p->path), what, name);
+        fprintf(stderr, "conclave: %.60s cannot stay a plain file: %s\n", basename(p->path), p->plain.err.text);
+    return err_set(
+        &p->client->err, ERR_EXISTS,
+        "%.40s has run as a plain file, and its %s %.40s exists; the same command with --take-over restarts its "
+        "services as a stack, and keeps their volumes",
+        basename(p->path), what, name);
 }
 
 /* ---- volumes ---- */
