@@ -102,6 +102,19 @@ static void assert_all_met(unsigned (*met)[FIELDS_MAX]) {
     }
 }
 
+static void version_fields_set(struct version *version) {
+    version->pins = version->if_new = version->same_build = version->root_right = version->rebalance = true;
+    version->scout = version->volumes_index = 1;
+    version->keeps_image_volumes = true;
+    text_set(&version->image_volumes, "/data");
+    version->follows_guests = true;
+    text_set(&version->remote_paths, "/mnt/media");
+    version->keeps_files = true;
+    text_set(&version->written_files, "shop_local_acme.json");
+    text_set(&version->digest, "sha256:0");
+    text_set(&version->author, "ada");
+}
+
 static void every_field_of_every_record_is_written_sometime(void **unused) {
     (void)unused;
     static unsigned met[RECORD_LAST + 1][FIELDS_MAX];
@@ -149,16 +162,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     text_set(&agent->machine_id, "machine");
     text_set(&framework->principal, "somebody");
     struct version *version = version_change(w.state, state_service_next(w.state, 0)->version);
-    version->pins = version->if_new = version->same_build = version->root_right = version->rebalance = true;
-    version->scout = version->volumes_index = 1;
-    version->keeps_image_volumes = true;
-    text_set(&version->image_volumes, "/data");
-    version->follows_guests = true;
-    text_set(&version->remote_paths, "/mnt/media");
-    version->keeps_files = true;
-    text_set(&version->written_files, "shop_local_acme.json");
-    text_set(&version->digest, "sha256:0");
-    text_set(&version->author, "ada");
+    version_fields_set(version);
     text_set(&service_change(w.state, version->service)->changes, "1:0:1:1:ada");
     const struct slot *any = NULL;
     for (uint64_t number = w.state->slot_last; !any && number > 0; number--)

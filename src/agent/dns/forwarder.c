@@ -161,7 +161,8 @@ void dns_forward_to(struct dns_forwarder *owner, struct dns_request *request, co
 }
 
 void dns_forward(struct dns_forwarder *owner, struct dns_request *request) {
-    dns_forward_to(owner, request, owner->only ? &(struct resolv_servers){0} : servers_now(owner, request->begun_ms));
+    static const struct resolv_servers none;
+    dns_forward_to(owner, request, owner->only ? &none : servers_now(owner, request->begun_ms));
 }
 
 void dns_forwarder_init(struct dns_forwarder *owner, uv_loop_t *loop, const char *own, const char *only,

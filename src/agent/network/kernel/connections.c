@@ -95,9 +95,11 @@ static void change_begin(struct netlink_request *r, unsigned type, const struct 
     netlink_put_address(r, CTA_IP_V4_DST, c->called.address);
     netlink_nest_end(r, part);
     part = netlink_nest(r, CTA_TUPLE_PROTO | NLA_F_NESTED, NULL, 0);
-    netlink_put(r, CTA_PROTO_NUM, &(uint8_t){c->udp ? IPPROTO_UDP : IPPROTO_TCP}, sizeof(uint8_t));
-    netlink_put(r, CTA_PROTO_SRC_PORT, &(uint16_t){htons(c->client.port)}, sizeof(uint16_t));
-    netlink_put(r, CTA_PROTO_DST_PORT, &(uint16_t){htons(c->called.port)}, sizeof(uint16_t));
+    const uint8_t protocol = c->udp ? IPPROTO_UDP : IPPROTO_TCP;
+    const uint16_t from = htons(c->client.port), to = htons(c->called.port);
+    netlink_put(r, CTA_PROTO_NUM, &protocol, sizeof protocol);
+    netlink_put(r, CTA_PROTO_SRC_PORT, &from, sizeof from);
+    netlink_put(r, CTA_PROTO_DST_PORT, &to, sizeof to);
     netlink_nest_end(r, part);
     netlink_nest_end(r, tuple);
 }
