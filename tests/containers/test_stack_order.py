@@ -91,8 +91,86 @@ def test_a_database_that_has_exited_with_0_is_trouble_and_up_starts_it_again(sit
     assert row(site, "db")["trouble"]
     assert f"but {site.name}-app depends on it" in site.typed("why", "db", status=None)
     assert f"{site.name}-db" in site.typed("status", status=None)
+    assert "depends on it" in site.typed("scale", "db", "1", status=1)
     assert f"{site.name}-db: start\n" in site.up()
     assert (row(site, "db")["ready"], row(site, "db")["trouble"], task(site, "app")) == (1, False, app)
+
+
+def test_up_fails_for_a_service_that_finishes_only_if_another_depends_on_it(site):
+    write(site, {"db": {"sh": "true"}, "once": {"sh": "true"}, "app": {"depends_on": ["db"]}})
+    assert f"{site.name}-db: 1 copy has exited with 0, but {site.name}-app depends on it" in site.up(status=1)
+    assert "1 of 1 copies have finished" in site.up("once")
+
+
+def migration(site: Site, script: str, status: int = 0, **app_keys) -> str:
+    awaits = {"mig": {"condition": "service_completed_successfully"}}
+    app = {"depends_on": awaits, "deploy": {"update_config": {"monitor": "0s"}}, **app_keys}
+    mig = {"sh": script, "volumes": ["v:/v"], "depends_on": ["db"]}
+    db = {"deploy": app["deploy"]}
+    write(site, {"db": db, "mig": mig, "app": app}, volumes={"v": {}})
+    return site.up(status=status)
+
+
+def test_restart_passes_over_the_jobs_of_a_stack_and_refuses_a_named_one_before_any_change(site):
+    def versions() -> list:
+        return [row(site, name)["version"] for name in ("db", "mig", "app")]
+
+    migration(site, "true")
+    assert "nothing was changed" in site.typed("restart", "db", "mig", "app", status=1)
+    assert versions() == [1, 1, 1]
+    assert f"{site.name}-mig: passed over" in site.typed("restart")
+    assert versions() == [2, 1, 2]
+    site.typed("stop", "app", f"{site.name}-app")
+
+
+def test_the_good_file_succeeds_after_the_rollback_of_a_failed_migration(site):
+    migration(site, "true")
+    migration(site, "exit 1", status=1, environment={"X": "1"})
+    site.typed("rollback", "app")
+    assert "finished (version 1)" in site.typed("rollback", "mig")
+    assert migration(site, "true").count(": unchanged") == 3
+
+
+def test_a_migration_is_judged_by_the_version_that_a_rollback_returns_to(site):
+    migration(site, "exit 1", status=1)
+    migration(site, "true")
+    assert "run-3 has failed" in site.typed("rollback", "mig", status=1)
+    assert "finished (version 2)" in site.typed("rollback", "mig", "--to", "2")
+    assert migration(site, "true").count(": unchanged") == 3
+    assert (row(site, "mig")["trouble"], row(site, "mig")["last_run"]["label"]) == (False, "run-3")
+
+
+def test_up_repeats_a_failed_run_of_a_migration_that_had_succeeded_before(site):
+    fails_second = 'printf x >>/v/runs; test "$(cat /v/runs)" != xx'
+    migration(site, fails_second)
+    site.typed("job", "run", "mig")
+    site.until("mig", lambda view: view["services"][0]["status"] == "failed")
+    migration(site, fails_second)
+
+
+def test_the_reason_of_an_unhealthy_copy_has_the_rules_of_a_stack(site):
+    write(site, {"db": {"healthcheck": CHECK, "depends_on": []}})
+    site.up("-d")
+    view = site.until("db", lambda view: "is unhealthy" in view["services"][0]["reason"])
+    assert "is replaced after healthcheck.retries failures" in view["services"][0]["reason"]
+
+
+def test_stop_and_down_name_a_copy_that_may_still_run(site):
+    away = site.cluster.agents[1]
+    there = {"deploy": {"placement": {"constraints": [f"node.hostname == {away.name}"]}}, "depends_on": []}
+    write(site, {"web": there})
+    site.up()
+    note = f"{task(site, 'web')} may still run on {away.name}"
+    site.typed("config", "set", "agent_timeout_ms", "3000")
+    away.kill(signal.SIGSTOP)
+    try:
+        site.until("web", lambda view: view["copies"][0]["status"] == "unreachable")
+        assert note in site.typed("stop")
+        assert note in site.typed("down")
+    finally:
+        away.kill(signal.SIGCONT)
+        site.typed("config", "set", "agent_timeout_ms", "75000")
+        site.cluster.ready(PATIENCE)
 
 
 def test_an_awaited_service_with_0_replicas_runs_only_once_it_has_one(site):

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "cli/service/stray_copies.h"
 #include "cli/term/plain.h"
 #include "wire/container_values.h"
 
@@ -328,6 +329,9 @@ int service_send(struct service_client *c, const struct service_change *change, 
         return err_set(&c->err, ERR_NO_QUORUM,
                        "no master leads, and the change may have been made; see conclave ps %s before you repeat it",
                        name);
+    bool ends_all = change->kind == CHANGE_STOP || change->kind == CHANGE_REMOVE ||
+                    (change->kind == CHANGE_SCALE && !change->number);
+    if (rc == 0 && ends_all && !change->dry_run && change->before) stray_copies_note(&c->o, change->before);
     return rc;
 }
 

@@ -6,6 +6,7 @@
 #include "cli/service/commands.h"
 #include "cli/service/names.h"
 #include "cli/service/namesakes.h"
+#include "cli/service/restarts.h"
 #include "cli/service/sequence.h"
 #include "cli/service/wait.h"
 
@@ -55,6 +56,42 @@ static const char *stack_command(enum change_kind kind) {
     return kind == CHANGE_STOP ? "stop" : kind == CHANGE_RESTART ? "restart" : NULL;
 }
 
+/* Says why the masters would refuse the change, which their dry run does not tell. NULL: they would not. */
+static const char *obstacle_of(const struct service_change *change, const ServiceRow *s) {
+    if (!strcmp(s->status, "removing")) return "is being removed";
+    if (change->kind == CHANGE_RESTART && s->job && !s->stopped && (!change->rebalance || s->unbalanced))
+        return "is a job, and not stopped: conclave job run starts a run now";
+    return NULL;
+}
+
+/* Reads the services, and checks that each can take the change. One that cannot is passed over unless `named`. */
+static int services_check(struct service_client *c, const struct service_change *change, bool named,
+                          struct service_names *names, ServiceView **views) {
+    size_t kept = 0;
+    for (size_t i = 0; i < names->count; i++) {
+        ServiceView *view = NULL;
+        uint64_t version;
+        int rc = service_need_own(c, names->items[i], stack_command(change->kind), &view);
+        if (rc == 0) rc = service_source_check(c, view, names->source, "name the services that you mean");
+        if (rc) return rc;
+        const char *name = view->services[0]->name, *obstacle = obstacle_of(change, view->services[0]);
+        if (obstacle && named) return err_set(&c->err, ERR_EXISTS, "%s %s", name, obstacle);
+        if (obstacle) service_say(c, "%s: passed over, because it %s", name, obstacle);
+        bool repeated = false;
+        for (size_t k = 0; k < kept; k++)
+            repeated |= !strcmp(names->items[k], name);
+        if (obstacle || repeated) continue;
+        struct service_change trial = *change;
+        trial.before = view;
+        trial.dry_run = true;
+        if (names->count > 1 && service_send(c, &trial, &version)) return c->err.code;
+        names->items[kept] = name;
+        views[kept++] = view;
+    }
+    names->count = kept;
+    return 0;
+}
+
 static int operate(enum change_kind kind, bool if_unbalanced, int argc, char **argv) {
     struct service_client c = {0};
     struct service_change change = {.kind = kind, .keep_build = if_unbalanced, .rebalance = if_unbalanced};
@@ -84,15 +121,7 @@ static int operate(enum change_kind kind, bool if_unbalanced, int argc, char **a
     if (kind == CHANGE_SCALE && count_read(argv + rest, argc - rest, &change.number, &c.err))
         return usage_error(&c.err);
     int rc = service_names_find(&c, argv + rest, kind == CHANGE_SCALE ? 1 : argc - rest, &names);
-    for (size_t i = 0; i < names.count && rc == 0; i++) {
-        rc = service_need_own(&c, names.items[i], stack_command(kind), &before[i]);
-        if (rc == 0) names.items[i] = before[i]->services[0]->name;
-        if (rc == 0) rc = service_source_check(&c, before[i], names.source, "name the services that you mean");
-        struct service_change trial = change;
-        trial.before = before[i];
-        trial.dry_run = true;
-        if (rc == 0 && names.count > 1) rc = service_send(&c, &trial, &awaited[i].version);
-    }
+    if (rc == 0) rc = services_check(&c, &change, argc > rest, &names, before);
     if (rc && names.count > 1) rc = err_wrap(&c.err, "nothing was changed");
     if (rc == 0) services_sequence(names.items, before, names.count, kind == CHANGE_STOP);
     if (rc == 0 && if_unbalanced) balanced_drop(&c, &names, before);
@@ -102,7 +131,9 @@ static int operate(enum change_kind kind, bool if_unbalanced, int argc, char **a
         if (kind == CHANGE_RESTART && !change.keep_build)
             (void)service_can_pull(before[i], service_wanted(before[i]).spec->image);
         rc = service_send(&c, &change, &awaited[i].version);
+        if (rc && i) rc = err_wrap(&c.err, "stopped at %s, after %zu of %zu services", names.items[i], i, names.count);
         if (rc == 0 && kind == CHANGE_ROLLBACK) rollback_tell(&c, before[i], awaited[i].version);
+        if (rc == 0 && kind == CHANGE_ROLLBACK) rc = restarts_run_ensure(&c, before[i]);
         if (rc == 0 && kind == CHANGE_STOP && awaited[i].version != before[i]->services[0]->version)
             service_say(&c, "%s: the update is given up; version %" PRIu64 " is current again", names.items[i],
                         awaited[i].version);

@@ -63,8 +63,30 @@ bool restarts_are_due(const ServiceView *view) {
     return false;
 }
 
+static uint64_t newest_run(const ServiceView *job) {
+    return job->n_copies ? job->copies[0]->slot : 0;
+}
+
+int restarts_run_ensure(struct service_client *c, const ServiceView *before) {
+    ServiceView *now = NULL;
+    uint64_t version;
+    if (!spec_is_awaited(service_wanted(before).spec)) return 0;
+    int rc = service_look(c, before->services[0]->name, &c->arena, &now);
+    if (rc || !now || newest_run(now) != newest_run(before)) return rc;
+    const Conclave__Services__Spec *spec = service_wanted(now).spec;
+    const char *status = now->services[0]->status;
+    bool failed = !strcmp(status, "failed") || !strcmp(status, "cancelled");
+    if (!failed || !spec_is_awaited(spec) || spec_is_off(spec)) return 0;
+    return service_send(c, &(struct service_change){CHANGE_RUN, .before = now}, &version);
+}
+
 int restarts_ensure(struct service_client *c, const struct service_change *put, uint64_t *version) {
     ServiceView *now = NULL;
+    const Conclave__Catalog__Run *run = put->before ? put->before->services[0]->last_run : NULL;
+    /* A put repeats no run of a version that has once succeeded. */
+    bool ended_badly =
+        run && (!strcmp(run->result, "failed") || !strcmp(run->result, "lost") || !strcmp(run->result, "cancelled"));
+    if (ended_badly && restarts_run_ensure(c, put->before)) return c->err.code;
     bool off = spec_is_off(put->put->spec), due = restarts_are_due(put->before);
     int rc = off || due ? service_look(c, put->put->name, &c->arena, &now) : 0;
     if (now && off) level_note(put->put, now);

@@ -13,5 +13,8 @@ bool restarts_are_due(const ServiceView *view);
 /* Call it after each put. Below feature level 3 such a put has changed nothing, so this restarts the service, and sets
  * the version that is then wanted. There it also notes a job that runs although it has 0 replicas. */
 int restarts_ensure(struct service_client *c, const struct service_change *put, uint64_t *version);
+/* Call it after a change of `before`. It starts a run of an awaited job that is left with a failure, unless the change
+ * has started one. */
+int restarts_run_ensure(struct service_client *c, const ServiceView *before);
 
 #endif

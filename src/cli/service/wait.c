@@ -275,6 +275,11 @@ static enum outcome start_judge(struct watch *w, const ServiceView *view) {
     if (all && w->steady_ms && w->checksum == t.checksum) {
         if (now - w->steady_ms < (t.has_failed ? STEADY_AGAIN_MS : STEADY_MS)) return GOES_ON;
         if (t.surplus && now - w->steady_ms < SURPLUS_MS) return GOES_ON;
+        if (t.finished && s->trouble && strstr(s->reason, " depends on it")) {
+            (void)give_up(w, "%s", s->reason);
+            service_last_output(w->c, s, s->reason_task, stderr);
+            return FAILED;
+        }
         if (t.surplus || (t.finished && s->trouble)) progress_say(w, s->reason);
         service_say(w->c, "%s: %u of %u copies %s (%sversion %" PRIu64 "%s)", s->name,
                     t.finished ? t.finished : s->count, s->count, t.finished ? "have finished" : "are up",
@@ -314,7 +319,9 @@ static enum outcome held_judge(struct watch *w, const ServiceRow *s) {
 static enum outcome run_judge(struct watch *w, const ServiceView *view) {
     const ServiceRow *job = view->services[0];
     const char *result = job->last_run ? job->last_run->result : "waiting";
-    if (!strcmp(result, "finished")) {
+    /* After a rollback the last run is that of another version, and only the status tells of the wanted one. */
+    if (strcmp(result, "finished") ? job->last_run && !strcmp(job->status, "finished")
+                                   : strcmp(job->status, "failed") != 0) {
         service_say(w->c, "%s: finished (version %" PRIu64 ")", job->name, job->version);
         return SUCCEEDED;
     }

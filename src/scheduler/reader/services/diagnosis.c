@@ -289,7 +289,10 @@ static const char *failing_trouble(const struct exam *e) {
     } else if (e->unhealthy.example) {
         say_who(e, e->unhealthy.count, "is unhealthy", "are unhealthy");
         say_witness(e, state_task(state, e->unhealthy.example->task), e->unhealthy.count > 1);
-        SAY(e, "; a copy leaves discovery at its first failed check, and healthcheck.retries only delays its kill");
+        if (state_version(state, e->unhealthy.example->version)->parsed->stack)
+            SAY(e, "; a copy gets clients once it passes, and is replaced after healthcheck.retries failures in a row");
+        else
+            SAY(e, "; a copy leaves discovery at its first failed check, and healthcheck.retries only delays its kill");
     } else if (e->given_up.example) {
         say_who(e, e->given_up.count, "has ended", "have ended");
         say_witness(e, slot_end(state, e->given_up.example, 0), e->given_up.count > 1);
@@ -351,9 +354,23 @@ static const char *update_trouble(const struct exam *e) {
     return "failing";
 }
 
+/* Whether a rollback has left the version of the last run. Those that await the job ask only for the wanted version. */
+static bool last_run_is_undone(const struct exam *e) {
+    const struct slot *run = e->last_ended;
+    if (!run || run->version == e->service->version) return false;
+    bool returned = run->version > e->service->version || e->wanted->succeeded;
+    return returned && spec_is_awaited(e->wanted->parsed) && !spec_is_off(e->wanted->parsed);
+}
+
 static const char *last_run_trouble(const struct exam *e) {
     const struct slot *run = e->service->job ? e->last_ended : NULL;
     if (run && spec_is_off(e->wanted->parsed) && run->version != e->service->version) return NULL;
+    if (last_run_is_undone(e)) {
+        if (e->wanted->succeeded || e->service->open) return NULL;
+        SAY(e, "No run of version %" PRIu64 " has succeeded: conclave job run %s starts one", e->wanted->ordinal,
+            e->service->name);
+        return "failed";
+    }
     if (!run || (run->result != SLOT_FAILED && run->result != SLOT_LOST)) return NULL;
     SAY(e, "The run %s %s", run->label, run->result == SLOT_LOST ? "was lost" : "has failed");
     say_witness(e, slot_end(e->view->state, run, 0), false);
@@ -429,6 +446,9 @@ static const char *job_status(const struct exam *e) {
     if (e->service->open) return e->d->running ? "running" : "starting";
     if (e->wanted->parsed->schedule->cron) return "scheduled";
     if (spec_is_off(e->wanted->parsed) && !e->d->reason.len) SAY(e, "It has 0 replicas, so it does not run");
+    if (last_run_is_undone(e) && !e->d->reason.len)
+        SAY(e, "Version %" PRIu64 " has succeeded before the rollback, so it does not run again", e->wanted->ordinal);
+    if (last_run_is_undone(e)) return "finished";
     return e->last_ended && e->last_ended->result == SLOT_CANCELLED ? "cancelled" : "finished";
 }
 
