@@ -479,7 +479,8 @@ def a_copy_is_taken_back_and_a_repeated_run_is_marked() -> None:
     before = serving("one").keys()
     typed("conclave config set agent_timeout_ms 3000")
     wait_until("ps says so", 60, lambda: "will be taken back" in typed("conclave ps one"), 0.1)
-    typed("conclave config set agent_timeout_ms 600000 && conclave update twice --unset deploy.placement")
+    typed("conclave config set agent_timeout_ms 600000 && conclave update twice --unset deploy.placement",
+          "its run was skipped", status=ERROR)  # the first run is still to be repeated, and takes the new version
     wait_until("the run is repeated", 60, lambda: "may have run twice" in typed("conclave job history twice"), 0.1)
     typed("conclave down twice && conclave dev up")
     equal(wait_until("it serves again", 60, lambda: serving("one"), 0.1).keys(), before, "the copy")
