@@ -91,15 +91,17 @@ def test_a_database_that_has_exited_with_0_is_trouble_and_up_starts_it_again(sit
     assert row(site, "db")["trouble"]
     assert f"but {site.name}-app depends on it" in site.typed("why", "db", status=None)
     assert f"{site.name}-db" in site.typed("status", status=None)
-    assert "depends on it" in site.typed("scale", "db", "1", status=1)
+    assert "depends on it" in site.typed("scale", "db", "1")
     assert f"{site.name}-db: start\n" in site.up()
     assert (row(site, "db")["ready"], row(site, "db")["trouble"], task(site, "app")) == (1, False, app)
 
 
-def test_up_fails_for_a_service_that_finishes_only_if_another_depends_on_it(site):
-    write(site, {"db": {"sh": "true"}, "once": {"sh": "true"}, "app": {"depends_on": ["db"]}})
+def test_up_fails_for_a_service_that_finishes_only_if_it_is_a_server_that_another_depends_on(site):
+    db = {"sh": "true", "healthcheck": {"test": "true"}}
+    write(site, {"db": db, "once": {"sh": "true"}, "init": {"sh": "true"}, "app": {"depends_on": ["db", "init"]}})
     assert f"{site.name}-db: 1 copy has exited with 0, but {site.name}-app depends on it" in site.up(status=1)
     assert "1 of 1 copies have finished" in site.up("once")
+    assert f"{site.name}-app depends on it" in site.up("init")
 
 
 def migration(site: Site, script: str, status: int = 0, **app_keys) -> str:

@@ -263,6 +263,11 @@ static bool starts_slowly(const struct watch *w, const ServiceView *view) {
     return clock_mono_ms() - w->begun_ms < deadline_ms;
 }
 
+/* Files also name a step that is meant to end in the short form of depends_on. Such a step has neither of these. */
+static bool is_server(const Conclave__Services__Spec *spec) {
+    return spec->n_port_names || spec->n_public_ports || (spec->health && !spec->health->of_image);
+}
+
 static enum outcome start_judge(struct watch *w, const ServiceView *view) {
     const ServiceRow *s = view->services[0];
     const struct tally t = copies_tally(view);
@@ -275,11 +280,13 @@ static enum outcome start_judge(struct watch *w, const ServiceView *view) {
     if (all && w->steady_ms && w->checksum == t.checksum) {
         if (now - w->steady_ms < (t.has_failed ? STEADY_AGAIN_MS : STEADY_MS)) return GOES_ON;
         if (t.surplus && now - w->steady_ms < SURPLUS_MS) return GOES_ON;
-        if (t.finished && s->trouble && strstr(s->reason, " depends on it")) {
+        bool is_missed = t.finished && s->trouble && strstr(s->reason, " depends on it");
+        if (is_missed && is_server(service_wanted(view).spec)) {
             (void)give_up(w, "%s", s->reason);
             service_last_output(w->c, s, s->reason_task, stderr);
             return FAILED;
         }
+        if (is_missed) progress_say(w, s->reason);
         if (t.surplus || (t.finished && s->trouble)) progress_say(w, s->reason);
         service_say(w->c, "%s: %u of %u copies %s (%sversion %" PRIu64 "%s)", s->name,
                     t.finished ? t.finished : s->count, s->count, t.finished ? "have finished" : "are up",
