@@ -3,10 +3,13 @@
 tests/unit/test_order.c has the bounds of the waits, and longer chains."""
 
 import contextlib
+import http.client
+import http.server
 import json
 import os
 import pathlib
 import signal
+import threading
 
 import pytest
 from apart import enter, needs_root
@@ -272,6 +275,35 @@ def test_a_secret_whose_update_has_failed_is_rolled_out_when_it_is_set_again(sit
     assert (site.inside("picky", show), task(site, "other")) == (["new"], before)
     assert row(site, "picky")["phase"] == "steady"
     assert secret_set("new") == f"{name}: unchanged at version 2\n"
+
+
+def test_down_is_not_put_off_by_a_machine_that_a_global_service_gains_meanwhile(site):
+    write(site, {"all": {"deploy": {"mode": "global"}}})
+    site.typed("agent", "drain", "a2")
+    site.up()
+
+    class Late(http.server.BaseHTTPRequestHandler):
+        """Passes requests on, but lets the machine return before a removal."""
+
+        def do_GET(self):
+            if self.command == "DELETE":
+                site.typed("agent", "undrain", "a2", status=None)
+                site.until("all", lambda view: view["services"][0]["count"] == 2)
+            master = http.client.HTTPConnection(site.cluster.http, timeout=PATIENCE)
+            master.request(self.command, self.path, headers={"Accept": self.headers["Accept"]})
+            answer = master.getresponse()
+            self.send_response(answer.status)
+            self.send_header("Content-Type", answer.getheader("Content-Type"))
+            self.end_headers()
+            self.wfile.write(answer.read())
+
+        def do_DELETE(self):
+            self.do_GET()
+
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Late) as proxy:
+        threading.Thread(target=proxy.serve_forever, args=(0.05,), daemon=True).start()
+        assert "all: removed" in site.typed("down", "--master", f"127.0.0.1:{proxy.server_port}")
+        proxy.shutdown()
 
 
 def test_scale_to_0_returns_when_the_copies_have_ended(site):

@@ -14,6 +14,8 @@
 #define LEADER_MS 30000 /* without a leader, until a command gives up */
 #define NOTE_MS   2000  /* without a leader, until a command says so */
 
+#define RESCALED_ATTEMPTS 10
+
 int service_client_begin(struct service_client *c, const struct flag *table, int argc, char **argv, int *ret_rest,
                          int *ret_exit) {
     arena_init(&c->arena, CLIENT_ANSWER_MAX);
@@ -311,10 +313,41 @@ static bool change_shows(struct service_client *c, const struct service_change *
     }
 }
 
+bool specs_differ(Conclave__Services__Spec *a, Conclave__Services__Spec *b) {
+    struct buf lines;
+    buf_init(&lines, COMPOSE_FILE_MAX);
+    unsigned count =
+        compose_diff(&(struct compose_service){.spec = a}, &(struct compose_service){.spec = b}, false, &lines);
+    buf_done(&lines);
+    return count > 0;
+}
+
+/* The masters scale a global service as machines come and go. That is nobody's change which ours would overwrite. */
+static bool is_only_rescaled(const ServiceView *before, const ServiceView *now) {
+    const ServiceRow *a = before ? before->services[0] : NULL, *b = now ? now->services[0] : NULL;
+    return a && b && a->revision != b->revision && a->version == b->version && a->stopped == b->stopped;
+}
+
+static int change_send_past_rescaling(struct service_client *c, struct service_change change, uint64_t *ret_version,
+                                      bool *ret_unsure) {
+    for (unsigned attempt = 1;; attempt++) {
+        ServiceView *now = NULL;
+        int rc = change_send(c, &change, ret_version, ret_unsure);
+        bool is_global = change.before && service_wanted(change.before).spec->global;
+        if (rc != ERR_EXISTS || !is_global || *ret_unsure || attempt == RESCALED_ATTEMPTS) return rc;
+        const struct err refusal = c->err;
+        if (service_look(c, change_name(&change), &c->arena, &now) || !is_only_rescaled(change.before, now)) {
+            c->err = refusal;
+            return rc;
+        }
+        change.before = now;
+    }
+}
+
 int service_send(struct service_client *c, const struct service_change *change, uint64_t *ret_version) {
     const char *name = change_name(change);
     bool unsure = false;
-    int rc = change_send(c, change, ret_version, &unsure);
+    int rc = change_send_past_rescaling(c, *change, ret_version, &unsure);
     if (rc == ERR_EXISTS || rc == ERR_NOT_FOUND) {
         const struct err refusal = c->err;
         ServiceView *now = NULL;

@@ -75,6 +75,8 @@ struct compose_service service_wanted(const ServiceView *view);
 /* Tells whether a change of the service can look this image up anew. It prints a note if only the cluster's feature
  * level prevents that. `before` and `image` may be NULL. */
 bool service_can_pull(const ServiceView *before, const char *image);
+/* Tells whether a plan would show a difference. */
+bool specs_differ(Conclave__Services__Spec *a, Conclave__Services__Spec *b);
 /* Returns the service as JSON in the client's arena. */
 const char *service_json(struct service_client *c, const struct compose_service *service);
 

@@ -87,15 +87,6 @@ static void job_keep(struct arena *arena, const struct compose_service *service,
 
 /* ---- all of them ---- */
 
-static bool specs_differ(Spec *a, Spec *b) {
-    struct buf lines;
-    buf_init(&lines, COMPOSE_FILE_MAX);
-    unsigned count =
-        compose_diff(&(struct compose_service){.spec = a}, &(struct compose_service){.spec = b}, false, &lines);
-    buf_done(&lines);
-    return count > 0;
-}
-
 void derived_keys_keep(struct arena *arena, struct compose_service *service, const ServiceView *before) {
     Spec *spec = service->spec, *stored = service_wanted(before).spec;
     if (!service->stack || !stored->stack) return;

@@ -11,15 +11,6 @@ static bool may_be_older(const ServiceView *view) {
     return view->n_changes == 0 || strcmp(view->changes[view->n_changes - 1]->action, "create") != 0;
 }
 
-static bool specs_differ(Conclave__Services__Spec *a, Conclave__Services__Spec *b) {
-    struct buf lines;
-    buf_init(&lines, COMPOSE_FILE_MAX);
-    unsigned count =
-        compose_diff(&(struct compose_service){.spec = a}, &(struct compose_service){.spec = b}, false, &lines);
-    buf_done(&lines);
-    return count > 0;
-}
-
 void restarts_keep(struct compose_service *service, const ServiceView *before) {
     Conclave__Services__Spec *spec = service->spec, *stored = service_wanted(before).spec, older = *spec;
     Conclave__Services__Schedule schedule;
