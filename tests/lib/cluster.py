@@ -206,9 +206,9 @@ class Cluster:
         return next((master for master in self.masters if status == 307 and master.host == host), None)
 
     def leader(self):
-        """The master that every living master names as the leader, or None."""
+        """The master that every living master names as the leader, or None. For a moment they still name one that was killed."""
         named = [self.named_leader(master) for master in self.masters if master.alive()]
-        return named[0] if named and named[0] and all(one is named[0] for one in named) else None
+        return named[0] if named and named[0] and named[0].alive() and all(one is named[0] for one in named) else None
 
     def likely_leader(self):
         """The master that most of the living ones name, or None: one of them may hold, or be cut off, and name nobody."""
