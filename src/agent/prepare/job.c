@@ -60,11 +60,18 @@ _Noreturn void job_exit(const struct job *job, int rc, const struct err *err) {
     _exit(rc ? 1 : 0);
 }
 
+/* The agent may have dropped its last image while the attempt was failing. It then has nothing more to give, although
+ * the work would fit now. So room that has come since the attempt began counts, and its first refusal is not final. */
 bool job_room_made(const struct job *job, int disk_fd, const struct err *err) {
     static unsigned attempts; /* Others may take the room each time. */
+    static unsigned refusals;
+    static struct disk_room before; /* the last attempt, from the second on */
     if (!disk_room_lacked(err) || ++attempts > ROOM_ATTEMPTS_MAX) return false;
     job_progress(job, "Waiting for room on the agent's disk");
-    return disk_room_grow(PREPARER_FD_CACHE, disk_fd);
+    bool made = (attempts > 1 && disk_room_is_more(disk_room_of(disk_fd), before)) ||
+                disk_room_grow(PREPARER_FD_CACHE, disk_fd);
+    before = disk_room_of(disk_fd);
+    return made || ++refusals == 1;
 }
 
 void job_progress(const struct job *job, const char *text) {

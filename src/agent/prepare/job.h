@@ -39,7 +39,7 @@ int job_open(struct job *ret, struct err *err);
 _Noreturn void job_exit(const struct job *job, int rc, const struct err *err);
 /* Says what takes time now. The agent passes it on as TASK_STARTING. */
 void job_progress(const struct job *job, const char *text);
-/* Returns whether the error is for lack of room on that disk, and the agent has made some since. */
+/* Returns whether the error is for lack of room on that disk, and another attempt may find some. */
 bool job_room_made(const struct job *job, int disk_fd, const struct err *err);
 
 /* Returns the formatted text in new memory. It ends the process if there is none. */
