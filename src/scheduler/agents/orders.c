@@ -225,6 +225,7 @@ void agents_send_launch(struct agents *a, const struct task *task) {
     rights_tell(a->lead, f, task, &launch);
     const struct version *version = version_of(a->lead->state, task);
     if (version && version->pins) launch.image_digest = version->digest; /* "": this copy is to look it up */
+    launch.has_all_networks = launch.all_networks = version && version->parsed->all_networks;
     launch.has_drain_ms = task->in_slot;
     launch.drain_ms = task->in_slot ? drain_ms_of(a->lead->state, task) : 0;
     launch.attachment = attachment_of(a->lead->state, task, &arena);

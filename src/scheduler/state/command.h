@@ -128,6 +128,7 @@
     X(log, secret_set, 410, 3)                                                                                         \
     X(services, spec, 490, 3)                                                                                          \
     X(services, spec, 491, 3)                                                                                          \
+    X(services, spec, 520, 3)                                                                                          \
     X(services, spec, 450, 3)                                                                                          \
     X(services, spec, 308, 3)                                                                                          \
     X(services, restart, 400, 3)                                                                                       \
