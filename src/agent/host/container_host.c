@@ -56,7 +56,7 @@ char *container_tools_path(void) {
     return variable;
 }
 
-static bool program_find(const char *name, char ret[PATH_MAX]) {
+bool container_tool_find(const char *name, char ret[PATH_MAX]) {
     for (const char *at = strchr(container_tools_path(), '='); at; at = strchr(at + 1, ':')) {
         int n = snprintf(ret, PATH_MAX, "%.*s/%s", (int)strcspn(at + 1, ":"), at + 1, name);
         if (n < PATH_MAX && at[1] == '/' && access(ret, X_OK) == 0) return true;
@@ -80,8 +80,9 @@ int container_host_check(const struct container_options *o, const struct contain
                        "This agent cannot give a task %s, because its host permits no full namespaces", what);
     if (!r->image) return 0;
     const char *runtime = *o->runtime ? o->runtime : "crun";
-    bool found = program_find(runtime, ret_runtime) || (!*o->runtime && program_find("runc", ret_runtime));
-    if (found && program_find("skopeo", tool) && program_find("umoci", tool)) return 0;
+    bool found =
+        container_tool_find(runtime, ret_runtime) || (!*o->runtime && container_tool_find("runc", ret_runtime));
+    if (found && container_tool_find("skopeo", tool) && container_tool_find("umoci", tool)) return 0;
     return err_set(err, ERR_NOT_FOUND,
                    "This agent lacks the tools for images: apt install %s skopeo umoci ca-certificates", runtime);
 }

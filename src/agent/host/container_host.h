@@ -24,5 +24,7 @@ int container_host_check(const struct container_options *o, const struct contain
                          const struct container_request *r, char ret_runtime[PATH_MAX], struct err *err);
 /* Returns "PATH=..." for tools: the agent's own, and the system's directories. */
 char *container_tools_path(void);
+/* Looks for a program in those directories. */
+bool container_tool_find(const char *name, char ret[PATH_MAX]);
 
 #endif

@@ -117,6 +117,10 @@ static int groups_enter(const struct spawn_groups *groups, bool in_v2) {
     return fd < 0 || write(fd, "0", 1) < 0 ? -1 : close(fd);
 }
 
+int spawn_groups_enter(const struct spawn_groups *groups) {
+    return groups_enter(groups, false);
+}
+
 /* The preparer returns to the host's network. Otherwise a task of the group could pose as a registry. */
 static int network_join(int pid_fd) {
     int host = open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC);

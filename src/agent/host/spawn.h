@@ -46,6 +46,9 @@ struct spawn {                             /* all borrowed; paths are absolute *
  * nothing runs, and the error names the step. Only one thread may call it. */
 int spawn_shim(const struct spawn *spawn, pid_t *ret_pid, int *ret_pid_fd, struct err *err);
 
+/* Moves the calling process into the groups. It is safe between fork and exec. Returns 0, or -1 with errno. */
+int spawn_groups_enter(const struct spawn_groups *groups);
+
 /* Takes the same steps in a child that runs no program; `directory`, in `work`, stands for its sandbox. */
 int spawn_probe(const struct containment *c, const char *work, const char *directory, struct err *err);
 
