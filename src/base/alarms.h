@@ -15,7 +15,7 @@ struct alarm {
     const char *code; /* static and stable, for programs: "DISK_SOFT" */
     int64_t since_ms; /* how long it has stood; 0: not known */
     char text[224];   /* what happened, and to what */
-    char next[160];   /* what to do about it */
+    char next[1024];  /* what to do about it */
     bool only_warns;  /* it leaves the cluster healthy: wire/alarm_levels.h */
 };
 

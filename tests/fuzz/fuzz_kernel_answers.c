@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
- * What an agent reads from the kernel: a line of /proc/net, and the answer to each of its questions over netlink. The
- * kernel is the other end of a pair of sockets. */
+ * What an agent reads from the kernel: a line of /proc/net, and the answer to each of its questions over netlink; also a
+ * line of a file for nft. The kernel is the other end of a pair of sockets. */
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "agent/network/firewall/advice.h"
+#include "agent/network/firewall/injector.h"
 #include "agent/network/kernel/connections.h"
 #include "agent/network/kernel/netfilter.h"
 #include "agent/network/kernel/netlink.h"
@@ -54,7 +56,6 @@ static void as_connection(const uint8_t *data, size_t len) {
 }
 
 static void as_netlink(const uint8_t *data, size_t len) {
-    char table[FIREWALL_NAME_BYTES];
     struct interface found;
     int ends[2];
     CHECK(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK, 0, ends) == 0);
@@ -67,7 +68,7 @@ static void as_netlink(const uint8_t *data, size_t len) {
     answer_lay(ends[1], data, len);
     (void)firewall_table(ends[0], "conclave", "forward");
     answer_lay(ends[1], data, len);
-    CHECK(!firewall_drops_forwarded(ends[0], table) || memchr(table, '\0', sizeof table));
+    (void)route_toward(ends[0], PROBE_OUTSIDE);
     answer_lay(ends[1], data, len);
     flows_end(ends[0], &(uint32_t){0x0ac00002}, 1);
     answer_lay(ends[1], data, len);
@@ -79,10 +80,21 @@ static void as_netlink(const uint8_t *data, size_t len) {
     (void)close(ends[1]);
 }
 
+static void as_firewall(const uint8_t *data, size_t len, const char *line) {
+    struct filters filters = {.programs = {"nft", "iptables-nft", "iptables-legacy"}};
+    char names[48], advice[ADVICE_BYTES], pattern[256];
+    filters_chain_take(&filters, data, len);
+    advice_make(&filters, &(struct advice_wanted){.hooks = {true, true, true}}, names, sizeof names, advice);
+    CHECK(!strpbrk(advice, "$`\n"));
+    (void)nft_line_declares(line, &(struct filter_chain){.family = "inet", .table = "filter"});
+    CHECK(!nft_line_includes(line, pattern) || *pattern == '/');
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
     char *line = fuzz_text((const char *)data, len);
     struct listener listener;
     CHECK(!listener_read(line, &listener) || (listener.port <= UINT16_MAX && listener.state <= UINT8_MAX));
+    as_firewall(data, len, line);
     free(line);
     if (len > 0 && len <= PAYLOAD_MAX) as_netlink(data, len);
     if (len <= PAYLOAD_MAX) as_connection(data, len);

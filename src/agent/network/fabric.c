@@ -109,7 +109,7 @@ static void withdraw(struct fabric *f) {
     slab_done(&f->topology.ports_taken);
     f->failure = f->tunnel_failure = (struct err){0};
     f->findings = (struct probe_findings){0};
-    *f->dropping_table = '\0';
+    paths_done(&f->paths);
     f->present = false;
     f->unsaved = true;
 }
@@ -247,7 +247,6 @@ static void firewall_look(struct fabric *f) {
     uint32_t generation = firewall_generation(f->firewall_fd);
     if (f->nft.running || !f->rules.loaded || generation == f->generation) return;
     f->generation = generation;
-    if (!firewall_drops_forwarded(f->firewall_fd, f->dropping_table)) *f->dropping_table = '\0';
     if (f->table && table_find(f) == f->table) return;
     log_event(LOG_WARN, "network_repaired", "what=table why=\"the firewall was flushed\"");
     f->repairs++;
@@ -265,6 +264,7 @@ static void on_tick(uv_timer_t *timer) {
         if (++f->ticks % SURVEY_TICKS == 0) tunnel_survey(&f->tunnel, f->routes_fd, &f->topology);
         listeners_look(&f->topology, clock_mono_ms());
         if (f->rules.loaded) review_tick(&f->review);
+        if (f->rules.loaded) path_ends_probe(f);
         if (f->tunnel.index) f->findings = probes_round(f->probes_fd, &f->topology, f->tunnel.mtu);
     }
     on_soon(timer);
@@ -365,6 +365,7 @@ void fabric_free(struct fabric *f) {
     gateways_reap(&f->gateways);
     descriptors_close(f);
     tunnel_done(&f->tunnel);
+    paths_done(&f->paths);
     rules_forget(&f->rules);
     topology_done(&f->topology);
     free(f);

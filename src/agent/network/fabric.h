@@ -7,6 +7,7 @@
  *   review      brings the connections that the kernel tracks up to those rules, by their verdicts
  *   tunnel      the VXLAN device and its routes
  *   probes      which peers answer
+ *   firewall    whether the host's own firewall lets stacks through, along the paths that path_ends names
  *   listeners   which public ports the host uses itself
  *   names       for /etc/hosts (hosts_file) and for the name servers (gateways)
  *   attachments lets the preparer of a copy go on when its rules stand
@@ -24,7 +25,7 @@
 #include "agent/task/launch.h"
 #include "conclave/networks.pb-c.h"
 
-#define FABRIC_ALARMS_MAX 6
+#define FABRIC_ALARMS_MAX 8
 
 struct fabric;
 
@@ -42,6 +43,7 @@ struct fabric_options {
 struct fabric_alarm {
     const char *code; /* static */
     char text[160], next[160];
+    char long_next[1024]; /* takes the place of `next` where the masters can keep it; "": none */
 };
 
 struct fabric_stats {

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
- * What fabric.c, attachments.c, troubles.c and sweep.c share. */
+ * What fabric.c, attachments.c, path_ends.c, troubles.c and sweep.c share. */
 #ifndef CONCLAVE_AGENT_NETWORK_PRIVATE_H
 #define CONCLAVE_AGENT_NETWORK_PRIVATE_H
 
 #include "agent/network/fabric.h"
+#include "agent/network/firewall/paths.h"
 #include "agent/network/gateways.h"
 #include "agent/network/kernel/netfilter.h"
 #include "agent/network/nft.h"
@@ -46,7 +47,7 @@ struct fabric {
     /* what is wrong */
     struct err failure, tunnel_failure; /* code 0: nothing */
     struct probe_findings findings;
-    char dropping_table[FIREWALL_NAME_BYTES];
+    struct paths paths;
     struct fabric_alarm alarms[FABRIC_ALARMS_MAX];
     size_t alarm_count;
 
@@ -62,6 +63,10 @@ void attachments_serve(struct fabric *f);
 void attachments_refuse(struct fabric *f, const char *why);
 struct attached_copy *attachment_new(struct fabric *f, struct instance *task, const struct launch_task *launched);
 void attachment_free(struct attached_copy *attached);
+
+/* ---- path_ends.c ---- */
+/* Probes the host's firewall. Call it once a second, while the table stands. */
+void path_ends_probe(struct fabric *f);
 
 /* ---- sweep.c ---- */
 /* Removes the interfaces of copies that have this tag, and the tunnel if that is theirs. */

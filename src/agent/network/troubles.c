@@ -36,13 +36,20 @@ static void host_judge(const struct fabric *f, struct alarm_list *list) {
             ipv4_ranges_overlap(range, f->topology.settings.pool) ? "network_pool" : "service_pool");
         SAY(a->next, "take the stacks down, give the pool an unused range with conclave config set, and bring them up");
     }
-    if (*f->dropping_table) {
-        a = alarm_add(list, "NETWORK_FORWARD_DROPPED");
-        SAY(a->text, "the table %.40s of its firewall drops forwarded packets, and so those of stacks",
-            f->dropping_table);
-        SAY(a->next, "accept the interfaces " INTERFACE_PREFIX "* there: iptables -I FORWARD -i " INTERFACE_PREFIX
-                     "+ -j ACCEPT; iptables -I FORWARD -o " INTERFACE_PREFIX "+ -j ACCEPT");
-    }
+}
+
+/* Commands that are cut short could do harm, so older masters get a pointer to them. */
+static void firewall_judge(const struct fabric *f, struct alarm_list *list) {
+    const struct paths *paths = &f->paths;
+    if (!*paths->text) return;
+    struct fabric_alarm *a =
+        alarm_add(list, paths->forwarding_blocked ? "NETWORK_FORWARD_DROPPED" : "NETWORK_HOST_CLOSED");
+    bool fits = strlen(paths->advice) < sizeof a->next;
+    SAY(a->text, "%s", paths->text);
+    SAY(a->next, "%.159s",
+        fits ? paths->advice
+             : "run there the commands that its agent has logged: journalctl -u conclave-agent -g network_advice");
+    SAY(a->long_next, "%s", fits ? "" : paths->advice);
 }
 
 static void peers_judge(const struct fabric *f, struct alarm_list *list) {
@@ -76,20 +83,24 @@ static void ports_judge(const struct fabric *f, struct alarm_list *list) {
 }
 
 static bool has_alarm(const struct fabric *f, const struct fabric_alarm *a) {
-    for (size_t i = 0; i < f->alarm_count; i++)
-        if (f->alarms[i].code == a->code && !strcmp(f->alarms[i].text, a->text)) return true;
+    for (const struct fabric_alarm *had = f->alarms; had < f->alarms + f->alarm_count; had++)
+        if (had->code == a->code && !strcmp(had->text, a->text) && !strcmp(had->next, a->next) &&
+            !strcmp(had->long_next, a->long_next))
+            return true;
     return false;
 }
 
 void troubles_judge(struct fabric *f) {
     struct alarm_list list = {0};
     host_judge(f, &list);
+    firewall_judge(f, &list);
     peers_judge(f, &list);
     ports_judge(f, &list);
     bool changed = list.count != f->alarm_count;
     for (size_t i = 0; i < list.count; i++) {
         if (has_alarm(f, &list.items[i])) continue;
         log_event(LOG_WARN, "network_alarm", "code=%s %s", list.items[i].code, list.items[i].text);
+        if (*list.items[i].long_next) log_event(LOG_WARN, "network_advice", "%s", list.items[i].long_next);
         changed = true;
     }
     memcpy(f->alarms, list.items, sizeof f->alarms);

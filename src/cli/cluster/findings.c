@@ -25,7 +25,7 @@ static void row_add(struct findings *f, enum verdict verdict, char *text, char *
 }
 
 void findings_add(struct findings *f, enum verdict verdict, const char *next, const char *fmt, ...) {
-    char text[512], advice[512];
+    char text[512], advice[1024];
     va_list ap;
     if (verdict == VERDICT_OK && f->worst != VERDICT_OK) return;
     va_start(ap, fmt);

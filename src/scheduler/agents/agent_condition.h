@@ -20,7 +20,7 @@ struct agent_condition {
     size_t n;
     struct {
         char code[CONDITION_CODE_MAX + 1]; /* capital letters, digits, '_' */
-        char text[160], next[160];
+        char text[160], next[1024];
     } alarms[CONDITION_ALARMS_MAX]; /* the last member: a condition that is kept ends behind its `n` alarms */
 };
 

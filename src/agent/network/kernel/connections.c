@@ -87,9 +87,8 @@ uint32_t connections_idle_timeout_s(void) {
 
 /* ---- changing ---- */
 
-static void change_begin(struct netlink_request *r, unsigned type, const struct connection *c) {
-    request_begin(r, type, 0);
-    size_t tuple = netlink_nest(r, CTA_TUPLE_ORIG | NLA_F_NESTED, NULL, 0),
+static void tuple_put(struct netlink_request *r, unsigned type, const struct connection *c) {
+    size_t tuple = netlink_nest(r, type | NLA_F_NESTED, NULL, 0),
            part = netlink_nest(r, CTA_TUPLE_IP | NLA_F_NESTED, NULL, 0);
     netlink_put_address(r, CTA_IP_V4_SRC, c->client.address);
     netlink_put_address(r, CTA_IP_V4_DST, c->called.address);
@@ -102,6 +101,20 @@ static void change_begin(struct netlink_request *r, unsigned type, const struct 
     netlink_put(r, CTA_PROTO_DST_PORT, &to, sizeof to);
     netlink_nest_end(r, part);
     netlink_nest_end(r, tuple);
+}
+
+static void change_begin(struct netlink_request *r, unsigned type, const struct connection *c) {
+    request_begin(r, type, 0);
+    tuple_put(r, CTA_TUPLE_ORIG, c);
+}
+
+int connection_make(int fd, const struct connection *c, uint32_t timeout_s) {
+    struct netlink_request r;
+    request_begin(&r, IPCTNL_MSG_CT_NEW, NLM_F_CREATE | NLM_F_EXCL);
+    tuple_put(&r, CTA_TUPLE_ORIG, c);
+    tuple_put(&r, CTA_TUPLE_REPLY, &(struct connection){.client = c->called, .called = c->client, .udp = c->udp});
+    netlink_put_u32(&r, CTA_TIMEOUT, htonl(timeout_s));
+    return netlink_call(fd, &r, NULL, NULL);
 }
 
 void connection_forget(int fd, const struct connection *c) {

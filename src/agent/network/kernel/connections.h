@@ -32,6 +32,8 @@ int connections_walk_begin(int fd);
 /* Passes the next few connections to `each`. Returns false at the end of the walk. */
 bool connections_walk_step(int fd, void (*each)(void *ctx, const struct connection *c), void *ctx);
 
+/* Makes the kernel track a UDP flow from `client` to `called`, as if it had begun. Returns 0 or an errno. */
+int connection_make(int fd, const struct connection *c, uint32_t timeout_s);
 /* Its next packet then meets the rules as a first one does. */
 void connection_forget(int fd, const struct connection *c);
 void connection_prolong(int fd, const struct connection *c, uint32_t timeout_s);

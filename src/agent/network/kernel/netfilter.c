@@ -13,11 +13,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/network/kernel/interfaces.h"
 #include "agent/network/kernel/netlink.h"
 #include "base/buf.h"
+#include "base/ipv4.h"
 
-#define DROPPERS_MAX    8
 #define FLOWS_BYTES_MAX (16u << 20)
 
 static void request_begin(struct netlink_request *r, unsigned system, unsigned type, unsigned flags, uint8_t family) {
@@ -48,27 +47,19 @@ static void on_table(void *ctx, struct netlink_bytes payload) {
     *(uint64_t *)ctx = netlink_big_endian(attributes_of(payload), NFTA_TABLE_HANDLE);
 }
 
-struct rule_counts {
-    size_t all, naming_us;
-};
-
-static void on_rule(void *ctx, struct netlink_bytes payload) {
-    struct rule_counts *counts = ctx;
-    const struct netlink_bytes expressions = netlink_find(attributes_of(payload), NFTA_RULE_EXPRESSIONS);
-    counts->all++;
-    if (expressions.data && memmem(expressions.data, expressions.len, INTERFACE_PREFIX, strlen(INTERFACE_PREFIX)))
-        counts->naming_us++;
+static void on_found(void *ctx, struct netlink_bytes payload) {
+    (void)payload;
+    *(bool *)ctx = true;
 }
 
-/* `chain` may be NULL. */
-static struct rule_counts rules_count(int fd, uint8_t family, const char *table, const char *chain) {
+static bool has_rules(int fd, const char *table, const char *chain) {
     struct netlink_request r;
-    struct rule_counts counts = {0};
-    request_begin(&r, NFNL_SUBSYS_NFTABLES, NFT_MSG_GETRULE, NLM_F_DUMP, family);
+    bool found = false;
+    request_begin(&r, NFNL_SUBSYS_NFTABLES, NFT_MSG_GETRULE, NLM_F_DUMP, NFPROTO_IPV4);
     netlink_put_text(&r, NFTA_RULE_TABLE, table);
-    if (chain) netlink_put_text(&r, NFTA_RULE_CHAIN, chain);
-    (void)netlink_call(fd, &r, on_rule, &counts);
-    return counts;
+    netlink_put_text(&r, NFTA_RULE_CHAIN, chain);
+    (void)netlink_call(fd, &r, on_found, &found);
+    return found;
 }
 
 uint64_t firewall_table(int fd, const char *table, const char *chain) {
@@ -77,39 +68,7 @@ uint64_t firewall_table(int fd, const char *table, const char *chain) {
     request_begin(&r, NFNL_SUBSYS_NFTABLES, NFT_MSG_GETTABLE, 0, NFPROTO_IPV4);
     netlink_put_text(&r, NFTA_TABLE_NAME, table);
     (void)netlink_call(fd, &r, on_table, &handle);
-    return handle && rules_count(fd, NFPROTO_IPV4, table, chain).all ? handle : 0;
-}
-
-struct droppers {
-    size_t count;
-    struct {
-        uint8_t family;
-        char table[FIREWALL_NAME_BYTES];
-    } items[DROPPERS_MAX];
-};
-
-static void on_chain(void *ctx, struct netlink_bytes payload) {
-    struct droppers *d = ctx;
-    struct nfgenmsg fixed;
-    const struct netlink_bytes all = netlink_split(payload, &fixed, sizeof fixed);
-    if (fixed.nfgen_family != NFPROTO_IPV4 && fixed.nfgen_family != NFPROTO_INET) return;
-    if (netlink_big_endian(netlink_find(all, NFTA_CHAIN_HOOK), NFTA_HOOK_HOOKNUM) != NF_INET_FORWARD) return;
-    if (netlink_big_endian(all, NFTA_CHAIN_POLICY) != NF_DROP || d->count == DROPPERS_MAX) return;
-    d->items[d->count].family = fixed.nfgen_family;
-    netlink_text(all, NFTA_CHAIN_TABLE, d->items[d->count++].table, FIREWALL_NAME_BYTES);
-}
-
-bool firewall_drops_forwarded(int fd, char ret_table[FIREWALL_NAME_BYTES]) {
-    struct netlink_request r;
-    struct droppers d = {0};
-    request_begin(&r, NFNL_SUBSYS_NFTABLES, NFT_MSG_GETCHAIN, NLM_F_DUMP, AF_UNSPEC);
-    (void)netlink_call(fd, &r, on_chain, &d);
-    for (size_t i = 0; i < d.count; i++) {
-        if (rules_count(fd, d.items[i].family, d.items[i].table, NULL).naming_us) continue;
-        memcpy(ret_table, d.items[i].table, FIREWALL_NAME_BYTES);
-        return true;
-    }
-    return false;
+    return handle && has_rules(fd, table, chain) ? handle : 0;
 }
 
 /* ---- elements ---- */
@@ -170,18 +129,26 @@ int firewall_sets_change(int fd, const char *table, const struct set_change *cha
     return sys;
 }
 
-bool firewall_set_lacks(int fd, const char *table, const char *set, uint32_t address) {
+static int element_ask(int fd, const char *table, const char *set, const struct set_field *key) {
     struct netlink_request r;
-    struct set_field key = {.len = sizeof address};
-    memcpy(key.bytes, &(uint32_t){htonl(address)}, sizeof address);
     request_begin(&r, NFNL_SUBSYS_NFTABLES, NFT_MSG_GETSETELEM, 0, NFPROTO_IPV4);
     netlink_put_text(&r, NFTA_SET_ELEM_LIST_TABLE, table);
     netlink_put_text(&r, NFTA_SET_ELEM_LIST_SET, set);
     size_t list = nest(&r, NFTA_SET_ELEM_LIST_ELEMENTS), element = nest(&r, NFTA_LIST_ELEM);
-    field_put(&r, NFTA_SET_ELEM_KEY, &key);
+    field_put(&r, NFTA_SET_ELEM_KEY, key);
     netlink_nest_end(&r, element);
     netlink_nest_end(&r, list);
-    return netlink_call(fd, &r, NULL, NULL) == ENOENT;
+    return netlink_call(fd, &r, NULL, NULL);
+}
+
+bool firewall_set_has(int fd, const char *table, const char *set, const struct set_field *key) {
+    return element_ask(fd, table, set, key) == 0;
+}
+
+bool firewall_set_lacks(int fd, const char *table, const char *set, uint32_t address) {
+    struct set_field key = {.len = sizeof address};
+    memcpy(key.bytes, &(uint32_t){htonl(address)}, sizeof address);
+    return element_ask(fd, table, set, &key) == ENOENT;
 }
 
 /* ---- tracked connections ---- */

@@ -8,15 +8,11 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define FIREWALL_NAME_BYTES 64
-
 /* Returns a number that changes with every change of any table. */
 uint32_t firewall_generation(int fd);
 /* Returns a number that tells this table of the family ip from all others that had its name. 0: there is none, or this
  * chain of it has no rule. */
 uint64_t firewall_table(int fd, const char *table, const char *chain);
-/* Finds a table that drops forwarded packets by its policy, and has no rule that names our interfaces. */
-bool firewall_drops_forwarded(int fd, char ret_table[FIREWALL_NAME_BYTES]);
 
 #define SET_NAME_BYTES   24
 #define CHAIN_NAME_BYTES 16
@@ -37,6 +33,7 @@ struct set_change { /* of one element of a set or map */
 /* Makes all these changes in a table of the family ip, or none. Returns 0 or an errno. */
 int firewall_sets_change(int fd, const char *table, const struct set_change *changes, size_t count);
 
+bool firewall_set_has(int fd, const char *table, const char *set, const struct set_field *key);
 /* Returns true only if the kernel says that this set of addresses does not have that one. */
 bool firewall_set_lacks(int fd, const char *table, const char *set, uint32_t address);
 

@@ -1,0 +1,1 @@
+conclave_directory(conclave_network_firewall LIBS conclave_network_kernel conclave_agent_host)
