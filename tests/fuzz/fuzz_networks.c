@@ -50,8 +50,9 @@ static void service_take(struct topology *p, const char *network, const uint8_t 
     struct buf frame;
     if (!service) return;
     netview_service_add(&view, service);
-    netview_peer_add(&view, (struct netview_peer){view.settings.pool.base, HOST, true});
-    netview_peer_add(&view, (struct netview_peer){view.settings.pool.base + BLOCK_SPAN, HOST + 1, true});
+    netview_peer_add(&view, (struct netview_peer){.block = view.settings.pool.base, .host = HOST, .publishes = true});
+    netview_peer_add(&view, (struct netview_peer){
+                                .block = view.settings.pool.base + BLOCK_SPAN, .host = HOST + 1, .publishes = true});
     buf_init(&frame, NETVIEW_FRAME_MAX);
     if (netview_print(network, NULL, &view, &frame) == 0) (void)topology_take(p, frame.data, frame.len, NULL);
     buf_done(&frame);

@@ -52,6 +52,14 @@ static struct made random_config(struct draw *draw, Conclave__Log__Config *confi
     config->service_pool = ONE_OF(pools);
     config->tunnel_port = ONE_OF(ports);
     config->public_ports = ONE_OF(lists);
+    static const char *const addresses[] = {"192.0.2.7,10.0.0.0/8", "", "10.0.0.1/8", NULL, NULL, NULL};
+    if (level_max() >= ENCRYPTION_LEVEL && below(draw, 2)) {
+        *config = (Conclave__Log__Config)CONCLAVE__LOG__CONFIG__INIT;
+        config->public_addresses = ONE_OF(addresses);
+        config->has_encryption = config->has_key_generation = true;
+        config->encryption = below(draw, 2);
+        config->key_generation = below(draw, 3);
+    }
     return make_config(config);
 }
 
@@ -66,9 +74,13 @@ struct made network_random(struct draw *draw, const struct state *state) {
     if (kind == 1 && below(draw, 2)) return random_config(draw, &config);
     if (kind < 6 && agent)
         return MAKE(agent_inventory, .agent = agent->number, .registered = agent->registered,
-                    .capabilities = CAPABILITY_JOINS_NETWORKS);
+                    .capabilities = CAPABILITY_JOINS_NETWORKS | CAPABILITY_KNOWS_ENCRYPTION |
+                                    (below(draw, 8) ? CAPABILITY_ENCRYPTS : 0));
+    static uint8_t keys[TUNNEL_KEY_BYTES + 1] = {1, 2};
+    bool keyed = kind < 8 && state_config(state)->level >= ENCRYPTION_LEVEL;
     if (kind < 10 && agent)
-        return MAKE(agent_network, .agent = agent->number, .publishes = below(draw, 4) != 0,
+        return MAKE(agent_network, .agent = agent->number, .has_key = keyed,
+                    .key = {keyed ? TUNNEL_KEY_BYTES : 0, keys + kind % 2}, .publishes = below(draw, 4) != 0,
                     .host = 0x0a000000 + (below(draw, 16) ? agent->number : 1000 + agent->number));
     return service_random(draw, state);
 }

@@ -153,6 +153,8 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     (void)stpcpy(w.state->config.service_pool, "10.9.0.0/24");
     (void)stpcpy(w.state->config.tunnel_port, "8472");
     (void)stpcpy(w.state->config.public_ports, "443");
+    (void)stpcpy(w.state->config.public_addresses, "192.0.2.7");
+    w.state->config.encryption = w.state->config.key_generation = 1;
     framework->sweep_next = framework->sweep_last = 1;
     text_set(&agent->boot_id, "boot");
     text_set(&agent->certificate, "conclave://30313233343536373839616263646566/agent");

@@ -34,8 +34,8 @@ static int set_up(void **unused) {
     service.routes = routes, service.local_routes = routes + 1;
     service.n_serving = service.n_others = service.n_routes = service.n_local_routes = 1;
     netview_service_add(&view, &service);
-    netview_peer_add(&view, (struct netview_peer){block_of(OWN), HOST, true});
-    netview_peer_add(&view, (struct netview_peer){block_of(SERVING), HOST + 1, true});
+    netview_peer_add(&view, (struct netview_peer){.block = block_of(OWN), .host = HOST, .publishes = true});
+    netview_peer_add(&view, (struct netview_peer){.block = block_of(SERVING), .host = HOST + 1, .publishes = true});
     buf_init(&frame, NETVIEW_FRAME_MAX);
     topology_init(&topology, HOST);
     assert_int_equal(netview_print(NETWORK_PUBLIC, NULL, &view, &frame), 0);

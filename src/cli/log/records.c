@@ -118,6 +118,7 @@ static void value_text(const struct record_field *field, const struct record_val
         (void)buf_append(ret, value->data, value->len);
         break;
     case FIELD_BYTES16:
+    case FIELD_BYTES32:
         for (size_t i = 0; i < value->len; i++)
             (void)buf_printf(ret, "%02x", value->data[i]);
         break;

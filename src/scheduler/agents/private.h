@@ -80,10 +80,18 @@ struct link_volumes {  /* of volumes.c, for one Welcome */
     uint32_t target;   /* the agent at which its search for a machine has ended */
 };
 
+struct link_key { /* of network_keys.c: its last NETWORK_KEY_HELD */
+    bool reported;
+    uint8_t bytes[32];   /* zeros: it has none */
+    uint32_t generation; /* of that key, or of the one that has been ordered since */
+    char lack[120];      /* why it cannot encrypt */
+};
+
 struct link_networks { /* of networks.c, for one Welcome */
     bool reported;     /* its NETWORKS_HELD has come */
     bool ingress;      /* these two are of that frame */
     uint32_t host;
+    struct link_key key;
     bool proposing;         /* an AgentNetwork is under way */
     struct queue held;      /* struct held_view: what it has once it has read all that was sent */
     struct map index;       /* of the same, by name */
@@ -398,6 +406,10 @@ void agents_networks_take(struct agents *a, struct agent_link *l, const uint8_t 
 void agents_networks_reset(struct agent_link *l);
 /* Proposes an AgentNetwork if the agent's blocks lack its address, or if it is to begin or stop publishing. */
 void agents_networks_serve(struct agents *a, struct agent_link *l);
+/* These three are in network_keys.c. The second orders a new key if the agent's is of another generation. */
+void agents_key_take(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len, struct arena *arena);
+void agents_key_serve(struct agents *a, struct agent_link *l);
+void agents_key_alarms(const struct agents *a, struct alarms *ret);
 /* Call it after each command. Returns true if that has published the cluster's first port. */
 bool agents_networks_follow(struct agents *a, const struct effects *effects);
 void agents_networks_tick(struct agents *a, uint64_t now_ms);

@@ -100,8 +100,9 @@ enum outcome_code apply_agent_network(struct apply *a, const Conclave__Log__Agen
     const struct agent *agent = state_agent(a->state, c->agent);
     if (!agent) return OUTCOME_NOT_FOUND;
     if (!c->host) return apply_refuse(a, "The agent has no address for tunnels");
+    if (c->key.len && c->key.len != TUNNEL_KEY_BYTES) return apply_refuse(a, "The agent's key is malformed");
     const struct address_block *block = agent_block_after(a->state, agent, NULL);
-    if (block ? block->host == c->host && block->publishes == !!c->publishes : !c->publishes) return OUTCOME_NO_CHANGE;
+    if (block ? block_matches(block, c) : !c->publishes) return OUTCOME_NO_CHANGE;
     if (!block) {
         uint32_t base = block_next_free(a->state);
         if (!base) return apply_refuse(a, "network_pool has no free block");
@@ -111,6 +112,8 @@ enum outcome_code apply_agent_network(struct apply *a, const Conclave__Log__Agen
         struct address_block *changed = tally_touch(a->state, RECORD_BLOCK, block->number);
         changed->host = c->host;
         changed->publishes = c->publishes;
+        memset(changed->key, 0, sizeof changed->key);
+        if (c->key.len) memcpy(changed->key, c->key.data, sizeof changed->key);
     }
     effect_agent(a, EFFECT_BLOCKS_CHANGED, agent);
     return OUTCOME_OK;

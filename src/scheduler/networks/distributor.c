@@ -172,7 +172,7 @@ void distributor_follow(struct distributor *distributor, const struct effects *e
         const struct effect *e = &effects->items[i];
         if (e->type != EFFECT_BLOCKS_CHANGED && e->type != EFFECT_AGENT_CHANGED) continue;
         const struct agent *agent = state_agent(distributor->state, e->agent);
-        if (e->type == EFFECT_BLOCKS_CHANGED) agent_mark(distributor, agent);
+        if (e->type == EFFECT_BLOCKS_CHANGED || (agent && agent_given_up(agent))) agent_mark(distributor, agent);
         if (e->type == EFFECT_BLOCKS_CHANGED || !agent || agent_given_up(agent))
             cached_mark(distributor, distributor->public);
     }

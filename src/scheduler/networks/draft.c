@@ -278,6 +278,7 @@ static void service_finish(struct draft *d, const struct service *service, const
     struct arena arena;
     arena_init(&arena, NETVIEW_ARENA_BYTES);
     entry.address = service_address(d->state, version->parsed->stack, service->name);
+    entry.role = (char *)service_role(d->state, service);
     entry.names = names;
     entry.serving = d->found.serving.addresses;
     entry.n_serving = d->found.serving.count;
@@ -312,9 +313,13 @@ static bool service_walk(struct draft *d, const struct service *service, int64_t
 
 /* ---- machines ---- */
 
+/* Without its key in the views, a machine that was given up is shut out, whatever is still recorded of it. */
 static void peers_add(struct draft *d, const struct agent *agent) {
-    for (const struct address_block *b = NULL; agent && (b = agent_block_after(d->state, agent, b));)
-        if (b->host) netview_peer_add(&d->view, (struct netview_peer){b->base, b->host, b->publishes && !*d->name});
+    for (const struct address_block *b = NULL; agent && (b = agent_block_after(d->state, agent, b));) {
+        struct netview_peer peer = {.block = b->base, .host = b->host, .publishes = b->publishes && !*d->name};
+        if (d->view.settings.encrypted && !agent_given_up(agent)) memcpy(peer.key, b->key, sizeof peer.key);
+        if (b->host) netview_peer_add(&d->view, peer);
+    }
 }
 
 /* Each takes one step, and returns false at the end of its phase. */

@@ -21,6 +21,7 @@ enum misfit {
     MISFIT_EPHEMERAL,   /* it must not become a volume's home */
     MISFIT_VOLUME,      /* volumes_obstacle says more; `what` is the volume */
     MISFIT_NO_ADDRESS,  /* its blocks are full, and network_pool has no other */
+    MISFIT_UNENCRYPTED, /* the traffic of a copy there could not be encrypted; `what` says why */
     MISFIT_NO_HOST,     /* no copy of `what` runs there, in whose network it is to run */
     MISFIT_PORT_IN_USE, /* a copy of `what` has one of its local ports there */
     MISFIT_RESERVED,    /* it would fit but for reservations; `what` is the resource */

@@ -132,6 +132,11 @@
     X(services, spec, 450, 3)                                                                                          \
     X(services, spec, 308, 3)                                                                                          \
     X(services, restart, 400, 3)                                                                                       \
+    X(services, spec, 320, 3)                                                                                          \
+    X(log, config, 304, 3)                                                                                             \
+    X(log, config, 305, 3)                                                                                             \
+    X(log, config, 306, 3)                                                                                             \
+    X(log, agent_network, 4, 3)                                                                                        \
     X(log, task_launch, 360, 2)                                                                                        \
     X(log, config, 300, 2)                                                                                             \
     X(log, config, 301, 2)                                                                                             \

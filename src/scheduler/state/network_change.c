@@ -27,6 +27,7 @@ struct address_block *block_add(struct state *state, const struct agent *agent, 
     block->base = base;
     block->host = other ? other->host : 0;
     block->publishes = other && other->publishes;
+    if (other) memcpy(block->key, other->key, sizeof block->key);
     block_join(state, block);
     state->block_turn = (base - network_settings_of(&state->config).pool.base) / BLOCK_SPAN + 1;
     return block;

@@ -51,11 +51,38 @@ bool config_ports_valid(const char *text) {
     return !*text || (config_text_valid(text) && ports_valid(text));
 }
 
+/* Reads a list such as "192.0.2.7,10.0.0.0/8", which is shorter than CONFIG_TEXT_BYTES. */
+static bool addresses_parse(const char *text, struct network_settings *ret) {
+    bool all = false;
+    for (;; text++) {
+        char one[CONFIG_TEXT_BYTES] = "";
+        size_t len = strcspn(text, ",");
+        if (ret->public_address_count == PUBLIC_ADDRESSES_MAX) return false;
+        struct ipv4_range *range = &ret->public_addresses[ret->public_address_count++];
+        memcpy(one, text, len);
+        range->bits = 32;
+        if (!ipv4_parse(one, len, &range->base) && !ipv4_range_parse(one, range)) return false;
+        all |= range->bits == 0;
+        text += len;
+        if (!*text) break;
+    }
+    if (all) memset(ret->public_addresses, 0, sizeof ret->public_addresses);
+    if (all) ret->public_address_count = 0;
+    return true;
+}
+
+bool config_addresses_valid(const char *text) {
+    return !*text || (config_text_valid(text) && addresses_parse(text, &(struct network_settings){0}));
+}
+
 struct network_settings network_settings_of(const struct config_record *config) {
     const char *port = tunnel_port_of(config);
     struct network_settings ret = {.tunnel_port = port_parse(port, strlen(port))};
     (void)ipv4_range_parse(network_pool_of(config), &ret.pool);
     (void)ipv4_range_parse(service_pool_of(config), &ret.service_pool);
+    if (*config->public_addresses) (void)addresses_parse(public_addresses_of(config), &ret);
+    ret.encrypted = config->encryption;
+    ret.roles_apart = config->level >= ROLES_APART_LEVEL;
     return ret;
 }
 
@@ -131,6 +158,12 @@ const struct address_block *state_block_at(const struct state *state, uint32_t a
 const struct address_block *agent_block_after(const struct state *state, const struct agent *agent,
                                               const struct address_block *block) {
     return slab_get(&state->blocks, block ? block->older : agent->newest_block);
+}
+
+bool block_matches(const struct address_block *block, const Conclave__Log__AgentNetwork *told) {
+    bool same_key =
+        told->key.len ? !memcmp(block->key, told->key.data, sizeof block->key) : !tunnel_key_is_set(block->key);
+    return same_key && block->host == told->host && block->publishes == !!told->publishes;
 }
 
 const struct lease *state_lease_next(const struct state *state, uint64_t number) {

@@ -20,6 +20,10 @@
 #define CAPABILITY_JOINS_NETWORKS    512 /* as in link.proto */
 #define LOCAL_PORTS_LEVEL            3
 #define CAPABILITY_OPENS_LOCAL_PORTS 1048576
+#define ENCRYPTION_LEVEL             3
+#define CAPABILITY_KNOWS_ENCRYPTION  16777216
+#define CAPABILITY_ENCRYPTS          33554432
+#define ROLES_APART_LEVEL            3
 #define NETWORK_MACHINES_MAX         5000
 #define PUBLISHERS_ALL_MAX           1000 /* In a larger cluster, only agents with the attribute `ingress` publish. */
 
@@ -45,6 +49,7 @@ struct network_settings network_settings_of(const struct config_record *config);
 bool config_pool_valid(const char *text);
 bool config_port_valid(const char *text);
 bool config_ports_valid(const char *text);
+bool config_addresses_valid(const char *text);
 /* Whether the value could be that of any of those keys. */
 bool config_text_valid(const char *text);
 /* Returns what is wrong with those keys of a record, or NULL. */
@@ -60,6 +65,8 @@ const struct address_block *state_block_at(const struct state *state, uint32_t a
 /* Walks the blocks of an agent, the newest first. NULL begins. */
 const struct address_block *agent_block_after(const struct state *state, const struct agent *agent,
                                               const struct address_block *block);
+/* Whether the block has what the command says of its machine. */
+bool block_matches(const struct address_block *block, const Conclave__Log__AgentNetwork *told);
 const struct lease *state_lease_next(const struct state *state, uint64_t number); /* 0 begins */
 const struct lease *state_lease_at(const struct state *state, uint32_t address);
 const struct lease *state_lease_of_task(const struct state *state, uint64_t task);

@@ -76,8 +76,16 @@ static inline void bytes_put(struct packer *p, uint32_t number, const void *data
     if (len > 0) content_put(p, number, data, len);
 }
 
-static void bytes16_put(struct packer *p, uint32_t number, const uint8_t bytes[16]) {
-    if (load_u64(bytes) | load_u64(bytes + 8)) p->at = canonical_put_bytes(p->at, number << 3 | 2, bytes, 16);
+/* `len` is a multiple of 8. */
+static inline bool fixed_is_set(const uint8_t *bytes, size_t len) {
+    uint64_t any = 0;
+    for (size_t i = 0; i < len; i += 8)
+        any |= load_u64(bytes + i);
+    return any != 0;
+}
+
+static inline void fixed_put(struct packer *p, uint32_t number, const uint8_t *bytes, size_t len) {
+    if (fixed_is_set(bytes, len)) p->at = canonical_put_bytes(p->at, number << 3 | 2, bytes, len);
 }
 
 /* Writes a hash in place of a message of `len` bytes. */
@@ -156,7 +164,8 @@ static void roles_put(struct packer *p, uint32_t number, char *const *roles, uin
 #define PUT_U64(tag, name)              number_put(p, tag, r->name);
 #define PUT_U32(tag, name)              number_put(p, tag, r->name);
 #define PUT_FLAG(tag, name)             number_put(p, tag, r->name);
-#define PUT_BYTES16(tag, name)          bytes16_put(p, tag, r->name);
+#define PUT_BYTES16(tag, name)          fixed_put(p, tag, r->name, 16);
+#define PUT_BYTES32(tag, name)          fixed_put(p, tag, r->name, 32);
 #define PUT_TEXT(tag, name)             bytes_put(p, tag, r->name, strlen(r->name));
 #define PUT_COUNTS(tag, name)           counts_put(p, tag, r->name);
 #define PUT_HTTP_NAMES(tag, name)       bytes_put(p, tag, r->name, strlen(r->name));
@@ -289,12 +298,11 @@ static char *text_of(struct unpacker *u, struct bytes bytes) {
     return text;
 }
 
-static void bytes16_take(struct unpacker *u, uint32_t number, uint8_t ret[16]) {
+static inline void fixed_take(struct unpacker *u, uint32_t number, uint8_t *ret, size_t len) {
     struct bytes bytes = bytes_take(u, number);
-    if (bytes.len != 0 && bytes.len != 16) u->c.bad = true;
-    memset(ret, 0, 16);
-    if (bytes.len == 16) memcpy(ret, bytes.data, 16);
-    if (bytes.len == 16 && !(load_u64(ret) | load_u64(ret + 8))) u->c.bad = true;
+    memset(ret, 0, len);
+    if (bytes.len == len) memcpy(ret, bytes.data, len);
+    if (bytes.len != 0 && !fixed_is_set(ret, len)) u->c.bad = true;
 }
 
 /* `valid` also checks that the text fits. */
@@ -404,7 +412,8 @@ static void completed_seq_take(struct unpacker *u, uint32_t number, struct task 
 #define TAKE_U64(tag, name)              r->name = number_take(u, tag, UINT64_MAX);
 #define TAKE_U32(tag, name)              r->name = (uint32_t)number_take(u, tag, UINT32_MAX);
 #define TAKE_FLAG(tag, name)             r->name = number_take(u, tag, 1) != 0;
-#define TAKE_BYTES16(tag, name)          bytes16_take(u, tag, r->name);
+#define TAKE_BYTES16(tag, name)          fixed_take(u, tag, r->name, 16);
+#define TAKE_BYTES32(tag, name)          fixed_take(u, tag, r->name, 32);
 #define TAKE_TEXT(tag, name)             text_set(&r->name, text_of(u, bytes_take(u, tag)));
 #define TAKE_COUNTS(tag, name)           counts_take(u, tag, r->name);
 #define TAKE_HTTP_NAMES(tag, name)       list_take(u, tag, config_names_sound, r->name);
@@ -498,6 +507,7 @@ static void roles_done(char **roles, uint32_t count) {
 #define DONE_U32(name)
 #define DONE_FLAG(name)
 #define DONE_BYTES16(name)
+#define DONE_BYTES32(name)
 #define DONE_AGENT_STATUS(name)
 #define DONE_FRAMEWORK_STATUS(name)
 #define DONE_TEXT(name)           free(r->name);

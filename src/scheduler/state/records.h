@@ -113,7 +113,9 @@
     X(8, state_bytes, U64, 1073741824, 16777216, 1099511627776, "bytes in the state of everything together")           \
     X(9, history_bytes, U64, 33554432, 0, 1099511627776, "bytes in the state of completed tasks")                      \
     X(40, open, U32, 0, 0, 1, "1: without TLS and users, masters serve everybody who reaches them")                    \
-    X(45, require_agent_domain, U32, 0, 0, 1, "1: an agent without a zone cannot register")
+    X(45, require_agent_domain, U32, 0, 0, 1, "1: an agent without a zone cannot register")                            \
+    X(305, encryption, U32, 0, 0, 1, "1: WireGuard encrypts the traffic of stacks between machines")                   \
+    X(306, key_generation, U32, 0, 0, 4294967295, "another number makes all agents change their WireGuard keys")
 
 /* X(number, key, kind, default, its check, what it must be, what it is): the keys of networks, which are texts. The
  * record has "" for a default. */
@@ -125,7 +127,9 @@
     X(302, tunnel_port, SETTING, "4789", config_port_valid, "a port of 1 to 65535",                                    \
       "UDP port of the tunnels between machines")                                                                      \
     X(303, public_ports, SETTING, "80,443,1024-65535", config_ports_valid, "a list such as 80,443,1024-65535",         \
-      "ports that stacks may publish")
+      "ports that stacks may publish")                                                                                 \
+    X(304, public_addresses, SETTING, "0.0.0.0/0", config_addresses_valid,                                             \
+      "up to 16 IPv4 addresses or networks, such as 192.0.2.7,10.0.0.0/8", "addresses at which public ports answer")
 #define CONFIG_TEXT_BYTES 256
 
 #define CONFIG_RECORD(X)                                                                                               \
@@ -433,7 +437,8 @@
     X(3, base, U32)       /* its first address */                                                                      \
     X(4, turn, U32)       /* the place among its copies where the search for the next address begins */                \
     X(5, host, U32)       /* the address at which tunnels reach the agent; 0: it has still to say */                   \
-    X(6, publishes, FLAG) /* the agent answers at the public ports */
+    X(6, publishes, FLAG) /* the agent answers at the public ports */                                                  \
+    X(7, key, BYTES32)    /* the agent's public key for WireGuard; zeros: it has none */
 
 #define LEASE_RECORD(X)                                                                                                \
     X(1, number, U64)                                                                                                  \
@@ -554,6 +559,7 @@
 #define MEMBER_U32(name)                             uint32_t name;
 #define MEMBER_FLAG(name)                            bool name : 1;
 #define MEMBER_BYTES16(name)                         uint8_t name[16];
+#define MEMBER_BYTES32(name)                         uint8_t name[32];
 #define MEMBER_TEXT(name)                            char *name; /* never NULL */
 #define MEMBER_COUNTS(name)                          uint64_t name[TASK_STATES];
 #define MEMBER_HTTP_NAMES(name)                      char name[STATE_HTTP_NAMES_MAX];
@@ -606,6 +612,7 @@ enum field_kind {
     FIELD_U32,
     FIELD_FLAG,
     FIELD_BYTES16,
+    FIELD_BYTES32,
     FIELD_TEXT,
     FIELD_COUNTS,
     FIELD_HTTP_NAMES,

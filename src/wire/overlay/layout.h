@@ -21,10 +21,24 @@
 #define NETWORK_HOST_MAX   253
 #define LINK_GATEWAY       "host-gateway" /* as the service of a link: the copy's machine */
 
-struct network_settings {
+#define PUBLIC_ADDRESSES_MAX 16
+#define TUNNEL_KEY_BYTES     32 /* of a key for WireGuard */
+
+struct network_settings { /* It has no padding, and what is unused is 0, so memcmp compares two. */
     struct ipv4_range pool, service_pool;
     uint32_t tunnel_port;
+    uint32_t encrypted, roles_apart;                          /* 0 or 1, as in networks.proto */
+    uint32_t public_address_count;                            /* 0: public ports answer at all addresses */
+    struct ipv4_range public_addresses[PUBLIC_ADDRESSES_MAX]; /* They may overlap. */
 };
+
+/* All zeros stand for no key. */
+static inline bool tunnel_key_is_set(const uint8_t key[TUNNEL_KEY_BYTES]) {
+    uint8_t any = 0;
+    for (size_t i = 0; i < TUNNEL_KEY_BYTES; i++)
+        any |= key[i];
+    return any != 0;
+}
 
 static inline uint32_t block_of(uint32_t address) {
     return address & ~(uint32_t)(BLOCK_SPAN - 1);

@@ -49,10 +49,24 @@ static uint64_t peer_hash(const struct netview_peer *peer) {
     return words_hash((const uint32_t[]){peer->block, peer->host, peer->publishes}, 3);
 }
 
-uint64_t netview_digest(const struct netview *view) {
+static void peer_count(struct netview *view, const struct netview_peer *peer) {
+    view->sum += peer_hash(peer);
+    if (tunnel_key_is_set(peer->key)) view->key_sum += hash64_of(peer->key, sizeof peer->key) * (peer_hash(peer) | 1);
+}
+
+static uint64_t update_digest(const struct netview *view) {
     const struct network_settings *s = &view->settings;
     const uint32_t words[] = {s->pool.base, s->pool.bits, s->service_pool.base, s->service_pool.bits, s->tunnel_port};
     return view->sum + words_hash(words, 5);
+}
+
+uint64_t netview_digest(const struct netview *view) {
+    const struct network_settings *s = &view->settings;
+    uint64_t digest = update_digest(view) + view->key_sum;
+    if (s->encrypted || s->roles_apart) digest += words_hash((const uint32_t[]){s->encrypted, s->roles_apart}, 2);
+    for (uint32_t i = 0; i < s->public_address_count; i++)
+        digest += words_hash((const uint32_t[]){i, s->public_addresses[i].base, s->public_addresses[i].bits}, 3);
+    return digest;
 }
 
 static int service_order(const void *a, const void *b) {
@@ -89,7 +103,7 @@ void netview_service_add(struct netview *view, const Service *message) {
 }
 
 void netview_peer_add(struct netview *view, struct netview_peer peer) {
-    view->sum += peer_hash(&peer);
+    peer_count(view, &peer);
     view->peers = array_grow(view->peers, view->peer_count, sizeof peer);
     view->peers[view->peer_count++] = peer;
 }
@@ -122,32 +136,56 @@ static void peers_compare(const struct netview *before, const struct netview *no
         if (!peer) break;
         bool known = old < before->peer_count && before->peers[old].block == peer->block;
         const struct netview_peer *was = known ? &before->peers[old++] : NULL;
-        if (was && was->host == peer->host && was->publishes == peer->publishes) continue;
+        if (was && was->host == peer->host && was->publishes == peer->publishes &&
+            !memcmp(was->key, peer->key, sizeof peer->key))
+            continue;
         Conclave__Networks__Peer *told = ret->peers[ret->n_peers++] = &scratch[i];
         conclave__networks__peer__init(told);
         told->block = peer->block;
         told->host = peer->host;
         told->has_publishes = told->publishes = peer->publishes;
+        told->has_key = tunnel_key_is_set(peer->key);
+        if (told->has_key) told->key = (ProtobufCBinaryData){sizeof peer->key, (uint8_t *)peer->key};
+    }
+}
+
+struct settings_message {
+    Conclave__Networks__Settings settings;
+    Conclave__Networks__Range ranges[PUBLIC_ADDRESSES_MAX], *list[PUBLIC_ADDRESSES_MAX];
+};
+
+static void settings_fill(const struct network_settings *from, struct settings_message *ret) {
+    Conclave__Networks__Settings *to = &ret->settings;
+    conclave__networks__settings__init(to);
+    to->pool = from->pool.base;
+    to->pool_bits = from->pool.bits;
+    to->service_pool = from->service_pool.base;
+    to->service_pool_bits = from->service_pool.bits;
+    to->tunnel_port = from->tunnel_port;
+    to->has_encrypted = to->encrypted = from->encrypted != 0;
+    to->has_roles_apart = to->roles_apart = from->roles_apart != 0;
+    to->public_addresses = ret->list;
+    to->n_public_addresses = from->public_address_count;
+    for (size_t i = 0; i < from->public_address_count; i++) {
+        conclave__networks__range__init(ret->list[i] = &ret->ranges[i]);
+        ret->ranges[i].first = from->public_addresses[i].base;
+        ret->ranges[i].bits = from->public_addresses[i].bits;
     }
 }
 
 int netview_print(const char *network, const struct netview *before, const struct netview *now, struct buf *ret) {
     static const struct netview nothing;
     Update update = CONCLAVE__NETWORKS__UPDATE__INIT;
-    Conclave__Networks__Settings settings = CONCLAVE__NETWORKS__SETTINGS__INIT;
+    struct settings_message told;
     update.network = (char *)network;
     if (!now) return protobuf_print(&update.base, ret);
-    settings.pool = now->settings.pool.base;
-    settings.pool_bits = now->settings.pool.bits;
-    settings.service_pool = now->settings.service_pool.base;
-    settings.service_pool_bits = now->settings.service_pool.bits;
-    settings.tunnel_port = now->settings.tunnel_port;
-    update.settings = &settings;
+    settings_fill(&now->settings, &told);
+    update.settings = &told.settings;
     update.has_digest = true;
-    update.digest = netview_digest(now);
+    update.digest = update_digest(now);
     update.has_before = before != NULL;
     if (!before) before = &nothing;
-    update.before = netview_digest(before);
+    update.before = update_digest(before);
     Conclave__Networks__Peer *scratch = items_new(now->peer_count, sizeof *scratch);
     update.services = items_new(now->service_count, sizeof *update.services);
     update.peers = items_new(now->peer_count, sizeof(void *));
@@ -167,7 +205,21 @@ int netview_print(const char *network, const struct netview *before, const struc
 /* ---- the agent: checks. What passes here is written into rules of the kernel and into /etc/hosts. ---- */
 
 static struct network_settings settings_of(const Conclave__Networks__Settings *s) {
-    return (struct network_settings){{s->pool, s->pool_bits}, {s->service_pool, s->service_pool_bits}, s->tunnel_port};
+    struct network_settings ret = {.pool = {s->pool, s->pool_bits},
+                                   .service_pool = {s->service_pool, s->service_pool_bits},
+                                   .tunnel_port = s->tunnel_port,
+                                   .encrypted = s->encrypted != 0,
+                                   .roles_apart = s->roles_apart != 0};
+    for (size_t i = 0; i < s->n_public_addresses && i < PUBLIC_ADDRESSES_MAX; i++)
+        ret.public_addresses[ret.public_address_count++] =
+            (struct ipv4_range){s->public_addresses[i]->first, s->public_addresses[i]->bits};
+    return ret;
+}
+
+static struct netview_peer peer_of(const Conclave__Networks__Peer *told) {
+    struct netview_peer ret = {.block = told->block, .host = told->host, .publishes = told->publishes != 0};
+    if (told->has_key) memcpy(ret.key, told->key.data, sizeof ret.key);
+    return ret;
 }
 
 static bool port_valid(uint32_t port) {
@@ -185,7 +237,11 @@ static bool update_valid(const Update *u) {
     if (!u->settings) return true;
     const struct network_settings s = settings_of(u->settings);
     if (!pool_valid(s.pool) || !pool_valid(s.service_pool) || ipv4_ranges_overlap(s.pool, s.service_pool)) return false;
+    if (u->settings->n_public_addresses > PUBLIC_ADDRESSES_MAX) return false;
+    for (const struct ipv4_range *r = s.public_addresses; r < s.public_addresses + s.public_address_count; r++)
+        if (r->bits > 32 || r->base % ipv4_range_size(*r) != 0) return false;
     for (size_t i = 0; i < u->n_peers; i++) {
+        if (u->peers[i]->has_key && u->peers[i]->key.len != TUNNEL_KEY_BYTES) return false;
         uint32_t block = u->peers[i]->block;
         if (block != block_of(block) || !ipv4_range_has(s.pool, block) || !u->peers[i]->host) return false;
         if (i > 0 && u->peers[i - 1]->block >= block) return false;
@@ -279,13 +335,12 @@ static void peers_merge(const struct netview *old, const Update *update, struct 
     while (i < old->peer_count || k < update->n_peers) {
         const Conclave__Networks__Peer *told = k < update->n_peers ? update->peers[k] : NULL;
         int order = !told ? -1 : i == old->peer_count ? 1 : ipv4_order(&old->peers[i].block, &told->block);
-        const struct netview_peer peer =
-            order < 0 ? old->peers[i] : (struct netview_peer){told->block, told->host, told->publishes != 0};
+        const struct netview_peer peer = order < 0 ? old->peers[i] : peer_of(told);
         i += order <= 0;
         k += order >= 0;
         if (order < 0 && goes(update, update->peers_gone, update->n_peers_gone, peer.block)) continue;
         ret->peers[ret->peer_count++] = peer;
-        ret->sum += peer_hash(&peer);
+        peer_count(ret, &peer);
     }
 }
 
@@ -324,12 +379,12 @@ static void services_retire(const struct netview *old, const struct netview *now
 int netview_take(struct netview *view, const Update *update, struct netview_changes *changes, struct err *err) {
     struct netview told = {.settings = settings_of(update->settings)}, next = told;
     bool settled = !memcmp(&view->settings, &told.settings, sizeof told.settings);
-    if (update->has_before && (update->before != netview_digest(view) || !settled))
+    if (update->has_before && (update->before != update_digest(view) || !settled))
         return err_set(err, ERR_INVALID, "a change of a network is meant for another view of it");
     bool sound = services_read(update, &told);
     if (sound) services_merge(view, &told, update, &next);
     if (sound) peers_merge(view, update, &next);
-    if (!sound || netview_digest(&next) != update->digest) {
+    if (!sound || update_digest(&next) != update->digest) {
         next.service_count = 0;
         netview_done(&next);
         netview_done(&told);

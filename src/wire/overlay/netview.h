@@ -28,6 +28,7 @@ struct netview_service {
 struct netview_peer {
     uint32_t block, host;
     bool publishes;
+    uint8_t key[TUNNEL_KEY_BYTES]; /* only in an encrypted view */
 };
 
 struct netview { /* All zeros are an empty one. Both lists ascend by address. */
@@ -35,10 +36,13 @@ struct netview { /* All zeros are an empty one. Both lists ascend by address. */
     struct netview_service **services;
     struct netview_peer *peers;
     size_t service_count, peer_count;
-    uint64_t sum; /* of the hashes of both */
+    uint64_t sum;     /* of the hashes of both */
+    uint64_t key_sum; /* of the hashes of the peers' keys */
 };
 
 void netview_done(struct netview *view);
+/* Covers all of the view. The digests in an Update leave out the keys and the settings behind tunnel_port, so that an
+ * agent that does not know them can still check it. Such an agent may get a view again on each new link. */
 uint64_t netview_digest(const struct netview *view);
 /* Both return NULL if there is none. */
 const struct netview_service *netview_service(const struct netview *view, uint32_t address);
