@@ -384,6 +384,13 @@ static int holdings_send(void *ctx, const Conclave__Networks__Holdings *holdings
                             &holdings->base);
 }
 
+static int key_send(void *ctx, const Conclave__Networks__KeyHeld *held) {
+    const struct agent_process *a = ctx;
+    if (!a->uplink) return ERR_CLOSED;
+    return master_link_send(uplink_masters(a->uplink), LINK_BULK, CONCLAVE__LINK__FRAME_TYPE__NETWORK_KEY_HELD,
+                            &held->base);
+}
+
 /* An agent that advertises a name or an IPv6 address takes its host's first IPv4 address. Returns 0 without one. */
 static uint32_t tunnel_host(const struct agent_config *c) {
     struct address first = {0};
@@ -399,6 +406,8 @@ static int fabric_start(struct agent_process *a, struct err *err) {
                                      .host = tunnel_host(&a->config),
                                      .upstream = a->config.dns ? a->config.dns_listen.host : NULL,
                                      .send = holdings_send,
+                                     .send_key = key_send,
+                                     .groups = &a->scope.shims,
                                      .on_alarms_changed = on_room_changed,
                                      .ctx = a};
     for (size_t i = 0; i < a->config.attribute_n; i++)

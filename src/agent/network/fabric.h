@@ -5,7 +5,8 @@
  *   topology    what the leader has said, and what runs here
  *   rules       the nftables table that follows from it, which nft applies
  *   review      brings the connections that the kernel tracks up to those rules, by their verdicts
- *   tunnel      the VXLAN device and its routes
+ *   tunnel      the device of VXLAN or WireGuard, and its routes
+ *   encryption  the key for WireGuard, and what the leader hears of it
  *   probes      which peers answer
  *   firewall    whether the host's own firewall lets stacks through, along the paths that path_ends names
  *   listeners   which public ports the host uses itself
@@ -20,6 +21,7 @@
 
 #include <uv.h>
 
+#include "agent/host/spawn.h"
 #include "agent/store/store.h"
 #include "agent/store/task_table.h"
 #include "agent/task/launch.h"
@@ -31,11 +33,13 @@ struct fabric;
 
 struct fabric_options {
     uv_loop_t *loop;
-    const struct store *store; /* borrowed */
-    uint32_t host;             /* where tunnels reach this machine; 0: it has no IPv4 address */
-    bool ingress;              /* It has that attribute. */
-    const char *upstream;      /* the name server for all other names; NULL: those of the host. Borrowed */
+    const struct store *store;         /* borrowed */
+    uint32_t host;                     /* where tunnels reach this machine; 0: it has no IPv4 address */
+    bool ingress;                      /* It has that attribute. */
+    const char *upstream;              /* the name server for all other names; NULL: those of the host. Borrowed */
+    const struct spawn_groups *groups; /* where wireguard-go lives, so that it outlasts the agent. Borrowed */
     int (*send)(void *ctx, const Conclave__Networks__Holdings *holdings);
+    int (*send_key)(void *ctx, const Conclave__Networks__KeyHeld *held);
     void (*on_alarms_changed)(void *ctx);
     void *ctx;
 };
@@ -49,6 +53,8 @@ struct fabric_alarm {
 struct fabric_stats {
     uint64_t networks, backends, peers, peers_silent; /* now */
     uint64_t transactions, repairs;
+    bool encrypted; /* It has a tunnel, and that is WireGuard. */
+    bool address_public;
 };
 
 /* Reads the views that an earlier process has kept. Returns NULL without memory. */
@@ -62,6 +68,7 @@ void fabric_free(struct fabric *f);
 /* A leader has announced this feature level. */
 void fabric_welcome(struct fabric *f, uint32_t level);
 int fabric_update_take(struct fabric *f, const uint8_t *payload, size_t len, struct err *err);
+int fabric_key_order_take(struct fabric *f, const uint8_t *payload, size_t len, struct err *err);
 
 /* Both do nothing for a task that is on no network of a stack. */
 void fabric_task_add(struct fabric *f, struct instance *task, const struct launch_task *launched);
