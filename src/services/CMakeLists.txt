@@ -1,4 +1,5 @@
 add_subdirectory(spec)
+add_subdirectory(proxy)
 add_subdirectory(body)
 add_subdirectory(compose)
 add_subdirectory(marathon)

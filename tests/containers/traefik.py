@@ -6,12 +6,9 @@ of its own, and asks masters that have TLS and users. The arguments are pytest's
 Traefik is fetched from conda-forge with micromamba, unless CONCLAVE_TRAEFIK names the program."""
 
 import functools
-import os
-import pathlib
 import shutil
 import socket
 import ssl
-import subprocess
 import sys
 
 import pytest
@@ -21,10 +18,10 @@ from apart import enter
 from cluster import wait_until
 from enclosed import enclose
 from images import tool
+from proxy_rig import program
 from secured import SecuredCluster, basic
 from stack_hosts import Hosts
 
-VERSION = "3.7.1"
 EDGE = """
 services:
   traefik:
@@ -82,17 +79,6 @@ services:
       traefik.http.middlewares.secure.redirectscheme.permanent: true
 networks: {edge: {external: true}}
 """
-
-
-def program() -> pathlib.Path:
-    """The pinned Traefik is fetched once, and kept below ~/.cache."""
-    prefix = pathlib.Path.home() / ".cache" / "conclave" / f"traefik-{VERSION}"
-    path = pathlib.Path(os.environ.get("CONCLAVE_TRAEFIK") or prefix / "bin" / "traefik")
-    if not path.exists():
-        assert shutil.which("micromamba"), "micromamba is not on PATH: install it, or set CONCLAVE_TRAEFIK"
-        channel = "--override-channels", "--channel", "conda-forge"
-        subprocess.run(["micromamba", "create", "-qy", "-p", prefix, *channel, f"traefik=={VERSION}"], check=True)
-    return path
 
 
 def site_up(hosts: Hosts, name: str, value: str) -> None:

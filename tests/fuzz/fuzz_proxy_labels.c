@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Each line is a label, KEY=VALUE, and an empty line begins those of a second service. Whatever the masters take of
+ * Each line is a label, KEY=VALUE, and an empty line begins those of another role's service. Whatever the masters take of
  * them must become JSON for Traefik, because one service's fault would cost all others their routes. */
 #include "base/check.h"
 #include "command_make.h"
 #include "fuzz_text.h"
-#include "scheduler/reader/services/traefik.h"
+#include "scheduler/reader/proxy/traefik.h"
 #include "scheduler/state/command.h"
 #include "scheduler/state/networks.h"
+#include "services/proxy/reach.h"
 #include "wire/json.h"
 
 #define LABELS_MAX 40
@@ -38,7 +39,8 @@ static struct made service_of(const char *name, char **rest) {
         pair->key = strsep(&line, "=");
         pair->value = line ? line : (char *)"";
     }
-    return make_packed(COMMAND(service_put, .name = (char *)name, .spec = &spec)->message);
+    CHECK(!proxy_reach_find(&spec, &spec, (struct ipv4_range){0}).key); /* What is allowed may stay. */
+    return make_packed(COMMAND(service_put, .name = (char *)name, .role = (char *)name, .spec = &spec)->message);
 }
 
 static void configuration_check(const struct state *state) {

@@ -8,6 +8,7 @@
 #include "scheduler/api/services/host_ports.h"
 #include "scheduler/state/command.h"
 #include "scheduler/state/networks.h"
+#include "services/spec/proxy_labels.h"
 
 #define IN(stack, more) "{'command':'v1','stack':'" stack "','stack_service':'s','networks':['n']" more "}"
 #define PORT(text)      ",'public_ports':['" text "']"
@@ -145,6 +146,22 @@ static void a_host_name_belongs_to_one_role(void **unused) {
     assert_int_equal(host_put("c", "two", "Host(`shop.example.org`) && Path(`a.example`)"), OUTCOME_OK);
 }
 
+static void from_level_3_on_that_holds_for_each_spelling_of_a_new_name(void **unused) {
+    Conclave__Log__Config config = CONCLAVE__LOG__CONFIG__INIT;
+    (void)unused;
+    cluster_open(1, NULL);
+    assert_int_equal(host_put("a", "one", "Host(`a.example`) || Host(`b.example`)"), OUTCOME_OK);
+    assert_int_equal(host_put("old", "two", "Host (`b.example`)"), OUTCOME_OK);
+    config.has_level = true;
+    config.level = PROXY_RULES_LEVEL;
+    assert_int_equal(rig_apply(&rig, make_config(&config)), OUTCOME_OK);
+    assert_refused(host_put("c", "two", "Host (`b.example`)"), "b.example belongs to another role");
+    assert_refused(host_put("old", "two", "Host(\"\\x61.example..\")"), "a.example belongs to another role");
+    assert_int_equal(host_put("d", "two", "host /* */ (`d.example`)"), OUTCOME_OK);
+    assert_refused(host_put("a", "one", "Host(`d.example`)"), "d.example belongs to another role");
+    assert_int_equal(host_put("a", "one", "Host(`b.example`)"), OUTCOME_OK);
+}
+
 static void a_guest_runs_beside_its_host_and_ends_with_it(void **unused) {
     (void)unused;
     cluster_open(3, NULL);
@@ -201,6 +218,7 @@ int main(void) {
         cmocka_unit_test_teardown(copies_wait_when_the_pool_is_used_up, cluster_close),
         cmocka_unit_test_teardown(a_public_port_has_one_owner, cluster_close),
         cmocka_unit_test_teardown(a_host_name_belongs_to_one_role, cluster_close),
+        cmocka_unit_test_teardown(from_level_3_on_that_holds_for_each_spelling_of_a_new_name, cluster_close),
         cmocka_unit_test_teardown(a_guest_runs_beside_its_host_and_ends_with_it, cluster_close),
         cmocka_unit_test_teardown(a_fixed_port_that_no_agent_offers_is_a_local_one_from_level_3_on, cluster_close),
     };

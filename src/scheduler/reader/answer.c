@@ -22,7 +22,8 @@
 #include "scheduler/reader/services/stack_rows.h"
 #include "scheduler/reader/shares.h"
 #include "scheduler/reader/summary.h"
-#include "scheduler/reader/services/traefik.h"
+#include "scheduler/reader/proxy/routing.h"
+#include "scheduler/reader/proxy/traefik.h"
 #include "scheduler/reader/volumes/volume_rows.h"
 #include "wire/prometheus.h"
 
@@ -173,8 +174,13 @@ void answer_write(const struct question *q, const struct view *view, struct buf 
         operator_answer_write(q, &own, ret);
         return;
     }
+    struct routing routing = {.state = view->state};
+    bool has_rows = q->kind == QUESTION_STACKS || q->kind == QUESTION_SERVICES || q->kind == QUESTION_SERVICE ||
+                    q->kind == QUESTION_WHY || q->kind == QUESTION_OVERVIEW || q->kind == QUESTION_SERVICE_METRICS;
+    own.routing = has_rows ? &routing : NULL;
     json_writer_init(&w, ret);
     if (!answers[q->kind].type) json_begin_object(&w);
     answers[q->kind].write(&w, q, &own);
     if (!answers[q->kind].type) json_end_object(&w);
+    routing_done(&routing);
 }

@@ -37,19 +37,19 @@ const char *proxy_kind_name(enum proxy_kind kind) {
     return kind == PROXY_ROUTER ? "routers" : kind == PROXY_SERVICE ? "services" : "middlewares";
 }
 
-static const Conclave__Services__Pair *pair_at(const Spec *spec, size_t i) {
+const Conclave__Services__Pair *proxy_pair_at(const Spec *spec, size_t i) {
     if (i < spec->n_deploy_labels) return spec->deploy_labels[i];
     return i - spec->n_deploy_labels < spec->n_labels ? spec->labels[i - spec->n_deploy_labels] : NULL;
 }
 
 static bool is_disabled(const Spec *spec) {
     const Conclave__Services__Pair *pair;
-    for (size_t i = 0; (pair = pair_at(spec, i)); i++)
+    for (size_t i = 0; (pair = proxy_pair_at(spec, i)); i++)
         if (is_word(pair->key, "traefik.enable")) return is_word(pair->value, "false");
     return false;
 }
 
-static bool label_read(const Conclave__Services__Pair *pair, struct proxy_label *ret) {
+bool proxy_label_read(const Conclave__Services__Pair *pair, struct proxy_label *ret) {
     const char *rest = pair->key;
     if (!word_take(&rest, "traefik")) return false;
     ret->protocol = word_take(&rest, "http")  ? "http"
@@ -71,8 +71,8 @@ static bool label_read(const Conclave__Services__Pair *pair, struct proxy_label 
 bool proxy_label_next(const Spec *spec, size_t *at, struct proxy_label *ret) {
     const Conclave__Services__Pair *pair;
     if (!spec->n_networks || (*at == 0 && is_disabled(spec))) return false;
-    while ((pair = pair_at(spec, (*at)++)))
-        if (label_read(pair, ret)) return true;
+    while ((pair = proxy_pair_at(spec, (*at)++)))
+        if (proxy_label_read(pair, ret)) return true;
     return false;
 }
 
@@ -100,8 +100,22 @@ bool spec_runs_proxy(const Spec *spec) {
 
 /* ---- host names ---- */
 
+static const char *rule_of(const struct proxy_label *label) {
+    return label->kind == PROXY_ROUTER && is_word(label->setting, "rule") ? label->value : NULL;
+}
+
+size_t proxy_name_next(const Spec *spec, struct proxy_name_walk *w) {
+    for (struct proxy_label label;;) {
+        size_t len = w->rule.token.at ? rule_host_next(&w->rule) : 0;
+        if (len) return len;
+        if (!proxy_label_next(spec, &w->label, &label)) return 0;
+        w->rule.token = (struct rule_token){.at = rule_of(&label)};
+        w->rule.inside = false;
+    }
+}
+
 /* Returns the length of the next name in the rule, or 0 at its end. */
-static size_t rule_host_next(struct proxy_host_walk *w, const char **ret) {
+static size_t plain_host_next(struct proxy_host_walk *w, const char **ret) {
     for (; *w->rest; w->rest++) {
         if (lower(*w->rest) == 'h' && (ascii_same(w->rest, "Host(", 5) || ascii_same(w->rest, "HostSNI(", 8) ||
                                        ascii_same(w->rest, "HostHeader(", 11)))
@@ -122,10 +136,10 @@ static size_t rule_host_next(struct proxy_host_walk *w, const char **ret) {
 
 size_t proxy_host_next(const Spec *spec, struct proxy_host_walk *w, const char **ret) {
     for (struct proxy_label label;;) {
-        size_t len = w->rest ? rule_host_next(w, ret) : 0;
+        size_t len = w->rest ? plain_host_next(w, ret) : 0;
         if (len) return len;
         if (!proxy_label_next(spec, &w->label, &label)) return 0;
-        w->rest = label.kind == PROXY_ROUTER && is_word(label.setting, "rule") ? label.value : NULL;
+        w->rest = rule_of(&label);
         w->inside = false;
     }
 }

@@ -8,6 +8,9 @@
 #include <stdint.h>
 
 #include "conclave/services.pb-c.h"
+#include "services/spec/proxy_tokens.h"
+
+#define PROXY_RULES_LEVEL 3 /* From this feature level on, apply finds all host names that Traefik finds. */
 
 enum proxy_kind { PROXY_ROUTER, PROXY_SERVICE, PROXY_MIDDLEWARE };
 
@@ -19,6 +22,9 @@ struct proxy_label {      /* traefik.PROTOCOL.KIND.NAME.SETTING=VALUE; all texts
     const char *setting, *value;
 };
 
+/* Counts through deploy.labels, and then through labels. NULL is the end. */
+const Conclave__Services__Pair *proxy_pair_at(const Conclave__Services__Spec *spec, size_t index);
+bool proxy_label_read(const Conclave__Services__Pair *pair, struct proxy_label *ret);
 /* Finds the next such label, also among deploy.labels. *at begins at 0. With traefik.enable=false there is none. */
 bool proxy_label_next(const Conclave__Services__Spec *spec, size_t *at, struct proxy_label *ret);
 const char *proxy_kind_name(enum proxy_kind kind); /* "routers" */
@@ -27,16 +33,25 @@ bool spec_is_proxied(const Conclave__Services__Spec *spec);
 /* Whether the service is the proxy itself: it, its image or its program is called traefik, or it names our route. */
 bool spec_runs_proxy(const Conclave__Services__Spec *spec);
 
+struct proxy_name_walk { /* begins as all zeros */
+    size_t label;
+    struct rule_host_walk rule;
+};
+
+/* Finds the next host name of the service's rules, as Traefik reads them. Returns its length in `rule.name`, or 0. */
+size_t proxy_name_next(const Conclave__Services__Spec *spec, struct proxy_name_walk *walk);
+
 struct proxy_host_walk { /* begins as all zeros */
     size_t label;
     const char *rest; /* of a rule; NULL: the next rule is due */
     bool inside;      /* the brackets of Host or HostSNI */
 };
 
-/* Finds the next host name that a rule has in Host() or HostSNI(). Returns its length, or 0 at the end. */
+/* Finds the next host name that is written plainly in Host() or HostSNI(), without a space before the bracket and
+ * without escapes. Below PROXY_RULES_LEVEL apply knows only these. Returns its length, or 0 at the end. */
 size_t proxy_host_next(const Conclave__Services__Spec *spec, struct proxy_host_walk *walk, const char **ret);
 uint64_t proxy_host_hash(const char *host, size_t len); /* without regard to case */
-/* Finds the first host name of `b` that `a` has too. Returns its length, or 0. */
+/* Finds the first plain host name of `b` that `a` has too. Returns its length, or 0. */
 size_t proxy_host_shared(const Conclave__Services__Spec *a, const Conclave__Services__Spec *b, const char **ret);
 
 /* Compares without regard to case, and without a locale. */

@@ -134,19 +134,45 @@ static enum outcome_code put_ports_compare(const struct check *c, const struct i
     return port_refuse(c, key, put->name);
 }
 
-static enum outcome_code hosts_compare(const struct check *c, const struct ingress *other, const Spec *spec) {
-    const char *host = NULL;
-    size_t len =
-        key_shared(*c->keys, other, other->port_count, other->count) ? proxy_host_shared(c->spec, spec, &host) : 0;
-    if (!len) return OUTCOME_OK;
-    return apply_refuse(c->a, "The host name %.*s belongs to another role: choose another one, or remove it there",
-                        len < 70 ? (int)len : 70, host);
-}
-
 /* Returns the i-th version whose ports and names the service has: the wanted one, and that to which an update may
  * return. NULL is the end. */
 static const struct version *serving_version(const struct state *state, const struct service *s, unsigned i) {
     return s->removed || i > 1 ? NULL : state_version(state, i ? s->previous : s->version);
+}
+
+/* Returns a host name of `other` that the service is about to get, or 0. One that it has already does not count: an
+ * older level may have given it to two roles, and its rightful owner must still be able to update. */
+static uint64_t new_host_shared(const struct check *c, const struct ingress *other) {
+    const struct service *known = state_service_by_name(c->a->state, c->name);
+    const struct version *v;
+    for (uint32_t at = other->port_count; at < other->count; at++) {
+        uint64_t key = key_shared(*c->keys, other, at, at + 1);
+        for (unsigned i = 0; key && known && (v = serving_version(c->a->state, known, i)); i++)
+            if (ingress_has_host(&v->ingress, key)) key = 0;
+        if (key) return key;
+    }
+    return 0;
+}
+
+static size_t host_of_key(const Spec *spec, uint64_t key, struct proxy_name_walk *walk) {
+    size_t len = 0;
+    while (key && (len = proxy_name_next(spec, walk)) && ingress_host_key(walk->rule.name, len) != key)
+        continue;
+    return len;
+}
+
+static enum outcome_code hosts_compare(const struct check *c, const struct ingress *other, const Spec *spec) {
+    if (!key_shared(*c->keys, other, other->port_count, other->count)) return OUTCOME_OK;
+    struct proxy_name_walk walk = {0};
+    const char *host = NULL;
+    size_t len = proxy_host_shared(c->spec, spec, &host);
+    if (!len && state_config(c->a->state)->level >= PROXY_RULES_LEVEL) {
+        len = host_of_key(c->spec, new_host_shared(c, other), &walk);
+        host = walk.rule.name;
+    }
+    if (!len) return OUTCOME_OK;
+    return apply_refuse(c->a, "The host name %.*s belongs to another role: choose another one, or remove it there",
+                        len < 70 ? (int)len : 70, host);
 }
 
 /* Within a stack a port may pass from one service to another. The views give it to the newest version. */

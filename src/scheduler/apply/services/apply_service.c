@@ -12,6 +12,7 @@
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/services/builds.h"
 #include "scheduler/state/services/order.h"
+#include "scheduler/state/services/rollback.h"
 #include "scheduler/state/silence.h"
 #include "services/spec/stored_spec.h"
 #include "wire/container_values.h"
@@ -391,22 +392,6 @@ enum outcome_code apply_service_restart(struct apply *a, const Conclave__Log__Se
     return OUTCOME_OK;
 }
 
-/* Goes back the way that the updates came, and passes over versions that a restart has only repeated. */
-static const struct version *rollback_target(const struct state *state, const struct service *service,
-                                             const Conclave__Log__ServiceRollback *c) {
-    const struct version *wanted = state_version(state, service->version), *target = wanted;
-    if (c->has_version) {
-        for (target = NULL; (target = service_version_after(service, target));)
-            if (target->ordinal == c->version) break;
-        return target;
-    }
-    if (service->previous) return state_version(state, service->previous);
-    while (target && spec_equal(target->spec, wanted->spec) &&
-           (!*target->digest || text_equal(target->digest, wanted->digest)))
-        target = state_version(state, target->from);
-    return target;
-}
-
 static void update_abandon(struct apply *a, const struct service *service, const char *why) {
     if (service->phase == SERVICE_UPDATING) text_set(&version_change(a->state, service->version)->failure, why);
 }
@@ -418,7 +403,7 @@ enum outcome_code apply_service_rollback(struct apply *a, const Conclave__Log__S
     if (known->phase == SERVICE_ROLLING_BACK && !c->has_version) /* it could mean "cancel" or "further back" */
         return apply_refuse(a, "%s is being rolled back already: wait, or name the version that you want with --to",
                             known->name);
-    const struct version *target = rollback_target(a->state, known, c);
+    const struct version *target = service_rollback_target(a->state, known, c);
     if (!target)
         return apply_refuse(a, "%s has no %s version to return to: conclave history lists its versions", known->name,
                             c->has_version ? "such" : "earlier");

@@ -8,6 +8,7 @@
 #include "scheduler/planner/global.h"
 #include "scheduler/reader/batches/obstacles.h"
 #include "scheduler/reader/services/order_reasons.h"
+#include "scheduler/reader/proxy/routing.h"
 #include "scheduler/reader/quota_reasons.h"
 #include "scheduler/reader/services/spread.h"
 #include "scheduler/reader/volumes/volume_reasons.h"
@@ -557,6 +558,17 @@ static void avoidance_say(const struct exam *e) {
         SAY(e, "; when that is fixed, conclave restart %s spreads the copies anew", e->service->name);
 }
 
+/* A service that only starts is not yet in trouble, or conclave up would lose its patience with it. */
+static void labels_say(const struct exam *e) {
+    if (!e->view->routing || e->service->stopped || !e->wanted->parsed->n_networks) return;
+    const struct site *site = routing_site(e->view->routing, e->service);
+    if (proxy_set_cost(&site->set) == COSTS_NOTHING) return;
+    SAY(e, "%s%s, because %s", e->d->reason.len ? "; " : "",
+        site_has_routes(site) ? "Traefik does not get all that its labels ask for" : "Traefik gets none of its routes",
+        site->set.notes->text);
+    e->d->trouble |= e->service->phase == SERVICE_STEADY && strcmp(e->d->status, "starting") != 0 && !e->d->waits;
+}
+
 /* Returns a slot that wants a new copy now, or NULL. */
 static const struct slot *waiting_slot(const struct exam *e) {
     const struct slot *away = e->unreachable.example;
@@ -597,7 +609,8 @@ void diagnose(const struct view *view, const struct service *service, int64_t *b
         say_who(&e, e.surplus, "that was scaled away serves", "that were scaled away serve");
         SAY(&e, " until the remaining ones are healthy, and their machines answer");
     }
-    if (ret->reason.len) (void)buf_append_byte(&ret->reason, '.');
+    labels_say(&e);
+    if (ret->reason.len && ret->reason.data[ret->reason.len - 1] != '?') (void)buf_append_byte(&ret->reason, '.');
 }
 
 void diagnosis_done(struct diagnosis *d) {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The labels traefik.* of all services, as the configuration that Traefik's HTTP provider reads. Each server in it is a
  * virtual address, so it changes only when labels do. */
-#ifndef CONCLAVE_SCHEDULER_READER_SERVICES_TRAEFIK_H
-#define CONCLAVE_SCHEDULER_READER_SERVICES_TRAEFIK_H
+#ifndef CONCLAVE_SCHEDULER_READER_PROXY_TRAEFIK_H
+#define CONCLAVE_SCHEDULER_READER_PROXY_TRAEFIK_H
 
 #include "scheduler/reader/question.h"
 #include "scheduler/reader/view.h"

@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/api/services/label_rights.h"
+
+#include <stdio.h>
+
+#include "scheduler/reader/proxy/routing.h"
+#include "scheduler/state/networks.h"
+#include "scheduler/state/services/rollback.h"
+#include "services/proxy/reach.h"
+
+/* A service that is being removed has no labels that could stay. */
+static struct proxy_reach new_reach(const struct state *state, const char *name, const Conclave__Services__Spec *spec) {
+    const struct service *known = state_service_by_name(state, name);
+    return proxy_reach_find(spec, known && !known->removed ? state_version(state, known->version)->parsed : NULL,
+                            network_settings_of(state_config(state)).service_pool);
+}
+
+int label_rights_check(const struct caller *caller, const struct state *state, const Conclave__Log__Command *command,
+                       struct err *err) {
+    const Conclave__Log__ServicePut *put = command->service_put;
+    const Conclave__Log__ServiceRollback *rollback = command->service_rollback;
+    const struct service *known = rollback ? state_service_by_name(state, rollback->name) : NULL;
+    const struct version *target = known ? service_rollback_target(state, known, rollback) : NULL;
+    if (caller_may(caller, RIGHT_ADMIN) || (!put && !target)) return 0;
+    const struct proxy_reach reach =
+        put ? new_reach(state, put->name, put->spec) : new_reach(state, known->name, target->parsed);
+    if (!reach.key) return 0;
+    return err_set(err, ERR_FORBIDDEN, "The label %.90s %s: leave it out, or have an administrator make this change",
+                   reach.key, reach.how);
+}
+
+void label_notes_add(const struct state *state, const Conclave__Log__ServicePut *put, struct volume_notes *ret) {
+    if (!put->spec->n_networks || !put->spec->stack || !put->spec->stack_service) return;
+    const struct service *known = state_service_by_name(state, put->name);
+    const char *role = put->role ? put->role : known ? service_role(state, known) : "*";
+    struct routing routing = {.state = state};
+    const struct site *site = routing_plan(&routing, put->name, role, put->spec);
+    for (unsigned i = 0; i < site->set.note_count && ret->count < VOLUME_NOTES_MAX; i++) {
+        const struct proxy_note *note = &site->set.notes[i];
+        bool costs_all = i == 0 && note->cost > COSTS_NOTHING && !site_has_routes(site);
+        (void)snprintf(ret->texts[ret->count++], VOLUME_NOTE_BYTES, "%s%.350s",
+                       costs_all ? "Traefik gets none of its routes, because " : "", note->text);
+    }
+    const struct proxy_reach reach = new_reach(state, put->name, put->spec);
+    if (reach.key && ret->count < VOLUME_NOTES_MAX && routing_is_shared(&routing))
+        (void)snprintf(ret->texts[ret->count++], VOLUME_NOTE_BYTES,
+                       "the label %.130s %s; with this change you allow that to the role %.60s", reach.key, reach.how,
+                       role);
+    routing_done(&routing);
+}

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What the leader says to Traefik's labels in a change: who may write them, and what is wrong with them. */
+#ifndef CONCLAVE_SCHEDULER_API_SERVICES_LABEL_RIGHTS_H
+#define CONCLAVE_SCHEDULER_API_SERVICES_LABEL_RIGHTS_H
+
+#include "scheduler/api/volumes/volume_advice.h"
+#include "wire/rights.h"
+
+/* ERR_FORBIDDEN if a put or a rollback by someone who is no administrator brings labels that reach beyond their role
+ * (services/proxy/reach.h). Such labels may stay as they are. Other commands pass. */
+int label_rights_check(const struct caller *caller, const struct state *state, const Conclave__Log__Command *command,
+                       struct err *err);
+void label_notes_add(const struct state *state, const Conclave__Log__ServicePut *put, struct volume_notes *ret);
+
+#endif

@@ -1,0 +1,249 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Each label that routing.h lets pass becomes a setting with a path. The paths are sorted, and written as one tree.
+ *
+ * What the service shop-web calls "web" is "shop-web:web" here, so that two stacks of one file do not collide. */
+#include "scheduler/reader/proxy/traefik.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "scheduler/reader/proxy/routing.h"
+#include "scheduler/state/networks.h"
+#include "wire/overlay/netview.h"
+
+#define ARENA_BYTES (256u << 20)
+#define TEXT_BYTES  1024
+#define VALUE_BYTES (4u << 20)
+#define STEP        "\001" /* between the parts of a path; it sorts before all that a part may have */
+#define SERVER      "loadbalancer.server."
+#define SERVERS     "loadbalancer.servers[0]."
+
+struct setting {
+    const char *path;
+    const char *value;
+    const struct proxy_field *list; /* NULL: the value is one text */
+    size_t order;                   /* Of two with one path, the first holds. */
+};
+
+struct settings {
+    const struct question *question;
+    const struct state *state;
+    struct routing routing;
+    struct arena arena;
+    struct setting *items;
+    size_t count;
+    struct buf text;      /* of the value or the path that is being made */
+    struct buf others;    /* the host names of all roles but one, as a regular expression */
+    uint32_t others_than; /* that role's framework */
+    bool others_overflow;
+    const struct site *site; /* whose labels are being read */
+    const struct proxy_object *object;
+};
+
+/* ---- from labels to settings ---- */
+
+static const char *text_take(struct settings *s) {
+    const char *text = s->text.len ? arena_strndup(&s->arena, (const char *)s->text.data, s->text.len) : "";
+    buf_clear(&s->text);
+    return text;
+}
+
+/* "tls.domains[0].main" has the parts tls, domains, [0] and main. */
+static void setting_add(struct settings *s, const char *setting, const char *value, const struct proxy_field *list) {
+    (void)buf_printf(&s->text, "%s" STEP "%s" STEP, s->object->label.protocol, proxy_kind_name(s->object->label.kind));
+    routing_name_print(&s->routing, s->site, s->object, &s->text);
+    (void)buf_append_byte(&s->text, *STEP);
+    for (const char *at = setting; *at; at++) {
+        if (*at == '[' || *at == '.') (void)buf_append_byte(&s->text, *STEP);
+        if (*at != '.') (void)buf_append_byte(&s->text, (uint8_t)*at);
+    }
+    const char *path = text_take(s);
+    if (!path || !value) return;
+    s->items = array_grow(s->items, s->count, sizeof *s->items);
+    s->items[s->count] = (struct setting){path, value, list, s->count};
+    s->count++;
+}
+
+static void label_add(struct settings *s, const struct proxy_setting *setting) {
+    const char *path = setting->label.setting, *value = setting->label.value;
+    char moved[TEXT_BYTES];
+    if (proxy_is_reference(setting->field) || proxy_is_address(setting->field)) {
+        routing_value_print(&s->routing, s->site, setting, &s->text);
+        value = text_take(s);
+    }
+    if (proxy_setting_begins(setting, SERVER)) {
+        if (!strcasecmp(path, SERVER "port") || !strcasecmp(path, SERVER "scheme")) return;
+        (void)snprintf(moved, sizeof moved, SERVERS "%s", path + strlen(SERVER));
+        path = moved;
+    }
+    setting_add(s, path, value, setting->field->is_list ? setting->field : NULL);
+}
+
+/* A check that followed redirects could be sent to the address of another role. */
+static void server_add(struct settings *s) {
+    const Conclave__Services__Spec *spec = s->site->user.spec;
+    const char *port = proxy_object_value(s->object, SERVER "port");
+    const char *scheme = proxy_object_value(s->object, SERVER "scheme");
+    bool http = !strcmp(s->object->label.protocol, "http"), checks = false;
+    for (const struct proxy_setting *setting = s->object->settings; setting; setting = setting->next)
+        checks |= proxy_setting_begins(setting, "loadbalancer.healthcheck.");
+    if (http && checks && !s->site->set.other_roles && routing_is_shared(&s->routing))
+        setting_add(s, "loadbalancer.healthcheck.followredirects", "false", NULL);
+    if (proxy_object_value(s->object, SERVER "url")) return;
+    uint32_t address = service_address(s->state, spec->stack, s->site->user.name);
+    unsigned long number = port ? strtoul(port, NULL, 10) : spec_first_inside_port(spec);
+    if (http) (void)buf_printf(&s->text, "%s://", scheme && *scheme ? scheme : "http");
+    (void)buf_printf(&s->text, IPV4_FORMAT ":%lu", IPV4_PARTS(address), number ? number : 80);
+    setting_add(s, http ? SERVERS "url" : SERVERS "address", text_take(s), NULL);
+}
+
+/* ---- rules that match more than their host names ---- */
+
+static void others_add(struct settings *s, const struct site *other) {
+    struct proxy_name_walk walk = {0};
+    for (size_t len; (len = proxy_name_next(other->user.spec, &walk));) {
+        if (routing_has_lost(&s->routing, other, walk.rule.name, len)) continue;
+        if (s->others.len) (void)buf_append_byte(&s->others, '|');
+        for (size_t i = 0; i < len; i++) {
+            if (walk.rule.name[i] == '.') (void)buf_append_byte(&s->others, '\\');
+            s->others_overflow |= buf_append_byte(&s->others, (uint8_t)walk.rule.name[i]) != 0;
+        }
+    }
+}
+
+/* Only the services that the asker may view count, because only those are in its configuration. */
+static void others_find(struct settings *s) {
+    if (s->others_than == s->site->user.framework) return;
+    s->others_than = s->site->user.framework;
+    s->others_overflow = false;
+    buf_clear(&s->others);
+    for (const struct service *other = NULL; (other = question_service_after(s->question, s->state, other));)
+        if (!other->removed && other->framework != s->others_than && !s->others_overflow)
+            others_add(s, routing_site(&s->routing, other));
+}
+
+static bool must_yield(const struct site *site, const struct proxy_object *router) {
+    return router->label.kind == PROXY_ROUTER && router->rule.wide && !site->set.other_roles &&
+           (*router->label.protocol == 'h' || router->has_tls) && site_serves(site, router);
+}
+
+/* The rule leaves out the host names of other roles. It keeps its priority, which by default is its length. */
+static void rule_narrow(struct settings *s) {
+    const char *rule = proxy_object_value(s->object, "rule"), *priority = proxy_object_value(s->object, "priority");
+    bool v2 = s->object->v2;
+    if (!s->others.len) return;
+    (void)buf_printf(&s->text, "!%s(`%s(?i:%.*s)\\.?%s`) && (%.*s)",
+                     *s->object->label.protocol == 'h' ? "HostRegexp" : "HostSNIRegexp", v2 ? "{host:" : "^",
+                     (int)s->others.len, (const char *)s->others.data, v2 ? "}" : "$", (int)s->object->rule.len, rule);
+    setting_add(s, "rule", text_take(s), NULL);
+    if (priority && strtoll(priority, NULL, 10)) return;
+    (void)buf_printf(&s->text, "%zu", strlen(rule));
+    setting_add(s, "priority", text_take(s), NULL);
+}
+
+/* ---- one service ---- */
+
+static void object_add(struct settings *s) {
+    if (must_yield(s->site, s->object)) rule_narrow(s);
+    if (proxy_object_balances(s->object)) server_add(s);
+    if (s->object->service) {
+        routing_name_print(&s->routing, s->site, s->object->service, &s->text);
+        setting_add(s, "service", text_take(s), NULL);
+    }
+    for (const struct proxy_setting *setting = s->object->settings; setting; setting = setting->next)
+        label_add(s, setting);
+}
+
+static void site_add(struct settings *s) {
+    const struct proxy_object *objects = s->site->set.objects;
+    bool yields = false;
+    for (size_t i = 0; i < s->site->set.object_count; i++)
+        yields |= must_yield(s->site, &objects[i]);
+    if (yields) others_find(s);
+    for (size_t i = 0; i < s->site->set.object_count; i++) {
+        s->object = &objects[i];
+        if (yields && s->others_overflow && s->object->label.kind == PROXY_ROUTER) continue;
+        if (site_serves(s->site, s->object)) object_add(s);
+    }
+}
+
+/* ---- from settings to JSON ---- */
+
+static int setting_order(const void *a, const void *b) {
+    const struct setting *x = a, *y = b;
+    int order = strcasecmp(x->path, y->path);
+    return order ? order : (x->order > y->order) - (x->order < y->order);
+}
+
+/* Traefik reads the answer as YAML, which refuses the pairs of escapes that json_string writes for an emoji. */
+static void text_write(struct json_writer *w, const char *text, size_t len) {
+    json_raw(w, "\"", 1);
+    for (const char *at = text; at < text + len; at++)
+        if ((uint8_t)*at < ' ' || *at == '"' || *at == '\\')
+            (void)buf_printf(w->out, "\\u%04x", (unsigned)*at);
+        else
+            (void)buf_append_byte(w->out, (uint8_t)*at);
+    (void)buf_append_byte(w->out, '"');
+}
+
+static void value_write(struct json_writer *w, const struct setting *setting) {
+    if (!setting->list) {
+        text_write(w, setting->value, strlen(setting->value));
+        return;
+    }
+    json_begin_array(w);
+    for (struct proxy_span item = {0}; proxy_item_next(setting->list, setting->value, &item);)
+        text_write(w, item.at, item.len);
+    json_end_array(w);
+}
+
+/* Writes the members of an object, or the items of an array. The paths of all these settings agree up to `at`. A value
+ * gives way to settings below it, as tls=true does to tls.certresolver. */
+static void tree_write(struct json_writer *w, const struct setting *first, const struct setting *end, size_t at,
+                       bool array) {
+    for (const struct setting *next; first < end; first = next) {
+        const char *part = first->path + at;
+        const struct setting *inner = NULL;
+        size_t len = strcspn(part, STEP);
+        char key[TEXT_BYTES];
+        for (next = first;
+             next < end && !strncasecmp(next->path + at, part, len) && strcspn(next->path + at, STEP) == len; next++)
+            if (!inner && next->path[at + len]) inner = next;
+        if (array != (*part == '[')) continue;
+        (void)snprintf(key, sizeof key, "%.*s", (int)len, part);
+        if (!array) json_key(w, key);
+        if (!inner) {
+            value_write(w, first);
+            continue;
+        }
+        bool items = inner->path[at + len + 1] == '[';
+        (items ? json_begin_array : json_begin_object)(w);
+        tree_write(w, inner, next, at + len + 1, items);
+        (items ? json_end_array : json_end_object)(w);
+    }
+}
+
+void traefik_write(struct json_writer *w, const struct question *q, const struct view *view) {
+    struct settings s = {.question = q, .state = view->state, .routing.state = view->state};
+    arena_init(&s.arena, ARENA_BYTES);
+    buf_init(&s.text, VALUE_BYTES);
+    buf_init(&s.others, VALUE_BYTES / 4);
+    for (const struct service *service = NULL;
+         view_goes_on(view, w) && (service = question_service_after(q, view->state, service));) {
+        if (service->removed || !spec_is_proxied(state_version(view->state, service->version)->parsed)) continue;
+        s.site = routing_site(&s.routing, service);
+        site_add(&s);
+    }
+    if (s.arena.error) view_fail(w);
+    if (s.count) {
+        qsort(s.items, s.count, sizeof *s.items, setting_order);
+        tree_write(w, s.items, s.items + s.count, 0, false);
+    }
+    free(s.items);
+    buf_done(&s.text);
+    buf_done(&s.others);
+    routing_done(&s.routing);
+    arena_done(&s.arena);
+}

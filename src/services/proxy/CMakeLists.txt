@@ -1,0 +1,1 @@
+conclave_directory(conclave_proxy LIBS conclave_spec)
