@@ -18,6 +18,7 @@ void deductions_apply(const struct pool *pool, const struct machine *m, const st
     bool in_own_slot = false;
     const struct agent *agent = machine_agent(pool, m);
     const struct demand *preferring = demand && demand->preferred == m ? demand : NULL;
+    public_ports_withhold(&pool->public_ports, ret);
     for (const struct allocation *allocation = NULL;
          (allocation = allocation_on_machine(&m->allocations, allocation));) {
         const struct offer *offer = &allocation->offer;

@@ -29,6 +29,7 @@ struct pool *pool_new(const struct pool_view *view) {
     fair_shares_init(pool);
     preemption_init(pool);
     gangs_init(pool);
+    public_ports_init(pool);
     return pool;
 }
 
@@ -47,6 +48,7 @@ void pool_term_ended(struct pool *pool) {
 }
 
 void pool_state_replaced(struct pool *pool) {
+    public_ports_forget(pool);
     machines_forget(pool);
 }
 
@@ -64,6 +66,7 @@ void pool_free(struct pool *pool) {
     index_done(pool);
     machines_done(pool);
     tree_done(pool);
+    public_ports_forget(pool);
     free(pool);
 }
 
@@ -133,6 +136,7 @@ static void slot_follow(struct pool *pool, const struct slot *slot) {
 }
 
 static void service_follow(struct pool *pool, const struct service *s) {
+    public_ports_follow(pool, s);
     if (state_volume_count(pool->view.state) == 0 || (s->before.count == s->count && s->before.stopped == s->stopped))
         return;
     bool writes = false;
@@ -175,7 +179,8 @@ void pool_time(struct pool *pool, uint64_t now_ms) {
 bool pool_busy(const struct pool *pool) {
     return machines_due(&pool->machines) || wakeups_due(pool) || demands_due(&pool->demands) ||
            orphaned_offers_due(&pool->allocations) || timer_due(pool) || offer_timeouts_due(pool) ||
-           quota_waiters_due(pool) || preemption_due(pool) || gangs_due(&pool->gangs);
+           quota_waiters_due(pool) || preemption_due(pool) || gangs_due(&pool->gangs) ||
+           public_ports_due(&pool->public_ports);
 }
 
 void pool_run(struct pool *pool) {
@@ -184,6 +189,7 @@ void pool_run(struct pool *pool) {
     orphaned_offers_end(pool);
     timers_run(pool);
     pool->work = 2 * PHASE_WORK;
+    public_ports_refresh(pool);
     machines_refresh(pool);
     tree_follow_total(pool);
     if (machines_loading(&pool->machines)) return; /* The total is not known yet. */

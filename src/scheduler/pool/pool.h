@@ -18,6 +18,7 @@
  *      pool.c                follows the state, and runs one cycle; work.h and timers.h are its tools
  *      tree                  roles and leaves, in the order of dominant resource fairness
  *      machines, index       what is free on each agent, and the machines by size
+ *      public_ports          the ports that no task gets
  *      wakeups               the machines that have to be served
  *      serve, prefilter      who gets what is free on one machine, and who need not be asked
  *      allocations           offers, and the resources of launches that are in the log

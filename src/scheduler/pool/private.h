@@ -7,6 +7,7 @@
 #include "scheduler/pool/clients.h"
 #include "scheduler/pool/fair_shares.h"
 #include "scheduler/pool/machines.h"
+#include "scheduler/pool/public_ports.h"
 #include "scheduler/pool/shapes.h"
 #include "scheduler/pool/work.h"
 
@@ -42,6 +43,7 @@ struct pool {
     struct fair_shares fair_shares;
     struct size_index index;
     struct gangs gangs;
+    struct public_ports public_ports;
 
     /* These belong to pool_audit. */
     uint64_t audited; /* the last agent that it has visited */
