@@ -281,6 +281,7 @@ static void scope_open(struct agent_process *a) {
     a->scope.id = a->scope_id;
     a->scope.limits = a->config.cgroups;
     tasks_scope_open(&a->scope);
+    mark_groups_open(&a->scope.marks, &a->scope.shims);
     groups_note(a);
 }
 
@@ -405,6 +406,7 @@ static int fabric_start(struct agent_process *a, struct err *err) {
                                      .store = &a->store,
                                      .host = tunnel_host(&a->config),
                                      .upstream = a->config.dns ? a->config.dns_listen.host : NULL,
+                                     .marks = &a->scope.marks,
                                      .send = holdings_send,
                                      .send_key = key_send,
                                      .groups = &a->scope.shims,

@@ -374,7 +374,7 @@ def test_a_wrong_mtu_is_named_and_the_tunnel_follows_the_remedy(hosts):
         "nft flush table ip conclave",
         "ip link delete cnv-tunnel",
         "ip nexthop flush",
-        "echo 0 >/proc/sys/net/ipv4/ip_forward",
+        "echo 1 >/proc/sys/net/ipv4/ip_forward; echo 0 >/proc/sys/net/ipv4/ip_forward",
     ],
 )
 def test_what_others_remove_is_repaired(hosts, harm):

@@ -166,6 +166,7 @@ static void forget(struct engine *e, struct instance *task) {
     bool spare = task->workload.batch && last->state == TASK_FINISHED;
     if (e->reclaim) reclaim_task_ended(e->reclaim);
     if (task->path) retention_keep(e->retention, &task->key, task->path, clock_wall_ms(), spare);
+    fabric_task_ended(task); /* The task of a custom executor ends outside of the lifecycle. */
     task_table_remove(e->tasks, task);
 }
 

@@ -231,9 +231,12 @@ bool tasks_scope_renewed(struct tasks_scope *s) {
     tasks_scope_open(fresh);
     bool made = fresh->n > 0;
     if (made) {
+        bool marks = s->marks.parent_fd;
+        mark_groups_close(&s->marks);
         shims_close(&s->shims);
         cgroup_host_release(&s->groups);
         *s = *fresh;
+        if (marks) mark_groups_open(&s->marks, &s->shims);
     } else { /* a later launch retries, so no task silently starts in a group that ends with the agent's service */
         cgroup_host_release(&fresh->groups);
         s->renew_ms = clock_mono_ms() + RENEW_PAUSE_MS;
@@ -250,6 +253,7 @@ bool tasks_scope_resumed(struct tasks_scope *s) {
 }
 
 void tasks_scope_close(struct tasks_scope *s) {
+    mark_groups_close(&s->marks);
     cgroup_host_leave(&s->groups);
     for (size_t i = 0; i < s->n && !s->systemd; i++) {
         (void)rmdir(s->dirs[i]); /* refused by the kernel while a process is in it */

@@ -18,7 +18,7 @@
 #include <stdint.h>
 
 #include "agent/common/cgroup.h"
-#include "agent/host/spawn.h"
+#include "agent/host/mark_groups.h"
 
 struct tasks_scope {
     /* Given. */
@@ -32,6 +32,7 @@ struct tasks_scope {
     size_t n;                                     /* 0: shims stay in the agent's own groups */
     char dirs[SPAWN_GROUPS_MAX][CGROUP_PATH_MAX]; /* of the groups that shims live in */
     struct spawn_groups shims;                    /* the same, open */
+    struct mark_groups marks;                     /* below them */
     bool systemd;                                 /* the scope is a unit of it */
     char service[256];                            /* then the agent's own unit */
     bool exposed;                                 /* a manager may end the agent's own group */

@@ -210,6 +210,18 @@ static const char *resolv_conf_find(const struct runner *r, const struct instanc
     return access(ret, F_OK) == 0 && access("/etc/resolv.conf", F_OK) == 0 ? ret : NULL;
 }
 
+/* Starts the shim in the group that marks its sockets. */
+static int marked_spawn(const struct runner *r, struct spawn spawn, uint32_t mark, pid_t *ret_pid, int *ret_pid_fd,
+                        struct err *err) {
+    struct spawn_groups groups = r->scope->shims;
+    if (mark && (groups.v2 = mark_groups_get(&r->scope->marks, mark, err)) < 0) return groups.v2;
+    groups.has_v2 |= mark != 0;
+    spawn.groups = &groups;
+    int rc = spawn_shim(&spawn, ret_pid, ret_pid_fd, err);
+    if (mark) (void)close(groups.v2);
+    return rc;
+}
+
 /* The shim writes to `notice_fd` when the command runs. */
 static int shim_start(struct runner *r, const struct instance *task, int notice_fd, pid_t *ret_pid, int *ret_pid_fd,
                       struct err *err) {
@@ -245,10 +257,11 @@ static int shim_start(struct runner *r, const struct instance *task, int notice_
         .secrets_fd = task->secrets_fd,
         .notice_fd = fd,
         .network_fd = task->network_of ? runner_shim_fd(task->network_of) : 0,
-        .groups = &r->scope->shims,
         .containment = r->containment};
-    rc = spawn_shim(&spawn, ret_pid, ret_pid_fd, err);
-    if (rc && tasks_scope_renewed(r->scope)) rc = spawn_shim(&spawn, ret_pid, ret_pid_fd, err);
+    rc = marked_spawn(r, spawn, task->mark, ret_pid, ret_pid_fd, err);
+    /* Another agent of the host that ends may have removed the group of that mark. */
+    if (rc && (tasks_scope_renewed(r->scope) || task->mark))
+        rc = marked_spawn(r, spawn, task->mark, ret_pid, ret_pid_fd, err);
     buf_done(&mark);
     (void)close(fd);
     return rc ? err_wrap(err, "starting the shim") : 0;

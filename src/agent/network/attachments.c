@@ -97,6 +97,7 @@ struct attached_copy *attachment_new(struct fabric *f, struct instance *task, co
     a->task = task;
     a->answered = container_dir_has(f->options.store->work_fd, task->path, PREPARER_JOINED);
     a->copy.attachment = attachment_copy(launched->attachment);
+    a->copy.all_networks = launched->all_networks;
     a->copy.mappings = calloc(request.port_n + 1, sizeof *a->copy.mappings);
     CHECK(a->copy.mappings);
     a->copy.port_count = request.port_n;

@@ -25,6 +25,11 @@
 static void on_soon(uv_timer_t *timer);
 static void on_tick(uv_timer_t *timer);
 
+static void forwarding_tell(struct fabric *f) {
+    if (f->recovered && f->options.marks && geteuid() == 0)
+        forwarding_want(&f->forwarding, !topology_is_empty(&f->topology), f->tenants.bridged > 0);
+}
+
 static void follow_soon(struct fabric *f) {
     if (!f->recovered || f->closing) return;
     (void)uv_timer_start(&f->soon, on_soon, 0, 0);
@@ -212,7 +217,8 @@ static int host_prepare(struct fabric *f, struct err *err) {
                        taken == p->host ? "its own" : "another machine's", IPV4_PARTS(taken));
     if (f->unsaved && views_save(f, &unsaved) != 0 && !f->present) return err_set(err, ERR_IO, "%s", unsaved.text);
     f->present = true;
-    if (!f->rules.loaded || p->stale_all || slab_count(&p->stale_services)) listeners_look(p, clock_mono_ms());
+    if (!f->rules.loaded || p->stale_all || slab_count(&p->stale_services))
+        listeners_look(p, &f->tenants, clock_mono_ms());
     if (tunnel_follow(&f->tunnel, f->routes_fd, p, &f->tunnel_failure) == 0) f->tunnel_failure = (struct err){0};
     return 0;
 }
@@ -236,6 +242,7 @@ static void follow(struct fabric *f) {
 }
 
 static void on_soon(uv_timer_t *timer) {
+    forwarding_tell(timer->data);
     follow(timer->data);
     troubles_judge(timer->data);
 }
@@ -262,7 +269,7 @@ static void on_tick(uv_timer_t *timer) {
         topology_settle(&f->topology);
         firewall_look(f);
         if (++f->ticks % SURVEY_TICKS == 0) tunnel_survey(&f->tunnel, f->routes_fd, &f->topology);
-        listeners_look(&f->topology, clock_mono_ms());
+        listeners_look(&f->topology, &f->tenants, clock_mono_ms());
         if (f->rules.loaded) review_tick(&f->review);
         if (f->rules.loaded) path_ends_probe(f);
         if (f->tunnel.index) f->findings = probes_round(f->probes_fd, &f->topology, f->tunnel.mtu);
@@ -292,6 +299,8 @@ int fabric_update_take(struct fabric *f, const uint8_t *payload, size_t len, str
 /* ---- tasks ---- */
 
 void fabric_task_add(struct fabric *f, struct instance *task, const struct launch_task *launched) {
+    tenants_add(&f->tenants, task, launched);
+    forwarding_tell(f);
     if (!launched->attachment || !task->path) return;
     task->attached = attachment_new(f, task, launched);
     if (launched->attachment->guest) task->own_network = true;
@@ -308,6 +317,8 @@ bool fabric_task_host(struct instance *task) {
 }
 
 void fabric_task_ended(struct instance *task) {
+    struct tenants *tenants = tenants_remove(task);
+    if (tenants) forwarding_tell(QUEUE_ENTRY(tenants, struct fabric, tenants));
     if (!task->attached) return;
     struct fabric *f = task->attached->fabric;
     attachment_free(task->attached);
@@ -335,6 +346,8 @@ struct fabric *fabric_open(const struct fabric_options *options) {
     f->lock_fd = f->routes_fd = f->firewall_fd = f->probes_fd = -1;
     f->nft = (struct nft_run){.done = on_applied, .ctx = f};
     topology_init(&f->topology, options->host);
+    tenants_init(&f->tenants, &f->topology, options->marks && options->marks->parent_fd);
+    forwarding_init(&f->forwarding, options->loop);
     rules_init(&f->rules);
     gateways_init(&f->gateways, options->loop, &f->topology, options->upstream);
     review_init(&f->review, options->loop, &f->topology);
@@ -347,6 +360,7 @@ struct fabric *fabric_open(const struct fabric_options *options) {
 
 void fabric_recovered(struct fabric *f) {
     f->recovered = true;
+    forwarding_tell(f);
     if (f->present) follow_soon(f);
 }
 
@@ -354,6 +368,7 @@ void fabric_close(struct fabric *f) {
     f->closing = true;
     gateways_follow(&f->gateways, false);
     review_close(&f->review);
+    forwarding_close(&f->forwarding);
     uv_close((uv_handle_t *)&f->tick, NULL);
     uv_close((uv_handle_t *)&f->soon, NULL);
 }
@@ -367,6 +382,7 @@ void fabric_free(struct fabric *f) {
     tunnel_done(&f->tunnel);
     paths_done(&f->paths);
     rules_forget(&f->rules);
+    tenants_done(&f->tenants);
     topology_done(&f->topology);
     free(f);
 }

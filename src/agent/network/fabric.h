@@ -9,6 +9,8 @@
  *   encryption  the key for WireGuard, and what the leader hears of it
  *   probes      which peers answer
  *   firewall    whether the host's own firewall lets stacks through, along the paths that path_ends names
+ *   forwarding  lets the host forward our packets, and no others
+ *   tenants     the tasks on the host's network, with their role_marks
  *   listeners   which public ports the host uses itself
  *   names       for /etc/hosts (hosts_file) and for the name servers (gateways)
  *   attachments lets the preparer of a copy go on when its rules stand
@@ -22,6 +24,7 @@
 #include <uv.h>
 
 #include "agent/host/spawn.h"
+#include "agent/host/mark_groups.h"
 #include "agent/store/store.h"
 #include "agent/store/task_table.h"
 #include "agent/task/launch.h"
@@ -38,6 +41,7 @@ struct fabric_options {
     bool ingress;                      /* It has that attribute. */
     const char *upstream;              /* the name server for all other names; NULL: those of the host. Borrowed */
     const struct spawn_groups *groups; /* where wireguard-go lives, so that it outlasts the agent. Borrowed */
+    const struct mark_groups *marks;   /* borrowed; NULL: the agent has no host */
     int (*send)(void *ctx, const Conclave__Networks__Holdings *holdings);
     int (*send_key)(void *ctx, const Conclave__Networks__KeyHeld *held);
     void (*on_alarms_changed)(void *ctx);
@@ -70,7 +74,7 @@ void fabric_welcome(struct fabric *f, uint32_t level);
 int fabric_update_take(struct fabric *f, const uint8_t *payload, size_t len, struct err *err);
 int fabric_key_order_take(struct fabric *f, const uint8_t *payload, size_t len, struct err *err);
 
-/* Both do nothing for a task that is on no network of a stack. */
+/* Both are for every task, also one that is on no network of a stack. */
 void fabric_task_add(struct fabric *f, struct instance *task, const struct launch_task *launched);
 void fabric_task_ended(struct instance *task);
 /* Sets `network_of` of a guest that is about to be spawned. Returns false if the copy that is its host has ended. */

@@ -7,8 +7,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/network/kernel/sockets.h"
+
 #define TAKEN_MS    10000
 #define WORD_DIGITS 8
+
+struct rival { /* a socket at a public port */
+    uint32_t key;
+    bool of_host;
+};
 
 /* The kernel prints each four bytes of an address as one number of this processor. */
 static uint32_t word_read(const char *digits) {
@@ -18,13 +25,16 @@ static uint32_t word_read(const char *digits) {
 }
 
 bool listener_read(const char *line, struct listener *ret) {
-    char local[33], port[5], state[3];
-    if (sscanf(line, "%*[ 0-9]: %32[0-9A-F]:%4[0-9A-F] %*s %2[0-9A-F]", local, port, state) != 3) return false;
+    char local[33], port[5], state[3], inode[11] = "";
+    if (sscanf(line, "%*[ 0-9]: %32[0-9A-F]:%4[0-9A-F] %*s %2[0-9A-F] %*s %*s %*s %*s %*s %10[0-9]", local, port, state,
+               inode) < 3)
+        return false;
     size_t len = strlen(local);
     if (len < WORD_DIGITS) return false;
     ret->address = word_read(local + len - WORD_DIGITS);
     ret->port = (uint32_t)strtoul(port, NULL, 16);
     ret->state = (uint32_t)strtoul(state, NULL, 16);
+    ret->inode = (uint32_t)strtoul(inode, NULL, 10);
     ret->ipv4 = len == WORD_DIGITS || strspn(local, "0") == len ||
                 (len == sizeof local - 1 && strspn(local, "0") >= 16 && word_read(local + 16) == 0xffff);
     return true;
@@ -38,9 +48,10 @@ static bool would_lose_clients(const struct topology *p, const struct listener *
     return !topology_peer(p, l->address) && (!ipv4_is_loopback(l->address) || l->address == INADDR_LOOPBACK);
 }
 
-/* TCP's listeners come first, so its connections need not be read. */
-static void file_look(struct topology *p, const char *path, bool udp, const struct slab_table *wanted,
-                      uint64_t now_ms) {
+/* Adds the key of each socket at a wanted port to `found`, by its inode. TCP's listeners come first, so its connections
+ * need not be read. */
+static void file_look(const struct topology *p, const char *path, bool udp, const struct slab_table *wanted,
+                      struct slab_table *found) {
     FILE *file = fopen(path, "re");
     char line[512];
     for (struct listener l; file && fgets(line, sizeof line, file);) {
@@ -49,14 +60,35 @@ static void file_look(struct topology *p, const char *path, bool udp, const stru
         uint32_t key = l.port << 1 | udp;
         const uint32_t *bound = slab_get(wanted, key);
         if (!bound || (udp && l.state != TCP_CLOSE) || !would_lose_clients(p, &l, *bound)) continue;
-        uint64_t *seen_ms = slab_get(&p->ports_taken, key);
-        p->stale_all |= !seen_ms;
-        *(uint64_t *)(seen_ms ? seen_ms : slab_put(&p->ports_taken, key)) = now_ms;
+        if (!slab_get(found, l.inode)) *(struct rival *)slab_put(found, l.inode) = (struct rival){.key = key};
     }
     if (file) (void)fclose(file);
 }
 
-void listeners_look(struct topology *p, uint64_t now_ms) {
+static void on_listener(void *ctx, uint32_t inode, uint32_t mark) {
+    struct rival *rival = slab_get(ctx, inode);
+    if (rival) rival->of_host = !(mark & SOCKET_MARK_MASK) || (mark & ~SOCKET_MARK_MASK);
+}
+
+static void protocol_look(struct topology *p, const struct tenants *tenants, bool udp, const struct slab_table *wanted,
+                          uint64_t now_ms) {
+    struct slab_table found;
+    const struct rival *rival;
+    slab_init(&found, sizeof(struct rival));
+    file_look(p, udp ? "/proc/net/udp" : "/proc/net/tcp", udp, wanted, &found);
+    file_look(p, udp ? "/proc/net/udp6" : "/proc/net/tcp6", udp, wanted, &found);
+    /* A socket that has gone between the two looks counts for nothing, or a task could win by closing it in time. */
+    bool told = slab_count(&found) && listeners_marks(udp, on_listener, &found);
+    for (uint64_t inode = 0; (rival = slab_next(&found, inode, &inode)); inode++) {
+        if (told && !rival->of_host && !tenants_have_port(tenants, (uint16_t)(rival->key >> 1))) continue;
+        uint64_t *seen_ms = slab_get(&p->ports_taken, rival->key);
+        p->stale_all |= !seen_ms;
+        *(uint64_t *)(seen_ms ? seen_ms : slab_put(&p->ports_taken, rival->key)) = now_ms;
+    }
+    slab_done(&found);
+}
+
+void listeners_look(struct topology *p, const struct tenants *tenants, uint64_t now_ms) {
     const struct held_network *public = topology_network(p, NETWORK_PUBLIC);
     struct slab_table wanted;
     bool protocols[2] = {false, false};
@@ -71,10 +103,8 @@ void listeners_look(struct topology *p, uint64_t now_ms) {
             protocols[route->udp != 0] = true;
         }
     }
-    if (protocols[0]) file_look(p, "/proc/net/tcp", false, &wanted, now_ms);
-    if (protocols[0]) file_look(p, "/proc/net/tcp6", false, &wanted, now_ms);
-    if (protocols[1]) file_look(p, "/proc/net/udp", true, &wanted, now_ms);
-    if (protocols[1]) file_look(p, "/proc/net/udp6", true, &wanted, now_ms);
+    if (protocols[0]) protocol_look(p, tenants, false, &wanted, now_ms);
+    if (protocols[1]) protocol_look(p, tenants, true, &wanted, now_ms);
     for (uint64_t key = 0; (seen_ms = slab_next(&p->ports_taken, key, &key)); key++) {
         if (slab_get(&wanted, key) && now_ms < *seen_ms + TAKEN_MS) continue;
         slab_drop(&p->ports_taken, key);

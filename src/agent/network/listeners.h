@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Finds the public ports at which a program of the host listens. Such a port is not published on this machine, because
- * the rules would take the program's clients away. */
+ * the rules would take the program's clients away. A task counts as such a program only at a port that was allotted. */
 #ifndef CONCLAVE_AGENT_NETWORK_LISTENERS_H
 #define CONCLAVE_AGENT_NETWORK_LISTENERS_H
 
-#include "agent/network/topology.h"
+#include "agent/network/tenants.h"
 
 struct listener {
     uint32_t address; /* 0: all of IPv4 */
-    uint32_t port, state;
+    uint32_t port, state, inode;
     bool ipv4; /* It may get clients of IPv4. */
 };
 
@@ -17,6 +17,6 @@ bool listener_read(const char *line, struct listener *ret);
 
 /* Brings `ports_taken` of the topology up to date. A port stays taken for some seconds after its program has gone, so
  * that it is not published while the program restarts. */
-void listeners_look(struct topology *p, uint64_t now_ms);
+void listeners_look(struct topology *p, const struct tenants *tenants, uint64_t now_ms);
 
 #endif

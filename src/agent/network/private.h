@@ -5,12 +5,14 @@
 
 #include "agent/network/fabric.h"
 #include "agent/network/firewall/paths.h"
+#include "agent/network/forwarding.h"
 #include "agent/network/gateways.h"
 #include "agent/network/kernel/netfilter.h"
 #include "agent/network/nft.h"
 #include "agent/network/probes.h"
 #include "agent/network/review.h"
 #include "agent/network/rules.h"
+#include "agent/network/tenants.h"
 #include "agent/network/tunnel.h"
 
 #define KEPT_FILE      "networks"  /* in meta/: a conclave.networks.Kept, sealed */
@@ -33,6 +35,8 @@ struct fabric {
     struct tunnel tunnel;
     struct gateways gateways;
     struct review review;
+    struct tenants tenants;
+    struct forwarding forwarding;
     struct nft_run nft;
     struct rules_change change;                     /* that nft is applying */
     int lock_fd, routes_fd, firewall_fd, probes_fd; /* -1 while there is no network */

@@ -17,13 +17,14 @@ enum element_kind {
     ELEMENT_NETWORK,      /* id: its set */
     ELEMENT_CHAIN,        /* a copy, and a hash of its rules, which the next three have too */
     ELEMENT_ALLOW,        /* copy, hash, id of a network */
-    ELEMENT_REST,         /* copy, hash, whether it is isolated */
+    ELEMENT_REST,         /* copy, hash, enum rest */
     ELEMENT_COPY,         /* copy, hash: its interface leads to its chain */
     ELEMENT_SELF,         /* copy */
     ELEMENT_HOST,         /* of a peer */
     ELEMENT_BLOCK,        /* that is in use */
     ELEMENT_COPY_PORT,    /* port, copy, port inside */
     ELEMENT_MEMBER,       /* id of a network, address */
+    ELEMENT_OF_ROLE,      /* mark of a role, address */
     ELEMENT_KNOWN,        /* copy. It is not in the table, and only tells when the copy has gone */
     ELEMENT_VIRTUAL,      /* service */
     ELEMENT_BACKEND,      /* service, place, copy, whether that is only starting */
@@ -33,6 +34,8 @@ enum element_kind {
     ELEMENT_PORT,         /* port, number of backends */
     ELEMENT_BOUND_PORT    /* port, number of backends, address of the machine */
 };
+
+enum rest { REST_OUTSIDE, REST_REFUSED, REST_ANYWHERE }; /* what a copy reaches beyond its networks */
 
 struct element {
     uint32_t kind, a, b, c, d;
@@ -174,6 +177,14 @@ static void known_derive(const Conclave__Networks__Service *s, struct elements *
         ADD(ret, KNOWN, .a = i < s->n_serving ? s->serving[i] : s->others[i - s->n_serving]);
 }
 
+static void role_derive(const struct topology *p, const Conclave__Networks__Service *s, struct elements *ret) {
+    uint32_t mark = p->settings.roles_apart && p->marks && s->role ? role_mark(p->marks, s->role) : MARK_OF_NO_ROLE;
+    if (mark == MARK_OF_NO_ROLE) return;
+    ADD(ret, OF_ROLE, .a = mark, .b = s->address);
+    for (size_t i = 0; i < s->n_serving + s->n_others; i++)
+        ADD(ret, OF_ROLE, .a = mark, .b = i < s->n_serving ? s->serving[i] : s->others[i - s->n_serving]);
+}
+
 static void service_derive(const struct topology *p, uint32_t address, struct elements *ret) {
     struct backends b = {0};
     bool known = false;
@@ -183,6 +194,7 @@ static void service_derive(const struct topology *p, uint32_t address, struct el
         known = true;
         backends_offer(p, found->parsed->serving, found->parsed->n_serving, 0, &b);
         known_derive(found->parsed, ret);
+        role_derive(p, found->parsed, ret);
         if (!is_public(p->networks[i]))
             members_derive(p->networks[i]->id, found->parsed, ret);
         else
@@ -199,7 +211,8 @@ static void service_derive(const struct topology *p, uint32_t address, struct el
 
 static void copy_derive(const struct topology *p, const struct local_copy *copy, struct elements *ret) {
     const Conclave__Networks__Attachment *a = copy->attachment;
-    uint32_t hash = a->isolated != 0;
+    const enum rest rest = copy->all_networks ? REST_ANYWHERE : a->isolated ? REST_REFUSED : REST_OUTSIDE;
+    uint32_t hash = rest;
     size_t first = ret->count;
     for (size_t i = 0; i < a->n_networks; i++) {
         const struct held_network *network = topology_network(p, a->networks[i]);
@@ -210,7 +223,7 @@ static void copy_derive(const struct topology *p, const struct local_copy *copy,
     for (size_t i = first; i < ret->count; i++)
         ret->items[i].b = hash;
     ADD(ret, CHAIN, .a = a->address, .b = hash);
-    ADD(ret, REST, .a = a->address, .b = hash, .c = a->isolated != 0);
+    ADD(ret, REST, .a = a->address, .b = hash, .c = rest);
     ADD(ret, COPY, .a = a->address, .b = hash);
     ADD(ret, SELF, .a = a->address);
     for (size_t i = 0; i < copy->port_count; i++) {
@@ -241,7 +254,7 @@ static const char *set_name(const struct element *e, char ret[SET_NAME_BYTES]) {
                                        [ELEMENT_SERVICE] = "services",  [ELEMENT_PORT_BACKEND] = "port_backends",
                                        [ELEMENT_PORT] = "open_ports",   [ELEMENT_BOUND_PORT] = "bound_ports",
                                        [ELEMENT_STARTING] = "starting", [ELEMENT_BLOCK] = "blocks",
-                                       [ELEMENT_VIRTUAL] = "virtuals"};
+                                       [ELEMENT_VIRTUAL] = "virtuals",  [ELEMENT_OF_ROLE] = "of_roles"};
     if (e->kind == ELEMENT_MEMBER)
         (void)snprintf(ret, SET_NAME_BYTES, "%s%u", sets[e->kind], (unsigned)e->a);
     else
@@ -264,6 +277,14 @@ static void address_print(const char *before, uint32_t address, struct buf *ret)
     (void)buf_printf(ret, "%s" IPV4_FORMAT, before, IPV4_PARTS(address));
 }
 
+static uint32_t address_of(const struct element *e) {
+    return e->kind == ELEMENT_MEMBER || e->kind == ELEMENT_OF_ROLE ? e->b : e->a;
+}
+
+static uint32_t place_of(const struct element *backend) {
+    return backend->b + (backend->kind == ELEMENT_PORT_BACKEND && (backend->a & 1) ? RULES_UDP_PLACES : 0);
+}
+
 static void port_print(uint32_t port, struct buf *ret) {
     (void)buf_printf(ret, "%s . %u", port & 1 ? "udp" : "tcp", (unsigned)(port >> 1));
 }
@@ -276,13 +297,16 @@ static void key_print(const char *tag, const struct element *e, struct buf *ret)
         return;
     }
     if (e->kind == ELEMENT_BOUND_PORT) (void)buf_printf(ret, IPV4_FORMAT " . ", IPV4_PARTS(e->c));
-    if (e->kind == ELEMENT_COPY_PORT || e->kind >= ELEMENT_PORT_BACKEND)
+    if (e->kind == ELEMENT_OF_ROLE) (void)buf_printf(ret, "0x%x . ", (unsigned)e->a);
+    if (e->kind == ELEMENT_PORT_BACKEND)
+        (void)buf_printf(ret, "%u", (unsigned)(e->a >> 1));
+    else if (e->kind == ELEMENT_COPY_PORT || e->kind >= ELEMENT_PORT)
         port_print(e->a, ret);
     else
-        address_print("", e->kind == ELEMENT_MEMBER ? e->b : e->a, ret);
+        address_print("", address_of(e), ret);
     if (e->kind == ELEMENT_SELF) address_print(" . ", e->a, ret);
     if (e->kind == ELEMENT_STARTING) address_print(" . ", e->c, ret);
-    if (e->kind == ELEMENT_BACKEND || e->kind == ELEMENT_PORT_BACKEND) (void)buf_printf(ret, " . %u", (unsigned)e->b);
+    if (is_backend(e)) (void)buf_printf(ret, " . 0:%x", (unsigned)place_of(e));
 }
 
 static void value_print(const struct element *e, struct buf *ret) {
@@ -297,6 +321,8 @@ static void value_print(const struct element *e, struct buf *ret) {
 
 /* Sets and chains. The rules of a chain go with it. */
 static void object_print(const char *table, bool adds, const struct element *e, struct buf *ret) {
+    static const char *const rests[] = {
+        [REST_OUTSIDE] = "outside", [REST_REFUSED] = "refuse", [REST_ANYWHERE] = "anywhere"};
     unsigned a = e->a;
     if (e->kind == ELEMENT_NETWORK)
         (void)buf_printf(ret, "%s set ip %s network%u%s\n", adds ? "add" : "delete", table, a,
@@ -308,7 +334,7 @@ static void object_print(const char *table, bool adds, const struct element *e, 
         (void)buf_printf(ret, "add rule ip %s copy_%08x ct original ip daddr @network%u accept\n", table, a,
                          (unsigned)e->c);
     if (e->kind == ELEMENT_REST && adds)
-        (void)buf_printf(ret, "add rule ip %s copy_%08x goto %s\n", table, a, e->c ? "refuse" : "outside");
+        (void)buf_printf(ret, "add rule ip %s copy_%08x goto %s\n", table, a, rests[e->c]);
 }
 
 static bool same_set(const struct element *x, const struct element *y) {
@@ -343,22 +369,28 @@ static void part_add(struct set_field *to, uint32_t number, unsigned bytes) {
     to->len += sizeof number;
 }
 
+/* A mark and a priority are numbers of this processor. */
+static void number_add(struct set_field *to, uint32_t number) {
+    memcpy(to->bytes + to->len, &number, sizeof number);
+    to->len += sizeof number;
+}
+
 /* `ret` is all zeros. */
 static void change_encode(const struct element *e, bool adds, struct set_change *ret) {
     ret->adds = adds;
     (void)set_name(e, ret->set);
     (void)chooser_name(e, ret->chain);
     if (e->kind == ELEMENT_BOUND_PORT) part_add(&ret->key, e->c, 4);
+    if (e->kind == ELEMENT_OF_ROLE) number_add(&ret->key, e->a);
     if (e->kind >= ELEMENT_PORT_BACKEND) {
-        part_add(&ret->key, e->a & 1 ? IPPROTO_UDP : IPPROTO_TCP, 1);
+        if (!is_backend(e)) part_add(&ret->key, e->a & 1 ? IPPROTO_UDP : IPPROTO_TCP, 1);
         part_add(&ret->key, e->a >> 1, 2);
     } else {
-        part_add(&ret->key, e->kind == ELEMENT_MEMBER ? e->b : e->a, 4);
+        part_add(&ret->key, address_of(e), 4);
     }
     if (e->kind == ELEMENT_STARTING) part_add(&ret->key, e->c, 4);
     if (!is_backend(e)) return;
-    memcpy(ret->key.bytes + ret->key.len, &e->b, sizeof e->b); /* numgen gives a number of this processor. */
-    ret->key.len += sizeof e->b;
+    number_add(&ret->key, place_of(e));
     part_add(&ret->value, e->c, 4);
     if (e->kind == ELEMENT_PORT_BACKEND) part_add(&ret->value, e->d, 2);
 }

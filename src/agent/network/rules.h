@@ -7,12 +7,14 @@
 #define CONCLAVE_AGENT_NETWORK_RULES_H
 
 #include "agent/network/kernel/netfilter.h"
+#include "agent/network/role_marks.h"
 #include "agent/network/topology.h"
 
 #define RULES_TABLE_BYTES  16
 #define RULES_MAIN_CHAIN   "forward"
 #define RULES_FLOWS_SET    "flows"    /* those from here that may stick to a copy, as flows_end_listed reads them */
 #define RULES_UNLISTED_SET "unlisted" /* the copies with such a flow for which that set had no space */
+#define RULES_UDP_PLACES   0x100u     /* is added to the place of a backend of a UDP port */
 
 struct elements {
     struct element *items;

@@ -50,6 +50,7 @@ bool fabric_sweep(uv_loop_t *loop, int work_fd) {
     struct err err = {0};
     struct nft_run run = {.done = on_removed, .ctx = &err};
     struct buf script;
+    if (geteuid() == 0) forwarding_sweep(loop);
     int rc = tag_read(work_fd, tag, &err);
     if (rc == ERR_NOT_FOUND) return true;
     if (rc == 0 && interfaces_sweep(tag, &err) == 0) {

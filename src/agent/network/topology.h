@@ -14,6 +14,8 @@
 #define COPY_SERVERS_MAX      3
 #define PEER_MISSES           3 /* pings in a row, after which a peer is passed over */
 
+struct role_marks;
+
 struct held_network {
     uint32_t id; /* names its set in the table; never used twice by one process */
     struct netview view;
@@ -28,7 +30,8 @@ struct local_copy {
     size_t port_count;
     uint32_t servers[COPY_SERVERS_MAX]; /* the IPv4 addresses under its key `dns` */
     size_t server_count;
-    bool admitted; /* Its networks know it, so it has rules. */
+    bool all_networks; /* It reaches what the host's own programs do. */
+    bool admitted;     /* Its networks know it, so it has rules. */
 };
 
 struct peer_block {
@@ -54,6 +57,7 @@ struct topology {
     uint64_t names_version, peers_version; /* count the changes */
 
     /* for rules.c */
+    struct role_marks *marks;         /* borrowed; NULL: the sockets of tasks have none */
     struct slab_table stale_services; /* by virtual address */
     bool stale_all, stale_machine;
 

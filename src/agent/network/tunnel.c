@@ -16,7 +16,6 @@
 #define MTU_USUAL        1500
 #define MTU_LEAST        576
 #define ROUTE_BITS_LEAST 8 /* A wider route stands for the default one, as that of a VPN does. */
-#define FORWARDING       "/proc/sys/net/ipv4/ip_forward"
 
 /* ---- the host ---- */
 
@@ -161,10 +160,6 @@ static int routes_follow(struct tunnel *t, int fd, const struct topology *p, str
 }
 
 int tunnel_follow(struct tunnel *t, int fd, const struct topology *p, struct err *err) {
-    char forwards[4];
-    if (text_file_read(AT_FDCWD, FORWARDING, forwards, sizeof forwards) && *forwards == '0' &&
-        text_file_write(FORWARDING, "1") != 0)
-        return err_sys(err, errno, "writing " FORWARDING);
     if (ipv4_is_loopback(p->host)) return 0;
     int rc = device_follow(t, fd, p, err);
     return rc || (t->complete && t->version == p->peers_version) ? rc : routes_follow(t, fd, p, err);

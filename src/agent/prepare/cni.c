@@ -24,13 +24,15 @@
 #include "agent/prepare/tool.h"
 #include "agent/common/preparer.h"
 #include "agent/common/sealed.h"
+#include "agent/network/kernel/forwards.h"
 #include "base/clock.h"
 #include "base/text_file.h"
 #include "base/whole_file.h"
 
 #define CONFIG_BYTES  (1u << 20)
 #define INTERFACE     "eth0"
-#define BRIDGE        "conclave0"
+#define BRIDGE        INTERFACE_BRIDGE
+#define FORWARDING    "ip_forward"           /* in the container's directory */
 #define LEASES        "/run/conclave-bridge" /* All agents of a host share the bridge, and so its addresses. */
 #define NAMESPACES    "/run/conclave-netns"  /* a link to its network for each container of a named one */
 #define SHIM_NETWORK  "/proc/1/ns/net"
@@ -255,12 +257,22 @@ static int namespace_publish(const char *path, struct err *err) {
     return 0;
 }
 
+/* The plugin bridge writes ip_forward unless it reads 1 there. An agent without nft leaves forwarding to it. */
+static int forwarding_pretend(const struct job *job, struct err *err) {
+    if (!forwards_await()) return 0;
+    int rc = file_replace(job->dir_fd, FORWARDING, "1\n", 2, false, err);
+    if (rc == 0 && mount(FORWARDING, "/proc/sys/net/ipv4/ip_forward", NULL, MS_BIND, NULL) != 0)
+        rc = err_sys(err, errno, "covering ip_forward for the plugin bridge");
+    return rc;
+}
+
 /* The plugins get a mount namespace of their own, so that the task sees nothing of this. */
-static int plugins_add_published(const struct job *job, json_t *network, struct cni_result *ret, struct err *err) {
-    const char *path = text_of(NAMESPACES "/%s", job->order->container_id);
+static int plugins_add_apart(const struct job *job, json_t *network, bool configured, struct cni_result *ret,
+                             struct err *err) {
+    const char *path = configured ? text_of(NAMESPACES "/%s", job->order->container_id) : SHIM_NETWORK;
     int before = open("/proc/self/ns/mnt", O_RDONLY | O_CLOEXEC);
     if (before < 0 || unshare(CLONE_NEWNS) != 0) return err_sys(err, errno, "making a mount namespace");
-    int rc = namespace_publish(path, err);
+    int rc = configured ? namespace_publish(path, err) : forwarding_pretend(job, err);
     if (rc == 0) rc = plugins_add(job, network, path, ret, err);
     if (setns(before, CLONE_NEWNS) == 0 && fchdir(job->dir_fd) == 0) return rc;
     return err_sys(err, errno, "returning to the container's mounts");
@@ -284,7 +296,7 @@ int cni_add(const struct job *job, struct cni_result *ret, struct err *err) {
     (void)json_object_update_new(network, json_pack("{ss ss}", "container", o->container_id, "path", o->cni_plugins));
     rc = network_save(job, network, err);
     if (rc) return rc;
-    rc = configured ? plugins_add_published(job, network, ret, err) : plugins_add(job, network, SHIM_NETWORK, ret, err);
+    rc = plugins_add_apart(job, network, configured, ret, err);
     ret->address = address_of(network);
     return rc ? rc : file_replace(job->dir_fd, PREPARER_ADDRESS, ret->address, strlen(ret->address), false, err);
 }

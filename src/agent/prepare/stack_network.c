@@ -9,6 +9,7 @@
 
 #include "agent/common/preparer.h"
 #include "agent/common/sealed.h"
+#include "agent/network/kernel/forwards.h"
 #include "agent/network/kernel/interfaces.h"
 #include "agent/network/kernel/netlink.h"
 #include "agent/network/kernel/resolver.h"
@@ -83,6 +84,7 @@ int stack_network_join(const struct job *job, struct cni_result *ret, struct err
     struct buf lines;
     buf_init(&lines, HOSTS_BYTES_MAX);
     int rc = rules_await(job, tag, &mtu, err);
+    if (rc == 0) (void)forwards_await(); /* Otherwise an alarm says why the host does not forward. */
     if (rc == 0) rc = network_make(tag, address, mtu, job->order->guest, err);
     if (rc == 0) rc = file_load(job->dir_fd, PREPARER_HOSTS, &lines, err);
     if (rc) return rc;

@@ -32,6 +32,7 @@
 #include "agent/shim/memory_rank.h"
 #include "agent/shim/nested.h"
 #include "agent/shim/prepare.h"
+#include "agent/common/socket_mark.h"
 #include "agent/common/spec.h"
 #include "agent/shim/secrets.h"
 #include "agent/shim/stop.h"
@@ -239,6 +240,10 @@ static bool terminal_make(struct shim *s) {
 static bool group_make(struct shim *s) {
     struct err err = {0};
     int sys = -cgroup_open(&s->group, &spec, &err);
+    /* On version 2 the task leaves the shim's group, which marks its sockets. */
+    if (sys == 0 && s->group.version == 2 && s->group.n && !spec.own_network &&
+        (sys = socket_mark_pass(s->group.part[0].dir)))
+        (void)err_sys(&err, sys, "marking the sockets of its control group");
     if (sys == 0) return true;
     bool refused = sys == EINVAL || sys == ERANGE;
     s->group.ops->remove(&s->group);

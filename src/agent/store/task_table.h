@@ -21,6 +21,7 @@ struct disk_walk;
 struct health;
 struct member;
 struct task_check;
+struct tenant;
 struct volume_claim;
 struct watch;
 
@@ -74,6 +75,7 @@ struct instance {
     uint64_t mem_limit;     /* bytes, from TaskInfo.limits; 0: its resources are its limit */
     uint64_t drain_ms;      /* launch.h */
     uint64_t cards;         /* the cards that it holds until it has ended (task/gpus.h) */
+    uint32_t mark;          /* that its sockets get (network/role_marks.h); 0: none */
     bool copy;              /* of a service or job */
     bool prepared;          /* its container needs the preparer */
     bool has_image, own_network;
@@ -99,6 +101,7 @@ struct instance {
     struct watch *watch;            /* The runner's watch of the shim, or NULL if there is no shim. */
     struct volume_claim *claim;     /* The claim on named volumes until the task ends, or NULL. */
     struct attached_copy *attached; /* Its place on the networks of a stack until it ends, or NULL. */
+    struct tenant *tenant;          /* The same on the host's network. */
     struct member *member;          /* The task's place in its executor, or NULL. */
 };
 

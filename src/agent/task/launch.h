@@ -20,9 +20,11 @@ struct launch_task {
     Conclave__Link__VolumeUse *const *volumes; /* those of its named volumes that the cluster keeps */
     size_t volume_n;
     const Conclave__Networks__Attachment *attachment; /* NULL: it is on no network of a stack */
-    bool copy;                                        /* of a service or job */
-    bool batch;                                       /* it has LABEL_BATCH, and no executor */
-    bool knows_gone;                                  /* whoever gets its updates understands TASK_GONE */
+    const char *framework_user;
+    bool all_networks; /* It may reach the networks of every role. */
+    bool copy;         /* of a service or job */
+    bool batch;        /* it has LABEL_BATCH, and no executor */
+    bool knows_gone;   /* whoever gets its updates understands TASK_GONE */
     uint64_t drain_ms; /* of a copy: how long its clients need to notice that it has left discovery */
     struct task_group group;
     struct resources resources;

@@ -1,0 +1,90 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/network/tenants.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/task/plan.h"
+#include "base/check.h"
+#include "wire/resources_ports.h"
+#include "wire/task_labels.h"
+
+struct tenant {
+    struct queue in_all;
+    struct tenants *owner;
+    struct instance *task;
+    bool bridged;
+};
+
+static bool role_is_used(void *ctx, const char *role) {
+    const struct tenants *t = ctx;
+    for (const struct queue *q = t->all.next; q != &t->all; q = q->next) {
+        const char *own = QUEUE_ENTRY(q, struct tenant, in_all)->task->role;
+        if (own && !strcmp(own, role)) return true;
+    }
+    for (size_t i = 0; i < t->topology->network_count; i++) {
+        const struct netview *view = &t->topology->networks[i]->view;
+        for (size_t k = 0; k < view->service_count; k++)
+            if (view->services[k]->parsed->role && !strcmp(view->services[k]->parsed->role, role)) return true;
+    }
+    return false;
+}
+
+void tenants_init(struct tenants *t, struct topology *topology, bool marked) {
+    *t = (struct tenants){
+        .marks = {.path = ROLE_MARKS_FILE, .is_used = role_is_used, .ctx = t}, .topology = topology, .marked = marked};
+    queue_init(&t->all);
+    topology->marks = marked ? &t->marks : NULL;
+}
+
+/* The tasks may have been freed already. */
+void tenants_done(struct tenants *t) {
+    for (struct queue *q = t->all.next, *next; q != &t->all; q = next) {
+        next = q->next;
+        free(QUEUE_ENTRY(q, struct tenant, in_all));
+    }
+    role_marks_done(&t->marks);
+}
+
+/* An image that chooses its own user counts as root, as it does for the rights. */
+static bool is_root_of_host(const struct launch_task *launched, const struct container_request *request) {
+    if (request->network || task_is_confined(launched->info)) return false;
+    const char *user = request->user ? request->user : plan_user(launched->info, launched->framework_user);
+    size_t len = strcspn(user, ":");
+    return (len == strlen("root") && !strncmp(user, "root", len)) || (len && strspn(user, "0") == len);
+}
+
+void tenants_add(struct tenants *t, struct instance *task, const struct launch_task *launched) {
+    struct container_request request;
+    struct tenant *tenant = calloc(1, sizeof *tenant);
+    CHECK(tenant);
+    bool valid = container_request_read(launched->info->container, &request, NULL) == 0;
+    *tenant = (struct tenant){.owner = t, .task = task};
+    tenant->bridged = valid && request.network && !strcmp(request.network, NETWORK_BRIDGE);
+    t->bridged += tenant->bridged;
+    queue_push(&t->all, &tenant->in_all);
+    task->tenant = tenant;
+    if (!t->marked) return;
+    uint64_t version = t->marks.version;
+    task->mark = launched->all_networks || (valid && is_root_of_host(launched, &request)) ? MARK_OF_ALL
+                 : task->role ? role_mark(&t->marks, task->role)
+                              : MARK_OF_NO_ROLE;
+    t->topology->stale_all |= t->marks.version != version; /* The rules may have found no mark for that role. */
+}
+
+struct tenants *tenants_remove(struct instance *task) {
+    struct tenant *tenant = task->tenant;
+    if (!tenant) return NULL;
+    struct tenants *owner = tenant->owner;
+    owner->bridged -= tenant->bridged;
+    queue_remove(&tenant->in_all);
+    free(tenant);
+    task->tenant = NULL;
+    return owner;
+}
+
+bool tenants_have_port(const struct tenants *t, uint16_t port) {
+    for (const struct queue *q = t->all.next; q != &t->all; q = q->next)
+        if (resources_have_port(&QUEUE_ENTRY(q, struct tenant, in_all)->task->resources, port)) return true;
+    return false;
+}
