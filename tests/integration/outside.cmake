@@ -3,5 +3,6 @@ foreach(name test_resolvers test_docker_run test_work_directories test_networks 
   conclave_pytest(${name} ../containers/${name}.py 600)
 endforeach()
 conclave_pytest(test_packets ../containers/test_packets.py 600)
+conclave_pytest(test_encryption ../containers/test_encryption.py 1200)
 set_tests_properties(test_lost_machines PROPERTIES LABELS integration RUN_SERIAL ON)
 conclave_pytest(test_dev_clusters test_dev_clusters.py 600)

@@ -66,6 +66,24 @@ static void a_slow_disk_is_a_problem_once_there_are_enough_writes(void **state) 
     assert_finds(1, "takes 250 ms on master 2");
 }
 
+static void public_addresses_without_encryption_are_noted(void **state) {
+    (void)state;
+    Conclave__Admin__Agent rows[] = {{.hostname = (char *)"near", .http = (char *)"172.31.0.9:5051"},
+                                     {.hostname = (char *)"named", .http = (char *)"node.example.com:5051"},
+                                     {.hostname = (char *)"far", .http = (char *)"172.32.0.9:5051"}};
+    Conclave__Admin__Agent *list[] = {&rows[0], &rows[1], &rows[2]};
+    Conclave__Admin__Agents agents = {.agents = list, .n_agents = 3};
+    for (size_t i = 0; i < 3; i++)
+        rows[i].status = (char *)"unreachable";
+    survey.agents = &agents;
+    assert_finds(0, "far has a public address, and the traffic of stacks between machines is not encrypted");
+    survey.nodes[survey.count++] =
+        (struct surveyed){.http = rows[1].http, .metrics = "conclave_agent_network_address_public 1\n"};
+    assert_finds(0, "named and other machines have public addresses");
+    survey.nodes[1].metrics = "conclave_network_encryption 1\n" SOUND;
+    assert_finds(0, "WireGuard encrypts");
+}
+
 /* All masters but those that are `slow` (a bit each) have fast disks, and are near to each other. */
 static const char *failover_text(unsigned count, unsigned slow, uint64_t sync_ms, uint64_t round_trip_ms) {
     static char text[1000];
@@ -145,6 +163,7 @@ static void odd_answers_are_harmless(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(a_wrong_clock_is_named_but_a_slow_answer_is_not, sound_cluster),
+        cmocka_unit_test_setup(public_addresses_without_encryption_are_noted, sound_cluster),
         cmocka_unit_test_setup(a_slow_disk_is_a_problem_once_there_are_enough_writes, sound_cluster),
         cmocka_unit_test_setup(a_failover_is_slow_if_a_majority_may_need_a_slow_master, sound_cluster),
         cmocka_unit_test_setup(a_disk_is_named_before_it_reaches_its_reserve, sound_cluster),

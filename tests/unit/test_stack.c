@@ -377,8 +377,11 @@ static void a_service_joins_its_networks(void **state) {
     assert_refused(FILES(WEB "  networks: {a: {ipv4_address: 10.0.0.1}}\n  links: [db]"),
                    "'a' is not declared\nthe cluster gives out the addresses\nthere is no service 'db'");
     assert_refused(FILES(WEB "  network_mode: service:web"), "leads into a cycle");
-    assert_refused(FILES(WEB "networks: {a: {driver_opts: {encrypted: ''}}, b: {driver: macvlan}}"),
-                   "not encrypted\nnetworks.b.driver");
+    assert_refused(FILES(WEB "networks: {b: {driver: macvlan}}"), "networks.b.driver");
+    assert_means(WEB "  networks: [a, b]\nnetworks: {a: {}, b: {driver_opts: {encrypted: ''}}}", "x-encrypted: true");
+    assert_means(WEB "networks: {default: {driver_opts: {encrypted: }}}", "x-encrypted: true");
+    assert_means(WEB "networks: {default: {driver_opts: {encrypted: 'false'}}}", "!x-encrypted");
+    assert_means(WEB "networks: {unused: {driver_opts: {encrypted: 'true'}}}", "!x-encrypted");
 }
 
 static void a_service_depends_on_those_whose_names_volumes_or_network_it_takes(void **state) {

@@ -2,15 +2,17 @@
 # ./dev containers NAME [ARG...]: the long runs of tests/containers.
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
-[[ ${1:-} =~ ^(applications|crash_matrix|figures|real_names|shop|tenant_nginx|traefik|tunnel)$ ]] ||
-    usage_error "say applications, crash_matrix, figures, real_names, shop, tenant_nginx, traefik or tunnel"
+[[ ${1:-} =~ ^(applications|crash_matrix|encrypted_tunnel|figures|real_names|shop|tenant_nginx|traefik|tunnel)$ ]] ||
+    usage_error "say applications, crash_matrix, encrypted_tunnel, figures, real_names, shop, tenant_nginx, traefik or" \
+        "tunnel"
 if [[ -z ${CONCLAVE_BIN:-} ]]; then # a binary that is given is used as it is
     bash tools/dev/deps.sh build unit containers
     build_release
 fi
 python=python3
-if [[ $1 =~ ^(applications|real_names|shop|tenant_nginx|traefik|tunnel)$ ]]; then
+if [[ $1 =~ ^(applications|encrypted_tunnel|real_names|shop|tenant_nginx|traefik|tunnel)$ ]]; then
     set=${1/tenant_nginx/applications}
+    set=${set#encrypted_}
     bash tools/dev/deps.sh "${set/real_names/applications}"
     python=/usr/bin/python3 # Debian's pytest is for this one.
 fi

@@ -85,6 +85,8 @@ static void metrics_networks(struct buf *out, const struct fabric *fabric) {
     put(out, "network_backends", "gauge", "copies to which its virtual addresses lead", s.backends);
     put(out, "network_peers", "gauge", "blocks of addresses of other machines that it knows", s.peers);
     put(out, "network_peers_silent", "gauge", "those among them that answer no pings", s.peers_silent);
+    put(out, "network_encrypted", "gauge", "1 while it has a tunnel, and that is WireGuard", s.encrypted);
+    put(out, "network_address_public", "gauge", "1 if the address of its tunnel is no private one", s.address_public);
     put(out, "network_transactions_total", "counter", "changes of its nftables table", s.transactions);
     put(out, "network_repairs_total", "counter", "times that others had changed its table, tunnel or routes",
         s.repairs);

@@ -144,6 +144,7 @@ int hello_make(const struct agent_profile *profile, const struct store *store, c
                          CONCLAVE__LINK__CAPABILITY__ANY_STOP_SIGNAL | CONCLAVE__LINK__CAPABILITY__CONFINES |
                          CONCLAVE__LINK__CAPABILITY__RUNS_STACKS | CONCLAVE__LINK__CAPABILITY__JOINS_NETWORKS;
     hello.capabilities |= CONCLAVE__LINK__CAPABILITY__OPENS_LOCAL_PORTS;
+    hello.capabilities |= CONCLAVE__LINK__CAPABILITY__KNOWS_ENCRYPTION;
     hello.capabilities |= CONCLAVE__LINK__CAPABILITY__HOLDS_SECRETS;
     hello.capabilities |= CONCLAVE__LINK__CAPABILITY__KEEPS_FILES;
     hello.has_ephemeral = hello.ephemeral = profile->ephemeral;

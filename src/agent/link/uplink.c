@@ -60,8 +60,9 @@ static void on_lost(void *ctx) {
 
 static void on_level(void *ctx, uint32_t level) {
     const struct uplink *u = ctx;
-    if (u->volumes && !u->closing) volumes_welcome(u->volumes, level);
+    /* The leader records the capabilities with the volumes, and one of them follows from what the fabric says. */
     if (u->options.fabric && !u->closing) fabric_welcome(u->options.fabric, level);
+    if (u->volumes && !u->closing) volumes_welcome(u->volumes, level);
 }
 
 /* A type that no part knows comes from a newer master, and is nothing that an agent must know. */
@@ -71,6 +72,8 @@ static int frame_take(struct uplink *u, uint16_t type, const uint8_t *payload, s
         return u->volumes ? volumes_orders_take(u->volumes, payload, len, err) : 0;
     case FRAME(NETWORK_UPDATE):
         return u->options.fabric ? fabric_update_take(u->options.fabric, payload, len, err) : 0;
+    case FRAME(NETWORK_KEY_ORDER):
+        return u->options.fabric && !u->closing ? fabric_key_order_take(u->options.fabric, payload, len, err) : 0;
     case FRAME(ENDPOINTS):
         return dns_endpoints_take(u->dns, payload, len, err);
     case FRAME(CERTIFICATE_NEW):

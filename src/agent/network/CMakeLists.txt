@@ -1,5 +1,6 @@
 add_subdirectory(kernel)
+add_subdirectory(wireguard)
 add_subdirectory(firewall)
 conclave_directory(conclave_agent_network
-  LIBS conclave_network_firewall conclave_network_kernel conclave_agent_host conclave_agent_store conclave_overlay
-    conclave_dns conclave_net PkgConfig::UV)
+  LIBS conclave_network_firewall conclave_network_kernel conclave_wireguard conclave_agent_host conclave_agent_store
+    conclave_overlay conclave_dns conclave_net PkgConfig::UV)

@@ -15,8 +15,10 @@
 #include "agent/network/private.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "wire/overlay/public_address.h"
 
 #define FABRIC_LEVEL   2
+#define KEYS_LEVEL     3
 #define TICK_MS        1000
 #define SURVEY_TICKS   3
 #define NFT_TICKS_MAX  120
@@ -219,7 +221,9 @@ static int host_prepare(struct fabric *f, struct err *err) {
     f->present = true;
     if (!f->rules.loaded || p->stale_all || slab_count(&p->stale_services))
         listeners_look(p, &f->tenants, clock_mono_ms());
-    if (tunnel_follow(&f->tunnel, f->routes_fd, p, &f->tunnel_failure) == 0) f->tunnel_failure = (struct err){0};
+    const struct tunnel_means means = encryption_means(&f->encryption, p);
+    if (tunnel_follow(&f->tunnel, f->routes_fd, p, &means, &f->tunnel_failure) == 0)
+        f->tunnel_failure = (struct err){0};
     return 0;
 }
 
@@ -281,6 +285,7 @@ static void on_tick(uv_timer_t *timer) {
 
 void fabric_welcome(struct fabric *f, uint32_t level) {
     struct arena arena;
+    if (level >= KEYS_LEVEL) encryption_report(&f->encryption);
     if (level < FABRIC_LEVEL || !f->options.host || geteuid() != 0) return;
     arena_init(&arena, NETVIEW_ARENA_BYTES);
     Conclave__Networks__Holdings *holdings = topology_holdings(&f->topology, &arena);
@@ -294,6 +299,11 @@ int fabric_update_take(struct fabric *f, const uint8_t *payload, size_t len, str
     f->unsaved |= rc == 0;
     follow_soon(f);
     return rc;
+}
+
+int fabric_key_order_take(struct fabric *f, const uint8_t *payload, size_t len, struct err *err) {
+    topology_settle(&f->topology);
+    return encryption_order_take(&f->encryption, &f->topology, payload, len, err);
 }
 
 /* ---- tasks ---- */
@@ -332,7 +342,9 @@ struct fabric_stats fabric_stats(const struct fabric *f) {
     struct fabric_stats ret = {.networks = f->topology.network_count,
                                .backends = f->rules.backends,
                                .peers_silent = f->findings.silent,
+                               .address_public = address_is_public(f->options.host),
                                .transactions = f->transactions,
+                               .encrypted = f->tunnel.index && f->tunnel.kind != TUNNEL_VXLAN,
                                .repairs = f->repairs + f->tunnel.repairs};
     for (size_t i = 0; i < f->topology.peer_count; i++)
         ret.peers += f->topology.peers[i].host != f->topology.host;
@@ -349,6 +361,7 @@ struct fabric *fabric_open(const struct fabric_options *options) {
     tenants_init(&f->tenants, &f->topology, options->marks && options->marks->parent_fd);
     forwarding_init(&f->forwarding, options->loop);
     rules_init(&f->rules);
+    encryption_init(&f->encryption, &f->options);
     gateways_init(&f->gateways, options->loop, &f->topology, options->upstream);
     review_init(&f->review, options->loop, &f->topology);
     (void)uv_timer_init(options->loop, &f->tick);
@@ -369,6 +382,7 @@ void fabric_close(struct fabric *f) {
     gateways_follow(&f->gateways, false);
     review_close(&f->review);
     forwarding_close(&f->forwarding);
+    encryption_close(&f->encryption);
     uv_close((uv_handle_t *)&f->tick, NULL);
     uv_close((uv_handle_t *)&f->soon, NULL);
 }

@@ -3,6 +3,7 @@
 #ifndef CONCLAVE_AGENT_NETWORK_PRIVATE_H
 #define CONCLAVE_AGENT_NETWORK_PRIVATE_H
 
+#include "agent/network/encryption.h"
 #include "agent/network/fabric.h"
 #include "agent/network/firewall/paths.h"
 #include "agent/network/forwarding.h"
@@ -33,6 +34,7 @@ struct fabric {
     struct topology topology;
     struct rules rules;
     struct tunnel tunnel;
+    struct encryption encryption;
     struct gateways gateways;
     struct review review;
     struct tenants tenants;

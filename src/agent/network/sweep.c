@@ -36,6 +36,7 @@ int interfaces_sweep(const char *tag, struct err *err) {
     for (const struct if_nameindex *i = all; !sys && i && i->if_name; i++)
         if (!strncmp(i->if_name, prefix, strlen(prefix))) sys = interface_remove(fd, i->if_name);
     if (!sys && !strcmp(tag, TAG_ALONE)) sys = interface_remove(fd, INTERFACE_TUNNEL);
+    if (!sys && !strcmp(tag, TAG_ALONE)) tunnel_blackholes_remove(fd);
     if (all) if_freenameindex(all);
     if (fd >= 0) (void)close(fd);
     return sys ? err_sys(err, sys, "removing the interfaces %s*", prefix) : 0;

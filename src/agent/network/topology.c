@@ -52,6 +52,13 @@ const struct held_network *topology_network(const struct topology *p, const char
     return i < p->network_count ? p->networks[i] : NULL;
 }
 
+/* A view that was drafted before encryption was turned on may come after one that has it. */
+static void encryption_derive(struct topology *p) {
+    if (p->network_count) p->settings.encrypted = false;
+    for (size_t i = 0; i < p->network_count && !p->settings.encrypted; i++)
+        p->settings.encrypted = p->networks[i]->view.settings.encrypted;
+}
+
 static void network_leave(struct topology *p, size_t place) {
     struct held_network *network = p->networks[place];
     for (size_t i = 0; i < network->view.service_count; i++)
@@ -59,6 +66,7 @@ static void network_leave(struct topology *p, size_t place) {
     netview_done(&network->view);
     free(network);
     p->networks[place] = p->networks[--p->network_count];
+    if (p->settings.encrypted) encryption_derive(p);
     p->peers_stale = true;
     p->names_version++;
 }
@@ -80,6 +88,7 @@ static int network_change(struct topology *p, size_t place, const Conclave__Netw
         p->networks[p->network_count++] = network;
     }
     p->settings = network->view.settings;
+    encryption_derive(p);
     p->peers_stale |= changes.peers;
     if (changes.names) network->names_version = ++p->names_version;
     return 0;
@@ -237,10 +246,12 @@ struct peer_block *topology_peer(const struct topology *p, uint32_t address) {
     return p->peer_count ? bsearch(&block, p->peers, p->peer_count, sizeof *p->peers, ipv4_order) : NULL;
 }
 
-/* Views differ on a block only for a moment. Sorting by both makes the choice the same each time. */
+/* Views differ on a block only for a moment. Sorting by all makes the choice the same each time, and one with a
+ * key comes first. */
 static int peer_order(const void *a, const void *b) {
     const struct peer_block *x = a, *y = b;
-    return x->block != y->block ? ipv4_order(&x->block, &y->block) : ipv4_order(&x->host, &y->host);
+    if (x->block != y->block) return ipv4_order(&x->block, &y->block);
+    return x->host != y->host ? ipv4_order(&x->host, &y->host) : memcmp(y->key, x->key, sizeof x->key);
 }
 
 static struct peer_block *peers_gather(const struct topology *p, size_t *ret_count, bool *ret_publishes) {
@@ -251,7 +262,8 @@ static struct peer_block *peers_gather(const struct topology *p, size_t *ret_cou
         for (size_t n = 0; n < view->peer_count; n++) {
             const struct netview_peer *peer = &view->peers[n];
             all = array_grow(all, count, sizeof *all);
-            all[count++] = (struct peer_block){.block = peer->block, .host = peer->host};
+            all[count] = (struct peer_block){.block = peer->block, .host = peer->host};
+            memcpy(all[count++].key, peer->key, sizeof peer->key);
             *ret_publishes |= peer->publishes && peer->host == p->host;
         }
     }
@@ -264,17 +276,20 @@ static struct peer_block *peers_gather(const struct topology *p, size_t *ret_cou
 
 static void peers_derive(struct topology *p) {
     size_t count = 0, stayed = 0;
-    bool publishes = false;
+    bool publishes = false, rekeyed = false;
     struct peer_block *peers = peers_gather(p, &count, &publishes);
     for (size_t i = 0; i < count; i++) {
         const struct peer_block *known = topology_peer(p, peers[i].block);
         if (!known || known->host != peers[i].host) continue;
-        peers[i] = *known;
+        struct peer_block kept = *known;
+        rekeyed |= memcmp(kept.key, peers[i].key, sizeof kept.key) != 0;
+        memcpy(kept.key, peers[i].key, sizeof kept.key);
+        peers[i] = kept;
         stayed++;
     }
     bool same = stayed == count && stayed == p->peer_count;
     p->stale_all |= !same || publishes != p->publishes;
-    p->peers_version += !same;
+    p->peers_version += !same || rekeyed;
     free(p->peers);
     p->peers = peers;
     p->peer_count = count;

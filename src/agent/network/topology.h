@@ -36,17 +36,18 @@ struct local_copy {
 
 struct peer_block {
     uint32_t block, host;
-    bool needed;          /* It has copies that get clients from here. */
-    uint8_t missed;       /* small pings in a row without an answer, the one under way included */
-    uint8_t missed_large; /* the same for pings of full size */
-    bool silent;          /* It has missed PEER_MISSES small ones. */
-    bool unheard;         /* It was silent, and has not answered since, if only because it is not needed. */
+    uint8_t key[TUNNEL_KEY_BYTES]; /* of that machine; zeros: it has none, or the views are not encrypted */
+    bool needed;                   /* It has copies that get clients from here. */
+    uint8_t missed;                /* small pings in a row without an answer, the one under way included */
+    uint8_t missed_large;          /* the same for pings of full size */
+    bool silent;                   /* It has missed PEER_MISSES small ones. */
+    bool unheard;                  /* It was silent, and has not answered since, if only because it is not needed. */
 };
 
 struct topology {
     uint32_t host; /* where tunnels reach this machine. A loopback address: agents share the host, and have no tunnel */
     char tag[TAG_BYTES];
-    struct network_settings settings; /* of the newest view */
+    struct network_settings settings; /* of the newest view, but encrypted while any view is */
     struct held_network **networks;
     size_t network_count;
     struct queue copies;

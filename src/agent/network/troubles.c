@@ -66,7 +66,7 @@ static void peers_judge(const struct fabric *f, struct alarm_list *list) {
     if (found->narrow) {
         a = alarm_add(list, "NETWORK_MTU");
         SAY(a->text, "packets of %u bytes do not get to " IPV4_FORMAT " and back, although small ones do",
-            (unsigned)f->tunnel.mtu + TUNNEL_OVERHEAD, IPV4_PARTS(found->narrow_host));
+            (unsigned)(f->tunnel.mtu + f->tunnel.overhead), IPV4_PARTS(found->narrow_host));
         SAY(a->next,
             "give the interfaces of both machines an MTU that the path between them carries; the tunnel follows");
     }

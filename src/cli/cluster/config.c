@@ -129,11 +129,13 @@ int config_get_main(int argc, char **argv) {
     return rc ? fail(&err) : 0;
 }
 
-/* Reads a number. It may have a unit if the key ends in _ms (20s) or in _bytes (2G). */
+/* Reads a number, or on and off for the key encryption. It may have a unit if the key ends in _ms (20s) or in _bytes (2G). */
 static bool number_read(const char *key, const char *value, uint64_t *ret) {
     static const char units[] = "KMGT";
     const char *end = strrchr(key, '_');
     size_t len = strlen(value);
+    if (!strcmp(key, "encryption") && (!strcmp(value, "on") || !strcmp(value, "true"))) return *ret = 1, true;
+    if (!strcmp(key, "encryption") && (!strcmp(value, "off") || !strcmp(value, "false"))) return *ret = 0, true;
     if (end && !strcmp(end, "_ms") && duration_parse(value, ret)) return true;
     const char *unit = len && end && !strcmp(end, "_bytes") ? strchr(units, value[len - 1]) : NULL;
     unsigned shift = unit ? 10 * (unsigned)(unit - units + 1) : 0;
@@ -172,7 +174,8 @@ static bool body_make(const char *key, const char *value, struct buf *ret) {
     }
     uint64_t number;
     if (!number_read(key, value, &number)) {
-        fprintf(stderr, "conclave: %s must be a whole number, not '%.40s'\n", key, value);
+        fprintf(stderr, "conclave: %s must be %s, not '%.40s'\n", key,
+                strcmp(key, "encryption") ? "a whole number" : "on or off", value);
         return false;
     }
     (void)buf_printf(ret, "{\"%s\":%" PRIu64 "}", key, number);

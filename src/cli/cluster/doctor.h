@@ -11,6 +11,8 @@ extern const struct check doctor_checks[];
 void doctor_warnings(const struct survey *s, struct findings *f);
 /* Notes the masters and agents that run another version than this program. */
 void doctor_versions(const struct survey *s, struct findings *f);
+/* Notes machines with public addresses in a cluster without encryption. */
+void doctor_encryption(const struct survey *s, struct findings *f);
 /* Counts the connected agents that run another version. Sets *ret_first only if there is one. */
 size_t doctor_other_agents(const struct survey *s, const Conclave__Admin__Agent **ret_first);
 /* Returns the first agent that has no link to the leader although its timeout has not passed, or NULL. */

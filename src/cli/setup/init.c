@@ -10,6 +10,7 @@
 #include "cli/setup/commands.h"
 #include "cli/access/join_tokens.h"
 #include "cli/setup/this_host.h"
+#include "cli/setup/tunnel_setup.h"
 #include "cli/access/user.h"
 #include "net/tls_cert.h"
 
@@ -57,13 +58,15 @@ static int ca_make(const struct this_host *h, bool begins, struct err *err) {
     return rc;
 }
 
-/* Leaves the secret empty if the cluster has users already. */
+/* Leaves the secret empty if the cluster has users already. One without users is new, also when an earlier command has
+ * begun it, so it gets encryption too. */
 static int first_user_make(const struct options *o, struct arena *arena, char ret_secret[CREDENTIAL_SECRET_BYTES],
                            struct err *err) {
     const struct request request = {.method = "GET", .path = "/conclave/v1/users", .timeout_ms = 10000};
     ProtobufCMessage *message = NULL;
     int rc = client_ask_message(o, &request, &conclave__admin__principals__descriptor, arena, &message, err);
     if (rc || ((const Conclave__Admin__Principals *)message)->n_principals) return rc;
+    tunnel_encryption_begin(o);
     return user_create(o, FIRST_USER, "person", "admin", ret_secret, err);
 }
 
@@ -115,7 +118,10 @@ static int init(struct this_host *h, struct arena *arena, struct err *err) {
         rc = this_host_agent(h, this_host_endpoint(h, "link-port", MASTER_LINK_PORT, link), true, err);
     if (rc == 0) rc = this_host_members(&o, arena, &members, err);
     if (rc) return rc;
+    const struct tunnel_terms terms = tunnel_terms_ask(&o, arena);
     this_host_print(h, true);
+    tunnel_terms_print(terms, h->open);
+    if (!h->no_agent) tunnel_host_check(terms);
     if (!h->open) user_print(h, secret);
     if (members->n_members == 1) rc = joins_print(&o, arena, err);
     if (rc == 0) printf("\nFor further hosts: conclave join-token create --agent\n");

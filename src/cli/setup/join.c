@@ -12,6 +12,7 @@
 #include "cli/client/ca_fetch.h"
 #include "cli/setup/commands.h"
 #include "cli/setup/this_host.h"
+#include "cli/setup/tunnel_setup.h"
 #include "conclave/join.pb-c.h"
 #include "net/tls_cert.h"
 #include "wire/json.h"
@@ -118,6 +119,11 @@ static int ask(struct join *j, Conclave__Join__Request request, const Conclave__
     return 0;
 }
 
+static void tunnel_tell(const struct join *j, struct tunnel_terms terms) {
+    tunnel_terms_print(terms, j->host.open);
+    tunnel_host_check(terms);
+}
+
 static int join_as_agent(struct join *j, struct err *err) {
     Conclave__Join__Request request = CONCLAVE__JOIN__REQUEST__INIT;
     const Conclave__Join__Answer *answer = NULL;
@@ -128,8 +134,10 @@ static int join_as_agent(struct join *j, struct err *err) {
     if (rc == 0 && !j->host.open) rc = whole_file_write(HOST_AGENT_CA, 0644, j->bundle, err);
     if (rc == 0 && !j->host.open) rc = tls_cert_store(HOST_AGENT_CERT, answer->certificate, &pair, err);
     if (rc == 0) rc = this_host_agent(&j->host, j->links, false, err);
-    if (rc == 0) this_host_print(&j->host, false);
-    return rc;
+    if (rc) return rc;
+    this_host_print(&j->host, false);
+    tunnel_tell(j, (struct tunnel_terms){answer->tunnel_port, answer->encryption != 0});
+    return 0;
 }
 
 static int member_become(struct join *j, struct err *err) {
@@ -199,7 +207,9 @@ static int join_as_master(struct join *j, struct err *err) {
     if (rc == 0) rc = this_host_master(&j->host, false, err);
     if (rc == 0 && !j->host.no_agent) rc = this_host_agent(&j->host, j->links, true, err);
     if (rc) return rc;
+    struct options o = {0};
     this_host_print(&j->host, true);
+    if (!j->host.no_agent && this_host_connect(&j->host, &o, err) == 0) tunnel_tell(j, tunnel_terms_ask(&o, &j->arena));
     return vote_await(j, err);
 }
 

@@ -233,6 +233,8 @@ static void on_frame(void *ctx, struct link *link, uint16_t type, const uint8_t 
         agents_volumes_take(a, l, payload, len);
     else if (type == FRAME(NETWORKS_HELD) && ours)
         agents_networks_take(a, l, payload, len, &arena);
+    else if (type == FRAME(NETWORK_KEY_HELD) && ours)
+        agents_key_take(a, l, payload, len, &arena);
     else if (type == FRAME(LOOKUP) && ours)
         agents_lookup_take(a, l, payload, len, &arena);
     else if (type == FRAME(CERTIFICATE_HELD) && ours)
@@ -342,6 +344,7 @@ static void link_serve(struct agents *a, struct agent_link *l) {
     if (due & DUE_MEMBERS) agents_send_members(a, l);
     if (due & DUE_NAMES) agents_send_names(a, l);
     if ((due & DUE_VOLUMES) || ((due & DUE_PING) && l->volumes.again)) agents_volumes_serve(a, l);
+    if (due & (DUE_NETWORKS | DUE_PING)) agents_key_serve(a, l);
     if (due & (DUE_NETWORKS | DUE_PING)) agents_networks_serve(a, l);
     if (due & DUE_PING) agents_volumes_drain(a, l);
     if (due & DUE_PING) agents_certificate_remind(a, l);

@@ -66,6 +66,7 @@ void agents_networks_reset(struct agent_link *l) {
     map_done(&n->index);
     queue_remove(&n->in_review);
     n->reported = false;
+    n->key = (struct link_key){0};
 }
 
 static void review_plan(struct agents *a, struct agent_link *l) {
@@ -77,14 +78,20 @@ static void review_plan(struct agents *a, struct agent_link *l) {
 static void blocks_proposed(void *ctx, int status, const struct outcome *outcome) {
     struct agent_link *l = ctx;
     CHECK_MAGIC(l, AGENT_LINK_MAGIC);
-    (void)status, (void)outcome; /* The next ping looks again. */
     l->uses--;
     l->networks.proposing = false;
+    /* Its key may have changed meanwhile. After a failure the next ping looks again. */
+    if (status == 0 && outcome->code == OUTCOME_OK) agents_link_due(l->owner, l, DUE_NETWORKS);
     agents_link_drop(l);
 }
 
 static bool may_publish(const struct state *state, const struct agent_link *l) {
     struct state_counts counts;
+    if (state_config(state)->encryption && !(l->capabilities & CAPABILITY_ENCRYPTS)) return false;
+    /* An older agent would answer at all of its addresses. */
+    if (!(l->capabilities & CAPABILITY_KNOWS_ENCRYPTION) &&
+        network_settings_of(state_config(state)).public_address_count)
+        return false;
     state_counts(state, &counts);
     return l->networks.ingress || counts.agents_active + counts.agents_unreachable <= PUBLISHERS_ALL_MAX;
 }
@@ -98,10 +105,12 @@ void agents_networks_serve(struct agents *a, struct agent_link *l) {
     const struct address_block *block = agent_block_after(state, agent, NULL);
     bool publishes =
         ((block && block->publishes) || distributor_has_public(a->networks.distributor)) && may_publish(state, l);
-    if (block ? block->host == n->host && block->publishes == publishes
-              : !publishes || !copy_address_left(state, agent))
+    bool keyed = tunnel_key_is_set(n->key.bytes) && state_config(state)->level >= ENCRYPTION_LEVEL;
+    const struct command *command =
+        COMMAND(agent_network, .agent = l->agent, .host = n->host, .publishes = publishes, .has_key = keyed,
+                .key = {keyed ? sizeof n->key.bytes : 0, l->networks.key.bytes});
+    if (block ? block_matches(block, command->message->agent_network) : !publishes || !copy_address_left(state, agent))
         return;
-    const struct command *command = COMMAND(agent_network, .agent = l->agent, .host = n->host, .publishes = publishes);
     l->networks.proposing = leader_propose(a->lead, NULL, command, blocks_proposed, l) == 0;
     l->uses += l->networks.proposing;
 }
@@ -139,6 +148,8 @@ static void frame_send(struct agents *a, struct agent_link *l, const struct buf 
 static bool view_offer(struct agents *a, struct agent_link *l, const char *network) {
     struct cached_view *cached = distributor_view_for(a->networks.distributor, network, l->agent);
     struct held_view *held = held_find(&l->networks, network);
+    /* An older agent would take an encrypted view for a plain one. */
+    if (state_config(a->lead->state)->encryption && !(l->capabilities & CAPABILITY_KNOWS_ENCRYPTION)) cached = NULL;
     if (cached ? held && held->digest == cached_view_digest(cached) : !held) return true;
     if (a->networks.budget <= 0 || link_backlog(l->link) > BACKLOG_MAX) return false;
     if (cached) {
@@ -219,9 +230,12 @@ void agents_networks_tick(struct agents *a, uint64_t now_ms) {
 bool agents_networks_follow(struct agents *a, const struct effects *effects) {
     struct distributor *distributor = a->networks.distributor;
     if (!distributor) return false;
-    bool had_public = distributor_has_public(distributor);
+    const struct config_record *config = state_config(a->lead->state);
+    bool had_public = distributor_has_public(distributor),
+         rekeys = config->key_generation != a->networks.key_generation;
+    a->networks.key_generation = config->key_generation;
     distributor_follow(distributor, effects);
-    return !had_public && distributor_has_public(distributor);
+    return rekeys || (!had_public && distributor_has_public(distributor));
 }
 
 void agents_networks_restart(struct agents *a, bool current) {
@@ -253,6 +267,7 @@ void agents_networks_alarms(const struct agents *a, struct alarms *ret) {
     if (oversized)
         alarms_add(ret, "NETWORK_TOO_LARGE", 0, "spread its services over several networks",
                    "the view of the network %.100s has more than 2 MB, so further machines cannot join it", oversized);
+    agents_key_alarms(a, ret);
     if (!state_has_networks(a->lead->state)) return;
     overlap_alarm(a->lead->state, ret);
     const struct network_counts counts = state_network_counts(a->lead->state);

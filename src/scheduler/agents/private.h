@@ -105,6 +105,7 @@ struct agents_networks {             /* of networks.c */
     int64_t budget; /* of the piece of work under way */
     uint64_t gathered_ms, worked_ms;
     uint64_t bytes_sent;
+    uint32_t key_generation; /* the setting, as of the last command */
 };
 
 struct link_pings {        /* of pings.c, for one Welcome */
@@ -410,7 +411,7 @@ void agents_networks_serve(struct agents *a, struct agent_link *l);
 void agents_key_take(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len, struct arena *arena);
 void agents_key_serve(struct agents *a, struct agent_link *l);
 void agents_key_alarms(const struct agents *a, struct alarms *ret);
-/* Call it after each command. Returns true if that has published the cluster's first port. */
+/* Call it after each command. Returns true if that has published the cluster's first port, or asks for new keys. */
 bool agents_networks_follow(struct agents *a, const struct effects *effects);
 void agents_networks_tick(struct agents *a, uint64_t now_ms);
 /* Does a piece of the work. Returns whether more is left. */

@@ -223,6 +223,12 @@ static bool change_allowed(struct call *call, const Conclave__Log__Config *confi
         call_reply_text(call, 409, "The masters have no TLS, so all of them would end: give them certificates first");
         return false;
     }
+    if (config->encryption && !(call->lead->config->tls.cert && *call->lead->config->tls.cert)) {
+        call_reply_text(call, 409,
+                        "The masters have no TLS, so the agents' keys could be forged on their way: give masters and "
+                        "agents certificates first");
+        return false;
+    }
     if (!config->has_level || config->level <= state_config(call->lead->state)->level) return true;
     if (config->level > level_max()) {
         (void)snprintf(text, sizeof text, "The leader's program (%s) knows feature levels up to %u", conclave_version,

@@ -15,6 +15,7 @@
 #include "net/join_token.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/state/join_tokens.h"
+#include "scheduler/state/networks.h"
 #include "wire/json.h"
 
 #define REQUEST_BYTES_MAX 8192
@@ -40,6 +41,9 @@ static void answer_send(const struct leader *lead, struct http_exchange *x, Conc
     char *links[REPLICA_MEMBERS_MAX], cluster[33];
     hex16_text(lead->config->replica.cluster_id, cluster);
     answer.cluster_id = cluster;
+    answer.has_tunnel_port = answer.has_encryption = true;
+    answer.tunnel_port = network_settings_of(state_config(lead->state)).tunnel_port;
+    answer.encryption = state_config(lead->state)->encryption != 0;
     answer.links = links;
     answer.n_links = members_links(lead, views, links);
     reply_message(x, &answer.base);

@@ -268,6 +268,8 @@ static void metrics_networks(const struct metrics *m, const struct master_parts 
     put(m, "conclave_network_blocks_max", NULL, "gauge", "blocks in network_pool", (double)n.blocks_max);
     put(m, "conclave_network_services", NULL, "gauge", "virtual addresses that are given out", (double)n.services);
     put(m, "conclave_network_copies", NULL, "gauge", "copies that have an address", (double)n.copies);
+    put(m, "conclave_network_encryption", NULL, "gauge", "the setting encryption",
+        state_config(parts->lead->state)->encryption);
     put(m, "conclave_network_sent_bytes_total", NULL, "counter", "views of networks sent to agents",
         (double)agents_network_bytes_sent(parts->agents));
 }

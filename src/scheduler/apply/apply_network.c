@@ -40,6 +40,9 @@ static enum outcome_code addresses_refuse(struct apply *a) {
 enum outcome_code network_put_check(struct apply *a, const Conclave__Log__ServicePut *c, const struct ingress *ingress,
                                     const struct service *known) {
     if (!c->spec->n_networks) return OUTCOME_OK;
+    if (c->spec->encrypted && !a->state->config.encryption)
+        return apply_refuse(
+            a, "Its network is to be encrypted, and the cluster's are not: conclave config set encryption on");
     const char *role = put_role(a->state, c);
     for (const struct version *v = NULL; known && (v = service_version_after(known, v));)
         if (v->parsed->n_networks && !text_same(v->parsed->stack, c->spec->stack))
@@ -132,10 +135,49 @@ static void pool_clear(struct state *state) {
     state->block_turn = state->service_address_turn = 0;
 }
 
+/* A machine that cannot be told would go on sending in the clear. */
+static enum outcome_code agent_encryption_check(struct apply *a, const struct agent *agent) {
+    if (agent_given_up(agent)) return OUTCOME_OK;
+    if (agent->status == AGENT_UNREACHABLE_STATUS &&
+        (agent->newest_block || !(agent->capabilities & CAPABILITY_ENCRYPTS)))
+        return apply_refuse(
+            a,
+            "%.60s is unreachable, and so cannot begin to encrypt: wait for it, or give it up with conclave agent gone",
+            agent->hostname);
+    if (agent->capabilities & CAPABILITY_ENCRYPTS) return OUTCOME_OK;
+    if (agent->capabilities & CAPABILITY_KNOWS_ENCRYPTION)
+        return apply_refuse(a,
+                            "%.60s cannot encrypt: load the kernel's module wireguard there, or install wireguard-go",
+                            agent->hostname);
+    return apply_refuse(
+        a, "%.60s cannot encrypt, because its agent is too old or has only just joined: upgrade it, or try again",
+        agent->hostname);
+}
+
+static enum outcome_code encryption_on_check(struct apply *a) {
+    for (const struct agent *agent = NULL; (agent = state_agent_next(a->state, agent ? agent->number : 0));)
+        if (agent_encryption_check(a, agent) != OUTCOME_OK) return OUTCOME_REFUSED;
+    return OUTCOME_OK;
+}
+
+static enum outcome_code encryption_off_check(struct apply *a) {
+    for (const struct service *s = NULL; (s = state_service_next(a->state, s ? s->number : 0));)
+        for (const struct version *v = NULL; (v = service_version_after(s, v));)
+            if (v->parsed->encrypted && version_in_use(s, v))
+                return apply_refuse(a,
+                                    "%.63s is on a network that is to be encrypted: first remove that from its file, "
+                                    "or take its stack down",
+                                    s->name);
+    return OUTCOME_OK;
+}
+
 enum outcome_code network_config_take(struct apply *a, const struct config_record *next) {
     const char *fault = network_config_fault(next);
     if (fault) return apply_refuse(a, "%s", fault);
     const struct network_settings was = network_settings_of(&a->state->config), now = network_settings_of(next);
+    if (was.encrypted != now.encrypted &&
+        (now.encrypted ? encryption_on_check(a) : encryption_off_check(a)) != OUTCOME_OK)
+        return OUTCOME_REFUSED;
     if (!memcmp(&was.pool, &now.pool, sizeof now.pool) &&
         !memcmp(&was.service_pool, &now.service_pool, sizeof now.pool))
         return OUTCOME_OK;

@@ -100,7 +100,9 @@ static uint64_t want_rank(void *ctx, const struct agent *agent) {
     const struct slot *slot = next_slot(w); /* NULL for a probe */
     uint32_t promised = pool_planned_tasks(p->view.pool, service->number, agent->number, w->own);
     enum misfit misfit = placement_beside(state, w->version, agent, (int)promised).misfit;
-    if (misfit == MISFIT_NO_HOST || misfit == MISFIT_NO_ADDRESS || misfit == MISFIT_PORT_IN_USE) return bar(w);
+    if (misfit == MISFIT_NO_HOST || misfit == MISFIT_NO_ADDRESS || misfit == MISFIT_PORT_IN_USE ||
+        misfit == MISFIT_UNENCRYPTED)
+        return bar(w);
     if (misfit != MISFIT_NONE) return RANK_NEVER;
     if (!placement_shelters(agent, w->flees_ms)) return RANK_NEVER;
     if (!slot) return 0;

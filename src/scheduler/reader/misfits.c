@@ -32,6 +32,7 @@ static const struct {
                        "cannot take a copy because of their directories of "},
     [MISFIT_NO_ADDRESS] = {"no-address", "gets no address, because network_pool is used up",
                            "get no address, because network_pool is used up"},
+    [MISFIT_UNENCRYPTED] = {"unencrypted", "cannot encrypt ", "cannot encrypt "},
     [MISFIT_NO_HOST] = {"no-host", "runs no copy whose network it could share, of ",
                         "run no copy whose network it could share, of "},
     [MISFIT_PORT_IN_USE] = {"port-in-use", "has given its port with mode: host to ",

@@ -206,6 +206,7 @@ const struct compose_key compose_keys[] = {
     OF_STACK("networks", KEY_LIST, "networks"),
     OF_STACK("x-aliases", KEY_LIST, "aliases"),
     OF_STACK("x-isolated", KEY_SWITCH, "isolated"),
+    OF_STACK("x-encrypted", KEY_SWITCH, "encrypted"),
     OF_STACK("x-dnsrr", KEY_SWITCH, "direct"),
     OF_STACK("x-network-of", KEY_TEXT, "network_of"),
     OF_STACK("x-public-ports", KEY_LIST, "public_ports"),

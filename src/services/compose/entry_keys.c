@@ -49,13 +49,10 @@ const struct stack_key stack_volume_keys[] = {
 #define OWN_ADDRESSES "the cluster gives out the addresses, so remove it and use the service's name"
 
 static void network_options_read(struct stack_reader *r, const struct tree_item *item) {
-    const struct tree_item *encrypted = tree_find(item->value, "encrypted");
-    const struct tree *value = encrypted ? encrypted->value : NULL;
-    if (value && !(value->kind == TREE_TEXT && stack_is_among(value->text, NO)))
-        stack_mistake(r, encrypted,
-                      "the tunnels are not encrypted; remove this, and let the agents advertise addresses of a VPN");
-    else
+    if (!stack_options_encrypt(item))
         stack_note(r, item, "this has no effect, because all networks are built in the same way");
+    else if (item->value->first->next)
+        stack_note(r, item, "only encrypted has an effect, because all networks are built in the same way");
 }
 
 const struct stack_key stack_network_keys[] = {

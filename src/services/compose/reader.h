@@ -98,6 +98,8 @@ void stack_option(struct stack_reader *r, const struct tree_item *item, const ch
 const struct tree_item *stack_declared(const struct stack_reader *r, const char *section, const char *key);
 /* Returns what the cluster calls such an entry: its `name`, or else its key, after the stack's unless external. */
 const char *stack_object_name(struct stack_reader *r, const struct tree_item *declared, bool *ret_external);
+/* Whether the driver_opts of a network, which may be NULL, ask for encryption. */
+bool stack_options_encrypt(const struct tree_item *options);
 /* Returns the service with this name in the file, or NULL if there is none or no profile enables it. All services have
  * their names from the start, but their other keys only in the steps that follow the last one (keys.c). */
 struct compose_service *stack_service(const struct stack_reader *r, const char *key);

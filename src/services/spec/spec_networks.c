@@ -123,7 +123,7 @@ static int ports_check(const Conclave__Services__Spec *spec, struct err *err) {
 
 int spec_networks_check(const Conclave__Services__Spec *spec, struct err *err) {
     if (!spec->n_networks &&
-        (spec->n_aliases || spec->n_links || spec->n_public_ports || spec->isolated || spec->direct))
+        (spec->n_aliases || spec->n_links || spec->n_public_ports || spec->isolated || spec->direct || spec->encrypted))
         return err_set(err, ERR_INVALID, "networks: public ports, aliases and links need a network of the stack");
     if (spec->n_networks && !spec->stack) return err_set(err, ERR_INVALID, "networks: only a stack has networks");
     if (spec->n_networks && spec->network_mode)

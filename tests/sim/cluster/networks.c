@@ -42,8 +42,20 @@ struct fabric *fabric_open(const struct fabric_options *options) {
     return f;
 }
 
+/* It is a machine without a tunnel, which needs no key. */
+static void key_report(struct fabric *f) {
+    (void)f->options.send_key(f->options.ctx, &(Conclave__Networks__KeyHeld)CONCLAVE__NETWORKS__KEY_HELD__INIT);
+}
+
+int fabric_key_order_take(struct fabric *f, const uint8_t *payload, size_t len, struct err *err) {
+    (void)payload, (void)len, (void)err;
+    key_report(f);
+    return 0;
+}
+
 void fabric_welcome(struct fabric *f, uint32_t level) {
     struct arena arena;
+    if (level >= ENCRYPTION_LEVEL) key_report(f);
     arena_init(&arena, NETVIEW_ARENA_BYTES);
     if (level >= NETWORKS_LEVEL) (void)f->options.send(f->options.ctx, topology_holdings(&f->topology, &arena));
     arena_done(&arena);

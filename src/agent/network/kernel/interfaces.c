@@ -10,6 +10,7 @@
 #include <linux/rtnetlink.h>
 #include <linux/veth.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "agent/network/kernel/netlink.h"
 #include "wire/overlay/layout.h"
@@ -18,6 +19,8 @@
 #define MAC_TUNNEL 0x63 /* the second byte of a hardware address; the last four are an IPv4 address */
 #define MAC_OUTER  0x64
 #define MAC_INNER  0x65
+
+#define BLACKHOLE_METRIC TUNNEL_VNI /* It is worse than that of any other route, and marks these as ours. */
 
 /* ---- interfaces ---- */
 
@@ -45,7 +48,12 @@ static void on_interface(void *ctx, struct netlink_bytes payload) {
     uint64_t mac = netlink_big_endian(all, IFLA_ADDRESS);
     *ret = (struct interface){
         .index = (uint32_t)fixed.ifi_index, .mtu = netlink_u32(all, IFLA_MTU), .up = (fixed.ifi_flags & IFF_UP) != 0};
+    char kind[16];
+    netlink_text(netlink_find(all, IFLA_LINKINFO), IFLA_INFO_KIND, kind, sizeof kind);
+    if (!strcmp(kind, "wireguard")) ret->kind = TUNNEL_WIREGUARD;
+    if (!strcmp(kind, "tun")) ret->kind = TUNNEL_USERSPACE;
     if (mac >> 32 != (0x0200 | MAC_TUNNEL) || netlink_u32(vxlan, IFLA_VXLAN_ID) != TUNNEL_VNI) return;
+    ret->kind = TUNNEL_VXLAN;
     ret->tunnel_port = (uint32_t)netlink_big_endian(vxlan, IFLA_VXLAN_PORT);
     ret->tunnel_host = (uint32_t)mac;
 }
@@ -107,6 +115,15 @@ int interface_make_tunnel(int fd, uint32_t host, bool bound, uint32_t port) {
     return netlink_call(fd, &r, NULL, NULL);
 }
 
+int interface_make_wireguard(int fd) {
+    struct netlink_request r;
+    named_begin(&r, RTM_NEWLINK, NLM_F_CREATE | NLM_F_EXCL, INTERFACE_TUNNEL);
+    size_t info = netlink_nest(&r, IFLA_LINKINFO, NULL, 0);
+    netlink_put_text(&r, IFLA_INFO_KIND, "wireguard");
+    netlink_nest_end(&r, info);
+    return netlink_call(fd, &r, NULL, NULL);
+}
+
 /* ---- addresses and routes ---- */
 
 static int address_change(int fd, uint16_t type, unsigned flags, uint32_t index, uint32_t address) {
@@ -144,6 +161,19 @@ int route_add(int fd, struct ipv4_range to, uint32_t gateway, uint32_t index) {
     return netlink_call(fd, &r, NULL, NULL);
 }
 
+int blackhole_set(int fd, uint32_t block, bool wanted) {
+    const struct rtmsg fixed = {.rtm_family = AF_INET,
+                                .rtm_dst_len = BLOCK_BITS,
+                                .rtm_table = RT_TABLE_MAIN,
+                                .rtm_protocol = RTPROT_STATIC,
+                                .rtm_type = RTN_BLACKHOLE};
+    struct netlink_request r;
+    netlink_begin(&r, wanted ? RTM_NEWROUTE : RTM_DELROUTE, wanted ? MAKE : 0, &fixed, sizeof fixed);
+    netlink_put_address(&r, RTA_DST, block);
+    netlink_put_u32(&r, RTA_PRIORITY, BLACKHOLE_METRIC);
+    return netlink_call(fd, &r, NULL, NULL);
+}
+
 struct route_walk {
     void (*each)(void *ctx, struct ipv4_range to, uint32_t index);
     void *ctx;
@@ -156,8 +186,12 @@ static void on_route(void *ctx, struct netlink_bytes payload) {
     const struct netlink_bytes all = netlink_split(payload, &fixed, sizeof fixed);
     const struct ipv4_range to = {(uint32_t)netlink_big_endian(all, RTA_DST), fixed.rtm_dst_len};
     bool tunnelled = to.bits == BLOCK_BITS && netlink_u32(all, RTA_NH_ID) == to.base;
+    bool blackhole = fixed.rtm_type == RTN_BLACKHOLE && netlink_u32(all, RTA_PRIORITY) == BLACKHOLE_METRIC;
     if (fixed.rtm_table == RT_TABLE_MAIN && to.bits <= 32)
-        walk->each(walk->ctx, to, tunnelled ? ROUTE_TUNNELLED : netlink_u32(all, RTA_OIF));
+        walk->each(walk->ctx, to,
+                   tunnelled   ? ROUTE_TUNNELLED
+                   : blackhole ? ROUTE_BLACKHOLE
+                               : netlink_u32(all, RTA_OIF));
 }
 
 int routes_each(int fd, void (*each)(void *ctx, struct ipv4_range to, uint32_t index), void *ctx) {
@@ -182,14 +216,14 @@ static int neighbour_change(int fd, uint16_t type, uint8_t family, uint32_t inde
 
 /* The kernel takes ever longer for each route that has a gateway of its own, but not for one with a next-hop object. */
 int tunnel_route_add(int fd, uint32_t index, uint32_t block, uint32_t host) {
-    const struct nhmsg hop = {.nh_family = AF_INET, .nh_protocol = RTPROT_STATIC, .nh_flags = RTNH_F_ONLINK};
+    const struct nhmsg hop = {.nh_family = AF_INET, .nh_protocol = RTPROT_STATIC, .nh_flags = host ? RTNH_F_ONLINK : 0};
     struct netlink_request r;
-    int sys = neighbour_change(fd, RTM_NEWNEIGH, AF_BRIDGE, index, host, host);
-    if (!sys) sys = neighbour_change(fd, RTM_NEWNEIGH, AF_INET, index, gateway_of(block), host);
+    int sys = host ? neighbour_change(fd, RTM_NEWNEIGH, AF_BRIDGE, index, host, host) : 0;
+    if (!sys && host) sys = neighbour_change(fd, RTM_NEWNEIGH, AF_INET, index, gateway_of(block), host);
     netlink_begin(&r, RTM_NEWNEXTHOP, NLM_F_CREATE | NLM_F_EXCL, &hop, sizeof hop);
     netlink_put_u32(&r, NHA_ID, block);
     netlink_put_u32(&r, NHA_OIF, index);
-    netlink_put_address(&r, NHA_GATEWAY, gateway_of(block));
+    if (host) netlink_put_address(&r, NHA_GATEWAY, gateway_of(block));
     if (!sys) sys = netlink_call(fd, &r, NULL, NULL);
     if (sys && sys != EEXIST) return sys;
     route_begin(&r, (struct ipv4_range){block, BLOCK_BITS}, RT_SCOPE_UNIVERSE);

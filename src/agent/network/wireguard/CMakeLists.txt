@@ -1,0 +1,1 @@
+conclave_directory(conclave_wireguard LIBS conclave_network_kernel conclave_agent_host conclave_net)

@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/setup/tunnel_setup.h"
+
+#include <errno.h>
+#include <net/if.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "agent/network/wireguard/device.h"
+#include "base/number.h"
+#include "conclave/admin.pb-c.h"
+
+#define CONFIG_PATH "/conclave/v1/config"
+#define ASK_MS      10000
+
+void tunnel_encryption_begin(const struct options *o) {
+    const struct request request = {
+        .method = "PUT", .path = CONFIG_PATH, .body = "{\"encryption\":1}", .timeout_ms = ASK_MS, .follow = true};
+    struct answer answer;
+    struct err err = {0};
+    if (!wireguard_in_kernel()) return;
+    if (client_ask(o, &request, &answer, &err) == 0)
+        answer_done(&answer);
+    else
+        fprintf(stderr, "conclave: warning: encryption was not turned on: %s\n", err.text);
+}
+
+struct tunnel_terms tunnel_terms_ask(const struct options *o, struct arena *arena) {
+    const struct request request = {.method = "GET", .path = CONFIG_PATH, .timeout_ms = ASK_MS};
+    ProtobufCMessage *message = NULL;
+    struct err err = {0};
+    uint64_t port = 0;
+    if (client_ask_message(o, &request, &conclave__admin__cluster_config__descriptor, arena, &message, &err))
+        return (struct tunnel_terms){0};
+    const Conclave__Admin__ClusterConfig *config = (Conclave__Admin__ClusterConfig *)message;
+    if (config->tunnel_port) (void)number_parse(config->tunnel_port, strlen(config->tunnel_port), UINT16_MAX, &port);
+    return (struct tunnel_terms){(uint32_t)port, config->encryption != 0};
+}
+
+void tunnel_terms_print(struct tunnel_terms terms, bool open) {
+    if (!terms.port) return;
+    printf("For stacks, the hosts must reach each other at the UDP port %u.\n", (unsigned)terms.port);
+    if (terms.encrypted)
+        printf("WireGuard encrypts that traffic.\n");
+    else if (open)
+        printf("That traffic is not encrypted.\n");
+    else
+        printf("That traffic is not encrypted. %s\n`conclave config set encryption on` changes that.\n",
+               wireguard_lack() ? "Once all hosts have the kernel's module wireguard or the package wireguard-go,"
+                                : "If all hosts have WireGuard, as this one has,");
+}
+
+/* A host that is set up again may have its own tunnel at the port. */
+void tunnel_host_check(struct tunnel_terms terms) {
+    const char *lack = terms.encrypted ? wireguard_lack() : NULL;
+    if (lack)
+        fprintf(stderr,
+                "conclave: warning: the cluster encrypts its networks, and this host cannot, because %s. It gets no "
+                "copies on networks until you run modprobe wireguard or apt install wireguard-go\n",
+                lack);
+    if (terms.port && !if_nametoindex(INTERFACE_TUNNEL) && udp_port_try(terms.port) == EADDRINUSE)
+        fprintf(stderr,
+                "conclave: warning: something on this host has the UDP port %u, which the tunnel of stacks needs. Stop "
+                "it (ss -lunp names it), or choose another port with conclave config set tunnel_port\n",
+                (unsigned)terms.port);
+}
