@@ -86,14 +86,18 @@ static uint64_t pause_after(const struct failure *f, uint32_t count) {
     return f->pause_ms < PAUSE_MAX_MS ? f->pause_ms : PAUSE_MAX_MS;
 }
 
+void attempts_await_server(const struct attempts *a) {
+    const struct setback of_server = setback_read(a->server_key);
+    setback_wait(a->job, &of_server);
+}
+
 int attempts_run(const struct attempts *a, struct err *err) {
     struct setback last = setback_read(a->key);
     if (last.final && last.failed_ms > a->since_ms) return err_set(err, last.err.code, "%s", last.err.text);
     for (unsigned made = 1;; made++) {
         struct failure failure = {FAILURE_OWN, 0};
         setback_wait(a->job, &last);
-        const struct setback of_server = setback_read(a->server_key);
-        setback_wait(a->job, &of_server);
+        attempts_await_server(a);
         int rc = a->attempt(a->ctx, &failure, err);
         if (rc == 0 && a->key) (void)unlinkat(PREPARER_FD_CACHE, note_path(a->key), 0);
         if (rc == 0 || failure.kind == FAILURE_OWN) return rc;

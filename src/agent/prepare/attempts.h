@@ -25,12 +25,14 @@ struct failure {
 struct attempts {
     const struct job *job;
     const char *key;        /* of what is wanted, whose lock the caller holds; NULL: no other task shares it */
-    const char *server_key; /* under which throttling is noted for all that this server has; may be NULL */
+    const char *server_key; /* under which throttling is noted for what this client gets from the server, or NULL */
     uint64_t since_ms;      /* wall time at which the caller began to wait for the lock */
     int (*attempt)(void *ctx, struct failure *ret_failure, struct err *err);
     void *ctx;
 };
 
+/* Waits while the server throttles the client. Call it before taking the lock, at which other clients may stand too. */
+void attempts_await_server(const struct attempts *a);
 int attempts_run(const struct attempts *a, struct err *err);
 
 #endif

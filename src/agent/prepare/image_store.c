@@ -40,11 +40,15 @@ static int source_find(struct pull *p, struct err *err) {
     return 0;
 }
 
-/* As in Docker, the first part of a name is a host only if it looks like one. */
-static const char *registry_key(const char *image) {
+/* A registry may limit an account, an address or one repository, and does not say which. So a pause holds for one role,
+ * whose name the directory of volumes has, and apart for its own credentials and for the agent's. As in Docker, the
+ * first part of a name is a host only if it looks like one. */
+static const char *registry_key(const struct job *job) {
+    const char *image = job->request.image;
     const char *first = text_of("%.*s", (int)strcspn(image, "/"), image);
     bool is_host = strchr(image, '/') && (strpbrk(first, ".:") || !strcmp(first, "localhost"));
-    return cache_key(text_of("registry %s", is_host ? first : "docker.io"));
+    return cache_key(text_of("registry %s\n%s\n%s", is_host ? first : "docker.io",
+                             job->order->image_scope ? "role" : "agent", job->order->volumes));
 }
 
 /* A scout does not move the tag's own name. A version from before feature level 2 has no digest and runs what that
@@ -76,10 +80,11 @@ static int attempt(void *ctx, struct failure *ret_failure, struct err *err) {
 static int pull_once(struct pull *p, const char *store, bool fresh, struct err *err) {
     const struct attempts attempts = {.job = p->job,
                                       .key = p->key,
-                                      .server_key = p->repository ? registry_key(p->job->request.image) : NULL,
+                                      .server_key = p->repository ? registry_key(p->job) : NULL,
                                       .since_ms = clock_wall_ms(),
                                       .attempt = attempt,
                                       .ctx = p};
+    attempts_await_server(&attempts);
     job_progress(p->job, text_of("Waiting for another task's pull of the image %s", p->job->request.image));
     int rc = cache_begin(&p->cache, p->key, err);
     if (rc) return rc;
