@@ -185,6 +185,41 @@ static void mounts_have_the_order_of_the_specification_whichever_file_is_written
     assert_string_equal(version_of("web")->policy.mounts[0].name, FILE_NAME);
 }
 
+static void volumes_limit(uint32_t most) {
+    Conclave__Log__RoleTerms terms = CONCLAVE__LOG__ROLE_TERMS__INIT, *list = &terms;
+    terms.role = (char *)"*";
+    terms.has_max_volumes = true;
+    terms.max_volumes = most;
+    assert_int_equal(RIG_DO(&rig, role_set, .n_roles = 1, .roles = &list), OUTCOME_OK);
+    rig_run(&rig, 30000);
+}
+
+static void a_file_takes_one_place_among_its_roles_volumes_before_and_after_it_is_written(void **unused) {
+    (void)unused;
+    volumes_limit(1);
+    assert_int_not_equal(put("web", 1, SPEC("v1", "")), 0);
+    assert_int_equal(put("db", 1, "{'command':'db','image':'oci:/i:1','volumes':['data:/data']}"), 0);
+    uint32_t home = put("web", 1, SPEC("v2", ""));
+    assert_int_equal(most_copies, 2);
+    written_on(home);
+    assert_int_equal(put("web", 1, SPEC("v3", "")), home);
+    assert_int_equal(runs_on("db"), 0);
+    volumes_limit(2);
+    assert_int_not_equal(runs_on("db"), 0);
+}
+
+static void a_single_copy_waits_while_its_role_has_no_place_for_its_file(void **unused) {
+    (void)unused;
+    volumes_limit(1);
+    assert_int_not_equal(put("db", 1, "{'command':'db','image':'oci:/i:1','volumes':['data:/data']}"), 0);
+    assert_int_equal(put("web", 1, SPEC("v1", "")), 0);
+    assert_false(
+        slot_may_start_at(rig.w.state, service_slot_after(state_service_by_name(rig.w.state, "web"), NULL), agent(1)));
+    assert_int_not_equal(put("many", 2, SPEC("v1", "")), 0);
+    volumes_limit(2);
+    assert_int_not_equal(runs_on("web"), 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void) {
@@ -194,6 +229,8 @@ int main(void) {
         TEST(a_written_file_keeps_its_copy_at_home_and_stops_it_first),
         TEST(a_copy_that_has_started_elsewhere_returns_to_the_written_file),
         TEST(several_copies_and_a_service_with_volumes_elsewhere_keep_the_config),
+        TEST(a_file_takes_one_place_among_its_roles_volumes_before_and_after_it_is_written),
+        TEST(a_single_copy_waits_while_its_role_has_no_place_for_its_file),
         TEST(an_agent_that_cannot_keep_the_file_gets_no_copy),
         cmocka_unit_test_setup_teardown(a_version_from_level_2_keeps_its_meaning, set_up_at_level_2, tear_down),
     };

@@ -104,6 +104,17 @@ static const char *ability_missing(const Conclave__Services__Spec *spec, bool pi
     return signal && !label_signal_released(signal) ? "send this stop_signal" : NULL;
 }
 
+/* A version that asks for encryption meets a cluster without it only after a rollback. */
+static struct placement encryption_obstacle(const struct state *state, const Conclave__Services__Spec *spec,
+                                            const struct agent *agent) {
+    if (!state_config(state)->encryption)
+        return spec->encrypted ? (struct placement){MISFIT_UNENCRYPTED, "while the setting encryption is off"}
+                               : (struct placement){MISFIT_NONE, NULL};
+    if (agent->capabilities & CAPABILITY_ENCRYPTS) return (struct placement){MISFIT_NONE, NULL};
+    if (!(agent->capabilities & CAPABILITY_KNOWS_ENCRYPTION)) return (struct placement){MISFIT_TOO_OLD, "encrypt"};
+    return (struct placement){MISFIT_UNENCRYPTED, "without the kernel's module wireguard or the program wireguard-go"};
+}
+
 struct placement placement_beside(const struct state *state, const struct version *version, const struct agent *agent,
                                   int more) {
     uint32_t most = version->policy.max_per_machine;
@@ -118,9 +129,12 @@ struct placement placement_beside(const struct state *state, const struct versio
     if (obstacle.kind == OBSTACLE_EPHEMERAL) return (struct placement){MISFIT_EPHEMERAL, NULL};
     if (obstacle.kind != OBSTACLE_NONE)
         return (struct placement){MISFIT_VOLUME,
-                                  obstacle.volume ? obstacle.volume->name : version->policy.mounts->name};
-    if (version->parsed->n_networks && !copy_address_left(state, agent))
-        return (struct placement){MISFIT_NO_ADDRESS, NULL};
+                                  obstacle.volume ? obstacle.volume->name : version_first_volume(version)};
+    if (version->parsed->n_networks) {
+        const struct placement unencrypted = encryption_obstacle(state, version->parsed, agent);
+        if (unencrypted.misfit != MISFIT_NONE) return unencrypted;
+        if (!copy_address_left(state, agent)) return (struct placement){MISFIT_NO_ADDRESS, NULL};
+    }
     if (!guest_may_start(state, version, agent)) return (struct placement){MISFIT_NO_HOST, version->parsed->network_of};
     const struct service *rival = local_port_rival(state, version, agent);
     if (rival) return (struct placement){MISFIT_PORT_IN_USE, rival->name};

@@ -56,7 +56,7 @@ static struct service_note *note_follow(struct planner *p, const struct service 
     note->phase = service->phase;
     note->proven = service->proven;
     for (const struct version *v = NULL; (v = service_version_after(service, v));)
-        if (policy_has_home(&v->policy)) (void)bits_add(&p->mounting, service->number);
+        if (policy_has_home(&v->policy) || v->keeps_files) (void)bits_add(&p->mounting, service->number);
     walk_begin(p, note);
     return note;
 }
@@ -115,6 +115,8 @@ static void slot_follow(struct planner *p, const struct slot *slot) {
     reservation_follow(p, slot->number);
     if (!p->leads) return;
     struct service_note *note = note_follow(p, state_service(p->view.state, slot->service));
+    /* Its file may have given up a place among the role's volumes. */
+    p->volumes_changed |= state_quota_roles(p->view.state) && state_version(p->view.state, slot->version)->keeps_files;
     zone_slot_follow(p, note, slot->number);
     group_slot_follow(p, note, slot->number);
     want_leave(p, note, slot->number);

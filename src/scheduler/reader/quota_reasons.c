@@ -6,7 +6,7 @@
 #include "scheduler/pool/ledger.h"
 #include "scheduler/state/batches/batches.h"
 #include "scheduler/state/drain.h"
-#include "scheduler/state/volumes/volumes.h"
+#include "scheduler/state/volumes/written_files.h"
 
 static void full_say(const struct role *role, const char *name, int64_t consumed, int64_t limit, struct buf *ret) {
     char texts[2][RESOURCES_AMOUNT_BYTES];
@@ -128,15 +128,16 @@ bool guarantees_say(const struct view *view, const struct role *role, const stru
 }
 
 bool volumes_quota_say(const struct state *state, const struct version *version, struct buf *ret) {
-    const char *name = service_role(state, state_service(state, version->service));
-    uint32_t more = 0;
+    uint32_t more = 0, taken = 0;
     for (uint32_t i = 0; i < version->policy.mount_count; i++)
         more += version->policy.mounts[i].writes;
-    const struct role *role = more ? quota_volumes_full(state, name, more) : NULL;
+    const struct role *role = version_volumes_full(state, version, more, &taken);
     if (role && ret)
         (void)buf_printf(ret,
                          "the role %s has %" PRIu32 " volumes, and may have %" PRIu32
                          "; conclave volume rm deletes one, and conclave role set raises that",
-                         role->name, role->quota->volumes, role_count_max(role, COUNT_VOLUMES));
+                         role->name, taken, role_count_max(role, COUNT_VOLUMES));
+    if (role && ret && (version->keeps_files || taken > role->quota->volumes))
+        (void)buf_printf(ret, "; a file that a single copy mounts without :ro counts as a volume");
     return role != NULL;
 }

@@ -7,10 +7,10 @@
 
 #include "scheduler/state/constraints.h"
 #include "scheduler/state/drain.h"
-#include "scheduler/state/quota.h"
 #include "scheduler/state/services/service_steps.h"
 #include "scheduler/state/volumes/host_paths.h"
 #include "scheduler/state/volumes/ties.h"
+#include "scheduler/state/volumes/written_files.h"
 
 /* ---- where ---- */
 
@@ -228,7 +228,9 @@ static bool may_add_volumes(const struct state *state, const struct agent *agent
 struct obstacle volumes_obstacle(const struct state *state, const struct version *version, const struct agent *agent) {
     const struct policy *policy = &version->policy;
     uint32_t new_volumes = 0;
-    if (policy->mount_count == 0 || !state_keeps_volumes(state)) return (struct obstacle){OBSTACLE_NONE, NULL};
+    if (!state_keeps_volumes(state)) return (struct obstacle){OBSTACLE_NONE, NULL};
+    if (policy->mount_count == 0)
+        return (struct obstacle){version_volumes_full(state, version, 0, NULL) ? OBSTACLE_QUOTA : OBSTACLE_NONE, NULL};
     const char *role = role_of(state, version);
     for (const struct spec_mount *mount = policy->mounts; mount < policy->mounts + policy->mount_count; mount++) {
         const struct volume *volume = state_volume_at(state, role, mount->name, agent->uuid), *other;
@@ -243,7 +245,7 @@ struct obstacle volumes_obstacle(const struct state *state, const struct version
             return (struct obstacle){OBSTACLE_ARRIVING, other};
         new_volumes += !volume && mount->writes;
     }
-    if (new_volumes && quota_volumes_full(state, role, new_volumes)) return (struct obstacle){OBSTACLE_QUOTA, NULL};
+    if (version_volumes_full(state, version, new_volumes, NULL)) return (struct obstacle){OBSTACLE_QUOTA, NULL};
     return (struct obstacle){
         new_volumes && !may_add_volumes(state, agent, new_volumes) ? OBSTACLE_LIMIT : OBSTACLE_NONE, NULL};
 }
@@ -271,7 +273,8 @@ const struct task *slot_earlier_writer(const struct state *state, const struct s
 
 bool slot_may_start_at(const struct state *state, const struct slot *slot, const struct agent *agent) {
     const struct version *version = state_version(state, slot->version);
-    if (!policy_has_home(&version->policy) || !state_keeps_volumes(state)) return true;
+    if (!state_keeps_volumes(state)) return true;
+    if (!policy_has_home(&version->policy)) return !version_volumes_full(state, version, 0, NULL);
     const struct home home = slot_home(state, slot);
     return (home.kind == HOME_ANY || (home.kind == HOME_AT && home.agent == agent)) &&
            volumes_obstacle(state, version, agent).kind == OBSTACLE_NONE && !slot_earlier_writer(state, slot, agent);

@@ -3,7 +3,10 @@
 
 #include <string.h>
 
+#include "base/bits.h"
 #include "base/check.h"
+#include "scheduler/state/quota.h"
+#include "scheduler/state/secrets.h"
 #include "scheduler/state/volumes/homes.h"
 #include "wire/task_labels.h"
 
@@ -58,4 +61,62 @@ bool version_lacks_written_file(const struct state *state, const struct version 
         if (volume_current(v) && (had || (service_single(service) && is_within_reach(state, &version->policy, v))))
             return true;
     return false;
+}
+
+/* ---- the limit on volumes ---- */
+
+const char *version_first_volume(const struct version *version) {
+    const Conclave__Services__Spec *spec = version->parsed;
+    if (version->policy.mount_count) return version->policy.mounts->name;
+    for (size_t i = 0; i < spec->n_configs; i++)
+        if (spec_file_is_keepable(spec, spec->configs[i])) return spec->configs[i]->name;
+    return NULL;
+}
+
+/* Adds the version's files that are no volumes yet, by the numbers of their configs. Returns how many are new. */
+static uint32_t unwritten_add(const struct state *state, const struct version *version, struct bits *files) {
+    if (!version || !version->keeps_files) return 0;
+    const struct service *service = state_service(state, version->service);
+    const Conclave__Services__Spec *spec = version->parsed;
+    const char *role = service_role(state, service);
+    uint32_t added = 0;
+    for (size_t i = 0; service_single(service) && i < spec->n_configs; i++) {
+        const char *name = spec->configs[i]->name;
+        if (!spec_file_is_keepable(spec, spec->configs[i]) || label_list_has(version->written_files, name)) continue;
+        const struct secret *config = is_current(state, role, name, NULL) ? NULL : state_secret(state, role, name, 0);
+        added += config && bits_add(files, config->number);
+    }
+    return added;
+}
+
+/* A service keeps its places between two copies, or it could lose them to another by a crash or an update. */
+static uint32_t held_add(const struct state *state, const struct service *service, struct bits *files) {
+    const struct slot *slot = service->job ? service_slot_last(service) : service_slot_after(service, NULL);
+    uint32_t added = 0;
+    if (!slot) return 0;
+    if (slot->task) added += unwritten_add(state, state_version(state, slot->version), files);
+    if (slot->old_task) added += unwritten_add(state, state_version(state, slot->old_version), files);
+    if (service->stopped || service->job || !slot_end(state, slot, 0)) return added;
+    return added +
+           unwritten_add(state, state_version(state, service->previous ? service->previous : service->version), files);
+}
+
+const struct role *version_volumes_full(const struct state *state, const struct version *version, uint32_t volumes,
+                                        uint32_t *ret_taken) {
+    if (!state_quota_roles(state) || (!volumes && !version->keeps_files)) return NULL;
+    const char *name = service_role(state, state_service(state, version->service));
+    /* Each file is a config, so most roles are far enough from their limit to need no search. */
+    if (!quota_volumes_full(state, name, volumes + (uint32_t)state_secret_count(state))) return NULL;
+    for (const struct role *r = role_nearest(state, name); r; r = state_role(state, r->above)) {
+        uint32_t most = role_count_max(r, COUNT_VOLUMES), taken = most ? r->quota->volumes : 0;
+        struct bits files = {0};
+        for (const struct service *s = NULL; most && (s = state_service_next(state, s ? s->number : 0));)
+            if (role_within(service_role(state, s), r->name)) taken += held_add(state, s, &files);
+        uint32_t more = volumes + unwritten_add(state, version, &files);
+        bits_clear(&files);
+        if (!most || !more || taken + more <= most) continue;
+        if (ret_taken) *ret_taken = taken;
+        return r;
+    }
+    return NULL;
 }
