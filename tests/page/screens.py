@@ -389,6 +389,20 @@ class Screens:
         self.cluster.change("DELETE", "services/vault-app", {})
         self.tab.sees("This stack has no services")
 
+    def stacks_of_one_name_in_two_roles_are_two(self) -> None:
+        for role, key in ("red", "web"), ("blue", "db"):
+            self.cluster.put(f"twin-{key}", {"command": "sleep 1000", "x-stack": "twin", "x-stack-service": key, "x-role": role, "deploy": {"replicas": 0}})
+        self.tab.go("services?search=twin")
+        self.page.locator("tbody", has_text="(red)").get_by_role("link", name="twin", exact=True).click()
+        expect(self.page.locator("tbody .name")).to_have_text(["web"])
+        self.tab.go("stack?id=twin")
+        self.tab.sees("Several roles have a stack of this name")
+        self._accessible()
+        self.page.get_by_role("link", name="blue", exact=True).click()
+        expect(self.page.locator("tbody .name")).to_have_text(["db"])
+        for key in "web", "db":
+            self.cluster.change("DELETE", f"services/twin-{key}", {})
+
     def a_machine_is_vacated_and_brought_up_after_its_maintenance(self) -> None:
         machines = {"machines": [{"hostname": "a2"}]}
         self.cluster.change("POST", "maintenance/schedule", {"windows": [{**machines, "start_ns": 1}]})

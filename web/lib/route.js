@@ -18,7 +18,7 @@ export function withQuery(path, values = {}) {
 export const link = (screen, settings) => withQuery(`#/${screen}`, settings);
 export const serviceLink = (id, tab) => link('service', { id, tab });
 export const batchLink = (id) => link('batch', { id });
-export const stackLink = (id) => link('stack', { id });
+export const stackLink = (id, role) => link('stack', { id, role });
 export const taskLink = (id, framework) => link('task', { id, framework });
 export const machineLink = (id) => link('machine', { id });
 

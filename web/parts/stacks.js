@@ -8,8 +8,8 @@ import { Badge, Card, PAGE_ROWS, Table } from './basics.js';
 
 /**
  * A Stack of catalog.proto.
- * @typedef {{name: string, services: number, count: number, ready: number, status: string, trouble: boolean,
- *   reason: string, volumes?: string[], public_ports?: string[]}} Stack
+ * @typedef {{name: string, role: string, services: number, count: number, ready: number, status: string,
+ *   trouble: boolean, reason: string, volumes?: string[], public_ports?: string[]}} Stack
  */
 
 /** @type {(names?: string[]) => string} */
@@ -17,7 +17,8 @@ export const listed = (names = []) => names.join(', ') || '–';
 
 /** @type {Record<string, (stack: Stack) => unknown>} */
 const COLUMNS = {
-  Stack: (one) => html`<a class="name" href=${stackLink(one.name)}>${one.name}</a>`,
+  Stack: (one) => html`
+    <a class="name" href=${stackLink(one.name, one.role)}>${one.name}</a>${one.role !== '*' && ` (${one.role})`}`,
   State: (one) => html`<${Badge} word=${one.status} />`,
   Services: (one) => number(one.services),
   Ready: (one) => `${number(one.ready)} of ${number(one.count)}`,
@@ -35,6 +36,7 @@ export function StackCard({ search }) {
   const stacks = data?.stacks ?? [], more = data?.left_out ?? 0;
   return stacks.length > 0 && html`
     <${Card} title="Stacks" aside=${more > 0 && `and ${number(more)} more: conclave stack ls`}>
-      <${Table} rows=${stacks} id=${(/** @type {Stack} */ one) => one.name} columns=${COLUMNS} note=${note} />
+      <${Table} rows=${stacks} id=${(/** @type {Stack} */ one) => `${one.name} ${one.role}`} columns=${COLUMNS}
+        note=${note} />
     <//>`;
 }

@@ -93,7 +93,7 @@ function Summary(props) {
         Ready: !service.job && html`<${Ready} service=${service} />`,
         Schedule: service.cron && `${service.cron} (${service.zone ?? 'UTC'})`,
         'Next run': service.next_due_wall_ms && moment(service.next_due_wall_ms),
-        Stack: service.stack && html`<a href=${stackLink(service.stack)}>${service.stack}</a>`,
+        Stack: service.stack && html`<a href=${stackLink(service.stack, service.role)}>${service.stack}</a>`,
         'Virtual address': service.virtual_address,
         'Public ports': service.public_ports?.join(', '),
         Version: service.version,

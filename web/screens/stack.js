@@ -2,7 +2,7 @@
 // One stack: its services with their order, addresses and public ports, its volumes and its secrets.
 import { useRead } from '../lib/api.js';
 import { html } from '../lib/html.js';
-import { serviceLink } from '../lib/route.js';
+import { serviceLink, stackLink } from '../lib/route.js';
 import { Badge, Card, Empty, Loaded, pageQuery, Pager, Table, Title } from '../parts/basics.js';
 import { SecretCard } from '../parts/secrets.js';
 import { listed } from '../parts/stacks.js';
@@ -12,9 +12,9 @@ import { Ready, Reason, troubleTone } from './services.js';
 /**
  * A Service of catalog.proto, as far as this screen shows it.
  * @typedef {{service: string, condition: string, state: string}} Awaited
- * @typedef {{name: string, stack?: string, stack_service: string, status: string, trouble: boolean, reason: string,
- *   global?: boolean, volumes?: string[], public_ports?: string[], depends_on?: Awaited[], virtual_address?: string,
- *   networks?: string[]}} Member
+ * @typedef {{name: string, role: string, stack?: string, stack_service: string, status: string, trouble: boolean,
+ *   reason: string, global?: boolean, volumes?: string[], public_ports?: string[], depends_on?: Awaited[],
+ *   virtual_address?: string, networks?: string[]}} Member
  */
 
 /** @type {Record<string, string>} */
@@ -50,13 +50,24 @@ function Members({ services, left_out: more }) {
     <${Pager} shown=${services.length} more=${more} />`;
 }
 
-/** @param {{id: string}} props */
-export function Stack({ id }) {
+/** @type {(props: {id: string, roles: string[]}) => unknown} */
+const Choice = ({ id, roles }) => html`
+  <${Title} kind="Stack" text=${id} />
+  <${Card} title="Several roles have a stack of this name">
+    <${Table} rows=${roles} id=${String}
+      columns=${{ Role: (/** @type {string} */ one) => html`<a href=${stackLink(id, one)}>${one}</a>` }} />
+  <//>`;
+
+/** @param {{id: string, role?: string}} props */
+export function Stack({ id, role }) {
   /** @type {{data?: {services: Member[]}}} */
-  const answer = useRead('services', { source: id, ...pageQuery() }, { every: 2000 });
+  const answer = useRead('services', { source: id, role, ...pageQuery() }, { every: 2000 });
+  const roles = [...new Set(answer.data?.services.filter((one) => one.stack).map((one) => one.role))];
+  if (roles.length > 1) return html`<${Choice} id=${id} roles=${roles} />`;
+  const own = role ?? roles[0];
   return html`
-    <${Title} kind="Stack" text=${id} />
+    <${Title} kind="Stack" text=${own && own !== '*' ? `${id} (${own})` : id} />
     <${Card} title="Services"><${Loaded} from=${answer}>${Members}<//><//>
-    <${VolumeCard} query=${{ source: id }} />
+    <${VolumeCard} query=${{ source: id, role: own }} />
     <${SecretCard} services=${answer.data?.services.map((one) => one.name) ?? []} />`;
 }

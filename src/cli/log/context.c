@@ -48,6 +48,8 @@ struct log_context *log_context_new(const struct options *o, const struct log_fi
     for (enum topic_kind kind = 0; kind < TOPIC_KINDS; kind++)
         if (filter->topics[kind])
             topic_init(&c->topics[c->topic_count++], kind, filter->topics[kind], filter->topics[TOPIC_STACK] != NULL);
+    for (size_t i = 0; filter->role && i < c->topic_count; i++)
+        topic_restrict(&c->topics[i], filter->role);
     buf_init(&c->facts, FACTS_BYTES);
     slab_init(&c->volumes, NAME_BYTES);
     return c;

@@ -71,6 +71,8 @@ static int types_check(const char *list, struct err *err) {
 }
 
 int log_filter_resolve(struct log_filter *f, struct err *err) {
+    if (f->role && !f->topics[TOPIC_STACK] && !f->topics[TOPIC_VOLUME])
+        return err_set(err, ERR_INVALID, "--role needs --stack or --volume");
     int rc = 0;
     f->from = (struct log_position){.whole = true};
     f->to = (struct log_position){.index = UINT64_MAX, .whole = true};

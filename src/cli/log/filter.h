@@ -32,7 +32,7 @@ struct log_context; /* context.h */
 struct log_filter {
     const char *from_text, *to_text, *types, *task, *framework, *agent,
         *principal; /* values of the flags; NULL selects all */
-    const char *topics[TOPIC_KINDS];
+    const char *topics[TOPIC_KINDS], *role;
     struct log_position from, to;
     bool redact;                             /* an export leaves secrets out (redact.h) */
     bool recent;                             /* the archive is read only if --from or --to is given */
@@ -54,6 +54,7 @@ struct log_filter {
         LOG_TOPIC_FLAG(f, "stack", TOPIC_STACK, "only commands about the services and volumes of this stack"),         \
         LOG_TOPIC_FLAG(f, "batch", TOPIC_BATCH, "only commands about this batch (name or number), and its tasks"),     \
         LOG_TOPIC_FLAG(f, "volume", TOPIC_VOLUME, "only commands about this volume, and about what mounts it"),        \
+        {"role", FLAG_STRING, &(f).role, 1, 255, false, "ROLE", "with --stack or --volume: only that of this role"},   \
         {"task", FLAG_STRING, &(f).task, 0, 255, false, "ID", "only commands about this task"},                        \
         {"framework", FLAG_STRING, &(f).framework, 0,                                                                  \
          255,         false,       "ID",           "only commands about this framework (id or #N)"},                   \

@@ -67,6 +67,13 @@ void topic_init(struct topic *t, enum topic_kind kind, const char *name, bool wi
     member_set(t, keys[kind], name, true);
 }
 
+/* A command has only the name, so now its members must tell. */
+void topic_restrict(struct topic *t, const char *role) {
+    if (t->kind != TOPIC_STACK && t->kind != TOPIC_VOLUME) return;
+    t->role = role;
+    member_set(t, t->kind == TOPIC_STACK ? "stack" : "volume", t->name, false);
+}
+
 void topic_done(struct topic *t) {
     map_done(&t->members);
     arena_done(&t->arena);
@@ -76,6 +83,10 @@ void topic_done(struct topic *t) {
 
 static bool is_named(const struct topic *t, const char *name) {
     return name && !strcmp(name, t->name);
+}
+
+static bool is_in_role(const struct topic *t, const char *role) {
+    return !t->role || !strcmp(t->role, role ? role : "*");
 }
 
 /* The volumes and secrets of a stack's file get its name in front. */
@@ -103,21 +114,23 @@ static bool service_mounts(const struct topic *t, const struct state *state, con
 static void service_learn(struct topic *t, const struct state *state, const struct service *s) {
     if (!s) return;
     member_set(t, "service", s->name,
-               t->kind == TOPIC_VOLUME ? service_mounts(t, state, s)
-                                       : spec_belongs(t, state, s->name, state_version(state, s->version)->parsed));
+               !is_in_role(t, service_role(state, s)) ? false
+               : t->kind == TOPIC_VOLUME              ? service_mounts(t, state, s)
+                                         : spec_belongs(t, state, s->name, state_version(state, s->version)->parsed));
 }
 
 static void volume_learn(struct topic *t, const struct volume *v) {
     char number[24];
-    if (!v) return;
+    if (!v || !is_in_role(t, v->role)) return;
     bool belongs = t->kind == TOPIC_VOLUME ? is_named(t, v->name) : is_of_stack(t, v->name);
     for (const struct claim *c = NULL; t->kind != TOPIC_VOLUME && !belongs && (c = volume_claim_after(v, c));)
         belongs = has(t, "service", c->service);
     if (belongs) member_set(t, "volume", number_text("#", v->number, number), true);
 }
 
-static void batch_learn(struct topic *t, const struct batch *b) {
+static void batch_learn(struct topic *t, const struct state *state, const struct batch *b) {
     char number[24];
+    if (!is_in_role(t, batch_role(state, b))) return;
     if (t->kind == TOPIC_BATCH ? is_named(t, b->name) : t->kind == TOPIC_VOLUME && policy_mount(&b->policy, t->name))
         member_set(t, "batch", number_text("", b->number, number), true);
 }
@@ -128,20 +141,21 @@ void topic_survey(struct topic *t, const struct state *state) {
     for (const struct volume *v = NULL; (v = state_volume_next(state, v ? v->number : 0));)
         volume_learn(t, v);
     for (const struct batch *b = NULL; (b = state_batch_next(state, b ? b->number : 0));)
-        batch_learn(t, b);
+        batch_learn(t, state, b);
 }
 
 static void record_learn(struct topic *t, const struct state *state, const struct touched_record *one) {
     const struct claim *claim = one->kind == RECORD_CLAIM ? one->record : NULL;
     if (one->kind == RECORD_SERVICE) service_learn(t, state, one->record);
     if (one->kind == RECORD_VOLUME) volume_learn(t, one->record);
-    if (one->kind == RECORD_BATCH) batch_learn(t, one->record);
+    if (one->kind == RECORD_BATCH) batch_learn(t, state, one->record);
     if (claim) service_learn(t, state, state_service_by_name(state, claim->service));
     if (claim) volume_learn(t, state_volume(state, claim->volume));
 }
 
 static void put_learn(struct topic *t, const Conclave__Log__ServicePut *put) {
-    if (spec_belongs(t, NULL, put->name, put->spec)) member_set(t, "service", put->name, true);
+    if (is_in_role(t, put->role) && spec_belongs(t, NULL, put->name, put->spec))
+        member_set(t, "service", put->name, true);
 }
 
 /* The task of a framework has its volumes among its resources. */
@@ -206,6 +220,7 @@ static bool record_belongs(const struct topic *t, const struct state *state, con
 struct search {
     const struct topic *topic;
     const struct framework *framework;
+    const char *role; /* of the secret that the command names */
     bool found;
 };
 
@@ -215,7 +230,8 @@ static void on_part(void *ctx, const char *key, const char *value) {
     if (!strcmp(key, "task"))
         s->found = task_belongs(s->topic, value, s->framework);
     else
-        s->found = has(s->topic, key, value) || (!strcmp(key, "secret") && is_of_stack(s->topic, value));
+        s->found = has(s->topic, key, value) ||
+                   (!strcmp(key, "secret") && is_of_stack(s->topic, value) && is_in_role(s->topic, s->role));
 }
 
 static bool member_met(const struct topic *t, const struct log_item *item, const struct state *state) {
@@ -229,6 +245,8 @@ static bool member_met(const struct topic *t, const struct log_item *item, const
     if (state && s.framework)
         search.framework =
             s.framework_number ? state_framework(state, s.framework_number) : state_framework_by_id(state, s.framework);
+    if (item->command->secret_set) search.role = item->command->secret_set->role;
+    if (item->command->secret_remove) search.role = item->command->secret_remove->role;
     log_parts(item, on_part, &search);
     const Conclave__Log__BatchPut *put = item->command->batch_put;
     return search.found || (put && t->kind == TOPIC_BATCH && is_named(t, put->name));

@@ -14,7 +14,7 @@
 
 struct topic { /* private */
     enum topic_kind kind;
-    const char *name;
+    const char *name, *role;
     bool within_stack;
     struct map members;
     struct arena arena;
@@ -22,6 +22,8 @@ struct topic { /* private */
 
 /* Borrows the name. `within_stack`: a service may always have the name from its stack's file. */
 void topic_init(struct topic *t, enum topic_kind kind, const char *name, bool within_stack);
+/* Makes a new topic of a stack or a volume pass over those of that name in other roles. Borrows the role. */
+void topic_restrict(struct topic *t, const char *role);
 void topic_done(struct topic *t);
 /* Learns the members that a state has. */
 void topic_survey(struct topic *t, const struct state *state);

@@ -32,6 +32,16 @@ int service_client_end(struct service_client *c, int rc) {
     return c->stale ? EXIT_NO_QUORUM : 0;
 }
 
+bool stack_roles_have(const struct stack_roles *roles, const char *role) {
+    for (size_t i = 0; i < roles->count; i++)
+        if (!strcmp(roles->items[i], role)) return true;
+    return false;
+}
+
+bool service_role_meant(const struct service_client *c, const char *role) {
+    return c->role ? !strcmp(c->role, role) : c->roles.count == 0 || stack_roles_have(&c->roles, role);
+}
+
 void service_say(const struct service_client *c, const char *fmt, ...) {
     FILE *out = c->o.output == OUTPUT_TABLE ? stdout : stderr;
     char *line;
@@ -174,7 +184,8 @@ int services_of_source(struct service_client *c, const char *source, ServiceView
     ServiceView *all = *ret = (ServiceView *)message;
     for (size_t i = 0; i < all->n_services; i++) {
         const char *own = all->services[i]->stack ? all->services[i]->stack : all->services[i]->source;
-        if (own && !strcmp(own, source)) all->services[kept++] = all->services[i];
+        if (own && !strcmp(own, source) && service_role_meant(c, all->services[i]->role))
+            all->services[kept++] = all->services[i];
     }
     all->n_services = kept;
     return 0;

@@ -16,17 +16,25 @@ typedef Conclave__Catalog__Copy CopyRow;
 typedef Conclave__Catalog__Version VersionRow;
 typedef Conclave__Catalog__Services ServiceView; /* of one service: services[0], with its copies and versions */
 
+struct stack_roles { /* stack_roles.h */
+    const char **items;
+    size_t count;        /* 0: they are not known, so all count */
+    const char *assumed; /* one of them, or NULL */
+};
+
 struct service_client {
     struct options o;
-    const char *stack;  /* -p: the names of services are those of this stack */
-    bool shows_only;    /* so one master's word will do without a quorum, and a name may be any stack's */
-    bool show_values;   /* differences include the values of variables */
-    bool stale;         /* that has happened */
-    bool answered;      /* so the cluster exists, and is worth waiting for */
-    bool meant_a_stack; /* service_need has refused a name that only a stack's file has */
-    bool sent;          /* a change was made, or may have been */
-    struct arena arena; /* for what lives as long as the command */
-    struct err err;     /* of each function that takes a client */
+    const char *stack;        /* -p: the names of services are those of this stack */
+    const char *role;         /* --role: only services of this role are meant */
+    struct stack_roles roles; /* of the stack that is meant */
+    bool shows_only;          /* so one master's word will do without a quorum, and a name may be any stack's */
+    bool show_values;         /* differences include the values of variables */
+    bool stale;               /* that has happened */
+    bool answered;            /* so the cluster exists, and is worth waiting for */
+    bool meant_a_stack;       /* service_need has refused a name that only a stack's file has */
+    bool sent;                /* a change was made, or may have been */
+    struct arena arena;       /* for what lives as long as the command */
+    struct err err;           /* of each function that takes a client */
 };
 
 #define SHOW_VALUES_FLAG(c)                                                                                            \
@@ -35,6 +43,13 @@ struct service_client {
 /* `name` is "project-name,p", as in Compose, unless the letter is taken. */
 #define STACK_FLAG(c, name)                                                                                            \
     { name, FLAG_STRING, &(c).stack, 1, STACK_NAME_MAX, false, "NAME", "the name of the stack" }
+
+#define STACK_ROLE_FLAG(c)                                                                                             \
+    { "role", FLAG_STRING, &(c).role, 1, 255, false, "ROLE", "whose stack or service is meant" }
+
+bool stack_roles_have(const struct stack_roles *roles, const char *role);
+/* Tells whether the command is about this role, by `role` and `roles`. */
+bool service_role_meant(const struct service_client *c, const char *role);
 
 /* Reads the flags as options_parse does, and prepares the client. */
 int service_client_begin(struct service_client *c, const struct flag *table, int argc, char **argv, int *ret_rest,
@@ -55,7 +70,8 @@ int service_post(struct service_client *c, const struct request *request, const 
                  ProtobufCMessage **ret, bool *ret_unsure);
 /* Sets *ret to NULL if there is no such service. */
 int service_look(struct service_client *c, const char *name, struct arena *arena, ServiceView **ret);
-/* Reads the rows of the services that a file or a stack has applied, into the client's arena. */
+/* Reads the rows of the services that a file or a stack has applied in the roles that are meant, into the client's
+ * arena. */
 int services_of_source(struct service_client *c, const char *source, ServiceView **ret);
 /* Reads a service into the client's arena. A stack's service may have the name from its file (names.c), so take the
  * name from the result. Unless the client shows only, that needs the file in this directory, or the stack's name.

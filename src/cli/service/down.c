@@ -23,6 +23,9 @@ int services_remove(struct service_client *c, const struct waiting *how, const c
         names[i] = given[i];
         before[i] = NULL;
         rc = service_look(c, names[i], &c->arena, &before[i]);
+        if (rc == 0 && before[i] && c->role && !service_role_meant(c, before[i]->services[0]->role))
+            rc = err_set(&c->err, ERR_EXISTS, "%s belongs to another role, %.80s; name the services that you mean",
+                         names[i], before[i]->services[0]->role);
         if (rc == 0) rc = service_source_check(c, before[i], source, "name the services that you mean");
     }
     if (rc == 0) services_sequence(names, before, count, true);
@@ -39,7 +42,7 @@ int services_remove(struct service_client *c, const struct waiting *how, const c
     if (rc == 0) rc = service_wait(c, how, awaited, count);
     for (size_t i = 0; i < count && rc == 0 && tells_volumes; i++)
         if (before[i] && (service_wanted(before[i]).spec->n_volumes || before[i]->services[0]->n_volumes))
-            volumes_report_kept(c, names[i]);
+            volumes_report_kept(c, before[i]->services[0]);
     return rc;
 }
 
@@ -61,7 +64,10 @@ static int down(struct project *p, const struct waiting *how, char **operands, s
         rc = of_file ? 0 : service_need_own(c, operands[i], "down", &view);
         if (rc == 0) names[i] = view ? view->services[0]->name : p->file.services[i].name;
     }
-    if (rc == 0 && count == 0) service_say(c, "the stack %s has no services, so there is nothing to remove", p->source);
+    const char *role = c->role ? c->role : c->roles.count == 1 && strcmp(*c->roles.items, "*") ? *c->roles.items : NULL;
+    if (rc == 0 && count == 0)
+        service_say(c, "the stack %s has no services%s%s, so there is nothing to remove", p->source,
+                    role ? " in the role " : "", role ? role : "");
     if (rc) return count > 1 ? err_wrap(&c->err, "nothing was removed") : rc;
     return services_remove(c, how, p->source, names, count, true);
 }
@@ -74,6 +80,7 @@ int down_main(int argc, char **argv) {
         OPTION_FLAGS(c.o),
         WAITING_FLAGS(waiting),
         PROJECT_FLAGS(p),
+        STACK_ROLE_FLAG(c),
         {"volumes,v", FLAG_ABSENT, .help = "volumes always stay; conclave volume rm deletes one"},
         {"remove-orphans", FLAG_ABSENT,
          .help = "down removes all services of a stack, also those that its file has lost"},

@@ -354,6 +354,7 @@ int logs_main(int argc, char **argv) {
     const struct flag table[] = {
         OPTION_FLAGS(c.o),
         STACK_FLAG(c, "project-name"),
+        STACK_ROLE_FLAG(c),
         {"follow,f", FLAG_BOOL, &l.follow, 0, 0, false, "", "go on with new lines and new copies"},
         {"previous,p", FLAG_BOOL, &l.previous, 0, 0, false, "", "show the copies that ended last, or the run before"},
         {"tail,n", FLAG_U64, &l.tail, 0, 1000000, false, "N", "begin with the last N lines of each stream"},

@@ -38,7 +38,22 @@ static int in_stack_find(struct service_client *c, const char *stack, const char
     if (!stack || stack_name_check(stack, NULL) || !stack_key_valid(key)) return 0;
     stack_service_name(stack, key, name);
     int rc = service_look(c, name, &c->arena, &view);
-    if (view && view->services[0]->stack && !strcmp(view->services[0]->stack, stack)) *ret = view;
+    const ServiceRow *s = view ? view->services[0] : NULL;
+    if (s && s->stack && !strcmp(s->stack, stack) && service_role_meant(c, s->role)) *ret = view;
+    return rc;
+}
+
+/* The same for the stack of the file in this directory, which has been opened. */
+static int in_file_find(struct project *p, const char *key, ServiceView **ret) {
+    struct service_client *c = p->client;
+    const struct stack_roles before = c->roles;
+    ServiceView *view = NULL;
+    int rc = in_stack_find(c, p->stack.name, key, &view);
+    if (rc == 0 && view) rc = project_read_roles(p, p->stack.name);
+    const char *role = rc == 0 && view ? view->services[0]->role : NULL;
+    bool assumed = role && c->roles.assumed && !strcmp(c->roles.assumed, role);
+    if (role && service_role_meant(c, role) && (c->shows_only || !assumed)) *ret = view;
+    c->roles = before;
     return rc;
 }
 
@@ -50,7 +65,7 @@ static int beside_find(struct service_client *c, const char *key, ServiceView **
     struct project *p = project_here(c);
     project_read_stack_name(p);
     bool own = exact && exact->source && p->plain_source && !strcmp(exact->source, p->plain_source);
-    int rc = own ? 0 : in_stack_find(c, p->stack.name, key, ret);
+    int rc = own ? 0 : in_file_find(p, key, ret);
     project_done(p);
     free(p);
     return rc;
@@ -96,6 +111,7 @@ static int anywhere_find(struct service_client *c, const char *name, ServiceView
     (void)services_all(c, &all);
     for (size_t i = 0; all && i < all->n_services; i++) {
         const ServiceRow *s = all->services[i];
+        if (!service_role_meant(c, s->role)) continue;
         unsigned distance = nearest_distance(name, strlen(name), s->name, strlen(s->name));
         if (distance < best) best = distance, meant = s->name;
         if (!s->stack || !s->stack_service || strcmp(s->stack_service, name) != 0) continue;
@@ -122,6 +138,10 @@ int service_need(struct service_client *c, const char *name, ServiceView **ret) 
     int rc = stack_key_valid(name) ? in_stack_find(c, c->stack, name, ret) : service_name_check(name, &c->err);
     if (rc || *ret) return rc;
     if (service_name_check(name, NULL) == 0) rc = service_look(c, name, &c->arena, ret);
+    if (rc == 0 && *ret && !service_role_meant(c, (*ret)->services[0]->role))
+        return err_set(&c->err, ERR_NOT_FOUND,
+                       "%s belongs to another role, %.80s; give that with --role if you mean it", name,
+                       (*ret)->services[0]->role);
     const char *stack = *ret ? (*ret)->services[0]->stack : NULL;
     if (rc == 0 && c->stack && (!stack || strcmp(stack, c->stack) != 0))
         return err_set(&c->err, ERR_NOT_FOUND, "the stack %s has no service %.60s; conclave ps -p %s lists them",
@@ -218,7 +238,7 @@ static int existing_take(struct service_client *c, const struct project *p, stru
         ServiceView *view = NULL;
         CHECK(name);
         if (!p->is_stack) rc = service_look(c, name, &c->arena, &view);
-        if (view || p->is_stack)
+        if ((view && service_role_meant(c, view->services[0]->role)) || p->is_stack)
             ret->items[ret->count++] = name;
         else if (rc == 0)
             fprintf(stderr, "conclave: note: %s of %s does not exist, and is left out\n", name, p->path);

@@ -108,6 +108,7 @@ static int operate(enum change_kind kind, bool if_unbalanced, int argc, char **a
     const struct flag table[] = {OPTION_FLAGS(c.o),
                                  WAITING_FLAGS(waiting),
                                  STACK_FLAG(c, "project-name,p"),
+                                 STACK_ROLE_FLAG(c),
                                  kind == CHANGE_ROLLBACK                    ? to
                                  : kind == CHANGE_RESTART && !if_unbalanced ? keep
                                                                             : (struct flag){0},

@@ -11,6 +11,7 @@
 #include "cli/service/app_files.h"
 #include "cli/service/plain_notes.h"
 #include "cli/service/plain_trial.h"
+#include "cli/service/stack_roles.h"
 #include "cli/service/stack_values.h"
 #include "cli/service/volume_find.h"
 #include "cli/term/plain.h"
@@ -117,8 +118,7 @@ static struct stack_texts texts_of(const struct flag_list *list) {
     return (struct stack_texts){list->items, list->count};
 }
 
-static int project_stack_read(struct project *p, struct stack_texts services, bool name_only) {
-    const struct stack_host host = host_of(p);
+static struct stack_request request_of(const struct project *p) {
     char *directory = getcwd(NULL, 0);
     const struct stack_request request = {
         .name = p->client->stack,
@@ -126,11 +126,17 @@ static int project_stack_read(struct project *p, struct stack_texts services, bo
         .files = texts_of(&p->files),
         .env_files = texts_of(&p->env_files),
         .profiles = texts_of(&p->profiles),
-        .services = services,
-        .name_only = name_only,
         .strict_mounts = p->strict_mounts};
     free(directory);
     CHECK(request.directory);
+    return request;
+}
+
+static int project_stack_read(struct project *p, struct stack_texts services, bool name_only) {
+    const struct stack_host host = host_of(p);
+    struct stack_request request = request_of(p);
+    request.services = services;
+    request.name_only = name_only;
     stack_done(&p->stack);
     return stack_read(&request, &host, &p->stack);
 }
@@ -304,7 +310,7 @@ int project_read(struct project *p, struct stack_texts services) {
     if (!p->path) p->path = p->stack.files[0];
     p->source = p->stack.name;
     p->file = p->stack.file;
-    return 0;
+    return stack_roles_of_file(c, &p->file);
 }
 
 void project_notes_print(struct project *p, bool plan_only) {
@@ -331,9 +337,25 @@ void project_read_stack_name(struct project *p) {
     if (project_open(p, &err) || !p->path || project_stack_read(p, (struct stack_texts){0}, true)) p->stack.name = NULL;
 }
 
-static int stack_names_find(struct project *p, const char *stack) {
+/* A file with mistakes still has its services and their roles, unless it cannot be loaded. */
+int project_read_roles(struct project *p, const char *stack) {
+    static const char *const every_profile[] = {"*"};
+    const struct stack_host host = host_of(p);
+    struct stack_request request = request_of(p);
+    struct stack whole;
+    request.name = stack;
+    request.profiles = (struct stack_texts){every_profile, 1};
+    (void)stack_read(&request, &host, &whole);
+    int rc = whole.file.count ? stack_roles_of_file(p->client, &whole.file) : stack_roles_of_name(p->client, stack);
+    stack_done(&whole);
+    return rc;
+}
+
+static int stack_names_find(struct project *p, const char *stack, bool by_file) {
     ServiceView *all = NULL;
     int rc = stack_name_check(stack, &p->client->err);
+    if (rc == 0) rc = by_file ? project_read_roles(p, stack) : stack_roles_of_name(p->client, stack);
+    if (rc == 0 && !p->client->shows_only) rc = stack_roles_sure(p->client, stack);
     if (rc == 0) rc = services_of_source(p->client, stack, &all);
     if (rc) return rc;
     p->is_stack = true;
@@ -350,7 +372,7 @@ static int stack_names_find(struct project *p, const char *stack) {
 int project_read_names(struct project *p) {
     struct service_client *c = p->client;
     enum trace as_plain = TRACE_NONE;
-    if (c->stack) return stack_names_find(p, c->stack);
+    if (c->stack) return stack_names_find(p, c->stack, p->files.count && project_open(p, &c->err) == 0);
     int rc = project_open(p, &c->err);
     if (rc) return rc;
     if (has_apps(p)) return app_files_read(&p->text, p->path, false, &c->arena, &p->file, &c->err);
@@ -371,5 +393,5 @@ int project_read_names(struct project *p) {
     if (rc) return stack_refuse(p);
     const char *name = arena_strndup(&c->arena, p->stack.name, strlen(p->stack.name));
     CHECK(name);
-    return stack_names_find(p, name);
+    return stack_names_find(p, name, true);
 }

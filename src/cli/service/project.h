@@ -39,8 +39,11 @@ struct project {
 /* Reads the project, and prints its mistakes. `services` are those that the command line names. */
 int project_read(struct project *p, struct stack_texts services);
 /* Finds the services of the project, which needs none of its variables. Of a stack these are the ones in the cluster,
- * and with -p it needs no file. Only their names are set. */
+ * and with -p it needs no file. Only their names are set.
+ * ERR_EXISTS: it is not clear which role's stack is meant. */
 int project_read_names(struct project *p);
+/* Finds the roles of the stack of this name (stack_roles.h), by the files as far as they can be read. */
+int project_read_roles(struct project *p, const char *stack);
 /* Finds no more than stack.name and plain_source, and asks no master. */
 void project_read_stack_name(struct project *p);
 /* Tells whether the first file, which has been read, defines this service. */

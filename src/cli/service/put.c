@@ -13,8 +13,8 @@
 #include "cli/term/print.h"
 #include "services/spec/spec_defaults.h"
 
-bool service_compare(struct service_client *c, struct compose_service *service, const ServiceView *before,
-                     struct buf *ret) {
+static bool settled_differs(struct service_client *c, struct compose_service *service, const ServiceView *before,
+                            struct buf *ret) {
     host_paths_settle(c, service, before);
     if (!before) {
         if (!service->spec->user && !service->spec->image) service->spec->user = (char *)options_user();
@@ -35,6 +35,18 @@ bool service_compare(struct service_client *c, struct compose_service *service, 
         fprintf(stderr, "conclave: note: %s: %s until its next change at feature level %d\n", service->name,
                 spec_names_lack(old.spec), SPEC_DOCKER_NAMES_LEVEL);
     return false;
+}
+
+/* The masters keep a service confined unless they are told otherwise, and store no x-confined: false. */
+bool service_compare(struct service_client *c, struct compose_service *service, const ServiceView *before,
+                     struct buf *ret) {
+    Conclave__Services__Spec *spec = service->spec;
+    bool was_confined = before && service_wanted(before).spec->confined, stated = spec->has_confined;
+    if (before && !stated) spec->confined = was_confined;
+    if (before && (!stated || !was_confined)) spec->has_confined = spec->confined;
+    bool differs = settled_differs(c, service, before, ret);
+    spec->has_confined |= stated;
+    return differs;
 }
 
 static int put_and_wait(struct service_put *p, const struct compose_service *service, const ServiceView *before) {

@@ -316,7 +316,11 @@ static int list_show(struct service_client *c, bool jobs) {
                                     : "&copies=1");
     int rc = service_get(c, path, &conclave__catalog__services__descriptor, &c->arena, &message);
     if (rc) return rc;
-    const ServiceView *view = (const ServiceView *)message;
+    ServiceView *view = (ServiceView *)message;
+    size_t kept = 0;
+    for (size_t i = 0; i < view->n_services; i++)
+        if (service_role_meant(c, view->services[i]->role)) view->services[kept++] = view->services[i];
+    view->n_services = kept;
     if (table || jobs) services_print(view, jobs, c->o.output);
     if (table) {
         reasons_print(c, view);
@@ -447,6 +451,7 @@ static int show_main(int (*show)(struct service_client *c, ServiceView *view), i
     const struct flag table[] = {
         OPTION_FLAGS(c.o),
         STACK_FLAG(c, "project-name,p"),
+        STACK_ROLE_FLAG(c),
         {"all,a", FLAG_ABSENT, .help = "what is stopped is shown too; conclave task ls -a lists ended tasks"},
         show == history_show ? (struct flag)SHOW_VALUES_FLAG(c) : (struct flag){0},
         {0}};
@@ -558,6 +563,7 @@ int why_run(int argc, char **argv, bool (*other)(const struct options *o, const 
     const struct flag table[] = {
         OPTION_FLAGS(c.o),
         STACK_FLAG(c, "project-name,p"),
+        STACK_ROLE_FLAG(c),
         {"machine", FLAG_STRING, &machine, 1, 255, false, "AGENT",
          "show only this machine, by its name, host name or id"},
         {"limit", FLAG_U64, &limit, 1, SERVICE_ROWS_MAX, false, "N", "show at most N machines (20)"},

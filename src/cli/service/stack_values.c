@@ -200,6 +200,12 @@ int values_plan(struct service_client *c, struct values_plan *plan, const struct
     return rc;
 }
 
+bool values_differ(const struct values_plan *plan) {
+    for (const struct planned_value *p = plan->first; p; p = p->next)
+        if (p->differs && p->wanted) return true;
+    return false;
+}
+
 int values_plan_renew(struct service_client *c, const struct values_plan *plan) {
     for (struct planned_value *p = plan->first; p; p = p->next) {
         if (p->value && p->wanted && version_ask(c, p)) return c->err.code;

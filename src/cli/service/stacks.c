@@ -5,6 +5,7 @@
 
 #include "cli/service/commands.h"
 #include "cli/service/project.h"
+#include "cli/service/stack_roles.h"
 #include "cli/service/volume_find.h"
 #include "cli/term/list.h"
 
@@ -34,27 +35,40 @@ static const char *stack_volumes_cell(const void *row, char ret[CELL_BYTES]) {
     return texts_cell(stack->volumes, stack->n_volumes, ret);
 }
 
-static const struct column stack_columns[] = {
-    {"STACK", .field = "name"},
-    {"SERVICES", .field = "services"},
-    {"UP", .cell = stack_up_cell},
-    {"STATUS", .field = "status"},
-    {"PUBLIC", .cell = stack_ports_cell},
-    {"VOLUMES", .cell = stack_volumes_cell},
-    {0},
-};
+/* Older masters name no role. */
+static void stacks_print(const struct service_client *c, Conclave__Catalog__Stacks *all) {
+    bool has_roles = false;
+    size_t kept = 0;
+    for (size_t i = 0; i < all->n_stacks; i++) {
+        const char *role = all->stacks[i]->role;
+        if (!role || service_role_meant(c, role)) all->stacks[kept++] = all->stacks[i];
+        has_roles |= role && strcmp(role, "*") != 0;
+    }
+    all->n_stacks = kept;
+    const struct column columns[] = {
+        {"STACK", .field = "name"},
+        {"SERVICES", .field = "services"},
+        {"UP", .cell = stack_up_cell},
+        {"STATUS", .field = "status"},
+        {"PUBLIC", .cell = stack_ports_cell},
+        {"VOLUMES", .cell = stack_volumes_cell},
+        has_roles ? (struct column){"ROLE", .field = "role"} : (struct column){0},
+        {0},
+    };
+    list_print(c->o.output, columns, all->stacks, all->n_stacks, NULL);
+}
 
 int stack_ls_main(int argc, char **argv) {
     struct service_client c = {.shows_only = true};
-    const struct flag table[] = {OPTION_FLAGS(c.o), {0}};
+    const struct flag table[] = {OPTION_FLAGS(c.o), STACK_ROLE_FLAG(c), {0}};
     ProtobufCMessage *message = NULL;
     int rest, code;
     if (service_client_begin(&c, table, argc, argv, &rest, &code)) return code;
     int rc =
         service_get(&c, "/conclave/v1/stacks?limit=10000", &conclave__catalog__stacks__descriptor, &c.arena, &message);
     if (rc) return service_client_end(&c, rc);
-    const Conclave__Catalog__Stacks *all = (const Conclave__Catalog__Stacks *)message;
-    list_print(c.o.output, stack_columns, all->stacks, all->n_stacks, NULL);
+    Conclave__Catalog__Stacks *all = (Conclave__Catalog__Stacks *)message;
+    stacks_print(&c, all);
     for (size_t i = 0; i < all->n_stacks && c.o.output == OUTPUT_TABLE && all->stacks[i]->trouble; i++) {
         if (i == 0) (void)putchar('\n');
         service_say(&c, "%s", all->stacks[i]->reason);
@@ -126,12 +140,14 @@ int stack_print(struct service_client *c, const char *name) {
     ServiceView *view = NULL;
     VolumeList *list = NULL;
     size_t kept = 0;
-    int rc = services_of_source(c, name, &view);
+    int rc = c->roles.count ? 0 : stack_roles_of_name(c, name);
+    if (rc == 0) rc = services_of_source(c, name, &view);
     for (size_t i = 0; rc == 0 && i < view->n_services; i++)
         if (view->services[i]->stack) view->services[kept++] = view->services[i];
     if (rc) return rc;
     if (kept == 0)
-        return err_set(&c->err, ERR_NOT_FOUND, "there is no stack %.63s; conclave stack ls lists them", name);
+        return err_set(&c->err, ERR_NOT_FOUND, "there is no stack %.63s%s%.60s; conclave stack ls lists them", name,
+                       c->role ? " in the role " : "", c->role ? c->role : "");
     view->n_services = kept;
     for (size_t i = 0; i < kept && c->o.output == OUTPUT_TABLE; i++)
         awaited_rename(view, view->services[i]);
@@ -152,13 +168,14 @@ int stack_print(struct service_client *c, const char *name) {
 int stack_show_main(int argc, char **argv) {
     static struct service_client c = {.shows_only = true};
     static struct project p = {.client = &c};
-    const struct flag table[] = {OPTION_FLAGS(c.o), {0}};
+    const struct flag table[] = {OPTION_FLAGS(c.o), STACK_ROLE_FLAG(c), {0}};
     int rest, code;
     if (service_client_begin(&c, table, argc, argv, &rest, &code)) return code;
     if (rest == argc) project_read_stack_name(&p);
     const char *name = rest < argc ? argv[rest] : p.stack.name;
     int rc = name ? stack_name_check(name, &c.err)
                   : err_set(&c.err, ERR_INVALID, "STACK is missing, and this directory has no compose.yaml");
+    if (name && rc == 0 && rest == argc) rc = project_read_roles(&p, name);
     if (name && rc == 0) rc = stack_print(&c, name);
     project_done(&p);
     return service_client_end(&c, rc);

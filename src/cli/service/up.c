@@ -10,6 +10,7 @@
 #include "cli/service/put.h"
 #include "cli/service/restarts.h"
 #include "cli/service/role_hints.h"
+#include "cli/service/stack_roles.h"
 #include "cli/service/stack_values.h"
 #include "cli/service/take_over.h"
 #include "cli/service/volume_find.h"
@@ -25,8 +26,8 @@ struct up {
     struct take_over plain;
     struct values_plan values;
     bool pull, plan_only, remove_orphans;
-    bool differs; /* some service does */
-    size_t count; /* of the services that are meant */
+    bool differs, starts; /* some service does */
+    size_t count;         /* of the services that are meant */
     struct compose_service *services[COMPOSE_FILE_SERVICES];
     struct service_change changes[COMPOSE_FILE_SERVICES];
     uint64_t versions[COMPOSE_FILE_SERVICES];
@@ -81,6 +82,19 @@ static int service_check(struct up *u, const struct service_change *change, bool
     return volumes_check_orphans(c, &u->project.file, u->project.source, service);
 }
 
+/* The advice to remove it would be bad for what another team runs. */
+static int name_check(struct service_client *c, const struct compose_service *service, const ServiceRow *old) {
+    const char *role = service->role ? service->role : service_role_meant(c, old->role) ? old->role : "*";
+    if (!old->stack || !service->spec->stack || strcmp(old->stack, service->spec->stack) != 0 ||
+        !strcmp(old->role, role))
+        return 0;
+    return err_set(&c->err, ERR_EXISTS,
+                   "%s belongs to a stack of the role %.40s, and that cannot change; all roles share the names of "
+                   "services, so rename "
+                   "yours, or give your stack another name with -p",
+                   old->name, old->role);
+}
+
 /* Has the masters check one service, and says what will happen to it. */
 static int service_plan(struct up *u, size_t i) {
     struct service_client *c = &u->client;
@@ -89,6 +103,7 @@ static int service_plan(struct up *u, size_t i) {
     ServiceView *before = NULL;
     struct buf changes;
     int rc = service_look(c, service->name, &c->arena, &before);
+    if (rc == 0 && before) rc = name_check(c, service, before->services[0]);
     if (rc == 0 && !p->take_over)
         rc = service_source_check(c, before, p->source,
                                   p->is_stack
@@ -111,6 +126,7 @@ static int service_plan(struct up *u, size_t i) {
                          : differs                                  ? "update"
                          : old->stopped || restarts_are_due(before) ? "start"
                                                                     : "unchanged";
+    u->starts |= !strcmp(action, "start");
     rc = service_check(u, &u->changes[i], differs);
     if (rc) {
         const char *file = p->is_stack ? p->stack.files[service - p->file.services] : basename(p->path);
@@ -164,6 +180,18 @@ static int services_choose(struct up *u, struct stack_texts names) {
     return 0;
 }
 
+static int roles_give(struct up *u) {
+    const struct compose_file *file = &u->project.file;
+    const char *role = u->client.role;
+    for (struct compose_service *s = file->services; role && s < file->services + file->count; s++) {
+        if (s->role && strcmp(s->role, role) != 0)
+            return err_set(&u->client.err, ERR_INVALID, "%s has x-role: %.60s in the file; leave out that or --role",
+                           s->name, s->role);
+        s->role = role;
+    }
+    return 0;
+}
+
 static int externals_check(struct up *u) {
     struct service_client *c = &u->client;
     for (const struct stack_volume *v = u->project.stack.volumes; v; v = v->next) {
@@ -204,6 +232,8 @@ static int plan_make(struct up *u, bool *ret_together) {
     for (size_t i = 0; i < u->plain.count; i++)
         service_say(&u->client, "%s: remove, because the stack takes its place", u->plain.services[i]);
     if (services_plan(u) || (u->project.is_stack && externals_check(u))) return u->client.err.code;
+    bool changes = u->differs || u->starts || u->plain.count || values_differ(&u->values);
+    if (changes && stack_roles_sure(&u->client, u->project.source)) return u->client.err.code;
     if (u->count < 2 || (u->plan_only && !u->differs)) return 0;
     return service_send_all(&u->client, u->changes, u->count, u->versions, ret_together);
 }
@@ -220,6 +250,8 @@ static int orphans_treat(struct up *u) {
     for (size_t i = 0; rc == 0 && i < all->n_services && count < COMPOSE_FILE_SERVICES; i++) {
         const ServiceRow *s = all->services[i];
         if (!s->stack || stack_has_key(&p->stack, s->stack_service)) continue;
+        if (u->remove_orphans && stack_roles_sure(&u->client, p->source))
+            return err_wrap(&u->client.err, "nothing was changed");
         if (u->remove_orphans)
             service_say(&u->client, "%s: remove", names[count++] = s->name);
         else
@@ -255,6 +287,7 @@ static int up(struct up *u, struct stack_texts names) {
     struct project *p = &u->project;
     bool together = false;
     int rc = project_read(p, names);
+    if (rc == 0) rc = roles_give(u);
     if (rc == 0) rc = services_choose(u, names);
     if (rc == 0 && u->remove_orphans && !p->is_stack)
         rc = err_set(&c->err, ERR_INVALID, "--remove-orphans is for a stack; conclave down SERVICE removes a service");
@@ -286,6 +319,7 @@ int up_main(int argc, char **argv) {
         WAITING_FLAGS(u.waiting),
         SHOW_VALUES_FLAG(u.client),
         PROJECT_FLAGS(u.project),
+        {"role", FLAG_STRING, &u.client.role, 1, 255, false, "ROLE", "the role of all services, in place of x-role"},
         {"take-over", FLAG_BOOL, &u.project.take_over, 0, 0, false, "",
          "also change services of another file, or make a stack of a plain one"},
         {"remove-orphans", FLAG_BOOL, &u.remove_orphans, 0, 0, false, "",

@@ -65,6 +65,10 @@ int volumes_get(struct service_client *c, const struct volume_query *q, struct a
         return err_set(
             &c->err, ERR_INCOMPATIBLE,
             "this cluster keeps no volumes below feature level 2; conclave upgrade check says how to get there");
+    size_t kept = 0;
+    for (size_t i = 0; rc == 0 && i < (*ret)->n_volumes; i++)
+        if (q->role || service_role_meant(c, (*ret)->volumes[i]->role)) (*ret)->volumes[kept++] = (*ret)->volumes[i];
+    if (rc == 0) (*ret)->n_volumes = kept;
     return rc;
 }
 

@@ -20,7 +20,8 @@ struct volume_query { /* NULL: any */
         "role", FLAG_STRING, &(q).role, 1, 255, false, "ROLE", "only the volume of this role"                          \
     }
 
-/* Reads the volumes into the arena. ERR_INCOMPATIBLE: the cluster does not keep volumes. */
+/* Reads the volumes into the arena; unless the query has a role, those of the roles that the client means.
+ * ERR_INCOMPATIBLE: the cluster does not keep volumes. */
 int volumes_get(struct service_client *c, const struct volume_query *q, struct arena *arena, VolumeList **ret);
 /* Finds the one volume that is meant. Without a machine, a current volume goes before old directories of its name.
  * ERR_NOT_FOUND, or ERR_EXISTS if several are meant; the text says how to tell them apart. */

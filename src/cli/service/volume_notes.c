@@ -34,8 +34,9 @@ static void notes_print(struct service_client *c, const struct volume_query *q, 
         fprintf(stderr, "conclave: note: so do %u more; conclave volume ls lists them\n", reported - NOTES_MAX);
 }
 
-void volumes_report_kept(struct service_client *c, const char *service) {
-    notes_print(c, &(struct volume_query){.service = service}, "stays; only conclave volume rm deletes it",
+void volumes_report_kept(struct service_client *c, const ServiceRow *service) {
+    notes_print(c, &(struct volume_query){.service = service->name, .role = service->role},
+                "stays; only conclave volume rm deletes it",
                 "stays, and its stack returns to that machine; conclave volume rm forgets the machine");
 }
 

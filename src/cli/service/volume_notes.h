@@ -6,7 +6,7 @@
 #include "cli/service/client.h"
 
 /* Says which volumes of a removed service stay. */
-void volumes_report_kept(struct service_client *c, const char *service);
+void volumes_report_kept(struct service_client *c, const ServiceRow *service);
 /* Says which volumes lie on an agent that is given up. */
 void volumes_report_stranded(const struct options *o, const char *agent_id);
 

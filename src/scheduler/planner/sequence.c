@@ -81,7 +81,8 @@ static void needed_find(struct planner *p) {
             nodes[count++] = (struct order_node){.name = s->name, .spec = state_version(state, s->version)->parsed};
     for (size_t i = 0; i < count; i++)
         for (size_t k = 0; k < nodes[i].spec->n_depends_on; k++) {
-            const struct service *s = state_service_by_name(state, nodes[i].spec->depends_on[k]->service);
+            const struct version *wanted = state_version(state, state_service_by_name(state, nodes[i].name)->version);
+            const struct service *s = order_target(state, wanted, nodes[i].spec->depends_on[k]);
             if (s) (void)bits_add(&p->needed, s->number);
             if (s && bits_add(&listed, s->number))
                 nodes[count++] = (struct order_node){.name = s->name, .spec = state_version(state, s->version)->parsed};

@@ -62,6 +62,7 @@ static void read_serve(struct call *call, struct question *q, const char *verb) 
     if (!call_query_page(call, q) || !call_query_u64(call, "copies", &copies) ||
         !call_query_choice(call, "kind", "all|service|job", &q->sort) ||
         !call_query_text(call, "source", q->source, sizeof q->source) ||
+        !call_query_text(call, "role", q->role, sizeof q->role) ||
         !call_query_text(call, "machine", q->agent, sizeof q->agent))
         return;
     q->copies = copies != 0;
@@ -85,7 +86,7 @@ void admin_services(struct call *call) {
 
 void admin_stacks(struct call *call) {
     struct question q = {.kind = QUESTION_STACKS, .limit = LIST_DEFAULT, .stale = call->stale};
-    if (call_query_page(call, &q)) call_answer(call, &q);
+    if (call_query_page(call, &q) && call_query_text(call, "role", q.role, sizeof q.role)) call_answer(call, &q);
 }
 
 void admin_overview(struct call *call) {

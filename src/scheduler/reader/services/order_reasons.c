@@ -10,13 +10,16 @@ static const char *const goals[] = {"start", "be healthy", "finish"};
 
 static void obstacle_say(const struct state *state, struct order_wait wait, struct buf *ret) {
     const char *name = wait.dependency->service;
-    if (wait.state == ORDER_ABSENT)
+    const struct service *namesake = state_service_by_name(state, name);
+    if (wait.state == ORDER_ABSENT && namesake && !namesake->removed)
+        (void)buf_printf(ret, ", but another role has taken that name: rename it in the file, and apply that");
+    else if (wait.state == ORDER_ABSENT)
         (void)buf_printf(ret, ", but there is no such service: start it, or take it out of depends_on");
     else if (wait.state == ORDER_STOPPED)
         (void)buf_printf(ret, ", but that is stopped: conclave restart %s starts it", name);
     else if (wait.state == ORDER_NO_JOB)
         (void)buf_printf(ret, ", but that is a service and no job: remove it with conclave down, and apply the file");
-    else if (wait.state == ORDER_FAILED && state_service_by_name(state, name)->job)
+    else if (wait.state == ORDER_FAILED && namesake && namesake->job)
         (void)buf_printf(ret, ", but its run has not succeeded: conclave job run %s tries again", name);
     else if (wait.state == ORDER_FAILED)
         (void)buf_printf(ret, ", but that has failed: conclave why %s says more", name);
@@ -59,6 +62,7 @@ const struct service *order_dependant(const struct state *state, const struct se
         for (size_t i = 0; works && i < spec->n_depends_on; i++) {
             const Conclave__Services__Dependency *need = spec->depends_on[i];
             if (strcmp(need->service, service->name) != 0 || (need->has_required && !need->required)) continue;
+            if (order_target(state, state_version(state, s->version), need) != service) continue;
             if (!own->restart || dependency_condition(need) == CONDITION_HEALTHY) return s;
         }
     }

@@ -12,12 +12,18 @@
 
 struct member {
     const struct version *version;
+    const char *role;
     struct diagnosis d;
     bool stack_troubled;
 };
 
 static const char *stack_of(const struct member *m) {
     return m->version->parsed->stack;
+}
+
+static int stack_order(const struct member *a, const struct member *b) {
+    int order = strverscmp(stack_of(a), stack_of(b));
+    return order ? order : strcmp(a->role, b->role);
 }
 
 /* The higher, the more it says about the whole stack. */
@@ -31,15 +37,14 @@ static int urgency(const struct diagnosis *d) {
 
 static int member_order(const void *left, const void *right) {
     const struct member *a = left, *b = right;
-    int order = a->stack_troubled != b->stack_troubled ? b->stack_troubled - a->stack_troubled
-                                                       : strverscmp(stack_of(a), stack_of(b));
+    int order = a->stack_troubled != b->stack_troubled ? b->stack_troubled - a->stack_troubled : stack_order(a, b);
     if (!order) order = urgency(&b->d) - urgency(&a->d);
     return order ? order : strcmp(a->d.service->name, b->d.service->name);
 }
 
 static const struct member *stack_end(const struct member *first, const struct member *end) {
     const struct member *m = first;
-    while (m < end && !strcmp(stack_of(m), stack_of(first)))
+    while (m < end && stack_order(m, first) == 0)
         m++;
     return m;
 }
@@ -75,6 +80,7 @@ static void row_write(struct json_writer *w, const struct member *first, const s
                          (const char *)worst->reason.data);
     json_begin_object(w);
     member_string(w, "name", stack_of(first));
+    member_string(w, "role", first->role);
     member_u64(w, "services", (uint64_t)(end - first));
     member_u64(w, "count", count);
     member_u64(w, "ready", ready);
@@ -103,11 +109,12 @@ void stacks_write(struct json_writer *w, const struct question *q, const struct 
     any.search[0] = '\0'; /* that is for the names of stacks */
     for (const struct service *s = NULL; view_goes_on(view, w) && (s = question_service_after(&any, view->state, s));) {
         end->version = state_version(view->state, s->version);
+        end->role = service_role(view->state, s);
         if (stack_of(end) && question_finds(q, stack_of(end))) diagnose(view, s, &budget, &end++->d);
     }
     qsort(all, (size_t)(end - all), sizeof *all, member_order);
     for (struct member *m = all; m < end; m++)
-        m->stack_troubled = m->d.trouble || (m > all && m[-1].stack_troubled && !strcmp(stack_of(m - 1), stack_of(m)));
+        m->stack_troubled = m->d.trouble || (m > all && m[-1].stack_troubled && stack_order(m - 1, m) == 0);
     qsort(all, (size_t)(end - all), sizeof *all, member_order);
     member_array(w, "stacks");
     for (const struct member *first = all, *next; first < end; first = next) {

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The list of stacks, as catalog.proto describes it. A stack has no record: it is the services that name it. */
+ * The list of stacks, as catalog.proto describes it. A stack has no record: it is the services of one role
+ * that name it. */
 #ifndef CONCLAVE_SCHEDULER_READER_SERVICES_STACK_ROWS_H
 #define CONCLAVE_SCHEDULER_READER_SERVICES_STACK_ROWS_H
 

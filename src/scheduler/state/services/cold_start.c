@@ -73,7 +73,7 @@ static const Conclave__Services__Dependency *awaited_find(struct search *s, cons
     const Conclave__Services__Dependency *found = NULL;
     for (size_t i = 0; i < version->parsed->n_depends_on && !found && s->looked++ < LOOKED_SERVICES; i++) {
         const Conclave__Services__Dependency *dependency = version->parsed->depends_on[i];
-        const struct service *other = state_service_by_name(s->state, dependency->service);
+        const struct service *other = order_target(s->state, version, dependency);
         enum condition condition = dependency_condition(dependency);
         if (!other || other->stopped) continue;
         const struct version *wanted = state_version(s->state, other->version);

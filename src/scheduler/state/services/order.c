@@ -51,14 +51,31 @@ static enum order_state service_judge(const struct state *state, const struct se
     return other->slot_count >= other->count && other->open < other->count ? ORDER_FAILED : ORDER_PENDING;
 }
 
+static bool is_optional(const Conclave__Services__Dependency *dependency) {
+    return dependency->has_required && !dependency->required;
+}
+
+static bool keeps_to_role(const struct state *state, const Conclave__Services__Spec *spec) {
+    return spec->stack && state_config(state)->level >= STACK_ORDER_LEVEL;
+}
+
+const struct service *order_target(const struct state *state, const struct version *version,
+                                   const Conclave__Services__Dependency *dependency) {
+    const struct service *other = state_service_by_name(state, dependency->service);
+    if (!other || !keeps_to_role(state, version->parsed) ||
+        other->framework == state_service(state, version->service)->framework)
+        return other;
+    return !is_optional(dependency) && other->created_wall_ms <= version->created_wall_ms ? other : NULL;
+}
+
 enum order_state order_judge(const struct state *state, const struct version *version,
                              const Conclave__Services__Dependency *dependency) {
-    const struct service *other = state_service_by_name(state, dependency->service);
+    const struct service *other = order_target(state, version, dependency);
     enum condition condition = dependency_condition(dependency);
     enum order_state found = !other || other->removed ? ORDER_ABSENT
                              : other->job             ? job_judge(state, other, condition)
                                                       : service_judge(state, other, version, condition);
-    return dependency->has_required && !dependency->required && found > ORDER_PENDING ? ORDER_MET : found;
+    return is_optional(dependency) && found > ORDER_PENDING ? ORDER_MET : found;
 }
 
 struct order_wait order_wait(const struct state *state, const struct version *version) {
@@ -73,6 +90,39 @@ struct order_wait order_wait(const struct state *state, const struct version *ve
 bool job_lacks_run(const struct state *state, const struct service *job) {
     const struct version *wanted = state_version(state, job->version);
     return spec_is_awaited(wanted->parsed) && !spec_is_off(wanted->parsed) && !wanted->succeeded && job->open == 0;
+}
+
+/* ---- other roles ---- */
+
+static const char *role_of(const struct state *state, const Conclave__Log__ServicePut *put) {
+    const struct service *known = state_service_by_name(state, put->name);
+    return known ? service_role(state, known) : put->role ? put->role : "*";
+}
+
+static bool awaits_already(const struct state *state, const char *name, const struct service *other) {
+    const struct service *known = state_service_by_name(state, name);
+    const struct version *wanted = known ? state_version(state, known->version) : NULL;
+    for (size_t i = 0; wanted && i < wanted->parsed->n_depends_on; i++)
+        if (order_target(state, wanted, wanted->parsed->depends_on[i]) == other) return true;
+    return false;
+}
+
+static bool is_put(Conclave__Log__ServicePut *const *puts, size_t count, const char *name) {
+    for (size_t i = 0; i < count; i++)
+        if (!strcmp(puts[i]->name, name)) return true;
+    return false;
+}
+
+const struct service *order_stranger(const struct state *state, Conclave__Log__ServicePut *const *puts, size_t count) {
+    for (size_t i = 0; i < count; i++)
+        for (size_t k = 0; keeps_to_role(state, puts[i]->spec) && k < puts[i]->spec->n_depends_on; k++) {
+            const Conclave__Services__Dependency *need = puts[i]->spec->depends_on[k];
+            const struct service *other = is_optional(need) ? NULL : state_service_by_name(state, need->service);
+            if (other && strcmp(service_role(state, other), role_of(state, puts[i])) != 0 &&
+                !is_put(puts, count, other->name) && !awaits_already(state, puts[i]->name, other))
+                return other;
+        }
+    return NULL;
 }
 
 /* ---- cycles ---- */
@@ -94,6 +144,16 @@ static void node_add(struct graph *g, const char *name, const Conclave__Services
     map_put(&g->places, hash, g->count);
 }
 
+/* Returns the service that a dependency of a node leads to, or NULL. `put` is NULL if the node is not one. */
+static const struct service *node_target(const struct state *state, const struct order_node *node,
+                                         const Conclave__Log__ServicePut *put, size_t index) {
+    const Conclave__Services__Dependency *need = node->spec->depends_on[index];
+    if (!put) return order_target(state, state_version(state, state_service_by_name(state, node->name)->version), need);
+    const struct service *other = state_service_by_name(state, need->service);
+    if (!other || !is_optional(need) || !keeps_to_role(state, put->spec)) return other;
+    return strcmp(service_role(state, other), role_of(state, put)) ? NULL : other;
+}
+
 const char *order_cycle(const struct state *state, Conclave__Log__ServicePut *const *puts, size_t count) {
     size_t edges = 0;
     for (size_t i = 0; i < count; i++)
@@ -103,9 +163,10 @@ const char *order_cycle(const struct state *state, Conclave__Log__ServicePut *co
     CHECK(g.nodes);
     for (size_t i = 0; i < count; i++)
         node_add(&g, puts[i]->name, puts[i]->spec);
+    const size_t given = g.count; /* fewer than `count` if a name is repeated, which apply refuses */
     for (size_t i = 0; i < g.count; i++)
         for (size_t k = 0; k < g.nodes[i].spec->n_depends_on; k++) {
-            const struct service *other = state_service_by_name(state, g.nodes[i].spec->depends_on[k]->service);
+            const struct service *other = node_target(state, &g.nodes[i], i < given ? puts[i] : NULL, k);
             if (other && !other->removed) node_add(&g, other->name, state_version(state, other->version)->parsed);
         }
     const char *ret = order_rank(g.nodes, g.count);

@@ -7,7 +7,11 @@
  * have (invariant starts_in_order). cold_start.h has the one other wait, which is bounded.
  *
  * A condition is about the wanted version of the other service. One command puts all services of a file, so a new web
- * server never takes the migration of the version before for its own. */
+ * server never takes the migration of the version before for its own.
+ *
+ * All roles share the names of services, so the name that a stack awaits may come to be that of another role's. From
+ * feature level 3 on, such a service counts only where one file has given its services several roles: the dependency is
+ * required, and the service was there when the version was made. The leader lets no other put name one. */
 #ifndef CONCLAVE_SCHEDULER_STATE_SERVICES_ORDER_H
 #define CONCLAVE_SCHEDULER_STATE_SERVICES_ORDER_H
 
@@ -32,6 +36,9 @@ static inline bool version_held(const struct version *version) {
     return version->parsed->n_depends_on > 0 && !version->cleared;
 }
 
+/* Returns the service that a dependency of the version stands for, or NULL. */
+const struct service *order_target(const struct state *state, const struct version *version,
+                                   const Conclave__Services__Dependency *dependency);
 /* Judges one dependency of the version, as it is now. */
 enum order_state order_judge(const struct state *state, const struct version *version,
                              const Conclave__Services__Dependency *dependency);
@@ -41,5 +48,7 @@ struct order_wait order_wait(const struct state *state, const struct version *ve
 bool job_lacks_run(const struct state *state, const struct service *job);
 /* Returns the name of a service that would wait for itself after these puts, or NULL. */
 const char *order_cycle(const struct state *state, Conclave__Log__ServicePut *const *puts, size_t count);
+/* Returns a service of another role, not among the puts, that a stack's service would newly await; or NULL. */
+const struct service *order_stranger(const struct state *state, Conclave__Log__ServicePut *const *puts, size_t count);
 
 #endif
