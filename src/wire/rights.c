@@ -12,7 +12,7 @@
 const struct caller caller_unchecked = {.rights = "admin", .granted = ~BIT(NONE)};
 
 const char *right_name(enum right right) {
-    static const char names[][8] = {"", "", "view", "view", "run", "host", "operate", "admin"};
+    static const char names[][10] = {"", "", "view ROLE", "view", "run", "host", "operate", "admin"};
     return names[right];
 }
 

@@ -35,8 +35,10 @@ class HostRights:
     def an_image_counts_as_root_unless_a_user_of_the_host_is_named(self):
         ada = self._as("ada")
         setuid = plain(linux_info={"effective_capabilities": {"capabilities": ["SETUID"]}})
-        for command, container in ("true", docker(self.image)), (NOBODY, docker(self.image, "user=nobody")), (NOBODY, setuid):
-            ada.fails("as root", command, container, state="TASK_ERROR")
+        for command, container in ("true", docker(self.image)), (NOBODY, docker(self.image, "user=nobody")):
+            ada.fails("'run ada in images'", command, container, state="TASK_ERROR")
+        ada.fails("as root", NOBODY, setuid, state="TASK_ERROR")
+        ada.fails("as root", "true", docker(self.image, f"volume={WHERE}/open:/v"), state="TASK_ERROR")
         equal(ada.output(NOBODY, docker(self.image, f"volume={WHERE}/open:/v")), "65534 open")
 
     def only_those_who_may_run_as_root_can_gain_privileges_in_an_image(self):
@@ -87,7 +89,8 @@ class HostRights:
             return done.stderr
 
         mount, key = ("-v", f"{WHERE}/open-not:/v"), ("--set", "x-host=true")
-        check("as root" in run("ada", "a") and "as root" in run("ada", "a", "--user", "nobody:0"), "an image's users")
+        check("in images" in run("ada", "a") and "in images" in run("ada", "a", "--user", "nobody:0"), "an image's users")
+        check("as root" in run("ada", "a", *mount), "what cannot be confined")
         check("right 'host'" in run("bob", "b", *mount, *key), "the key needs the right")
         run("bob", "bobs", *mount)
         run("eve", "eves", *mount, *key)

@@ -81,7 +81,7 @@ def test_a_service_runs_as_any_user_of_its_image_and_is_reached_by_its_port(ada)
         ({"volumes": ["/etc:/v"], "x-host": True}, "x-host"),
         ({"network_mode": "host"}, "host's network"),
         ({"network_mode": "office"}, "other than bridge"),
-        ({"x-confined": False}, "as root"),
+        ({"x-confined": False}, "leave that key out"),
         ({**OF_STACK, "volumes": [f"{OPEN}:/v:ro"]}, "path of the host"),
         ({**OF_STACK, "network_mode": "host"}, "host's network"),
         ({**OF_STACK, "devices": ["/dev/zero"]}, "a device"),

@@ -42,11 +42,21 @@ static bool caller_may_enter(const struct caller *caller, const struct launch *l
     const Mesos__V1__TaskInfo *info = launch->tasks[0].info;
     const char *user = plan_user(info, launch->user);
     struct container_request request;
-    if (task_is_confined(info) && caller_runs_images(caller, launch->role)) return true;
+    bool runs_images = caller_runs_images(caller, launch->role);
+    if (task_is_confined(info) && runs_images) return true;
     (void)container_request_read(info->container, &request, NULL);
     if (!*user || (container_counts_as_root(&request, info->command) && !caller_runs(caller, launch->role, "root")))
         user = "root";
-    if (!caller_runs(caller, launch->role, user))
+    bool runs = caller_runs(caller, launch->role, user);
+    if (!runs && task_is_confined(info))
+        http_reply_format(x, 403, "Entering this task needs the right 'run %s in images': ask an administrator",
+                          launch->role);
+    else if (!runs && runs_images && request.image && !needs_host(launch, &request))
+        http_reply_format(x, 403,
+                          "This task is not confined, and the right 'run %s in images' enters only those that are: for "
+                          "a service, first run conclave update SERVICE --set x-confined=true",
+                          launch->role);
+    else if (!runs)
         http_reply_format(x, 403, "Entering this task needs the right 'run %s as %s': ask an administrator",
                           launch->role, user);
     else if (needs_host(launch, &request) && !caller_may(caller, RIGHT_HOST))

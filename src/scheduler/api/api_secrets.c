@@ -9,7 +9,7 @@
 #include "conclave/secrets.pb-c.h"
 #include "scheduler/api/batches/secret_users.h"
 #include "scheduler/api/handlers.h"
-#include "scheduler/api/run_rights.h"
+#include "scheduler/api/confinement.h"
 #include "scheduler/node/keyring.h"
 #include "scheduler/state/batches/batches.h"
 #include "scheduler/state/services/order.h"
@@ -188,10 +188,15 @@ static void propose(const struct change *c, const struct command *command) {
 static int followers_check(const struct change *c, struct err *err) {
     const struct state *state = c->call.lead->state;
     int rc = 0;
-    for (const struct service *s = NULL; rc == 0 && (s = state_service_next(state, s ? s->number : 0));)
-        if (service_follows_secret(state, s, c->asked.role, c->asked.name) &&
-            run_rights_service(c->call.caller, state, s, false, err))
+    for (const struct service *s = NULL; rc == 0 && (s = state_service_next(state, s ? s->number : 0));) {
+        if (!service_follows_secret(state, s, c->asked.role, c->asked.name)) continue;
+        if (run_rights_service(c->call.caller, state, s, false, err))
             rc = err_wrap(err, "%s mounts it", s->name);
+        else if (confinement_awaits(c->call.caller, state, s))
+            rc = err_set(err, ERR_FORBIDDEN,
+                         "%s mounts it, and is not confined: first run conclave update %s --set x-confined=true",
+                         s->name, s->name);
+    }
     return rc;
 }
 

@@ -3,13 +3,11 @@
 
 #include <string.h>
 
-#include "services/spec/spec_task.h"
+#include "services/spec/spec_defaults.h"
 #include "wire/container_request.h"
 #include "wire/resources_mesos.h"
 #include "wire/task_container.h"
 #include "wire/task_labels.h"
-
-#define TASK_ARENA_BYTES (4u << 20)
 
 /* Adds to the reason in *err what the caller can do. */
 static int refuse(const struct caller *caller, const char *role, struct err *err) {
@@ -58,13 +56,34 @@ static bool names_no_network(const Mesos__V1__ContainerInfo *container) {
     return container_request_read(container, &request, NULL) == 0 && !request.network;
 }
 
-int confinement_of_task(const struct caller *caller, const char *role, const char *framework_user,
-                        Mesos__V1__TaskInfo *task, struct arena *arena, struct err *err) {
-    if (!task_is_confined(task) && (run_rights_task(caller, role, framework_user, task, NULL) == 0 ||
-                                    !caller_runs_images(caller, role) || caller_runs(caller, role, "root")))
-        return run_rights_task(caller, role, framework_user, task, err);
+static void task_confine(Mesos__V1__TaskInfo *task, struct arena *arena) {
     if (!task_is_confined(task)) label_add(task, arena);
     if (names_no_network(task->container)) bridge_add(task, arena);
+}
+
+/* The caller may not launch the task, confined or not. Where it would count as root, confinement needs less. */
+static int least_right_name(const struct caller *caller, const char *role, const char *framework_user,
+                            const Mesos__V1__TaskInfo *task, struct arena *arena, struct err *err) {
+    struct container_request request;
+    if (!container_image(task->container) || container_request_read(task->container, &request, NULL) != 0)
+        return run_rights_task(caller, role, framework_user, task, err);
+    Mesos__V1__TaskInfo confined = *task;
+    Mesos__V1__ContainerInfo container = *task->container;
+    confined.container = &container;
+    task_confine(&confined, arena);
+    bool as_root = container_counts_as_root(&request, task->command) || !strcmp(task->command->user, "root");
+    bool suffices = as_root && !arena->error && task_confinement_check(&confined, NULL) == 0;
+    return run_rights_task(caller, role, framework_user, suffices ? &confined : task, err);
+}
+
+int confinement_of_task(const struct caller *caller, const char *role, const char *framework_user,
+                        Mesos__V1__TaskInfo *task, struct arena *arena, struct err *err) {
+    if (!task_is_confined(task)) {
+        if (run_rights_task(caller, role, framework_user, task, NULL) == 0 || caller_runs(caller, role, "root"))
+            return run_rights_task(caller, role, framework_user, task, err);
+        if (!caller_runs_images(caller, role)) return least_right_name(caller, role, framework_user, task, arena, err);
+    }
+    task_confine(task, arena);
     if (arena->error) return err_set(err, ERR_INVALID, "The call needs too much memory");
     if (task_confinement_check(task, err))
         return caller_runs(caller, role, "root") ? err->code : refuse(caller, role, err);
@@ -73,31 +92,37 @@ int confinement_of_task(const struct caller *caller, const char *role, const cha
 
 /* ---- services ---- */
 
-/* Judges the task that the specification makes, so that no key of a service can be forgotten here. */
-static int spec_check(const Conclave__Services__Spec *spec, struct err *err) {
-    struct policy policy;
-    struct arena arena;
-    if (spec->host) return err_set(err, ERR_INVALID, "A confined task cannot have x-host");
-    int rc = spec_read(spec, &policy, err);
-    if (rc) return rc;
-    arena_init(&arena, TASK_ARENA_BYTES);
-    const struct task_recipe recipe = {
-        .spec = spec, .policy = &policy, .name = "", .task_id = "", .agent_id = "", .taken = &policy.need.amounts};
-    rc = task_confinement_check(spec_task(&recipe, &arena), err);
-    arena_done(&arena);
-    policy_done(&policy);
-    return rc;
-}
-
 int confinement_of_spec(const struct caller *caller, const char *role, const Conclave__Services__Spec *stored,
                         Conclave__Services__Spec *spec, struct err *err) {
     bool only_images = caller_runs_images(caller, role) && !caller_runs(caller, role, "root");
+    if (spec->has_confined && !spec->confined && only_images && run_rights_spec(caller, role, spec, NULL) != 0)
+        return err_set(err, ERR_FORBIDDEN,
+                       "x-confined: false frees the image from confinement, and '%s' may only 'run %.50s in images': "
+                       "leave that key out",
+                       caller->name, role);
     if (!spec->has_confined)
         spec->confined =
             (stored && stored->confined) || (only_images && run_rights_spec(caller, role, spec, NULL) != 0);
     spec->has_confined = spec->confined;
-    if (!spec->confined || spec_check(spec, err) == 0) return 0;
+    if (!spec->confined || run_rights_confinable(spec, err) == 0) return 0;
     if (only_images) return refuse(caller, role, err);
     const struct err cause = *err;
     return err_set(err, ERR_INVALID, "%.150s: leave that out, or set x-confined: false", cause.text);
+}
+
+bool confinement_awaits(const struct caller *caller, const struct state *state, const struct service *service) {
+    const Conclave__Services__Spec *stored = state_version(state, service->version)->parsed;
+    return run_rights_spec(caller, service_role(state, service), stored, NULL) != 0;
+}
+
+bool confinement_spares(const struct state *state, const struct service *service, Conclave__Log__ServicePut *put) {
+    const Conclave__Services__Spec *stored = state_version(state, service->version)->parsed;
+    Conclave__Services__Spec spec = *put->spec;
+    spec.has_confined = spec.confined;
+    spec_names_settle(&spec, stored, state_config(state)->level);
+    if (put->pull || service->removed || !specs_equal(&spec, stored)) return false;
+    *put->spec = spec;
+    if (!put->has_if_revision) put->if_revision = service->revision; /* or it could make a version after all */
+    put->has_if_revision = true;
+    return true;
 }

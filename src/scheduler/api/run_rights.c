@@ -4,15 +4,24 @@
 #include <string.h>
 
 #include "services/spec/spec_options.h"
+#include "services/spec/spec_task.h"
 #include "wire/container_request.h"
+#include "wire/task_container.h"
 #include "wire/task_labels.h"
+
+#define TASK_ARENA_BYTES (4u << 20)
 
 static int run_check(const struct caller *caller, const char *role, const char *user, struct err *err) {
     if (caller_runs(caller, role, user)) return 0;
+    if (!user)
+        return err_set(err, ERR_FORBIDDEN,
+                       "The principal '%s' needs the right 'run %.50s as USER' or 'run %.50s in images'. Choose a role "
+                       "and a user (--role, --user; in a file x-role, user) from its rights: %s",
+                       caller->name, role, role, caller->rights);
     return err_set(err, ERR_FORBIDDEN,
                    "The principal '%s' needs the right 'run %.50s as %.32s'. Choose a role and a user (--role, --user; "
                    "in a file x-role, user) from its rights: %s",
-                   caller->name, role, user ? user : "USER", caller->rights);
+                   caller->name, role, user, caller->rights);
 }
 
 static int host_check(const struct caller *caller, const char *field, struct err *err) {
@@ -24,8 +33,11 @@ static int host_check(const struct caller *caller, const char *field, struct err
 
 static int images_check(const struct caller *caller, const char *role, struct err *err) {
     if (caller_runs_images(caller, role)) return 0;
-    return err_set(err, ERR_FORBIDDEN, "The principal '%s' needs the right 'run %.50s in images' for a confined task",
-                   caller->name, role);
+    return err_set(err, ERR_FORBIDDEN,
+                   "The principal '%s' needs the right 'run %.50s in images' for a confined task. Choose a role and a "
+                   "user (--role, --user; "
+                   "in a file x-role, user) from its rights: %s",
+                   caller->name, role, caller->rights);
 }
 
 /* Where no user is named, an image may choose root. */
@@ -66,12 +78,60 @@ int run_rights_task(const struct caller *caller, const char *role, const char *f
     return rc ? rc : run_check(caller, role, user_or_root(own && *own ? own : usual), err);
 }
 
+/* Judges the task that the specification makes, so that no key of a service can be forgotten here. */
+int run_rights_confinable(const Conclave__Services__Spec *given, struct err *err) {
+    Conclave__Services__Spec spec = *given;
+    struct policy policy;
+    struct arena arena;
+    spec.has_confined = spec.confined = true;
+    if (spec.host) return err_set(err, ERR_INVALID, "A confined task cannot have x-host");
+    int rc = spec_read(&spec, &policy, err);
+    if (rc) return rc;
+    arena_init(&arena, TASK_ARENA_BYTES);
+    const struct task_recipe recipe = {
+        .spec = &spec, .policy = &policy, .name = "", .task_id = "", .agent_id = "", .taken = &policy.need.amounts};
+    rc = task_confinement_check(spec_task(&recipe, &arena), err);
+    arena_done(&arena);
+    policy_done(&policy);
+    return rc;
+}
+
+/* Returns the account that the caller may not run as, although an unconfined copy counts as it; or NULL. */
+static const char *account_lacking(const struct caller *caller, const char *role,
+                                   const Conclave__Services__Spec *spec) {
+    const char *user = user_or_root(spec_user_of_image(spec) ? NULL : spec->user);
+    if (!caller_runs(caller, role, user)) return user;
+    return spec->n_parameters && !caller_runs(caller, role, "root") ? "root"
+                                                                    : NULL; /* one may name a user or a group */
+}
+
 int run_rights_spec(const struct caller *caller, const char *role, const Conclave__Services__Spec *spec,
                     struct err *err) {
+    if (spec->all_networks && !caller_may(caller, RIGHT_ADMIN))
+        return err_set(err, ERR_FORBIDDEN,
+                       "x-all-networks reaches the networks of all roles, so only an administrator sets it, or changes "
+                       "a service that has it");
     if (spec->confined) return images_check(caller, role, err);
-    int rc = run_check(caller, role, user_or_root(spec_user_of_image(spec) ? NULL : spec->user), err);
-    if (rc == 0 && spec->n_parameters) rc = run_check(caller, role, "root", err); /* one may name a user or a group */
-    return rc ? rc : host_check(caller, spec->host ? "x-host" : spec_options_need_host(spec), err);
+    const char *user = account_lacking(caller, role, spec);
+    if (!user) return host_check(caller, spec->host ? "x-host" : spec_options_need_host(spec), err);
+    if (!err) return ERR_FORBIDDEN;
+    bool runs_images = caller_runs_images(caller, role);
+    if ((!runs_images && strcmp(user, "root") != 0) || run_rights_confinable(spec, NULL) != 0)
+        return run_check(caller, role, user, err);
+    if (!runs_images) return images_check(caller, role, err);
+    return err_set(err, ERR_FORBIDDEN, "It is not confined, and '%s' may only 'run %.50s in images'", caller->name,
+                   role);
+}
+
+int run_rights_stored(const struct caller *caller, const char *role, const Conclave__Services__Spec *spec,
+                      struct err *err) {
+    const char *user = spec->confined || spec->all_networks ? NULL : account_lacking(caller, role, spec);
+    struct err cause;
+    if (!user || !caller_runs_images(caller, role)) return run_rights_spec(caller, role, spec, err);
+    if (run_rights_confinable(spec, &cause) == 0) return 0;
+    return err_set(err, ERR_FORBIDDEN,
+                   "%.100s. This one has, so '%.32s' needs the right 'run %.40s as %.32s' to change it", cause.text,
+                   caller->name, role, user);
 }
 
 int run_rights_service(const struct caller *caller, const struct state *state, const struct service *service,
@@ -84,6 +144,6 @@ int run_rights_service(const struct caller *caller, const struct state *state, c
                        caller->name);
     for (const struct version *v = NULL; rc == 0 && (v = service_version_after(service, v));)
         if (any_version || v->number == service->version || v->number == service->previous)
-            rc = run_rights_spec(caller, role, v->parsed, err);
+            rc = run_rights_stored(caller, role, v->parsed, err);
     return rc;
 }

@@ -7,8 +7,9 @@
 
 #include "base/bits.h"
 #include "base/check.h"
+#include "scheduler/api/services/port_claims.h"
 #include "scheduler/api/services/put_links.h"
-#include "scheduler/api/run_rights.h"
+#include "scheduler/api/confinement.h"
 #include "scheduler/api/services/service_writes.h"
 #include "scheduler/api/volumes/volume_advice.h"
 #include "scheduler/marathon/planned.h"
@@ -254,7 +255,8 @@ static void command_fill(struct deploy *d, Conclave__Log__ServicePutAll *all) {
         else if (action_of(d, p))
             put_add(d, p, all, &bytes);
     }
-    if (!d->refusal && volume_puts_check(state_of(d), all->puts, all->n_puts, &err))
+    if (!d->refusal && (volume_puts_check(state_of(d), all->puts, all->n_puts, &err) ||
+                        port_claims_check(d->call->lead, all->puts, all->n_puts, &err)))
         deploy_refuse(d, 422, "%s", err.text);
     if (d->refusal) return;
     shared_ports_note(d, all);
@@ -303,12 +305,14 @@ static void steps_reply(const struct deploy *d) {
     reply_json(d->call->x, 200, NULL, 0, &body);
 }
 
-/* Marathon pulls for each task if forcePullImage is set. Here all copies of a version run one build. */
+/* Marathon pulls for each task if forcePullImage is set. Here all copies of a version run one build. A caller
+ * whose own build would have to be confined gets the one that runs. */
 static void restart_propose(const struct deploy *d) {
     const struct service *service = d->restarted;
     const struct compose_service stored = app_stored(state_of(d), service, app_desired(state_of(d), service));
     json_auto_t *definition = app_of_service(&stored);
-    bool keeps = !flag_at(definition, "container.docker.forcePullImage");
+    bool keeps = !flag_at(definition, "container.docker.forcePullImage") ||
+                 confinement_awaits(d->call->caller, state_of(d), service);
     const struct command *command =
         COMMAND(service_restart, .name = service->name, .has_if_revision = true, .if_revision = service->revision,
                 .has_keep_build = keeps, .keep_build = keeps);

@@ -6,6 +6,7 @@
 
 #include "scheduler/frameworks/events.h"
 #include "scheduler/planner/weight.h"
+#include "scheduler/reader/proxy/routing.h"
 #include "scheduler/state/batches/batches.h"
 
 #define SHORT_ROWS   100   /* written; a row of an agent or task has some 650 bytes */
@@ -49,6 +50,7 @@ bool question_finds(const struct question *q, const char *text) {
 
 static bool service_asked(const struct question *q, const struct state *state, const struct service *s) {
     if (!caller_sees_framework(question_caller(q), state_framework(state, s->framework))) return false;
+    if (*q->role && strcmp(service_role(state, s), q->role) != 0) return false;
     const char *stack = *q->source ? state_version(state, s->version)->parsed->stack : NULL;
     if (*q->source && strcmp(stack ? stack : s->source, q->source) != 0) return false;
     return (q->sort == SORT_ALL || s->job == (q->sort == SORT_JOBS)) && question_finds(q, s->name);
@@ -207,7 +209,8 @@ static bool services_are_short(const struct question *q, const struct state *sta
             written += 1 + v->spec.len / 256; /* it is written twice */
     }
     return written <= SHORT_ROWS &&
-           4 * slots + COMPARED * agents * (services + services_weight(state, one) + 1) <= SHORT_PASSED;
+           4 * slots + COMPARED * agents * (services + services_weight(state, one) + 1) <= SHORT_PASSED &&
+           routing_is_short(state, one);
 }
 
 /* Whoever waits for a batch asks for its counts many times a second. That must never start the reader's copy. */

@@ -22,7 +22,7 @@ void spec_defaults_mark(Conclave__Services__Spec *spec) {
     spec->has_docker_names = spec->docker_names = spec_needs_docker_names(spec);
 }
 
-static bool specs_equal(const Conclave__Services__Spec *a, const Conclave__Services__Spec *b) {
+bool specs_equal(const Conclave__Services__Spec *a, const Conclave__Services__Spec *b) {
     uint8_t first[SPEC_PACKED_MAX], second[SPEC_PACKED_MAX];
     size_t len = conclave__services__spec__get_packed_size(a);
     if (len > SPEC_PACKED_MAX || len != conclave__services__spec__get_packed_size(b)) return false;

@@ -26,5 +26,7 @@ const char *spec_names_lack(const Conclave__Services__Spec *spec);
 
 #define SPEC_DEFAULTS_LEVEL     2
 #define SPEC_DOCKER_NAMES_LEVEL 3
+/* Whether both have the same bytes, so that a put of one makes no new version of the other. */
+bool specs_equal(const Conclave__Services__Spec *a, const Conclave__Services__Spec *b);
 
 #endif

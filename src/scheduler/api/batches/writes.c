@@ -125,13 +125,17 @@ void batch_put_serve(const struct call *call) {
 
 /* ---- changes ---- */
 
-/* Only a caller that could have made the batch may change it. Returns NULL if the call is answered. */
+/* Only a caller that could have made the batch, if only confined, may change it. Lines are the caller's own commands,
+ * so they need the rights with which the batch runs. Returns NULL if the call is answered. */
 static const void *change_read(const struct call *call, const struct batch *batch,
                                const ProtobufCMessageDescriptor *type, size_t bytes_max) {
     const struct http_request *r = call->request;
     ProtobufCMessage *body = NULL;
     struct err err = {0};
-    int rc = rights_check(call, batch_role(call->lead->state, batch), batch->parsed->spec, &err);
+    const char *role = batch_role(call->lead->state, batch);
+    int rc = type == &conclave__batch_api__lines__descriptor
+                 ? rights_check(call, role, batch->parsed->spec, &err)
+                 : run_rights_stored(call->caller, role, batch->parsed->spec, &err);
     if (rc == 0 && r->body_len > bytes_max)
         rc = err_set(&err, ERR_LIMIT, "The body has more than %zu bytes", bytes_max);
     if (rc == 0)

@@ -10,6 +10,8 @@
 #include "scheduler/api/aside.h"
 #include "scheduler/api/confinement.h"
 #include "scheduler/api/services/host_ports.h"
+#include "scheduler/api/services/label_rights.h"
+#include "scheduler/api/services/port_claims.h"
 #include "scheduler/api/services/put_links.h"
 #include "scheduler/api/volumes/volume_advice.h"
 #include "scheduler/planner/constraint_advice.h"
@@ -18,6 +20,8 @@
 #include "scheduler/state/services/prepared_puts.h"
 #include "scheduler/state/services/services.h"
 #include "services/body/compose.h"
+#include "services/marathon/app.h"
+#include "services/spec/spec_container.h"
 #include "services/spec/spec_defaults.h"
 #include "services/spec/spec_paths.h"
 #include "services/spec/zones.h"
@@ -110,8 +114,13 @@ static int rights_check(const struct call *call, const char *name, const struct 
     if (!known && !put)
         return err_set(err, ERR_NOT_FOUND, "There is no service or job '%s': conclave ps lists them", name);
     int rc = known ? run_rights_service(call->caller, state, known, command->type == COMMAND_service_rollback, err) : 0;
+    if (rc == 0) rc = label_rights_check(call->caller, state, command->message, err);
     if (rc || !put) return rc;
     put->role = (char *)role;
+    if (known && confinement_awaits(call->caller, state, known)) {
+        put_secrets_settle(state, put, false);
+        if (confinement_spares(state, known, put)) return 0;
+    }
     rc = confinement_of_spec(call->caller, role, stored, put->spec, err);
     return rc ? rc : run_rights_spec(call->caller, role, put->spec, err);
 }
@@ -162,11 +171,25 @@ static void names_settle(const struct state *state, Conclave__Log__ServicePut *p
                        "%s below feature level %d; see conclave upgrade check", lack, SPEC_DOCKER_NAMES_LEVEL);
 }
 
+static void confinement_note(const struct state *state, const Conclave__Log__ServicePut *put,
+                             struct volume_notes *ret) {
+    const struct service *known = state_service_by_name(state, put->name);
+    if (!known || !put->spec->confined || state_version(state, known->version)->parsed->confined ||
+        ret->count == VOLUME_NOTES_MAX)
+        return;
+    (void)snprintf(ret->texts[ret->count++], VOLUME_NOTE_BYTES,
+                   "from this version on it is confined, and gets nothing of its host%s",
+                   spec_network(state_version(state, known->version)->parsed)
+                       ? ""
+                       : "; it moves from its host's network to the bridge");
+}
+
 static void propose(const struct call *call, struct change *c, const struct command *command) {
     Conclave__Log__ServicePut *put = command->message->service_put;
     struct err err;
     if (rights_check(call, c->name, command, &err) ||
-        (put && volume_put_check(call->lead->state, put, &c->notes, &err))) {
+        (put &&
+         (volume_put_check(call->lead->state, put, &c->notes, &err) || port_claims_check(call->lead, &put, 1, &err)))) {
         call_reply_text(call, err_http_status(err.code), err.text);
         return;
     }
@@ -182,6 +205,8 @@ static void propose(const struct call *call, struct change *c, const struct comm
         volume_scale_notes(call->lead->state, command->message->service_scale, &c->notes);
     c->port_unoffered = put && host_ports_unoffered(call->lead->state, put->spec);
     if (c->port_unoffered) fixed_port_note(call->lead->state, put->spec, &c->notes);
+    if (put) confinement_note(call->lead->state, put, &c->notes);
+    if (put) label_notes_add(call->lead->state, put, &c->notes);
     if (put) constraints_note(call->lead->state, put->spec, &c->notes);
     if (c->dry_run) {
         if (!put || puts_would_pass(call, &put, 1, NULL)) changed_reply(c, false);
@@ -197,6 +222,8 @@ static void propose(const struct call *call, struct change *c, const struct comm
 
 static void defaults_settle(const struct state *state, const char *name, Conclave__Services__Spec *spec) {
     const struct service *known = state_service_by_name(state, name);
+    if (known && !spec->has_confined && state_version(state, known->version)->parsed->confined)
+        spec->has_confined = spec->confined = true; /* or it would differ from what is stored */
     host_ports_settle(state, name, spec);
     if (spec->schedule && state_config(state)->level < STACK_ORDER_LEVEL)
         spec->schedule->has_off = spec->schedule->off = false;
@@ -244,6 +271,26 @@ static int body_read(const struct call *call, const char *verb, Conclave__Catalo
     return 0;
 }
 
+/* A build that the caller brings in must be confined, and only a put can do that. A put would also run a job, so that
+ * keeps its build. */
+static void restart_serve(const struct call *call, struct change *c, const struct service *known) {
+    const struct state *state = call->lead->state;
+    bool confines = c->pull && known && !known->removed && confinement_awaits(call->caller, state, known);
+    if (!confines || known->job) {
+        bool keeps = !c->pull || confines;
+        propose(call, c,
+                COMMAND(service_restart, OF(c), .has_keep_build = keeps, .keep_build = keeps,
+                        .has_rebalance = c->rebalance != 0, .rebalance = c->rebalance != 0));
+        return;
+    }
+    Conclave__Services__Spec *spec = app_spec_copy(state_version(state, known->version)->parsed, call->arena);
+    CHECK(spec);
+    spec->has_confined = spec->confined = true;
+    if (!c->conditional) c->if_revision = known->revision;
+    c->conditional = true;
+    propose(call, c, COMMAND(service_put, OF(c), .spec = spec, .has_pull = true, .pull = true));
+}
+
 static void verb_serve(const struct call *call, struct change *c, const char *verb) {
     Conclave__Catalog__Change body = CONCLAVE__CATALOG__CHANGE__INIT;
     struct err err = {0};
@@ -262,9 +309,7 @@ static void verb_serve(const struct call *call, struct change *c, const char *ve
     else if (!strcmp(verb, "scale"))
         propose(call, c, COMMAND(service_scale, OF(c), .count = body.count));
     else if (!strcmp(verb, "restart"))
-        propose(call, c,
-                COMMAND(service_restart, OF(c), .has_keep_build = !c->pull, .keep_build = !c->pull,
-                        .has_rebalance = c->rebalance != 0, .rebalance = c->rebalance != 0));
+        restart_serve(call, c, known);
     else if (!strcmp(verb, "rollback"))
         propose(call, c, COMMAND(service_rollback, OF(c), .has_version = body.has_version, .version = body.version));
     else if (!strcmp(verb, "stop"))
@@ -444,6 +489,7 @@ static void bodies_propose(struct aside *aside) {
     if (rc == 0) rc = volume_puts_check(call->lead->state, puts, count, &b->err);
     for (size_t i = 0; i < count && rc == 0; i++)
         put_secrets_settle(call->lead->state, puts[i], b->dry_run);
+    if (rc == 0) rc = port_claims_check(call->lead, puts, count, &b->err);
     if (rc == 0) puts_ports_settle(call->lead->state, puts, count);
     for (size_t i = 0; i < count && rc == 0; i++)
         names_settle(call->lead->state, puts[i], NULL);
