@@ -148,5 +148,5 @@ def test_a_bridged_task_makes_no_router_of_its_host(hosts, server):
     a1 = hosts.agents[0]
     flags = "--image", hosts.image, "--port", "8000", "--constraint", "node.hostname==a1", "--wait", f"{PATIENCE}s"
     hosts.cli("run", "--name", "bridged", *flags, "httpd -f -p 8000 -h /www")
-    assert answer(a1.host, int(hosts.inside("bridged", "echo $HOST_PORT0")))
+    assert answer(a1.host, hosts.copies("bridged")[0]["ports"][0]["port"])
     assert not is_routed(server)

@@ -9,7 +9,8 @@ import socket
 import pytest
 from apart import enter, needs_root
 from cluster import request, wait_until
-from images import BUSYBOX
+from fake_registry import FakeRegistry
+from images import BUSYBOX, link
 from rig import PATIENCE, WHERE
 from secured import SecuredCluster
 from stack_hosts import Hosts, fetch, network_inside, network_of, who
@@ -119,13 +120,22 @@ def test_a_task_puts_no_packet_into_the_tunnel(hosts):
             server.recv(99)
 
 
-def test_the_download_of_a_confined_app_reaches_no_other_role(hosts):
+@pytest.fixture
+def registry(hosts):
+    with network_of(hosts.namespace(hosts.agents[0])):
+        made = FakeRegistry()
+    made.push("box", "1", link("bin/sh", "busybox"), packing="")
+    yield made
+    made.close()
+
+
+def test_the_download_of_a_confined_app_reaches_no_other_role(hosts, registry):
     leader = hosts.cluster.at(hosts.cluster.leading(), hosts.eve)
     app = {
         "id": "/thief",
         "role": "other",
-        "cmd": "true",
-        "container": {"type": "MESOS", "docker": {"image": "127.0.0.1:1/absent"}},
+        "cmd": "exit 7",
+        "container": {"type": "MESOS", "docker": {"image": f"{registry.address}/box"}},
         "networks": [{"mode": "container/bridge"}],
         "constraints": [["hostname", "IS", "a1"]],
         "fetch": [{"uri": f"http://{addresses(hosts, 'shop-db')[0]}:8000/large"}],

@@ -26,8 +26,10 @@ struct table {
 static void element_change(struct table *t, bool adds, const char *set, const char *element) {
     char line[LINE_BYTES];
     size_t at = 0;
-    (void)snprintf(line, sizeof line, "%s %s%s", set, element, strchr(element, ':') ? "" : " :");
-    while (at < t->count && strncmp(t->lines[at], line, strcspn(line, ":") + 1) != 0)
+    (void)snprintf(line, sizeof line, "%s %s%s", set, element, strstr(element, " :") ? "" : " :");
+    const char *value = strstr(line, " :");
+    assert_non_null(value);
+    while (at < t->count && strncmp(t->lines[at], line, (size_t)(value - line) + 2) != 0)
         at++;
     if (adds != (at == t->count)) fail_msg("%s: %s", adds ? "is there already" : "is not there", line);
     assert_true(t->count < LINES_MAX);

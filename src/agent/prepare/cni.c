@@ -32,7 +32,7 @@
 #define CONFIG_BYTES  (1u << 20)
 #define INTERFACE     "eth0"
 #define BRIDGE        INTERFACE_BRIDGE
-#define FORWARDING    "ip_forward"           /* in the container's directory */
+#define FORWARDING    NAMESPACES "/ip_forward"
 #define LEASES        "/run/conclave-bridge" /* All agents of a host share the bridge, and so its addresses. */
 #define NAMESPACES    "/run/conclave-netns"  /* a link to its network for each container of a named one */
 #define SHIM_NETWORK  "/proc/1/ns/net"
@@ -258,12 +258,14 @@ static int namespace_publish(const char *path, struct err *err) {
 }
 
 /* The plugin bridge writes ip_forward unless it reads 1 there. An agent without nft leaves forwarding to it. */
-static int forwarding_pretend(const struct job *job, struct err *err) {
+static int forwarding_pretend(struct err *err) {
     if (!forwards_await()) return 0;
-    int rc = file_replace(job->dir_fd, FORWARDING, "1\n", 2, false, err);
-    if (rc == 0 && mount(FORWARDING, "/proc/sys/net/ipv4/ip_forward", NULL, MS_BIND, NULL) != 0)
-        rc = err_sys(err, errno, "covering ip_forward for the plugin bridge");
-    return rc;
+    (void)mkdir(NAMESPACES, 0700);
+    if (mount("netns", NAMESPACES, "tmpfs", MS_NOSUID | MS_NODEV, "mode=0700") != 0 ||
+        mknod(FORWARDING, S_IFREG | 0600, 0) != 0 || text_file_write(FORWARDING, "1\n") != 0 ||
+        mount(FORWARDING, "/proc/sys/net/ipv4/ip_forward", NULL, MS_BIND, NULL) != 0)
+        return err_sys(err, errno, "covering ip_forward for the plugin bridge");
+    return 0;
 }
 
 /* The plugins get a mount namespace of their own, so that the task sees nothing of this. */
@@ -272,7 +274,7 @@ static int plugins_add_apart(const struct job *job, json_t *network, bool config
     const char *path = configured ? text_of(NAMESPACES "/%s", job->order->container_id) : SHIM_NETWORK;
     int before = open("/proc/self/ns/mnt", O_RDONLY | O_CLOEXEC);
     if (before < 0 || unshare(CLONE_NEWNS) != 0) return err_sys(err, errno, "making a mount namespace");
-    int rc = configured ? namespace_publish(path, err) : forwarding_pretend(job, err);
+    int rc = configured ? namespace_publish(path, err) : forwarding_pretend(err);
     if (rc == 0) rc = plugins_add(job, network, path, ret, err);
     if (setns(before, CLONE_NEWNS) == 0 && fchdir(job->dir_fd) == 0) return rc;
     return err_sys(err, errno, "returning to the container's mounts");

@@ -1,0 +1,1 @@
+conclave_test(test_roles_apart SOURCES test_roles_apart.c LIBS conclave_agent_network)
