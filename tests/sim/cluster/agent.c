@@ -183,6 +183,12 @@ static int holdings_send(void *ctx, const Conclave__Networks__Holdings *holdings
                             &holdings->base);
 }
 
+static int key_send(void *ctx, const Conclave__Networks__KeyHeld *held) {
+    const struct sim_agent *a = ctx;
+    return master_link_send(uplink_masters(a->uplink), LINK_BULK, CONCLAVE__LINK__FRAME_TYPE__NETWORK_KEY_HELD,
+                            &held->base);
+}
+
 static bool volumes_obey(void *ctx, const Conclave__Link__Fence *fence) {
     return master_link_obeys(uplink_masters(((struct sim_agent *)ctx)->uplink), fence);
 }
@@ -265,7 +271,7 @@ static int parts_open(struct sim_agent *a, struct machine *m, struct err *err) {
     if (rc != 0) return rc;
     struct net *net = net_open(loop);
     strays_look(a, m);
-    struct fabric_options fabric = {.send = holdings_send, .ctx = a};
+    struct fabric_options fabric = {.send = holdings_send, .send_key = key_send, .ctx = a};
     CHECK(ipv4_parse(m->h->address, strcspn(m->h->address, ":"), &fabric.host));
     if (networks_wanted(m->h->c)) a->fabric = fabric_open(&fabric);
     const struct uplink_options uplink = {.net = net,
