@@ -9,6 +9,7 @@ build=$1 file=$2 program=${3:-}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 root=$work/root
+ufw_profile=/etc/ufw/applications.d/conclave
 
 last_commit() { TZ=UTC git -C "$here" log -1 --date=format-local:%Y%m%d%H%M%S --format="$1" 2>/dev/null; }
 
@@ -42,6 +43,12 @@ stage() {
     unlink_source '\.\./' "$doc"/*/*.md
 }
 
+# firewalls_stage: puts the profile for ufw and the services for firewalld where these look for those of packages.
+firewalls_stage() {
+    install -D -m 644 "$here/firewalls/conclave.ufw" "$root$ufw_profile"
+    install -D -m 644 -t "$root/usr/lib/firewalld/services" "$here"/firewalls/*.xml
+}
+
 # unlink_source UP PAGE...: turns links that leave the manual into text. UP matches the way from the pages to its top.
 unlink_source() {
     sed -i -E -e 's,\]\(('"$1"')\.\./(LICENSE|README\.md),](\1\2,g' \
@@ -63,9 +70,11 @@ fill() {
 pack_deb() {
     local programs libraries
     stage /usr /lib/systemd/system
+    firewalls_stage
     mapfile -t programs < <(find "$root" -type f \( -path "$root/usr/bin/*" -o -name '*.so' \))
     libraries=$(python3 -B "$here/needs.py" depends "${programs[@]}")
     install -D -m 755 -t "$root/DEBIAN" "$here/postinst" "$here/prerm" "$here/postrm"
+    echo "$ufw_profile" >"$root/DEBIAN/conffiles"
     (cd "$root" && find lib usr -type f -print0 | sort -z | xargs -0 md5sum >DEBIAN/md5sums)
     fill control VERSION "$version" ARCHITECTURE "$architecture" MAINTAINER "$maintainer" \
         SIZE "$(du -sk "$root" | cut -f 1)" LIBRARIES "$libraries" >"$root/DEBIAN/control"
@@ -76,10 +85,12 @@ scriptlet() { sed 's/%/%%/g' "$here/$1"; }
 
 pack_rpm() {
     stage /usr /usr/lib/systemd/system
+    firewalls_stage
     mv "$root"/usr/share/zsh/{vendor-completions,site-functions}
     rm "$root/usr/share/doc/conclave/copyright" # It points to a file of Debian.
     find "$root/usr/lib/conclave" -name '*.so' -exec chmod 755 {} + # or rpm does not read what it needs
     find "$root" ! -type d -printf '/%P\n' -o -path "$root/*/conclave*" -printf '%%dir /%P\n' >"$work/files"
+    sed -i "s,^$ufw_profile$,%config(noreplace) &," "$work/files"
     fill conclave.spec VERSION "$version" MAINTAINER "$maintainer" FILES "$work/files" \
         POSTINST "$(scriptlet postinst)" PRERM "$(scriptlet prerm)" POSTRM "$(scriptlet postrm)" >"$work/conclave.spec"
     rpmbuild -bb --quiet --target "$processor-linux" --buildroot "$root" --dbpath "$work/db" \
@@ -93,6 +104,7 @@ pack_tarball() {
     rm "$top/share/doc/conclave/copyright"
     install -D -m 755 -t "$own" "$here"/{postinst,prerm,postrm} "$here/uninstall.sh"
     sed -i -E 's,/usr/(bin|share|share/doc)/conclave,/usr/local/\1/conclave,g' "$top"/lib/systemd/system/* "$own"/p*
+    install -D -m 644 -t "$top/share/conclave/firewalls" "$here"/firewalls/*
     : >"$own/files"
     find "$top" ! -type d -printf '%P\n' | sort -o "$own/files"
     install -m 755 -t "$top" "$here/install.sh"

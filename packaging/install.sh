@@ -32,4 +32,9 @@ while read -r file; do
     install -D -m "$mode" "$file" "/usr/local/$file.new"
     mv -f "/usr/local/$file.new" "/usr/local/$file"
 done <"$list"
+# Neither firewall looks below /usr/local. These copies are settings, so an upgrade and a removal leave them.
+offer() { [ -e "$2" ] || install -D -m 644 "share/conclave/firewalls/$1" "$2"; }
+offer conclave.ufw /etc/ufw/applications.d/conclave
+offer conclave-master.xml /etc/firewalld/services/conclave-master.xml
+offer conclave-agent.xml /etc/firewalld/services/conclave-agent.xml
 exec /usr/local/lib/conclave/postinst configure

@@ -4,5 +4,6 @@ foreach(name test_resolvers test_docker_run test_work_directories test_networks 
 endforeach()
 conclave_pytest(test_packets ../containers/test_packets.py 600)
 conclave_pytest(test_encryption ../containers/test_encryption.py 1200)
+conclave_pytest(test_firewalls ../containers/test_firewalls.py 900)
 set_tests_properties(test_lost_machines PROPERTIES LABELS integration RUN_SERIAL ON)
 conclave_pytest(test_dev_clusters test_dev_clusters.py 600)

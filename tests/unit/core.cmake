@@ -40,6 +40,7 @@ conclave_test(test_host_paths SOURCES test_host_paths.c LIBS conclave_state_worl
 conclave_test(test_addresses SOURCES test_addresses.c LIBS conclave_state_world conclave_scheduler)
 conclave_test(test_network_views SOURCES test_network_views.c LIBS conclave_state_world conclave_agent_network)
 conclave_test(test_gateways SOURCES test_gateways.c LIBS conclave_agent_network)
+conclave_test(test_firewall_advice SOURCES test_firewall_advice.c LIBS conclave_agent_network)
 conclave_test(test_verdicts SOURCES test_verdicts.c LIBS conclave_agent_network)
 conclave_test(test_order_bytes SOURCES test_order_bytes.c LIBS conclave_wire)
 conclave_test(test_canonical SOURCES test_canonical.c LIBS conclave_core conclave_wire)

@@ -187,6 +187,7 @@ int condition_make(const struct agent_profile *profile, const struct engine *eng
         alarm->code = unconst(of_network[i].code);
         alarm->text = unconst(of_network[i].text);
         alarm->next = unconst(of_network[i].next);
+        if (*of_network[i].long_next) alarm->long_next = unconst(of_network[i].long_next);
         pointers[condition.n_alarms++] = alarm;
     }
     condition.alarms = pointers;

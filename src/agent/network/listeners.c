@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "agent/network/kernel/sockets.h"
+#include "agent/network/public_addresses.h"
 
 #define TAKEN_MS    10000
 #define WORD_DIGITS 8
@@ -42,8 +43,9 @@ bool listener_read(const char *line, struct listener *ret) {
 
 /* `bound` is the address of the public port, as in its route. ruleset.c says which addresses 0 stands for. */
 static bool would_lose_clients(const struct topology *p, const struct listener *l, uint32_t bound) {
+    if (!l->ipv4 || !l->address) return l->ipv4 && public_addresses_here(&p->settings, bound);
+    if (!public_addresses_allow(&p->settings, bound, l->address)) return false;
     if (!bound && ipv4_is_loopback(p->host)) bound = p->host;
-    if (!l->ipv4 || !l->address) return l->ipv4;
     if (bound) return l->address == bound;
     return !topology_peer(p, l->address) && (!ipv4_is_loopback(l->address) || l->address == INADDR_LOOPBACK);
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "agent/network/private.h"
+#include "agent/network/public_addresses.h"
 
 static void copies_note(const struct topology *p, struct path_ends *ret) {
     for (const struct queue *q = p->copies.next; q != &p->copies; q = q->next) {
@@ -26,13 +27,14 @@ static void blocks_note(const struct topology *p, unsigned turn, struct path_end
 }
 
 /* Returns an address of the uplink at which a port with that address in its route answers, or 0. */
-static uint32_t uplink_address(const struct ifaddrs *all, const char *uplink, uint32_t bound) {
+static uint32_t uplink_address(const struct topology *p, const struct ifaddrs *all, const char *uplink,
+                               uint32_t bound) {
     for (const struct ifaddrs *i = all; i; i = i->ifa_next) {
         struct sockaddr_in in;
         if (!i->ifa_addr || i->ifa_addr->sa_family != AF_INET || strcmp(i->ifa_name, uplink) != 0) continue;
         memcpy(&in, i->ifa_addr, sizeof in);
         uint32_t address = ntohl(in.sin_addr.s_addr);
-        if (!bound || bound == address) return address;
+        if ((!bound || bound == address) && public_addresses_allow(&p->settings, bound, address)) return address;
     }
     return 0;
 }
@@ -52,7 +54,7 @@ static void public_port_note(const struct fabric *f, unsigned turn, struct path_
             if (!route->n_serving || !topology_opens(p, s, place) || slab_get(&p->ports_taken, route_port(route)))
                 continue;
             ret->public_port =
-                (struct socket_address){uplink_address(all, uplink, route->address), (uint16_t)route->port};
+                (struct socket_address){uplink_address(p, all, uplink, route->address), (uint16_t)route->port};
             ret->public_udp = route->udp;
         }
     }
@@ -68,7 +70,7 @@ void path_ends_probe(struct fabric *f) {
                              .tunnel_index = f->tunnel.index,
                              .tunnel_port = p->settings.tunnel_port};
     rules_table_name(p->tag, table);
-    if (!paths_judge(&f->paths, f->firewall_fd, table, ends.tunnel_port)) return;
+    if (!paths_judge(&f->paths, f->firewall_fd, table, &p->settings)) return;
     copies_note(p, &ends);
     blocks_note(p, f->paths.turn, &ends);
     public_port_note(f, f->paths.turn, &ends);

@@ -5,6 +5,7 @@
 
 #include "agent/network/firewall/probe_packet.h"
 #include "agent/network/kernel/connections.h"
+#include "agent/network/public_addresses.h"
 #include "agent/network/rules.h"
 
 static const char sets[] =
@@ -54,11 +55,11 @@ static const char guards[] =
  * its own, and name servers keep theirs. */
 static const char translations[] =
     "chain published {\n"
-    "  ip daddr . meta l4proto . th dport vmap @bound_ports\n"
+    "  ip daddr $PUBLIC_BOUND ip daddr . meta l4proto . th dport vmap @bound_ports\n"
     "  ip daddr $PRIVATE return\n"
     "  th dport 53 ip daddr & $BLOCK_MASK @blocks return\n"
     "  meta l4proto { tcp, udp } dnat ip addr . port to meta l4proto . th dport map @copy_ports\n"
-    "  meta l4proto . th dport vmap @open_ports\n"
+    "  ip daddr $PUBLIC meta l4proto . th dport vmap @open_ports\n"
     "}\n"
     "chain nat_in {\n"
     "  type nat hook prerouting priority -95;\n"
@@ -179,7 +180,7 @@ void ruleset_print(const struct topology *p, struct buf *ret) {
     bool shares = ipv4_is_loopback(p->host);
     char table[RULES_TABLE_BYTES];
     rules_table_name(p->tag, table);
-    probe_rules_print(table, p->tag, ret);
+    public_addresses_define(&p->settings, ret);
     range_define("POOL", p->settings.pool, ret);
     (void)buf_printf(ret, "define BLOCK_MASK = " IPV4_FORMAT "\n", IPV4_PARTS(block_of(UINT32_MAX)));
     if (shares)
@@ -192,6 +193,7 @@ void ruleset_print(const struct topology *p, struct buf *ret) {
                      p->tag);
     (void)buf_printf(ret, "define MARK_OF_ALL = 0x%x\ndefine MARKS_OF_OTHERS = 0x%x\n", MARK_OF_ALL, ~SOCKET_MARK_MASK);
     (void)buf_printf(ret, "define TUNNEL = \"" INTERFACE_TUNNEL "\"\ntable ip %s {\n%s", table, sets);
+    probe_rules_print(p->tag, ret);
     picks_print(ret);
     if (p->settings.roles_apart)
         (void)buf_printf(ret, tasks, shares ? "ip daddr . ip daddr @selves" : "ip daddr & $BLOCK_MASK @blocks");

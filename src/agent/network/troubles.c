@@ -21,6 +21,7 @@ static struct fabric_alarm *alarm_add(struct alarm_list *list, const char *code)
 
 static void host_judge(const struct fabric *f, struct alarm_list *list) {
     const struct err *failure = f->failure.code ? &f->failure : &f->tunnel_failure;
+    if (!failure->code && !topology_is_empty(&f->topology)) failure = &f->forwarding.failure;
     struct fabric_alarm *a;
     if (failure->code) {
         a = alarm_add(list, "NETWORK_FAILED");
@@ -36,6 +37,15 @@ static void host_judge(const struct fabric *f, struct alarm_list *list) {
             ipv4_ranges_overlap(range, f->topology.settings.pool) ? "network_pool" : "service_pool");
         SAY(a->next, "take the stacks down, give the pool an unused range with conclave config set, and bring them up");
     }
+}
+
+static void roles_judge(const struct fabric *f, struct alarm_list *list) {
+    const struct mark_groups *marks = f->options.marks;
+    if (topology_is_empty(&f->topology) || !f->topology.settings.roles_apart || !marks || marks->parent_fd) return;
+    struct fabric_alarm *a = alarm_add(list, "NETWORK_ROLES_NOT_APART");
+    SAY(a->text, "its tasks reach the networks of all roles, because their sockets get no marks: %.80s",
+        marks->failure.text);
+    SAY(a->next, "let the agent use bpf(2) and control groups of version 2, or drain the machine");
 }
 
 /* Commands that are cut short could do harm, so older masters get a pointer to them. */
@@ -93,6 +103,7 @@ static bool has_alarm(const struct fabric *f, const struct fabric_alarm *a) {
 void troubles_judge(struct fabric *f) {
     struct alarm_list list = {0};
     host_judge(f, &list);
+    roles_judge(f, &list);
     firewall_judge(f, &list);
     peers_judge(f, &list);
     ports_judge(f, &list);

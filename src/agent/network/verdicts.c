@@ -3,6 +3,8 @@
 
 #include <netinet/in.h>
 
+#include "agent/network/public_addresses.h"
+
 #define NAME_SERVER_PORT 53
 
 struct port_use {
@@ -97,12 +99,13 @@ static enum way way_of(const struct verdicts *v, struct socket_address called, b
         return ipv4_range_has(p->settings.service_pool, address) ? service_way(p, address, server) : WAY_NONE;
     const struct port_use *use = slab_get(&v->port_uses, port);
     if (!use) return WAY_NONE;
-    if (use->service && use->bound == address) return route_way(p, use->service, port, server);
+    bool allowed = public_addresses_allow(&p->settings, use->bound, address);
+    if (use->service && use->bound == address && allowed) return route_way(p, use->service, port, server);
     if (ipv4_is_loopback(p->host) ? address != p->host : ipv4_is_loopback(address) && address != INADDR_LOOPBACK)
         return WAY_NONE;
     if (called.port == NAME_SERVER_PORT && topology_peer(p, address)) return WAY_NONE;
     if (use->own_copy.address) return is_same(use->own_copy, server) ? WAY_SAME : WAY_OTHER;
-    return use->bound ? WAY_NONE : route_way(p, use->service, port, server);
+    return use->bound || !allowed ? WAY_NONE : route_way(p, use->service, port, server);
 }
 
 /* ---- verdicts ---- */

@@ -258,6 +258,7 @@ const struct check doctor_checks[] = {
     {"versions", doctor_versions},
     {"limits", limits_check},
     {"cgroups", cgroups_check},
+    {"ports", doctor_public_ports},
     {0},
 };
 

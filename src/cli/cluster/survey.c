@@ -101,6 +101,14 @@ static void agents_ask(struct survey *s, size_t most) {
     }
 }
 
+static void work_ask(struct survey *s) {
+    const char *leader = s->agents ? s->status->leader->http : NULL;
+    if (!leader) return;
+    s->config = message_ask(leader, "/conclave/v1/config", &conclave__admin__cluster_config__descriptor, &s->arena);
+    s->stacks =
+        message_ask(leader, "/conclave/v1/stacks?limit=10000", &conclave__catalog__stacks__descriptor, &s->arena);
+}
+
 /* Without the right to view the whole cluster, every host would look unreachable. */
 static bool right_missing(const struct options *o, struct err *err) {
     const struct request request = {.method = "GET", .path = "/conclave/v1/members", .timeout_ms = ANSWER_MS};
@@ -118,6 +126,7 @@ int survey_take(const struct options *o, size_t agents_max, struct survey *ret, 
     if (*connection_get()->token && right_missing(o, err)) return ERR_FORBIDDEN;
     masters_ask(ret);
     agents_ask(ret, agents_max < SURVEY_AGENTS_MAX ? agents_max : SURVEY_AGENTS_MAX);
+    work_ask(ret);
     return 0;
 }
 

@@ -5,6 +5,7 @@
 
 #include "cli/client/options.h"
 #include "conclave/admin.pb-c.h"
+#include "conclave/catalog.pb-c.h"
 #include "wire/arena.h"
 
 #define SURVEY_AGENTS_MAX 100
@@ -23,8 +24,10 @@ struct surveyed {
 
 struct survey {
     struct arena arena;
-    const Conclave__Admin__Status *status; /* of the cluster, as conclave status shows it */
-    const Conclave__Admin__Agents *agents; /* all of them, as the leader knows them; NULL without a leader */
+    const Conclave__Admin__Status *status;        /* of the cluster, as conclave status shows it */
+    const Conclave__Admin__Agents *agents;        /* all of them, as the leader knows them; NULL without a leader */
+    const Conclave__Admin__ClusterConfig *config; /* likewise */
+    const Conclave__Catalog__Stacks *stacks;      /* likewise */
     struct surveyed nodes[MASTERS_MAX + SURVEY_AGENTS_MAX]; /* the masters come first */
     size_t masters, count;
 };

@@ -33,7 +33,8 @@ static int take(const Conclave__Link__Condition *in, struct agent_condition *ret
     for (size_t i = 0; i < in->n_alarms; i++) {
         printable_copy(ret->alarms[i].code, sizeof ret->alarms[i].code, in->alarms[i]->code);
         printable_copy(ret->alarms[i].text, sizeof ret->alarms[i].text, in->alarms[i]->text);
-        printable_copy(ret->alarms[i].next, sizeof ret->alarms[i].next, in->alarms[i]->next);
+        printable_copy(ret->alarms[i].next, sizeof ret->alarms[i].next,
+                       in->alarms[i]->long_next ? in->alarms[i]->long_next : in->alarms[i]->next);
     }
     return 0;
 }

@@ -11,6 +11,7 @@
 #define OURS_NFT   "\"" INTERFACE_PREFIX "*\""
 #define OPENING    "run there as root: "
 #define NOT_KEPT   " # and add these rules to whatever loads that firewall"
+#define POLICY     "firewall-cmd --permanent --policy=conclave-%u"
 #define SEPARATOR  "; "
 #define TEXT_BYTES 16384
 
@@ -18,6 +19,7 @@ struct advice {
     const struct filters *filters;
     const struct advice_wanted *wanted;
     unsigned port; /* of the tunnel; 0: it needs no rule */
+    char pool[IPV4_TEXT_BYTES + 12];
     struct buf commands, names;
     bool kept; /* All outlasts a reload. */
 };
@@ -39,7 +41,7 @@ static void ufw_open(struct advice *a) {
     COMMAND(a, "ufw route prepend allow out on " OURS);
     COMMAND(a, "ufw prepend allow in on " OURS " to any port 53");
     if (a->port) COMMAND(a, "ufw prepend allow %u/udp", a->port);
-    if (a->wanted->hooks[FILTER_OUTPUT]) COMMAND(a, "ufw prepend allow out on " OURS);
+    if (a->wanted->hooks[FILTER_OUTPUT]) COMMAND(a, "ufw prepend allow out to %s", a->pool);
     if (a->wanted->hooks[FILTER_OUTPUT] && a->port) COMMAND(a, "ufw prepend allow out %u/udp", a->port);
     if (!a->wanted->pings) return;
     COMMAND(a, "sed -i '/^# End required lines/a -A ufw-before-input -i " INTERFACE_TUNNEL
@@ -53,10 +55,9 @@ static void firewalld_open(struct advice *a) {
     COMMAND(a, "firewall-cmd --permanent --zone=trusted --change-interface=" OURS);
     if (a->port) {
         COMMAND(a, "firewall-cmd --permanent --new-policy=conclave-%u", a->port);
-        COMMAND(a,
-                "firewall-cmd --permanent --policy=conclave-%u --add-ingress-zone=ANY --add-egress-zone=HOST "
-                "--add-port=%u/udp",
-                a->port, a->port);
+        COMMAND(a, POLICY " --add-ingress-zone=ANY", a->port);
+        COMMAND(a, POLICY " --add-egress-zone=HOST", a->port);
+        COMMAND(a, POLICY " --add-port=%u/udp", a->port, a->port);
     }
     COMMAND(a, "firewall-cmd --reload");
 }
@@ -72,14 +73,14 @@ static bool is_in_the_way(const struct advice *a, const struct filter_chain *c) 
 static void iptables_chain_open(struct advice *a, const struct filter_chain *c) {
     static const char *const matches[FILTER_HOOKS][4] = {
         [FILTER_FORWARD] = {"-i " OURS, "-o " OURS},
-        [FILTER_INPUT] = {"-i " OURS " -p udp --dport 53", "-i " OURS " -p tcp --dport 53", "-i " OURS " -p icmp"},
-        [FILTER_OUTPUT] = {"-o " OURS}};
+        [FILTER_INPUT] = {"-i " OURS " -p udp --dport 53", "-i " OURS " -p tcp --dport 53", "-i " OURS " -p icmp"}};
     char insert[3 * FILTER_NAME_BYTES];
     bool usual = !strcmp(c->table, "filter");
     (void)snprintf(insert, sizeof insert, "%s%s%s -I %s", a->filters->programs[c->kind], usual ? "" : " -t ",
                    usual ? "" : c->table, c->name);
     for (const char *const *match = matches[c->hook]; *match; match++)
         COMMAND(a, "%s %s -j ACCEPT", insert, *match);
+    if (c->hook == FILTER_OUTPUT) COMMAND(a, "%s -d %s -j ACCEPT", insert, a->pool);
     if (a->port && c->hook != FILTER_FORWARD) COMMAND(a, "%s -p udp --dport %u -j ACCEPT", insert, a->port);
 }
 
@@ -109,11 +110,12 @@ static void iptables_both_open(struct advice *a) {
 /* The same lines go to the kernel and to the end of the file, whose last line may lack its end. */
 static void nftables_chain_open(struct advice *a, const struct filter_chain *c) {
     static const char *const matches[FILTER_HOOKS] = {
-        [FILTER_FORWARD] = "'iifname " OURS_NFT "' 'oifname " OURS_NFT "'",
-        [FILTER_INPUT] = "'iifname " OURS_NFT " udp dport 53' 'iifname " OURS_NFT " tcp dport 53' 'iifname " OURS_NFT
+        [FILTER_FORWARD] = " 'iifname " OURS_NFT "' 'oifname " OURS_NFT "'",
+        [FILTER_INPUT] = " 'iifname " OURS_NFT " udp dport 53' 'iifname " OURS_NFT " tcp dport 53' 'iifname " OURS_NFT
                          " ip protocol icmp'",
-        [FILTER_OUTPUT] = "'oifname " OURS_NFT "'"};
-    COMMAND(a, "printf '\\ninsert rule %s %s %s %%s accept\\n' %s", c->family, c->table, c->name, matches[c->hook]);
+        [FILTER_OUTPUT] = ""};
+    COMMAND(a, "printf '\\ninsert rule %s %s %s %%s accept\\n'%s", c->family, c->table, c->name, matches[c->hook]);
+    if (c->hook == FILTER_OUTPUT) (void)buf_printf(&a->commands, " 'ip daddr %s'", a->pool);
     if (a->port && c->hook != FILTER_FORWARD) (void)buf_printf(&a->commands, " 'udp dport %u'", a->port);
     if (c->file) (void)buf_printf(&a->commands, " | tee -a %s", c->file);
     (void)buf_append_str(&a->commands, " | nft -f -");
@@ -132,7 +134,9 @@ static void nftables_open(struct advice *a) {
 void advice_make(const struct filters *f, const struct advice_wanted *wanted, char *ret_names, size_t names_size,
                  char ret[ADVICE_BYTES]) {
     struct advice a = {
-        .filters = f, .wanted = wanted, .port = wanted->tunnel_open ? 0 : wanted->tunnel_port, .kept = true};
+        .filters = f, .wanted = wanted, .port = wanted->tunnel_open ? 0 : wanted->settings->tunnel_port, .kept = true};
+    (void)snprintf(a.pool, sizeof a.pool, IPV4_FORMAT "/%u", IPV4_PARTS(wanted->settings->pool.base),
+                   (unsigned)wanted->settings->pool.bits);
     buf_init(&a.commands, TEXT_BYTES);
     buf_init(&a.names, TEXT_BYTES);
     if (f->ufw) ufw_open(&a);
@@ -148,7 +152,7 @@ void advice_make(const struct filters *f, const struct advice_wanted *wanted, ch
         (void)snprintf(ret, ADVICE_BYTES,
                        "let each firewall there accept what is forwarded from or to " OURS
                        ", DNS and pings on those interfaces, and the UDP port %u; see FIREWALLS.md",
-                       (unsigned)wanted->tunnel_port);
+                       (unsigned)wanted->settings->tunnel_port);
     buf_done(&a.commands);
     buf_done(&a.names);
 }

@@ -45,6 +45,8 @@ static const struct probe {
     {PATH_OUT, FILTER_FORWARD, COPY, OUTSIDE, IPPROTO_TCP, false},
     {PATH_OUT, FILTER_FORWARD, OUTSIDE, COPY, IPPROTO_UDP, true},
     {PATH_PUBLIC, FILTER_FORWARD, OUTSIDE, PUBLIC, IPPROTO_TCP, false},
+    {PATH_PUBLIC, FILTER_FORWARD, COPY, OUTSIDE, IPPROTO_UDP, true},
+    {PATH_PUBLIC, FILTER_FORWARD, PEER_COPY, OUTSIDE, IPPROTO_UDP, true},
     {PATH_NAMES, FILTER_INPUT, COPY, GATEWAY, IPPROTO_UDP, false},
     {PATH_NAMES, FILTER_INPUT, COPY, GATEWAY, IPPROTO_TCP, false},
     {PATH_NAMES, FILTER_OUTPUT, GATEWAY, COPY, IPPROTO_UDP, true},
@@ -94,7 +96,7 @@ static struct probe_packet packet_of(const struct probe *probe, const struct pat
                                      const uint32_t places[PLACES], unsigned number) {
     uint16_t client = (uint16_t)(PORT_FIRST + number % PORT_COUNT), server = port_of(probe->path, ends);
     bool needed = places[probe->from] && places[probe->to] && (probe->path != PATH_OUT || ends->copies_leave);
-    if (!needed) return (struct probe_packet){0};
+    if (!needed || (probe->path == PATH_PUBLIC && !places[PUBLIC])) return (struct probe_packet){0};
     return (struct probe_packet){.protocol = probe->path == PATH_PUBLIC && ends->public_udp ? (uint8_t)IPPROTO_UDP
                                                                                             : probe->protocol,
                                  .from = {places[probe->from], probe->answers ? server : client},
@@ -141,8 +143,8 @@ static void probe_judge(struct paths *p, size_t i, int fd, const char *table) {
     p->probes[i].packet.protocol = 0;
 }
 
-static void findings_describe(struct paths *p, int fd, uint32_t tunnel_port) {
-    struct advice_wanted wanted = {.tunnel_port = tunnel_port, .tunnel_open = true};
+static void findings_describe(struct paths *p, int fd, const struct network_settings *settings) {
+    struct advice_wanted wanted = {.settings = settings, .tunnel_open = true};
     struct filters filters;
     char names[48];
     bool named[PATHS] = {false};
@@ -161,7 +163,7 @@ static void findings_describe(struct paths *p, int fd, uint32_t tunnel_port) {
             len += (size_t)snprintf(p->text + len, sizeof p->text - len, "%s %s", count++ ? "," : ":", path_names[i]);
 }
 
-bool paths_judge(struct paths *p, int firewall_fd, const char *table, uint32_t tunnel_port) {
+bool paths_judge(struct paths *p, int firewall_fd, const char *table, const struct network_settings *settings) {
     unsigned missing = 0;
     bool alarms = false;
     for (size_t i = 0; i < PATH_PROBES; i++) {
@@ -170,7 +172,7 @@ bool paths_judge(struct paths *p, int firewall_fd, const char *table, uint32_t t
         alarms |= p->probes[i].misses >= MISSES_ALARM;
     }
     if (alarms && (!*p->text || missing != p->blocked || p->ticks % ADVICE_TICKS == 0))
-        findings_describe(p, firewall_fd, tunnel_port);
+        findings_describe(p, firewall_fd, settings);
     if (!alarms) *p->text = '\0';
     p->blocked = missing;
     bool due = p->ticks++ % QUIET_TICKS == 0;

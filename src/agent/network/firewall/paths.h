@@ -16,7 +16,7 @@
 #include "agent/network/firewall/advice.h"
 #include "agent/network/firewall/injector.h"
 
-#define PATH_PROBES 17
+#define PATH_PROBES 19
 
 struct path_ends { /* What is 0 or false is not probed. */
     const char *table, *tag;
@@ -47,7 +47,7 @@ struct paths { /* All zeros before the first call. */
 
 /* Call both once a second, while the table stands. The first judges the last probes, and returns whether the next ones
  * are due. The descriptors are sockets of NETLINK_ROUTE and NETLINK_NETFILTER. */
-bool paths_judge(struct paths *p, int firewall_fd, const char *table, uint32_t tunnel_port);
+bool paths_judge(struct paths *p, int firewall_fd, const char *table, const struct network_settings *settings);
 void paths_probe(struct paths *p, int routes_fd, int firewall_fd, const struct path_ends *ends);
 void paths_done(struct paths *p);
 

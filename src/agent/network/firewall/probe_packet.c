@@ -95,7 +95,7 @@ static const char rules[] =
     "  ip protocol icmp @th,288,32 $PROBE_MARK drop\n"
     "}\n";
 
-void probe_rules_print(const char *table, const char *tag, struct buf *ret) {
-    (void)buf_printf(ret, "define PROBE_MARK = %u\ndefine PROBE_OUTSIDE = " IPV4_FORMAT "\ntable ip %s {\n%s}\n",
-                     (unsigned)mark_of(tag), IPV4_PARTS(PROBE_OUTSIDE), table, rules);
+void probe_rules_print(const char *tag, struct buf *ret) {
+    (void)buf_printf(ret, "define PROBE_MARK = %u\ndefine PROBE_OUTSIDE = " IPV4_FORMAT "\n%s", (unsigned)mark_of(tag),
+                     IPV4_PARTS(PROBE_OUTSIDE), rules);
 }

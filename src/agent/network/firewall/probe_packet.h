@@ -28,9 +28,9 @@ void probe_packet_make(const struct probe_packet *p, const char *tag, uint8_t re
 /* Returns the element that the two sets have for it, for three seconds. */
 struct set_field probe_packet_key(const struct probe_packet *p);
 
-/* Appends a script that makes the sets and chains in that table, and defines $PROBE_MARK. The table's other chains must
+/* Appends the sets and chains inside the block of the table, and defines $PROBE_MARK. The table's other chains must
  * accept what has PROBE_MATCH. */
 #define PROBE_MATCH "ip ttl < 3 @th,64,32 $PROBE_MARK"
-void probe_rules_print(const char *table, const char *tag, struct buf *ret);
+void probe_rules_print(const char *tag, struct buf *ret);
 
 #endif

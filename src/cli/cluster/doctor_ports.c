@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The check of conclave doctor that says where the public ports of stacks are open. */
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/cluster/doctor.h"
+
+#define NAMED_MAX 4
+
+/* A port is [ADDRESS:]PORT:INSIDE[/udp]. Returns how many others can reach, and names the first few. */
+static size_t ports_name(const Conclave__Catalog__Stacks *all, struct buf *ret) {
+    size_t count = 0;
+    for (size_t i = 0; i < all->n_stacks; i++)
+        for (size_t k = 0; k < all->stacks[i]->n_public_ports; k++) {
+            const char *port = all->stacks[i]->public_ports[k], *inside = strrchr(port, ':');
+            if (!inside || !strncmp(port, "127.", strlen("127.")) || count++ >= NAMED_MAX) continue;
+            (void)buf_printf(ret, "%s%.*s%s of %.40s", count > 1 ? ", " : "", (int)(inside - port), port,
+                             inside + strcspn(inside, "/"), all->stacks[i]->name);
+        }
+    if (count > NAMED_MAX) (void)buf_printf(ret, " and %zu more", count - NAMED_MAX);
+    return count;
+}
+
+static void names_check(const struct survey *s, const char *limit, struct findings *f) {
+    struct buf names;
+    buf_init(&names, 1024);
+    if (ports_name(s->stacks, &names))
+        findings_add(f, VERDICT_NOTE,
+                     limit ? NULL
+                           : "to limit them to some addresses or machines: conclave config set public_addresses LIST",
+                     "public ports are open %s%.200s, even where a firewall's input chain drops them: %.*s",
+                     limit ? "only at " : "on every machine", limit ? limit : "", (int)names.len, (char *)names.data);
+    buf_done(&names);
+}
+
+void doctor_public_ports(const struct survey *s, struct findings *f) {
+    const char *limit = s->config ? s->config->public_addresses : NULL;
+    if (limit && (!*limit || strstr(limit, "0.0.0.0/0"))) limit = NULL;
+    if (!s->stacks) return;
+    names_check(s, limit, f);
+    findings_add(f, VERDICT_OK, NULL, "no stack opens a port on all machines");
+}
