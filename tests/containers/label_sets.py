@@ -76,17 +76,18 @@ TCP = """routers.t.tls.passthrough=true routers.t.entryPoints=db routers.t.middl
     services.t.loadBalancer.proxyProtocol.version=2 services.t.loadBalancer.terminationDelay=100
     services.t.loadBalancer.healthCheck.interval=1h services.t.loadBalancer.healthCheck.send=PING"""
 HOSTS = ["Host(`N`)", "Host (`N`)", 'host("N")', "HOST(`N.`,)", "Host/* a */(\n`N`)", "!!Host(`N`)", "((Host(`N`)))",
-         'Host("\\x68O")', 'Host("\\150O")', 'Host("\\u0048O")', "!(!Host(`N`) || Path(`/no`))", "Host(`N\r`)"]  # fmt: skip
+         'Host("\\x68O")', 'Host("\\150O")', 'Host("\\u0048O")', "!(!Host(`N`) || Path(`/no`))", "Host(`N\r`)"]
 TRUE = ["PathPrefix(`/`)", "Pathprefix(`/`)", "Method(`GET`)", "!Path(`/no`)", "ClientIP(`127.0.0.0/8`)",
         "PathRegexp(`^/[^)]*$`)", "!Header(`X-No`, `1`)", "!HeaderRegexp(`X-No`, `(a|b)`)", "!Query(`no`)",
-        "!QueryRegexp(`no`, `.`)", "HostRegexp(`example`)", "(Path(`/`) ||\n Path(`/b`))"]  # fmt: skip
-BAD_RULES = ["Host(`N`", "Host('N')", "Hots(`N`)", "hOst(`N`)", "Host(N)", "Host(`N`) &", "Host(`N`)\n&& Path(`/`)", "",
-             "Host(`N`) && Path(`a`)", "Host(``)", 'Host("N\\.")', "Host(`N`) && PathRegexp(`(`)", "Host(`N`) Path(`/`)",
-             "Host(`N`) && Header(`a`)", "Host(`N`) && ClientIP(`me`)", "Host(`N`) && Path(`/{a:(b)}`)"]  # fmt: skip
+        "!QueryRegexp(`no`, `.`)", "HostRegexp(`example`)", "(Path(`/`) ||\n Path(`/b`))"]
+BAD_RULES = ["Host(`N`", "Host('N')", "Hots(`N`)", "hOst(`N`)", "Host(N)", "Host(`N`) &", "Host(`N`)\n&& Path(`/`)",
+             "", "Host(`N`) && Path(`a`)", "Host(``)", 'Host("N\\.")', "Host(`N`) && PathRegexp(`(`)",
+             "Host(`N`) Path(`/`)",
+             "Host(`N`) && Header(`a`)", "Host(`N`) && ClientIP(`me`)", "Host(`N`) && Path(`/{a:(b)}`)"]
 ODD_VALUES = ["", " ", ",", "true", "false", "yes", "0", "-1", "1", "1.5", "1e3", "0x10", "1_000", "9" * 18, "9" * 20,
               "-" + "9" * 18, "1ns", "-1s", "1d", "2562048h", ".s", "null", "~", "[]", "{}", "║", "║x║y", "a║b", "\x7f",
               "\x85", "\u2028", "\ufffe", "\x01", "a\nb", '"', "\\", "(", "*", "%zz", "web", "base", "m0", "tree",
-              "web@http", "@", "a:b", "http://", "http://web:99999", "v2", "/", "500-", "0-999", "::/0"]  # fmt: skip
+              "web@http", "@", "a:b", "http://", "http://web:99999", "v2", "/", "500-", "0-999", "::/0"]
 ODD_ENDS = [".", ".x", "[0]", "[0].x", "[x]", "[0][0]", "..x", ".<<", "\t", "\x01", "é", ".a" * 60]
 ODD_KEYS = [MIDDLEWARE + "m0.plugin" + end for end in ("", ".p", ".p.a", ".p.a.b", ".p.a[0]", ".p.a[0].b", ".p.a[1][0]",
             ".p[0]", ".p.p", ".p.a.", ".P.A")] + [
@@ -100,7 +101,7 @@ ODD_KEYS = [MIDDLEWARE + "m0.plugin" + end for end in ("", ".p", ".p.a", ".p.a.b
     "traefik.udp.routers.u.entryPoints", "traefik.udp.services.u.loadBalancer.server.port",
     "traefik.udp.services.u.weighted.services[0].name", "traefik.tcp.services.t.weighted.services[0].name",
     "traefik.tcp.services.t.loadBalancer.proxyProtocol", "traefik.tcp.services.t.loadBalancer.healthCheck",
-]  # fmt: skip
+]
 
 
 def settings(prefix: str, text: str) -> Labels:
@@ -125,7 +126,8 @@ def valid(rng: random.Random, host: str) -> Labels:
     labels = {ROUTER + "site.rule": rule_of(rng, host), ROUTER + "site.service": "web"}
     labels |= {MIDDLEWARE + "base.headers.customResponseHeaders.X-Base": "1"}
     labels |= {SERVICE + "web.loadBalancer.server.port": "8000"}
-    labels |= some(rng, settings(SERVICE + "web.loadBalancer.", BALANCER)) | some(rng, settings(ROUTER + "site.", ROUTING))
+    labels |= some(rng, settings(SERVICE + "web.loadBalancer.", BALANCER))
+    labels |= some(rng, settings(ROUTER + "site.", ROUTING))
     names = [rng.choice(["base", "BASE", "base@docker", "base@swarm"])]
     for n, line in enumerate(rng.sample(MIDDLEWARES.replace("\n    ", " ").strip().splitlines(), rng.randrange(4))):
         sort, rest = line.split(" ", 1)

@@ -139,10 +139,8 @@ class Proxied:
         return "\n".join(json.loads(answer).get("notes", []))
 
     def rows(self) -> dict[str, dict]:
-        return {row["name"]: row for row in json.loads(self.ask("admin", "GET", f"{SERVICES}?limit=1000")[1])["services"]}
-
-    def served(self) -> dict:
-        return json.loads(self.ask("traefik", "GET", "/conclave/v1/traefik")[1])
+        listing = json.loads(self.ask("admin", "GET", f"{SERVICES}?limit=1000")[1])
+        return {row["name"]: row for row in listing["services"]}
 
     def get(self, host: str, path: str = "/", headers: dict[str, str] | None = None) -> tuple[int, str]:
         status, _, body = request(WEB, "GET", path, headers={"Host": host, **(headers or {})}, timeout=PATIENCE)

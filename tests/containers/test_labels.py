@@ -179,6 +179,7 @@ def test_a_mistyped_label_costs_only_the_routes_of_its_service(shop):
         (uses | {MIDDLEWARE + "auth.basicauht.users": USERS}, "did you mean basicAuth?"),
         (auth | {ROUTER + "admin.middleware": "auth"}, "did you mean middlewares?"),
         (auth | {ROUTER + "admin.middlewares": "atuh"}, "did you mean auth?"),
+        (auth | {ROUTER + "admin.middlewares": "auth@dokcer"}, "did you mean docker?"),
         (auth | {ROUTER + "amdin.middlewares": "auth"}, "did you mean the router admin?"),
         (auth | {"traefik.http.router.admin.middlewares": "auth"}, "did you mean routers?"),
         (auth | {"traefik.htpp.routers.admin.middlewares": "auth"}, "did you mean http?"),

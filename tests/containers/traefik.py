@@ -6,6 +6,7 @@ of its own, and asks masters that have TLS and users. The arguments are pytest's
 Traefik is fetched from conda-forge with micromamba, unless CONCLAVE_TRAEFIK names the program."""
 
 import functools
+import json
 import shutil
 import socket
 import ssl
@@ -136,6 +137,14 @@ def test_each_host_name_leads_to_its_stack_over_https_on_every_machine(hosts):
 def test_plain_http_is_sent_to_https(hosts):
     said = answer_with(" 301 ", hosts.agents[1].host, "red.example", False)
     assert "Location: https://red.example/cgi-bin/who\r\n" in said
+
+
+def test_a_stack_with_a_mistyped_label_runs_and_is_in_trouble(hosts):
+    hosts.up("other", SITE.replace("NAME", "other").replace("stsSeconds", "stsSecnods"))
+    (row,) = json.loads(hosts.cli("ps", "other-web", "-o", "json").stdout)["services"]
+    assert row["ready"] == 1 and row["trouble"] and "did you mean stsSeconds?" in row["reason"]
+    assert " 404 " in answer(hosts.agents[0].host, "other.example")
+    assert "blue-web." in answer(hosts.agents[0].host, "blue.example")
 
 
 def test_an_update_arrives_and_a_removed_stack_loses_its_name(hosts):

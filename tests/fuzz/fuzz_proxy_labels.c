@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Each line is a label, KEY=VALUE, and an empty line begins those of another role's service. Whatever the masters take of
- * them must become JSON for Traefik, because one service's fault would cost all others their routes. */
+ * Each line is a label, KEY=VALUE, and an empty line begins those of another role's service. What the masters take
+ * of them must become JSON for Traefik, because one service's fault would cost all others their routes. */
 #include "base/check.h"
 #include "command_make.h"
 #include "fuzz_text.h"

@@ -55,6 +55,7 @@ static bool text_same(const char *a, const char *b) {
 }
 
 bool proxy_labels_meet(const struct proxy_label *a, const struct proxy_label *b) {
+    CHECK(a->protocol && b->protocol);
     return a->name_len == b->name_len && a->kind == b->kind && *a->protocol == *b->protocol &&
            ascii_same(a->name, b->name, a->name_len);
 }
@@ -252,6 +253,7 @@ static bool router_check(struct proxy_set *set, struct proxy_object *router) {
         if (s->field->type == TYPE_RULE) rule = s;
         router->has_tls |= proxy_setting_begins(s, "tls") && !is_off(s);
     }
+    CHECK(router->label.protocol);
     router->rule.wide = true;
     if (*router->label.protocol == 'u') return true;
     if (rule) return rule_check(set, router, rule);

@@ -11,35 +11,39 @@
 
 typedef const struct proxy_field Fields[];
 
-// clang-format off
-#define ONE(words, of)           {.names = (words), .type = TYPE_##of}
-#define LIST(words, of)          {.names = (words), .type = TYPE_##of, .is_list = true}
-#define WITH(words, of, fields)  {.names = (words), .type = TYPE_##of, .inner = (fields)}
-#define GROUP(words, ...)        WITH(words, GROUP, ((Fields){__VA_ARGS__, {0}}))
-#define OPTIONAL(words, ...)     WITH(words, OPTIONAL, ((Fields){__VA_ARGS__, {0}}))
-#define ARRAY(words, ...)        WITH(words, ARRAY, ((Fields){__VA_ARGS__, {0}}))
-#define MAP(words, field)        WITH(words, MAP, ((Fields){field}))
-#define CHOICE(words, among)     {.names = (words), .type = TYPE_CHOICE, .choices = (among)}
-#define NUMBER(words, low, high) {.names = (words), .type = TYPE_NUMBER, .min = (low), .max = (high)}
-#define COUNT(words)             NUMBER(words, 0, INT64_MAX)
-#define LIMIT(words)             NUMBER(words, -1, INT64_MAX)
-#define STATUS(words)            NUMBER(words, 0, 999)
-#define WEIGHT                   NUMBER("weight", 0, INT32_MAX)
-#define PRIORITY                 NUMBER("priority", -INT64_MAX, INT64_MAX - 1000)
-#define SCHEME                   CHOICE("scheme", "http https h2c")
-#define CHECK_TIMES              ONE("interval unhealthyInterval", INTERVAL), ONE("timeout", DURATION)
-#define PASSES_HEALTH            WITH("healthCheck", OPTIONAL, nothing)
-#define ROUTER_TLS               ONE("options", OPTIONS), ONE("certResolver", TEXT), \
-                                 ARRAY("domains", ONE("main", DOMAIN), LIST("sans", DOMAIN))
-#define ROUTER                   LIST("entryPoints", TEXT), LIST("middlewares", MIDDLEWARE), ONE("service", SERVICE), \
-                                 ONE("rule", RULE), CHOICE("ruleSyntax", "v2 v3 default"), PRIORITY
-#define SUBJECT                  "country province locality organization commonName serialNumber domainComponent"
+#define ONE(words, of)                                                                                                 \
+    { .names = (words), .type = TYPE_##of }
+#define LIST(words, of)                                                                                                \
+    { .names = (words), .type = TYPE_##of, .is_list = true }
+#define WITH(words, of, fields)                                                                                        \
+    { .names = (words), .type = TYPE_##of, .inner = (fields) }
+#define GROUP(words, ...)    WITH(words, GROUP, ((Fields){__VA_ARGS__, {0}}))
+#define OPTIONAL(words, ...) WITH(words, OPTIONAL, ((Fields){__VA_ARGS__, {0}}))
+#define ARRAY(words, ...)    WITH(words, ARRAY, ((Fields){__VA_ARGS__, {0}}))
+#define MAP(words, field)    WITH(words, MAP, ((Fields){field}))
+#define CHOICE(words, among)                                                                                           \
+    { .names = (words), .type = TYPE_CHOICE, .choices = (among) }
+#define NUMBER(words, low, high)                                                                                       \
+    { .names = (words), .type = TYPE_NUMBER, .min = (low), .max = (high) }
+#define COUNT(words)  NUMBER(words, 0, INT64_MAX)
+#define LIMIT(words)  NUMBER(words, -1, INT64_MAX)
+#define STATUS(words) NUMBER(words, 0, 999)
+#define WEIGHT        NUMBER("weight", 0, INT32_MAX)
+#define PRIORITY      NUMBER("priority", -INT64_MAX, INT64_MAX - 1000)
+#define SCHEME        CHOICE("scheme", "http https h2c")
+#define CHECK_TIMES   ONE("interval unhealthyInterval", INTERVAL), ONE("timeout", DURATION)
+#define PASSES_HEALTH WITH("healthCheck", OPTIONAL, nothing)
+#define ROUTER_TLS                                                                                                     \
+    ONE("options", OPTIONS), ONE("certResolver", TEXT), ARRAY("domains", ONE("main", DOMAIN), LIST("sans", DOMAIN))
+#define ROUTER                                                                                                         \
+    LIST("entryPoints", TEXT), LIST("middlewares", MIDDLEWARE), ONE("service", SERVICE), ONE("rule", RULE),            \
+        CHOICE("ruleSyntax", "v2 v3 default"), PRIORITY
+#define SUBJECT "country province locality organization commonName serialNumber domainComponent"
 
 static Fields nothing = {{0}};
-static Fields sticky = {
-    OPTIONAL("cookie", ONE("name sameSite path domain", TEXT), ONE("secure httpOnly", BOOL),
-             NUMBER("maxAge", -INT64_MAX, INT64_MAX)),
-    {0}};
+static Fields sticky = {OPTIONAL("cookie", ONE("name sameSite path domain", TEXT), ONE("secure httpOnly", BOOL),
+                                 NUMBER("maxAge", -INT64_MAX, INT64_MAX)),
+                        {0}};
 static Fields shares = {ONE("name", SERVICE), WEIGHT, {0}};
 static Fields ip_strategy = {COUNT("depth"), LIST("excludedIPs", NETWORK), NUMBER("ipv6Subnet", 0, 128), {0}};
 static Fields source = {
@@ -56,15 +60,13 @@ static Fields http_service = {
     LIST("middlewares", MIDDLEWARE),
     GROUP("loadBalancer",
           GROUP("server", NUMBER("port", 1, 65535), SCHEME, ONE("url", URL), WEIGHT, ONE("preservePath", BOOL)),
-          ARRAY("servers", ONE("url", URL), WEIGHT, ONE("preservePath", BOOL)),
-          WITH("sticky", OPTIONAL, sticky),
+          ARRAY("servers", ONE("url", URL), WEIGHT, ONE("preservePath", BOOL)), WITH("sticky", OPTIONAL, sticky),
           CHOICE("strategy", "wrr p2c hrw leasttime"),
           GROUP("healthCheck", SCHEME, CHOICE("mode", "http grpc"), ONE("path", PATH), ONE("method hostname", TEXT),
                 STATUS("status"), NUMBER("port", 0, 65535), CHECK_TIMES, ONE("followRedirects", BOOL),
                 MAP("headers", ONE("", TEXT))),
           GROUP("passiveHealthCheck", ONE("failureWindow", DURATION), COUNT("maxFailedAttempts")),
-          ONE("passHostHeader", BOOL),
-          GROUP("responseForwarding", ONE("flushInterval", DURATION)),
+          ONE("passHostHeader", BOOL), GROUP("responseForwarding", ONE("flushInterval", DURATION)),
           ONE("serversTransport", OPTIONS)),
     GROUP("weighted", WITH("services", ARRAY, shares), WITH("sticky", GROUP, sticky), PASSES_HEALTH),
     GROUP("highestRandomWeight", WITH("services", ARRAY, shares), PASSES_HEALTH),
@@ -77,14 +79,17 @@ static Fields http_service = {
 static Fields headers = {
     MAP("customRequestHeaders customResponseHeaders sslProxyHeaders", ONE("", TEXT)),
     ONE("accessControlAllowCredentials addVaryHeader stsIncludeSubdomains stsPreload forceSTSHeader frameDeny "
-        "contentTypeNosniff browserXssFilter isDevelopment sslRedirect sslTemporaryRedirect sslForceHost", BOOL),
+        "contentTypeNosniff browserXssFilter isDevelopment sslRedirect sslTemporaryRedirect sslForceHost",
+        BOOL),
     LIST("accessControlAllowHeaders accessControlAllowMethods accessControlAllowOriginList accessControlExposeHeaders "
-         "allowedHosts hostsProxyHeaders", TEXT),
+         "allowedHosts hostsProxyHeaders",
+         TEXT),
     LIST("accessControlAllowOriginListRegex", REGEX),
     LIMIT("accessControlMaxAge"),
     COUNT("stsSeconds"),
     ONE("customFrameOptionsValue customBrowserXSSValue contentSecurityPolicy contentSecurityPolicyReportOnly "
-        "publicKey referrerPolicy permissionsPolicy featurePolicy sslHost", TEXT),
+        "publicKey referrerPolicy permissionsPolicy featurePolicy sslHost",
+        TEXT),
     {0}};
 
 static Fields http_middleware = {
@@ -101,7 +106,8 @@ static Fields http_middleware = {
     OPTIONAL("contentType", ONE("autoDetect", BOOL)),
     GROUP("encodedCharacters",
           ONE("allowEncodedSlash allowEncodedBackSlash allowEncodedNullCharacter allowEncodedSemicolon "
-              "allowEncodedPercent allowEncodedQuestionMark allowEncodedHash", BOOL)),
+              "allowEncodedPercent allowEncodedQuestionMark allowEncodedHash",
+              BOOL)),
     GROUP("errors", LIST("status", STATUSES), MAP("statusRewrites", STATUS("")), ONE("service", SERVICE),
           ONE("query", TEXT), LIST("errorRequestHeaders", TEXT)),
     GROUP("forwardAuth", ONE("address", URL),
@@ -138,12 +144,9 @@ static Fields http_middleware = {
 
 static Fields tcp_router = {ROUTER, OPTIONAL("tls", ONE("passthrough", BOOL), ROUTER_TLS), {0}};
 static Fields tcp_service = {
-    GROUP("loadBalancer",
-          GROUP("server", NUMBER("port", 1, 65535), ONE("tls", BOOL), ONE("address", IGNORED)),
-          ARRAY("servers", ONE("address", ADDRESS), ONE("tls", BOOL)),
-          ONE("serversTransport", OPTIONS),
-          OPTIONAL("proxyProtocol", NUMBER("version", 1, 2)),
-          NUMBER("terminationDelay", -INT32_MAX, INT32_MAX),
+    GROUP("loadBalancer", GROUP("server", NUMBER("port", 1, 65535), ONE("tls", BOOL), ONE("address", IGNORED)),
+          ARRAY("servers", ONE("address", ADDRESS), ONE("tls", BOOL)), ONE("serversTransport", OPTIONS),
+          OPTIONAL("proxyProtocol", NUMBER("version", 1, 2)), NUMBER("terminationDelay", -INT32_MAX, INT32_MAX),
           OPTIONAL("healthCheck", NUMBER("port", 0, 65535), ONE("send expect", TEXT), CHECK_TIMES)),
     GROUP("weighted", WITH("services", ARRAY, shares), PASSES_HEALTH),
     {0}};
@@ -151,12 +154,10 @@ static Fields tcp_middleware = {
     GROUP("inFlightConn", COUNT("amount")), GROUP("ipAllowList ipWhiteList", LIST("sourceRange", NETWORK)), {0}};
 
 static Fields udp_router = {LIST("entryPoints", TEXT), ONE("service", SERVICE), {0}};
-static Fields udp_service = {
-    GROUP("loadBalancer", GROUP("server", NUMBER("port", 1, 65535), ONE("address", IGNORED)),
-          ARRAY("servers", ONE("address", ADDRESS))),
-    GROUP("weighted", WITH("services", ARRAY, shares)),
-    {0}};
-// clang-format on
+static Fields udp_service = {GROUP("loadBalancer", GROUP("server", NUMBER("port", 1, 65535), ONE("address", IGNORED)),
+                                   ARRAY("servers", ONE("address", ADDRESS))),
+                             GROUP("weighted", WITH("services", ARRAY, shares)),
+                             {0}};
 
 static const struct proxy_field *fields_of(const struct proxy_label *label) {
     static const struct proxy_field *const all[][3] = {{http_router, http_service, http_middleware},

@@ -254,8 +254,26 @@ static const char *item_lack(const struct proxy_field *field, struct proxy_span 
     }
 }
 
+/* Traefik has more providers, so only a name that is near to one of the usual ones is wrong. */
+static bool provider_check(struct proxy_span item, char *why) {
+    static const char usual[] = "docker swarm file internal http";
+    const char *at = memchr(item.at, '@', item.len);
+    struct proxy_guess guess = {0};
+    if (!at) return true;
+    struct proxy_span provider = after(item, (size_t)(at + 1 - item.at));
+    while (provider.len && provider.at[provider.len - 1] == ' ')
+        provider.len--;
+    proxy_guess_among(&guess, provider.at, provider.len, usual, strlen(usual));
+    if (!guess.word || is_exactly_among(provider, usual)) return true;
+    (void)snprintf(why, PROXY_WHY_BYTES, "names the unknown provider '%.*s'; did you mean %.*s?", (int)provider.len,
+                   provider.at, guess.len, guess.word);
+    return false;
+}
+
 bool proxy_value_valid(const struct proxy_field *field, const char *value, char why[PROXY_WHY_BYTES]) {
+    bool has_provider = field->type == TYPE_SERVICE || field->type == TYPE_MIDDLEWARE || field->type == TYPE_OPTIONS;
     for (struct proxy_span item = {0}; proxy_item_next(field, value, &item);) {
+        if (has_provider && !provider_check(item, why)) return false;
         const char *lack = item_lack(field, item);
         if (!lack) continue;
         if (field->type == TYPE_NUMBER && field->max < INT32_MAX)

@@ -14,7 +14,7 @@ struct proxy_span {
 bool proxy_text_passes(const char *text);
 /* Finds the next item of a list, or a plain value as the only one. *item begins as all zeros. */
 bool proxy_item_next(const struct proxy_field *field, const char *value, struct proxy_span *item);
-/* Does not look into rules and references. With false, `why` says what it must be. */
+/* Does not look into rules, nor whether a name is defined. With false, `why` says what it must be. */
 bool proxy_value_valid(const struct proxy_field *field, const char *value, char why[PROXY_WHY_BYTES]);
 /* Reads a value as Go does. Returns 1, 0, or -1 for what is neither true nor false. */
 int proxy_bool(const char *value);

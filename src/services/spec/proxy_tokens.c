@@ -82,7 +82,7 @@ void rule_token_next(struct rule_token *t) {
 static bool digits_take(const char **at, unsigned count, uint32_t base, uint32_t *ret) {
     *ret = 0;
     for (unsigned i = 0; i < count; i++, ++*at) {
-        int c = **at, small = c | 0x20;
+        int c = (uint8_t)(*at)[0], small = c | 0x20;
         uint32_t digit = c >= '0' && c <= '9'           ? (uint32_t)(c - '0')
                          : small >= 'a' && small <= 'f' ? (uint32_t)(small - 'a' + 10)
                                                         : base;

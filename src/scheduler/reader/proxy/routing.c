@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/ipv4.h"
 #include "scheduler/reader/proxy/addresses.h"
+#include "wire/overlay/netview.h"
 
 /* Traefik builds an object anew for each reference to it. A circle or a long cascade would end or stall the proxy. */
 #define HEIGHT_MAX   12
@@ -56,35 +57,31 @@ bool routing_has_lost(struct routing *r, const struct site *site, const char *ho
 static struct site *site_new(struct routing *r, struct proxy_user user, uint64_t number) {
     struct site *site = malloc(sizeof *site);
     CHECK(site);
-    *site = (struct site){.user = user, .number = number, .next = r->sites};
+    *site = (struct site){.user = user, .number = number};
     proxy_set_read(user.spec, &site->set);
     site->verdicts = calloc(site->set.object_count + 1, sizeof *site->verdicts);
     CHECK(site->verdicts);
-    return r->sites = site;
+    r->sites = array_grow(r->sites, r->site_count, sizeof(struct site *));
+    return r->sites[r->site_count++] = site;
 }
 
-static struct site *site_at(uint64_t value) {
-    return (struct site *)(uintptr_t)value; // NOLINT(performance-no-int-to-ptr): struct map keeps numbers
-}
-
-static bool has_number(const void *unused, const void *number, uint64_t site) {
-    (void)unused;
-    return site_at(site)->number == *(const uint64_t *)number;
+static bool has_number(const void *sites, const void *number, uint64_t place) {
+    return ((struct site *const *)sites)[place - 1]->number == *(const uint64_t *)number;
 }
 
 /* Only a plan can get NULL. */
 static struct site *site_of(struct routing *r, const struct service *s) {
     if (r->planned && !strcmp(s->name, r->planned->user.name)) return r->planned;
     uint64_t hash = hash64_of(&s->number, sizeof s->number);
-    struct site *site = site_at(map_get(&r->by_number, hash, has_number, NULL, &s->number));
-    if (site) return site;
-    if (r->planned && map_count(&r->by_number) == PLAN_SITES) {
+    uint64_t place = map_get(&r->by_number, hash, has_number, r->sites, &s->number);
+    if (place) return r->sites[place - 1];
+    if (r->planned && r->site_count > PLAN_SITES) {
         r->directory.is_incomplete = r->has_directory = true;
         return NULL;
     }
-    site =
-        site_new(r, (struct proxy_user){s->name, s->framework, state_version(r->state, s->version)->parsed}, s->number);
-    map_put(&r->by_number, hash, (uintptr_t)site);
+    const struct proxy_user user = {s->name, s->framework, state_version(r->state, s->version)->parsed};
+    struct site *site = site_new(r, user, s->number);
+    map_put(&r->by_number, hash, r->site_count);
     return site;
 }
 
@@ -104,12 +101,12 @@ bool routing_is_short(const struct state *state, const struct service *one) {
 }
 
 void routing_done(struct routing *r) {
-    for (struct site *site = r->sites, *next; site; site = next) {
-        next = site->next;
-        proxy_set_done(&site->set);
-        free(site->verdicts);
-        free(site);
+    for (size_t i = 0; i < r->site_count; i++) {
+        proxy_set_done(&r->sites[i]->set);
+        free(r->sites[i]->verdicts);
+        free(r->sites[i]);
     }
+    free(r->sites);
     map_done(&r->by_number);
     proxy_directory_done(&r->directory);
     host_owners_done(&r->owners);
@@ -193,7 +190,7 @@ static void target_refuse(struct routing *r, struct site *site, const struct pro
     int len = item.len < 70 ? (int)item.len : 70;
     if (t->kind == TARGET_NOT_OWN) {
         proxy_set_note(&site->set, COSTS_TROUBLE, setting->key, "names %.*s, " NOT_OWN, len, item.at);
-    } else if (t->kind == TARGET_FOUND) {
+    } else if (t->object) {
         proxy_set_note(&site->set, COSTS_TROUBLE, setting->key, "names %.*s, which has a wrong label in %s", len,
                        item.at, t->site->user.name);
     } else {

@@ -17,12 +17,12 @@ struct site { /* the labels of one service */
     struct object_verdict *verdicts;
     uint64_t number;
     bool judged, guard_lost;
-    struct site *next;
 };
 
 struct routing { /* begins as {.state = the state}; the rest is private */
     const struct state *state;
-    struct site *sites, *planned;
+    struct site **sites, *planned;
+    size_t site_count;
     struct map by_number;
     struct proxy_directory directory;
     struct host_owners owners;
