@@ -29,6 +29,11 @@ class EncryptedHosts(Hosts):
     def is_encrypted(self, agent: Node) -> bool:
         return "vxlan" not in (shown := self.on(agent, "ip", "-d", "link", "show", "up")) and "cnv-tunnel" in shown
 
+    def encryption_await(self) -> None:
+        """Turns it on as soon as the leader knows that all agents can."""
+        ask = functools.partial(self.cli, "config", "set", "encryption", "on", status=None)
+        wait_until("agents that can encrypt", PATIENCE, lambda: ask().returncode == 0, 0.3)
+
     def encryption_set(self, on: bool, agents: list) -> None:
         """Returns when these machines have the other tunnel."""
         self.cli("config", "set", "encryption", "on" if on else "off")

@@ -29,7 +29,10 @@ ip netns exec host{own} sh -ec '
   wg genkey | wg set plain{own} listen-port 51820 private-key /dev/stdin
   ip address add 10.78.0.{own}/24 dev plain{own}; ip link set plain{own} up mtu 1440'
 """
-PEER = "wg set plain{own} peer $(wg show plain{other} public-key) endpoint {net}.20{other}:51820 allowed-ips 10.78.0.0/24"
+PEER = """
+key=$(wg show plain{other} public-key)
+wg set plain{own} peer $key endpoint {net}.20{other}:51820 allowed-ips 10.78.0.0/24
+"""
 
 
 def bytes_a_second(report: str) -> float:
@@ -41,7 +44,7 @@ def main() -> int:
         sys.exit("this kernel has WireGuard, so the agents would not use wireguard-go")
     enter("encrypted_tunnel")
     with EncryptedHosts(agents=2) as hosts:
-        wait_until("encryption", PATIENCE, lambda: not hosts.cli("config", "set", "encryption", "on", status=None).returncode)
+        hosts.encryption_await()
         hosts.up("bench", STACK)
         assert all(map(hosts.wireguard_go, hosts.agents))
         for script in HOST, PEER:

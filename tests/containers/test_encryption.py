@@ -265,7 +265,7 @@ def test_an_agent_that_cannot_encrypt_gets_no_copies_and_says_why(encrypted):
     hosts.encryption_set(False, hosts.agents[:3])
     assert "a4 cannot encrypt" in hosts.cli("config", "set", "encryption", "on", status=1).stderr
     (tools / "wireguard-go").symlink_to("/usr/bin/wireguard-go")
-    wait_until("it can", PATIENCE, lambda: not hosts.cli("config", "set", "encryption", "on", status=None).returncode, 0.5)
+    hosts.encryption_await()
     wait_until("its copy", PATIENCE, lambda: hosts.copies("ends-a4") and hosts.is_encrypted(late), 0.3)
     with echo(hosts, "a4", "a1"):
         hosts.calm()

@@ -114,7 +114,8 @@ def test_the_kernel_encrypts_the_shop(joined, tmp_path):
         return b"known-customer" in frames or b"item=tea" in frames
 
     def received_after_forging(text: str) -> list:
-        ends = (copy("echo-client")["network_address"], CLIENT_PORT), (copy("echo-server")["network_address"], SERVER_PORT)
+        client, server = (copy(f"echo-{end}")["network_address"] for end in ("client", "server"))
+        ends = (client, CLIENT_PORT), (server, SERVER_PORT)
         stranger = Stranger()
         for _ in range(5):
             stranger.send_tunnelled(udp_packet(*ends, f"{text}-tunnelled".encode()), third.address, second.address)

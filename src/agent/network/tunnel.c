@@ -257,7 +257,8 @@ static int peers_follow(struct tunnel *t, int fd, const struct topology *p, cons
 }
 
 /* Two machines that learn of a key at the same moment may begin their handshakes at once, and then both fail. A peer
- * that is added anew begins another. The machine with the lower key does so after one lost ping, the other after two. */
+ * that is added anew begins another. The machine with the lower key does so after one lost ping, the other after
+ * two. */
 static void handshakes_hasten(struct tunnel *t, const struct topology *p, const struct tunnel_means *means) {
     struct wireguard_change c;
     uint64_t now_ms = clock_mono_ms();

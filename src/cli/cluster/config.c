@@ -129,7 +129,8 @@ int config_get_main(int argc, char **argv) {
     return rc ? fail(&err) : 0;
 }
 
-/* Reads a number, or on and off for the key encryption. It may have a unit if the key ends in _ms (20s) or in _bytes (2G). */
+/* Reads a number, or on and off for the key encryption. It may have a unit if the key ends in _ms (20s) or in _bytes
+ * (2G). */
 static bool number_read(const char *key, const char *value, uint64_t *ret) {
     static const char units[] = "KMGT";
     const char *end = strrchr(key, '_');

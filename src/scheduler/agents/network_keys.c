@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The agents' keys for WireGuard. An agent says which key it has and whether it can encrypt, and the leader orders a new
- * key when the setting key_generation has changed. networks.c brings the key into the agent's blocks. */
+ * The agents' keys for WireGuard. An agent says which key it has and whether it can encrypt, and the leader orders a
+ * new key when the setting key_generation has changed. networks.c brings the key into the agent's blocks. */
 #include <string.h>
 
 #include "scheduler/agents/agent_condition.h"

@@ -48,6 +48,13 @@ const struct stack_key stack_volume_keys[] = {
 
 #define OWN_ADDRESSES "the cluster gives out the addresses, so remove it and use the service's name"
 
+/* As in Docker, the key counts with any value or none. Only a plain no is taken at its word. */
+bool stack_options_encrypt(const struct tree_item *options) {
+    const struct tree_item *encrypted =
+        options && options->value->kind == TREE_MAP ? tree_find(options->value, "encrypted") : NULL;
+    return encrypted && !(encrypted->value->kind == TREE_TEXT && stack_is_among(encrypted->value->text, NO));
+}
+
 static void network_options_read(struct stack_reader *r, const struct tree_item *item) {
     if (!stack_options_encrypt(item))
         stack_note(r, item, "this has no effect, because all networks are built in the same way");

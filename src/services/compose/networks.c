@@ -52,14 +52,6 @@ static void network_add(struct stack_reader *r, const char *name) {
     }
 }
 
-/* As in Docker, the key counts with any value or none. Only a plain no is taken at its word. */
-bool stack_options_encrypt(const struct tree_item *options) {
-    const struct tree_item *encrypted =
-        options && options->value->kind == TREE_MAP ? tree_find(options->value, "encrypted") : NULL;
-    return encrypted &&
-           !(encrypted->value->kind == TREE_TEXT && stack_is_among(encrypted->value->text, "|false|no|n|off|"));
-}
-
 /* `settings` may be NULL. Returns whether the network leads outside. */
 static bool network_join(struct stack_reader *r, const struct tree_item *item, const char *key,
                          const struct tree_item *settings) {

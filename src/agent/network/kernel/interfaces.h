@@ -42,7 +42,8 @@ int interface_address_remove(int fd, uint32_t index, uint32_t address);
 /* `gateway` is 0 for addresses on the link itself. */
 int route_add(int fd, struct ipv4_range to, uint32_t gateway, uint32_t index);
 
-/* Sends a block of addresses through the tunnel to that host. `host` is 0 for WireGuard, which knows the hosts itself. */
+/* Sends a block of addresses through the tunnel to that host. `host` is 0 for WireGuard, which knows the hosts
+ * itself. */
 int tunnel_route_add(int fd, uint32_t index, uint32_t block, uint32_t host);
 /* `host` is 0 if another block still leads there. */
 void tunnel_route_remove(int fd, uint32_t index, uint32_t block, uint32_t host);
