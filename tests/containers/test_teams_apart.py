@@ -154,7 +154,7 @@ def test_the_download_of_a_confined_app_reaches_no_other_role(hosts, registry):
 def test_an_administrator_lets_a_service_reach_all_roles(hosts):
     targets = addresses(hosts, "shop-db") + addresses(hosts, "shop-web")[:1]
     path = plain("proxy", "exec sleep 1000", "other", **{"x-all-networks": True})
-    assert "'admin' for x-all-networks" in hosts.cluster.cli(hosts.eve, "up", "-f", path, status=1).stderr
+    assert "only an administrator sets it" in hosts.cluster.cli(hosts.eve, "up", "-f", path, status=1).stderr
     hosts.cli("up", "-f", path)
     edge = f"services: {{p: {{{USUAL}, x-role: other, KEY {PLACED.format('a1')}}}}}"
     hosts.up("edge", edge.replace("KEY", ""))

@@ -94,6 +94,13 @@ def test_the_limit_of_memory_binds(host):
     run(host, "--mem 64", hog(40))
 
 
+@pytest.mark.short
+def test_the_sockets_of_a_task_have_the_mark_of_its_role(host):
+    line = "python3 -S -c 'import _socket as s; print(s.socket().getsockopt(s.SOL_SOCKET, s.SO_MARK))'"
+    marks = [int(run(host, f"--user nobody --role {role}", line).out) for role in ("one", "two", "one")]
+    assert 0 not in marks and marks[0] == marks[2] != marks[1]
+
+
 def test_an_image_without_a_setting_shares_the_agents_memory_and_goes_first(fresh_host):
     host = fresh_host
     host.run("systemctl set-environment CONCLAVE_RESOURCES=mem:200 && systemctl restart conclave-agent")

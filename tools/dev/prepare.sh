@@ -17,6 +17,7 @@ integration)
     bash tools/dev/promtool.sh prometheus >/dev/null
     bash tools/dev/compose_schema.sh >/dev/null
     bash tools/dev/marathon_client.sh >/dev/null
+    bash tools/dev/old_nft.sh >/dev/null
     ;;
 asan-clusters) bash tools/dev/promtool.sh >/dev/null ;;
 clients) bash tests/clients/install.sh "${@/#/--client=}" ;;

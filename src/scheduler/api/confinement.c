@@ -95,6 +95,7 @@ int confinement_of_task(const struct caller *caller, const char *role, const cha
 int confinement_of_spec(const struct caller *caller, const char *role, const Conclave__Services__Spec *stored,
                         Conclave__Services__Spec *spec, struct err *err) {
     bool only_images = caller_runs_images(caller, role) && !caller_runs(caller, role, "root");
+    if (spec->all_networks && !caller_may(caller, RIGHT_ADMIN)) return run_rights_spec(caller, role, spec, err);
     if (spec->has_confined && !spec->confined && only_images && run_rights_spec(caller, role, spec, NULL) != 0)
         return err_set(err, ERR_FORBIDDEN,
                        "x-confined: false frees the image from confinement, and '%s' may only 'run %.50s in images': "
