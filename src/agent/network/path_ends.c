@@ -68,7 +68,8 @@ void path_ends_probe(struct fabric *f) {
                              .tag = p->tag,
                              .host = p->host,
                              .tunnel_index = f->tunnel.index,
-                             .tunnel_port = p->settings.tunnel_port};
+                             .tunnel_port = p->settings.tunnel_port,
+                             .encrypted = p->settings.encrypted};
     rules_table_name(p->tag, table);
     if (!paths_judge(&f->paths, f->firewall_fd, table, &p->settings)) return;
     copies_note(p, &ends);

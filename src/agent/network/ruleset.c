@@ -41,6 +41,7 @@ static const char guards[] =
     "  type filter hook prerouting priority -300;\n"
     "  iifname $OURS goto guard_ours\n"
     "  udp dport $TUNNEL_PORT @th,96,24 $VNI goto guard_tunnel\n"
+    "  " PROBE_MATCH " accept\n"
     "  iifname != \"lo\" ip saddr & $BLOCK_MASK @blocks drop\n"
     "  iifname != \"lo\" ip daddr & $BLOCK_MASK @blocks drop\n"
     "}\n"

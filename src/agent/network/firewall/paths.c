@@ -100,7 +100,8 @@ static struct probe_packet packet_of(const struct probe *probe, const struct pat
     return (struct probe_packet){.protocol = probe->path == PATH_PUBLIC && ends->public_udp ? (uint8_t)IPPROTO_UDP
                                                                                             : probe->protocol,
                                  .from = {places[probe->from], probe->answers ? server : client},
-                                 .to = {places[probe->to], probe->answers ? client : server}};
+                                 .to = {places[probe->to], probe->answers ? client : server},
+                                 .vxlan = probe->path == PATH_TUNNEL && !ends->encrypted};
 }
 
 void paths_probe(struct paths *p, int routes_fd, int firewall_fd, const struct path_ends *ends) {
@@ -163,6 +164,7 @@ static void findings_describe(struct paths *p, int fd, const struct network_sett
             len += (size_t)snprintf(p->text + len, sizeof p->text - len, "%s %s", count++ ? "," : ":", path_names[i]);
 }
 
+/* While a firewall is being changed, the kernel does not show whose it is. So the text waits for two equal rounds. */
 bool paths_judge(struct paths *p, int firewall_fd, const char *table, const struct network_settings *settings) {
     unsigned missing = 0;
     bool alarms = false;
@@ -171,10 +173,13 @@ bool paths_judge(struct paths *p, int firewall_fd, const char *table, const stru
         missing |= (unsigned)(p->probes[i].misses != 0) << i;
         alarms |= p->probes[i].misses >= MISSES_ALARM;
     }
-    if (alarms && (!*p->text || missing != p->blocked || p->ticks % ADVICE_TICKS == 0))
+    bool stale = missing == p->missing && (missing != p->described || p->ticks % ADVICE_TICKS == 0);
+    if (alarms && (!*p->text || stale)) {
         findings_describe(p, firewall_fd, settings);
+        p->described = missing;
+    }
     if (!alarms) *p->text = '\0';
-    p->blocked = missing;
+    p->missing = missing;
     bool due = p->ticks++ % QUIET_TICKS == 0;
     p->turn += due && !missing;
     return due || missing;

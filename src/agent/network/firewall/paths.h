@@ -24,6 +24,7 @@ struct path_ends { /* What is 0 or false is not probed. */
     bool copies, copies_leave;      /* It has copies; some of them may reach the outside. */
     uint32_t peer_host, peer_block; /* of one other machine */
     uint32_t tunnel_index, tunnel_port;
+    bool encrypted;
     struct socket_address public_port; /* one of them, at an address of the interface that leads outside */
     bool public_udp;
 };
@@ -41,7 +42,8 @@ struct paths { /* All zeros before the first call. */
         uint8_t misses;
         bool passed;
     } probes[PATH_PROBES];
-    unsigned ticks, sent, blocked;
+    unsigned ticks, sent;
+    unsigned missing, described; /* a bit for each probe that has misses: now, and as of `text` */
     int failure;
 };
 

@@ -59,7 +59,7 @@ void probe_packet_make(const struct probe_packet *p, const char *tag, uint8_t re
     number_put(body + 2, p->to.port, 2);
     if (p->protocol == IPPROTO_UDP) {
         number_put(body + 4, BODY_BYTES, 2);
-        number_put(body + 12, TUNNEL_VNI, 3);
+        if (p->vxlan) number_put(body + 12, TUNNEL_VNI, 3);
         return;
     }
     number_put(body + 4, mark_of(tag) - 1, 4);

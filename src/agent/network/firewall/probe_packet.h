@@ -18,9 +18,10 @@
 #define PROBE_LAST_CHAIN  "probe_sent" /* Without its rules a probe would leave the machine. */
 
 struct probe_packet {
-    uint8_t protocol;               /* TCP is a SYN, and ICMP is a ping, which has no ports */
-    struct socket_address from, to; /* To the tunnel's port, UDP looks like VXLAN. */
-    uint16_t id;                    /* of the IP header */
+    uint8_t protocol; /* TCP is a SYN, and ICMP is a ping, which has no ports */
+    struct socket_address from, to;
+    bool vxlan;  /* It has the header of our VXLAN, whose packets are not tracked. */
+    uint16_t id; /* of the IP header */
 };
 
 /* `tag` is that of the agent's table. */
