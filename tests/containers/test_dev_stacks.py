@@ -57,7 +57,7 @@ def test_a_stack_works_without_a_tunnel_and_clean_removes_every_rule():
             fetch("127.0.0.1", 8080)
         assert stacks.inside("app-web", "until wget -qO- db:8000/cgi-bin/who; do sleep 0.2; done").count("app-db.") == 1
         assert stacks.is_refused("app-stranger", f"{stacks.copies('app-db')[0]['network_address']}:8000")
-        assert sum(line.startswith("table") for line in kernel_inventory()) == 3
+        assert sum(line.startswith("table") and "_host" not in line for line in kernel_inventory()) == 3
         assert not any("tunnel" in line for line in kernel_inventory())
         an_app_runs_its_image_on_the_bridge(stacks.image)
     finally:

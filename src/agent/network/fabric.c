@@ -28,8 +28,9 @@ static void on_soon(uv_timer_t *timer);
 static void on_tick(uv_timer_t *timer);
 
 static void forwarding_tell(struct fabric *f) {
+    bool for_stacks = !topology_is_empty(&f->topology) && (f->present || !f->failure.code);
     if (f->recovered && f->options.marks && geteuid() == 0)
-        forwarding_want(&f->forwarding, !topology_is_empty(&f->topology), f->tenants.bridged > 0);
+        forwarding_want(&f->forwarding, for_stacks, f->tenants.bridged > 0);
 }
 
 static void follow_soon(struct fabric *f) {
@@ -246,8 +247,8 @@ static void follow(struct fabric *f) {
 }
 
 static void on_soon(uv_timer_t *timer) {
-    forwarding_tell(timer->data);
     follow(timer->data);
+    forwarding_tell(timer->data);
     troubles_judge(timer->data);
 }
 
