@@ -13,9 +13,9 @@ import time
 
 import pytest
 from apart import enter, needs_root
-from cluster import wait_until
+from cluster import Cluster, wait_until
 from host_firewalls import Shell, firewalld, overlay, root_make, ufw
-from rig import PATIENCE
+from rig import PATIENCE, WHERE
 from stack_hosts import OUTSIDE, Hosts, fetch, network_inside, network_of, who
 
 pytestmark = needs_root
@@ -38,7 +38,7 @@ BASE = "services:\n" + service("client", "a1") + service("near", "a1", "80:8000"
 
 class Site(Hosts):
     def __init__(self, debian: str):
-        super().__init__(agents=2)
+        super().__init__(agents=2, kind=lambda _, *more, **named: Cluster(WHERE / "firewalls", *more, **named))
         self.debian, self.a1 = debian, self.namespace(self.agents[0])
         self.outside = socket.create_server((OUTSIDE, 0), backlog=1000)
         self.inside_of, self.virtual, self.gateway = {}, {}, ""
@@ -217,7 +217,7 @@ def test_the_plan_and_doctor_say_that_the_input_chain_does_not_close_a_public_po
     assert who(site.agents[0].host)
     done = site.up("base", BASE, "--plan")
     plan = done.stdout + done.stderr
-    (note,) = [one for one in json.loads(site.cli("doctor", "-o", "json").stdout) if one["check"] == "ports"]
+    (note,) = [one for one in json.loads(site.cli("doctor", "-o", "json").stdout) if one["check"] == "public"]
     assert note["verdict"] == "note" and "80 of base" in note["text"]
     for text in plan, note["text"] + note["next"]:
         assert "on every machine" in text and "input chain" in text and "public_addresses" in text

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * What an agent reads from the kernel: a line of /proc/net, and the answer to each of its questions over netlink; also a
- * line of a file for nft. The kernel is the other end of a pair of sockets. */
+ * What an agent reads from the kernel: a line of /proc/net, and the answer to each of its questions over netlink; also
+ * a line of a file for nft. The kernel is the other end of a pair of sockets. */
 #include <sys/socket.h>
 #include <unistd.h>
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The commands for hosts with several or odd firewalls, and the limit of public ports. tests/containers/test_firewalls.py
- * runs the usual commands. */
+ * The commands for hosts with several or odd firewalls, and the limit of public ports.
+ * tests/containers/test_firewalls.py runs the usual commands. */
 #include "../lib/cmocka_all.h"
 
 #include "agent/network/firewall/advice.h"

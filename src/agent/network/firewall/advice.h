@@ -3,7 +3,7 @@
  *
  * They accept all that is forwarded from or to our interfaces, which the agent's own table judges anyway. Of the host
  * itself they open the name servers, pings and the tunnel's port, where the firewall can tell those apart.
- * What the host sends to a virtual address is known only by the pool: its interface is still that of the default route. */
+ * What the host sends to a virtual address is matched by the pool, since it still has the default route's interface. */
 #ifndef CONCLAVE_AGENT_NETWORK_FIREWALL_ADVICE_H
 #define CONCLAVE_AGENT_NETWORK_FIREWALL_ADVICE_H
 

@@ -68,8 +68,9 @@ void filters_chain_take(struct filters *f, const uint8_t *payload, size_t len) {
     while (c.hook < FILTER_HOOKS && hooks[c.hook].number != hook)
         c.hook++;
     if (c.hook == FILTER_HOOKS || strcmp(type, "filter") != 0 || !is_plain(c.table) || !is_plain(c.name)) return;
-    f->firewalld |= !strcmp(c.table, "firewalld");
-    if (!strcmp(c.table, "firewalld") || !strncmp(c.table, "conclave", strlen("conclave"))) return;
+    bool of_firewalld = !strncmp(c.table, "firewalld", strlen("firewalld")); /* It has a second one during a reload. */
+    f->firewalld |= of_firewalld;
+    if (of_firewalld || !strncmp(c.table, "conclave", strlen("conclave"))) return;
     c.kind = is_of_iptables(&c) ? FILTER_IPTABLES_NFT : FILTER_NFTABLES;
     c.drops = netlink_big_endian(all, NFTA_CHAIN_POLICY) == NF_DROP;
     bool filters = c.kind == FILTER_NFTABLES || !strcmp(c.table, "filter");
