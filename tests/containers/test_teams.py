@@ -2,7 +2,6 @@
 """Teams on one cluster: stacks of one name, a registry that throttles one of them, and what a user who may only run
 images does with the services of an administrator."""
 
-import base64
 import json
 import pathlib
 
@@ -46,7 +45,8 @@ class Teams:
 
     def service(self, role: str = "", copies: int = 0, **more) -> dict:
         keys = {"image": self.tenant.image, "command": ["sleep", "600"], "stop_grace_period": "0s", "x-drain": "0s"}
-        return {**keys, "deploy": {"replicas": copies, "update_config": {"monitor": "0s"}}, **({"x-role": role} if role else {}), **more}
+        deploy = {"replicas": copies, "update_config": {"monitor": "0s"}}
+        return {**keys, "deploy": deploy, **({"x-role": role} if role else {}), **more}
 
 
 @pytest.fixture(scope="module")
@@ -90,7 +90,8 @@ def test_another_roles_service_is_no_orphan(teams, two):
         assert "remove" not in teams.says(who, "up", "-f", file, "--remove-orphans")
     teams.says("admin", "up", "-f", stack("own", cache=teams.service()), "--remove-orphans")
     assert teams.revisions() == {**before, "app-cache": 1}
-    assert "app-web: remove" in teams.says("admin", "up", "-f", stack("shop", api=teams.service("shop")), "--remove-orphans")
+    renamed = stack("shop", api=teams.service("shop"))
+    assert "app-web: remove" in teams.says("admin", "up", "-f", renamed, "--remove-orphans")
     assert set(teams.rows()) == {"app-api", "app-db", "app-cache"}
 
 
@@ -147,7 +148,8 @@ def test_a_file_without_a_role_changes_no_service_of_a_team_unasked(teams, two):
 
 def test_a_stack_waits_for_no_service_of_another_role_unless_one_file_has_both(teams):
     def put(need: dict) -> int:
-        keys = {**teams.service("shop", 1), "x-stack": "app", "x-stack-service": "web", "depends_on": [{"service": "app-db", **need}]}
+        keys = {**teams.service("shop", 1), "x-stack": "app", "x-stack-service": "web"}
+        keys["depends_on"] = [{"service": "app-db", **need}]
         return request(teams.host, "PUT", "/conclave/v1/services/app-web", json.dumps(keys))[0]
 
     never = teams.service("blog", 1, healthcheck={"test": ["CMD", "false"], "start_period": "1h"})
@@ -211,7 +213,8 @@ def test_a_second_up_is_unchanged_whoever_made_the_first(teams, is_stack):
 def test_what_a_token_brings_in_never_runs_unconfined(teams):
     pathlib.Path("value").write_text("mine")
     file = configured(teams, "one")
-    for words in ("restart", "app-web"), ("up", "-f", file, "--pull"), ("update", "app-web", "--set", "x-confined=true"):
+    advised = ("update", "app-web", "--set", "x-confined=true")
+    for words in ("restart", "app-web"), ("up", "-f", file, "--pull"), advised:
         teams.says("admin", "up", "-f", file, *WAIT)
         for refused in ("secret", "set", "app_motd", "value"), ("task", "exec", "app-web.1", "true"):
             said = teams.says("bo", *refused, status=None)
@@ -255,7 +258,8 @@ def test_a_refusal_names_the_least_right(teams):
 def test_a_429_pauses_only_the_pulls_of_that_role(teams, login):
     def start(name: str, role: str, image: str) -> None:
         secret = ("--set", "x-pull-secret=login") if login else ()
-        teams.says("admin", "run", "-d", "--name", name, "--role", role, "--image", f"{registry.address}/{image}", *secret, "sleep 600")
+        flags = ("--name", name, "--role", role, "--image", f"{registry.address}/{image}", *secret)
+        teams.says("admin", "run", "-d", *flags, "sleep 600")
 
     def pause_of(name: str) -> str:
         """What its copy says, if that waits to try again."""
@@ -265,8 +269,9 @@ def test_a_429_pauses_only_the_pulls_of_that_role(teams, login):
     registry = FakeRegistry(login)
     full = Answer(b'{"errors": [{"code": "TOOMANYREQUESTS", "message": "slow down"}]}', 429, {"Retry-After": "0"})
     registry.before = lambda path: full if "/much/manifests/" in path else None
-    registry.push("little", "1")
-    pathlib.Path("login").write_text(json.dumps({"auths": {registry.address: {"auth": base64.b64encode(login.encode()).decode()}}}))
+    for image in "little", "other":
+        registry.push(image, image)
+    pathlib.Path("login").write_text(json.dumps({"auths": {registry.address: {"auth": registry.authorization}}}))
     try:
         for role in "shop", "blog":
             teams.says("admin", "secret", "set", "login", "login", "--role", role)
@@ -274,7 +279,7 @@ def test_a_429_pauses_only_the_pulls_of_that_role(teams, login):
         wait_until("a pause", PATIENCE, lambda: pause_of("much"))
         start("little", "shop", "little")
         wait_until("the role's other pull pauses too", PATIENCE, lambda: pause_of("little"))
-        start("other", "blog", "little")
+        start("other", "blog", "other")
         wait_until("it runs or pauses", PATIENCE, lambda: teams.rows()["other"]["ready"] or pause_of("other"))
         assert (teams.rows()["other"]["ready"], pause_of("other")) == (1, "")
     finally:
@@ -292,7 +297,10 @@ def test_a_file_that_may_be_written_counts_as_a_volume_of_its_role(teams):
         (file.parent / f"{name}.json").write_text("{}")
     teams.says("admin", "up", "-f", file, "first", *WAIT)
     teams.says("admin", "up", "-f", file, "-d")
-    second = lambda: teams.rows()["app-second"]  # noqa: E731
+
+    def second() -> dict:
+        return teams.rows()["app-second"]
+
     wait_until("it runs or waits", PATIENCE, lambda: second()["ready"] or "may have 1" in second()["reason"])
     assert "counts as a volume" in second()["reason"]
     teams.says("admin", "restart", "app-first", *WAIT)
