@@ -27,7 +27,11 @@ services:
 """
 CLIENT = """
 services:
-  client: {image: IMAGE, command: SERVE, stop_signal: SIGKILL, deploy: {placement: {constraints: [node.hostname == a1]}}}
+  client:
+    image: IMAGE
+    command: SERVE
+    stop_signal: SIGKILL
+    deploy: {placement: {constraints: [node.hostname == a1]}}
 """
 
 

@@ -202,4 +202,8 @@ def test_no_port_is_both_public_and_allotted_to_another_role(hosts):
     fixed = plain("fixed", "exec sleep 1000", "shop", ports=[f"{first}:{first}"])
     assert "public port of another role" in hosts.cli("up", "-f", fixed, status=1).stderr
     hosts.down("wide")
-    wait_until("the port is free", PATIENCE, lambda: f"got {first}" in run(hosts, "echo got $PORT0", "shop", flags=("--ports", "1")))
+    wait_until(
+        "the port is free",
+        PATIENCE,
+        lambda: f"got {first}" in run(hosts, "echo got $PORT0", "shop", flags=("--ports", "1")),
+    )
