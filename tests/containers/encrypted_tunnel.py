@@ -3,10 +3,14 @@
 """Measures TCP through a virtual address on another machine of a cluster with encryption, in turns with two hosts that
 plain wireguard-go joins. Those have iperf3 at the tunnel's own addresses, without routing and without rules.
 
-The figure is bytes a second by the wall clock, because most of the work is done in wireguard-go."""
+The figure is bytes a second by the wall clock, so it needs a quiet machine. Bytes for a CPU second of iperf3 and
+wireguard-go are printed too, and depend less on other work."""
 
+import contextlib
+import functools
 import json
 import os
+import pathlib
 import statistics
 import subprocess
 import sys
@@ -35,8 +39,30 @@ wg set plain{own} peer $key endpoint {net}.20{other}:51820 allowed-ips 10.78.0.0
 """
 
 
-def bytes_a_second(report: str) -> float:
-    return json.loads(report)["end"]["sum_received"]["bits_per_second"] / 8
+def wireguard_seconds() -> float:
+    """The CPU time of all wireguard-go in this PID namespace."""
+    ticks = 0
+    for path in pathlib.Path("/proc").glob("[0-9]*/stat"):
+        with contextlib.suppress(OSError):  # It has ended.
+            _, found, rest = path.read_text().partition("(wireguard-go)")
+            ticks += sum(map(int, rest.split()[11:13])) if found else 0
+    return ticks / os.sysconf("SC_CLK_TCK")
+
+
+def measure(run) -> tuple:
+    """Bytes a second, and bytes for a CPU second."""
+    before = wireguard_seconds()
+    end = json.loads(run())["end"]
+    received, used = end["sum_received"], end["cpu_utilization_percent"]
+    seconds = wireguard_seconds() - before + (used["host_total"] + used["remote_total"]) / 100 * received["seconds"]
+    return received["bits_per_second"] / 8, received["bytes"] / seconds
+
+
+def compare(what: str, ours: tuple, plain: tuple) -> float:
+    ratio = statistics.median(one / other for one, other in zip(ours, plain, strict=True))
+    print(f"MB {what}: {statistics.median(ours) / 1e6:.0f} through a virtual address, ", end="")
+    print(f"{statistics.median(plain) / 1e6:.0f} by plain wireguard-go; ratio {ratio:.2f}")
+    return ratio
 
 
 def main() -> int:
@@ -55,12 +81,13 @@ def main() -> int:
         wait_until("the plain server", PATIENCE, lambda: ":5201" in tool("ip", "netns", "exec", "host2", "ss", "-lnt"))
         ours, plain = [], []
         for _ in range(TURNS):
-            plain.append(bytes_a_second(tool("ip", "netns", "exec", "host1", *CLIENT.split(), "10.78.0.2")))
-            ours.append(bytes_a_second(hosts.inside("bench-client", f"{CLIENT} server")))
+            plain.append(measure(functools.partial(tool, *f"ip netns exec host1 {CLIENT} 10.78.0.2".split())))
+            ours.append(measure(functools.partial(hosts.inside, "bench-client", f"{CLIENT} server")))
         server.kill()
-    ratio = statistics.median(one / other for one, other in zip(ours, plain, strict=True))
-    print(f"MB a second: {statistics.median(ours) / 1e6:.0f} through a virtual address, ", end="")
-    print(f"{statistics.median(plain) / 1e6:.0f} by plain wireguard-go; ratio {ratio:.2f} (must be at least {LEAST})")
+    ours_by, plain_by = tuple(zip(*ours, strict=True)), tuple(zip(*plain, strict=True))
+    compare("for a CPU second", ours_by[1], plain_by[1])
+    ratio = compare("a second", ours_by[0], plain_by[0])
+    print(f"The last ratio must be at least {LEAST}.")
     return int(ratio < LEAST)
 
 

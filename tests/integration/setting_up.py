@@ -69,6 +69,7 @@ class SettingUp:
             printed += sh(self._hosts[int(number) - 1], line)
         print(f"{len(lines)} commands and {time.monotonic() - begun:.1f} s until a service answers")
         check(len(lines) <= 6 and "Directory listing" in printed, printed)
+        equal(printed.count("reach each other at the UDP port 4789."), 3, "the hosts that have named the tunnel's port")
         wait_until("three voters", 30, lambda: self._roles() == [(1, "voter"), (2, "voter"), (3, "voter")])
         sh(self._two, "conclave status || true", says="its key is on 3 of 3 masters")
 
@@ -160,6 +161,19 @@ class SettingUp:
         printed = sh(self._one, "conclave snapshot restore backup --peers 1=10.0.0.1 1=/var/lib/conclave && conclave init")
         sh(self._two, f"conclave join 10.0.0.1 {TOKEN.search(printed)[1]}")
         equal(request(self._two.address, "GET", "/state")[0], 403, "a stranger")
+
+    def init_names_the_port_of_the_tunnel_and_join_checks_the_host(self) -> None:
+        """The hosts have no wireguard-go, so they can encrypt only if this machine's kernel does."""
+        self._reset()
+        printed = sh(self._one, "systemctl disable conclave-agent; conclave init --no-agent", says="at the UDP port 4789")
+        has_module = pathlib.Path("/sys/module/wireguard").exists()
+        equal("WireGuard encrypts" in printed, has_module, "whether init has turned encryption on")
+        sh(self._one, "conclave config set encryption on && conclave config set tunnel_port 4790")
+        token = TOKEN.search(sh(self._one, "conclave join-token create --agent"))[1]
+        holder = "import socket, subprocess, sys; s = socket.socket(type=socket.SOCK_DGRAM); s.bind(('', 4790))"
+        join = f'python3 -c "{holder}; sys.exit(subprocess.call(sys.argv[1:]))" conclave join 10.0.0.1 {token} --agent'
+        printed = sh(self._two, join, says="something on this host has the UDP port 4790")
+        equal("this host cannot, because its kernel has no WireGuard" in printed, not has_module, "whether join warns")
 
 
 def main() -> int:
