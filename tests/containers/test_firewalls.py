@@ -203,9 +203,11 @@ def test_nftables(site, shell):
 
 def test_rules_for_the_real_uplink_and_peer_raise_no_alarm(site, shell):
     forward = ["-i cnv+ -o cnv+", "-i cnv+ -o eth0", "-i eth0 -o cnv+ -m conntrack --ctstate ESTABLISHED,DNAT"]
-    arriving = ["-m conntrack --ctstate ESTABLISHED", "-i cnv+", f"-i eth0 -s {site.agents[1].host} -p udp --dport 4789"]
+    of_peer = f"-i eth0 -s {site.agents[1].host} -p udp --dport 4789"
+    arriving = ["-m conntrack --ctstate ESTABLISHED", "-i cnv+", of_peer]
     for chain, rules in ("FORWARD", forward), ("INPUT", arriving):
-        shell("".join(f"iptables-nft -A {chain} {rule} -j ACCEPT; " for rule in rules) + f"iptables-nft -P {chain} DROP")
+        shell("".join(f"iptables-nft -A {chain} {rule} -j ACCEPT; " for rule in rules))
+        shell(f"iptables-nft -P {chain} DROP")
     end = time.monotonic() + 9  # more than an alarm takes
     while time.monotonic() < end:
         assert site.works() and site.firewall_alarms() == []

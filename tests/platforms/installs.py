@@ -19,6 +19,7 @@ from systemd_host import SystemdHost, bridge, debian_root, package
 
 PACKAGES = TOP / "build" / "packages"
 UNITS = "conclave-master conclave-agent"
+FIREWALL_FILES = "ls /etc/ufw/applications.d/conclave {0}/conclave-agent.xml {0}/conclave-master.xml"
 RPM = "rpm --nodeps"  # Debian's libraries are not in its database
 
 
@@ -82,6 +83,7 @@ def test_the_deb(hosts) -> None:
     host = hosts()
     host.get("deb")
     host.sh("apt-get install -y ./conclave.deb && conclave init")
+    host.sh(FIREWALL_FILES.format("/usr/lib/firewalld/services"))
     host.serve()
 
 
@@ -91,6 +93,7 @@ def test_the_rpm_is_installed_upgraded_and_erased(hosts) -> None:
     needs = one.sh("rpm --query --requires --package conclave.rpm").splitlines()
     assert {"libc.so.6(GLIBC_2.34)(64bit)", "libcurl.so.4()(64bit)", "libarchive.so.13()(64bit)"} <= set(needs)
     assert "Next: 'conclave init'" in one.sh(f"{RPM} --install conclave.rpm && {RPM} --verify conclave")
+    one.sh(FIREWALL_FILES.format("/usr/lib/firewalld/services"))
     token = TOKEN.search(one.sh("conclave init"))[1]
     two.get("rpm")
     assert "is master 2" in two.sh(f"CONCLAVE_JOIN='10.0.0.1 {token}' {RPM} --install conclave.rpm")
@@ -120,6 +123,7 @@ def test_the_tarball_is_installed_upgraded_and_removed(hosts) -> None:
     host.sh("tar -xf conclave.tar.gz")
     assert "as root" in host.sh("cp -r conclave /srv && runuser -u nobody /srv/conclave/install.sh", 1)
     host.sh("conclave/install.sh && conclave init")
+    host.sh(FIREWALL_FILES.format("/etc/firewalld/services"))
     host.sh("cd /usr/local/lib/conclave/mesos && test -L mesos-agent && ./mesos-agent --version")
     host.serve()
 

@@ -33,7 +33,7 @@ bool public_addresses_here(const struct network_settings *s, uint32_t bound) {
 /* nft refuses a set whose ranges overlap. Of two that do, one has the other. */
 static bool is_covered(const struct ipv4_range *all, size_t count, size_t i) {
     for (size_t k = 0; k < count; k++)
-        if (ipv4_ranges_overlap(all[k], all[i]) && (all[k].bits < all[i].bits || (all[k].bits == all[i].bits && k < i)))
+        if (ipv4_ranges_overlap(all[k], all[i]) && (k < i ? all[k].bits <= all[i].bits : all[k].bits < all[i].bits))
             return true;
     return false;
 }
