@@ -24,12 +24,13 @@ from stack_hosts import NET
 from tunnel import CLIENT, STACK
 
 TURNS, LEAST = 7, 0.8
+# The scheduler may group processes by session, so each plain one gets its own, as tasks and the agents' tunnels have.
 HOST = """
 ip netns add host{own}
 ip link add host{own} up master hub type veth peer eth0 netns host{own}
 ip netns exec host{own} sh -ec '
   ip address add {net}.20{own}/24 dev eth0; ip link set eth0 up
-  wireguard-go plain{own} >/dev/null 2>&1
+  setsid wireguard-go plain{own} >/dev/null 2>&1
   wg genkey | wg set plain{own} listen-port 51820 private-key /dev/stdin
   ip address add 10.78.0.{own}/24 dev plain{own}; ip link set plain{own} up mtu 1440'
 """
@@ -76,12 +77,12 @@ def main() -> int:
         for script in HOST, PEER:
             for own, other in (1, 2), (2, 1):
                 tool("sh", "-ec", script.format(own=own, other=other, net=NET))
-        server = subprocess.Popen("ip netns exec host2 iperf3 --server -4".split(), stdout=subprocess.DEVNULL)
+        server = subprocess.Popen("ip netns exec host2 setsid iperf3 --server -4".split(), stdout=subprocess.DEVNULL)
         hosts.inside("bench-client", "until iperf3 --bytes 1 --client server; do sleep 0.2; done")
         wait_until("the plain server", PATIENCE, lambda: ":5201" in tool("ip", "netns", "exec", "host2", "ss", "-lnt"))
         ours, plain = [], []
         for _ in range(TURNS):
-            plain.append(measure(functools.partial(tool, *f"ip netns exec host1 {CLIENT} 10.78.0.2".split())))
+            plain.append(measure(functools.partial(tool, *f"ip netns exec host1 setsid {CLIENT} 10.78.0.2".split())))
             ours.append(measure(functools.partial(hosts.inside, "bench-client", f"{CLIENT} server")))
         server.kill()
     ours_by, plain_by = tuple(zip(*ours, strict=True)), tuple(zip(*plain, strict=True))
