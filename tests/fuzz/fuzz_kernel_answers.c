@@ -84,9 +84,10 @@ static void as_firewall(const uint8_t *data, size_t len, const char *line) {
     struct filters filters = {.programs = {"nft", "iptables-nft", "iptables-legacy"}};
     char names[48], advice[ADVICE_BYTES], pattern[256];
     filters_chain_take(&filters, data, len);
-    advice_make(&filters,
-                &(struct advice_wanted){.hooks = {true, true, true}, .settings = &(struct network_settings){0}}, names,
-                sizeof names, advice);
+    advice_make(
+        &filters,
+        &(struct advice_wanted){.hooks = {true, true, true}, .settings = &(struct network_settings){.tunnel_port = 1}},
+        names, sizeof names, advice);
     CHECK(!strpbrk(advice, "$`\n"));
     (void)nft_line_declares(line, &(struct filter_chain){.family = "inet", .table = "filter"});
     CHECK(!nft_line_includes(line, pattern) || *pattern == '/');
