@@ -18,6 +18,7 @@ NOT_DURABLE = {
     "lifecycle/host_watch.c": "posix_spawn",                # tries whether a process can be made, and runs no program
     "names/watch.c": "posix_spawn",                         # the relay keeps nothing, and the next agent starts one
     "network/firewall/injector.c": "write",                 # a packet
+    "network/role_marks.c": "pwrite",                       # a file in memory
     "network/wireguard/userspace.c": "write execve",        # wireguard-go keeps nothing, and the next agent starts one
     "shim/output_trim.c": "pwrite ftruncate fallocate",     # the task's own output, which recovery does not read
     "shim/path_exec.c": "execv",                            # the whole search is one point, at its caller

@@ -62,8 +62,8 @@ static int number_take(struct role_marks *m, int fd, const char *role) {
     news_read(m, fd);
     if (number_of(m, role)) return 0;
     size_t place = place_find(m), len = strlen(role);
-    if (place == ROLE_MARKS_MAX || len > sizeof record) return ERANGE;
-    memcpy(record, role, len);
+    if (place == ROLE_MARKS_MAX || len >= sizeof record) return ERANGE;
+    memcpy(record, role, len + 1);
     if (pwrite(fd, record, sizeof record, (off_t)place * RECORD_BYTES) != sizeof record) return ENOSPC;
     name_set(m, place, role);
     return 0;
