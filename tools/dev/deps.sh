@@ -28,7 +28,7 @@ packages_of() {
     up) echo python3 ;; # for the first service; tasks do not have the PATH of the caller
     unit) echo libcmocka-dev procps ;;
     lint) echo clang clang-format clang-tidy cppcheck shellcheck git binutils iproute2 util-linux ;;
-    integration) echo python3-pytest python3-kazoo python3-protobuf python3-jsonschema python3-yaml bind9-dnsutils bash-completion zsh man-db dpkg-dev strace util-linux mount iproute2 nftables libfaketime e2fsprogs musl-tools xfsprogs btrfs-progs time ca-certificates curl jq ;;
+    integration) echo python3-pytest python3-kazoo python3-protobuf python3-jsonschema python3-yaml bind9-dnsutils bash-completion zsh man-db dpkg-dev strace util-linux mount iproute2 nftables libfaketime e2fsprogs musl-tools xfsprogs btrfs-progs time ca-certificates curl jq wireguard-go wireguard-tools tcpdump debian-archive-keyring ;;
     browser) echo chromium ;;
     sanitizers) echo clang lld libclang-rt-14-dev binutils python3-pytest util-linux mount iproute2 ca-certificates ;;
     clients) echo ca-certificates curl procps ;;
@@ -38,14 +38,14 @@ packages_of() {
     mpi) echo mpich libmpich-dev ;;
     shop) echo python3-pytest curl ;;
     traefik) echo python3-pytest openssl ;;
-    tunnel) echo python3-pytest iperf3 ;;
+    tunnel) echo python3-pytest iperf3 wireguard-go wireguard-tools ;;
     jepsen) echo ca-certificates iproute2 nftables procps util-linux mount e2fsprogs xfsprogs strace ;;
     bench) echo chromium etcd-server nghttp2-client curl util-linux procps git ;;
     slurm) echo slurmctld slurmd slurm-client munge ;;
     java) echo openjdk-17-jdk-headless maven ca-certificates binutils openssl iproute2 procps util-linux ;;
     releases) echo libsmartcols-dev lz4 procps iproute2 git ;; # to build and run 5b80e55
     roots) echo mmdebstrap debootstrap debian-archive-keyring mount ;;
-    hosts) echo qemu-system-x86 qemu-utils genisoimage python3-pytest e2fsprogs zstd binutils iproute2 util-linux git ;;
+    hosts) echo qemu-system-x86 qemu-utils genisoimage python3-pytest e2fsprogs zstd binutils iproute2 util-linux git tcpdump ;;
     bare) echo git ;;
     *) usage_error "unknown set of packages '$1'" ;;
     esac

@@ -41,7 +41,8 @@ cat <<'TEXT'
                               shop [PART...]: examples/shop takes orders on three hosts under faults (--help);
                               tenant_nginx: a user who may only run images runs nginx;
                               traefik: Traefik serves two stacks by their host names, over HTTPS;
-                              tunnel: the throughput of a virtual address beside plain VXLAN
+                              tunnel: the throughput of a virtual address beside plain VXLAN;
+                              encrypted_tunnel: the same with encryption, beside plain wireguard-go
   ./dev compose WHAT          files DIRECTORY, or variables [CASES]: the plans of stacks beside what Docker Compose reads
   ./dev bench NAME [--json]   commit and failover beside etcd; snapshot, catchup, soak, page, volume, logs; on this machine's disk
   ./dev bench nomad           start, memory and failover beside Nomad; headline: the README's five figures, in about six minutes
