@@ -40,6 +40,7 @@ static const char guards[] =
     "chain raw_in {\n"
     "  type filter hook prerouting priority -300;\n"
     "  iifname $OURS goto guard_ours\n"
+    "%s"
     "  udp dport $TUNNEL_PORT @th,96,24 $VNI goto guard_tunnel\n"
     "  " PROBE_MATCH " accept\n"
     "  iifname != \"lo\" ip saddr & $BLOCK_MASK @blocks drop\n"
@@ -47,9 +48,14 @@ static const char guards[] =
     "}\n"
     "chain raw_out {\n"
     "  type filter hook output priority -300;\n"
+    "%s"
     "  udp dport $TUNNEL_PORT @th,96,24 $VNI notrack\n"
     "  " CONNECTION_PROMPT_MATCH " notrack\n"
     "}\n";
+
+/* WireGuard judges its own packets, so to track them would only cost time. */
+#define WIREGUARD_IN  "  udp dport $TUNNEL_PORT ip saddr @hosts notrack accept\n"
+#define WIREGUARD_OUT "  udp sport $TUNNEL_PORT udp dport $TUNNEL_PORT notrack accept\n"
 
 /* The priority lets the host's own translations go first. A packet for 127.0.0.1 that comes from outside is left for
  * the kernel to drop. A port is public at all addresses but those of $PRIVATE: an agent that shares its host has only
@@ -198,5 +204,7 @@ void ruleset_print(const struct topology *p, struct buf *ret) {
     picks_print(ret);
     if (p->settings.roles_apart)
         (void)buf_printf(ret, tasks, shares ? "ip daddr . ip daddr @selves" : "ip daddr & $BLOCK_MASK @blocks");
-    (void)buf_printf(ret, "%s%s%s%s}\n", guards, translations, witness, policy);
+    (void)buf_printf(ret, guards, p->settings.encrypted ? WIREGUARD_IN : "",
+                     p->settings.encrypted ? WIREGUARD_OUT : "");
+    (void)buf_printf(ret, "%s%s%s}\n", translations, witness, policy);
 }

@@ -21,6 +21,7 @@
 #include "agent/common/sealed.h"
 #include "agent/host/container_host.h"
 #include "agent/network/kernel/interfaces.h"
+#include "agent/network/wireguard/tun.h"
 #include "base/clock.h"
 
 #define PROGRAM      "wireguard-go"
@@ -28,7 +29,7 @@
 #define SHARED_DIR   "/var/run/wireguard"
 #define SOCKET_PATH  OWN_DIR "/" INTERFACE_TUNNEL ".sock"
 #define OUTPUT_PATH  OWN_DIR "/output"
-#define TUN_DEVICE   "/dev/net/tun"
+#define TUN_FD       3
 #define PATIENCE_S   5
 #define POLL_MS      10
 #define OUTPUT_BYTES 65536
@@ -67,6 +68,7 @@ void userspace_kill(int fd) {
 struct start {
     char path[PATH_MAX];
     int meta_fd, output_fd;
+    int tun_fd;  /* -1: the program makes its device */
     int life[2]; /* a pipe, which the program holds open until it ends */
     const struct spawn_groups *groups;
 };
@@ -79,7 +81,7 @@ static _Noreturn void child_fail(const struct start *s, const char *what) {
 /* As a slave, the namespace lets go of what the host unmounts later. */
 static _Noreturn void child_run(const struct start *s) {
     char *const argv[] = {(char[]){PROGRAM}, (char[]){"--foreground"}, (char[]){INTERFACE_TUNNEL}, NULL};
-    char *const env[] = {(char[]){"LOG_LEVEL=error"}, NULL};
+    char *const env[] = {(char[]){"LOG_LEVEL=error"}, s->tun_fd < 0 ? NULL : (char[]){"WG_TUN_FD=3"}, NULL};
     sigset_t none;
     (void)setsid();
     if (s->groups && spawn_groups_enter(s->groups) != 0) child_fail(s, "it cannot enter the tasks' control group");
@@ -88,10 +90,11 @@ static _Noreturn void child_run(const struct start *s) {
         mount(OWN_DIR, SHARED_DIR, NULL, MS_BIND, NULL) != 0 || chdir("/") != 0)
         child_fail(s, "it cannot get a " SHARED_DIR " of its own");
     if (dup2(s->output_fd, STDOUT_FILENO) < 0 || dup2(s->output_fd, STDERR_FILENO) < 0 ||
-        dup2(s->life[1], STDIN_FILENO) < 0)
+        dup2(s->life[1], STDIN_FILENO) < 0 ||
+        (s->tun_fd >= 0 && (dup2(s->tun_fd, TUN_FD) < 0 || fcntl(TUN_FD, F_SETFD, 0) != 0)))
         child_fail(s, "it cannot get its files");
     (void)setrlimit(RLIMIT_FSIZE, &(struct rlimit){OUTPUT_BYTES, OUTPUT_BYTES}); /* Later lines are lost. */
-    (void)syscall(SYS_close_range, 3, ~0u, 0);
+    (void)syscall(SYS_close_range, TUN_FD + (s->tun_fd >= 0), ~0u, 0);
     (void)sigemptyset(&none);
     (void)sigprocmask(SIG_SETMASK, &none, NULL);
     (void)execve(s->path, argv, env);
@@ -142,8 +145,8 @@ static int socket_await(const struct start *s, struct err *err) {
     return err_set(err, ERR_TIMEOUT, PROGRAM " has not started within %d s", PATIENCE_S);
 }
 
-int userspace_start(int meta_fd, const struct spawn_groups *groups, struct err *err) {
-    struct start s = {.meta_fd = meta_fd, .groups = groups};
+static int program_start(int meta_fd, int tun_fd, const struct spawn_groups *groups, struct err *err) {
+    struct start s = {.meta_fd = meta_fd, .tun_fd = tun_fd, .groups = groups};
     if (!container_tool_find(PROGRAM, s.path)) return err_set(err, ERR_NOT_FOUND, PROGRAM " is not installed");
     (void)mkdirat(meta_fd, OWN_DIR, 0700);
     (void)unlinkat(meta_fd, SOCKET_PATH, 0);
@@ -157,5 +160,19 @@ int userspace_start(int meta_fd, const struct spawn_groups *groups, struct err *
         (void)close(s.life[0]);
     }
     (void)close(s.output_fd);
+    return rc;
+}
+
+/* Only its device tells the version reliably, so an old one is started twice. */
+int userspace_start(int meta_fd, const struct spawn_groups *groups, struct err *err) {
+    int rc = program_start(meta_fd, -1, groups, err), tun_fd = -1;
+    int first = rc == 0 && tun_is_of_old_program() ? userspace_connect(meta_fd) : -1;
+    if (first < 0) return rc;
+    userspace_kill(first);
+    (void)close(first);
+    for (unsigned ms = 0; (tun_fd = tun_open_merging()) < 0 && errno == EBUSY && ms < PATIENCE_S * 1000; ms += POLL_MS)
+        (void)poll(NULL, 0, POLL_MS);
+    rc = program_start(meta_fd, tun_fd, groups, err);
+    if (tun_fd >= 0) (void)close(tun_fd);
     return rc;
 }
