@@ -15,7 +15,7 @@ enum claim { CLAIM_PUBLIC, CLAIM_PUBLIC_TCP, CLAIM_RESOURCE };
 
 struct claims { /* the new ones of one role, by kind */
     const char *role;
-    struct port_set ports[CLAIM_RESOURCE + 1];
+    struct port_set sets[CLAIM_RESOURCE + 1];
     bool any[CLAIM_RESOURCE + 1];
 };
 
@@ -44,7 +44,7 @@ static void claims_add(struct claims *c, const Spec *spec, const Spec *stored) {
         for (size_t i = 0; i < port_count(spec); i++) {
             uint16_t port = port_at(spec, i, kind);
             if (!port || port_set_has(&old, port)) continue;
-            port_set_add(&c->ports[kind], port);
+            port_set_add(&c->sets[kind], port);
             c->any[kind] = true;
         }
     }
@@ -55,13 +55,13 @@ static int masters_check(const struct master_config *config, const struct claims
     const uint16_t own[] = {config->http_listen.port, config->link_listen.port, config->marathon_listen.port,
                             config->zk_listen.port};
     for (size_t i = 0; i < sizeof own / sizeof *own && (config->exposed || !config->chaos); i++)
-        if (port_set_has(&c->ports[CLAIM_PUBLIC_TCP], own[i]))
+        if (port_set_has(&c->sets[CLAIM_PUBLIC_TCP], own[i]))
             return err_set(err, ERR_EXISTS, "The port %u is Conclave's own: publish another one", own[i]);
     return 0;
 }
 
 static int tasks_check(const struct state *state, const struct claims *c, struct err *err) {
-    const struct port_set *wanted = &c->ports[CLAIM_PUBLIC];
+    const struct port_set *wanted = &c->sets[CLAIM_PUBLIC];
     uint16_t port = 0;
     for (const struct agent *a = NULL; !port && (a = state_agent_next(state, a ? a->number : 0));) {
         if (!resources_port_among(&a->used, wanted)) continue;
@@ -80,7 +80,7 @@ static int stacks_check(const struct state *state, const struct claims *c, struc
     for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));) {
         const struct ingress *ingress = &state_version(state, s->version)->ingress;
         for (uint32_t i = 0; !s->removed && i < ingress->port_count; i++)
-            if (port_set_has(&c->ports[CLAIM_RESOURCE], (uint16_t)(ingress->keys[i] >> 1)) &&
+            if (port_set_has(&c->sets[CLAIM_RESOURCE], (uint16_t)(ingress->keys[i] >> 1)) &&
                 strcmp(service_role(state, s), c->role) != 0)
                 return err_set(err, ERR_EXISTS, "The port %u is a public port of another role: choose another one",
                                (unsigned)(ingress->keys[i] >> 1));
