@@ -547,6 +547,43 @@ static void snapshot_of_unwritten(struct sim *sim) {
     finish(sim);
 }
 
+/* ---- J: the answer to a snapshot is lost ---- */
+
+static enum sim_verdict answer_filter(struct sim *sim, unsigned from, unsigned to, const struct raft_message *m) {
+    (void)sim, (void)to;
+    return from == 2 && m->type == RAFT_IO_APPEND_ENTRIES_RESULT && !m->append_entries_result.rejected ? SIM_DROP
+                                                                                                       : SIM_PASS;
+}
+
+static bool has_snapshot(struct sim *sim) {
+    return core_snapshot_index(core(sim, 2)) > 0 && core(sim, 2)->last_stored > 0;
+}
+
+static bool has_caught_up(struct sim *sim) {
+    return core(sim, 2)->last_stored == core_last_index(core(sim, 0));
+}
+
+/* The leader would send the snapshot again only after a minute, as it does after a time of slow disks. */
+static void lost_answer(struct sim *sim) {
+    sim->nodes[0].snapshot_threshold = 16;
+    sim->snapshot_trailing = 1;
+    begin(sim, 0);
+    raft_set_install_snapshot_timeout(core(sim, 0), 60000);
+    net_isolate(sim, 2);
+    for (unsigned i = 0; i < 25; i++) {
+        node_propose(&sim->nodes[0], 16);
+        sim_run(sim, 5);
+    }
+    net_heal(sim);
+    sim->filter = answer_filter;
+    CHECK(sim_until(sim, has_snapshot, 1000));
+    sim_run(sim, 100);
+    CHECK(core(sim, 0)->leader_state.progress[2].state == PROGRESS_SNAPSHOT);
+    sim->filter = NULL;
+    if (!sim_until(sim, has_caught_up, 1000) && !sim->result.red) sim_red(sim, "slow", "the follower gets no entries");
+    finish(sim);
+}
+
 /* ---- R: the only voter crashes before it has stored what its learner has ---- */
 
 static void lone_voter_restarts(struct sim *sim) {
@@ -669,6 +706,12 @@ static void j_a_conflicting_term_costs_one_step(void **state) {
     expect_green(long_conflict, 3, 0);
 }
 
+static void j_a_lost_answer_to_a_snapshot_is_repeated(void **state) {
+    (void)state;
+    expect_red(lost_answer, 3, CORRECTION_CONFLICT_HINT, "slow", NULL);
+    expect_green(lost_answer, 3, 0);
+}
+
 static void k_a_long_request_is_sent_in_chunks(void **state) {
     (void)state;
     expect_red(far_behind, 3, CORRECTION_CHUNKS, "oversized", NULL);
@@ -739,6 +782,7 @@ int main(void) {
 #undef CORRECTION_TEST
             cmocka_unit_test(b_nothing_is_claimed_that_is_still_being_written),
         cmocka_unit_test(f_a_leader_that_is_left_alone_waits_for_nobody),
+        cmocka_unit_test(j_a_lost_answer_to_a_snapshot_is_repeated),
         cmocka_unit_test(l_no_snapshot_with_an_uncommitted_configuration),
         cmocka_unit_test(a_failed_write_of_a_term_ends_the_process_and_not_the_core),
         cmocka_unit_test(a_vote_survives_a_crash),

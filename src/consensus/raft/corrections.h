@@ -14,7 +14,7 @@
       "A new leader appends an entry of its own term. It hears no results before that entry is on its disk, so "       \
       "nothing of an older term is committed by counting (Raft, figure 8).",                                           \
       a_own_first_entry_keeps_old_entries_from_being_committed_by_counting)                                            \
-    X(B, TRUE_CLAIMS, "A result claims no more than its request verified, and no more than is on our disk.",           \
+    X(B, TRUE_CLAIMS, "A result claims only what is on our disk, and its request verified or our snapshot holds.",     \
       b_a_stale_suffix_is_not_claimed)                                                                                 \
     X(C, STALE_RESULTS, "The result of a write that was submitted in an older term is dropped.",                       \
       c_a_result_of_an_older_term_is_dropped)                                                                          \
@@ -33,7 +33,8 @@
     X(I, TRIM, "Of a request that begins below our snapshot only what lies behind the snapshot is taken.",             \
       i_requests_below_our_snapshot_are_trimmed)                                                                       \
     X(J, CONFLICT_HINT,                                                                                                \
-      "A rejection names the index before the whole conflicting term, so a leader does not go back entry by entry.",   \
+      "A rejection names the index before the whole conflicting term, so a leader does not go back entry by entry. "   \
+      "If our log ends with a snapshot, that is confirmed first.",                                                     \
       j_a_conflicting_term_costs_one_step)                                                                             \
     X(K, CHUNKS,                                                                                                       \
       "A long AppendEntries is sent in chunks of at most 1 MiB, 4 MiB ahead of the answers. No chunk lets its "        \

@@ -66,6 +66,16 @@ static uint64_t claim_max(const struct border *b) {
     return request->verified < b->disk->last ? request->verified : b->disk->last;
 }
 
+/* A leader that has missed the answer to its snapshot ignores all refusals until a timeout, which grows with the file
+ * and with slow disks. So the answer is repeated while our log ends there. What is committed is in every leader's log. */
+static void install_confirm(struct border *b, const struct raft_message *refusal) {
+    struct raft_message m = *refusal;
+    uint64_t last = m.append_entries_result.last_log_index;
+    if (last == 0 || last != core_snapshot_index(b->core) || last != b->disk->last) return;
+    m.append_entries_result.rejected = 0;
+    border_send(b, &m);
+}
+
 static void send_result(struct border *b, const struct raft_message *message) {
     struct raft_message m = *message;
     struct raft_append_entries_result *result = &m.append_entries_result;
@@ -78,6 +88,7 @@ static void send_result(struct border *b, const struct raft_message *message) {
         result->last_log_index = claim_max(b);
         b->count.results_clamped++;
     } else if (result->rejected != 0 && entries && !stale && CORRECTS(CONFLICT_HINT)) {
+        install_confirm(b, &m);
         uint64_t better = hint(b, result->last_log_index);
         CHECK(better <= result->last_log_index);
         if (better != result->last_log_index) b->count.rejections_hinted++;
