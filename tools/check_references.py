@@ -51,7 +51,7 @@ TOKEN = re.compile(r"""("(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])+')|(/\*.*?\*/|//[^
 MENTIONED = re.compile(r"(?<![\w/.\-<$%])([A-Za-z]+(?:_[A-Za-z0-9]+)+)\b(?![\w*/<]|\.\w)")
 MEMBERS = re.compile(r"\(struct +(\w+): +(\w+(?:, +\w+)*)\)")
 # Of libraries, the kernel, the environment and a file's format.
-ELSEWHERE = re.compile(r"(?:uv|raft)_\w+|CONCLAVE_[A-Z]+|TCP_NODELAY|exit_group|MONOTONIC_MS")
+ELSEWHERE = re.compile(r"(?:uv|raft)_\w+|CONCLAVE_[A-Z]+|TCP_NODELAY|CAP_NET_\w+|br_netfilter|exit_group|MONOTONIC_MS")
 CASUAL = re.compile(r"\bconclave ([a-z]+) ([a-z]+)\b")
 TERM = re.compile(r"^- \*\*([^*]+)\*\*(?:[^\n]|\n  )*`([\w./]+)`$", re.M)
 QUOTATION = re.compile(r'\*\*"([^"]+)"\*\*')

@@ -255,7 +255,7 @@ def test_an_agent_that_cannot_encrypt_gets_no_copies_and_says_why(encrypted):
     late.arguments = [hosts.older if word == BINARY else word for word in usual]
     late.start()
     hosts.up("ends", on_hosts("a1", "a2", "a3", "a4"), "-d")
-    is_kept_out("a4 gets no copies on networks, because its agent is too old", "too old to encrypt")
+    is_kept_out("a4 gets no copies on networks and no public ports, because its agent is too old", "too old to encrypt")
     late.kill(signal.SIGTERM)
     late.reap(PATIENCE)
     late.arguments = usual

@@ -252,5 +252,7 @@ def test_a_setting_limits_public_ports_to_some_addresses_and_machines(site):
         assert [code for code, _ in site.alarms() if code.startswith(("NETWORK", "PUBLIC"))] == []
     assert f"only at {second}" in site.cli("doctor").stdout
 
-    site.cli("config", "set", "public_addresses", "")
+    for slip in "", "0.0.0.0":
+        assert "write 0.0.0.0/0" in site.cli("config", "set", "public_addresses", slip, status=64).stderr
+    site.cli("config", "set", "public_addresses", "0.0.0.0/0")
     wait_until("all ports again", PATIENCE, lambda: all(who(*target) for target in closing))

@@ -79,7 +79,7 @@ class Joining:
         def names(secret: str) -> str:
             answer = self._join(token, 200, Endpoint(self._master.host, self._c.context, source=EXPOSED), host_secret=f"h.{secret * 32}",
                                 peer="10.0.0.7:1", http="10.0.0.7:2", link="10.0.0.7:3")
-            equal(sorted(answer), ["certificate", "cluster_id", "links"])
+            equal(sorted(answer), ["certificate", "cluster_id", "encryption", "links", "tunnel_port"])
             return openssl("x509", "-noout", "-ext", "subjectAltName", stdin=answer["certificate"])
         check(names("1") == names("1") != names("2"), "the name does not follow from the host's secret")
         equal(names("1").strip().split(", ")[1:], [f"IP Address:{EXPOSED}"])

@@ -382,6 +382,7 @@ static void a_service_joins_its_networks(void **state) {
     assert_means(WEB "networks: {default: {driver_opts: {encrypted: }}}", "x-encrypted: true");
     assert_means(WEB "networks: {default: {driver_opts: {encrypted: 'false'}}}", "!x-encrypted");
     assert_means(WEB "networks: {unused: {driver_opts: {encrypted: 'true'}}}", "!x-encrypted");
+    assert_refused(FILES(WEB "networks: {default: {driver_opts: {Encryption: 'on'}}}"), "no option Encryption");
 }
 
 static void a_service_depends_on_those_whose_names_volumes_or_network_it_takes(void **state) {

@@ -161,6 +161,11 @@ static bool body_make(const char *key, const char *value, struct buf *ret) {
         (void)buf_append_str(ret, "\"]}");
         return true;
     }
+    /* An empty variable would open all ports, and 0.0.0.0 would close them. */
+    if (!strcmp(key, "public_addresses") && (!*value || !strcmp(value, "0.0.0.0"))) {
+        fprintf(stderr, "conclave: public_addresses cannot be '%s': for all addresses write 0.0.0.0/0\n", value);
+        return false;
+    }
     const ProtobufCFieldDescriptor *field =
         protobuf_c_message_descriptor_get_field_by_name(&conclave__log__config__descriptor, key);
     if (field->type == PROTOBUF_C_TYPE_STRING) {
@@ -229,6 +234,11 @@ int config_set_main(int argc, char **argv) {
     buf_done(&path);
     buf_done(&body);
     if (rc) return fail(&err);
+    if (o.output == OUTPUT_TABLE && !strcmp(key, "public_addresses") && !strstr(value, "0.0.0.0/0"))
+        fprintf(stderr, "conclave: note: public ports now answer only where a machine's own interface has such an "
+                        "address; those of clients and of a cloud's NAT do not count\n");
+    if (o.output == OUTPUT_TABLE && !strcmp(key, "key_generation"))
+        fprintf(stderr, "conclave: note: the keys change only if the number was another one before\n");
     if (o.output == OUTPUT_TABLE)
         printf("%s is now %s\n", key, *value ? value : empty_means(key));
     else

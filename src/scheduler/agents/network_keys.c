@@ -65,6 +65,7 @@ void agents_key_alarms(const struct agents *a, struct alarms *ret) {
     alarms_add(ret, "NETWORK_CANNOT_ENCRYPT", 0,
                old ? "upgrade Conclave on that machine"
                    : "remove that cause; modprobe wireguard or apt install wireguard-go needs no restart of the agent",
-               "%s%s no copies on networks, because %s", host, count > 1 ? " and others get" : " gets",
+               "%s%s no copies on networks and no public ports, because %s", host,
+               count > 1 ? " and others get" : " gets",
                old ? "its agent is too old to encrypt" : first->networks.key.lack);
 }

@@ -55,8 +55,16 @@ bool stack_options_encrypt(const struct tree_item *options) {
     return encrypted && !(encrypted->value->kind == TREE_TEXT && stack_is_among(encrypted->value->text, NO));
 }
 
+#define ENCRYPTED_ADVICE "to insist on encryption, write driver_opts: {encrypted: \"\"} for the network"
+
+/* A slip here must not leave in the clear what was meant to be encrypted. */
 static void network_options_read(struct stack_reader *r, const struct tree_item *item) {
-    if (!stack_options_encrypt(item))
+    const struct tree_item *slip = item->value->kind == TREE_MAP ? item->value->first : NULL;
+    while (slip && (!strcasestr(slip->key, "crypt") || !strcmp(slip->key, "encrypted")))
+        slip = slip->next;
+    if (slip)
+        stack_mistake(r, item, "there is no option %.40s; " ENCRYPTED_ADVICE, slip->key);
+    else if (!stack_options_encrypt(item))
         stack_note(r, item, "this has no effect, because all networks are built in the same way");
     else if (item->value->first->next)
         stack_note(r, item, "only encrypted has an effect, because all networks are built in the same way");

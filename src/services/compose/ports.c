@@ -76,8 +76,8 @@ static void port_add(struct stack_reader *r, const struct port_entry *e, const c
             "host keeps the client's address, but answers only on the copy's machine, so name that in a constraint");
     if (is_public && strncmp(address, "127.", strlen("127.")) != 0)
         stack_note(r, e->item,
-                   "a public port is open on every machine%s, even if its firewall's input chain drops it; the "
-                   "cluster's setting public_addresses limits that to some addresses or machines",
+                   "a public port is open on every machine%s, even if its firewall's input chain drops it, unless the "
+                   "cluster's setting public_addresses limits it; conclave doctor says where it is open",
                    *address ? " that has its address" : "");
     if (is_public)
         once_add(r, &spec->public_ports, &spec->n_public_ports,
