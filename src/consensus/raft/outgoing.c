@@ -67,7 +67,7 @@ static uint64_t claim_max(const struct border *b) {
 }
 
 /* A leader that has missed the answer to its snapshot ignores all refusals until a timeout, which grows with the file
- * and with slow disks. So the answer is repeated while our log ends there. What is committed is in every leader's log. */
+ * and with slow disks. So the answer is repeated while our log ends there. Every leader has what is committed. */
 static void install_confirm(struct border *b, const struct raft_message *refusal) {
     struct raft_message m = *refusal;
     uint64_t last = m.append_entries_result.last_log_index;
