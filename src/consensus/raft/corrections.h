@@ -34,7 +34,7 @@
       i_requests_below_our_snapshot_are_trimmed)                                                                       \
     X(J, CONFLICT_HINT,                                                                                                \
       "A rejection names the index before the whole conflicting term, so a leader does not go back entry by entry. "   \
-      "If our log ends with a snapshot, that is confirmed first.",                                                     \
+      "If those are ignored after a snapshot, that is confirmed again.",                                               \
       j_a_conflicting_term_costs_one_step)                                                                             \
     X(K, CHUNKS,                                                                                                       \
       "A long AppendEntries is sent in chunks of at most 1 MiB, 4 MiB ahead of the answers. No chunk lets its "        \

@@ -66,17 +66,24 @@ static uint64_t claim_max(const struct border *b) {
     return request->verified < b->disk->last ? request->verified : b->disk->last;
 }
 
+#define REFUSALS_IGNORED 10 /* A leader that heeds them needs fewer. */
+
 /* A leader that has missed the answer to its snapshot ignores all refusals until a timeout, which grows with the file
  * and with slow disks. So the answer is repeated while our log ends there. Every leader has what is committed. */
-static void install_confirm(struct border *b, const struct raft_message *refusal) {
+static void install_confirm(struct outgoing *o, const struct raft_message *refusal) {
+    struct border *b = o->border;
     struct raft_message m = *refusal;
     uint64_t last = m.append_entries_result.last_log_index;
     if (last == 0 || last != core_snapshot_index(b->core) || last != b->disk->last) return;
+    if (last != o->refused_at) o->refusals = 0;
+    o->refused_at = last;
+    if (++o->refusals % REFUSALS_IGNORED != 0) return;
     m.append_entries_result.rejected = 0;
     border_send(b, &m);
 }
 
-static void send_result(struct border *b, const struct raft_message *message) {
+static void send_result(struct outgoing *o, const struct raft_message *message) {
+    struct border *b = o->border;
     struct raft_message m = *message;
     struct raft_append_entries_result *result = &m.append_entries_result;
     bool entries = b->request.kind == REQUEST_ENTRIES, stale = b->request.term != core_term(b->core);
@@ -88,7 +95,7 @@ static void send_result(struct border *b, const struct raft_message *message) {
         result->last_log_index = claim_max(b);
         b->count.results_clamped++;
     } else if (result->rejected != 0 && entries && !stale && CORRECTS(CONFLICT_HINT)) {
-        install_confirm(b, &m);
+        install_confirm(o, &m);
         uint64_t better = hint(b, result->last_log_index);
         CHECK(better <= result->last_log_index);
         if (better != result->last_log_index) b->count.rejections_hinted++;
@@ -162,7 +169,7 @@ int outgoing_send(struct outgoing *o, struct raft_io_send *req, const struct raf
         status = chunks_send(o->chunks, message);
         break;
     case RAFT_IO_APPEND_ENTRIES_RESULT:
-        send_result(b, message);
+        send_result(o, message);
         break;
     case RAFT_IO_REQUEST_VOTE:
         election_asks(o->election);

@@ -20,6 +20,7 @@ struct outgoing {
     struct election *election;
     struct owed *owed; /* grown as needed, emptied by every settle */
     size_t owed_count, owed_cap;
+    uint64_t refused_at, refusals; /* the snapshot with which our log ends, and how many requests were refused since */
 };
 
 /* The outer raft_io's send. */
