@@ -32,9 +32,10 @@ bool public_addresses_here(const struct network_settings *s, uint32_t bound) {
 
 /* nft refuses a set whose ranges overlap. Of two that do, one has the other. */
 static bool is_covered(const struct ipv4_range *all, size_t count, size_t i) {
-    for (size_t k = 0; k < count; k++)
-        if (ipv4_ranges_overlap(all[k], all[i]) && (k < i ? all[k].bits <= all[i].bits : all[k].bits < all[i].bits))
-            return true;
+    for (size_t k = 0; k < count; k++) {
+        bool goes_first = k < i ? all[k].bits <= all[i].bits : all[k].bits < all[i].bits;
+        if (goes_first && ipv4_ranges_overlap(all[k], all[i])) return true;
+    }
     return false;
 }
 

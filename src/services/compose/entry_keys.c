@@ -66,7 +66,7 @@ static void network_options_read(struct stack_reader *r, const struct tree_item 
         stack_mistake(r, item, "there is no option %.40s; " ENCRYPTED_ADVICE, slip->key);
     else if (!stack_options_encrypt(item))
         stack_note(r, item, "this has no effect, because all networks are built in the same way");
-    else if (item->value->first->next)
+    else if (item->value->first && item->value->first->next)
         stack_note(r, item, "only encrypted has an effect, because all networks are built in the same way");
 }
 
