@@ -31,7 +31,8 @@ enum {
     LAUNCH_IMAGE_DIGEST = 130 << 3 | 2,
     LAUNCH_ROOT_RIGHT = 131 << 3,
     LAUNCH_ATTACHMENT = 300 << 3 | 2,
-    LAUNCH_ALL_NETWORKS = 520 << 3
+    LAUNCH_ALL_NETWORKS = 520 << 3,
+    LAUNCH_LEASE_MS = 530 << 3
 };
 
 #define CLUSTER_ID_BYTES 16
@@ -125,6 +126,7 @@ int order_launch_encode(const Conclave__Link__Launch *launch, const struct resou
     if (launch->has_root_right) p = canonical_put_number(p, LAUNCH_ROOT_RIGHT, launch->root_right != 0);
     p = message_put(p, LAUNCH_ATTACHMENT, launch->attachment);
     if (launch->has_all_networks) p = canonical_put_number(p, LAUNCH_ALL_NETWORKS, launch->all_networks != 0);
+    if (launch->has_lease_ms) p = canonical_put_number(p, LAUNCH_LEASE_MS, launch->lease_ms);
     CHECK((size_t)(p - begin) <= bound);
     ret->len += (size_t)(p - begin);
     return 0;

@@ -24,6 +24,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(1, str(HERE.parent / "lib"))
 import batches  # noqa: E402
 import convert  # noqa: E402
+import exclusive  # noqa: E402
 import jobs  # noqa: E402
 import moves  # noqa: E402
 import postgres  # noqa: E402
@@ -35,7 +36,7 @@ from cluster import BINARY, TOP  # noqa: E402
 from enclosed import enclose, groups  # noqa: E402
 
 CAMPAIGNS = {"services": services, "jobs": jobs, "updates": updates, "volumes": volumes, "moves": moves, "convert": convert,
-             "batches": batches}
+             "batches": batches, "exclusive": exclusive}
 OF_A_DATABASE = ("volumes", "moves")
 RUNS = TOP / "build" / "campaigns"
 

@@ -6,6 +6,7 @@ import pathlib
 import sys
 
 sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
+import exclusive  # noqa: E402
 import judges  # noqa: E402
 from claims import equal, run  # noqa: E402
 from clients import Visit  # noqa: E402
@@ -104,9 +105,16 @@ def a_server_returns_only_to_a_host_whose_directory_was_removed() -> None:
         finds(judges.stale_starts(starts, removals), "stale-start")
 
 
+def an_exclusive_worker_writes_alone():
+    finds(exclusive.overlaps([(7, 1.0), (7, 2.0), (9, 2.1), (9, 3.0), (12, 3.1)]))
+    finds(exclusive.overlaps([(7, 1.0), (9, 2.0), (7, 2.1)]), "overlap")
+    finds(exclusive.overlaps([(7, 1.0), (7, 2.2), (9, 2.1)]), "overlap")
+    finds(exclusive.overlaps([(9, 1.0), (7, 2.0)]), "fence")
+
+
 if __name__ == "__main__":
     sys.exit(run([(claim.__name__, claim) for claim in (
         a_copy_more_needs_an_update_or_an_unreachable_machine, an_old_copy_has_ten_seconds, a_copy_ends_only_with_its_machine_or_its_version,
         only_a_server_that_is_down_may_be_silent, no_request_may_fail, a_leader_takes_one_step, a_due_time_gets_one_run,
         a_missing_run_is_in_the_history, only_the_latest_run_is_made_up, a_database_is_made_once_and_has_all_rows,
-        a_server_returns_only_to_a_host_whose_directory_was_removed)]))
+        a_server_returns_only_to_a_host_whose_directory_was_removed, an_exclusive_worker_writes_alone)]))

@@ -9,6 +9,7 @@
 #include "scheduler/state/services/service_steps.h"
 #include "wire/container_values.h"
 #include "wire/task_labels.h"
+#include "scheduler/state/services/locks.h"
 
 #define MAKE(...)       make_packed(COMMAND(__VA_ARGS__)->message)
 #define ONE_OF(choices) ((char *)(choices)[below(draw, sizeof(choices) / sizeof *(choices))])
@@ -40,7 +41,8 @@ static struct made random_edit(char *name, uint32_t number) {
     return MAKE(service_put_all, .n_edits = 1, .edits = edits);
 }
 
-static struct made random_put(struct draw *draw, char *name, bool newest) {
+static struct made random_put(struct draw *draw, char *name, uint32_t level) {
+    bool newest = level >= 2;
     static const char *const conditions[] = {NULL, NULL, NULL, "on-failure", "none"};
     static const char *const overlaps[] = {"skip", "queue", "replace"}, *const roles[] = {NULL, NULL, "a/b", "-"};
     Conclave__Services__Spec spec = CONCLAVE__SERVICES__SPEC__INIT;
@@ -72,6 +74,10 @@ static struct made random_put(struct draw *draw, char *name, bool newest) {
     if (newest && *name == 'w' && count > 1) spec.health = &health;
     if (newest && *name == 'd' && count > 1) spec.image = (char *)"app:1";
     if (newest && *name == 'w' && update.monitor_ms > 0) app_keys_add(&spec, &app);
+    if (level >= LOCKS_LEVEL && *name != 'w' && update.parallelism == 2) { /* It draws nothing, as app_keys_add. */
+        spec.has_exclusive = spec.exclusive = spec.has_lease_ms = true;
+        spec.lease_ms = 2000 + spec.drain_ms;
+    }
     if (newest && count == 1) {
         Conclave__Log__ServicePut one = CONCLAVE__LOG__SERVICE_PUT__INIT, other = one, *puts[] = {&one, &other};
         one.name = name;
@@ -100,7 +106,7 @@ static struct made random_wish(struct draw *draw, const struct state *state, cha
     if (kind < 4) return MAKE(service_restart, .name = name, .has_if_revision = number == 1, .if_revision = 1);
     if (kind < 6) return MAKE(service_rollback, .name = name, .has_version = number > 2, .version = number);
     if (kind < 9) return MAKE(service_scale, .name = name, .count = number);
-    return kind == 9 ? MAKE(job_trigger, .name = name) : random_put(draw, name, state_config(state)->level >= 2);
+    return kind == 9 ? MAKE(job_trigger, .name = name) : random_put(draw, name, state_config(state)->level);
 }
 
 static struct made random_run(struct draw *draw, const struct service *job) {
@@ -220,6 +226,8 @@ static struct made random_principal(struct draw *draw, const struct state *state
 struct made service_random(struct draw *draw, const struct state *state) {
     if (below(draw, 64) == 0) return random_principal(draw, state);
     if (below(draw, 2) == 0 || !state_leader(state)->index) return command_random(draw, state);
+    const struct lock *lock = state_lock_next(state, 0);
+    if (lock && below(draw, 24) == 0) return MAKE(lease_end, .task = lock->number + below(draw, 2));
     char *name = ONE_OF(names);
     const struct service *service = state_service_by_name(state, name);
     if (!service || below(draw, 24) == 0) return random_wish(draw, state, name);

@@ -48,6 +48,9 @@
  *   data_stays       home-ignored, home-early, seal-unawaited
  *   one_writer       writers-overlap, lost-writer-ignored
  *
+ *   one_exclusive_copy      lease-from-answer, lease-unconfirmed, lease-forgotten, lease-same-rates, lease-after-end,
+ *                           lease-with-grace, lock-ignored, lock-with-agent, lock-with-service, restore-unawaited
+ *
  *   needless-election       one-fast-enough
  *
  *   one_attempt_per_index   short-run-dropped
@@ -156,6 +159,16 @@
     X(SHORT_RUN_DROPPED, "short-run-dropped", "a task that ends before it was seen running counts as not started")     \
     X(EVICTION_FAILS, "eviction-fails", "an evicted attempt counts as a failure")                                      \
     X(GANG_RUNS_ON, "gang-runs-on", "the other members of a broken gang are not killed")                               \
+    X(LEASE_FROM_ANSWER, "lease-from-answer", "an agent counts a lease from its arrival")                              \
+    X(LEASE_UNCONFIRMED, "lease-unconfirmed", "a leader grants leases without asking a majority")                      \
+    X(LEASE_FORGOTTEN, "lease-forgotten", "a new leader takes it that no lease was granted before")                    \
+    X(LEASE_SAME_RATES, "lease-same-rates", "the wait for a lease allows for no difference of clocks")                 \
+    X(LEASE_AFTER_END, "lease-after-end", "a lease is granted although its end is proposed")                           \
+    X(LEASE_WITH_GRACE, "lease-with-grace", "at the end of a lease the shim only sends the stop signal")               \
+    X(LOCK_IGNORED, "lock-ignored", "a copy is launched while its lock is held")                                       \
+    X(LOCK_WITH_AGENT, "lock-with-agent", "the locks of a forgotten agent are free at once")                           \
+    X(LOCK_WITH_SERVICE, "lock-with-service", "the locks of a removed service are free at once")                       \
+    X(RESTORE_UNAWAITED, "restore-unawaited", "a restored cluster starts exclusive copies at once")                    \
     X(HOME_IGNORED, "home-ignored", "a copy starts on any machine, wherever its volume is")                            \
     X(HOME_EARLY, "home-early", "a move changes the home before the copy is whole")                                    \
     X(SEAL_UNAWAITED, "seal-unawaited", "a moved volume is used while its old directory could still launch")           \

@@ -185,6 +185,12 @@ int replica_propose(struct replica *replica, const uint8_t *command, size_t len,
     return 0;
 }
 
+/* No task here is exclusive, so nobody asks for a lease. */
+void replica_read(struct replica *replica, void (*cb)(void *ctx, int status), void *ctx) {
+    (void)replica, (void)cb, (void)ctx;
+    fail();
+}
+
 void replica_note(struct replica *replica, uint64_t id, const uint8_t *data, size_t len) {
     (void)replica, (void)id, (void)data, (void)len;
 }

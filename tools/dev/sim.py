@@ -21,7 +21,8 @@ import sys
 
 TOP = os.environ.get("CONCLAVE_TOP") or os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 SIM = os.environ.get("CONCLAVE_SIM") or os.path.join(TOP, "build/dev/conclave_sim")
-MODES = {"a": "islands", "b": "mix", "c": "hammer", "d": "tasks", "e": "services", "f": "volumes", "g": "batches"}
+MODES = {"a": "islands", "b": "mix", "c": "hammer", "d": "tasks", "e": "services", "f": "volumes", "g": "batches",
+         "h": "leases"}
 SHARE_MIN, SHARE_SEEDS = 0.01, 200  # a kind of fault must strike so many, judged from so many seeds on
 INVALID_MAX = 0.05
 GATE_VALID = 10000
@@ -43,6 +44,9 @@ SERVICES += ["old-run-counts", "failed-run-counts", "health-unawaited", "restart
 HUNT_BATCHES = [("g", 3, 2), ("g", 5, 1)]
 BATCHES = {"index-unawaited", "hold-ignored", "running-uncounted", "waits-in-vain", "lost-succeeds",
            "short-run-dropped", "eviction-fails", "gang-runs-on"}
+HUNT_LEASES = [("h", 3, 2), ("h", 5, 1)]
+LEASES = {"lease-from-answer", "lease-unconfirmed", "lease-forgotten", "lease-same-rates", "lease-after-end",
+          "lease-with-grace", "lock-ignored", "lock-with-agent", "lock-with-service", "restore-unawaited"}
 HUNT_VOLUMES = [("f", 3, 2), ("f", 5, 1)]
 VOLUMES = ["home-ignored", "home-early", "seal-unawaited", "writers-overlap", "lost-writer-ignored"]
 # Corrections of the guard that a seed finds soon; the others have their directed test (tests/sim/test_directed.c).
@@ -270,7 +274,8 @@ def do_off(args):
 
 def hunt(mutant, seeds):
     """The first red seed within so many, or None: (how many were run, mode, voters, verdict)."""
-    special = ((TASKS, HUNT_TASKS), (SERVICES, HUNT_SERVICES), (VOLUMES, HUNT_VOLUMES), (BATCHES, HUNT_BATCHES))
+    special = ((TASKS, HUNT_TASKS), (SERVICES, HUNT_SERVICES), (VOLUMES, HUNT_VOLUMES), (BATCHES, HUNT_BATCHES),
+               (LEASES, HUNT_LEASES))
     plan = next((plan for names, plan in special if mutant in names), HUNT)
     run, parts = 0, sum(share for _, _, share in plan)
     for mode, voters, share in plan:

@@ -96,6 +96,7 @@ function Summary(props) {
         Stack: service.stack && html`<a href=${stackLink(service.stack, service.role)}>${service.stack}</a>`,
         'Virtual address': service.virtual_address,
         'Public ports': service.public_ports?.join(', '),
+        Exclusive: service.lease_ms && `killed after ${duration(service.lease_ms)} without a majority of masters`,
         Version: service.version,
         Digest: service.digest && html`<code title=${service.digest}>${shortDigest(service)}</code>`,
         'Each task gets': resources(versions.find((one) => one.wanted)?.stored.resources),

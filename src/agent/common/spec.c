@@ -12,6 +12,7 @@
 #define HEAD SEALED_HEAD
 
 static const char stopped[] = "stopped"; /* stands behind the text, where the second release does not look */
+static const char lapsed[] = "lapsed";
 
 /* As sealed_check; besides, the body must end with a NUL. */
 static int unseal(const char *data, size_t len, uint32_t magic, struct err *err) {
@@ -45,6 +46,7 @@ static void put_command(struct buf *b, const struct spec_command *c, const char 
 
 static void put_container(struct buf *b, const struct spec *s) {
     if (s->brief) put_u64(b, "brief", 1);
+    if (s->leased) put_u64(b, "leased", 1);
     if (s->prepare) put_u64(b, "prepare", 1);
     if (s->runtime) put_u64(b, "runtime", s->runtime);
     if (s->terminal) put_u64(b, "rows", s->rows);
@@ -127,6 +129,7 @@ static int number_take(struct spec *s, const char *key, const char *value) {
     if (strcmp(key, "memory") == 0) return s->mem_bytes = v, 0;
     if (strcmp(key, "cpu") == 0) return s->cpu_shares = v, 0;
     if (strcmp(key, "brief") == 0) return s->brief = v != 0, 0;
+    if (strcmp(key, "leased") == 0) return s->leased = v != 0, 0;
     if (strcmp(key, "spare") == 0) return s->spare = (unsigned)v, 0;
     if (strcmp(key, "pids") == 0) return s->pids = v, 0;
     if (strcmp(key, "output") == 0) return s->output_bytes = v, 0;
@@ -190,6 +193,7 @@ size_t exit_record_encode(const struct exit_record *r, uint8_t ret[EXIT_RECORD_M
                      (unsigned long long)r->at_ms, r->text);
     size_t len = HEAD + (size_t)n + 1; /* the text is bounded, so nothing was cut */
     if (r->stopped) memcpy(ret + len, stopped, sizeof stopped), len += sizeof stopped;
+    if (r->lapsed) memcpy(ret + len, lapsed, sizeof lapsed), len += sizeof lapsed;
     if (r->measured)
         len += 1 + (size_t)snprintf((char *)ret + len, EXIT_RECORD_MAX - len, "ran %" PRIu64 " %" PRIu64 " %d",
                                     r->run_ms, r->peak_bytes, r->unprompted);
@@ -211,6 +215,8 @@ int exit_record_decode(char *data, size_t len, struct exit_record *ret, struct e
     const char *more = data + HEAD + strlen(data + HEAD) + 1;
     r.stopped = more < data + len && strcmp(more, stopped) == 0;
     if (r.stopped) more += sizeof stopped;
+    r.lapsed = more < data + len && strcmp(more, lapsed) == 0;
+    if (r.lapsed) more += sizeof lapsed;
     r.measured =
         more < data + len && sscanf(more, "ran %" SCNu64 " %" SCNu64 " %d", &r.run_ms, &r.peak_bytes, &unprompted) == 3;
     r.unprompted = unprompted != 0;

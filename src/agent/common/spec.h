@@ -8,8 +8,8 @@
  * library.
  *
  *   The spec's body is "key=value" NUL "key=value" NUL ...
- *   The exit record's body is "KIND CODE OOM TIME TEXT" NUL. It may go on with "stopped" NUL, and then with
- *   "ran MS PEAK_BYTES UNPROMPTED" NUL.
+ *   The exit record's body is "KIND CODE OOM TIME TEXT" NUL. It may go on with "stopped" NUL, with "lapsed" NUL,
+ *   and then with "ran MS PEAK_BYTES UNPROMPTED" NUL.
  *
  * Neither file needs to survive a reboot, but an exit record that does is used. A torn one is refused, never guessed.
  * Pure. */
@@ -55,6 +55,7 @@ struct spec { /* strings are borrowed from the decoded buffer, or from the calle
     const char *working_dir;   /* of the command and its check; NULL: the sandbox */
     int stop_signal;           /* asks the task to end; 0: SIGTERM */
     bool brief;                /* a plain command of a batch, whose start may be told SPEC_BRIEF_MS late */
+    bool leased;               /* it runs only until the time in its lease file (lease_file.h) */
     bool prepare;              /* the preparer runs before the command (preparer.h) */
     enum spec_runtime runtime; /* the commands are this runtime's, which applies user and working directory */
     bool terminal;             /* stdin, stdout and stderr are a terminal */
@@ -112,6 +113,7 @@ struct exit_record {
     int code;
     bool oom;        /* a process of the task was killed for more memory than the task may count on */
     bool stopped;    /* the shim was told to stop the task before that had ended */
+    bool lapsed;     /* the shim killed the task, or did not start it, because its lease had ended */
     uint64_t at_ms;  /* the host's monotonic clock */
     bool measured;   /* The next three are known. Released shims do not tell them. */
     bool unprompted; /* the command had ended before the shim passed any signal to it */

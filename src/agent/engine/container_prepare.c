@@ -206,6 +206,7 @@ static int directory_make(struct preparation *p, const struct launch *launch) {
     buf_init(&order, ORDER_BYTES_MAX);
     int rc = order_make(p, launch, &order, &err);
     p->spec.brief = is_brief(p);
+    p->spec.leased = p->host.leased;
     if (p->spec.brief && p->spec.cgroup_version == 1) p->spec.spare = cgroup_spares_deal(p->on->spares);
     if (rc == 0) rc = spec_encode(&p->spec, &spec, &err);
     int code = rc ? ERR_INVALID : ERR_IO; /* what fails from here on is no fault of the task */
@@ -230,6 +231,11 @@ static int prepare(struct preparation *p, const struct launch *launch) {
     const Mesos__V1__TaskInfo *info = p->task->info;
     host_describe(p);
     p->host.role = launch->role;
+    p->host.leased = p->task->lease_ms != 0;
+    if (p->host.leased && !p->on->containment->namespaces)
+        return refuse(p, ERR_INVALID, TASK_FAILED, REASON_LAUNCH_FAILED,
+                      "This host gives tasks no PID namespace, so it could not end an exclusive copy for certain: run "
+                      "its agent as root, or keep the copy away from it by a constraint");
     int rc =
         user_find(plan_user(info, launch->user), &p->host, p->groups, sizeof p->groups / sizeof p->groups[0], &err);
     if (rc == ERR_INVALID) return refuse(p, ERR_INVALID, TASK_ERROR, REASON_TASK_INVALID, err.text);

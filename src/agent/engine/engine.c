@@ -19,6 +19,7 @@
 #include "agent/task/plan.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/lease.h"
 #include "base/log.h"
 #include "base/rng.h"
 #include "wire/resources_use.h"
@@ -194,6 +195,7 @@ static bool describe(struct instance *task, const struct launch_task *launched) 
     task->grace_ms = plan_grace_ms(info);
     task->copy = launched->copy;
     task->drain_ms = launched->drain_ms;
+    task->lease_ms = launched->lease_ms;
     task->workload.knows_gone = launched->knows_gone;
     task->workload.batch = launched->batch;
     if (executor_is_custom(info->executor)) return task->name && task->role;
@@ -232,7 +234,9 @@ static int container_add(struct engine *e, const char *path, const struct launch
         task->cards = cards;
         task->secrets_fd = e->secrets.fd;
         e->secrets.fd = 0;
-        if (!executors_has_member(task)) lifecycle_start(e->lifecycle, task);
+        task->awaits_lease = task->lease_ms != 0;
+        e->stats.launches_leased += task->awaits_lease;
+        if (!executors_has_member(task) && !task->awaits_lease) lifecycle_start(e->lifecycle, task);
         e->flush_wanted = true;
         return 0;
     }
@@ -333,6 +337,21 @@ void engine_launch(struct engine *e, struct launch *launch) {
 
 int engine_secrets(struct engine *e, const uint8_t *payload, size_t len, struct err *err) {
     return pending_secrets_take(&e->secrets, payload, len, err);
+}
+
+/* A lease that cannot be written is as good as none: the task ends with the one before, or is not started. */
+void engine_lease(struct engine *e, const struct launch_key *key, uint64_t asked_ms) {
+    struct instance *task = task_table_find(e->tasks, key);
+    struct err err = {0};
+    if (!task || !task->lease_ms || task->workload.state == WORKLOAD_ENDED) return;
+    uint64_t now_ms = clock_boot_ms(), until_ms = lease_until_ms(asked_ms, now_ms, task->lease_ms);
+    if (until_ms <= now_ms) return;
+    if (container_dir_lease_write(e->store->work_fd, task->path, until_ms, &err) != 0)
+        log_event(LOG_ERROR, "lease_not_kept", "task=%s %s", key->task_id, err.text);
+    if (!task->awaits_lease) return;
+    task->awaits_lease = false;
+    lifecycle_start(e->lifecycle, task);
+    e->flush_wanted = true;
 }
 
 /* ---- kill and acknowledge ---- */

@@ -61,6 +61,7 @@ struct engine_options {
 
 struct engine_stats {
     uint64_t launches, launches_again; /* all LAUNCH orders, and the duplicates among them */
+    uint64_t launches_leased;          /* those that were accepted, and need a lease */
     uint64_t recovery_us;              /* what engine_open took to find the tasks again */
 };
 
@@ -85,6 +86,10 @@ int engine_secrets(struct engine *e, const uint8_t *payload, size_t len, struct 
 /* Kills the task. An unknown launch is reported as TASK_KILLED and can no longer start. A `grace_ms` of UINT64_MAX
  * selects the task's own grace period. */
 void engine_kill(struct engine *e, const struct launch_key *key, uint64_t grace_ms);
+/* The leader has granted the lease for which this agent asked at `asked_ms` of clock_boot_ms. The first one starts the
+ * task. */
+void engine_lease(struct engine *e, const struct launch_key *key, uint64_t asked_ms);
+
 /* An all-zero uuid acknowledges every update of an ended task. The leader sends it for a task it no longer tracks. */
 void engine_ack(struct engine *e, const struct launch_key *key, const uint8_t uuid[16]);
 

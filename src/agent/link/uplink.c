@@ -8,6 +8,7 @@
 #include "agent/link/renewal.h"
 #include "base/check.h"
 #include "base/log.h"
+#include "agent/link/leases.h"
 
 #define FRAME(name) CONCLAVE__LINK__FRAME_TYPE__##name
 
@@ -20,6 +21,7 @@ struct uplink {
     struct master_link *masters;
     struct permits *permits;
     struct renewal renewal;
+    struct leases leases;
     uint32_t incarnation; /* The incarnation of the cluster that has acknowledged the updates of the tasks. */
     bool closing;
 };
@@ -47,6 +49,7 @@ static void on_welcome(void *ctx) {
     dns_linked(u->dns, true);
     engine_report_all(u->engine);
     renewal_welcome(&u->renewal);
+    if (!u->closing) leases_welcome(&u->leases);
     if (u->incarnation != fence->incarnation) engine_report_again(u->engine);
     u->incarnation = fence->incarnation;
 }
@@ -78,6 +81,8 @@ static int frame_take(struct uplink *u, uint16_t type, const uint8_t *payload, s
         return dns_endpoints_take(u->dns, payload, len, err);
     case FRAME(CERTIFICATE_NEW):
         return renewal_take(&u->renewal, payload, len, err);
+    case FRAME(LEASES):
+        return leases_take(&u->leases, payload, len, err);
     case FRAME(PERMIT):
         return permits_take(u->permits, payload, len, err);
     case FRAME(TASK_LIST_WANTED):
@@ -91,7 +96,10 @@ static int frame_take(struct uplink *u, uint16_t type, const uint8_t *payload, s
 static void on_order(void *ctx, uint16_t type, const uint8_t *payload, size_t len) {
     struct uplink *u = ctx;
     struct err err = {0};
-    if (u->closing || frame_take(u, type, payload, len, &err) == 0) return;
+    if (u->closing) return;
+    int rc = frame_take(u, type, payload, len, &err);
+    if (type == FRAME(LAUNCH) && !u->closing) leases_launched(&u->leases);
+    if (rc == 0) return;
     log_event(LOG_ERROR, "order_malformed", "type=%u %s", type, err.text);
     master_link_drop(u->masters, "a malformed order");
 }
@@ -166,6 +174,7 @@ int uplink_connect(struct uplink *u, struct engine *engine, struct volumes *volu
     u->incarnation = o->store->fence.incarnation;
     int rc = master_link_open(&link, &u->masters, err);
     if (rc) return rc;
+    leases_init(&u->leases, net_loop(o->net), u->masters, engine);
     if (o->tls) u->permits = permits_new(net_loop(o->net), u->masters, o->on_permit, o->ctx);
     if (o->renewed) renewal_init(&u->renewal, o->renewed, o->tls, u->masters);
     return 0;
@@ -176,6 +185,7 @@ void uplink_close(struct uplink *u, void (*closed)(void *ctx), void *ctx) {
     u->closing = true;
     permits_close(u->permits);
     dns_close(u->dns);
+    if (u->masters) leases_close(&u->leases);
     if (u->masters) master_link_close(u->masters, closed, ctx);
 }
 

@@ -29,6 +29,7 @@
 #include "agent/shim/check.h"
 #include "agent/shim/child.h"
 #include "agent/shim/init.h"
+#include "agent/shim/lease.h"
 #include "agent/shim/memory_rank.h"
 #include "agent/shim/nested.h"
 #include "agent/shim/prepare.h"
@@ -53,6 +54,7 @@ struct shim {
     struct shim_init image_init;
     struct output_trim output;
     struct memory_rank rank;
+    struct shim_lease lease;
     int lock_fd;
     int signal_fd;
     int oom_fd;    /* cgroup_oom_watch */
@@ -65,6 +67,7 @@ struct shim {
     bool ended;           /* the child was reaped */
     bool stopping;        /* the task has had its stop signal, and no SIGKILL yet */
     bool others;          /* some process of the task was left after the last reaping */
+    bool lapsed;          /* its lease has ended before the command did */
     bool prompted;        /* an order to end has come while the command ran */
     uint64_t released_ms; /* when the child was let go */
     int wait_status;
@@ -193,6 +196,16 @@ static int directory_fd_take(int fd) {
 }
 
 static void signals_take(struct shim *s);
+static void task_signal(const struct shim *s, int sig);
+
+/* There is no grace, because the task's successor may start a moment later. Returns whether the task may go on. */
+static bool lease_enforce(struct shim *s) {
+    if (shim_lease_holds(&s->lease)) return true;
+    s->lapsed |= !s->ended;
+    s->stopping = false;
+    task_signal(s, SIGKILL);
+    return false;
+}
 
 /* Runs the preparer while the child waits. Returns whether the command may run. */
 static bool prepare(struct shim *s, int host_network) {
@@ -202,8 +215,11 @@ static bool prepare(struct shim *s, int host_network) {
         record_fail(s, "starting the preparer", errno);
         return false;
     }
-    for (s->preparer = pid; s->preparer; signals_take(s))
-        (void)poll(&(struct pollfd){.fd = s->signal_fd, .events = POLLIN}, 1, -1);
+    for (s->preparer = pid; s->preparer; signals_take(s)) {
+        struct pollfd fds[] = {{.fd = s->signal_fd, .events = POLLIN}, {.fd = s->lease.timer_fd, .events = POLLIN}};
+        (void)poll(fds, 2, -1);
+        (void)lease_enforce(s);
+    }
     if (s->preparer_status) shim_failure_note("The container's preparer", s->preparer_status, errors, &s->record);
     if (s->ended) shim_failure_note("The task's process", s->wait_status, -1, &s->record);
     (void)close(errors);
@@ -222,7 +238,7 @@ static void child_release(struct shim *s, int go_fd, int host_network) {
     char byte;
     bool go = !spec.prepare || (send(go_fd, "g", 1, 0) == 1 && read(go_fd, &byte, 1) == 1 && prepare(s, host_network));
     s->released_ms = clock_mono_ms();
-    if (go) (void)send(go_fd, "g", 1, 0);
+    if (go && lease_enforce(s)) (void)send(go_fd, "g", 1, 0);
     (void)close(go_fd);
     if (host_network >= 0) (void)close(host_network);
     files_release(s);
@@ -275,6 +291,14 @@ static int child_start(struct shim *s) {
     if (s->files.secrets_fd >= 0 && !spec.runtime && shim_secrets_export(s->files.secrets_fd, &spec.command) != 0) {
         record_fail(s, "reading the task's secrets", errno);
         s->record.code = 0; /* no fault of the host */
+        return record_write(s);
+    }
+    if (spec.leased && shim_lease_open(&s->lease, s->check.title) != 0) {
+        record_fail(s, "watching the task's lease", errno);
+        return record_write(s);
+    }
+    if (!shim_lease_holds(&s->lease)) {
+        s->record = (struct exit_record){.kind = EXIT_NOT_RUN, .lapsed = true};
         return record_write(s);
     }
     if (shim_namespaces_make(&spec, &host_network) != 0) {
@@ -484,17 +508,19 @@ static int unheard_ms(const struct shim *s) {
 static void child_wait(struct shim *s) {
     while (!s->ended || s->status_fd >= 0 || in_grace(s)) {
         int unheard = unheard_ms(s);
-        struct pollfd fds[3 + SWITCHBOARD_POLLS] = {{.fd = s->signal_fd, .events = POLLIN},
+        struct pollfd fds[4 + SWITCHBOARD_POLLS] = {{.fd = s->signal_fd, .events = POLLIN},
                                                     {.fd = unheard < 0 ? s->status_fd : -1, .events = POLLIN},
-                                                    {.fd = s->oom_fd, .events = POLLIN}};
-        (void)poll(fds, 3 + switchboard_polls(&s->board, fds + 3), sooner(unheard, wait_ms(s)));
+                                                    {.fd = s->oom_fd, .events = POLLIN},
+                                                    {.fd = s->lease.timer_fd, .events = POLLIN}};
+        (void)poll(fds, 4 + switchboard_polls(&s->board, fds + 4), sooner(unheard, wait_ms(s)));
+        (void)lease_enforce(s);
         output_trim_look(&s->output, clock_mono_ms());
         memory_rank_look(&s->rank, &s->group, clock_mono_ms());
         if (s->status_fd >= 0 && fds[1].revents) status_take(s);
         if (fds[2].revents && cgroup_oom_take(&s->group)) task_signal(s, SIGKILL);
         if (fds[0].revents) signals_take(s);
         if (orphans_due(s)) stop_orphans(&stop, s->image_init.pid ? s->image_init.pid : getpid());
-        switchboard_serve(&s->board, fds + 3);
+        switchboard_serve(&s->board, fds + 4);
     }
 }
 
@@ -572,6 +598,7 @@ int shim_main(int argc, char **argv) {
     (void)prctl(PR_SET_NAME, "conclave-shim");
     (void)setsid(); /* fails if the spawn made the session already */
     struct shim s = {.init = getpid() == 1, .lock_fd = -1, .status_fd = -1, .check.title = argv[0]};
+    s.lease.timer_fd = -1;
     s.info_check = (struct shim_check){.title = argv[0], .info = true};
     s.nested = (struct shim_nested){.task = &spec, .group = &s.group, .board = &s.board, .title = argv[0]};
     switchboard_init(&s.board);
@@ -600,6 +627,7 @@ int shim_main(int argc, char **argv) {
     switchboard_drain(&s.board, 0);
     output_trim_look(&s.output, UINT64_MAX); /* what it wrote last */
     end_note(&s);
+    s.record.lapsed = s.lapsed && s.record.kind != EXIT_STATUS;    /* or it had exited by itself a moment before */
     if (!s.init || s.record.oom || *s.record.text) spec.spare = 0; /* The text names any limit that the task has met. */
     cgroup_retire(&s.group, &spec);
     cgroup_leave(&s.group);

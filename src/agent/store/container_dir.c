@@ -13,6 +13,7 @@
 #include "agent/store/removal.h"
 #include "agent/common/sealed.h"
 #include "base/number.h"
+#include "agent/common/lease_file.h"
 
 #define LAUNCH_MAGIC 0x484c4e43u /* "CNLH" */
 
@@ -145,6 +146,15 @@ void container_dir_leave(int work_fd, const char *path) {
         *slash = '\0';
         (void)unlinkat(work_fd, framework, AT_REMOVEDIR); /* fails while the framework has other containers */
     }
+}
+
+int container_dir_lease_write(int work_fd, const char *path, uint64_t until_ms, struct err *err) {
+    char file[CONTAINER_PATH_MAX + sizeof "/" LEASE_FILE];
+    (void)snprintf(file, sizeof file, "%s/" LEASE_FILE, path);
+    int fd = openat(work_fd, file, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    int sys = fd < 0 ? errno : lease_file_write(fd, until_ms);
+    if (fd >= 0) (void)close(fd);
+    return sys ? err_sys(err, sys, "writing %s", file) : 0;
 }
 
 pid_t container_dir_shim(int work_fd, const char *path) {

@@ -9,6 +9,7 @@
  *   started  start marker; then up: it was exec'd            shim (shim.h)
  *   exit     exit record                                     shim, or the agent where it was killed
  *   holder   its shim's process, if it has named volumes     agent (holder.h)
+ *   lease    until when it may run, if it is exclusive       agent (lease_file.h)
  *   tasks/   a directory for each task                       agent (task_dir.h)
  *
  * A container that needs preparing has further files (preparer.h).
@@ -53,6 +54,9 @@ void container_dir_leave(int work_fd, const char *path);
 /* The set of its GPUs (task/gpus.h). The empty set has no file. One that cannot be read counts as all cards. */
 int container_dir_gpus_write(int work_fd, const char *path, uint64_t cards, struct err *err);
 uint64_t container_dir_gpus(int work_fd, const char *path);
+
+/* Lets the container run until that time of clock_boot_ms. */
+int container_dir_lease_write(int work_fd, const char *path, uint64_t until_ms, struct err *err);
 
 /* The live shim's process id; 0 if no shim holds the lock. */
 pid_t container_dir_shim(int work_fd, const char *path);

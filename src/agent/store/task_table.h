@@ -74,6 +74,7 @@ struct instance {
     uint64_t completion_ms; /* 0: no limit */
     uint64_t mem_limit;     /* bytes, from TaskInfo.limits; 0: its resources are its limit */
     uint64_t drain_ms;      /* launch.h */
+    uint64_t lease_ms;      /* launch.h */
     uint64_t cards;         /* the cards that it holds until it has ended (task/gpus.h) */
     uint32_t mark;          /* that its sockets get (network/role_marks.h); 0: none */
     bool copy;              /* of a service or job */
@@ -88,6 +89,7 @@ struct instance {
     uint64_t ordered_us;         /* when its LAUNCH arrived; 0 if that was before a restart */
     struct instance *network_of; /* until it is spawned: the executor whose network it joins; NULL: none */
     int secrets_fd;              /* until it is spawned: its SHIM_FD_SECRETS; 0: none */
+    bool awaits_lease;           /* it is not started before its first lease has come */
     bool by_agent;               /* its end was decided here, not by its command */
 
     /* Each of the rest is private to one module, and other modules use its functions. Lint holds them to that

@@ -82,6 +82,7 @@ static int content_read(struct launch *l, const Conclave__Link__Launch *m) {
     l->tasks[0].attachment = m->attachment;
     l->tasks[0].framework_user = m->user;
     l->tasks[0].all_networks = m->all_networks;
+    l->tasks[0].lease_ms = m->lease_ms;
     int rc = task_read(l, m->tasks[0], &l->tasks[0]);
     if (rc == 0) owner_read(l, m);
     if (rc == 0) rc = resources_from_log(m->resources, &l->resources, &l->fault);

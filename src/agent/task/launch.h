@@ -26,6 +26,7 @@ struct launch_task {
     bool batch;        /* it has LABEL_BATCH, and no executor */
     bool knows_gone;   /* whoever gets its updates understands TASK_GONE */
     uint64_t drain_ms; /* of a copy: how long its clients need to notice that it has left discovery */
+    uint64_t lease_ms; /* 0: it needs no lease */
     struct task_group group;
     struct resources resources;
 };

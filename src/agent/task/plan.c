@@ -176,6 +176,13 @@ static bool gpus_set(const struct gpu_variables *cards, struct arena *arena, str
            env_set(ret, arena, "CONCLAVE_GPUS", cards->indices);
 }
 
+/* The index of a launch only grows, also across a restore. It prevails over a variable of the task's own. */
+static bool fence_set(const struct launch_key *key, struct arena *arena, struct spec_command *ret) {
+    char *text = arena_alloc(arena, 21);
+    if (text) (void)snprintf(text, 21, "%llu", (unsigned long long)key->launch.index);
+    return text && env_set(ret, arena, "CONCLAVE_FENCE", text);
+}
+
 static int env_plan(const Mesos__V1__TaskInfo *task, const struct launch_key *key, const struct plan_host *host,
                     struct arena *arena, struct spec_command *ret, struct workload_outcome *refusal) {
     bool plain = !container_image(task->container); /* An image has its own PATH, HOME and users. */
@@ -343,6 +350,7 @@ int plan_make(const Mesos__V1__TaskInfo *task, const struct launch_key *key, con
     if (rc == 0 && !request.image) rc = command_plan(task->command, &ret->command, refusal);
     if (rc == 0) rc = env_plan(task, key, host, arena, &ret->command, refusal);
     if (rc == 0 && host->cards && !gpus_set(host->cards, arena, &ret->command)) rc = env_full(refusal);
+    if (rc == 0 && host->leased && !fence_set(key, arena, &ret->command)) rc = env_full(refusal);
     if (rc == 0) rc = check_plan(task, arena, ret, refusal);
     if (rc == 0) rc = info_check_plan(task, arena, ret, refusal);
     if (rc == 0) rc = labels_plan(task, ret, refusal);

@@ -21,6 +21,7 @@ struct plan_host {    /* facts of the agent; borrowed */
     const char *container_id;
     const char *user; /* who runs the task, or NULL if the name is not known */
     bool switch_user; /* the agent is root and the task's user is another */
+    bool leased;      /* the task runs under a lease, and gets CONCLAVE_FENCE */
     uint32_t uid, gid;
     const uint32_t *groups;
     size_t group_n;

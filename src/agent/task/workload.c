@@ -116,6 +116,12 @@ static bool kill_came_late(const struct workload *w, const struct exit_record *e
 }
 
 static void exit_update(struct workload *w, const struct exit_record *end, struct workload_change *ret) {
+    if (end->lapsed && w->kill == KILL_NONE) { /* It is interrupted, as by a halt, and has not failed. */
+        (void)snprintf(update_add(ret, TASK_GONE, REASON_LEASE)->text, WORKLOAD_TEXT_MAX,
+                       "Its lease ran out, so its host %s: the agent was down, or reached no majority of masters",
+                       end->kind == EXIT_NOT_RUN ? "did not start it" : "killed it");
+        return;
+    }
     if (end->stopped && w->kill == KILL_NONE) /* as by an init that signals all processes before it turns off */
         kill_note(w, &(struct workload_outcome){.cause = KILL_HALT,
                                                 .why = "it was stopped on its host, and not by Conclave"});

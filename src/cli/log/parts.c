@@ -63,6 +63,7 @@ static const struct row {
     {"batch_launch", "batch=batch agent#starts.agent", NULL},
     {"batch_sweep", "batch=batch", NULL},
     {"task_evict", "task#tasks", "tasks"},
+    {"lease_end", "task#task", NULL},
 };
 
 struct walk {

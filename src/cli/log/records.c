@@ -323,6 +323,7 @@ int record_summary(const struct record *record, struct buf *ret) {
         [RECORD_MAINTENANCE] = " hostname ip start_ns down ",
         [RECORD_BLOCK] = " agent base host publishes ",
         [RECORD_LEASE] = " address task service ",
+        [RECORD_LOCK] = " name lease_ms machine ",
         [RECORD_OPERATION] = " framework id agent_id type ",
         [RECORD_BATCH] = " name framework launches held cancelled ",
         [RECORD_BATCH_PART] = " batch first ",

@@ -37,6 +37,16 @@ static bool settled_differs(struct service_client *c, struct compose_service *se
     return false;
 }
 
+/* Returns whether the masters must be told x-exclusive: false. Otherwise it is left out, for older masters. */
+static bool exclusive_settle(const struct compose_service *service, const ServiceView *before) {
+    const Conclave__Services__Spec *stored = before ? service_wanted(before).spec : NULL;
+    bool was_exclusive = stored && stored->exclusive;
+    if (was_exclusive && !service->spec->has_exclusive)
+        fprintf(stderr, "conclave: note: %s: it stays exclusive; only x-exclusive: false ends that\n", service->name);
+    spec_exclusive_settle(service->spec, stored);
+    return was_exclusive && !service->spec->exclusive;
+}
+
 /* The masters keep a service confined unless they are told otherwise, and store no x-confined: false. */
 bool service_compare(struct service_client *c, struct compose_service *service, const ServiceView *before,
                      struct buf *ret) {
@@ -44,7 +54,9 @@ bool service_compare(struct service_client *c, struct compose_service *service, 
     bool was_confined = before && service_wanted(before).spec->confined, stated = spec->has_confined;
     if (before && !stated) spec->confined = was_confined;
     if (before && (!stated || !was_confined)) spec->has_confined = spec->confined;
+    bool ends_exclusive = exclusive_settle(service, before);
     bool differs = settled_differs(c, service, before, ret);
+    spec->has_exclusive |= ends_exclusive;
     spec->has_confined |= stated;
     return differs;
 }

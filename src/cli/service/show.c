@@ -184,6 +184,8 @@ static const char *note_text(const CopyRow *copy, char ret[CELL_BYTES]) {
     const char *end = copy->n_ends ? copy->ends[0]->message : "";
     if (copy->next_try_ms)
         return cell_printf(ret, "next try in %" PRIu64 " s; %s", (copy->next_try_ms + 999) / 1000, end);
+    if (copy->fence && (copy->silent || !strcmp(copy->status, "unreachable")))
+        return "its machine is silent; it ends with its lease";
     if (!strcmp(copy->status, "unreachable")) return "its machine is unreachable; it may still run";
     if (copy->silent) return "its machine is silent";
     if (copy->run && !strcmp(copy->run->result, "cancelled"))
@@ -195,10 +197,13 @@ static const char *note_text(const CopyRow *copy, char ret[CELL_BYTES]) {
             return cell_printf(ret, "may have run twice; %s: %s", copy->ends[i]->task, copy->ends[i]->message);
     if (service_copy_ended(copy)) return end;
     if (replaces_lost(copy)) return cell_printf(ret, "replaces %s, which was lost", copy->ends[0]->task);
-    return copy->failures ? cell_printf(ret, "restart %u; %s", copy->failures, end) : NULL;
+    if (copy->failures) return cell_printf(ret, "restart %u; %s", copy->failures, end);
+    return copy->fence ? cell_printf(ret, "exclusive; fence %" PRIu64, copy->fence) : NULL;
 }
 
 static const char *copy_note_cell(const void *row, char ret[CELL_BYTES]) {
+    const CopyRow *copy = row;
+    if (copy->awaits_lease_on) return cell_printf(ret, "waits for the end of the lease on %s", copy->awaits_lease_on);
     return copy_waits(row) ? "has no machine yet" : note_text(row, ret);
 }
 
@@ -506,6 +511,9 @@ static void why_print(struct service_client *c, const ServiceView *view, const C
     if (s->last_run) service_say(c, "The last run, %s: %s.", s->last_run->label, s->last_run->result);
     if (s->next_due_wall_ms) service_say(c, "The next run is at %s.", service_time_text(s->next_due_wall_ms, next));
     if (*s->reason) service_say(c, "%s", s->reason);
+    if (s->lease_ms)
+        service_say(c, "It is exclusive: a %s is killed when its agent has reached no majority of masters for %g s.",
+                    s->job ? "run" : "copy", (double)s->lease_ms / 1000);
     (void)service_health_tell(c, view);
     memory_use_report(c, view);
     service_last_output(c, s, s->reason_task, stdout);

@@ -235,6 +235,8 @@ static void on_frame(void *ctx, struct link *link, uint16_t type, const uint8_t 
         agents_networks_take(a, l, payload, len, &arena);
     else if (type == FRAME(NETWORK_KEY_HELD) && ours)
         agents_key_take(a, l, payload, len, &arena);
+    else if (type == FRAME(LEASES_WANTED) && ours)
+        agents_leases_take(a, l, payload, len);
     else if (type == FRAME(LOOKUP) && ours)
         agents_lookup_take(a, l, payload, len, &arena);
     else if (type == FRAME(CERTIFICATE_HELD) && ours)
@@ -376,6 +378,7 @@ static void on_turn(uv_timer_t *timer) {
 /* Forgets all agents at once. Their links notice it when they are next used: see link_follow_term. */
 static void soft_drop(struct agents *a) {
     slab_done(&a->soft);
+    lease_book_clear(&a->lease_book);
     a->here_count = 0;
     a->use_sum = (struct host_use){0};
     a->census = (struct agents_census){0};
@@ -430,6 +433,7 @@ void agents_tick(struct agents *a, uint64_t now_ms) {
     if (!a->lead->current) return;
     agents_pings_tick(a, now_ms);
     agents_absent_tick(a);
+    agents_leases_tick(a);
     agents_moves_watch(a, now_ms);
     agents_networks_tick(a, now_ms);
 }
@@ -467,6 +471,7 @@ int agents_new(struct leader *lead, const struct agents_options *given, struct a
     for (size_t i = 0; i < AGENTS_SLOTS; i++)
         queue_init(&a->wheel[i]);
     slab_init(&a->soft, sizeof(struct agent_soft));
+    lease_book_init(&a->lease_book);
     buf_init(&a->out, 4u << 20);
     struct link_server_options options;
     link_server_options_default(&options);
@@ -500,6 +505,7 @@ static void agents_closed(void *ctx) {
     while (a->spare_waiting)
         free(waiting_new(a));
     slab_done(&a->soft);
+    lease_book_clear(&a->lease_book);
     free(a);
     closed(closed_ctx);
 }

@@ -104,6 +104,12 @@ struct agents_reach {  /* how the active agents are heard; all 0 unless this mas
 };
 struct agents_reach agents_reach(const struct agents *a);
 
+struct agents_leases { /* by this master, since its start */
+    uint64_t granted;
+    uint64_t ended; /* by LeaseEnd, and not by a report of the task's end */
+};
+struct agents_leases agents_leases(const struct agents *a);
+
 struct agents_census {
     uint32_t sharing_certificate; /* active agents; all other counts are 0 unless this master is current */
     uint32_t here, taking_tasks;  /* active ones; the second are neither drained nor full */

@@ -194,6 +194,8 @@ void agents_send_launch(struct agents *a, const struct task *task) {
     volume_uses_make(a->lead->state, task, &uses);
     /* The agent was downgraded after the launch was committed. It would start the task without the check. */
     if (uses.count && !(l->capabilities & CAPABILITY_KEEPS_VOLUMES)) return;
+    const struct lock *lock = state_lock_of(a->lead->state, task->number);
+    if (lock && !(l->capabilities & CAPABILITY_HOLDS_LEASES)) return;
     if (!may_join(a->lead->state, l, task)) return;
     Conclave__Link__Fence fence = agents_fence(a->lead);
     Conclave__Log__LaunchId id = agents_launch_id(task->launch);
@@ -226,6 +228,8 @@ void agents_send_launch(struct agents *a, const struct task *task) {
     const struct version *version = version_of(a->lead->state, task);
     if (version && version->pins) launch.image_digest = version->digest; /* "": this copy is to look it up */
     launch.has_all_networks = launch.all_networks = version && version->parsed->all_networks;
+    launch.has_lease_ms = lock != NULL;
+    launch.lease_ms = lock ? lock->lease_ms : 0;
     launch.has_drain_ms = task->in_slot;
     launch.drain_ms = task->in_slot ? drain_ms_of(a->lead->state, task) : 0;
     launch.attachment = attachment_of(a->lead->state, task, &arena);

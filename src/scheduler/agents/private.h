@@ -12,6 +12,7 @@
  *   permit.c     whether an agent may answer an HTTP request
  *   volumes.c    what an agent reports of its volumes, and what it is told to do with them
  *   networks.c   the views of networks that an agent holds, and is sent
+ *   leases.c     the leases of exclusive copies are granted, and found to have ended
  *   census.c     what alarms and metrics count over all agents
  *   absent.c     what time does to agents: those that stay away, and drained ones
  *   brake.c      when no agent is marked, because too many are silent
@@ -37,6 +38,7 @@
 #include "base/slab.h"
 #include "conclave/link.pb-c.h"
 #include "scheduler/agents/agents.h"
+#include "scheduler/agents/lease_book.h"
 #include "wire/arena.h"
 
 #define AGENT_LINK_MAGIC      0x41474c4bu
@@ -135,6 +137,7 @@ struct agent_link {
     bool watch_only;
     bool ephemeral;             /* of its Hello */
     bool has_zone;              /* likewise */
+    bool confirming;            /* its LEASES_WANTED waits for a majority of masters */
     bool merging;               /* its complete list is awaited: no launch or kill goes out before that is merged */
     uint32_t agent;             /* number; 0 until known */
     uint64_t term;              /* of its welcome, or of the Hello that waits */
@@ -268,6 +271,9 @@ struct agents {
     uint8_t volume_secret[16]; /* from which the tokens of this term's moves follow */
     uint64_t move_ended_ms;    /* when a VolumeStay was last proposed */
     struct agents_networks networks;
+    struct lease_book lease_book; /* of this term */
+    struct agents_leases leases;
+    uint64_t lease_looked; /* the task behind which the look at all locks goes on */
     struct buf out;
     struct batch_template *batch_template;
     struct report_waiting *spare_waiting; /* kept for re-use */
@@ -419,6 +425,12 @@ bool agents_networks_turn(struct agents *a);
 /* Drops all views. A master that is current derives them anew. */
 void agents_networks_restart(struct agents *a, bool current);
 void agents_networks_alarms(const struct agents *a, struct alarms *ret);
+
+/* ---- leases.c ---- */
+
+void agents_leases_take(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len);
+/* Proposes a LeaseEnd for the locks whose leases have certainly ended. */
+void agents_leases_tick(struct agents *a);
 
 /* ---- lookup.c ---- */
 

@@ -17,6 +17,7 @@
 #include "scheduler/state/networks.h"
 #include "wire/prometheus.h"
 #include "wire/resources_use.h"
+#include "scheduler/state/services/locks.h"
 
 #define NAME_BYTES 80 /* of a metric with its label, or of a key */
 
@@ -127,6 +128,12 @@ static void metrics_clients(const struct metrics *m, const struct master_parts *
         agents_reach(parts->agents).indirect);
     put(m, "conclave_agents_braked", NULL, "gauge", "silent agents that the brake keeps from becoming unreachable",
         agents_reach(parts->agents).braked);
+    put(m, "conclave_leases", NULL, "gauge", "exclusive copies that may run",
+        (double)state_lock_count(parts->lead->state));
+    put(m, "conclave_leases_granted_total", NULL, "counter", "leases that this master has granted or renewed",
+        (double)agents_leases(parts->agents).granted);
+    put(m, "conclave_leases_ended_total", NULL, "counter", "leases that this master has found to have run out",
+        (double)agents_leases(parts->agents).ended);
     put(m, "conclave_agents_shut_down", NULL, "gauge", "agents whose hosts shut down, or have and are not back",
         agents_shut_down(parts->lead->state));
     metrics_maintenance(m, parts->lead->state);

@@ -41,6 +41,9 @@ static enum outcome_code config_merge(struct apply *a, const Conclave__Log__Conf
     if (strcmp(merged.region, a->state->config.region) != 0) regions_follow(a);
     if (merged.set && a->state->config.level < VOLUMES_LEVEL && merged.level >= VOLUMES_LEVEL)
         a->state->volumes_since = a->index;
+    /* The cluster may have had that level before it was restored. */
+    if (a->state->incarnation && a->state->config.level < LOCKS_LEVEL && merged.level >= LOCKS_LEVEL)
+        locks_close(a->state);
     merged.set = true;
     if (sets) {
         merged.changed_index = a->index;

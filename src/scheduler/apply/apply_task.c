@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "scheduler/apply/apply.h"
+#include "scheduler/apply/services/apply_services.h"
 #include "scheduler/state/batches/change.h"
 #include "scheduler/state/stock.h"
 #include "scheduler/state/volumes/volume_change.h"
@@ -131,6 +132,7 @@ static enum outcome_code report_apply(struct apply *a, struct task *task, const 
     /* A terminal update is the task's latest state, whatever latest_state says. */
     uint32_t latest = task_state_terminal(c->state) ? c->state : c->latest_state;
     if (apply_latest(a, task, latest)) news = true;
+    lock_report_take(a, task, latest);
     bool same = task->has_uuid && memcmp(task->uuid, c->uuid.data, sizeof task->uuid) == 0;
     if (framework->status == FRAMEWORK_REMOVED || task_lost_by_master(task)) return report_unheard(a, task, c);
     if (task->unacked) {

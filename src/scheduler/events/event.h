@@ -84,6 +84,7 @@
     X(task_killed, false, "Task $t was killed on $h$:")                                                                \
     X(task_lost, true, "Task $t on $h is lost$:")                                                                      \
     X(task_unreachable, true, "Task $t on $h is unreachable")                                                          \
+    X(lease_ended, true, "The lease of $d has run out on $h, so its successor may start")                              \
     /* Those from here on come last: without a service, only who may view all roles sees them. */                      \
     X(volume_created, false, "Volume $d has its home on $h")                                                           \
     X(volume_found, false, "Volume $d was found on $h")                                                                \

@@ -12,6 +12,7 @@
 #include "services/spec/service_history.h"
 #include "wire/canonical.h"
 #include "wire/resources_reserved.h"
+#include "scheduler/state/services/locks.h"
 
 /* Keys of the first fields of mesos.v1.TaskStatus. */
 enum { KEY_TASK_ID = 0x0a, KEY_STATE = 0x10, KEY_DATA = 0x1a, KEY_MESSAGE = 0x22 };
@@ -515,6 +516,21 @@ static void tell_secret(struct event_watch *w, const Conclave__Log__Command *c) 
     tell(w, set ? EVENT_secret_set : EVENT_secret_removed, detail);
 }
 
+static void lock_remember(struct event_watch *w, const struct lock *lock) {
+    if (!lock) return;
+    (void)snprintf(w->lock, sizeof w->lock, "%s", lock->name);
+    (void)snprintf(w->host, sizeof w->host, "%s", lock->machine);
+}
+
+/* The service may be gone, but the lock's name begins with its name. */
+static void tell_lease_end(struct event_watch *w) {
+    char service[EVENT_TEXT_MAX + 1];
+    (void)snprintf(service, sizeof service, "%.*s", (int)strcspn(w->lock, "."), w->lock);
+    w->next.texts[EVENT_SERVICE] = service;
+    w->next.texts[EVENT_HOST] = w->host;
+    tell(w, EVENT_lease_ended, w->lock);
+}
+
 static void command_events(struct event_watch *w, const struct state *state, const Conclave__Log__Command *c,
                            const struct outcome *outcome) {
     /* A master that the cluster began with has no record, so its removal may change nothing in the state. */
@@ -530,6 +546,7 @@ static void command_events(struct event_watch *w, const struct state *state, con
         tell_role(w, state, c->role_set->roles[i]->role);
     if (c->secret_set || c->secret_remove) tell_secret(w, c);
     if (c->member_add) tell_master(w, EVENT_master_added, outcome->member);
+    if (c->lease_end) tell_lease_end(w);
     if (c->batch_change && w->removed_of) tell_batch_removed(w, state, c->batch_change->batch);
     agent_events(w, state, c, outcome);
     maintenance_events(w, state, c);
@@ -542,6 +559,7 @@ void event_watch_before(struct event_watch *w, const struct state *state, const 
     w->restored = command->leader_started && last->index && last->incarnation != state_incarnation(state);
     w->rebooted = command->agent_register && registers_after_reboot(state, command->agent_register);
     w->stopped = command->task_report ? reported_stop(state, command->task_report) : NULL;
+    if (command->lease_end) lock_remember(w, state_lock_of(state, command->lease_end->task));
     if (command->batch_change) batch_remember(w, state, command);
     if (command->agent_expire) agent_remember(w, state_agent(state, command->agent_expire->agent));
 }

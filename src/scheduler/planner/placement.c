@@ -20,6 +20,7 @@
 #include "wire/container_values.h"
 #include "wire/resources_use.h"
 #include "wire/task_labels.h"
+#include "scheduler/state/services/locks.h"
 
 static bool scalar_is(const double *scalar, const char *text) {
     char *end;
@@ -85,6 +86,7 @@ static const char *reserved_short(const struct state *state, const struct versio
 /* Returns what the version needs and the agent cannot do, or NULL. Any agent can pull a digest from a registry. */
 static const char *ability_missing(const Conclave__Services__Spec *spec, bool pinned, const struct agent *agent) {
     const char *signal = spec->stop_signal, *scope = spec->stop_scope;
+    if (spec->exclusive && !(agent->capabilities & CAPABILITY_HOLDS_LEASES)) return "run an exclusive copy";
     if (spec->confined && !(agent->capabilities & CAPABILITY_CONFINES)) return "confine an image";
     if ((spec->n_networks || spec->network_of) && !(agent->capabilities & CAPABILITY_JOINS_NETWORKS))
         return "join the network of a stack";

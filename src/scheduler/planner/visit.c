@@ -13,6 +13,7 @@
 #include "scheduler/state/services/service_steps.h"
 #include "scheduler/state/shutdown.h"
 #include "wire/resources_reserved.h"
+#include "scheduler/state/services/locks.h"
 
 #define VISIT_SLOTS    1000
 #define WAITING_SLOTS  1000 /* of one service, while the cluster has few slots; else those of one step */
@@ -245,6 +246,8 @@ static bool may_begin_more(const struct visit *v) {
 static enum step slot_plan(struct visit *v, const struct slot *slot) {
     enum step due = slot_step(v->state, slot, v->planner->now.cluster_ms);
     silence_note(v, slot);
+    /* A lock may become free without a change of the slot. */
+    v->polls |= !slot->task && slot->result == SLOT_OPEN && slot_locked(v->state, slot, v->planner->now.cluster_ms);
     enum step step = global_step(v->planner, v->note, slot, due);
     v->polls |= step != due;
     if (step != due) return step;

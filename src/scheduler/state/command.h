@@ -97,6 +97,7 @@
     X(batch_sweep, BatchSweep, 2)                                                                                      \
     X(task_evict, TaskEvict, 2)                                                                                        \
     X(agent_silent, AgentSilent, 3)                                                                                    \
+    X(lease_end, LeaseEnd, 3)                                                                                          \
     X(volume_remove, VolumeRemove, 2)
 
 /* X(field of Command, noun, verb, what it does): the commands that operators give. From a row follow the route
@@ -129,6 +130,8 @@
     X(services, spec, 490, 3)                                                                                          \
     X(services, spec, 491, 3)                                                                                          \
     X(services, spec, 520, 3)                                                                                          \
+    X(services, spec, 530, 3)                                                                                          \
+    X(services, spec, 531, 3)                                                                                          \
     X(services, spec, 450, 3)                                                                                          \
     X(services, spec, 308, 3)                                                                                          \
     X(services, restart, 400, 3)                                                                                       \

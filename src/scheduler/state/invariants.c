@@ -358,6 +358,8 @@ static int services_check(const struct state *state, struct totals *totals, stru
     if (fault) return broken(err, "networks", 0, fault);
     fault = secrets_fault(state);
     if (fault) return broken(err, "secrets", 0, fault);
+    fault = locks_fault(state);
+    if (fault) return broken(err, "locks", 0, fault);
     fault = operations_fault(state);
     if (fault) return broken(err, "operations", 0, fault);
     fault = batches_fault(state);

@@ -589,6 +589,10 @@ void lease_done(struct lease *r) {
     LEASE_RECORD(DONE)
 }
 
+void lock_done(struct lock *r) {
+    LOCK_RECORD(DONE)
+}
+
 void claim_done(struct claim *r) {
     CLAIM_RECORD(DONE)
 }

@@ -42,7 +42,8 @@
     X(23, batch, BATCH, struct batch)                                                                                  \
     X(24, batch_part, BATCH_PART, struct batch_part)                                                                   \
     X(25, batch_input, BATCH_INPUT, struct batch_input)                                                                \
-    X(26, batch_note, BATCH_NOTE, struct batch_note)
+    X(26, batch_note, BATCH_NOTE, struct batch_note)                                                                   \
+    X(27, lock, LOCK, struct lock)
 
 #define GLOBALS_RECORD(X)                                                                                              \
     X(1, applied_index, U64) /* position of the last command */                                                        \
@@ -81,7 +82,8 @@
     X(360, batch_last, U64)                                                                                            \
     X(361, batch_part_last, U64)                                                                                       \
     X(362, batch_input_last, U64)                                                                                      \
-    X(363, batch_note_last, U64)
+    X(363, batch_note_last, U64)                                                                                       \
+    X(530, locks_from_ms, U64) /* cluster time before which no lock is taken, because of a restore */
 
 /* The last leader_started. */
 #define LEADER_RECORD(X)                                                                                               \
@@ -387,6 +389,13 @@
     X(400, lost_task, U64) /* the unreachable copy that `task` replaces, while it is listed: silence.h */              \
     X(401, lost_version, U64)
 
+/* services/locks.h explains it. */
+#define LOCK_RECORD(X)                                                                                                 \
+    X(1, number, U64) /* that of the task which holds it; the record of that task may be gone */                       \
+    X(2, name, TEXT)                                                                                                   \
+    X(3, lease_ms, U64)                                                                                                \
+    X(4, machine, TEXT) /* the host name of the task's agent */
+
 /* volumes.h explains these two. */
 #define VOLUME_RECORD(X)                                                                                               \
     X(1, number, U64)                                                                                                  \
@@ -600,7 +609,7 @@ enum record_kind {
     RECORDS(RECORD_ENUM)
 #undef RECORD_ENUM
 };
-#define RECORD_LAST RECORD_BATCH_NOTE
+#define RECORD_LAST RECORD_LOCK
 
 /* From RECORD_AGENT to RECORD_LAST, each kind but RECORD_END has a table by number. This returns the next such kind. */
 static inline enum record_kind record_table_after(enum record_kind kind) {

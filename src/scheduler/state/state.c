@@ -33,6 +33,7 @@ static void state_init(struct state *state) {
     slab_init(&state->maintenances, sizeof(struct maintenance));
     slab_init(&state->blocks, sizeof(struct address_block));
     slab_init(&state->leases, sizeof(struct lease));
+    slab_init(&state->locks, sizeof(struct lock));
     slab_init(&state->operations, sizeof(struct operation_record));
     slab_init(&state->batches, sizeof(struct batch));
     slab_init(&state->batch_parts, sizeof(struct batch_part));
@@ -63,6 +64,7 @@ static void state_done(struct state *state) {
     holdings_done(state);
     batches_done(state);
     operations_done(state);
+    locks_done(state);
     volumes_done(state);
     networks_done(state);
     services_done(state);
@@ -160,6 +162,7 @@ void state_begin_incarnation(struct state *state, uint32_t incarnation, uint64_t
     join_tokens_expire(state, UINT64_MAX);
     volumes_begin_incarnation(state);
     services_begin_incarnation(state);
+    locks_begin_incarnation(state);
     batches_begin_incarnation(state);
 }
 

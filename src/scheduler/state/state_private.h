@@ -21,6 +21,7 @@
 #include "scheduler/state/networks.h"
 #include "scheduler/state/principals.h"
 #include "scheduler/state/secrets.h"
+#include "scheduler/state/services/locks.h"
 #include "scheduler/state/services/services.h"
 #include "scheduler/state/state.h"
 #include "scheduler/state/stock.h"
@@ -75,6 +76,7 @@ struct state {
     struct slab_table volumes, claims;
     struct slab_table maintenances, operations;
     struct slab_table blocks, leases;
+    struct slab_table locks;
     struct slab_table batches, batch_parts, batch_inputs, batch_notes;
     struct queue history; /* struct task.in_history, oldest first */
     struct queue removed; /* struct framework.in_removed, oldest first */
@@ -88,6 +90,7 @@ struct state {
     struct map secret_names;                                              /* of the newest versions */
     bool secrets_left;                                                    /* some secret has `left` set */
     struct map operation_ids;                                             /* operations.c */
+    struct map lock_names;                                                /* services/locks.c */
     struct holdings holdings;
     struct map maintenance_names;
     uint32_t quota_roles; /* quota.h */
@@ -275,6 +278,19 @@ const char *stocks_link(struct state *state);
 /* These derive all of it anew. NULL, or what is wrong. */
 const char *stock_fault(const struct state *state, const struct agent *agent);
 const char *role_reserved_fault(const struct state *state, const struct role *role);
+
+/* ---- services/locks.c ---- */
+
+struct lock *lock_put(struct state *state, uint64_t task); /* empty and touched */
+void lock_join(struct state *state, const struct lock *lock);
+void lock_drop(struct state *state, uint64_t task); /* this command has not made it */
+void lock_done(struct lock *lock);                  /* record.c */
+/* Leases may have been granted that the state does not know of. No lock is taken until the longest one has ended. */
+void locks_close(struct state *state);
+void locks_begin_incarnation(struct state *state);
+const char *locks_link(struct state *state);
+const char *locks_fault(const struct state *state);
+void locks_done(struct state *state);
 
 /* ---- operations.c ---- */
 

@@ -229,6 +229,8 @@ const struct compose_key compose_keys[] = {
     OF_STACK("sysctls", KEY_OPTIONS, "sysctl"),
     OF_STACK("ulimits", KEY_OPTIONS, "ulimit"),
     {"x-confined", KEY_SWITCH, .field = "confined"},
+    {"x-exclusive", KEY_SWITCH, .field = "exclusive"},
+    {"x-exclusive-lease", KEY_TIME, .field = "lease_ms"},
     {"x-all-networks", KEY_SWITCH, .field = "all_networks"},
     {"build", KEY_REFUSED, .field = "images are not built here; push one to a registry and name it under image"},
     {"container_name", KEY_REFUSED, .field = "copies are named after their service; a stack (-p NAME) takes this key"},

@@ -138,6 +138,8 @@ const struct stack_key stack_service_keys[] = {
     LOOKED_UP("mem_reservation"),
     SAME("x-drain"),
     SAME("x-stop-scope"),
+    SAME("x-exclusive"),
+    SAME("x-exclusive-lease"),
     NOTED("x-readiness", NULL, ONLY_PLAIN),
     NOTED("x-fetch", NULL, ONLY_PLAIN),
     NOTED("x-options", NULL, ONLY_PLAIN),

@@ -52,6 +52,7 @@ static void mistake_report(const char *text, struct report *report) {
         {"volumes", "/container/volumes"},
         {"environment", "/env"},
         {"labels", "/labels"},
+        {"x-exclusive", "/labels/CONCLAVE_EXCLUSIVE"},
         {"user", "/user"},
         {"secrets", "/secrets"},
         {APP_FIELD_PORTS, "/ports"},
@@ -197,6 +198,7 @@ static json_t *body_merged(const struct compose_service *stored, json_t *old, js
                      "These were not made through Marathon's API: change them with conclave update");
     /* The keys of each of these depend on each other. */
     static const char *const wholes[] = {"deploy.resources.reservations", "healthcheck", "x-readiness"};
+    if (!value_at(body, "x-exclusive")) (void)json_object_del(patch, "x-exclusive"); /* only false ends it */
     patch_apply(ret, patch);
     for (size_t i = 0; i < sizeof wholes / sizeof *wholes; i++)
         if (value_at(patch, wholes[i])) value_set(ret, wholes[i], json_deep_copy(value_at(body, wholes[i])));

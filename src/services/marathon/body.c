@@ -243,6 +243,8 @@ static void policies_add(json_t *app, json_t *body) {
     value_set(update, "failure_action", value_text("retry"));
     value_set(body, "deploy.update_config", update);
     value_set(body, "x-drain", value_text("0s"));
+    /* Clients of Marathon drop fields that they do not know, but they all keep labels. */
+    value_share(body, "x-exclusive", value_at(app, "labels.CONCLAVE_EXCLUSIVE"));
     if (value_at(app, "taskKillGracePeriodSeconds"))
         value_set(body, "stop_grace_period", duration(number_at(app, "taskKillGracePeriodSeconds"), 0));
 }

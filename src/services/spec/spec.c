@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "base/lease.h"
 #include "base/number.h"
 #include "services/spec/spec_app.h"
 #include "services/spec/spec_networks.h"
@@ -15,8 +16,8 @@
 #include "services/spec/spec_paths.h"
 #include "services/spec/spec_rules.h"
 #include "wire/container_request.h"
-#include "wire/health_check.h"
 #include "wire/container_values.h"
+#include "wire/health_check.h"
 #include "wire/task_labels.h"
 
 #define LOWER_DIGITS     "abcdefghijklmnopqrstuvwxyz0123456789"
@@ -297,6 +298,29 @@ static void deploy_read(struct reading *r, const Conclave__Services__Spec *spec,
     }
 }
 
+/* It overrides the order of updates, even one that is written out. */
+static void exclusive_read(struct reading *r, const Conclave__Services__Spec *spec, struct policy *ret) {
+    r->section = "";
+    uint64_t lease_ms = OR_DEFAULT(spec, lease_ms, LEASE_USUAL_MS);
+    require(r, !spec->has_lease_ms || spec->has_exclusive, "x-exclusive-lease", "needs x-exclusive: true beside it");
+    require(r, lease_ms >= LEASE_LEAST_MS && lease_ms <= LEASE_MOST_MS, "x-exclusive-lease",
+            "must be between 2s and 1m");
+    if (!spec->exclusive) return;
+    ret->lease_ms = lease_ms;
+    ret->update.stop_first = ret->rollback.stop_first = true;
+    ret->update.overlaps = ret->rollback.overlaps = false;
+}
+
+void spec_exclusive_settle(Conclave__Services__Spec *spec, const Conclave__Services__Spec *stored) {
+    if (!spec->has_exclusive && stored) {
+        spec->exclusive = stored->exclusive;
+        spec->has_lease_ms = stored->has_lease_ms;
+        spec->lease_ms = stored->lease_ms;
+    }
+    spec->has_exclusive = spec->exclusive;
+    if (!spec->exclusive) spec->has_lease_ms = false, spec->lease_ms = 0;
+}
+
 static void schedule_read(struct reading *r, const Conclave__Services__Schedule *from, struct policy *ret) {
     if (!from) return;
     r->section = "x-schedule.";
@@ -499,6 +523,7 @@ int spec_read(const Conclave__Services__Spec *spec, struct policy *ret, struct e
     check_read(&r, spec, spec->app ? spec->app->check : NULL, "x-marathon.check");
     restart_read(&r, spec, &policy);
     deploy_read(&r, spec, &policy);
+    exclusive_read(&r, spec, &policy);
     schedule_read(&r, spec->schedule, &policy);
     need_read(&r, spec, &policy);
     volume_names_read(&r, spec, "x-caches", spec->caches, spec->n_caches);

@@ -69,6 +69,7 @@ struct policy {
         uint32_t max_attempts; /* 0: any number */
     } restart;
     struct rollout update, rollback;
+    uint64_t lease_ms;        /* 0: it is not exclusive */
     uint32_t max_per_machine; /* 0: any number */
     enum overlap overlap;
     uint32_t keep;
@@ -84,6 +85,10 @@ struct policy {
  * and the zone are not looked at, because only the leader's host knows zones. */
 int spec_read(const Conclave__Services__Spec *spec, struct policy *ret, struct err *err);
 void policy_done(struct policy *policy);
+/* Settles x-exclusive in a new specification. `stored` is the one that it replaces, or NULL. Older clients drop keys
+ * that they do not know, so only `false` ends exclusiveness. That value itself is not stored. */
+void spec_exclusive_settle(Conclave__Services__Spec *spec, const Conclave__Services__Spec *stored);
+
 /* Returns the mount of that name, or NULL. */
 const struct spec_mount *policy_mount(const struct policy *policy, const char *name);
 /* Whether volumes or host paths may decide on the machine of a copy. */

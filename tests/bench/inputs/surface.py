@@ -19,7 +19,7 @@ REASONS = {
     "The leader proposes it for one record, and it has only numbers and ids.": """
         command:framework_disconnected command:framework_expire command:task_vanished command:agent_returned
         command:agent_unreachable command:agent_expire command:agent_evict command:agent_shutdown command:agent_network
-        command:agent_silent command:agent_leave
+        command:agent_silent command:agent_leave command:lease_end
         command:agent_vacate command:job_run command:task_evict command:member_promoted""",
     "It names one master, of at most 32, and would change who leads. Its route has a case.": """
         command:member_add command:member_join command:member_remove command:member_request""",

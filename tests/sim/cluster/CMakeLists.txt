@@ -2,6 +2,7 @@
 # its event loop, clocks, peers and disk instead of the real ones (cluster.h).
 add_library(conclave_cluster OBJECT agent.c cluster.c client.c copies.c exchange.c fates.c harm.c harm_agents.c host.c judge.c links.c
   order.c mutants_order.c conditions.c
+  exclusive_judge.c exclusive_owner.c exclusive_scenes.c mutants_leases.c
   batches_judge.c batches_owner.c mutants_batches.c
   kept_agent.c kept_judge.c kept_owner.c restore.c mutants_volumes.c judge_pool.c mutants_pool.c ../../lib/pool_oracle.c ../../lib/pool_judged.c
   maintenance.c mutants_maintenance.c networks.c
@@ -20,6 +21,8 @@ foreach(symbol store_append store_truncate store_set_vote store_bootstrap store_
                batch_earlier batch_startable batch_sweep_due batch_cell_set # mutants_batches.c
                apply_task_evict apply_task_report apply_kill # likewise
                order_wait # mutants_order.c
+               lease_until_ms lease_wait_ms lease_book_grant lease_book_ends agents_leases_take replica_read # mutants_leases.c
+               slot_locked apply_agent_forget service_drop locks_begin_incarnation # likewise
                leaf_view conversion_decide agent_fits agent_free_resources sessions_operations_redeliver # mutants_stock.c
                planner_new batch_queue_new offer_make # judge_pool.c, pool_judged.c
                pool_follow tree_invalidate tree_next client_wake machine_rescind_offers slot_next_ms slot_awaits_turn # mutants_pool.c
@@ -52,13 +55,14 @@ foreach(mode a b c d e)
   set_tests_properties(sim_${mode}_3 sim_${mode}_5 PROPERTIES LABELS sim TIMEOUT 400)
 endforeach()
 add_test(NAME sim_f_3 COMMAND conclave_sim --seeds 11..25 --mode f --voters 3)
+add_test(NAME sim_h_3 COMMAND conclave_sim --seeds 11..40 --mode h --voters 3)
 add_test(NAME sim_g_3 COMMAND conclave_sim --seeds 11..40 --mode g --voters 3)
 # A master goes down with a demotion in its log. No other may then lose its disk, because a majority would be gone.
 add_test(NAME sim_demoted_and_down COMMAND conclave_sim --seed 2247 --mode d --voters 3)
-set_tests_properties(sim_f_3 sim_g_3 sim_demoted_and_down PROPERTIES LABELS sim TIMEOUT 400)
+set_tests_properties(sim_f_3 sim_g_3 sim_h_3 sim_demoted_and_down PROPERTIES LABELS sim TIMEOUT 400)
 
 # The short simulation of ./dev test: the first seeds of each mode.
-foreach(mode a b c d e f g)
+foreach(mode a b c d e f g h)
   add_test(NAME sim_quick_${mode} COMMAND conclave_sim --seeds 1..10 --mode ${mode} --voters 3)
   set_tests_properties(sim_quick_${mode} PROPERTIES LABELS sim TIMEOUT 400)
 endforeach()

@@ -236,6 +236,7 @@ static void configure(struct sim_agent *a, const struct machine *m) {
     snprintf(config->endpoint, sizeof config->endpoint, "%s", m->h->address);
     CHECK(address_parse(m->h->address, 0, 0, &config->listen, NULL) == 0);
     masters_name(c, config);
+    a->containment.namespaces = c->cfg.mode == MODE_LEASES;
     config->tasks_max = TASKS_MAX;
     config->kept_max = KEPT_MAX;
     config->kept_age_s = 3600;
@@ -287,7 +288,8 @@ static int parts_open(struct sim_agent *a, struct machine *m, struct err *err) {
     CHECK(a->uplink != NULL);
     const struct volumes_options volumes = {
         .hostname = a->config.hostname, .send = volumes_send, .obeys = volumes_obey, .ctx = a};
-    if (m->h->c->world->kept != NULL || m->h->c->world->stock != NULL) a->volumes = volumes_open(&volumes);
+    if (m->h->c->world->kept != NULL || m->h->c->world->stock != NULL || m->h->c->cfg.mode == MODE_LEASES)
+        a->volumes = volumes_open(&volumes);
     const struct engine_options engine = {.loop = loop,
                                           .net = net,
                                           .store = &a->store,

@@ -61,7 +61,17 @@ struct peers;
 struct pipe;
 struct world;
 
-enum mode { MODE_SCRIPT, MODE_ISLANDS, MODE_MIX, MODE_HAMMER, MODE_TASKS, MODE_SERVICES, MODE_VOLUMES, MODE_BATCHES };
+enum mode {
+    MODE_SCRIPT,
+    MODE_ISLANDS,
+    MODE_MIX,
+    MODE_HAMMER,
+    MODE_TASKS,
+    MODE_SERVICES,
+    MODE_VOLUMES,
+    MODE_BATCHES,
+    MODE_LEASES
+};
 
 /* X(NAME, "name in figures", modes that have it): what a seed was struck by. */
 #define IN_A 1u
@@ -70,7 +80,8 @@ enum mode { MODE_SCRIPT, MODE_ISLANDS, MODE_MIX, MODE_HAMMER, MODE_TASKS, MODE_S
 #define IN_E 16u
 #define IN_F 32u
 #define IN_G 64u
-#define IN_D (8u | IN_E | IN_F | IN_G) /* modes e to g have all faults of mode d */
+#define IN_H 128u
+#define IN_D (8u | IN_E | IN_F | IN_G | IN_H) /* modes e to h have all faults of mode d */
 #define STRIKES(X)                                                                                                     \
     X(ISLAND, "island", IN_A | IN_B | IN_C | IN_D)                                                                     \
     X(ONE_WAY, "one-way", IN_A | IN_B | IN_D)                                                                          \
@@ -132,7 +143,9 @@ enum mode { MODE_SCRIPT, MODE_ISLANDS, MODE_MIX, MODE_HAMMER, MODE_TASKS, MODE_S
     X(UNMOUNTED, "volume-missing", IN_F)                                                                               \
     X(ABANDONED, "volume-abandoned", IN_F)                                                                             \
     X(VOLUME_REMOVED, "volume-removed", IN_F)                                                                          \
-    X(RESTORE, "restore", IN_F)
+    X(LEASE_LAPSED, "lease-lapsed", IN_H)                                                                              \
+    X(LEASE_ENDED, "lease-ended", IN_H)                                                                                \
+    X(RESTORE, "restore", IN_F | IN_H)
 
 enum strike {
 #define STRIKE_ENUM(name, text, modes) STRIKE_##name,
@@ -480,6 +493,10 @@ void nemesis_crash(struct cluster *c);
 void nemesis_restart(struct cluster *c, bool all);
 void nemesis_weather(struct cluster *c);
 void nemesis_disks(struct cluster *c);
+/* Leases are promised only while no clock is more than 10% slower than another, so mode h bounds the rates. */
+#define RATE_SLOW_PPM 950000u
+#define RATE_FAST_PPM 1055000u
+uint64_t nemesis_rate(const struct cluster *c, uint64_t ppm);
 void nemesis_clocks(struct cluster *c);
 void nemesis_pause(struct cluster *c);
 void nemesis_transfer(struct cluster *c);

@@ -9,6 +9,7 @@
 #include "copies.h"
 #include "kept.h"
 #include "stock.h"
+#include "exclusive.h"
 
 #define REST_MS       150000u
 #define OPENING_MS    10500u
@@ -130,7 +131,7 @@ static void links_heal(struct cluster *c, bool all) {
 }
 
 static void clocks_drift(struct cluster *c) {
-    uint64_t who = nemesis_pick(c, 0, 1000), ppm = nemesis_pick(c, 500000, 2000000);
+    uint64_t who = nemesis_pick(c, 0, 1000), ppm = nemesis_rate(c, nemesis_pick(c, 500000, 2000000));
     struct machine *m = machine_at(c, who);
     if (!nemesis_may(c, "the clock of agent %s runs at %u ppm", m->h->name, (unsigned)ppm)) return;
     shim_rate(m->h, ppm);
@@ -267,6 +268,7 @@ void world_harm(struct cluster *c) {
     if (c->world->copies != NULL) owner_round(c);
     if (c->world->kept != NULL) kept_round(c);
     if (c->world->attempts != NULL) batches_round(c);
+    if (c->world->exclusive != NULL) exclusive_round(c);
     stock_round(c);
 }
 
@@ -328,8 +330,9 @@ void world_heal(struct cluster *c) {
     quotas_reset(c);
     if (w->copies != NULL) owner_end(c);
     if (w->attempts != NULL) batches_end(c);
-    if (w->kept != NULL) {
-        kept_end(c);
+    if (w->exclusive != NULL) exclusive_end(c);
+    if (w->kept != NULL) kept_end(c);
+    if (w->kept != NULL || w->exclusive != NULL) {
         maintenance_clear(c); /* a restore may have brought windows and drains back */
         operator_undrains(c);
     }

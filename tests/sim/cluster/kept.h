@@ -77,11 +77,6 @@ struct keeping {
     unsigned release_count;
     /* kept_owner.c */
     bool strikes_source; /* of the next move, when the home changes */
-    /* restore.c */
-    bool restores; /* this seed has a restore */
-    bool restore_due;
-    struct buf backup;
-    uint64_t backup_index, restore_index; /* 0: not yet */
 };
 
 /* ---- kept_agent.c ---- */
@@ -114,15 +109,5 @@ void kept_round(struct cluster *c);
 void kept_sees_arrival(struct cluster *c, const struct volume *source);
 /* After healing: every move must end, and every copy must run. Then all services and volumes are removed. */
 void kept_end(struct cluster *c);
-
-/* ---- restore.c ---- */
-
-void restore_backup(struct cluster *c);
-/* The leader crashes, and the next one begins with the back-up. */
-void restore_begin(struct cluster *c);
-/* The master is about to apply this command. */
-void restore_apply(struct host *h, struct position at, const uint8_t *command, size_t len);
-/* Whether the restored masters know nothing of the launch. */
-bool restore_forgot(const struct keeping *kept, uint64_t launch);
 
 #endif

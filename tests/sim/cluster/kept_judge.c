@@ -73,7 +73,8 @@ static void judge_writers(struct cluster *c, const struct tenant *t) {
     const struct keeping *kept = c->world->kept;
     for (const struct tenant *other = kept->tenants; other != NULL; other = other->next)
         if (other->runs && other->shelf == t->shelf && other->app == t->app && other->slot == t->slot &&
-            (other->writes & t->writes) != 0 && restore_forgot(kept, other->launch) == restore_forgot(kept, t->launch))
+            (other->writes & t->writes) != 0 &&
+            restore_forgot(c->world, other->launch) == restore_forgot(c->world, t->launch))
             cluster_red(c, "one_writer", "%s starts on %s, where %s still writes", t->id, t->shelf->machine->h->name,
                         other->id);
 }
@@ -199,7 +200,7 @@ void kept_judge_restore(struct cluster *c, const struct state *state) {
             struct written *w = &kept->written[name][app][slot];
             const struct claim *claim = state_claim(state, "*", kept_names[name], app_names[app], slot);
             if (w->row == 0 || claim == NULL || memcmp(state_volume(state, claim->volume)->mark, w->mark, 16) != 0)
-                *w = (struct written){.since = kept->restore_index};
+                *w = (struct written){.since = c->world->restore.index};
         }
     records_note(c, state);
 }

@@ -20,9 +20,7 @@ void kept_new(struct cluster *c) {
     struct keeping *kept = c->world->kept = calloc(1, sizeof *kept); /* left to the end of the run */
     CHECK(kept != NULL);
     kept->batch = command_batch_new();
-    kept->restores = c->cfg.seed % 2 == 0;
-    if (kept->restores) c->snapshot_bytes = 1u << 30;
-    c->world->no_launches = kept->restores; /* what frameworks are told after a restore is not judged here */
+    if (c->cfg.seed % 2 == 0) restore_plan(c);
 }
 
 /* As the leader has it; NULL without one. */
@@ -158,12 +156,12 @@ static void volumes_round(struct cluster *c) {
 }
 
 static void backup_round(struct cluster *c, unsigned backup_one_in, unsigned restore_one_in) {
-    const struct keeping *kept = c->world->kept;
+    const struct restore *restore = &c->world->restore;
     bool backs_up = nemesis_one_in(c, backup_one_in), restores = nemesis_one_in(c, restore_one_in);
-    bool open = kept->restores && !kept->restore_due && kept->restore_index == 0;
-    if (backs_up && nemesis_may(c, "a back-up is due") && open && kept->backup_index == 0)
+    bool open = restore->planned && !restore->due && restore->index == 0;
+    if (backs_up && nemesis_may(c, "a back-up is due") && open && restore->backup_index == 0)
         restore_backup(c);
-    else if (restores && nemesis_may(c, "a restore is due") && open && kept->backup_index != 0)
+    else if (restores && nemesis_may(c, "a restore is due") && open && restore->backup_index != 0)
         restore_begin(c);
 }
 
@@ -244,7 +242,7 @@ static bool app_runs(struct cluster *c, enum app app, uint64_t since) {
 static void settle(struct cluster *c) {
     uint64_t since = c->applied_max;
     for (unsigned ms = 0; !c->red; ms += STEP_MS) {
-        const char *unsettled = c->world->kept->restore_due ? "the restore" : NULL;
+        const char *unsettled = c->world->restore.due ? "the restore" : NULL;
         cluster_run(c, STEP_MS);
         nemesis_restart(c, true);
         agents_mend(c);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The seven ways of being unkind, and a whole seed from start to verdict.
+ * The eight ways of being unkind, and a whole seed from start to verdict.
  *
  *   a islands   append, cut the leader (and perhaps a follower with it) off within 0-30 ms, heal or cut again; one way
  *   b mix       islands, and everything else: crashes of one, many, all; weather on the network; disks that fail, fill
@@ -9,6 +9,7 @@
  *   e services  the same with services and a job, which their owner keeps changing (copies.h)
  *   f volumes   the same with services that keep data, moves of their volumes, and restores of the masters (kept.h)
  *   g batches   the same with arrays, lines and gangs, which evict and wait for each other (batches.h)
+ *   h leases    the same with exclusive copies, under clocks whose rates differ by up to 10% (exclusive.h)
  *
  * In each of them masters crash, disks fail, clocks drift, and the membership changes: in a and c rarely, so that what
  * they are made for stays what they mostly do. */
@@ -21,6 +22,7 @@
 #include "batches.h"
 #include "conditions.h"
 #include "kept.h"
+#include "exclusive.h"
 
 #define RUN_MS 31000u
 
@@ -151,6 +153,7 @@ static void nemesis_run(struct cluster *c) {
     if (c->cfg.mode >= MODE_TASKS) world_new(c);
     if (c->cfg.mode == MODE_SERVICES) owner_new(c);
     if (c->cfg.mode == MODE_BATCHES) batches_new(c);
+    if (c->cfg.mode == MODE_LEASES) exclusive_new(c);
     for (unsigned i = 0; i < c->host_count && !c->red; i++)
         host_start(&c->hosts[i]);
     if (nemesis_one_in(c, 3)) nemesis_clocks(c);
@@ -169,6 +172,7 @@ static void nemesis_run(struct cluster *c) {
         case MODE_SERVICES:
         case MODE_VOLUMES:
         case MODE_BATCHES:
+        case MODE_LEASES:
             tasks_round(c);
             break;
         default:

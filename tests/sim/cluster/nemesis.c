@@ -154,11 +154,17 @@ void nemesis_pause(struct cluster *c) {
     c->struck[STRIKE_PAUSE] = true;
 }
 
+uint64_t nemesis_rate(const struct cluster *c, uint64_t ppm) {
+    if (c->cfg.mode != MODE_LEASES) return ppm;
+    return ppm < RATE_SLOW_PPM ? RATE_SLOW_PPM : ppm > RATE_FAST_PPM ? RATE_FAST_PPM : ppm;
+}
+
 void nemesis_clocks(struct cluster *c) {
     for (unsigned i = 0; i < c->cfg.voters; i++) {
         uint64_t ppm = nemesis_pick(c, 900000, 1100000);
         bool wild = nemesis_one_in(c, 8), slow = nemesis_one_in(c, 2);
         if (wild) ppm = slow ? 500000 : 2000000;
+        ppm = nemesis_rate(c, ppm);
         struct host *h = &c->hosts[i];
         if (!nemesis_may(c, "the clock of n%u runs at %u ppm", (unsigned)h->id, (unsigned)ppm)) continue;
         shim_rate(h, ppm);

@@ -65,6 +65,10 @@ uint64_t clock_mono_ms(void) {
     return shim_now_us(shim_host) / MS;
 }
 
+uint64_t clock_boot_ms(void) {
+    return clock_mono_ms();
+}
+
 uint64_t clock_wall_ms(void) {
     if (shim_host != NULL && shim_host->c->cfg.mode >= MODE_SERVICES) /* jobs need clocks that are set */
         return WALL_BEGIN_MS + cluster_ms(shim_host->c) + shim_host->wall_ahead_ms;

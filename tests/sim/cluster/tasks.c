@@ -12,6 +12,11 @@
 #include "copies.h"
 #include "kept.h"
 #include "net/probe.h"
+#include "exclusive.h"
+#include "../../mutants/mutant.h"
+#include "base/lease.h"
+
+#define LEASE_LOOK_MS 50
 
 struct shim {
     struct queue on_machine;
@@ -20,6 +25,7 @@ struct shim {
     char path[256], task_id[64];
     struct tenant *tenant;   /* NULL: it has no named volume */
     struct attempt *attempt; /* NULL: it is of no batch */
+    struct holder *holder;   /* NULL: it is not exclusive */
     struct resources taken;
     uint32_t pid;
     bool runs, gone, stubborn; /* stubborn: it does not end by SIGTERM */
@@ -73,6 +79,8 @@ static void gone(struct shim *s, int signal) {
         tenant_end(h->c, s->tenant);
     else if (s->runs && s->attempt != NULL)
         s->attempt->runs = false, s->attempt->well = well;
+    else if (s->runs && s->holder != NULL)
+        s->holder->runs = false;
     else if (s->runs)
         fate_end(s->machine, s->task_id, well);
     s->gone = true;
@@ -115,11 +123,35 @@ static void signal_take(struct shim *s, int sig) {
            sig == SHIM_TERMINATE ? SIGTERM : SIGKILL);
 }
 
+static bool lease_holds(const struct shim *s) {
+    return shim_now_us(s->machine->h) / MS < work_launch_lease(s->files);
+}
+
+static void lease_watch(void *ctx) {
+    struct shim *s = ctx;
+    struct cluster *c = s->machine->h->c;
+    if (s->gone) return;
+    if (lease_holds(s)) {
+        world_at(s->machine->h, LEASE_LOOK_MS * MS, lease_watch, s);
+        return;
+    }
+    cluster_say(c, s->machine->h, "the lease of %s has ended", s->task_id);
+    c->struck[STRIKE_LEASE_LAPSED] = true;
+    uint64_t end_us = s->end_us, most_ms = LEASE_KILL_MS - 4 * LEASE_LOOK_MS;
+    if (MUTANT(LEASE_WITH_GRACE))
+        end_at(s, (s->stubborn ? EXCLUSIVE_GRACE_MS : 100) * MS, EXIT_SIGNAL, SIGTERM);
+    else
+        end_at(s, rng_between(&c->rng, 1, most_ms) * MS, s->runs ? EXIT_SIGNAL : EXIT_NOT_RUN, s->runs ? SIGKILL : 0);
+    s->exit.lapsed = s->end_us != end_us;
+}
+
 static void run(void *ctx) {
     struct shim *s = ctx;
     struct cluster *c = s->machine->h->c;
     struct resources all;
     if (s->gone) return;
+    if (s->holder != NULL) lease_watch(s);
+    if (s->holder != NULL && !lease_holds(s)) return;
     uint64_t kind = rng_below(&c->rng, 10), most = kind < 3 ? 300 : kind < 8 ? 5000 : 40000;
     s->runs = true;
     work_launch_up(s->files);
@@ -129,11 +161,13 @@ static void run(void *ctx) {
                     s->machine->h->name);
     resources_done(&all);
     struct copy *copy = copy_find(c->world, s->task_id);
-    if (copy == NULL && s->tenant == NULL && s->attempt == NULL) fate_start(s->machine, s->task_id);
+    if (copy == NULL && s->tenant == NULL && s->attempt == NULL && s->holder == NULL)
+        fate_start(s->machine, s->task_id);
     bool fails = rng_below(&c->rng, 8) == 0 || (copy != NULL && !copy_is_run(copy)) ||
                  (s->tenant != NULL && s->tenant->app != APP_JOB);
     uint64_t life_ms = s->tenant != NULL    ? tenant_start(c, s->tenant)
                        : s->attempt != NULL ? attempt_start(s->machine, s->attempt)
+                       : s->holder != NULL  ? holder_start(s->machine, s->holder)
                        : copy == NULL       ? rng_between(&c->rng, 1, most)
                                             : copy_start(s->machine, copy);
     if (life_ms > 0) end_at(s, life_ms * MS, EXIT_STATUS, fails);
@@ -228,11 +262,12 @@ int runner_spawn(struct runner *r, struct instance *task, struct err *err) {
     CHECK(s != NULL);
     resources_copy(&s->taken, &task->resources);
     s->machine = m;
-    s->tenant = tenant_of(task);
+    s->holder = task->lease_ms ? holder_new(c, task) : NULL;
+    s->tenant = s->holder ? NULL : tenant_of(task);
     s->attempt = attempt_find(c->world, task->key.task_id);
     s->files = work_launch(m->work, task->path);
     s->pid = 100 + ++m->pids;
-    s->stubborn = rng_below(&c->rng, 5) == 0;
+    s->stubborn = rng_below(&c->rng, s->holder != NULL ? 2 : 5) == 0;
     s->end_us = UINT64_MAX;
     snprintf(s->path, sizeof s->path, "%s", task->path);
     snprintf(s->task_id, sizeof s->task_id, "%s", task->key.task_id);

@@ -207,6 +207,8 @@ static void planted_bugs_are_found_by_the_invariant_that_is_meant_for_them(void 
         {MUTANT_SHORT_RUN_DROPPED, MODE_BATCHES, "one_attempt_per_index"},
         {MUTANT_GANG_RUNS_ON, MODE_BATCHES, "gang_is_whole"},
         {MUTANT_EVICTION_FAILS, MODE_BATCHES, "eviction_is_no_failure"},
+        {MUTANT_LEASE_FROM_ANSWER, MODE_LEASES, "one_exclusive_copy"},
+        {MUTANT_LEASE_FORGOTTEN, MODE_LEASES, "one_exclusive_copy"},
         {MUTANT_HOME_IGNORED, MODE_VOLUMES, "data_stays"},
         {MUTANT_HOME_EARLY, MODE_VOLUMES, "data_stays"},
         {MUTANT_SEAL_UNAWAITED, MODE_VOLUMES, "data_stays"},

@@ -23,7 +23,7 @@ struct launch_files {
     struct buf launch;
     bool spec, started, up, exited, kill_noted;
     uint32_t pid;
-    uint64_t at_ms, made_us;
+    uint64_t at_ms, made_us, lease_until_ms;
     struct exit_record exit;
     struct kill_note kill;
     struct record records[32];
@@ -276,6 +276,18 @@ int task_dir_create(int work_fd, const char *container, const char *task_id, con
                     struct err *err) {
     (void)work_fd, (void)task_id, (void)owner;
     return work_launch(here(), container) != NULL ? 0 : none(err, container);
+}
+
+int container_dir_lease_write(int work_fd, const char *path, uint64_t until_ms, struct err *err) {
+    struct launch_files *f = work_launch(here(), path);
+    (void)work_fd;
+    if (f == NULL) return none(err, path);
+    f->lease_until_ms = until_ms;
+    return 0;
+}
+
+uint64_t work_launch_lease(const struct launch_files *f) {
+    return f->lease_until_ms;
 }
 
 int container_dir_spec_write(int work_fd, const char *path, const struct buf *spec, struct err *err) {

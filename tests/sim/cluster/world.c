@@ -102,7 +102,8 @@ void world_new(struct cluster *c) {
     CHECK(w != NULL);
     c->world = w;
     w->c = c;
-    w->machine_count = (unsigned)rng_between(&c->rng, c->cfg.mode == MODE_VOLUMES ? 2 : 1, 3);
+    w->machine_count =
+        (unsigned)rng_between(&c->rng, c->cfg.mode == MODE_VOLUMES || c->cfg.mode == MODE_LEASES ? 2 : 1, 3);
     w->framework_count = (unsigned)rng_between(&c->rng, 1, FRAMEWORKS_MAX);
     if (rng_below(&c->rng, 4) == 0) w->link_bytes = 600;
     if (rng_below(&c->rng, 4) == 0) w->stream_bytes = 1500;

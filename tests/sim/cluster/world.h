@@ -56,16 +56,26 @@ struct machine { /* of an agent: what outlives its process */
 /* Steps of a task's life in whose middle the leader may be struck. */
 enum step { STEP_NONE, STEP_LAUNCH, STEP_REPORT, STEP_ACKNOWLEDGE, STEP_KILL, STEP_COUNT };
 
+struct restore {  /* restore.c */
+    bool planned; /* this seed has one */
+    bool due;
+    struct buf backup;
+    uint64_t backup_index, index; /* 0: not yet */
+    uint64_t seen;                /* the highest index that a master has applied */
+};
+
 struct world {
     struct cluster *c;
     struct machine machines[AGENTS_MAX];
     unsigned machine_count;
     struct client *frameworks[FRAMEWORKS_MAX];
     unsigned framework_count;
-    struct copies *copies;     /* copies.h; NULL in mode d */
-    struct keeping *kept;      /* kept.h; NULL but in mode f */
-    struct stock *stock;       /* stock.h; NULL: this seed has no reservations */
-    struct attempts *attempts; /* batches.h; NULL but in mode g */
+    struct copies *copies;       /* copies.h; NULL in mode d */
+    struct keeping *kept;        /* kept.h; NULL but in mode f */
+    struct stock *stock;         /* stock.h; NULL: this seed has no reservations */
+    struct attempts *attempts;   /* batches.h; NULL but in mode g */
+    struct exclusive *exclusive; /* exclusive.h; NULL but in mode h */
+    struct restore restore;
     struct fate **fates;
     size_t fate_count, fate_cap;
     bool strays;                       /* a work directory was lost: an agent may offer less than before */
@@ -125,6 +135,7 @@ struct launch_files *work_launch(struct work *w, const char *path);
 /* Takes the lock and writes the start marker; false: another shim has it, it has started before, or it is gone. */
 bool work_launch_start(struct launch_files *f, struct shim *shim, uint32_t pid, uint64_t at_ms);
 void work_launch_up(struct launch_files *f);
+uint64_t work_launch_lease(const struct launch_files *f); /* until when it may run, by its host's clock */
 /* Its shim has ended; NULL: without a record. */
 void work_launch_end(struct launch_files *f, const struct exit_record *record);
 struct shim *work_launch_shim(const struct launch_files *f);
@@ -144,6 +155,18 @@ struct client *client_new(struct cluster *c, unsigned n);
 void client_crash(struct client *f);
 /* It knows the end of all its tasks, and owes no acknowledgement. */
 bool client_settled(const struct client *f);
+
+/* ---- restore.c ---- */
+
+/* The seed will have a restore. Call it before the masters start. */
+void restore_plan(struct cluster *c);
+void restore_backup(struct cluster *c);
+/* The leader crashes, and the next one begins with the back-up. */
+void restore_begin(struct cluster *c);
+/* The master is about to apply this command. */
+void restore_apply(struct host *h, struct position at, const uint8_t *command, size_t len);
+/* Whether the restored masters know nothing of the launch. */
+bool restore_forgot(const struct world *w, uint64_t launch);
 
 /* ---- quotas.c ---- */
 

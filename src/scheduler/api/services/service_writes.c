@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/lease.h"
 #include "conclave/catalog.pb-c.h"
 #include "scheduler/api/aside.h"
 #include "scheduler/api/confinement.h"
@@ -184,6 +185,18 @@ static void confinement_note(const struct state *state, const Conclave__Log__Ser
                        : "; it moves from its host's network to the bridge");
 }
 
+static void exclusive_note(const Conclave__Services__Spec *spec, struct volume_notes *ret) {
+    uint64_t lease_ms = spec->has_lease_ms ? spec->lease_ms : LEASE_USUAL_MS;
+    bool starts_first = spec->update && spec->update->order && !strcmp(spec->update->order, "start-first");
+    if (!spec->exclusive || ret->count == VOLUME_NOTES_MAX) return;
+    (void)snprintf(ret->texts[ret->count++], VOLUME_NOTE_BYTES,
+                   "it is exclusive, so a %s is killed when its agent has reached no majority of masters for %g s%s",
+                   spec->schedule ? "run" : "copy", (double)lease_ms / 1000,
+                   spec->schedule ? ""
+                   : starts_first ? ", and an update stops the old copy first in spite of start-first"
+                                  : ", and an update stops the old copy first");
+}
+
 static void propose(const struct call *call, struct change *c, const struct command *command) {
     Conclave__Log__ServicePut *put = command->message->service_put;
     struct err err;
@@ -203,6 +216,7 @@ static void propose(const struct call *call, struct change *c, const struct comm
     }
     if (command->type == COMMAND_service_scale)
         volume_scale_notes(call->lead->state, command->message->service_scale, &c->notes);
+    if (put) exclusive_note(put->spec, &c->notes);
     c->port_unoffered = put && host_ports_unoffered(call->lead->state, put->spec);
     if (c->port_unoffered) fixed_port_note(call->lead->state, put->spec, &c->notes);
     if (put) confinement_note(call->lead->state, put, &c->notes);
@@ -224,6 +238,7 @@ static void defaults_settle(const struct state *state, const char *name, Conclav
     const struct service *known = state_service_by_name(state, name);
     if (known && !spec->has_confined && state_version(state, known->version)->parsed->confined)
         spec->has_confined = spec->confined = true; /* or it would differ from what is stored */
+    spec_exclusive_settle(spec, known ? state_version(state, known->version)->parsed : NULL);
     host_ports_settle(state, name, spec);
     if (spec->schedule && state_config(state)->level < STACK_ORDER_LEVEL)
         spec->schedule->has_off = spec->schedule->off = false;

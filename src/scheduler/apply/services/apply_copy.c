@@ -278,6 +278,7 @@ void copy_launched(struct apply *a, const Conclave__Log__CopyOf *of, const struc
     }
     slot->not_before_ms = 0;
     slot_changed(a->state, slot);
+    slot_lock_take(a, slot, task);
     slot_bind(a, slot, task);
     copy_address_give(a, slot, task);
     const struct version *version = state_version(a->state, slot->version);

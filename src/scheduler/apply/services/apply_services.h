@@ -8,6 +8,7 @@
  *   apply_step.c      the steps of the planner
  *   apply_desired.c   services remember what was wanted of them
  *   apply_copy.c      copies begin, turn healthy and end; updates fail
+ *   apply_lock.c      exclusive copies take their locks, and lose them
  *   apply_build.c     versions learn the digests of their images
  *   apply_network.c   services, copies and machines get addresses
  *   apply_ingress.c   public ports and host names keep their one owner
@@ -95,6 +96,13 @@ bool copy_wanted(const struct state *state, const Conclave__Log__Accept *accept,
 void copy_launched(struct apply *a, const Conclave__Log__CopyOf *of, const struct task *task);
 /* Updates the slots whose tasks the command has changed. state_apply calls it after every command. */
 void copies_follow(struct apply *a);
+
+/* ---- apply_lock.c ---- */
+
+/* The slot's new copy takes the slot's lock, if it is exclusive. */
+void slot_lock_take(struct apply *a, const struct slot *slot, const struct task *task);
+/* The task's own agent has reported this as its latest state. An end that the agent has seen frees its lock. */
+void lock_report_take(struct apply *a, const struct task *task, uint32_t latest);
 
 /* ---- apply_build.c ---- */
 enum build_verdict {

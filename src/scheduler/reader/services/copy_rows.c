@@ -10,6 +10,7 @@
 #include "scheduler/state/services/slot_phase.h"
 #include "wire/resources_mesos.h"
 #include "wire/resources_need.h"
+#include "scheduler/state/services/locks.h"
 
 #define ROW_ARENA_MAX (4u << 20)
 
@@ -132,6 +133,14 @@ static const char *copy_status(const struct state *state, const struct slot *slo
     return slot_copy_ready(state, slot, old) ? "running" : "starting";
 }
 
+static void lock_write(struct json_writer *w, const struct state *state, const struct slot *slot,
+                       const struct task *task) {
+    const struct lock *lock = slot_lock(state, slot);
+    if (lock && !slot->task && !slot->old_task && slot->result == SLOT_OPEN)
+        member_string(w, "awaits_lease_on", lock->machine);
+    if (lock && task && task->number == lock->number) member_u64(w, "fence", task->launch.index);
+}
+
 static void copy_write(struct json_writer *w, const struct view *view, const struct slot *slot, bool old) {
     const struct state *state = view->state;
     const struct service *service = state_service(state, slot->service);
@@ -158,6 +167,7 @@ static void copy_write(struct json_writer *w, const struct view *view, const str
         member_u64(w, "next_try_ms", view_ms_until(view, slot->not_before_ms));
     if (task && view_agent_silent(view, task->agent)) member_bool(w, "silent", true);
     if (old) member_bool(w, "old", true);
+    lock_write(w, state, slot, task);
     if (task && task->state == TASK_STARTING) progress_write(w, view, task);
     member_array(w, "ends");
     for (unsigned i = 0; !old && (end = slot_end(state, slot, i)); i++)

@@ -5,20 +5,22 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/lease.h"
 #include "scheduler/planner/global.h"
 #include "scheduler/reader/batches/obstacles.h"
-#include "scheduler/reader/services/order_reasons.h"
 #include "scheduler/reader/proxy/routing.h"
 #include "scheduler/reader/quota_reasons.h"
+#include "scheduler/reader/services/order_reasons.h"
 #include "scheduler/reader/services/spread.h"
 #include "scheduler/reader/volumes/volume_reasons.h"
 #include "scheduler/state/bounds.h"
-#include "scheduler/state/services/builds.h"
 #include "scheduler/state/holdings.h"
 #include "scheduler/state/quota.h"
+#include "scheduler/state/services/builds.h"
+#include "scheduler/state/services/locks.h"
 #include "scheduler/state/services/service_steps.h"
-#include "scheduler/state/silence.h"
 #include "scheduler/state/services/slot_phase.h"
+#include "scheduler/state/silence.h"
 
 #define REASON_BYTES   4096
 #define MESSAGE_BYTES  300
@@ -41,7 +43,8 @@ struct exam {
     int64_t *budget;
     struct finding unplaced, crashing, unhealthy, given_up, unchecked, silent, unreachable, overdue, homebound, halting,
         preparing;
-    struct finding due; /* for a launch, with or without a home */
+    struct finding due;    /* for a launch, with or without a home */
+    struct finding locked; /* it has no copy, and an exclusive one before may still run */
     struct spread spread;
     bool has_home; /* a copy on a silent machine has, so it will not start elsewhere */
     uint32_t alive, finished, resting;
@@ -100,6 +103,16 @@ static bool is_homebound(const struct exam *e, const struct slot *slot, const st
     return home_wait_say(e->view, slot, home, NULL) != HOME_WAIT_NONE;
 }
 
+/* A run that only waits for the one before it does not count. */
+static bool awaits_lock(const struct exam *e, const struct slot *slot) {
+    const struct state *state = e->view->state;
+    const struct task *task = state_task(state, slot->task);
+    if (!slot_locked(state, slot, e->view->soft->cluster_ms) || slot->old_task) return false;
+    if (task)
+        return slot_lock(state, slot) && (task->state == TASK_UNREACHABLE || view_agent_silent(e->view, task->agent));
+    return !e->service->job || map_count(&e->service->machines) == 0;
+}
+
 static void slot_examine(struct exam *e, const struct slot *slot) {
     const struct state *state = e->view->state;
     const struct task *task = state_task(state, slot->task);
@@ -128,6 +141,10 @@ static void slot_examine(struct exam *e, const struct slot *slot) {
     const struct home home = placement_home(state, slot);
     if (is_homebound(e, slot, &home)) {
         finding_add(&e->homebound, slot);
+        return;
+    }
+    if (awaits_lock(e, slot)) {
+        finding_add(&e->locked, slot);
         return;
     }
     if (copy_unreachable(state, slot->task)) {
@@ -255,6 +272,29 @@ static const char *unreachable_trouble(const struct exam *e) {
         SAY(e, "the restart policy allows no replacement, and conclave agent gone gives a machine up");
     }
     return "waiting";
+}
+
+static void say_lock_wait(const struct exam *e) {
+    const struct state *state = e->view->state;
+    const struct slot *slot = e->locked.example;
+    const struct lock *lock = slot_lock(state, slot);
+    if (!lock) {
+        say_who(e, e->locked.count, "waits", "wait");
+        SAY(e, " for another ");
+        say_seconds(e, view_ms_until(e->view, state_locks_from_ms(state)) / 1000 + 1);
+        SAY(e, ", because the cluster was restored, and an exclusive copy that it does not know of may still run");
+        return;
+    }
+    if (slot->task) {
+        say_who(e, e->locked.count, "is on a silent machine", "are on silent machines");
+        SAY(e, "; unless %.64s renews the lease, it kills its exclusive copy", lock->machine);
+    } else {
+        say_who(e, e->locked.count, "waits", "wait");
+        SAY(e, ", because an exclusive copy may still run on %.64s", lock->machine);
+    }
+    SAY(e, "; that has certainly ended ");
+    say_seconds(e, lease_wait_ms(lock->lease_ms) / 1000 + 1);
+    SAY(e, " after its last renewal or the last election");
 }
 
 static const char *outage_trouble(const struct exam *e) {
@@ -535,6 +575,10 @@ static const char *status_of(const struct exam *e) {
     const struct order_wait wait = order_wait(e->view->state, e->wanted);
     if (wait.dependency) order_say(e->view->state, e->service, wait, &e->d->reason);
     if (wait.dependency) return "waiting";
+    if (e->locked.example) { /* It ends by itself, so conclave up must not lose its patience. */
+        say_lock_wait(e);
+        return e->d->ready >= e->d->count && e->d->running ? "running" : "starting";
+    }
     if (e->due.example && cold_start_say(e->view, e->due.example, &e->d->reason))
         return e->service->job ? job_status(e) : "starting";
     return e->service->job ? job_status(e) : service_status(e);

@@ -113,6 +113,7 @@ static void row_write(struct json_writer *w, const struct state *state, const st
     if (*s->source) member_string(w, "source", s->source);
     if (wanted->parsed->stack) stack_write(w, state, wanted);
     networks_write(w, state, s);
+    if (wanted->policy.lease_ms) member_u64(w, "lease_ms", wanted->policy.lease_ms);
     member_string(w, "framework", state_framework(state, s->framework)->id);
     member_u64(w, "created_wall_ms", s->created_wall_ms);
     member_u64(w, "changed_wall_ms", s->changed_wall_ms);

@@ -22,13 +22,14 @@ const struct rollout *service_rollout(const struct state *state, const struct se
 }
 
 /* Copies that may be down go first, which needs no free capacity. If none may be down and none may be added, one is
- * added all the same; a writer of a volume cannot be, so one is down. */
+ * added all the same; a writer of a volume or an exclusive copy cannot be, so one is down. */
 struct pace service_pace(const struct state *state, const struct service *service) {
     const struct rollout *rollout = service_rollout(state, service);
     if (!rollout->by_share) return (struct pace){rollout->parallelism, 0, rollout->stop_first};
     uint32_t count = service->count, least = (count * rollout->min_healthy_percent + 99) / 100;
     uint32_t over = count * rollout->max_over_percent / 100;
-    if (least == count && count > 0 && state_version(state, service->version)->policy.writes) least--;
+    const struct policy *policy = &state_version(state, service->version)->policy;
+    if (least == count && count > 0 && (policy->writes || policy->lease_ms)) least--;
     if (least < count) return (struct pace){count - least, least, true};
     return (struct pace){over ? over : 1, least, false};
 }
@@ -129,7 +130,8 @@ static bool kill_due(const struct look *l, uint64_t task, uint64_t stop_ms) {
 
 static enum step launch_step(const struct look *l) {
     if (version_held(state_version(l->state, l->slot->version))) return STEP_none;
-    return slot_copy_phase(l->slot) == SLOT_EMPTY && l->now >= l->slot->not_before_ms ? STEP_launch : STEP_none;
+    if (slot_copy_phase(l->slot) != SLOT_EMPTY || l->now < l->slot->not_before_ms) return STEP_none;
+    return slot_locked(l->state, l->slot, l->now) ? STEP_none : STEP_launch; /* invariant one_exclusive_copy */
 }
 
 /* A copy of a stopped service does not wait for its clients, because they have no other copy to go to. */
@@ -208,8 +210,16 @@ static bool new_copy_passed(const struct look *l) {
            l->now >= time_add(l->slot->ready_ms, service_rollout(l->state, l->service)->monitor_ms);
 }
 
+/* The wait for a lock is no fault of the version, so it does not count. */
+static uint64_t deadline_ms(const struct state *state, const struct slot *slot) {
+    bool waited = slot->replace_ms < state->locks_from_ms && state_version(state, slot->version)->policy.lease_ms;
+    return time_add(waited ? state->locks_from_ms : slot->replace_ms,
+                    service_rollout(state, state_service(state, slot->service))->deadline_ms);
+}
+
 static bool deadline_over(const struct look *l) {
-    return l->now >= time_add(l->slot->replace_ms, service_rollout(l->state, l->service)->deadline_ms);
+    if (slot_phase(l->slot) == SLOT_GAP && slot_lock(l->state, l->slot)) return false;
+    return l->now >= deadline_ms(l->state, l->slot);
 }
 
 static bool new_copy_overdue(const struct look *l) {
@@ -224,8 +234,12 @@ static bool writes_alone(const struct look *l) {
     return state_keeps_volumes(l->state) && slot_writes_alone(l->state, l->slot);
 }
 
+static bool runs_alone(const struct look *l) {
+    return writes_alone(l) || slot_exclusive(l->state, l->slot);
+}
+
 static bool stops_first(const struct look *l) {
-    return service_pace(l->state, l->service).stop_first || writes_alone(l);
+    return service_pace(l->state, l->service).stop_first || runs_alone(l);
 }
 
 /* Whether the copy was to leave a machine that is no longer being drained. */
@@ -250,7 +264,7 @@ static enum step old_serves_step(const struct look *l) {
         return STEP_time_out; /* The planner has not withdrawn a copy without a successor. */
     if (l->phase == SLOT_OLD_ALONE && drain_called_off(l)) return STEP_undo;
     /* A count that has changed since the replacement began may need the old copy now. */
-    bool spared = !writes_alone(l) && !slot_may_stop_first(l->state, slot);
+    bool spared = !runs_alone(l) && !slot_may_stop_first(l->state, slot);
     if (new_copy_passed(l) || (stops_first(l) && !spared)) return STEP_withdraw;
     if (task_volume_moves(l->state, state_task(l->state, slot->old_task), slot->old_version)) return STEP_withdraw;
     if (old_copy_must_move(l)) return STEP_move;
@@ -323,6 +337,7 @@ static enum step unreachable_step(const struct look *l) {
     if (phase_replaces(l->phase) || l->phase == SLOT_LEAVING) return STEP_give_up;
     if (l->service->job && !restarts) return l->service->open > 1 ? STEP_give_up : STEP_none;
     if (l->outdated) return STEP_give_up;
+    if (slot_locked(l->state, slot, l->now)) return STEP_none; /* it is lost when its lease has ended */
     return restarts && l->now >= slot_stand_in_ms(l->state, slot) ? STEP_launch : STEP_none;
 }
 
@@ -480,7 +495,7 @@ uint64_t slot_next_ms(const struct state *state, const struct slot *slot, uint64
     if (!slot->replace_ms) return next;
     const struct rollout *rollout = service_rollout(state, state_service(state, slot->service));
     if (slot->ready_ms) return sooner(next, time_add(slot->ready_ms, rollout->monitor_ms), now);
-    return sooner(next, time_add(slot->replace_ms, rollout->deadline_ms), now);
+    return sooner(next, deadline_ms(state, slot), now);
 }
 
 uint64_t service_next_ms(const struct state *state, const struct service *service, uint64_t cluster_ms) {

@@ -1,0 +1,183 @@
+# SPDX-License-Identifier: Apache-2.0
+"""x-exclusive as its users meet it: in files, apps, plans, answers and metrics.
+tests/campaigns/exclusive.py has the faults, and mode h of the simulator the terms of the lease."""
+
+import contextlib
+import json
+import os
+import signal
+
+import pytest
+from apart import enter, needs_root
+from cluster import request, wait_until
+from rig import PATIENCE, WHERE
+from test_stacks import Site
+
+pytestmark = needs_root
+JSON = {"Content-Type": "application/json"}
+EXCLUSIVE = {"x-exclusive": True, "x-exclusive-lease": "8s"}
+
+
+@pytest.fixture(scope="module")
+def running():
+    enter("exclusive")
+    os.environ["no_proxy"] = "*"
+    made = Site()
+    try:
+        made.cluster.start()
+        made.cluster.ready(PATIENCE)
+        yield made
+    finally:
+        print(made.cluster.tails())
+        made.cluster.stop()
+        made.registry.close()
+
+
+@pytest.fixture
+def site(running, request, monkeypatch):
+    """Each test has a directory, whose name is that of its stack."""
+    running.name = f"t{[one.name for one in request.session.items].index(request.node.name)}"
+    (WHERE / running.name).mkdir()
+    monkeypatch.chdir(WHERE / running.name)
+    yield running
+    running.typed("down", "-d", "-p", running.name, status=None)
+
+
+def up(site: Site, *words) -> str:
+    return site.up("-p", site.name, *words)
+
+
+def ask(site: Site, method: str, path: str, body=None) -> tuple:
+    status, _, text = request(site.cluster.masters[0].host, method, path, body and json.dumps(body), JSON, timeout=30)
+    return status, text.decode() if isinstance(text, bytes) else text
+
+
+def lease_ms(site: Site, name: str) -> int | None:
+    lease = site.view(name)["services"][0].get("lease_ms")
+    return lease and int(lease)
+
+
+def metric(site: Site, name: str) -> float:
+    return next(
+        float(line.split()[1]) for line in ask(site, "GET", "/metrics")[1].splitlines() if line.startswith(f"{name} ")
+    )
+
+
+def serving(site: Site, name: str, but: str = "") -> dict:
+    def serves(view):
+        return view["copies"] and view["copies"][0]["ready"] and view["copies"][0]["task"] != but
+
+    return site.until(name, serves)["copies"][0]
+
+
+@contextlib.contextmanager
+def frozen(site: Site, copy: dict):
+    agent = next(one for one in site.cluster.agents if one.host == copy["address"])
+    agent.kill(signal.SIGSTOP)
+    try:
+        yield agent
+    finally:
+        agent.kill(signal.SIGCONT)
+
+
+def test_a_container_is_killed_at_the_end_of_its_lease_and_then_replaced(site):
+    name, beat = f"{site.name}-db", "while :; do echo $CONCLAVE_FENCE; sleep 0.2; done"
+    site.write({"db": {**EXCLUSIVE, "sh": beat, "environment": {"CONCLAVE_FENCE": "0"}, "stop_signal": "SIGKILL"}})
+    assert "killed when its agent has reached no majority of masters for 8 s" in up(site, "--plan")
+    up(site)
+    first, ended = serving(site, name), metric(site, "conclave_leases_ended_total")
+    assert wait_until("output", PATIENCE, lambda: site.output(first["task"])).split()[0] == str(first["fence"])
+    assert f"exclusive; fence {first['fence']}" in site.typed("ps", name)
+    assert "It is exclusive" in site.typed("why", name)
+    assert metric(site, "conclave_leases") == 1
+    assert metric(site, "conclave_leases_granted_total") > 0
+    with frozen(site, first):
+        second = serving(site, name, but=first["task"])
+        written = site.output(first["task"])
+        wait_until("ten beats", PATIENCE, lambda: len(site.output(second["task"]).split()) > 10)
+        assert site.output(first["task"]) == written
+    assert int(second["fence"]) > int(first["fence"])
+    assert metric(site, "conclave_leases_ended_total") == ended + 1
+    assert f"The lease of {name}.1 has run out on" in site.typed("events", "--service", name)
+
+
+def test_a_copy_that_loses_the_masters_has_not_failed(site):
+    name = f"{site.name}-db"
+    site.write({"db": {**EXCLUSIVE, "x-exclusive-lease": "4s", "sh": "true"}})
+    up(site)
+    first, master = serving(site, name), site.cluster.masters[0]
+    master.kill()
+    master.reap()
+    exit_file = f"a?/containers/*/{first['fence']}.*/exit"
+    wait_until("the shim's end", PATIENCE, lambda: list(site.cluster.where.glob(exit_file)))
+    master.start()
+    site.cluster.ready(PATIENCE)
+    second = serving(site, name, but=first["task"])
+    assert second["failures"] == 0
+    assert "Its lease ran out, so its host killed it" in second["ends"][0]["message"]
+
+
+def test_only_false_ends_it(site):
+    name = f"{site.name}-db"
+    site.write({"db": {**EXCLUSIVE, "sh": "true"}})
+    up(site)
+    site.write({"db": {"sh": "true"}})
+    said = up(site)
+    assert "unchanged" in said
+    assert "only x-exclusive: false ends that" in said
+    site.write({"db": {"sh": "true", "x-exclusive": False}})
+    assert "x-exclusive" in up(site)
+    assert lease_ms(site, name) is None
+    assert "unchanged" in up(site)
+    assert metric(site, "conclave_leases") == 0
+
+
+def test_a_client_that_does_not_know_the_key_does_not_end_it(site):
+    for keys, wanted in (EXCLUSIVE, 8000), ({"user": "daemon"}, 8000), ({"x-exclusive": False}, None):
+        body = {"command": "sleep 600", "deploy": {"replicas": 0}, **keys}
+        assert ask(site, "PUT", "/conclave/v1/services/plain", body)[0] == 200
+        assert lease_ms(site, "plain") == wanted
+    site.typed("update", "plain", "--set", "x-exclusive=true")
+    assert lease_ms(site, "plain") == 15000
+    assert "between 2s and 1m" in site.typed("update", "plain", "--set", "x-exclusive-lease=2m", status=None)
+    site.typed("update", "plain", "--set", "x-exclusive=false")
+    assert lease_ms(site, "plain") is None
+
+
+def test_an_app_of_marathon_says_it_with_a_label(site):
+    def put(**labels):
+        app = {"id": "/app", "cmd": "exec sleep 600", "user": "root", "labels": labels}
+        return ask(site, "PUT", "/v2/apps/app?force=true&partialUpdate=false", app)
+
+    assert put(CONCLAVE_EXCLUSIVE="true")[0] == 201
+    first = serving(site, "app")
+    assert put(other="label")[0] == 200
+    assert int(serving(site, "app", but=first["task"])["fence"]) > int(first["fence"])
+    status, text = put(CONCLAVE_EXCLUSIVE="banana")
+    assert status == 422
+    assert "CONCLAVE_EXCLUSIVE" in text
+    assert put(CONCLAVE_EXCLUSIVE="false")[0] == 200
+    assert lease_ms(site, "app") is None
+    site.typed("down", "app")
+
+
+def test_a_run_of_a_job_has_a_fence_and_a_batch_is_refused(site):
+    site.typed("job", "run", "--name", "once", "--set", "x-exclusive=true", "echo fence $CONCLAVE_FENCE")
+    run = site.until("once", lambda view: view["services"][0]["status"] == "finished")["copies"][0]
+    assert site.output(run["task"]).split()[1].isdigit()
+    refused = site.cluster.conclave("batch", "run", "--set", "x-exclusive=true", "true", status=None)
+    assert refused.returncode != 0
+    assert "x-exclusive" in refused.stderr
+
+
+def test_the_wait_outlasts_agent_gone_and_why_explains_it(site):
+    """It comes last, because its agent does not return."""
+    name = f"{site.name}-db"
+    site.write({"db": {**EXCLUSIVE, "x-exclusive-lease": "12s", "sh": "true"}})
+    up(site)
+    first = serving(site, name)
+    with frozen(site, first):
+        site.typed("agent", "gone", first["agent"], "--force")
+        assert f"an exclusive copy may still run on {first['host']}" in site.typed("why", name)
+        assert f"waits for the end of the lease on {first['host']}" in site.typed("ps", name)
+        serving(site, name, but=first["task"])
