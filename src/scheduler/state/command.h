@@ -97,6 +97,7 @@
     X(batch_sweep, BatchSweep, 2)                                                                                      \
     X(task_evict, TaskEvict, 2)                                                                                        \
     X(agent_silent, AgentSilent, 3)                                                                                    \
+    X(replica_step, ReplicaStep, 3)                                                                                    \
     X(lease_end, LeaseEnd, 3)                                                                                          \
     X(volume_remove, VolumeRemove, 2)
 
@@ -131,6 +132,11 @@
     X(services, spec, 491, 3)                                                                                          \
     X(services, spec, 520, 3)                                                                                          \
     X(services, spec, 530, 3)                                                                                          \
+    X(services, spec, 540, 3)                                                                                          \
+    X(services, spec, 541, 3)                                                                                          \
+    X(log, role_terms, 540, 3)                                                                                         \
+    X(log, agent_inventory, 540, 3)                                                                                    \
+    X(log, volume_choose, 540, 3)                                                                                      \
     X(services, spec, 531, 3)                                                                                          \
     X(services, spec, 450, 3)                                                                                          \
     X(services, spec, 308, 3)                                                                                          \

@@ -25,7 +25,8 @@ enum quota_count { COUNT_SERVICES, COUNT_COPIES, COUNT_VOLUMES, QUOTA_COUNTS };
 
 struct quota { /* follows from the role's record */
     struct resources_amounts guarantee, limit;
-    uint32_t volumes; /* records of the role, and of those below it */
+    uint32_t volumes;          /* records of the role, and of those below it */
+    uint64_t replicated_bytes; /* the sizes of those that are replicated */
 };
 
 static inline uint32_t role_weight(const struct role *role) {

@@ -252,7 +252,8 @@
     X(5, limit, TEXT)                                                                                                  \
     X(200, max_services, U32)                                                                                          \
     X(201, max_copies, U32)                                                                                            \
-    X(202, max_volumes, U32)
+    X(202, max_volumes, U32)                                                                                           \
+    X(540, mounts, TEXT)
 
 /* Ordered by size, for there may be millions. The last six rows have no member of their own: they share the compact
  * ones of struct task, and are read by task_role, task_resources, task_info, task_status, task_kill_grace_ms and
@@ -417,7 +418,24 @@
     X(17, failure, TEXT)          /* why its last move ended early; "": it did not */                                  \
     X(18, predecessor, U64)       /* the volume that it is a copy of; that record may be gone */                       \
     X(210, persistent, RESOURCES) /* the one part that a framework's volume is, until it is destroyed (stock.h) */     \
-    X(211, wiped, RESOURCES)      /* the disk that such a volume had; it is not offered until the record goes */
+    X(211, wiped, RESOURCES)      /* the disk that such a volume had; it is not offered until the record goes */       \
+    X(540, size, U64)             /* replicas.h explains the rest. 0: it is not replicated */                          \
+    X(541, epoch, U64)                                                                                                 \
+    X(542, stage, U32)         /* enum replica_stage */                                                                \
+    X(543, secondary, BYTES16) /* uuid of the agent's work directory; zeros: there is none */                          \
+    X(544, secondary_current, FLAG)                                                                                    \
+    X(545, stale_ms, U64)     /* cluster time since when it is not, or since when it is the secondary */               \
+    X(546, waits, FLAG)       /* the primary cannot tell whether it has every write */                                 \
+    X(547, chosen, U64)       /* the epoch at which it was decided that it has; 0: it was not */                       \
+    X(548, unconfirmed, FLAG) /* since a restore */                                                                    \
+    X(549, restored, U64)     /* the newest epoch of earlier masters that these have accounted for */                  \
+    X(550, turned, U64)       /* tasks with a lower number have it as it was before it became replicated, or plain */  \
+    X(551, syncing, FLAG)                                                                                              \
+    X(552, synced_percent, U32)                                                                                        \
+    X(553, trouble, TEXT) /* what one of its agents cannot do */                                                       \
+    X(554, verify, U64)   /* index of the last VERIFY, and of the last one that has ended */                           \
+    X(555, verified, U64)                                                                                              \
+    X(556, differing, U64)
 
 #define CLAIM_RECORD(X)                                                                                                \
     X(1, number, U64)                                                                                                  \

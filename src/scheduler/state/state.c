@@ -34,6 +34,7 @@ static void state_init(struct state *state) {
     slab_init(&state->blocks, sizeof(struct address_block));
     slab_init(&state->leases, sizeof(struct lease));
     slab_init(&state->locks, sizeof(struct lock));
+    slab_init(&state->replicated, 1);
     slab_init(&state->operations, sizeof(struct operation_record));
     slab_init(&state->batches, sizeof(struct batch));
     slab_init(&state->batch_parts, sizeof(struct batch_part));

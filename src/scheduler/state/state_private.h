@@ -77,6 +77,7 @@ struct state {
     struct slab_table maintenances, operations;
     struct slab_table blocks, leases;
     struct slab_table locks;
+    struct slab_table replicated; /* the numbers of such volumes */
     struct slab_table batches, batch_parts, batch_inputs, batch_notes;
     struct queue history; /* struct task.in_history, oldest first */
     struct queue removed; /* struct framework.in_removed, oldest first */

@@ -47,7 +47,9 @@ struct rollout {
 struct spec_mount { /* a named volume that is no cache, or a host path (spec_paths.h) */
     char *name;
     bool writes;
-    bool shared; /* all copies go to the one machine that has it, as in a stack */
+    bool shared;               /* all copies go to the one machine that has it, as in a stack */
+    uint64_t replicated_bytes; /* its x-size; 0: the specification does not ask for replication */
+    bool unreplicated;         /* it has x-replicated: false */
 };
 
 /* A specification as numbers, with every default filled in. */

@@ -54,7 +54,8 @@ enum volume_made {                  /* what a launch must find */
 struct volume_list { /* the volumes of a family, or those of a home; oldest first */
     struct queue volumes;
     uint32_t count;
-    uint32_t idle; /* of a family: current volumes that no slot holds */
+    uint32_t idle;       /* of a family: current volumes that no slot holds */
+    uint32_t replicated; /* of a family */
 };
 
 struct volume {

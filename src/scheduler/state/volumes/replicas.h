@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Replicated volumes in the state, from feature level 3 on. Pure. docs/internals/DESIGN-REPLICAS.md gives the reasons.
+ *
+ * Such a volume is one record. Its home is its primary, so its copies start there. Unlike that of a plain volume, this
+ * home changes: SWAP gives each side the role of the other, and only while the secondary is current.
+ *
+ *   PLAIN -> FILLING -> READY -> EMPTYING -> PLAIN      a launch that asks for it begins each, and TURNED ends it
+ *
+ * Every ReplicaStep names an epoch and raises it. So of two steps that compete, apply takes only the first. It keeps
+ * the invariants synced_writes_stay and one_primary. */
+#ifndef CONCLAVE_SCHEDULER_STATE_VOLUMES_REPLICAS_H
+#define CONCLAVE_SCHEDULER_STATE_VOLUMES_REPLICAS_H
+
+#include "scheduler/state/volumes/volumes.h"
+#include "wire/replica.h"
+
+#define REPLICAS_LEVEL       3
+#define STATE_REPLICATED_MAX 1000
+#define REPLICA_UNHEARD_MS   2000   /* beyond the end of its link: then a primary's agent counts as dead */
+#define REPLICA_REPLACE_MS   600000 /* a secondary that stays away for so long is replaced */
+
+#define CAPABILITY_REPLICATES    134217728 /* as in link.proto */
+#define CAPABILITY_SHARES_KERNEL 268435456
+
+#define REPLICA_STEP(what) CONCLAVE__LOG__REPLICA_STEP__WHAT__##what
+
+static inline bool volume_replicated(const struct volume *volume) {
+    return volume->stage != STAGE_PLAIN;
+}
+/* Whether its files lie in the device, and in no plain directory. */
+static inline bool volume_on_device(const struct volume *volume) {
+    return volume->stage >= STAGE_READY;
+}
+static inline bool agent_replicates(const struct agent *agent) {
+    return (agent->capabilities & CAPABILITY_REPLICATES) != 0;
+}
+
+uint64_t state_replicated_count(const struct state *state);
+/* NULL begins, and is the end. */
+const struct volume *state_replicated_after(const struct state *state, const struct volume *volume);
+/* Returns NULL if it has no secondary, or the cluster does not know that agent. */
+const struct agent *volume_secondary(const struct state *state, const struct volume *volume);
+/* Returns the volume of this name whose secondary is on the agent, or NULL. A machine has one side of a name. */
+const struct volume *volume_standing_by(const struct state *state, const char *role, const char *name,
+                                        const struct agent *agent);
+bool agent_has_sides(const struct state *state, const struct agent *agent);
+/* Returns the record, replicated or not, that the view is of; or NULL. */
+const struct volume *volume_of_view(const struct state *state, const struct replica_view *view);
+
+uint64_t state_origin(const struct state *state); /* ReplicaView.origin */
+void volume_view(const struct state *state, const struct volume *volume, struct replica_view *ret);
+/* Whether an AgentInventory with this view would change the state. */
+bool view_is_news(const struct state *state, const struct replica_view *view);
+/* Whether the side that an agent has with this view has no data that the cluster needs. */
+bool side_is_left_over(const struct state *state, const struct agent *agent, const struct replica_view *view);
+
+/* Returns the first of the volume and its companions that keeps their sides from changing roles, or NULL. That one is
+ * plain, has no current secondary, or has it on another machine. */
+const struct volume *volume_swap_hindrance(const struct state *state, const struct volume *volume);
+/* Whether the move stops its copies now. It does not while a replicated volume is still being copied to its target. */
+bool move_is_due(const struct state *state, uint64_t move);
+
+/* Returns by how many bytes a launch of the version on the agent would raise the sizes of replicated volumes. */
+uint64_t version_replicated_growth(const struct state *state, const struct version *version, const struct agent *agent);
+/* Returns the role of that name, or one above it, whose limit of disk has no headroom for so many bytes; or NULL. */
+const struct role *quota_replicated_full(const struct state *state, const char *role, uint64_t bytes);
+
+/* The word for Replication.state in catalog.proto. */
+const char *replication_state_name(const struct volume *volume);
+
+#endif

@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "wire/replica.h"
+
+#include <stdio.h>
+
+#define EPOCH_MOST (UINT64_MAX / 2) /* so that it can always be raised */
+
+enum { ORDER_REMOVES = 1, ORDER_WAITS = 2, ORDER_PEER_HEARD = 4, ORDER_PEER_SERVES = 8 };
+enum { REPORT_CONNECTED = 1, REPORT_PRIMARY = 2, REPORT_COMPLETE = 4, REPORT_OPEN = 8, REPORT_SYNCING = 16 };
+
+bool replica_sides_same(const struct replica_view *a, const struct replica_view *b) {
+    return (uuid_same(a->primary, b->primary) && uuid_same(a->secondary, b->secondary)) ||
+           (uuid_same(a->primary, b->secondary) && uuid_same(a->secondary, b->primary));
+}
+
+/* Packing only reads, but the generated structs are not const. */
+static void *lend(const void *p) {
+    return (void *)(uintptr_t)p;
+}
+
+static ProtobufCBinaryData bytes_of(const uint8_t bytes[16]) {
+    return (ProtobufCBinaryData){16, lend(bytes)};
+}
+
+static bool bytes_read(ProtobufCBinaryData from, uint8_t ret[16]) {
+    if (from.len == 16) memcpy(ret, from.data, 16);
+    return from.len == 16;
+}
+
+void replica_view_write(const struct replica_view *v, Conclave__Log__ReplicaView *ret) {
+    conclave__log__replica_view__init(ret);
+    ret->role = lend(v->role);
+    ret->name = lend(v->name);
+    ret->mark = bytes_of(v->mark);
+    ret->generation = v->generation;
+    ret->epoch = v->epoch;
+    ret->origin = v->origin;
+    ret->size = v->size;
+    ret->stage = v->stage;
+    ret->primary = bytes_of(v->primary);
+    ret->has_secondary = uuid_is_set(v->secondary);
+    ret->secondary = bytes_of(v->secondary);
+    ret->current = v->current;
+}
+
+bool replica_view_read(const Conclave__Log__ReplicaView *m, struct replica_view *ret) {
+    memset(ret, 0, sizeof *ret);
+    if (!role_valid(m->role) || !volume_name_valid(m->name) || m->stage < STAGE_FILLING || m->stage > STAGE_EMPTYING ||
+        m->size < REPLICA_BYTES_LEAST || m->size > REPLICA_BYTES_MOST || m->epoch > EPOCH_MOST)
+        return false;
+    (void)snprintf(ret->role, sizeof ret->role, "%s", m->role);
+    (void)snprintf(ret->name, sizeof ret->name, "%s", m->name);
+    ret->generation = m->generation;
+    ret->epoch = m->epoch;
+    ret->origin = m->origin;
+    ret->size = m->size;
+    ret->stage = (enum replica_stage)m->stage;
+    ret->current = m->current;
+    return bytes_read(m->mark, ret->mark) && bytes_read(m->primary, ret->primary) &&
+           (!m->has_secondary || bytes_read(m->secondary, ret->secondary)) &&
+           !uuid_same(ret->primary, ret->secondary) && (!ret->current || uuid_is_set(ret->secondary));
+}
+
+Conclave__Link__ReplicaOrder *replica_order_write(const struct replica_order *o, struct replica_order_message *ret) {
+    Conclave__Link__ReplicaOrder *m = &ret->order;
+    conclave__link__replica_order__init(m);
+    replica_view_write(&o->view, m->view = &ret->view);
+    m->flags = o->removes * ORDER_REMOVES | o->waits * ORDER_WAITS | o->peer_heard * ORDER_PEER_HEARD |
+               o->peer_serves * ORDER_PEER_SERVES;
+    m->chosen = o->chosen;
+    m->verify = o->verify;
+    m->address = o->address;
+    m->peer_address = o->peer_address;
+    m->peer_port = o->peer_port;
+    m->peer_key = bytes_of(o->peer_key);
+    return m;
+}
+
+bool replica_order_read(const Conclave__Link__ReplicaOrder *m, struct replica_order *ret) {
+    memset(ret, 0, sizeof *ret);
+    ret->removes = m->flags & ORDER_REMOVES;
+    ret->waits = m->flags & ORDER_WAITS;
+    ret->peer_heard = m->flags & ORDER_PEER_HEARD;
+    ret->peer_serves = m->flags & ORDER_PEER_SERVES;
+    ret->chosen = m->chosen;
+    ret->verify = m->verify;
+    ret->address = m->address;
+    ret->peer_address = m->peer_address;
+    ret->peer_port = m->peer_port;
+    return replica_view_read(m->view, &ret->view) && bytes_read(m->peer_key, ret->peer_key) &&
+           m->peer_port <= UINT16_MAX;
+}
+
+Conclave__Link__ReplicaReport *replica_report_write(const struct replica_report *r,
+                                                    struct replica_report_message *ret) {
+    Conclave__Link__ReplicaReport *m = &ret->report;
+    conclave__link__replica_report__init(m);
+    replica_view_write(&r->view, m->view = &ret->view);
+    m->ask = r->ask;
+    m->disk = r->disk;
+    m->peer_disk = r->peer_disk;
+    m->flags = r->connected * REPORT_CONNECTED | r->primary * REPORT_PRIMARY | r->complete * REPORT_COMPLETE |
+               r->open * REPORT_OPEN | r->syncing * REPORT_SYNCING;
+    m->port = r->port;
+    m->key = bytes_of(r->key);
+    m->percent = r->percent;
+    m->bytes = r->bytes;
+    m->verified = r->verified;
+    m->differing = r->differing;
+    m->error = lend(r->error);
+    return m;
+}
+
+bool replica_report_read(const Conclave__Link__ReplicaReport *m, struct replica_report *ret) {
+    memset(ret, 0, sizeof *ret);
+    if (m->disk > DISK_UP_TO_DATE || m->peer_disk > DISK_UP_TO_DATE || m->port > UINT16_MAX || m->percent > 100 ||
+        strlen(m->error) >= sizeof ret->error)
+        return false;
+    ret->ask = m->ask <= ASK_UNTURNED ? (enum replica_ask)m->ask : ASK_NOTHING; /* of a newer agent */
+    ret->disk = (enum replica_disk)m->disk;
+    ret->peer_disk = (enum replica_disk)m->peer_disk;
+    ret->connected = m->flags & REPORT_CONNECTED;
+    ret->primary = m->flags & REPORT_PRIMARY;
+    ret->complete = m->flags & REPORT_COMPLETE;
+    ret->open = m->flags & REPORT_OPEN;
+    ret->syncing = m->flags & REPORT_SYNCING;
+    ret->port = m->port;
+    ret->percent = m->percent;
+    ret->bytes = m->bytes;
+    ret->verified = m->verified;
+    ret->differing = m->differing;
+    memcpy(ret->error, m->error, strlen(m->error));
+    return replica_view_read(m->view, &ret->view) && bytes_read(m->key, ret->key);
+}

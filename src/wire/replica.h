@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What masters and agents say to each other about replicated volumes. Pure.
+ *
+ * Such a volume has two sides, each a file on one agent, which the kernel's DRBD keeps equal. The log says which side
+ * is the primary, and whether the secondary is current. Each change of that raises the volume's epoch.
+ * docs/internals/DESIGN-REPLICAS.md gives the reasons. */
+#ifndef CONCLAVE_WIRE_REPLICA_H
+#define CONCLAVE_WIRE_REPLICA_H
+
+#include <string.h>
+
+#include "conclave/link.pb-c.h"
+#include "wire/container_values.h"
+#include "wire/names.h"
+
+#define REPLICA_BYTES_LEAST (UINT64_C(64) << 20)
+#define REPLICA_BYTES_MOST  (UINT64_C(16) << 40)
+#define REPLICA_PORT_FIRST  30900 /* A side has one of these as its TCP port, and as its minor number. */
+#define REPLICA_PORTS       100
+#define AGENT_REPLICAS_MAX  64
+#define REPLICA_ERROR_BYTES 201
+
+enum replica_stage {
+    STAGE_PLAIN,
+    STAGE_FILLING, /* the files of the plain directory are copied into the device */
+    STAGE_READY,
+    STAGE_EMPTYING /* and out of it again */
+};
+
+enum replica_disk {               /* DRBD's states of a disk, from the worst to the best */
+                    DISK_UNKNOWN, /* of a peer that is not connected, and of a disk that is being attached */
+                    DISK_NONE,    /* it is not attached, or has failed */
+                    DISK_INCONSISTENT,
+                    DISK_OUTDATED,
+                    DISK_CONSISTENT,
+                    DISK_UP_TO_DATE
+};
+
+enum replica_ask { /* what a primary wants the log to say */
+                   ASK_NOTHING,
+                   ASK_ALONE,
+                   ASK_CURRENT,
+                   ASK_WAIT,
+                   ASK_TURNED,
+                   ASK_UNTURNED
+};
+
+/* The last two structs have no pointers. Make them from zeros, and memcmp compares two. */
+
+struct replica_view { /* conclave.log.ReplicaView */
+    char role[ID_BYTES_MAX + 1], name[VOLUME_NAME_MAX + 1];
+    uint8_t mark[16], primary[16], secondary[16];
+    uint64_t generation, epoch, origin, size;
+    enum replica_stage stage;
+    bool current;
+};
+
+struct replica_order {
+    struct replica_view view;
+    bool removes;    /* the side with this mark is to be deleted; nothing else counts */
+    bool waits;      /* as in the volume's record */
+    uint64_t chosen; /* likewise */
+    uint64_t verify; /* likewise; 0: no comparison is wanted */
+    /* The rest is not in the log. */
+    bool peer_heard;  /* the masters hear the other side's agent */
+    bool peer_serves; /* that has reported at this epoch that it is the primary, with an up-to-date disk */
+    uint32_t address; /* of this side; 0: it must not be connected now */
+    uint32_t peer_address, peer_port; /* 0: they are not known now, so the earlier ones stay */
+    uint8_t peer_key[16];             /* with those */
+};
+
+struct replica_report {
+    struct replica_view view; /* of the last order */
+    enum replica_ask ask;
+    enum replica_disk disk, peer_disk;
+    bool connected, primary;
+    bool complete;    /* its disk has missed no write while it was connected */
+    bool open;        /* tasks can mount it */
+    bool syncing;     /* a resync or a comparison runs */
+    uint32_t percent; /* of that */
+    uint32_t port;
+    uint8_t key[16]; /* its half of the link's secret */
+    uint64_t bytes;  /* in use; 0: not known */
+    uint64_t verified, differing;
+    char error[REPLICA_ERROR_BYTES]; /* what it cannot do; "": all is well */
+};
+
+static inline bool uuid_same(const uint8_t a[16], const uint8_t b[16]) {
+    return memcmp(a, b, 16) == 0;
+}
+
+static inline bool uuid_is_set(const uint8_t uuid[16]) {
+    static const uint8_t none[16];
+    return !uuid_same(uuid, none);
+}
+
+/* Whether both views have the same two sides, in whichever roles. */
+bool replica_sides_same(const struct replica_view *a, const struct replica_view *b);
+
+/* Each message borrows from the struct that it is made of. Those that read return false for a malformed message. */
+void replica_view_write(const struct replica_view *view, Conclave__Log__ReplicaView *ret);
+bool replica_view_read(const Conclave__Log__ReplicaView *message, struct replica_view *ret);
+
+struct replica_order_message {
+    Conclave__Link__ReplicaOrder order;
+    Conclave__Log__ReplicaView view;
+};
+Conclave__Link__ReplicaOrder *replica_order_write(const struct replica_order *order, struct replica_order_message *ret);
+bool replica_order_read(const Conclave__Link__ReplicaOrder *message, struct replica_order *ret);
+
+struct replica_report_message {
+    Conclave__Link__ReplicaReport report;
+    Conclave__Log__ReplicaView view;
+};
+Conclave__Link__ReplicaReport *replica_report_write(const struct replica_report *report,
+                                                    struct replica_report_message *ret);
+bool replica_report_read(const Conclave__Link__ReplicaReport *message, struct replica_report *ret);
+
+#endif
