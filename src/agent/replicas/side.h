@@ -37,7 +37,6 @@ struct side_note {
     uint8_t key[16];
     bool intact; /* the disk has stayed attached since it had every write. A reboot clears this */
     bool apart;  /* a primary that was intact has not listened for its peer since, so that has no write that it lacks */
-    bool made;   /* the files exist, so they are never made anew for a primary */
     bool filled, emptied;
     uint64_t chosen; /* the last choice that it has taken */
     uint64_t file_system_bytes;
@@ -81,7 +80,7 @@ struct side {
     bool peer_heard, peer_serves, listened;
     uint64_t spent; /* Only a later epoch lets it write alone. */
     uint64_t now_ms, unlinked_ms, peer_primary_ms, again_ms[ACT_COUNT];
-    unsigned refusals;
+    unsigned refusals, failures;
     enum side_action failed;
     uint64_t verifying, verified, differing, growing_to;
     struct side_note noting;
