@@ -15,6 +15,7 @@ bool conceal_name(const char *name, size_t len) {
     for (size_t i = 0; i < sizeof anywhere / sizeof *anywhere; i++)
         for (size_t at = 0, n = strlen(anywhere[i]); at + n <= len; at++)
             if ((name[at] | 0x20) == *anywhere[i] && !strncasecmp(name + at, anywhere[i], n)) return true;
+    if (len == strlen("pass") && !strncasecmp(name, "pass", len)) return true;
     for (size_t i = 0; i < sizeof endings / sizeof *endings; i++) {
         size_t n = strlen(endings[i]);
         if (n <= len && !strncasecmp(name + len - n, endings[i], n)) return true;
@@ -72,11 +73,25 @@ void conceal_text(const char *text, struct buf *ret) {
     }
 }
 
+static bool has_credential(const char *text) {
+    struct buf shown;
+    if (!text) return false;
+    buf_init(&shown, strlen(text));
+    conceal_text(text, &shown);
+    bool differs = shown.failed || shown.len != strlen(text) || (shown.len && memcmp(shown.data, text, shown.len) != 0);
+    buf_done(&shown);
+    return differs;
+}
+
 bool spec_hide_variables(Conclave__Services__Spec *spec, Conclave__Services__App *app_copy) {
     bool in_options = false, in_patch = spec->app && spec->app->written && strstr(spec->app->written, "\"env\"");
     const bool plain = spec->n_environment > 0;
     for (size_t i = 0; i < spec->n_parameters; i++)
         in_options |= !strncmp(spec->parameters[i], "env=", 4);
+    bool in_storage = false;
+    for (size_t i = 0; i < spec->n_storage; i++)
+        in_storage |= has_credential(spec->storage[i]->options) || has_credential(spec->storage[i]->device);
+    if (in_storage) spec->n_storage = 0;
     spec->n_environment = 0;
     if (in_options) spec->n_parameters = 0;
     if (in_patch) {
@@ -84,5 +99,5 @@ bool spec_hide_variables(Conclave__Services__Spec *spec, Conclave__Services__App
         app_copy->written = NULL;
         spec->app = app_copy;
     }
-    return plain || in_options || in_patch;
+    return plain || in_options || in_patch || in_storage;
 }

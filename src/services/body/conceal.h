@@ -20,8 +20,8 @@ bool conceal_next_argument(const char *text);
  * in the option env=NAME=VALUE. */
 void conceal_text(const char *text, struct buf *ret);
 
-/* Takes the variables out of a shallow copy of a specification, wherever it has them. `app_copy` takes the copy of its
- * app. Returns whether there were any. */
+/* Takes the variables out of a shallow copy of a specification, wherever it has them. So goes shared storage that
+ * needs a password. `app_copy` takes the copy of its app. Returns whether there were any. */
 bool spec_hide_variables(Conclave__Services__Spec *spec, Conclave__Services__App *app_copy);
 
 #endif

@@ -169,6 +169,14 @@ static const struct compose_key secret_use[] = {
     {0},
 };
 
+static const struct compose_key storage[] = {
+    {"name", KEY_TEXT, .field = "name"},
+    {"type", KEY_TEXT, .field = "type"},
+    {"device", KEY_TEXT, .field = "device"},
+    {"o", KEY_TEXT, .field = "options"},
+    {0},
+};
+
 const struct compose_key compose_keys[] = {
     {"x-stack", KEY_TEXT, .field = "stack"},
     OF_STACK("x-stack-service", KEY_TEXT, "stack_service"),
@@ -198,6 +206,7 @@ const struct compose_key compose_keys[] = {
     OF_STACK("x-per-copy", KEY_WORDS, "per_copy"),
     OF_STACK("x-nocopy", KEY_WORDS, "no_copy"),
     OF_STACK("x-beside", KEY_WORDS, "beside"),
+    {"x-storage", KEY_RECORDS, "storage", storage, .of_stack = true},
     OF_STACK("x-shared-paths", KEY_LIST, "shared_paths"),
     OF_STACK("x-existing-paths", KEY_LIST, "existing_paths"),
     {"tmpfs", KEY_WORDS, .field = "tmpfs"},

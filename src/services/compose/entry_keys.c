@@ -42,7 +42,7 @@ const struct stack_key stack_volume_keys[] = {
     LOOKED_UP("x-per-copy"),
     NOTED("labels", NULL, "volumes have no labels"),
     REFUSED("driver", "|local|",
-            "remove it for a volume on one machine, or mount the storage on the machines and name that path"),
+            "remove it for a volume on one machine; for shared storage, give type, device and o in driver_opts"),
     {0},
 };
 

@@ -6,6 +6,8 @@
 #include "services/body/numbers.h"
 #include "services/compose/host_mounts.h"
 #include "services/compose/keys.h"
+#include "services/compose/storage.h"
+#include "services/spec/spec_storage.h"
 #include "wire/container_values.h"
 #include "wire/docker_parameters.h"
 
@@ -33,20 +35,6 @@ static bool switch_at(struct stack_reader *r, const struct tree_item *map, const
 
 /* ---- the top level ---- */
 
-/* The driver `local` hands these to mount(8). */
-static void driver_options_check(struct stack_reader *r, const struct tree_item *options) {
-    const char *type = text_at(r, options, "type"), *device = text_at(r, options, "device");
-    if (strstr(text_at(r, options, "o"), "bind") ? *device == '/' || *device == '.' : !strcmp(type, "tmpfs")) return;
-    if (*type || *device)
-        stack_mistake(
-            r, options,
-            "driver_opts may only bind a path or make a tmpfs; mount the storage on the machines, and name that path");
-    else if (options && options->value->count > (size_t) !!tree_find(options->value, "type") +
-                                                    !!tree_find(options->value, "o") +
-                                                    !!tree_find(options->value, "device"))
-        stack_note(r, options, "driver_opts has no effect, because a volume is a directory of its machine");
-}
-
 void stack_volumes_read(struct stack_reader *r, const struct tree_item *item) {
     if (item->value->kind != TREE_MAP)
         stack_mistake(r, item, "a mapping is expected here, with the name of each volume");
@@ -60,7 +48,7 @@ void stack_volumes_read(struct stack_reader *r, const struct tree_item *item) {
         else if (!volume_name_valid(name))
             stack_mistake(r, volume, "'%.60s' is no name of a volume; use at most %d letters, digits and ._-", name,
                           VOLUME_NAME_MAX);
-        driver_options_check(r, stack_find(volume, "driver_opts"));
+        stack_driver_options_check(r, volume);
         (void)switch_at(r, volume, "x-keep", true);
         (void)switch_at(r, volume, "x-per-copy", false);
     }
@@ -102,6 +90,7 @@ static bool named_add(struct stack_reader *r, const struct mount *m, const char 
     struct stack_volume **at = &r->stack->volumes;
     if (!mount_add(r, m, name)) return false;
     if (m->no_copy) name_add(r, &r->spec->no_copy, &r->spec->n_no_copy, name);
+    if (spec_storage(r->spec, name)) return true; /* The cluster keeps no such volume. */
     while (*at && strcmp((*at)->name, name) != 0)
         at = &(*at)->next;
     if (!*at) *(*at = stack_alloc(r, sizeof **at)) = (struct stack_volume){NULL, key, name, external};
@@ -155,12 +144,16 @@ static void declared_mount(struct stack_reader *r, struct mount m) {
         return;
     }
     const char *name = stack_object_name(r, volume, &external), *more = text_at(r, options, "o");
-    if (strstr(more, "bind") && *text_at(r, options, "device")) {
+    enum volume_place place = stack_volume_place(r, volume);
+    if (place == VOLUME_AT_PATH) {
         m.source = text_at(r, options, "device");
         path_mount(r, &m);
-    } else if (!strcmp(text_at(r, options, "type"), "tmpfs")) {
+    } else if (place == VOLUME_IN_MEMORY) {
         stack_note(r, options, "each copy has the tmpfs %.60s for itself", volume->key);
         stack_tmpfs_add(r, options, stack_format(r, "%s%s%s", m.target, *more ? ":" : "", more));
+    } else if (place == VOLUME_ON_STORAGE && volume_name_valid(name)) {
+        stack_storage_add(r, volume, name);
+        (void)named_add(r, &m, volume->key, name, external);
     } else if (volume_name_valid(name) && named_add(r, &m, volume->key, name, external)) {
         if (!switch_at(r, volume, "x-keep", true)) name_add(r, &r->spec->caches, &r->spec->n_caches, name);
         if (switch_at(r, volume, "x-per-copy", false)) name_add(r, &r->spec->per_copy, &r->spec->n_per_copy, name);
@@ -288,7 +281,7 @@ static bool names_have(char *const *names, size_t count, const char *volume) {
 
 static bool is_shared(const Conclave__Services__Spec *spec, const char *volume) {
     return *volume != '/' && !spec->global && !names_have(spec->caches, spec->n_caches, volume) &&
-           !names_have(spec->per_copy, spec->n_per_copy, volume);
+           !names_have(spec->per_copy, spec->n_per_copy, volume) && !spec_storage(spec, volume);
 }
 
 static bool is_tied(const Conclave__Services__Spec *spec, const char *volume) {

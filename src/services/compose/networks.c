@@ -5,6 +5,7 @@
 #include "wire/overlay/layout.h"
 #include "services/spec/spec_networks.h"
 #include "services/compose/keys.h"
+#include "services/spec/spec_storage.h"
 
 #define SHARES        "service:"
 #define CONTAINER     "container:"
@@ -120,7 +121,7 @@ const char *stack_network_owner(struct stack_reader *r, const struct tree_item *
 static bool has_kept_volume(const Conclave__Services__Spec *spec) {
     size_t named = 0;
     for (size_t i = 0; i < spec->n_volumes; i++)
-        named += *spec->volumes[i] != '/';
+        named += *spec->volumes[i] != '/' && !spec_storage(spec, spec->volumes[i]);
     return named > spec->n_caches;
 }
 

@@ -15,6 +15,7 @@
 #include "services/spec/spec_order.h"
 #include "services/spec/spec_paths.h"
 #include "services/spec/spec_rules.h"
+#include "services/spec/spec_storage.h"
 #include "wire/container_request.h"
 #include "wire/container_values.h"
 #include "wire/health_check.h"
@@ -453,7 +454,7 @@ static void mounts_read(const Conclave__Services__Spec *spec, struct policy *ret
     for (size_t i = 0; i < spec->n_volumes; i++) {
         const char *volume = spec->volumes[i];
         const struct name name = name_of(volume, strcspn(volume, ":"));
-        if (*volume == '/' || is_among(&caches, volume)) continue;
+        if (*volume == '/' || is_among(&caches, volume) || spec_storage(spec, volume)) continue;
         if (!ret->mounts) ret->mounts = calloc(spec->n_volumes, sizeof *ret->mounts);
         CHECK(ret->mounts);
         struct spec_mount *mount = &ret->mounts[name_place(&mounts, name)];
@@ -530,6 +531,7 @@ int spec_read(const Conclave__Services__Spec *spec, struct policy *ret, struct e
     stack_keys_check(&r, spec);
     if (r.rc == 0) r.rc = spec_order_check(spec, err);
     if (r.rc == 0) r.rc = spec_paths_check(spec, err);
+    if (r.rc == 0) r.rc = spec_storage_check(spec, err);
     if (r.rc == 0) mounts_read(spec, &policy);
     if (r.rc)
         policy_done(&policy);
