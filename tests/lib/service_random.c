@@ -6,10 +6,10 @@
 #include "mesos/v1/mesos.pb-c.h"
 #include "scheduler/planner/copy_launch.h"
 #include "scheduler/state/command.h"
+#include "scheduler/state/services/locks.h"
 #include "scheduler/state/services/service_steps.h"
 #include "wire/container_values.h"
 #include "wire/task_labels.h"
-#include "scheduler/state/services/locks.h"
 
 #define MAKE(...)       make_packed(COMMAND(__VA_ARGS__)->message)
 #define ONE_OF(choices) ((char *)(choices)[below(draw, sizeof(choices) / sizeof *(choices))])

@@ -3,12 +3,12 @@
 
 #include <stdlib.h>
 
+#include "agent/link/leases.h"
 #include "agent/link/names.h"
 #include "agent/link/orders.h"
 #include "agent/link/renewal.h"
 #include "base/check.h"
 #include "base/log.h"
-#include "agent/link/leases.h"
 
 #define FRAME(name) CONCLAVE__LINK__FRAME_TYPE__##name
 

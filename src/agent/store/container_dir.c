@@ -10,10 +10,10 @@
 #include <unistd.h>
 
 #include "agent/common/crash_point.h"
+#include "agent/common/lease_file.h"
 #include "agent/store/removal.h"
 #include "agent/common/sealed.h"
 #include "base/number.h"
-#include "agent/common/lease_file.h"
 
 #define LAUNCH_MAGIC 0x484c4e43u /* "CNLH" */
 

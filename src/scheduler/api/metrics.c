@@ -15,9 +15,9 @@
 #include "scheduler/state/batches/batches.h"
 #include "scheduler/state/maintenance.h"
 #include "scheduler/state/networks.h"
+#include "scheduler/state/services/locks.h"
 #include "wire/prometheus.h"
 #include "wire/resources_use.h"
-#include "scheduler/state/services/locks.h"
 
 #define NAME_BYTES 80 /* of a metric with its label, or of a key */
 

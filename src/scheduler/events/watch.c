@@ -7,12 +7,12 @@
 
 #include "scheduler/state/batches/batches.h"
 #include "scheduler/state/services/builds.h"
+#include "scheduler/state/services/locks.h"
 #include "scheduler/state/volumes/homes.h"
 #include "scheduler/state/quota.h"
 #include "services/spec/service_history.h"
 #include "wire/canonical.h"
 #include "wire/resources_reserved.h"
-#include "scheduler/state/services/locks.h"
 
 /* Keys of the first fields of mesos.v1.TaskStatus. */
 enum { KEY_TASK_ID = 0x0a, KEY_STATE = 0x10, KEY_DATA = 0x1a, KEY_MESSAGE = 0x22 };

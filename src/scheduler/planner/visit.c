@@ -7,13 +7,13 @@
 #include "scheduler/planner/private.h"
 #include "scheduler/planner/weight.h"
 #include "scheduler/state/drain.h"
+#include "scheduler/state/services/locks.h"
 #include "scheduler/state/services/order.h"
 #include "scheduler/state/quota.h"
 #include "scheduler/state/secrets.h"
 #include "scheduler/state/services/service_steps.h"
 #include "scheduler/state/shutdown.h"
 #include "wire/resources_reserved.h"
-#include "scheduler/state/services/locks.h"
 
 #define VISIT_SLOTS    1000
 #define WAITING_SLOTS  1000 /* of one service, while the cluster has few slots; else those of one step */

@@ -7,9 +7,9 @@
 #include "scheduler/state/drain.h"
 #include "batches.h"
 #include "copies.h"
+#include "exclusive.h"
 #include "kept.h"
 #include "stock.h"
-#include "exclusive.h"
 
 #define REST_MS       150000u
 #define OPENING_MS    10500u

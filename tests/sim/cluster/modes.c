@@ -21,8 +21,8 @@
 #include "../../mutants/mutant.h"
 #include "batches.h"
 #include "conditions.h"
-#include "kept.h"
 #include "exclusive.h"
+#include "kept.h"
 
 #define RUN_MS 31000u
 

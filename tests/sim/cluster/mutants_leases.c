@@ -6,11 +6,11 @@
 
 #include "../../mutants/mutant.h"
 #include "base/check.h"
+#include "base/lease.h"
 #include "exclusive.h"
 #include "scheduler/agents/private.h"
 #include "scheduler/apply/apply.h"
 #include "scheduler/state/services/service_change.h"
-#include "base/lease.h"
 
 #define WRAPPED(name) __typeof__(name) __real_##name, __wrap_##name
 WRAPPED(lease_until_ms);

@@ -5,16 +5,16 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../../mutants/mutant.h"
 #include "agent/lifecycle/runner.h"
 #include "agent/shim/shim.h"
 #include "base/check.h"
+#include "base/lease.h"
 #include "batches.h"
 #include "copies.h"
+#include "exclusive.h"
 #include "kept.h"
 #include "net/probe.h"
-#include "exclusive.h"
-#include "../../mutants/mutant.h"
-#include "base/lease.h"
 
 #define LEASE_LOOK_MS 50
 

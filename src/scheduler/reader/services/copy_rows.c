@@ -7,10 +7,10 @@
 
 #include "scheduler/frameworks/events.h"
 #include "scheduler/state/networks.h"
+#include "scheduler/state/services/locks.h"
 #include "scheduler/state/services/slot_phase.h"
 #include "wire/resources_mesos.h"
 #include "wire/resources_need.h"
-#include "scheduler/state/services/locks.h"
 
 #define ROW_ARENA_MAX (4u << 20)
 
