@@ -7,6 +7,7 @@
 #include "cli/service/derived_keys.h"
 #include "cli/service/names.h"
 #include "cli/service/namesakes.h"
+#include "cli/service/replicated_keys.h"
 #include "cli/service/restarts.h"
 #include "cli/service/path_notes.h"
 #include "cli/service/role_hints.h"
@@ -54,6 +55,7 @@ bool service_compare(struct service_client *c, struct compose_service *service, 
     bool was_confined = before && service_wanted(before).spec->confined, stated = spec->has_confined;
     if (before && !stated) spec->confined = was_confined;
     if (before && (!stated || !was_confined)) spec->has_confined = spec->confined;
+    replicated_keys_settle(c, service, before);
     bool ends_exclusive = exclusive_settle(service, before);
     bool differs = settled_differs(c, service, before, ret);
     spec->has_exclusive |= ends_exclusive;

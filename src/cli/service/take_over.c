@@ -48,6 +48,7 @@ static void volume_rename(struct project *p, struct stack_volume *volume) {
         Conclave__Services__Spec *spec = p->file.services[i].spec;
         name_replace(p, spec->volumes, spec->n_volumes, volume->name, volume->key);
         name_replace(p, spec->caches, spec->n_caches, volume->name, volume->key);
+        name_replace(p, spec->replicated, spec->n_replicated, volume->name, volume->key);
         name_replace(p, spec->per_copy, spec->n_per_copy, volume->name, volume->key);
         name_replace(p, spec->beside, spec->n_beside, volume->name, volume->key);
         name_replace(p, spec->no_copy, spec->n_no_copy, volume->name, volume->key);

@@ -203,6 +203,7 @@ const struct compose_key compose_keys[] = {
     {"x-schedule", KEY_MESSAGE, .field = "schedule", .keys = schedule},
     {"volumes", KEY_LIST, .field = "volumes"},
     {"x-caches", KEY_WORDS, .field = "caches"},
+    {"x-replicated", KEY_WORDS, .field = "replicated"},
     OF_STACK("x-per-copy", KEY_WORDS, "per_copy"),
     OF_STACK("x-nocopy", KEY_WORDS, "no_copy"),
     OF_STACK("x-beside", KEY_WORDS, "beside"),

@@ -40,6 +40,8 @@ const struct stack_key stack_volume_keys[] = {
     LOOKED_UP("driver_opts"),
     LOOKED_UP("x-keep"),
     LOOKED_UP("x-per-copy"),
+    LOOKED_UP("x-replicated"),
+    LOOKED_UP("x-size"),
     NOTED("labels", NULL, "volumes have no labels"),
     REFUSED("driver", "|local|",
             "remove it for a volume on one machine; for shared storage, give type, device and o in driver_opts"),

@@ -3,6 +3,7 @@
 
 #include "services/compose/host_mounts.h"
 #include "services/compose/key_rows.h"
+#include "services/compose/replicas.h"
 #include "services/compose/storage.h"
 #include "wire/resources_task.h"
 
@@ -228,6 +229,15 @@ const struct stack_key stack_top_keys[] = {
 };
 
 void (*const stack_steps[])(struct stack_reader *r) = {
-    stack_health_step, stack_volumes_from_step, stack_networks_step,    stack_relative_step, stack_beside_step,
-    stack_order_step,  stack_resources_step,    stack_host_mounts_step, stack_storage_step,  NULL,
+    stack_health_step,
+    stack_volumes_from_step,
+    stack_networks_step,
+    stack_relative_step,
+    stack_beside_step,
+    stack_order_step,
+    stack_resources_step,
+    stack_host_mounts_step,
+    stack_storage_step,
+    stack_replicas_step,
+    NULL,
 };

@@ -7,6 +7,7 @@
 
 #include "base/saved_text.h"
 #include "services/compose/load.h"
+#include "services/compose/replicas.h"
 
 #define DOTENV_STATEMENTS_MAX 1024
 
@@ -106,12 +107,16 @@ static int text_interpolate(void *arg, const char *text, const char **ret, bool 
 
 /* ---- volumes ---- */
 
-/* A named volume is made when it is first used, so x-keep is all that its declaration can say. */
+/* A named volume is made when it is first used, so its declaration has only these keys. */
+static size_t volume_keys_count(const struct tree *volume) {
+    return (size_t)(tree_find(volume, "x-keep") != NULL) + (tree_find(volume, "x-replicated") != NULL) +
+           (tree_find(volume, "x-size") != NULL);
+}
+
 static bool declares_volumes(const struct tree_item *item) {
     if (!item || strcmp(item->key, "volumes") != 0 || item->value->kind != TREE_MAP) return false;
     for (const struct tree_item *volume = item->value->first; volume; volume = volume->next)
-        if (volume->value->kind == TREE_TEXT || volume->value->count > (tree_find(volume->value, "x-keep") != NULL))
-            return false;
+        if (volume->value->kind == TREE_TEXT || volume->value->count > volume_keys_count(volume->value)) return false;
     return true;
 }
 
@@ -122,6 +127,11 @@ static const char *keep_text(const struct tree_item *keep) {
 static int volumes_check(struct plain *p, const struct tree_item *volumes) {
     if (!declares_volumes(volumes)) return 0;
     for (const struct tree_item *volume = volumes->value->first; volume; volume = volume->next) {
+        const struct replication wanted = stack_replication_of(p->r, volume, &p->variables);
+        if (wanted.fault) {
+            (void)err_set(p->err, ERR_PARSE, "volumes.%.60s.%s: %s", volume->key, wanted.item->key, wanted.fault);
+            if (mistake_report(p, wanted.item->line)) return ERR_PARSE;
+        }
         const struct tree_item *keep = tree_find(volume->value, "x-keep");
         if (!keep || stack_is_among(keep_text(keep), "|true|false|")) continue;
         (void)err_set(p->err, ERR_PARSE, "volumes.%.60s.x-keep: '%.40s' is neither true nor false", volume->key,
@@ -146,6 +156,14 @@ static void caches_add(struct stack_reader *r, Conclave__Services__Spec *spec) {
             known++;
         if (known == spec->n_caches && keep && stack_is_among(keep_text(keep), "|false|"))
             caches[spec->n_caches++] = name;
+    }
+}
+
+static void replicas_add(struct plain *p, Conclave__Services__Spec *spec) {
+    for (size_t i = 0; i < spec->n_volumes; i++) {
+        const char *name = stack_format(p->r, "%.*s", (int)strcspn(spec->volumes[i], ":"), spec->volumes[i]);
+        const char *value = stack_replication_of(p->r, stack_declared(p->r, "volumes", name), &p->variables).value;
+        if (value) stack_replication_add(p->r, spec, name, value);
     }
 }
 
@@ -182,6 +200,7 @@ static int service_read(struct plain *p, const struct tree_item *item, struct co
     int rc = compose_service_read(item, &context, r->arena, ret, p->err);
     if (rc) return rc;
     caches_add(r, ret->spec);
+    replicas_add(p, ret->spec);
     return r->arena->held > COMPOSE_FILE_ARENA
                ? err_set(p->err, ERR_LIMIT, "line %u: the file is too large", item->line)
                : 0;

@@ -24,6 +24,7 @@
 #include "services/marathon/app.h"
 #include "services/spec/spec_container.h"
 #include "services/spec/spec_defaults.h"
+#include "services/spec/spec_replicas.h"
 #include "services/spec/spec_paths.h"
 #include "services/spec/zones.h"
 #include "wire/json.h"
@@ -234,8 +235,11 @@ static void propose(const struct call *call, struct change *c, const struct comm
     call_reply_not_proposed(call, rc);
 }
 
-static void defaults_settle(const struct state *state, const char *name, Conclave__Services__Spec *spec) {
+static int defaults_settle(const struct state *state, const char *name, Conclave__Services__Spec *spec,
+                           struct arena *arena, struct err *err) {
     const struct service *known = state_service_by_name(state, name);
+    if (!spec_replicas_settle(spec, known ? state_version(state, known->version)->parsed : NULL, arena))
+        return err_set(err, ERR_LIMIT, "The body is too large");
     if (known && !spec->has_confined && state_version(state, known->version)->parsed->confined)
         spec->has_confined = spec->confined = true; /* or it would differ from what is stored */
     spec_exclusive_settle(spec, known ? state_version(state, known->version)->parsed : NULL);
@@ -245,6 +249,7 @@ static void defaults_settle(const struct state *state, const char *name, Conclav
     /* Below that level no path has a home, and none is made. */
     if (state_config(state)->level < HOST_PATHS_LEVEL) spec->n_shared_paths = spec->n_existing_paths = 0;
     spec_defaults_settle(spec, known ? state_version(state, known->version)->parsed : NULL, state_config(state)->level);
+    return 0;
 }
 
 static void put(const struct call *call, struct change *c) {
@@ -259,10 +264,10 @@ static void put(const struct call *call, struct change *c) {
     if (rc == 0 && *role && s.role && strcmp(role, s.role) != 0)
         rc = err_set(&err, ERR_INVALID, "role= in the query and x-role in the body differ: give one of them");
     if (rc == 0 && s.spec->schedule && zones_check(call->parts->zones, s.spec->schedule, &err)) rc = ERR_INVALID;
+    if (rc == 0) rc = defaults_settle(call->lead->state, c->name, s.spec, &arena, &err);
     if (rc) {
         call_reply_text(call, err_http_status(rc), err.text);
     } else {
-        defaults_settle(call->lead->state, c->name, s.spec);
         c->runs = s.spec->schedule && !s.spec->schedule->cron;
         propose(call, c,
                 COMMAND(service_put, OF(c), .spec = s.spec, .source = *source ? source : NULL, .has_count = s.has_count,
@@ -430,7 +435,7 @@ static void batch_propose(const struct call *call, Conclave__Log__ServicePut **p
 
 int service_put_make(const struct call *call, const struct compose_service *s, char *source,
                      Conclave__Log__ServicePut *ret, struct err *err) {
-    defaults_settle(call->lead->state, s->name, s->spec);
+    if (defaults_settle(call->lead->state, s->name, s->spec, call->arena, err)) return err->code;
     conclave__log__service_put__init(ret);
     ret->name = (char *)s->name;
     ret->spec = s->spec;

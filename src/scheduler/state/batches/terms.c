@@ -87,6 +87,7 @@ static const char *service_part(const Conclave__Services__Spec *s) {
     if (s->restart || s->update || s->rollback) return "policy for restarts or updates";
     if (s->schedule) return "schedule";
     if (s->exclusive) return "x-exclusive";
+    if (s->n_replicated) return "x-replicated";
     if (s->n_depends_on) return "depends_on";
     if (s->global || s->n_rules) return "rule of placement but constraints";
     if (s->stack || s->app || s->n_networks || s->network_of || s->n_public_ports) return "part in a stack or an app";

@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "services/spec/spec_replicas.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/number.h"
+#include "services/spec/spec_storage.h"
+#include "wire/replica.h"
+
+#define UNITS "MGT"
+
+typedef Conclave__Services__Spec Spec;
+
+const char *replica_size_text(uint64_t bytes, char ret[REPLICA_SIZE_TEXT]) {
+    uint64_t number = (bytes >> 20) + (bytes % (UINT64_C(1) << 20) != 0);
+    const char *unit = UNITS;
+    for (; unit[1] && number && number % 1024 == 0; unit++)
+        number /= 1024;
+    (void)snprintf(ret, REPLICA_SIZE_TEXT, "%" PRIu64 "%c", number, *unit);
+    return ret;
+}
+
+bool replica_size_valid(uint64_t bytes) {
+    return bytes >= REPLICA_BYTES_LEAST && bytes <= REPLICA_BYTES_MOST;
+}
+
+static bool size_read(const char *text, uint64_t *ret) {
+    size_t digits = strspn(text, "0123456789");
+    const char *unit = text[digits] && !text[digits + 1] ? strchr(UNITS, text[digits]) : NULL;
+    if (!unit) return false;
+    unsigned shift = 20 + 10 * (unsigned)strcspn(UNITS, text + digits);
+    if (!number_parse(text, digits, REPLICA_BYTES_MOST >> shift, ret)) return false;
+    *ret <<= shift;
+    return replica_size_valid(*ret);
+}
+
+bool replica_entry_is_false(const char *entry) {
+    return !strcmp(entry + strcspn(entry, ":"), ":false");
+}
+
+static bool names_equal(const char *a, const char *b) {
+    size_t len = strcspn(a, ":");
+    return strcspn(b, ":") == len && !memcmp(a, b, len);
+}
+
+/* Returns `count` if no text begins with the name. */
+static size_t name_place(char *const *texts, size_t count, const char *name) {
+    size_t i = 0;
+    while (i < count && !names_equal(texts[i], name))
+        i++;
+    return i;
+}
+
+const char *spec_replica_entry(const Spec *spec, const char *name) {
+    size_t at = name_place(spec->replicated, spec->n_replicated, name);
+    return at < spec->n_replicated ? spec->replicated[at] : NULL;
+}
+
+/* Returns why the volume can have no entry, or NULL. */
+static const char *refusal_of(const Spec *spec, const char *name) {
+    if (*name == '/') return "is a host path; only a named volume can be replicated";
+    if (name_place(spec->volumes, spec->n_volumes, name) == spec->n_volumes)
+        return "is no volume that the service mounts";
+    if (name_place(spec->caches, spec->n_caches, name) < spec->n_caches)
+        return "is a cache, whose files are not kept; remove one of the two keys";
+    if (spec_storage(spec, name)) return "lies on shared storage; remove one of the two keys";
+    return spec->global ? "cannot be replicated for a global service, whose copies never change their machines" : NULL;
+}
+
+int spec_replicas_read(const Spec *spec, struct policy *policy, struct err *err) {
+    if (spec->n_replicated > CONTAINER_LIST_MAX)
+        return err_set(err, ERR_INVALID, "x-replicated: has more entries than a service can have volumes");
+    for (size_t i = 0; i < spec->n_replicated; i++) {
+        const char *entry = spec->replicated[i], *colon = strchr(entry, ':'), *refusal = refusal_of(spec, entry);
+        uint64_t bytes = 0;
+        if (!colon || (!replica_entry_is_false(entry) && !size_read(colon + 1, &bytes)))
+            return err_set(err, ERR_INVALID,
+                           "x-replicated: '%.60s' must be VOLUME:SIZE with a size " REPLICA_SIZE_RANGE
+                           ", as in rows:20G, or VOLUME:false; in a file, the key belongs to the top-level volume",
+                           entry);
+        if (!refusal && name_place(spec->replicated, i, entry) < i) refusal = "is named twice";
+        if (refusal)
+            return err_set(err, ERR_INVALID, "x-replicated: %.*s %s", colon - entry < 60 ? (int)(colon - entry) : 60,
+                           entry, refusal);
+        for (uint32_t k = 0; k < policy->mount_count; k++) {
+            if (!names_equal(policy->mounts[k].name, entry)) continue;
+            policy->mounts[k].replicated_bytes = bytes;
+            policy->mounts[k].unreplicated = bytes == 0;
+        }
+    }
+    return 0;
+}
+
+bool spec_replicas_settle(Spec *spec, const Spec *stored, struct arena *arena) {
+    if (!spec->n_volumes || (!spec->n_replicated && !(stored && stored->n_replicated))) return true;
+    char **entries = arena_alloc(arena, spec->n_volumes * sizeof *entries);
+    size_t count = 0;
+    if (!entries) return false;
+    for (size_t i = 0; i < spec->n_volumes; i++) {
+        const char *mount = spec->volumes[i], *entry = spec_replica_entry(spec, mount);
+        if (!entry && stored && !refusal_of(spec, mount)) entry = spec_replica_entry(stored, mount);
+        if (!entry || name_place(entries, count, mount) < count) continue;
+        if (!(entries[count++] = arena_strndup(arena, entry, strlen(entry)))) return false;
+    }
+    spec->replicated = entries;
+    spec->n_replicated = count;
+    return true;
+}

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The key x-replicated of a service. Each entry is NAME:SIZE, as in "rows:20G", or NAME:false. Pure. */
+#ifndef CONCLAVE_SERVICES_SPEC_SPEC_REPLICAS_H
+#define CONCLAVE_SERVICES_SPEC_SPEC_REPLICAS_H
+
+#include "services/spec/spec.h"
+#include "wire/arena.h"
+
+#define REPLICA_SIZE_TEXT  24
+#define REPLICA_SIZE_RANGE "between 64M and 16T"
+
+/* Writes a size as an entry has it, rounded up to whole MiB. */
+const char *replica_size_text(uint64_t bytes, char ret[REPLICA_SIZE_TEXT]);
+bool replica_size_valid(uint64_t bytes);
+bool replica_entry_is_false(const char *entry);
+/* Returns the entry of a volume, or NULL. A colon ends `name` too, so it may be a mount or another entry. */
+const char *spec_replica_entry(const Conclave__Services__Spec *spec, const char *name);
+
+/* Checks the entries, and fills them into the mounts that the policy has by now. Errors are those of spec_read. */
+int spec_replicas_read(const Conclave__Services__Spec *spec, struct policy *policy, struct err *err);
+/* Settles the entries of a new specification. `stored` is the one that it replaces, or NULL. Older clients drop keys
+ * that they do not know, so a volume without an entry keeps its stored one. They come in the order of the mounts.
+ * False: the arena is full. */
+bool spec_replicas_settle(Conclave__Services__Spec *spec, const Conclave__Services__Spec *stored, struct arena *arena);
+
+#endif
