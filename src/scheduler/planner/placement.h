@@ -31,6 +31,9 @@ enum misfit {
     MISFIT_VACATING,    /* its maintenance is near, which bars only batches */
     MISFIT_REMOTE,      /* it lies in another region than the masters, and the service asks for none */
     MISFIT_DRAINING,    /* how readers call MISFIT_DRAINED while tasks still run there */
+    MISFIT_NO_DRBD,     /* how readers call MISFIT_TOO_OLD if the agent lacks only DRBD; `what` is the same */
+    MISFIT_SECONDARY,   /* how readers call MISFIT_VOLUME if the agent has the secondary of `what` */
+    MISFIT_NO_REPLICA,  /* or if a limit forbids replicating it; `what` is the limit */
     MISFIT_KEPT,        /* what is free is the room of other slots. Only readers say this and the next */
     MISFIT_HELD,        /* for a large task of another leaf */
     MISFIT_ELSEWHERE    /* the slot's home is another machine; `what` is the volume. placement_judge never says it */

@@ -298,8 +298,8 @@ struct slot_before {
     uint8_t result;
 };
 struct volume_before {
-    bool existed;
-    uint8_t phase, found;
+    bool existed : 1, secondary_current : 1;
+    uint8_t phase, found, stage;
 };
 /* A record that a command made or changed, with some of its earlier fields. A service has those in service.before. */
 struct touched_record {

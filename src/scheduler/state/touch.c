@@ -75,7 +75,8 @@ static void before_note(struct touched_record *touched) {
             (struct service_before){s->version, s->count, s->phase, s->stopped, s->removed, s->pending, s->wish};
     } else if (touched->kind == RECORD_VOLUME) {
         const struct volume *v = touched->record;
-        touched->before.volume = (struct volume_before){*v->name != '\0', (uint8_t)v->phase, (uint8_t)v->found};
+        touched->before.volume = (struct volume_before){*v->name != '\0', v->secondary_current, (uint8_t)v->phase,
+                                                        (uint8_t)v->found, (uint8_t)v->stage};
     }
 }
 
