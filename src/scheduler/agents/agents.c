@@ -345,7 +345,8 @@ static void link_serve(struct agents *a, struct agent_link *l) {
     if (l->state != LINK_WELCOME) return;
     if (due & DUE_MEMBERS) agents_send_members(a, l);
     if (due & DUE_NAMES) agents_send_names(a, l);
-    if ((due & DUE_VOLUMES) || ((due & DUE_PING) && l->volumes.again)) agents_volumes_serve(a, l);
+    if ((due & DUE_VOLUMES) || ((due & DUE_PING) && (l->volumes.again || l->replicas.count)))
+        agents_volumes_serve(a, l);
     if (due & (DUE_NETWORKS | DUE_PING)) agents_key_serve(a, l);
     if (due & (DUE_NETWORKS | DUE_PING)) agents_networks_serve(a, l);
     if (due & DUE_PING) agents_volumes_drain(a, l);
@@ -379,6 +380,7 @@ static void on_turn(uv_timer_t *timer) {
 static void soft_drop(struct agents *a) {
     slab_done(&a->soft);
     lease_book_clear(&a->lease_book);
+    agents_replicas_restart(a);
     a->here_count = 0;
     a->use_sum = (struct host_use){0};
     a->census = (struct agents_census){0};
@@ -434,6 +436,7 @@ void agents_tick(struct agents *a, uint64_t now_ms) {
     agents_pings_tick(a, now_ms);
     agents_absent_tick(a);
     agents_leases_tick(a);
+    agents_replicas_tick(a);
     agents_moves_watch(a, now_ms);
     agents_networks_tick(a, now_ms);
 }
@@ -472,6 +475,7 @@ int agents_new(struct leader *lead, const struct agents_options *given, struct a
         queue_init(&a->wheel[i]);
     slab_init(&a->soft, sizeof(struct agent_soft));
     lease_book_init(&a->lease_book);
+    agents_replicas_restart(a);
     buf_init(&a->out, 4u << 20);
     struct link_server_options options;
     link_server_options_default(&options);
@@ -506,6 +510,7 @@ static void agents_closed(void *ctx) {
         free(waiting_new(a));
     slab_done(&a->soft);
     lease_book_clear(&a->lease_book);
+    slab_done(&a->replicas.volumes);
     free(a);
     closed(closed_ctx);
 }

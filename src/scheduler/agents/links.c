@@ -155,6 +155,7 @@ void agents_list_join(struct queue *to, struct queue *from) {
 void agents_link_drop(struct agent_link *l) {
     if (l->link || l->uses) return;
     buf_done(&l->volumes.report);
+    free(l->replicas.reports);
     buf_done(&l->hello);
     free(l->condition);
     free(l->origin);

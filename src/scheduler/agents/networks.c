@@ -9,6 +9,7 @@
 #include "scheduler/agents/agent_condition.h"
 #include "scheduler/agents/private.h"
 #include "scheduler/networks/distributor.h"
+#include "scheduler/state/volumes/replicas.h"
 #include "wire/protobuf.h"
 
 #define GATHER_MS   200  /* between two rounds */
@@ -99,7 +100,10 @@ static bool may_publish(const struct state *state, const struct agent_link *l) {
 void agents_networks_serve(struct agents *a, struct agent_link *l) {
     const struct state *state = a->lead->state;
     const struct link_networks *n = &l->networks;
-    if (!n->reported || !n->host || n->proposing || !a->networks.distributor || !state_has_networks(state)) return;
+    bool has_sides = l->replicas.count && state_tunnels_replicas(state);
+    if (!n->reported || !n->host || n->proposing || !a->networks.distributor ||
+        !(state_has_networks(state) || has_sides))
+        return;
     const struct agent *agent = state_agent(state, l->agent);
     if (!agent) return;
     const struct address_block *block = agent_block_after(state, agent, NULL);
@@ -109,7 +113,8 @@ void agents_networks_serve(struct agents *a, struct agent_link *l) {
     const struct command *command =
         COMMAND(agent_network, .agent = l->agent, .host = n->host, .publishes = publishes, .has_key = keyed,
                 .key = {keyed ? sizeof n->key.bytes : 0, l->networks.key.bytes});
-    if (block ? block_matches(block, command->message->agent_network) : !publishes || !copy_address_left(state, agent))
+    bool needs_one = publishes || (!block && has_sides && agent_has_sides(state, agent));
+    if (block ? block_matches(block, command->message->agent_network) : !needs_one || !copy_address_left(state, agent))
         return;
     l->networks.proposing = leader_propose(a->lead, NULL, command, blocks_proposed, l) == 0;
     l->uses += l->networks.proposing;
@@ -131,7 +136,8 @@ void agents_networks_take(struct agents *a, struct agent_link *l, const uint8_t 
     l->networks.reported = true;
     l->networks.host = holdings->host;
     l->networks.ingress = holdings->ingress;
-    if (holdings->n_held || state_has_networks(a->lead->state)) review_plan(a, l);
+    if (holdings->n_held || state_has_networks(a->lead->state) || state_tunnels_replicas(a->lead->state))
+        review_plan(a, l);
     agents_networks_serve(a, l);
 }
 
@@ -185,7 +191,7 @@ static bool copy_review(struct agents *a, struct agent_link *l, const struct tas
 static bool link_review(struct agents *a, struct agent_link *l) {
     const struct agent *agent = state_agent(a->lead->state, l->agent);
     if (!agent || agents_link_of(a, l->agent) != l) return true;
-    bool done = view_offer(a, l, NETWORK_PUBLIC);
+    bool done = view_offer(a, l, NETWORK_PUBLIC) && view_offer(a, l, NETWORK_REPLICAS);
     for (struct queue *q = l->networks.held.next, *next; done && q != &l->networks.held; q = next) {
         next = q->next;
         done = view_offer(a, l, QUEUE_ENTRY(q, struct held_view, in_link)->network);

@@ -11,6 +11,7 @@
  *   lookup.c     where the copies of a service are, for DNS
  *   permit.c     whether an agent may answer an HTTP request
  *   volumes.c    what an agent reports of its volumes, and what it is told to do with them
+ *   replicas.c   the same for the sides of replicated volumes
  *   networks.c   the views of networks that an agent holds, and is sent
  *   leases.c     the leases of exclusive copies are granted, and found to have ended
  *   census.c     what alarms and metrics count over all agents
@@ -82,6 +83,18 @@ struct link_volumes {  /* of volumes.c, for one Welcome */
     uint32_t target;   /* the agent at which its search for a machine has ended */
 };
 
+struct link_replicas { /* of replicas.c: the sides in its last VOLUMES frame */
+    bool taken;
+    struct replica_report *reports;
+    size_t count;
+    uint64_t changed_ms; /* listening time */
+};
+
+struct agents_replicas { /* of replicas.c, for one term */
+    struct slab_table volumes;
+    uint64_t looked; /* the volume behind which the look at all goes on */
+};
+
 struct link_key { /* of network_keys.c: its last NETWORK_KEY_HELD */
     bool reported;
     uint8_t bytes[32];   /* zeros: it has none */
@@ -147,6 +160,7 @@ struct agent_link {
     uint64_t names_sent;   /* hash of the http_names and the feature level in its last Welcome */
     uint64_t capabilities; /* of its Hello */
     struct link_volumes volumes;
+    struct link_replicas replicas;
     struct link_networks networks;
     struct agent_condition *condition; /* what it said last (condition.c); NULL: nothing */
     uint64_t condition_ms;             /* when it became full, or ceased to be */
@@ -270,6 +284,7 @@ struct agents {
     uint32_t volumes_known_to; /* or at least those up to this one */
     uint8_t volume_secret[16]; /* from which the tokens of this term's moves follow */
     uint64_t move_ended_ms;    /* when a VolumeStay was last proposed */
+    struct agents_replicas replicas;
     struct agents_networks networks;
     struct lease_book lease_book; /* of this term */
     struct agents_leases leases;
@@ -404,6 +419,18 @@ void agents_volumes_serve(struct agents *a, struct agent_link *l);
 void agents_volumes_drain(struct agents *a, struct agent_link *l);
 /* Ends the moves that cannot be completed. */
 void agents_moves_watch(struct agents *a, uint64_t now_ms);
+
+/* ---- replicas.c ---- */
+
+/* Keeps the sides and the capabilities of a VOLUMES frame. False: they are not valid. */
+bool agents_replicas_take(struct agents *a, struct agent_link *l, const Conclave__Link__Volumes *list);
+/* Adds the orders for the agent's sides. False: they cannot be made now. */
+bool agents_replicas_order(struct agents *a, const struct agent_link *l, struct arena *arena,
+                           Conclave__Link__VolumeOrders *ret);
+/* Proposes the steps that are due. */
+void agents_replicas_tick(struct agents *a);
+/* Forgets what this term knows. */
+void agents_replicas_restart(struct agents *a);
 
 /* ---- networks.c ---- */
 

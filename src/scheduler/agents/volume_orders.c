@@ -8,6 +8,7 @@
 #include "base/hex.h"
 #include "net/credential.h"
 #include "scheduler/state/volumes/homes.h"
+#include "scheduler/state/volumes/replicas.h"
 #include "scheduler/state/volumes/written_files.h"
 #include "scheduler/state/services/service_steps.h"
 #include "scheduler/state/stock.h"
@@ -45,6 +46,8 @@ static Conclave__Link__VolumeUse *use_add(const struct volume *volume, struct vo
     use->mark = mark_of(volume);
     use->generation = volume->generation;
     use->expect = expect_of(volume);
+    use->has_replicated = volume->epoch != 0;
+    use->replicated = volume->stage == STAGE_FILLING || volume->stage == STAGE_READY;
     return use;
 }
 
@@ -103,7 +106,8 @@ bool volume_mounts_add(const struct state *state, const struct task *task, struc
 
 /* A copy is made only of a volume that no task of the state can still write. */
 static bool is_at_rest(const struct state *state, const struct volume *volume) {
-    return !volume_task_after(state, volume, NULL) && !volume_move_hopeless(state, volume);
+    return !volume_replicated(volume) && move_is_due(state, volume->move) && !volume_task_after(state, volume, NULL) &&
+           !volume_move_hopeless(state, volume);
 }
 
 /* Returns 0 if nothing is wanted of the volume's own agent. */

@@ -11,6 +11,7 @@
 #include "scheduler/agents/volume_orders.h"
 #include "scheduler/planner/placement.h"
 #include "scheduler/state/volumes/inventory.h"
+#include "scheduler/state/volumes/replicas.h"
 #include "wire/protobuf.h"
 
 #define TARGETS_MAX  256 /* machines that a drain judges at a time */
@@ -18,13 +19,27 @@
 
 /* ---- reports ---- */
 
+/* Returns NULL if it is not valid. */
+static Conclave__Link__Volumes *report_parse(const struct agent_link *l, struct arena *arena) {
+    ProtobufCMessage *message = NULL;
+    int rc = protobuf_parse(&conclave__link__volumes__descriptor, l->volumes.report.data, l->volumes.report.len, 0,
+                            arena, &message, NULL);
+    Conclave__Link__Volumes *report = (Conclave__Link__Volumes *)message;
+    return rc == 0 && report->n_volumes <= AGENT_VOLUMES_MAX ? report : NULL;
+}
+
 void agents_volumes_take(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len) {
+    struct arena arena;
     buf_clear(&l->volumes.report);
-    l->volumes.reported = buf_append(&l->volumes.report, payload, len) == 0;
+    arena_init(&arena, AGENTS_ARENA_MAX);
+    bool fits = buf_append(&l->volumes.report, payload, len) == 0;
+    const Conclave__Link__Volumes *list = fits ? report_parse(l, &arena) : NULL;
+    l->volumes.reported = list && agents_replicas_take(a, l, list);
+    arena_done(&arena);
     if (l->volumes.reported)
         agents_volumes_serve(a, l); /* now, so that it is in the log before the task reports that follow it */
     else
-        agents_refuse(a, l, "the list of volumes is too long", false);
+        agents_refuse(a, l, fits ? "the list of volumes is not valid" : "the list of volumes is too long", false);
 }
 
 static void inventory_done(void *ctx, int status, const struct outcome *outcome) {
@@ -45,8 +60,13 @@ static int number_order(const void *a, const void *b) {
 /* Leaves only the news in `report`, and writes the volumes whose absence is news. Returns their number. */
 static size_t news_find(const struct state *state, const struct agent *agent, Conclave__Link__Volumes *report,
                         uint64_t ret_absent[AGENT_VOLUMES_MAX]) {
-    uint64_t listed[AGENT_VOLUMES_MAX];
+    uint64_t listed[AGENT_VOLUMES_MAX + REPLICA_PORTS];
     size_t listed_count = 0, news = 0, absent = 0;
+    for (size_t i = 0; i < report->n_replicas && i < REPLICA_PORTS; i++) {
+        const Conclave__Log__ReplicaView *view = report->replicas[i]->view;
+        const struct volume *volume = state_volume_at(state, view->role, view->name, agent->uuid);
+        if (volume && volume_replicated(volume)) listed[listed_count++] = volume->number;
+    }
     for (size_t i = 0; i < report->n_volumes; i++) {
         Conclave__Log__VolumeFound *found = report->volumes[i];
         if (!found_valid(found)) continue;
@@ -63,25 +83,32 @@ static size_t news_find(const struct state *state, const struct agent *agent, Co
     return absent;
 }
 
+/* Writes the views of the agent's sides that are news, and returns their number. */
+static size_t views_find(const struct state *state, const struct link_replicas *sides, struct arena *arena,
+                         Conclave__Log__ReplicaView *ret[REPLICA_PORTS]) {
+    size_t count = 0;
+    for (size_t i = 0; i < sides->count; i++)
+        if (view_is_news(state, &sides->reports[i].view) && (ret[count] = arena_alloc(arena, sizeof **ret)))
+            replica_view_write(&sides->reports[i].view, ret[count++]);
+    return count;
+}
+
 /* True: the state has all that the agent has reported. */
 static bool report_follow(struct agents *a, struct agent_link *l, const struct agent *agent, struct arena *arena) {
-    ProtobufCMessage *message = NULL;
     uint64_t absent[AGENT_VOLUMES_MAX];
-    int rc = protobuf_parse(&conclave__link__volumes__descriptor, l->volumes.report.data, l->volumes.report.len, 0,
-                            arena, &message, NULL);
-    Conclave__Link__Volumes *report = (Conclave__Link__Volumes *)message;
-    if (rc || report->n_volumes > AGENT_VOLUMES_MAX) {
-        l->volumes.reported = false;
-        agents_refuse(a, l, "the list of volumes is not valid", false);
-        return false;
-    }
+    Conclave__Log__ReplicaView *views[REPLICA_PORTS];
+    Conclave__Link__Volumes *report = report_parse(l, arena);
+    l->volumes.again = !report; /* for want of memory */
+    if (!report) return false;
     size_t absent_count = news_find(a->lead->state, agent, report, absent);
-    if (!report->n_volumes && !absent_count && agent->capabilities == l->capabilities) return true;
+    size_t view_count = views_find(a->lead->state, &l->replicas, arena, views);
+    if (!report->n_volumes && !absent_count && !view_count && agent->capabilities == l->capabilities) return true;
     for (size_t i = 0; i < report->n_volumes; i++)
         report->volumes[i]->base.n_unknown_fields = 0; /* of a newer agent; the log takes none */
-    const struct command *command = COMMAND(agent_inventory, .agent = agent->number, .registered = agent->registered,
-                                            .capabilities = l->capabilities, .found = report->volumes,
-                                            .n_found = report->n_volumes, .absent = absent, .n_absent = absent_count);
+    const struct command *command =
+        COMMAND(agent_inventory, .agent = agent->number, .registered = agent->registered,
+                .capabilities = l->capabilities, .found = report->volumes, .n_found = report->n_volumes,
+                .absent = absent, .n_absent = absent_count, .replicas = views, .n_replicas = view_count);
     l->volumes.proposing = leader_propose(a->lead, NULL, command, inventory_done, l) == 0;
     l->volumes.again = !l->volumes.proposing;
     l->uses += l->volumes.proposing;
@@ -96,11 +123,11 @@ static void orders_send(struct agents *a, struct agent_link *l, const struct age
     orders.fence = &fence;
     buf_clear(&a->out);
     if (!volume_orders_make(a->lead->state, agent, a->volume_secret, arena, &orders) ||
-        protobuf_print(&orders.base, &a->out)) {
+        !agents_replicas_order(a, l, arena, &orders) || protobuf_print(&orders.base, &a->out)) {
         l->volumes.again = true;
         return;
     }
-    uint64_t hash = orders.n_orders ? hash64_of(a->out.data, a->out.len) | 1 : 0;
+    uint64_t hash = orders.n_orders || orders.n_replicas ? hash64_of(a->out.data, a->out.len) | 1 : 0;
     if (hash == l->volumes.orders) return;
     l->volumes.orders = hash;
     (void)agents_send(a, l->link, LINK_BULK, FRAME(VOLUME_ORDERS), &orders.base);
@@ -169,14 +196,18 @@ static const struct volume *drained_volume(const struct state *state, const stru
     return next ? next : first;
 }
 
-/* Of the next machines that fit, the one with the fewest volumes. */
+/* That of its secondary; or else, of the next machines that fit, the one with the fewest volumes. */
 static const struct agent *target_choose(struct agents *a, struct agent_link *l, const struct volume *volume) {
     const struct state *state = a->lead->state;
-    const struct agent *best = NULL;
+    const struct agent *best = volume_secondary(state, volume);
+    const struct service *misfit;
     uint32_t fewest = UINT32_MAX;
+    if (best &&
+        placement_of_volume(state, volume, best, agents_offerable(a, best->number), &misfit).misfit == MISFIT_NONE)
+        return best;
+    best = NULL;
     for (unsigned n = 0; n < TARGETS_MAX; n++) {
         const struct agent *agent = state_agent_next(state, l->volumes.target);
-        const struct service *misfit;
         l->volumes.target = agent ? agent->number : 0;
         if (!agent) break;
         const struct volume_list *there = state_volumes_of(state, agent);

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "scheduler/apply/services/apply_services.h"
+#include "scheduler/state/volumes/replicas.h"
 
 #define SERVICE_LEASES_MAX 65024 /* in a pool of any size, because the end of a stack looks at all of them */
 
@@ -105,7 +106,8 @@ enum outcome_code apply_agent_network(struct apply *a, const Conclave__Log__Agen
     if (!c->host) return apply_refuse(a, "The agent has no address for tunnels");
     if (c->key.len && c->key.len != TUNNEL_KEY_BYTES) return apply_refuse(a, "The agent's key is malformed");
     const struct address_block *block = agent_block_after(a->state, agent, NULL);
-    if (block ? block_matches(block, c) : !c->publishes) return OUTCOME_NO_CHANGE;
+    bool needs_one = c->publishes || (!block && state_tunnels_replicas(a->state) && agent_has_sides(a->state, agent));
+    if (block ? block_matches(block, c) : !needs_one) return OUTCOME_NO_CHANGE;
     if (!block) {
         uint32_t base = block_next_free(a->state);
         if (!base) return apply_refuse(a, "network_pool has no free block");

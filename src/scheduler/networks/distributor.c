@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "scheduler/state/volumes/replicas.h"
 
 #define VIEW_COST 20 /* units of work for a draft, beside its records */
 
@@ -138,6 +139,12 @@ static void agent_mark(struct distributor *distributor, const struct agent *agen
     }
 }
 
+static void replicas_mark(struct distributor *distributor) {
+    struct cached_view *cached = cached_find(distributor, NETWORK_REPLICAS);
+    if (!cached && state_tunnels_replicas(distributor->state)) cached = cached_new(distributor, NETWORK_REPLICAS);
+    cached_mark(distributor, cached);
+}
+
 static void config_follow(struct distributor *distributor) {
     const struct config_record *config = state_config(distributor->state);
     if (config->changed_index == distributor->config_index && config->changed_n == distributor->config_n) return;
@@ -147,12 +154,15 @@ static void config_follow(struct distributor *distributor) {
     distributor->config_index = config->changed_index;
     distributor->config_n = config->changed_n;
     cached_mark(distributor, distributor->public);
+    replicas_mark(distributor);
     for (struct queue *q = distributor->all.next; all && q != &distributor->all; q = q->next)
         cached_mark(distributor, QUEUE_ENTRY(q, struct cached_view, in_all));
 }
 
 void distributor_follow(struct distributor *distributor, const struct effects *effects) {
-    if (!state_has_networks(distributor->state) && queue_empty(&distributor->all)) return;
+    if (!state_has_networks(distributor->state) && !state_tunnels_replicas(distributor->state) &&
+        queue_empty(&distributor->all))
+        return;
     size_t count;
     uint64_t last = 0;
     const struct touched_record *touched = state_changed(distributor->state, &count);
@@ -170,11 +180,13 @@ void distributor_follow(struct distributor *distributor, const struct effects *e
     }
     for (size_t i = 0; i < effects->count; i++) {
         const struct effect *e = &effects->items[i];
+        if (e->type == EFFECT_VOLUMES_CHANGED) replicas_mark(distributor);
         if (e->type != EFFECT_BLOCKS_CHANGED && e->type != EFFECT_AGENT_CHANGED) continue;
         const struct agent *agent = state_agent(distributor->state, e->agent);
         if (e->type == EFFECT_BLOCKS_CHANGED || (agent && agent_given_up(agent))) agent_mark(distributor, agent);
-        if (e->type == EFFECT_BLOCKS_CHANGED || !agent || agent_given_up(agent))
-            cached_mark(distributor, distributor->public);
+        if (e->type != EFFECT_BLOCKS_CHANGED && agent && !agent_given_up(agent)) continue;
+        cached_mark(distributor, distributor->public);
+        replicas_mark(distributor);
     }
 }
 
@@ -249,6 +261,11 @@ static bool agents_tell(struct cached_view *cached, int64_t *budget, void (*tell
     return true;
 }
 
+/* That view has no services, and lasts while agents are to hold it. */
+static bool is_of_replicas(const struct cached_view *cached) {
+    return cached->agents.count > 0 && !strcmp(cached->name, NETWORK_REPLICAS);
+}
+
 void distributor_work(struct distributor *distributor, int64_t *budget,
                       void (*tell)(void *ctx, const char *network, uint32_t agent), void *ctx) {
     if (distributor->indexing) index_work(distributor, budget);
@@ -258,7 +275,7 @@ void distributor_work(struct distributor *distributor, int64_t *budget,
         if (cached->draft && draft_work(cached->draft, budget)) draft_adopt(distributor, cached, budget);
         if (cached->draft || !agents_tell(cached, budget, tell, ctx))
             queue_push(&distributor->work, &cached->in_work);
-        else if (cached->candidates.count == 0 && queue_empty(&cached->in_stale))
+        else if (cached->candidates.count == 0 && !is_of_replicas(cached) && queue_empty(&cached->in_stale))
             cached_free(distributor, cached);
     }
 }
@@ -331,11 +348,12 @@ struct distributor *distributor_new(const struct state *state) {
     struct distributor *distributor = calloc(1, sizeof *distributor);
     CHECK(distributor);
     distributor->state = state;
-    distributor->indexing = state_has_networks(state);
+    distributor->indexing = state_has_networks(state) || state_tunnels_replicas(state);
     queue_init(&distributor->all);
     queue_init(&distributor->stale);
     queue_init(&distributor->work);
     config_follow(distributor);
+    replicas_mark(distributor);
     return distributor;
 }
 

@@ -10,6 +10,7 @@
 #include "scheduler/networks/copy_entry.h"
 #include "scheduler/state/services/slot_phase.h"
 #include "scheduler/state/silence.h"
+#include "scheduler/state/volumes/replicas.h"
 #include "services/spec/proxy_labels.h"
 
 #define SERVICE_COST 8 /* units of work, beside its slots */
@@ -78,6 +79,7 @@ struct port_owner {
 struct draft {
     const struct state *state;
     char name[NETWORK_NAME_MAX + 1]; /* without the role; "": it is the public view */
+    bool of_replicas;
     const struct number_set *candidates;
     enum draft_phase phase;
     uint64_t at; /* in the list or table of that phase */
@@ -331,7 +333,18 @@ static bool candidate_step(struct draft *d, int64_t *budget) {
     return true;
 }
 
+static bool side_step(struct draft *d) {
+    const struct volume *v = state_tunnels_replicas(d->state) ? state_replicated_next(d->state, d->at) : NULL;
+    if (!v) return false;
+    const struct agent *const sides[] = {volume_agent(d->state, v), volume_secondary(d->state, v)};
+    for (size_t i = 0; i < 2 && v->phase != VOLUME_REMOVING; i++)
+        if (sides[i] && !agent_given_up(sides[i])) number_set_add(&d->agents, sides[i]->number);
+    d->at = v->number;
+    return true;
+}
+
 static bool publisher_step(struct draft *d) {
+    if (d->of_replicas) return side_step(d);
     const struct address_block *block = *d->name || !d->services.count ? NULL : state_block_next(d->state, d->at);
     if (!block) return false;
     if (block->publishes && !agent_given_up(state_agent(d->state, block->agent)))
@@ -364,6 +377,7 @@ struct draft *draft_new(const struct state *state, const char *key, const struct
     CHECK(d);
     d->state = state;
     d->candidates = candidates;
+    d->of_replicas = !strcmp(key, NETWORK_REPLICAS);
     d->phase = at ? DRAFT_SERVICES : DRAFT_OWNERS;
     if (at) (void)snprintf(d->name, sizeof d->name, "%.*s", (int)(at - key), key);
     d->view.settings = network_settings_of(state_config(state));

@@ -38,4 +38,7 @@ void draft_take(struct draft *d, struct netview *ret_view, struct number_set *re
                 struct number_set *ret_services);
 void draft_free(struct draft *d); /* NULL is harmless */
 
+/* The view that has only peers: the machines with sides of replicated volumes, while those need the tunnel. */
+#define NETWORK_REPLICAS ".replicas@*"
+
 #endif

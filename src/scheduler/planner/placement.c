@@ -9,6 +9,7 @@
 #include "scheduler/planner/sharing.h"
 #include "scheduler/state/batches/batches.h"
 #include "scheduler/state/services/builds.h"
+#include "scheduler/state/services/locks.h"
 #include "scheduler/state/constraints.h"
 #include "scheduler/state/domains.h"
 #include "scheduler/state/drain.h"
@@ -16,11 +17,11 @@
 #include "scheduler/state/networks.h"
 #include "scheduler/state/secrets.h"
 #include "scheduler/state/stock.h"
+#include "scheduler/state/volumes/replicas.h"
 #include "scheduler/state/volumes/written_files.h"
 #include "wire/container_values.h"
 #include "wire/resources_use.h"
 #include "wire/task_labels.h"
-#include "scheduler/state/services/locks.h"
 
 static bool scalar_is(const double *scalar, const char *text) {
     char *end;
@@ -83,10 +84,18 @@ static const char *reserved_short(const struct state *state, const struct versio
     return missing;
 }
 
+static bool asks_for_replication(const Conclave__Services__Spec *spec) {
+    for (size_t i = 0; i < spec->n_replicated; i++)
+        if (!strstr(spec->replicated[i], ":false")) return true;
+    return false;
+}
+
 /* Returns what the version needs and the agent cannot do, or NULL. Any agent can pull a digest from a registry. */
 static const char *ability_missing(const Conclave__Services__Spec *spec, bool pinned, const struct agent *agent) {
     const char *signal = spec->stop_signal, *scope = spec->stop_scope;
     if (spec->exclusive && !(agent->capabilities & CAPABILITY_HOLDS_LEASES)) return "run an exclusive copy";
+    if (!(agent->capabilities & (CAPABILITY_REPLICATES | CAPABILITY_SHARES_KERNEL)) && asks_for_replication(spec))
+        return "replicate a volume";
     if (spec->confined && !(agent->capabilities & CAPABILITY_CONFINES)) return "confine an image";
     if ((spec->n_networks || spec->network_of) && !(agent->capabilities & CAPABILITY_JOINS_NETWORKS))
         return "join the network of a stack";
@@ -255,6 +264,21 @@ struct placement placement_at_home(const struct state *state, const struct slot 
     return placement_of_slot(state, slot, home->agent, ready, old && old->agent == home->agent->number ? old : NULL);
 }
 
+/* Its volumes are not there yet, so nothing that depends on them is judged. */
+static struct placement standby_judge(const struct state *state, const struct version *version,
+                                      const struct agent *agent) {
+    const char *what;
+    if ((what = placement_unmet(version, agent))) return (struct placement){MISFIT_CONSTRAINT, what};
+    if ((what = resources_need_short(&version->policy.need, &agent->total)))
+        return (struct placement){MISFIT_TOO_SMALL, what};
+    if (agent_is_remote(state, agent) && !version->policy.roams) return (struct placement){MISFIT_REMOTE, NULL};
+    if ((what = ability_missing(version->parsed, *version->digest, agent)))
+        return (struct placement){MISFIT_TOO_OLD, what};
+    if ((what = reserved_short(state, version, agent))) return (struct placement){MISFIT_RESERVED, what};
+    if ((what = free_short(state, version, agent, NULL))) return (struct placement){MISFIT_FULL, what};
+    return (struct placement){MISFIT_NONE, NULL};
+}
+
 static struct placement holders_judge(const struct state *state, const struct volume *volume, const struct agent *agent,
                                       const struct service **ret_service) {
     for (const struct claim *claim = NULL; (claim = volume_claim_after(volume, claim));) {
@@ -262,7 +286,10 @@ static struct placement holders_judge(const struct state *state, const struct vo
         const struct service *service = slot ? state_service(state, slot->service) : NULL;
         const struct version *version = service ? state_version(state, service->version) : NULL;
         if (!version || !policy_mount(&version->policy, volume->name)) continue;
-        struct placement why = placement_judge(state, version, agent, true, NULL);
+        bool stands_by =
+            volume_replicated(volume) || volumes_obstacle(state, version, agent).kind == OBSTACLE_SECONDARY;
+        struct placement why =
+            stands_by ? standby_judge(state, version, agent) : placement_judge(state, version, agent, true, NULL);
         if (why.misfit == MISFIT_NONE || (why.misfit == MISFIT_FULL && service->stopped)) continue;
         *ret_service = service;
         return why;
@@ -286,6 +313,17 @@ struct placement placement_of_volume(const struct state *state, const struct vol
                   ? (struct placement){MISFIT_VOLUME, movers[i]->name}
                   : holders_judge(state, movers[i], agent, ret_service);
     return why.misfit == MISFIT_NONE && !ready ? (struct placement){MISFIT_NOT_READY, NULL} : why;
+}
+
+struct placement placement_of_standby(const struct state *state, const struct volume *volume, const struct agent *agent,
+                                      const struct service **ret_service) {
+    const struct service *unused;
+    if (ret_service) *ret_service = NULL;
+    if (agent->down) return (struct placement){MISFIT_DOWN, NULL};
+    if (agent->status != AGENT_ACTIVE) return (struct placement){MISFIT_UNREACHABLE, NULL};
+    if (!agent_replicates(agent)) return (struct placement){MISFIT_TOO_OLD, "replicate a volume"};
+    if (agent->ephemeral) return (struct placement){MISFIT_EPHEMERAL, NULL};
+    return holders_judge(state, volume, agent, ret_service ? ret_service : &unused);
 }
 
 uint64_t placement_flees(const struct state *state, const struct slot *slot) {

@@ -82,6 +82,10 @@ struct placement placement_at_home(const struct state *state, const struct slot 
 /* Judges the agent as the next home of a volume and its companions. *ret_service is who would not fit, or NULL. */
 struct placement placement_of_volume(const struct state *state, const struct volume *volume, const struct agent *agent,
                                      bool ready, const struct service **ret_service);
+/* The same for a machine that has, or is to get, the secondary of a replicated volume. A drain is no obstacle, and only
+ * this volume's writers are judged. `ret_service` may be NULL. */
+struct placement placement_of_standby(const struct state *state, const struct volume *volume, const struct agent *agent,
+                                      const struct service **ret_service);
 
 /* If the slot's copy would be replaced only because the maintenance of its machine is near, returns when that begins.
  * Otherwise 0. */

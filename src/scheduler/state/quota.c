@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/state/quota.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "scheduler/state/state_private.h"
+#include "scheduler/state/volumes/replicas.h"
 #include "wire/resources_compose.h"
 #include "wire/resources_reserved.h"
 
@@ -42,17 +45,34 @@ const struct role *role_nearest(const struct state *state, const char *name) {
 
 /* ---- limits ---- */
 
+#define DISK "disk"
+
+static int64_t disk_milli(uint64_t bytes) {
+    return (int64_t)(bytes >> 20) * 1000;
+}
+
+static int64_t replicated_milli(const struct role *role) {
+    return role->quota ? disk_milli(role->quota->replicated_bytes) : 0;
+}
+
 void role_consumed(const struct role *role, struct resources *ret) {
     resources_copy(ret, &role->used);
     resources_sum_sub(ret, &role->away);
     resources_sum_sub(ret, &role->used_reserved);
     if (resources_sum_fits(ret, &role->reserved)) resources_sum_add(ret, &role->reserved);
+    if (!replicated_milli(role)) return;
+    struct resources disk = {0};
+    char text[32];
+    (void)snprintf(text, sizeof text, DISK ":%" PRId64, replicated_milli(role) / 1000);
+    if (resources_parse_text(text, &disk, NULL) == 0 && resources_sum_fits(ret, &disk)) resources_sum_add(ret, &disk);
+    resources_done(&disk);
 }
 
 /* One amount of role_consumed. Each launch asks for it, so it makes no set. */
 static int64_t consumed_of(const struct role *role, const char *name) {
     return resources_amount(&role->used, name) - resources_amount(&role->away, name) -
-           resources_amount(&role->used_reserved, name) + resources_amount(&role->reserved, name);
+           resources_amount(&role->used_reserved, name) + resources_amount(&role->reserved, name) +
+           (replicated_milli(role) && !strcmp(name, DISK) ? replicated_milli(role) : 0);
 }
 
 static struct quota_breach own_breach(const struct role *role, const struct resources *more,
@@ -149,12 +169,32 @@ void quota_volume_note(struct state *state, const char *role, int by) {
         if (r->quota) r->quota->volumes += (uint32_t)by;
 }
 
+const struct role *quota_replicated_full(const struct state *state, const char *role, uint64_t bytes) {
+    const struct role *r = bytes && state->quota_roles ? nearest_find(state, role) : NULL;
+    for (; r; r = role_get(state, r->above)) {
+        int64_t limit = *r->limit ? resources_amounts_get(&r->quota->limit, DISK) : -1;
+        if (limit >= 0 && consumed_of(r, DISK) + disk_milli(bytes) > limit) return r;
+    }
+    return NULL;
+}
+
+void quota_replicated_note(struct state *state, const struct volume *volume, int by) {
+    struct role *r = volume->size && state->quota_roles ? nearest_find(state, volume->role) : NULL;
+    for (; r; r = role_get(state, r->above)) {
+        if (!r->quota) continue;
+        r->quota->replicated_bytes += by > 0 ? volume->size : -volume->size;
+        (void)bits_add(&state->restocking, r->number);
+    }
+}
+
 void quota_volumes_recount(struct state *state) {
     if (state_volume_count(state) == 0) return;
     for (const struct role *r = NULL; (r = state_role_next(state, r ? r->number : 0));)
-        if (r->quota) r->quota->volumes = 0;
-    for (const struct volume *v = NULL; (v = state_volume_next(state, v ? v->number : 0));)
+        if (r->quota) r->quota->replicated_bytes = r->quota->volumes = 0;
+    for (const struct volume *v = NULL; (v = state_volume_next(state, v ? v->number : 0));) {
         quota_volume_note(state, v->role, 1);
+        quota_replicated_note(state, v, 1);
+    }
 }
 
 /* ---- the record ---- */
@@ -211,12 +251,16 @@ static bool amounts_are(const struct resources_amounts *amounts, const char *tex
 
 const char *quota_sums_fault(const struct state *state, const struct role *role) {
     uint32_t volumes = 0;
+    uint64_t bytes = 0;
     if (!role->quota) return role_is_set(role) ? "its quota is not derived" : NULL;
     if (!role_is_set(role) || !amounts_are(&role->quota->guarantee, role->guarantee) ||
         !amounts_are(&role->quota->limit, role->limit))
         return "its quota is not that of its record";
-    for (const struct volume *v = NULL; (v = state_volume_next(state, v ? v->number : 0));)
+    for (const struct volume *v = NULL; (v = state_volume_next(state, v ? v->number : 0));) {
         volumes += role_within(v->role, role->name);
+        bytes += role_within(v->role, role->name) ? v->size : 0;
+    }
+    if (bytes != role->quota->replicated_bytes) return "the size of its replicated volumes";
     return volumes == role->quota->volumes ? NULL : "its number of volumes";
 }
 

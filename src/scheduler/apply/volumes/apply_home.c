@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * A slot claims the volumes that it writes: at a launch, or where its copy was when the feature level was raised. */
 #include "scheduler/apply/services/apply_services.h"
+#include "scheduler/apply/volumes/apply_volumes.h"
 #include "scheduler/state/volumes/homes.h"
-#include "scheduler/state/volumes/volume_change.h"
 
 static const struct policy *policy_if_writes(const struct state *state, uint64_t version) {
     const struct policy *policy = &state_version(state, version)->policy;
@@ -20,6 +20,7 @@ void slot_bind(struct apply *a, const struct slot *slot, const struct task *task
         const struct volume *volume = state_volume_at(a->state, role, mount->name, agent->uuid);
         if (!volume) volume = volume_add(a, role, mount->name, agent);
         claim_set(a->state, volume, service, claim_index(service, slot), slot->number);
+        replication_follow(a, volume, mount, task);
     }
 }
 

@@ -38,16 +38,18 @@ static bool is_transfer(const Found *f) {
 static const struct volume *source_of(const struct state *state, const struct agent *agent, const Found *f) {
     if (f->condition == FOUND(PLAIN) || shows_use(f->condition)) return NULL;
     for (const struct volume *v = NULL; (v = state_moving_after(state, v));)
-        if (v->move == f->generation && has_mark(v, f->mark.data) && !strcmp(v->name, f->name) &&
-            !strcmp(v->role, f->role) && memcmp(v->target, agent->uuid, sizeof v->target) == 0)
+        if (v->move == f->generation && !volume_replicated(v) && has_mark(v, f->mark.data) &&
+            !strcmp(v->name, f->name) && !strcmp(v->role, f->role) &&
+            memcmp(v->target, agent->uuid, sizeof v->target) == 0)
             return v;
     return NULL;
 }
 
 static bool move_is_whole(const struct state *state, uint64_t move) {
     for (const struct volume *v = NULL; (v = state_moving_after(state, v));)
-        if (v->move == move && (!v->arrived || volume_task_after(state, v, NULL))) return false;
-    return true;
+        if (v->move == move && (!(v->arrived || volume_replicated(v)) || volume_task_after(state, v, NULL)))
+            return false;
+    return move_is_due(state, move);
 }
 
 static bool transfer_is_news(const struct state *state, const struct volume *source, const Found *f) {
@@ -65,6 +67,7 @@ static void home_change(struct apply *a, const struct volume *source, const stru
     copy->bytes = source->bytes;
     copy->created_wall_ms = source->created_wall_ms;
     copy->predecessor = source->number;
+    copy->epoch = source->epoch;
     claims_transfer(a->state, source, copy);
     volume_phase_set(a->state, source, VOLUME_MOVED);
     volume_tell(a, source);
@@ -77,7 +80,10 @@ static void move_complete(struct apply *a, uint64_t move, const struct agent *ta
             return;
         }
     for (const struct volume *v = NULL; (v = state_moving_after(a->state, v));)
-        if (v->move == move) home_change(a, v, target);
+        if (v->move == move && volume_replicated(v))
+            sides_swap(a, v);
+        else if (v->move == move)
+            home_change(a, v, target);
 }
 
 static void transfer_follow(struct apply *a, const struct volume *source, const struct agent *target, const Found *f) {
@@ -237,12 +243,19 @@ static bool may_add_volume(const struct state *state, const struct agent *agent)
            !growth_refusal(state, NULL, bounds_count(RECORD_VOLUME, 1));
 }
 
+/* Its agent discards it when its side is next the primary. */
+static bool is_left_by_conversion(const struct state *state, const struct agent *agent, const Found *f) {
+    const struct volume *volume = volume_standing_by(state, f->role, f->name, agent);
+    return volume && !volume->unconfirmed && f->mark.len && has_mark(volume, f->mark.data);
+}
+
 bool found_is_news(const struct state *state, const struct agent *agent, const Found *f) {
     const struct volume *source = source_of(state, agent, f);
     if (source) return transfer_is_news(state, source, f);
     if (is_transfer(f)) return false;
     const struct volume *volume = state_volume_at(state, f->role, f->name, agent->uuid);
-    if (!volume) return may_add_volume(state, agent);
+    if (!volume) return may_add_volume(state, agent) && !is_left_by_conversion(state, agent, f);
+    if (volume_on_device(volume) && !volume->unconfirmed) return false;
     const struct facts facts = facts_learn(volume, f);
     return facts_differ(volume, &facts);
 }
@@ -265,6 +278,7 @@ static bool absence_ends(const struct volume *v) {
 
 bool absence_is_news(const struct volume *v) {
     if (volume_is_path(v)) return false; /* no agent lists those */
+    if (volume_on_device(v) && v->phase != VOLUME_REMOVING) return false;
     return absence_ends(v) || (v->made == VOLUME_MARKED && v->found != FOUND(MISSING));
 }
 
@@ -285,11 +299,13 @@ static bool absence_follow(struct apply *a, const struct agent *agent, uint64_t 
 
 enum outcome_code apply_agent_inventory(struct apply *a, const Conclave__Log__AgentInventory *c) {
     struct agent *agent = agent_get(a->state, c->agent);
-    if (c->n_found > AGENT_VOLUMES_MAX || c->n_absent > AGENT_VOLUMES_MAX)
+    if (c->n_found > AGENT_VOLUMES_MAX || c->n_absent > AGENT_VOLUMES_MAX || c->n_replicas > AGENT_VOLUMES_MAX)
         return apply_refuse(a, "An inventory names at most %d volumes", AGENT_VOLUMES_MAX);
     if (!agent || agent_given_up(agent) || agent->registered != c->registered) return OUTCOME_NO_CHANGE;
     bool changed = agent->capabilities != c->capabilities;
-    if (changed) {
+    for (size_t i = 0; i < c->n_replicas; i++)
+        changed |= view_follow(a, c->replicas[i]);
+    if (agent->capabilities != c->capabilities) {
         agent_touch(a->state, agent);
         agent->capabilities = c->capabilities;
     }

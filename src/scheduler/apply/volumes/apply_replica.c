@@ -1,7 +1,250 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ * Volumes become replicated and plain again, and their sides change (state/volumes/replicas.h). */
+#include <stdio.h>
+
 #include "scheduler/apply/volumes/apply_volumes.h"
 
+#define EPOCH_BITS 32 /* below those of the incarnation */
+
+/* Returns the record, touched, at its next epoch. */
+static struct volume *epoch_raise(struct apply *a, const struct volume *found) {
+    struct volume *v = volume_change(a->state, found);
+    uint64_t first = (uint64_t)a->state->incarnation << EPOCH_BITS;
+    v->epoch = (v->epoch > first ? v->epoch : first) + 1;
+    volume_tell(a, v);
+    return v;
+}
+
+static void stale_set(const struct apply *a, struct volume *v) {
+    if (v->secondary_current) v->stale_ms = a->state->cluster_ms;
+    v->secondary_current = v->waits = false;
+    v->verify = v->verified;
+}
+
+/* ---- to replicated, and back ---- */
+
+static void plain_set(struct apply *a, struct volume *v) {
+    stale_set(a, v);
+    volume_stage_set(a->state, v, STAGE_PLAIN, 0);
+    memset(v->secondary, 0, sizeof v->secondary);
+    v->stale_ms = v->chosen = v->restored = v->verify = v->verified = v->differing = v->synced_percent = 0;
+    v->unconfirmed = v->syncing = false;
+}
+
+static bool is_wanted_replicated(const struct state *state, const struct volume *volume) {
+    for (const struct claim *claim = NULL; (claim = volume_claim_after(volume, claim));) {
+        const struct slot *slot = state_slot(state, claim->slot);
+        const struct service *service = slot ? state_service(state, slot->service) : NULL;
+        const struct spec_mount *mount =
+            service ? policy_mount(&state_version(state, service->version)->policy, volume->name) : NULL;
+        if (mount && mount->replicated_bytes) return true;
+    }
+    return false;
+}
+
+/* A conversion that is under way has changed nothing yet, so it can be called off. */
+void replication_follow(struct apply *a, const struct volume *found, const struct spec_mount *mount,
+                        const struct task *task) {
+    if (found->phase != VOLUME_KEPT || volume_broken(found) || found->unconfirmed) return;
+    enum replica_stage stage = (enum replica_stage)found->stage;
+    uint64_t size = found->size;
+    if (mount->replicated_bytes && agent_replicates(state_agent(a->state, task->agent))) {
+        stage = volume_on_device(found) ? STAGE_READY : STAGE_FILLING;
+        if (mount->replicated_bytes > size) size = mount->replicated_bytes;
+    } else if (mount->unreplicated && !is_wanted_replicated(a->state, found)) {
+        stage = volume_on_device(found) ? STAGE_EMPTYING : STAGE_PLAIN;
+    }
+    if (stage == found->stage && size == found->size) return;
+    struct volume *v = epoch_raise(a, found);
+    if (stage != v->stage) v->turned = task->number;
+    if (stage == STAGE_PLAIN)
+        plain_set(a, v);
+    else
+        volume_stage_set(a->state, v, stage, size);
+}
+
+static void turn_end(struct apply *a, struct volume *v, bool done, const char *why) {
+    if (!done) v->turned = a->state->task_next;
+    text_set(&v->trouble, done ? "" : why);
+    if ((v->stage == STAGE_FILLING) != done) {
+        plain_set(a, v);
+        return;
+    }
+    if (v->stage == STAGE_FILLING) v->stale_ms = a->state->cluster_ms;
+    volume_stage_set(a->state, v, STAGE_READY, v->size);
+    v->made = VOLUME_MARKED;
+    v->found = 0;
+}
+
+/* ---- roles ---- */
+
+/* Their agent kills them when it hears of the change. Until then they can acknowledge no write. */
+static void users_lose(struct apply *a, const struct volume *v) {
+    for (const struct task *next = volume_task_after(a->state, v, NULL); next;) {
+        struct task *task = slab_get(&a->state->tasks, next->number);
+        next = volume_task_after(a->state, v, task);
+        if (task_state_terminal(task->state) || task_state_terminal(task->latest_state)) continue;
+        task_set_generated(a->state, task, TASK_LOST, MESOS_REASON_AGENT_REMOVED,
+                           "Its volume has failed over to another machine", a->wall_ms);
+        task->kill_wanted = true;
+        effect_task(a, EFFECT_KILL, task);
+    }
+}
+
+void sides_swap(struct apply *a, const struct volume *found) {
+    uint8_t old[16];
+    if (found->phase == VOLUME_MOVING && !uuid_same(found->target, found->secondary))
+        move_end(a, found->move, "it has failed over");
+    users_lose(a, found);
+    struct volume *v = epoch_raise(a, found);
+    if (v->phase == VOLUME_MOVING) {
+        v->generation = v->move;
+        volume_phase_set(a->state, v, VOLUME_KEPT);
+    }
+    memcpy(old, v->home, sizeof old);
+    volume_home_set(a->state, v, v->secondary);
+    memcpy(v->secondary, old, sizeof old);
+    v->waits = false;
+    v->chosen = 0;
+    v->verify = v->verified;
+}
+
+/* Rule 2. The plain companions of a move that is not whole hinder it too. */
+static enum outcome_code companions_swap(struct apply *a, const struct volume *volume) {
+    const struct volume *all[VOLUMES_MOVING_MAX];
+    if (volume_swap_hindrance(a->state, volume)) return OUTCOME_NO_CHANGE;
+    for (uint32_t i = 0, count = volume_companions(a->state, volume, all); i < count; i++)
+        sides_swap(a, all[i]);
+    return OUTCOME_OK;
+}
+
+static enum outcome_code secondary_set(struct apply *a, const struct volume *found, uint32_t number) {
+    const struct agent *agent = state_agent(a->state, number);
+    if (found->stage != STAGE_READY || (number ? !agent : !uuid_is_set(found->secondary))) return OUTCOME_NO_CHANGE;
+    if (agent && (state_volume_at(a->state, found->role, found->name, agent->uuid) ||
+                  volume_standing_by(a->state, found->role, found->name, agent)))
+        return OUTCOME_NO_CHANGE;
+    struct volume *v = epoch_raise(a, found);
+    stale_set(a, v);
+    v->stale_ms = a->state->cluster_ms;
+    memset(v->secondary, 0, sizeof v->secondary);
+    if (agent) memcpy(v->secondary, agent->uuid, sizeof v->secondary);
+    volume_tell(a, v);
+    return OUTCOME_OK;
+}
+
+static void confirm(struct volume *v) {
+    if (v->unconfirmed) v->restored = v->epoch;
+    if (volume_on_device(v)) v->found = 0;
+    v->unconfirmed = false;
+}
+
+static bool is_at_hand(const struct agent *agent) {
+    return agent && agent->status == AGENT_ACTIVE && !agent->silent;
+}
+
+enum outcome_code replica_choose(struct apply *a, const struct volume *found, bool secondary) {
+    if (secondary && (!volume_on_device(found) || !uuid_is_set(found->secondary)))
+        return apply_refuse(a, "%.60s has no secondary: conclave volume show says where it is", found->name);
+    bool in_doubt = found->waits || found->unconfirmed;
+    if (!secondary && !in_doubt) return OUTCOME_NO_CHANGE;
+    if (secondary && !in_doubt && !*found->trouble && is_at_hand(volume_agent(a->state, found)))
+        return apply_refuse(a, "The primary of %.40s on %.40s is well: conclave volume move changes the roles safely",
+                            found->name, found->machine);
+    if (secondary && state_volume_at(a->state, found->role, found->name, found->secondary))
+        return apply_refuse(a, "That machine also has a plain directory of %.60s: conclave volume rm deletes it",
+                            found->name);
+    confirm(volume_change(a->state, found));
+    if (secondary) sides_swap(a, found);
+    struct volume *v = epoch_raise(a, found);
+    stale_set(a, v);
+    v->chosen = v->epoch;
+    return OUTCOME_OK;
+}
+
+/* ---- what agents have from other masters ---- */
+
+bool view_follow(struct apply *a, const Conclave__Log__ReplicaView *message) {
+    struct replica_view view;
+    if (!replica_view_read(message, &view) || !view_is_news(a->state, &view)) return false;
+    const struct volume *found = volume_of_view(a->state, &view);
+    struct volume *v = found ? volume_change(a->state, found) : volume_add_at(a, view.role, view.name, view.primary);
+    if (!uuid_same(v->home, view.primary)) users_lose(a, v);
+    volume_home_set(a->state, v, view.primary);
+    volume_stage_set(a->state, v, view.stage, view.size);
+    memcpy(v->mark, view.mark, sizeof v->mark);
+    memcpy(v->secondary, view.secondary, sizeof v->secondary);
+    v->generation = view.generation;
+    v->epoch = view.epoch;
+    v->secondary_current = view.current;
+    v->stale_ms = a->state->cluster_ms;
+    v->made = VOLUME_MARKED;
+    v->found = 0;
+    v->unconfirmed = true;
+    volume_tell(a, v);
+    return true;
+}
+
+/* ---- steps ---- */
+
+static enum outcome_code progress_take(struct apply *a, const struct volume *found,
+                                       const Conclave__Log__ReplicaStep *c) {
+    struct volume *v = volume_change(a->state, found);
+    text_set(&v->trouble, c->why ? c->why : "");
+    v->syncing = c->has_synced_percent;
+    v->synced_percent = c->synced_percent;
+    if (c->has_bytes) v->bytes = c->bytes;
+    if (c->verified && c->verified == v->verify) {
+        v->verified = c->verified;
+        v->differing = c->differing;
+    }
+    return OUTCOME_OK;
+}
+
+static enum outcome_code verify_begin(struct apply *a, const struct volume *found) {
+    if (!found->secondary_current || found->unconfirmed)
+        return apply_refuse(a, "%.60s has no current secondary to compare with: conclave volume show says why",
+                            found->name);
+    if (found->verify != found->verified) return OUTCOME_NO_CHANGE;
+    volume_change(a->state, found)->verify = a->index;
+    volume_tell(a, found);
+    return OUTCOME_OK;
+}
+
+static bool step_is_possible(const struct volume *v, Conclave__Log__ReplicaStep__What what) {
+    if (what == REPLICA_STEP(CONFIRM) || what == REPLICA_STEP(PLAIN)) return v->unconfirmed;
+    if (v->unconfirmed) return false;
+    if (what == REPLICA_STEP(CURRENT)) return uuid_is_set(v->secondary);
+    if (what == REPLICA_STEP(TRUST)) return v->waits;
+    if (what == REPLICA_STEP(TURNED) || what == REPLICA_STEP(UNTURNED)) return v->stage != STAGE_READY;
+    return true;
+}
+
+static void step_take(struct apply *a, const struct volume *found, const Conclave__Log__ReplicaStep *c) {
+    if (found->unconfirmed) confirm(volume_change(a->state, found));
+    struct volume *v = epoch_raise(a, found);
+    if (c->what == REPLICA_STEP(ALONE) || c->what == REPLICA_STEP(TRUST)) stale_set(a, v);
+    if (c->what == REPLICA_STEP(TRUST)) v->chosen = v->epoch;
+    if (c->what == REPLICA_STEP(WAIT)) v->waits = true;
+    if (c->what == REPLICA_STEP(PLAIN)) plain_set(a, v);
+    if (c->what == REPLICA_STEP(TURNED) || c->what == REPLICA_STEP(UNTURNED))
+        turn_end(a, v, c->what == REPLICA_STEP(TURNED), c->why ? c->why : "");
+    if (c->what != REPLICA_STEP(CURRENT)) return;
+    v->secondary_current = true;
+    v->waits = v->syncing = false;
+    v->synced_percent = 0;
+}
+
 enum outcome_code apply_replica_step(struct apply *a, const Conclave__Log__ReplicaStep *c) {
-    (void)a, (void)c;
-    return OUTCOME_NO_CHANGE;
+    const struct volume *v = state_volume(a->state, c->volume);
+    if ((c->why && strlen(c->why) > VOLUME_FAILURE_MAX) || c->synced_percent > 100)
+        return apply_refuse(a, "The reason has at most %d bytes, and progress is in percent", VOLUME_FAILURE_MAX);
+    if (c->what == REPLICA_STEP(VERIFY) && v) return verify_begin(a, v);
+    if (!v || !volume_replicated(v) || !replica_step_is_timely(v, c) || !step_is_possible(v, c->what))
+        return OUTCOME_NO_CHANGE;
+    if (c->what == REPLICA_STEP(PROGRESS)) return progress_take(a, v, c);
+    if (c->what == REPLICA_STEP(SWAP)) return companions_swap(a, v);
+    if (c->what == REPLICA_STEP(SECONDARY)) return secondary_set(a, v, c->agent);
+    step_take(a, v, c);
+    return OUTCOME_OK;
 }

@@ -13,6 +13,7 @@ void volume_tell(struct apply *a, const struct volume *volume) {
     const struct agent *target = volume->phase == VOLUME_MOVING ? state_agent_by_uuid(a->state, volume->target) : NULL;
     if (home) effect_agent(a, EFFECT_VOLUMES_CHANGED, home);
     if (target) effect_agent(a, EFFECT_VOLUMES_CHANGED, target);
+    if (volume_secondary(a->state, volume)) effect_agent(a, EFFECT_VOLUMES_CHANGED, volume_secondary(a->state, volume));
 }
 
 static enum outcome_code not_found(struct apply *a) {
@@ -39,8 +40,16 @@ static enum outcome_code mover_check(struct apply *a, const struct volume *v, co
     if (volume_persistent(v))
         return apply_refuse(a, "%.60s is a framework's persistent volume, which stays with its reservation", v->name);
     if (!volume_movable(v))
-        return apply_refuse(a, "%.60s cannot be moved, because its state is %s: conclave volume show says what to do",
-                            v->name, volume_state_name(v));
+        return apply_refuse(
+            a, "%.60s cannot be moved, because its state is %s: conclave volume show says what to do", v->name,
+            v->phase == VOLUME_KEPT && volume_replicated(v) ? replication_state_name(v) : volume_state_name(v));
+    if (volume_replicated(v) && !agent_replicates(target))
+        return apply_refuse(a, "%.50s cannot replicate %.40s: install drbd-utils there, or choose another machine",
+                            target->hostname, v->name);
+    const struct volume *standing_by = volume_standing_by(a->state, v->role, v->name, target);
+    if (standing_by && standing_by != v)
+        return apply_refuse(a, "%.50s has the secondary of another volume %.40s: choose another machine",
+                            target->hostname, v->name);
     if (volume_awaits_seal(a->state, v))
         return apply_refuse(a, "The last move of %.60s is not over: conclave volume show says what it waits for",
                             v->name);
@@ -195,6 +204,8 @@ enum outcome_code apply_volume_choose(struct apply *a, const Conclave__Log__Volu
     if (!volume) return not_found(a);
     if (volume_is_path(volume)) return refuse_path(a, volume);
     if (choice_check(a, volume, c->service)) return OUTCOME_REFUSED;
+    if (c->secondary || volume_replicated(volume))
+        if (replica_choose(a, volume, c->secondary) == OUTCOME_REFUSED) return OUTCOME_REFUSED;
     bool stray = volume->phase == VOLUME_STRAY;
     volume_phase_set(a->state, volume, VOLUME_KEPT);
     if (stray) lineage_settle(a, volume);
@@ -265,6 +276,7 @@ enum outcome_code apply_volume_remove(struct apply *a, const Conclave__Log__Volu
     if (volume_is_path(volume)) return path_forget(a, volume);
     claims_drop(a->state, volume);
     if (!agent || agent_given_up(agent)) { /* nobody would delete the directory */
+        if (volume_replicated(volume)) volume_tell(a, volume);
         volume_drop(a->state, volume);
         return OUTCOME_OK;
     }

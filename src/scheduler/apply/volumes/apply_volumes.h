@@ -3,7 +3,8 @@
  *
  *   apply_inventory.c   what agents find
  *   apply_volume.c      what operators want
- *   apply_paths.c       the homes of host paths */
+ *   apply_paths.c       the homes of host paths
+ *   apply_replica.c     the sides of replicated volumes */
 #ifndef CONCLAVE_SCHEDULER_APPLY_VOLUMES_APPLY_VOLUMES_H
 #define CONCLAVE_SCHEDULER_APPLY_VOLUMES_APPLY_VOLUMES_H
 
@@ -20,5 +21,15 @@ void lineage_settle(struct apply *a, const struct volume *volume);
 const struct volume *lineage_newer(const struct volume *volume);
 /* Drops the home of a host path with its claims. Its files stay. */
 enum outcome_code path_forget(struct apply *a, const struct volume *volume);
+
+/* The task, which is being launched, makes its volume replicated, larger or plain, if its mount asks for that. */
+void replication_follow(struct apply *a, const struct volume *volume, const struct spec_mount *mount,
+                        const struct task *task);
+/* Each side takes the role of the other, and the volume's tasks are lost. That completes a move to the secondary. */
+void sides_swap(struct apply *a, const struct volume *volume);
+/* An operator says which side has the data. OUTCOME_NO_CHANGE: that is the primary, as the state has it already. */
+enum outcome_code replica_choose(struct apply *a, const struct volume *volume, bool secondary);
+/* Takes a view that an agent has reported, if it is news. Returns whether it was. */
+bool view_follow(struct apply *a, const Conclave__Log__ReplicaView *message);
 
 #endif

@@ -9,6 +9,7 @@
 #include "scheduler/state/drain.h"
 #include "scheduler/state/services/service_steps.h"
 #include "scheduler/state/volumes/host_paths.h"
+#include "scheduler/state/volumes/replicas.h"
 #include "scheduler/state/volumes/ties.h"
 #include "scheduler/state/volumes/written_files.h"
 
@@ -225,9 +226,13 @@ static bool may_add_volumes(const struct state *state, const struct agent *agent
            state_volume_count(state) + volumes <= STATE_VOLUMES_MAX;
 }
 
+static bool is_usable(const struct state *state, const struct volume *volume) {
+    return volume->phase == VOLUME_KEPT || (volume->phase == VOLUME_MOVING && !move_is_due(state, volume->move));
+}
+
 struct obstacle volumes_obstacle(const struct state *state, const struct version *version, const struct agent *agent) {
     const struct policy *policy = &version->policy;
-    uint32_t new_volumes = 0;
+    uint32_t new_volumes = 0, new_replicated = 0;
     if (!state_keeps_volumes(state)) return (struct obstacle){OBSTACLE_NONE, NULL};
     if (policy->mount_count == 0)
         return (struct obstacle){version_volumes_full(state, version, 0, NULL) ? OBSTACLE_QUOTA : OBSTACLE_NONE, NULL};
@@ -239,12 +244,20 @@ struct obstacle volumes_obstacle(const struct state *state, const struct version
         if (agent->ephemeral && (volume ? !volume->claim_count : mount->writes))
             return (struct obstacle){OBSTACLE_EPHEMERAL, volume};
         if (volume && volume_persistent(volume)) return (struct obstacle){OBSTACLE_PERSISTENT, volume};
-        if (volume && volume->phase != VOLUME_KEPT) return (struct obstacle){OBSTACLE_PHASE, volume};
+        if (volume && !is_usable(state, volume)) return (struct obstacle){OBSTACLE_PHASE, volume};
+        if (volume && volume->unconfirmed) return (struct obstacle){OBSTACLE_UNCONFIRMED, volume};
+        if ((other = volume_standing_by(state, role, mount->name, agent)))
+            return (struct obstacle){OBSTACLE_SECONDARY, other};
         if (volume && (other = volume_awaits_seal(state, volume))) return (struct obstacle){OBSTACLE_UNSEALED, other};
         if ((other = volume_arriving_at(state, role, mount->name, agent)))
             return (struct obstacle){OBSTACLE_ARRIVING, other};
         new_volumes += !volume && mount->writes;
+        new_replicated += mount->replicated_bytes && mount->writes && !(volume && volume_replicated(volume));
     }
+    if (new_replicated && state_replicated_count(state) + new_replicated > STATE_REPLICATED_MAX)
+        return (struct obstacle){OBSTACLE_REPLICATED_MAX, NULL};
+    if (quota_replicated_full(state, role, version_replicated_growth(state, version, agent)))
+        return (struct obstacle){OBSTACLE_DISK_LIMIT, NULL};
     if (version_volumes_full(state, version, new_volumes, NULL)) return (struct obstacle){OBSTACLE_QUOTA, NULL};
     return (struct obstacle){
         new_volumes && !may_add_volumes(state, agent, new_volumes) ? OBSTACLE_LIMIT : OBSTACLE_NONE, NULL};
@@ -291,11 +304,22 @@ bool slot_returns_to_drained(const struct state *state, const struct slot *slot,
     return false;
 }
 
+static bool task_volume_turned(const struct state *state, const struct task *task, const struct version *version) {
+    const struct agent *agent = state_agent(state, task->agent);
+    for (uint32_t i = 0; agent && i < version->policy.mount_count; i++) {
+        const struct volume *v =
+            state_volume_at(state, role_of(state, version), version->policy.mounts[i].name, agent->uuid);
+        if (v && task->number < v->turned) return true;
+    }
+    return false;
+}
+
 bool task_volume_moves(const struct state *state, const struct task *task, uint64_t version) {
+    if (task && task_volume_turned(state, task, state_version(state, version))) return true;
     for (const struct volume *v = NULL; task && (v = state_moving_after(state, v));)
         if (policy_mount(&state_version(state, version)->policy, v->name) &&
             volume_agent(state, v) == state_agent(state, task->agent) &&
-            strcmp(v->role, role_of(state, state_version(state, version))) == 0)
+            strcmp(v->role, role_of(state, state_version(state, version))) == 0 && move_is_due(state, v->move))
             return true;
     return false;
 }

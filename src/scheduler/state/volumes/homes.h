@@ -46,14 +46,18 @@ const struct service *volume_foreign_writer(const struct state *state, const str
 
 enum obstacle_kind {
     OBSTACLE_NONE,
-    OBSTACLE_UNREPORTED, /* the agent has not reported its volumes, or its program cannot */
-    OBSTACLE_EPHEMERAL,  /* the agent is, and would become a home */
-    OBSTACLE_PHASE,      /* its `volume` is not KEPT */
-    OBSTACLE_PERSISTENT, /* its `volume` is a framework's */
-    OBSTACLE_ARRIVING,   /* `volume` is being moved to it */
-    OBSTACLE_UNSEALED,   /* `volume` is the old directory of a move, and could still launch */
-    OBSTACLE_QUOTA,      /* the role has as many volumes as it may */
-    OBSTACLE_LIMIT       /* there is no space for another record */
+    OBSTACLE_UNREPORTED,     /* the agent has not reported its volumes, or its program cannot */
+    OBSTACLE_EPHEMERAL,      /* the agent is, and would become a home */
+    OBSTACLE_PHASE,          /* its `volume` is not KEPT */
+    OBSTACLE_PERSISTENT,     /* its `volume` is a framework's */
+    OBSTACLE_ARRIVING,       /* `volume` is being moved to it */
+    OBSTACLE_UNSEALED,       /* `volume` is the old directory of a move, and could still launch */
+    OBSTACLE_QUOTA,          /* the role has as many volumes as it may */
+    OBSTACLE_SECONDARY,      /* it has the secondary of `volume` */
+    OBSTACLE_UNCONFIRMED,    /* both sides of its `volume` have still to report after a restore */
+    OBSTACLE_DISK_LIMIT,     /* the sizes of replicated volumes would pass the role's limit */
+    OBSTACLE_REPLICATED_MAX, /* the cluster has as many replicated volumes as it may */
+    OBSTACLE_LIMIT           /* there is no space for another record */
 };
 
 struct obstacle {
@@ -76,7 +80,8 @@ bool slot_returns_to_drained(const struct state *state, const struct slot *slot,
 
 /* Whether the slot's old copy must have ended before the new one starts, because of what they write. */
 bool slot_writes_alone(const struct state *state, const struct slot *slot);
-/* Whether one of the version's volumes is being moved away from the task's machine. The task may be NULL. */
+/* Whether one of the version's volumes is being moved away from the task's machine, or has become replicated or plain
+ * since its launch. The task may be NULL. */
 bool task_volume_moves(const struct state *state, const struct task *task, uint64_t version);
 /* Whether the task mounts a directory that no slot will find again, because it was abandoned while the task was
  * starting or unreachable. */

@@ -36,6 +36,7 @@ static inline bool agent_replicates(const struct agent *agent) {
 }
 
 uint64_t state_replicated_count(const struct state *state);
+const struct volume *state_replicated_next(const struct state *state, uint64_t number); /* 0 begins */
 /* NULL begins, and is the end. */
 const struct volume *state_replicated_after(const struct state *state, const struct volume *volume);
 /* Returns NULL if it has no secondary, or the cluster does not know that agent. */
@@ -43,7 +44,10 @@ const struct agent *volume_secondary(const struct state *state, const struct vol
 /* Returns the volume of this name whose secondary is on the agent, or NULL. A machine has one side of a name. */
 const struct volume *volume_standing_by(const struct state *state, const char *role, const char *name,
                                         const struct agent *agent);
+bool volume_has_side_on(const struct volume *volume, const struct agent *agent);
 bool agent_has_sides(const struct state *state, const struct agent *agent);
+/* Whether there are sides whose links need the encrypted tunnel. */
+bool state_tunnels_replicas(const struct state *state);
 /* Returns the record, replicated or not, that the view is of; or NULL. */
 const struct volume *volume_of_view(const struct state *state, const struct replica_view *view);
 
@@ -54,6 +58,9 @@ bool view_is_news(const struct state *state, const struct replica_view *view);
 /* Whether the side that an agent has with this view has no data that the cluster needs. */
 bool side_is_left_over(const struct state *state, const struct agent *agent, const struct replica_view *view);
 
+/* Whether the step is of the volume's epoch. */
+bool replica_step_is_timely(const struct volume *volume, const Conclave__Log__ReplicaStep *step);
+bool volume_may_swap(const struct state *state, const struct volume *volume);
 /* Returns the first of the volume and its companions that keeps their sides from changing roles, or NULL. That one is
  * plain, has no current secondary, or has it on another machine. */
 const struct volume *volume_swap_hindrance(const struct state *state, const struct volume *volume);
@@ -62,8 +69,11 @@ bool move_is_due(const struct state *state, uint64_t move);
 
 /* Returns by how many bytes a launch of the version on the agent would raise the sizes of replicated volumes. */
 uint64_t version_replicated_growth(const struct state *state, const struct version *version, const struct agent *agent);
-/* Returns the role of that name, or one above it, whose limit of disk has no headroom for so many bytes; or NULL. */
+/* In quota.c. Returns the role of that name, or one above it, whose limit of disk has no headroom for so many bytes; or
+ * NULL. */
 const struct role *quota_replicated_full(const struct state *state, const char *role, uint64_t bytes);
+/* Counts the volume's size in (1) or out (-1). */
+void quota_replicated_note(struct state *state, const struct volume *volume, int by);
 
 /* The word for Replication.state in catalog.proto. */
 const char *replication_state_name(const struct volume *volume);

@@ -19,6 +19,16 @@ static void volume_count(struct state *state, const struct volume *volume, int b
         slab_drop(&state->volumes_moving, volume->number);
 }
 
+static void replicated_count(struct state *state, const struct volume *volume, int by) {
+    if (!volume_replicated(volume)) return;
+    volume->family->replicated += by;
+    quota_replicated_note(state, volume, by);
+    if (by > 0)
+        (void)slab_put(&state->replicated, volume->number);
+    else
+        slab_drop(&state->replicated, volume->number);
+}
+
 /* Appends to the list, or begins one under `hash` if it is NULL. */
 static struct volume_list *list_enter(struct volume_list *list, struct queue *link, struct map *map, uint64_t hash,
                                       uint64_t number) {
@@ -58,6 +68,7 @@ void volume_join(struct state *state, struct volume *v) {
         list_enter(neighbours_find(state, v->home), &v->in_home, &state->volume_homes, home_hash(v->home), v->number);
     map_put(&state->volume_places, place_hash(v->role, v->name, v->home), v->number);
     volume_count(state, v, 1);
+    replicated_count(state, v, 1);
     if (volume_is_path(v)) (void)slab_put(&state->host_paths, v->number);
     quota_volume_note(state, v->role, 1);
 }
@@ -65,6 +76,7 @@ void volume_join(struct state *state, struct volume *v) {
 static void volume_leave(struct state *state, struct volume *v) {
     quota_volume_note(state, v->role, -1);
     volume_count(state, v, -1);
+    replicated_count(state, v, -1);
     if (volume_is_path(v)) slab_drop(&state->host_paths, v->number);
     CHECK(map_drop(&state->volume_places, place_hash(v->role, v->name, v->home), v->number));
     list_leave(v->family, &v->in_family, &state->volume_families, family_hash(v->role, v->name), v->number,
@@ -83,12 +95,21 @@ static void mark_make(const struct apply *a, struct volume *volume) {
     hash_store(hash128_of(seed, sizeof seed), volume->mark);
 }
 
+static void machine_set(const struct state *state, struct volume *volume, const uint8_t home[16]) {
+    const struct agent *agent = state_agent_by_uuid(state, home);
+    text_set(&volume->machine, agent ? agent->hostname : "an unknown machine");
+    memmove(volume->home, home, sizeof volume->home);
+}
+
 struct volume *volume_add(struct apply *a, const char *role, const char *name, const struct agent *agent) {
+    return volume_add_at(a, role, name, agent->uuid);
+}
+
+struct volume *volume_add_at(struct apply *a, const char *role, const char *name, const uint8_t home[16]) {
     struct volume *volume = volume_put(a->state, ++a->state->volume_last);
     text_set(&volume->role, role);
     text_set(&volume->name, name);
-    text_set(&volume->machine, agent->hostname);
-    memcpy(volume->home, agent->uuid, sizeof volume->home);
+    machine_set(a->state, volume, home);
     mark_make(a, volume);
     volume->created_wall_ms = a->wall_ms;
     volume_join(a->state, volume);
@@ -97,6 +118,33 @@ struct volume *volume_add(struct apply *a, const char *role, const char *name, c
 
 struct volume *volume_change(struct state *state, const struct volume *volume) {
     return tally_touch(state, RECORD_VOLUME, volume->number);
+}
+
+void volume_stage_set(struct state *state, struct volume *volume, enum replica_stage stage, uint64_t size) {
+    replicated_count(state, volume, -1);
+    volume->stage = stage;
+    volume->size = size;
+    replicated_count(state, volume, 1);
+}
+
+/* Its new neighbours stay in the order of their numbers, as a snapshot would have them. */
+void volume_home_set(struct state *state, struct volume *v, const uint8_t home[16]) {
+    CHECK(map_drop(&state->volume_places, place_hash(v->role, v->name, v->home), v->number));
+    list_leave(v->neighbours, &v->in_home, &state->volume_homes, home_hash(v->home), v->number,
+               neighbour_after(v->neighbours, v));
+    machine_set(state, v, home);
+    v->neighbours =
+        list_enter(neighbours_find(state, v->home), &v->in_home, &state->volume_homes, home_hash(v->home), v->number);
+    map_put(&state->volume_places, place_hash(v->role, v->name, v->home), v->number);
+    const struct volume *oldest = neighbour_after(v->neighbours, NULL);
+    if (oldest->number > v->number) map_change(&state->volume_homes, home_hash(v->home), oldest->number, v->number);
+    for (const struct volume *next = oldest, *newer; (newer = next) != v;) {
+        next = neighbour_after(v->neighbours, newer);
+        if (newer->number < v->number) continue;
+        struct volume *moved = slab_get(&state->volumes, newer->number);
+        queue_remove(&moved->in_home);
+        queue_push(&v->neighbours->volumes, &moved->in_home);
+    }
 }
 
 void volume_phase_set(struct state *state, const struct volume *found, enum volume_phase phase) {
@@ -244,6 +292,11 @@ static void volume_restore(struct state *state, const struct volume *found) {
         volume_phase_set(state, volume, was_moved(volume) ? VOLUME_MOVED : VOLUME_ASIDE);
     if (volume->phase != VOLUME_MOVED && volume->phase != VOLUME_LEFT) volume->move = 0;
     if (volume->made == VOLUME_UNMADE) volume->made = VOLUME_UNMARKED;
+    if (!volume_replicated(volume)) return;
+    volume->unconfirmed = true;
+    volume->waits = false;
+    volume->chosen = volume->found = 0;
+    volume->verify = volume->verified;
 }
 
 void volumes_begin_incarnation(struct state *state) {
@@ -271,6 +324,7 @@ void volumes_done(struct state *state) {
     slab_done(&state->volumes);
     slab_done(&state->volumes_moving);
     slab_done(&state->host_paths);
+    slab_done(&state->replicated);
     map_done(&state->volume_places);
     map_done(&state->volume_families);
     map_done(&state->volume_homes);

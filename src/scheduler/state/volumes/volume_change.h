@@ -5,6 +5,7 @@
 #define CONCLAVE_SCHEDULER_STATE_VOLUMES_VOLUME_CHANGE_H
 
 #include "scheduler/state/state_private.h"
+#include "scheduler/state/volumes/replicas.h"
 
 /* Each puts an empty record into its table. The caller fills it in, and then lets it join. */
 struct volume *volume_put(struct state *state, uint64_t number);
@@ -14,6 +15,11 @@ void claim_join(struct state *state, struct claim *claim);
 
 /* Makes the record of a KEPT volume on the agent, with a mark that no other volume has. There is none of that name. */
 struct volume *volume_add(struct apply *a, const char *role, const char *name, const struct agent *agent);
+/* The same for an agent that the cluster need not know. */
+struct volume *volume_add_at(struct apply *a, const char *role, const char *name, const uint8_t home[16]);
+/* These two change a record that is touched. There is no other volume of that name at the new home. */
+void volume_stage_set(struct state *state, struct volume *volume, enum replica_stage stage, uint64_t size);
+void volume_home_set(struct state *state, struct volume *volume, const uint8_t home[16]);
 /* Returns the record, touched. Its phase changes only by volume_phase_set. */
 struct volume *volume_change(struct state *state, const struct volume *volume);
 /* A volume that stops being current must have no claims. */

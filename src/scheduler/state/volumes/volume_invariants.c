@@ -14,6 +14,15 @@ static bool persistent_sound(const struct volume *v) {
            v->phase != VOLUME_REMOVING && resources_amount(&part.alone, part.name) <= RESERVED_MILLI_MAX;
 }
 
+static bool replication_sound(const struct state *state, const struct volume *v) {
+    if (strlen(v->trouble) > VOLUME_FAILURE_MAX || (v->epoch && state->config.level < REPLICAS_LEVEL)) return false;
+    if (!volume_replicated(v))
+        return !v->size && !uuid_is_set(v->secondary) && !v->secondary_current && !v->waits && !v->unconfirmed;
+    return v->stage <= STAGE_EMPTYING && v->size >= REPLICA_BYTES_LEAST && v->size <= REPLICA_BYTES_MOST &&
+           !volume_is_path(v) && !volume_persistent(v) && !uuid_same(v->secondary, v->home) &&
+           (!v->secondary_current || uuid_is_set(v->secondary)) && v->synced_percent <= 100;
+}
+
 static const char *volume_fault(const struct state *state, const struct volume *v) {
     static const uint8_t nowhere[16];
     bool travels = memcmp(v->target, nowhere, sizeof nowhere) != 0 || v->copied || v->arrived;
@@ -29,6 +38,7 @@ static const char *volume_fault(const struct state *state, const struct volume *
     if (v->phase == VOLUME_MOVING ? !v->move || memcmp(v->target, v->home, sizeof v->home) == 0 : travels)
         return "the move of a volume";
     if (!persistent_sound(v)) return "the resources of a persistent volume";
+    if (!replication_sound(state, v)) return "the replication of a volume";
     return v->predecessor == v->number ? "the predecessor of a volume" : NULL;
 }
 
@@ -79,14 +89,16 @@ static const char *claims_fault(const struct state *state, const struct volume *
 }
 
 static bool family_sound(const struct volume_list *family) {
-    uint32_t count = 0, idle = 0;
-    for (const struct volume *v = NULL; (v = family_after(family, v)); count++)
+    uint32_t count = 0, idle = 0, replicated = 0;
+    for (const struct volume *v = NULL; (v = family_after(family, v)); count++) {
         idle += volume_current(v) && v->holders == 0;
-    return count == family->count && idle == family->idle;
+        replicated += volume_replicated(v);
+    }
+    return count == family->count && idle == family->idle && replicated == family->replicated;
 }
 
 const char *volumes_fault(const struct state *state) {
-    uint64_t claims = 0, moving = 0, paths = 0, families = 0, homes = 0, in_homes = 0;
+    uint64_t claims = 0, moving = 0, paths = 0, families = 0, homes = 0, in_homes = 0, replicated = 0;
     for (const struct volume *v = NULL; (v = state_volume_next(state, v ? v->number : 0));) {
         const char *fault = volume_fault(state, v);
         if (!fault) fault = claims_fault(state, v);
@@ -96,6 +108,9 @@ const char *volumes_fault(const struct state *state) {
             return "a volume is not found";
         bool oldest = family_after(v->family, NULL) == v, first = neighbour_after(v->neighbours, NULL) == v;
         if (oldest && !family_sound(v->family)) return "a family miscounts its volumes";
+        if (neighbour_after(v->neighbours, v) && neighbour_after(v->neighbours, v)->number < v->number)
+            return "the volumes of an agent are out of order";
+        replicated += volume_replicated(v);
         families += oldest;
         homes += first;
         in_homes += first ? v->neighbours->count : 0;
@@ -106,6 +121,7 @@ const char *volumes_fault(const struct state *state) {
     bool counted = claims == slab_count(&state->claims) && claims == map_count(&state->claim_keys) &&
                    moving == slab_count(&state->volumes_moving) && families == map_count(&state->volume_families) &&
                    homes == map_count(&state->volume_homes) && in_homes == slab_count(&state->volumes) &&
-                   in_homes == map_count(&state->volume_places) && paths == slab_count(&state->host_paths);
+                   in_homes == map_count(&state->volume_places) && paths == slab_count(&state->host_paths) &&
+                   replicated == slab_count(&state->replicated);
     return counted ? NULL : "the indexes of volumes name records that are not there";
 }

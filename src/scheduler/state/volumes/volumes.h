@@ -2,12 +2,12 @@
  * Named volumes as records of the state, from feature level 2 on. Pure.
  *
  *   volume   is one directory on one agent, its home. Several agents may have a directory of one role and name; these
- *            volumes are a family. A record never changes its home: a move makes a new one with the same mark.
+ *            volumes are a family. A plain one never changes its home: a move makes a new one with the same mark.
  *   claim    ties a slot to the volume that it writes. It names the slot by its service's name and its index, so it
  *            outlives both. A slot that comes back finds its data again.
  *
  * A framework's persistent volume is such a record too. It has no claims, and is never moved (stock.h).
- * So is the home of a host path, which has the path as its name (host_paths.h).
+ * So is the home of a host path, which has the path as its name (host_paths.h), and a replicated volume (replicas.h).
  *
  * homes.h says where a slot may run. The agent keeps the mark beside the directory, and reports what it finds.
  *

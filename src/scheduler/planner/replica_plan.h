@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What the leader proposes for a replicated volume, and what it orders of its sides. Pure.
+ *
+ * It all follows from the state and from the agents' last reports, so a new leader goes on where the old one was. */
+#ifndef CONCLAVE_SCHEDULER_PLANNER_REPLICA_PLAN_H
+#define CONCLAVE_SCHEDULER_PLANNER_REPLICA_PLAN_H
+
+#include "scheduler/state/volumes/replicas.h"
+
+struct agent_sides {     /* what the leader knows of one agent */
+    bool reported;       /* it has a link, and has sent its list on that */
+    uint64_t unheard_ms; /* for so long no master has heard it; 0 while it has a link */
+    uint64_t steady_ms;  /* since its list has last changed */
+    const struct replica_report *reports;
+    size_t count;
+    uint32_t address; /* by which other agents reach it; 0: none is known */
+};
+
+struct replica_scene {
+    const struct state *state;
+    uint64_t cluster_ms;
+    bool all_reported; /* every agent has that can */
+    struct agent_sides (*sides_of)(void *ctx, const struct agent *agent);
+    void *ctx;
+};
+
+struct replica_plan { /* must not be copied */
+    Conclave__Log__ReplicaStep step;
+    bool hands_over; /* instead of the step, a VolumeMove to the secondary is due */
+    char why[VOLUME_FAILURE_MAX + 1];
+};
+
+/* Finds what an agent waits for. Returns false if there is nothing. It is cheap unless a failover is due. */
+bool replica_plan_urgent(const struct replica_scene *scene, const struct volume *volume, struct replica_plan *ret);
+/* Finds what can wait for a second. `cursor` is the agent at which the last search for a secondary has ended. */
+bool replica_plan_routine(const struct replica_scene *scene, const struct volume *volume, uint32_t *cursor,
+                          struct replica_plan *ret);
+
+/* Writes the orders for the agent, at most one for each name, and returns their number. */
+size_t replica_orders_make(const struct replica_scene *scene, const struct agent *agent,
+                           struct replica_order ret[2 * AGENT_REPLICAS_MAX]);
+
+#endif
