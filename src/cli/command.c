@@ -168,11 +168,15 @@ static const struct verb commands[] = {
     {"volume", "move", volume_move_main, "VOLUME [AGENT]", .help = "move a volume to another machine, with its copies",
      .about = "Its copies stop, the files are copied and compared, and the copies start on the new machine. Volumes "
               "that a copy\n"
-              "mounts together move together. If the move fails, the copies start again where they were."},
+              "mounts together move together. If the move fails, the copies start again where they were.\n"
+              "The copies of a replicated volume run on until the new machine has a current secondary."},
+    {"volume", "verify", volume_verify_main, "VOLUME", .help = "compare the two sides of a replicated volume",
+     .about = "Its copies run on meanwhile. The exit status is 1 if blocks differ."},
     {"volume", "choose", volume_choose_main, "VOLUME [AGENT]", .help = "say which of several directories has the data",
      .about = "Single copies and jobs go there, and are restarted if they run elsewhere. It also accepts a directory "
               "that was\n"
-              "replaced on purpose, and takes back one that was set aside. Nothing is deleted."},
+              "replaced on purpose, and takes back one that was set aside. Nothing is deleted.\n"
+              "Of a replicated volume, AGENT names the side that becomes the primary. That one overwrites the other."},
     {"volume", "abandon", volume_abandon_main, "VOLUME", .help = "let the copies of a lost volume start empty",
      .about = "Nothing is deleted, and conclave volume choose takes the volume back."},
     {"volume", "save", volume_save_main, "VOLUME FILE", .help = "write the files of a volume to a tar",

@@ -137,7 +137,7 @@ struct drain {
 /* Returns the exit status when the command is over, and -1 until then. */
 static int drain_judge(struct drain *d, const Conclave__Admin__Agent *a) {
     const struct volumes_left left = volumes_left_on(d->o, a->id, false);
-    bool moves = a->move_volumes && left.count, empty = a->running == 0 && !moves;
+    bool moves = (a->move_volumes && left.count) || left.leaving, empty = a->running == 0 && !moves;
     d->idle = a->running == a->n_staying && !a->has_evict_in_ms && !left.moving ? d->idle + 1 : 0;
     bool stuck = !empty && d->idle > (moves ? MOVE_LOOKS + 2 * left.count : 0), over = !d->wait || empty || stuck;
     if (d->o->output != OUTPUT_TABLE && over) print_row(&a->base);
@@ -150,7 +150,7 @@ static int drain_judge(struct drain *d, const Conclave__Admin__Agent *a) {
     d->told = a->running;
     d->told_volumes = left.count > 0;
     if (!over) return -1;
-    if (left.count) (void)volumes_left_on(d->o, a->id, true);
+    (void)volumes_left_on(d->o, a->id, true);
     if (!d->wait || !stuck) return 0;
     if (left.paths)
         fprintf(stderr,

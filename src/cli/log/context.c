@@ -70,7 +70,7 @@ void log_context_free(struct log_context *c) {
 
 static bool needs_names(const Conclave__Log__Command *c) {
     return c->volume_move || c->volume_stay || c->volume_choose || c->volume_abandon || c->volume_remove ||
-           c->batch_put || c->task_evict || (c->secret_set && c->secret_set->update) ||
+           c->replica_step || c->batch_put || c->task_evict || (c->secret_set && c->secret_set->update) ||
            (c->agent_inventory && c->agent_inventory->n_absent);
 }
 

@@ -50,6 +50,7 @@ static const struct row {
     {"volume_move", "volume#volume", NULL},
     {"volume_stay", "volume#volume", NULL},
     {"volume_choose", "volume#volume service=service", NULL},
+    {"replica_step", "volume#volume step=what why=why", NULL},
     {"volume_abandon", "volume#volume", NULL},
     {"volume_remove", "volume#volume", NULL},
     {"maintenance_schedule", "host=windows.machines.hostname ip=windows.machines.ip", "schedule"},

@@ -17,12 +17,42 @@ static void parameter_add(struct buf *path, const char *key, const char *value) 
     url_component(value, path);
 }
 
+struct machine {
+    const char *asked; /* what the masters are asked for */
+    const char *id;    /* NULL: it is not known, or several agents have that name */
+};
+
 /* The machine of a volume may be one that the cluster has forgotten. Then only its host name is left. */
-static const char *machine_resolve(const struct service_client *c, const char *typed, struct arena *arena) {
+static struct machine machine_resolve(const struct service_client *c, const char *typed, struct arena *arena) {
     ProtobufCMessage *agent = NULL;
     struct err err;
-    if (!typed || lookup_among_all(&c->o, "agent", typed, NULL, arena, &agent, &err)) return typed;
-    return lookup_has_name((const Conclave__Admin__Agent *)agent, typed) ? lookup_text(agent, "id") : typed;
+    if (!typed || lookup_among_all(&c->o, "agent", typed, NULL, arena, &agent, &err))
+        return (struct machine){typed, NULL};
+    const char *id = lookup_text(agent, "id");
+    return (struct machine){lookup_has_name((const Conclave__Admin__Agent *)agent, typed) ? id : typed, id};
+}
+
+static bool machine_is(struct machine m, const char *id, const char *host) {
+    if (m.id && id) return !strcmp(m.id, id);
+    return (id && !strcmp(m.asked, id)) || (host && !strcmp(m.asked, host));
+}
+
+static enum volume_side side_of(const VolumeRow *v, struct machine m) {
+    bool primary = machine_is(m, v->agent_id, v->machine);
+    if (!v->replication || !v->replication->secondary) return SIDE_PRIMARY;
+    if (!machine_is(m, v->replication->secondary_agent_id, v->replication->secondary))
+        return primary ? SIDE_PRIMARY : SIDE_NEITHER;
+    return primary ? SIDE_EITHER : SIDE_SECONDARY;
+}
+
+enum volume_side volume_side_on(struct service_client *c, const VolumeRow *volume, const char *machine) {
+    return side_of(volume, machine_resolve(c, machine, &c->arena));
+}
+
+static bool is_meant(const struct service_client *c, const struct volume_query *q, struct machine m,
+                     const VolumeRow *v) {
+    if (!q->role && !service_role_meant(c, v->role)) return false;
+    return !q->machine || q->any_side || side_of(v, m) == SIDE_PRIMARY || side_of(v, m) == SIDE_EITHER;
 }
 
 /* A stack's file may write /srv//db/ for the path that the cluster calls /srv/db. */
@@ -56,7 +86,8 @@ int volumes_get(struct service_client *c, const struct volume_query *q, struct a
     parameter_add(&path, "role", q->role);
     parameter_add(&path, "service", q->service);
     parameter_add(&path, "source", q->source);
-    parameter_add(&path, "machine", machine_resolve(c, q->machine, arena));
+    const struct machine machine = machine_resolve(c, q->machine, arena);
+    parameter_add(&path, "machine", machine.asked);
     CHECK(buf_append_byte(&path, '\0') == 0); /* the flags bound each value */
     int rc = service_get(c, (const char *)path.data, &conclave__catalog__volumes__descriptor, arena, &message);
     buf_done(&path);
@@ -67,7 +98,7 @@ int volumes_get(struct service_client *c, const struct volume_query *q, struct a
             "this cluster keeps no volumes below feature level 2; conclave upgrade check says how to get there");
     size_t kept = 0;
     for (size_t i = 0; rc == 0 && i < (*ret)->n_volumes; i++)
-        if (q->role || service_role_meant(c, (*ret)->volumes[i]->role)) (*ret)->volumes[kept++] = (*ret)->volumes[i];
+        if (is_meant(c, q, machine, (*ret)->volumes[i])) (*ret)->volumes[kept++] = (*ret)->volumes[i];
     if (rc == 0) (*ret)->n_volumes = kept;
     return rc;
 }
@@ -85,13 +116,23 @@ static int several_refuse(struct service_client *c, const VolumeRow *a, const Vo
                    a->machine, b->machine);
 }
 
+static int none_refuse(struct service_client *c, struct volume_query q) {
+    VolumeList *list = NULL;
+    bool may_have_secondary = q.machine && !q.any_side;
+    q.any_side = true;
+    if (may_have_secondary && volumes_get(c, &q, &c->arena, &list) == 0 && list->n_volumes)
+        return err_set(&c->err, ERR_EXISTS,
+                       "%.60s has only the secondary of %.60s; name its primary, which is on %.60s", q.machine, q.name,
+                       list->volumes[0]->machine);
+    return err_set(&c->err, ERR_NOT_FOUND, "there is no volume %.60s%s%.60s; conclave volume ls lists them", q.name,
+                   q.machine ? " on " : "", q.machine ? q.machine : "");
+}
+
 int volume_find(struct service_client *c, const struct volume_query *q, VolumeRow **ret) {
     VolumeList *list = NULL;
     int rc = volumes_get(c, q, &c->arena, &list);
     if (rc) return rc;
-    if (list->n_volumes == 0)
-        return err_set(&c->err, ERR_NOT_FOUND, "there is no volume %.60s%s%.60s; conclave volume ls lists them",
-                       q->name, q->machine ? " on " : "", q->machine ? q->machine : "");
+    if (list->n_volumes == 0) return none_refuse(c, *q);
     *ret = list->volumes[0]; /* within a role, current ones come first */
     for (size_t i = 1; i < list->n_volumes; i++) {
         const VolumeRow *other = list->volumes[i];
@@ -107,7 +148,7 @@ VolumeRow *volume_of_number(const VolumeList *list, uint64_t number) {
     return NULL;
 }
 
-int volume_send(struct service_client *c, const VolumeRow *volume, const char *verb, const char *key, const char *value,
+int volume_send(struct service_client *c, const VolumeRow *volume, const char *verb, const struct volume_body *members,
                 Conclave__Catalog__VolumeChanged **ret, bool *ret_unsure) {
     ProtobufCMessage *message = NULL;
     struct json_writer w;
@@ -117,7 +158,9 @@ int volume_send(struct service_client *c, const VolumeRow *volume, const char *v
     buf_init(&body, PATH_BYTES);
     json_writer_init(&w, &body);
     json_begin_object(&w);
-    if (value) member_string(&w, key, value);
+    if (members && members->machine) member_string(&w, "machine", members->machine);
+    if (members && members->service) member_string(&w, "service", members->service);
+    if (members && members->side) member_string(&w, "side", members->side);
     json_end_object(&w);
     CHECK(buf_append_byte(&body, '\0') == 0);
     const struct request request = {.method = *verb ? "POST" : "DELETE", .path = path, .body = (const char *)body.data};

@@ -13,6 +13,7 @@ typedef Conclave__Catalog__Volumes VolumeList;
 struct volume_query { /* NULL: any */
     const char *name, *role, *service, *source;
     const char *machine; /* an agent's id, host name or attribute `name` */
+    bool any_side;       /* `machine` may also have the secondary of a replicated volume */
 };
 
 #define VOLUME_FLAGS(q)                                                                                                \
@@ -26,10 +27,17 @@ int volumes_get(struct service_client *c, const struct volume_query *q, struct a
 /* Finds the one volume that is meant. Without a machine, a current volume goes before old directories of its name.
  * ERR_NOT_FOUND, or ERR_EXISTS if several are meant; the text says how to tell them apart. */
 int volume_find(struct service_client *c, const struct volume_query *q, VolumeRow **ret);
+enum volume_side { SIDE_NEITHER, SIDE_PRIMARY, SIDE_SECONDARY, SIDE_EITHER /* two agents have that name */ };
+/* Says which side of a replicated volume lies on a machine, which is named as in a query. */
+enum volume_side volume_side_on(struct service_client *c, const VolumeRow *volume, const char *machine);
 /* Returns the row of that number, or NULL. */
 VolumeRow *volume_of_number(const VolumeList *list, uint64_t number);
-/* Sends POST volumes/NUMBER/VERB, or DELETE for the verb "". `key` and `value` are the body's member, or NULL. */
-int volume_send(struct service_client *c, const VolumeRow *volume, const char *verb, const char *key, const char *value,
+
+struct volume_body { /* NULL: the member is left out */
+    const char *machine, *service, *side;
+};
+/* Sends POST volumes/NUMBER/VERB, or DELETE for the verb "". `members` may be NULL. */
+int volume_send(struct service_client *c, const VolumeRow *volume, const char *verb, const struct volume_body *members,
                 Conclave__Catalog__VolumeChanged **ret, bool *ret_unsure);
 
 /* Writes a size as people read it: "512 B", "38.2 MB", "1.1 GB". A MB has 2^20 bytes. */

@@ -22,31 +22,46 @@ static void note_print(const VolumeRow *v, const char *what) {
     fprintf(stderr, "conclave: note: %s\n", line);
 }
 
+static bool fails_over(const VolumeRow *v) {
+    return v->replication && v->replication->current && !v->trouble;
+}
+
 /* Prints a note for each current volume of the query. */
-static void notes_print(struct service_client *c, const struct volume_query *q, const char *what, const char *of_path) {
+static void notes_print(struct service_client *c, const struct volume_query *q,
+                        const char *(*what)(const VolumeRow *v)) {
     VolumeList *list = NULL;
     unsigned reported = 0;
     if (volumes_get(c, q, &c->arena, &list)) return;
     for (size_t i = 0; i < list->n_volumes; i++)
-        if (list->volumes[i]->current && reported++ < NOTES_MAX)
-            note_print(list->volumes[i], is_host_path(list->volumes[i]->name) ? of_path : what);
+        if (list->volumes[i]->current && reported++ < NOTES_MAX) note_print(list->volumes[i], what(list->volumes[i]));
     if (reported > NOTES_MAX)
         fprintf(stderr, "conclave: note: so do %u more; conclave volume ls lists them\n", reported - NOTES_MAX);
 }
 
+static const char *kept_text(const VolumeRow *v) {
+    return is_host_path(v->name)
+               ? "stays, and its stack returns to that machine; conclave volume rm forgets the machine"
+               : "stays; only conclave volume rm deletes it";
+}
+
 void volumes_report_kept(struct service_client *c, const ServiceRow *service) {
-    notes_print(c, &(struct volume_query){.service = service->name, .role = service->role},
-                "stays; only conclave volume rm deletes it",
-                "stays, and its stack returns to that machine; conclave volume rm forgets the machine");
+    notes_print(c, &(struct volume_query){.service = service->name, .role = service->role}, kept_text);
+}
+
+static const char *stranded_text(const VolumeRow *v) {
+    if (is_host_path(v->name))
+        return "is stranded by this: its files stay there, and its copies wait until conclave volume abandon";
+    if (fails_over(v)) return "fails over to its secondary";
+    if (v->replication && v->replication->current)
+        return "needs its secondary now; conclave volume show says whether that can take over";
+    return "is stranded by this: its directory stays there, and its copies wait until conclave volume abandon or "
+           "choose";
 }
 
 void volumes_report_stranded(const struct options *o, const char *agent_id) {
     struct service_client c = {.o = *o};
     arena_init(&c.arena, CLIENT_ANSWER_MAX);
-    notes_print(
-        &c, &(struct volume_query){.machine = agent_id},
-        "is stranded by this: its directory stays there, and its copies wait until conclave volume abandon or choose",
-        "is stranded by this: its files stay there, and its copies wait until conclave volume abandon");
+    notes_print(&c, &(struct volume_query){.machine = agent_id}, stranded_text);
     arena_done(&c.arena);
 }
 
@@ -55,13 +70,20 @@ struct volumes_left volumes_left_on(const struct options *o, const char *agent_i
     struct volumes_left left = {0};
     VolumeList *list = NULL;
     arena_init(&c.arena, CLIENT_ANSWER_MAX);
-    int rc = volumes_get(&c, &(struct volume_query){.machine = agent_id}, &c.arena, &list);
+    int rc = volumes_get(&c, &(struct volume_query){.machine = agent_id, .any_side = true}, &c.arena, &list);
+    unsigned secondaries = 0;
     for (size_t i = 0; rc == 0 && i < list->n_volumes; i++) {
         const VolumeRow *v = list->volumes[i];
         char what[400];
         if (!v->current) continue;
+        if (v->replication && (!v->agent_id || strcmp(v->agent_id, agent_id) != 0)) {
+            if (report && secondaries++ < NOTES_MAX)
+                note_print(v, "has its secondary on the drained machine, and cannot fail over while that is away");
+            continue;
+        }
         left.paths += is_host_path(v->name);
-        left.moving |= v->moving_to != NULL;
+        left.leaving += fails_over(v);
+        left.moving |= v->moving_to || (v->replication && !strcmp(v->replication->state, "syncing"));
         (void)snprintf(what, sizeof what, "is still there%s%.300s", *v->reason ? ". " : "", v->reason);
         if (left.count++ < NOTES_MAX && report) note_print(v, what);
     }

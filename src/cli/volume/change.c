@@ -15,14 +15,14 @@
 struct change {
     struct service_client client;
     struct volume_query query;
-    const char *service;
+    struct volume_body body;
     VolumeRow *volume;
 };
 
 static int change_send(struct change *ch, const char *verb) {
     Conclave__Catalog__VolumeChanged *changed = NULL;
     bool unsure = false;
-    int rc = volume_send(&ch->client, ch->volume, verb, "service", ch->service, &changed, &unsure);
+    int rc = volume_send(&ch->client, ch->volume, verb, &ch->body, &changed, &unsure);
     if (rc == ERR_NOT_FOUND && unsure && !*verb) return 0; /* the first attempt has removed it */
     if (rc == 0 && ch->client.o.output != OUTPUT_TABLE) print_row(&changed->base);
     return rc;
@@ -93,24 +93,52 @@ int volume_rm_main(int argc, char **argv) {
 
 /* ---- choose and abandon ---- */
 
+static bool is_in_doubt(const Conclave__Catalog__Replication *r) {
+    return !strcmp(r->state, "waiting") || !strcmp(r->state, "unconfirmed");
+}
+
+/* The wrong side would lose data, so none is guessed. */
+static int side_find(struct change *ch) {
+    const VolumeRow *v = ch->volume;
+    if (!v->replication->secondary || (!ch->query.machine && !is_in_doubt(v->replication))) return 0;
+    enum volume_side side = ch->query.machine ? volume_side_on(&ch->client, v, ch->query.machine) : SIDE_EITHER;
+    ch->body.side = side == SIDE_SECONDARY ? "secondary" : "primary";
+    if (side == SIDE_PRIMARY || side == SIDE_SECONDARY) return 0;
+    return err_set(&ch->client.err, ERR_EXISTS,
+                   "%.60s has a side on %.40s and one on %.40s; name the one that has the data, by its host or its "
+                   "agent's id",
+                   v->name, v->machine, v->replication->secondary);
+}
+
+static void chosen_tell(const struct change *ch) {
+    const VolumeRow *v = ch->volume;
+    bool swaps = ch->body.side && !strcmp(ch->body.side, "secondary");
+    if (swaps || (ch->body.side && is_in_doubt(v->replication)))
+        service_say(&ch->client, "%s on %s: chosen as the primary; its data replaces that on %s", v->name,
+                    swaps ? v->replication->secondary : v->machine, swaps ? v->machine : v->replication->secondary);
+    else
+        service_say(
+            &ch->client,
+            "%s on %s: chosen; single copies and jobs run there, and unused directories of that name are set aside",
+            v->name, v->machine);
+}
+
 int volume_choose_main(int argc, char **argv) {
-    static struct change ch;
+    static struct change ch = {.query.any_side = true};
     struct service_client *c = &ch.client;
-    const struct flag table[] = {
-        OPTION_FLAGS(c->o),
-        VOLUME_FLAGS(ch.query),
-        {"service", FLAG_STRING, &ch.service, 1, SERVICE_NAME_MAX, false, "SERVICE", "only for this service or job"},
-        {0}};
+    const struct flag table[] = {OPTION_FLAGS(c->o),
+                                 VOLUME_FLAGS(ch.query),
+                                 {"service", FLAG_STRING, &ch.body.service, 1, SERVICE_NAME_MAX, false, "SERVICE",
+                                  "only for this service or job"},
+                                 {0}};
     int rest, code;
     if (service_client_begin(c, table, argc, argv, &rest, &code)) return code;
     ch.query.name = argv[rest];
     if (rest + 1 < argc) ch.query.machine = argv[rest + 1];
     int rc = volume_find(c, &ch.query, &ch.volume);
+    if (rc == 0 && ch.volume->replication) rc = side_find(&ch);
     if (rc == 0) rc = change_send(&ch, "choose");
-    if (rc == 0)
-        service_say(
-            c, "%s on %s: chosen; single copies and jobs run there, and unused directories of that name are set aside",
-            ch.volume->name, ch.volume->machine);
+    if (rc == 0) chosen_tell(&ch);
     return service_client_end(c, rc);
 }
 

@@ -66,9 +66,14 @@ static int arrival_tell(struct move *m, const VolumeRow *copy) {
     char time[32];
     line_close(m);
     if (m->client.o.output != OUTPUT_TABLE) print_row(&copy->base);
-    service_say(&m->client, "%s: moved to %s in %s; the old directory stays until conclave volume rm %s --machine %s",
-                copy->name, copy->machine, duration_text((int64_t)(clock_mono_ms() - m->begun_ms), time), copy->name,
-                m->source->machine);
+    (void)duration_text((int64_t)(clock_mono_ms() - m->begun_ms), time);
+    if (copy->replication)
+        service_say(&m->client, "%s: moved to %s in %s; %s has its secondary now", copy->name, copy->machine, time,
+                    m->source->machine);
+    else
+        service_say(&m->client,
+                    "%s: moved to %s in %s; the old directory stays until conclave volume rm %s --machine %s",
+                    copy->name, copy->machine, time, copy->name, m->source->machine);
     return 0;
 }
 
@@ -77,7 +82,8 @@ static int move_judge(struct move *m, const VolumeList *list) {
     if (copy) return arrival_tell(m, copy);
     if (!v || strcmp(v->state, "moving") != 0 || (m->id && v->move != m->id)) {
         line_close(m);
-        return err_set(&m->client.err, ERR_IO, "%.30s stays on %.30s: %s", m->source->name, m->source->machine,
+        return err_set(&m->client.err, ERR_IO, "%.30s stays on %.30s: %s", m->source->name,
+                       v ? v->machine : m->source->machine,
                        v && v->move_failure ? v->move_failure : "the move has ended early; see conclave volume ls");
     }
     if (v->copied_bytes)
@@ -121,7 +127,7 @@ static int move_begin(struct move *m, const char *machine, bool detach) {
     m->target_id = lookup_text(agent, "id");
     m->target = lookup_text(agent, "hostname");
     m->begun_ms = clock_mono_ms();
-    rc = volume_send(c, m->source, "move", "machine", m->target_id, &changed, &unsure);
+    rc = volume_send(c, m->source, "move", &(struct volume_body){.machine = m->target_id}, &changed, &unsure);
     if (rc == ERR_EXISTS && unsure) return move_follow(m); /* the first attempt may have moved it already */
     if (rc) return rc;
     m->id = changed->move;
@@ -135,7 +141,7 @@ static int move_begin(struct move *m, const char *machine, bool detach) {
 static int move_cancel(struct move *m) {
     Conclave__Catalog__VolumeChanged *changed = NULL;
     bool unsure = false;
-    int rc = volume_send(&m->client, m->source, "cancel", NULL, NULL, &changed, &unsure);
+    int rc = volume_send(&m->client, m->source, "cancel", NULL, &changed, &unsure);
     if (rc) return rc;
     if (m->client.o.output != OUTPUT_TABLE) print_row(&changed->base);
     service_say(&m->client,

@@ -166,7 +166,7 @@ static int volume_save(struct save *s) {
 }
 
 int volume_save_main(int argc, char **argv) {
-    static struct save s;
+    static struct save s = {.query.any_side = true}; /* A script that names a machine outlives a failover. */
     const struct flag table[] = {OPTION_FLAGS(s.client.o),
                                  VOLUME_FLAGS(s.query),
                                  {"live", FLAG_BOOL, &s.live, 0, 0, false, "",

@@ -35,6 +35,7 @@ static const char *users_cell(const void *row, char ret[CELL_BYTES]) {
 static const char *state_cell(const void *row, char ret[CELL_BYTES]) {
     const VolumeRow *v = row;
     char size[24];
+    if (v->moving_to && v->replication) return cell_printf(ret, "moving to %.40s", v->moving_to);
     if (v->moving_to) return cell_printf(ret, "moving to %.40s, %s", v->moving_to, size_text(v->copied_bytes, size));
     return cell_printf(ret, "%.20s%s", v->state, v->reachable ? "" : ", away");
 }
@@ -42,7 +43,20 @@ static const char *state_cell(const void *row, char ret[CELL_BYTES]) {
 /* Nobody measures a host path. */
 static const char *size_cell(const void *row, char ret[CELL_BYTES]) {
     const VolumeRow *v = row;
+    char used[24], size[24];
+    if (v->replication)
+        return cell_printf(ret, "%s of %s", size_text(v->bytes, used), size_text(v->replication->size, size));
     return *v->name == '/' ? NULL : size_text(v->bytes, ret);
+}
+
+static const char *secondary_cell(const void *row, char ret[CELL_BYTES]) {
+    const Conclave__Catalog__Replication *r = ((const VolumeRow *)row)->replication;
+    char percent[24] = "";
+    if (!r) return NULL;
+    if (r->has_synced_percent && !r->current)
+        (void)snprintf(percent, sizeof percent, " %" PRIu32 "%%", r->synced_percent);
+    if (!strcmp(r->state, "single")) return "none";
+    return cell_printf(ret, "%.64s, %.20s%s", r->secondary ? r->secondary : "none", r->state, percent);
 }
 
 static const char *note_cell(const void *row, char ret[CELL_BYTES]) {
@@ -54,6 +68,7 @@ static const char *note_cell(const void *row, char ret[CELL_BYTES]) {
 static const struct column columns[] = {
     {"VOLUME", .field = "name"},
     {"MACHINE", .field = "machine"},
+    {"SECONDARY", .cell = secondary_cell},
     {"STATE", .cell = state_cell},
     {"SIZE", .cell = size_cell},
     {"USERS", .cell = users_cell},
@@ -63,11 +78,26 @@ static const struct column columns[] = {
     {0},
 };
 
+/* Only a list with a replicated volume has the column of secondaries. */
+static void table_print(enum output output, const VolumeList *list) {
+    struct column shown[sizeof columns / sizeof *columns];
+    bool replicated = false;
+    size_t count = 0;
+    for (size_t i = 0; i < list->n_volumes; i++)
+        replicated |= list->volumes[i]->replication != NULL;
+    for (size_t i = 0; i < sizeof columns / sizeof *columns; i++)
+        if (replicated || columns[i].cell != secondary_cell) shown[count++] = columns[i];
+    list_print(output, shown, list->volumes, list->n_volumes, &list->base);
+}
+
 static void details_print(const struct service_client *c, const VolumeRow *v) {
     char state[CELL_BYTES], size_of[CELL_BYTES], user[USERS_BYTES], when[32];
     service_say(c, "%s on %s", v->name, v->machine);
     service_say(c, "  state      %s", state_cell(v, state));
     if (size_cell(v, size_of)) service_say(c, "  size       %s", size_of);
+    if (v->replication) service_say(c, "  secondary  %s", secondary_cell(v, state));
+    if (v->replication && v->replication->verified && !v->replication->differing_bytes)
+        service_say(c, "  compared   its last comparison has found both sides equal");
     service_say(c, "  role       %s", v->role);
     service_say(c, "  agent      %s", v->agent_id ? v->agent_id : "forgotten");
     service_say(c, "  created    %s", wall_text(v->created_wall_ms, when));
@@ -94,14 +124,14 @@ static int volumes_print(struct service_client *c, const struct volume_query *q,
         for (size_t i = 0; i < list->n_volumes; i++)
             details_print(c, list->volumes[i]);
     } else {
-        list_print(c->o.output, columns, list->volumes, list->n_volumes, &list->base);
+        table_print(c->o.output, list);
     }
     return 0;
 }
 
 static int list_main(int argc, char **argv, bool details) {
     static struct service_client c = {.shows_only = true};
-    struct volume_query q = {0};
+    struct volume_query q = {.any_side = true};
     const struct flag table[] = {OPTION_FLAGS(c.o),
                                  VOLUME_FLAGS(q),
                                  {"service", FLAG_STRING, &q.service, 1, SERVICE_NAME_MAX, false, "SERVICE",

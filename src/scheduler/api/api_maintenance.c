@@ -9,6 +9,7 @@
 #include "scheduler/api/maintenance.h"
 #include "scheduler/frameworks/inverse_offers.h"
 #include "scheduler/planner/placement.h"
+#include "scheduler/reader/volumes/replica_reasons.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/maintenance.h"
 #include "scheduler/state/sight.h"
@@ -42,6 +43,7 @@ static uint32_t staying_count(const struct state *state, const struct agent *age
         const struct slot *slot = t->in_slot && t->holds ? state_slot_of_task(state, t->number) : NULL;
         if (!slot || state_service(state, slot->service)->job) continue;
         const struct home home = placement_home(state, slot);
+        if (home.agent == agent && replica_hands_over(state, home.volume)) continue;
         count += home.kind > HOME_AT || home.agent == agent || state_version(state, slot->version)->parsed->global;
     }
     return count;

@@ -2,7 +2,7 @@
  * An event is one change that a command made, told for people. Events follow from the log alone, so every master finds
  * the same ones with the same ids. They are no part of the state. All of this directory is pure:
  *
- *   watch.c    finds the events of a command that was applied
+ *   watch.c    finds the events of a command that was applied, with replica_news.c for replicated volumes
  *   ring.c     keeps the newest ones
  *   query.c    says which ones a reader wants
  *   cursor.c   writes the lines of one reader */
@@ -95,6 +95,17 @@
     X(volume_chosen, false, "Volume $d on $h was chosen")                                                              \
     X(volume_set_aside, false, "Volume $d on $h was set aside")                                                        \
     X(volume_removing, false, "Volume $d on $h is being deleted")                                                      \
+    X(volume_converting, false, "Volume $d")                                                                           \
+    X(volume_conversion_failed, true, "Volume $d")                                                                     \
+    X(volume_replicated, false, "Volume $d on $h is replicated now")                                                   \
+    X(volume_plain, false, "Volume $d on $h is a plain one now")                                                       \
+    X(volume_secondary_changed, false, "Volume $d")                                                                    \
+    X(volume_current, false, "Volume $d")                                                                              \
+    X(volume_stale, true, "Volume $d")                                                                                 \
+    X(volume_waiting, true, "Volume $d")                                                                               \
+    X(volume_failed_over, true, "Volume $d")                                                                           \
+    X(volume_verified, false, "The two sides of volume $d are equal")                                                  \
+    X(volume_differs, true, "Volume $d")                                                                               \
     X(secret_set, false, "$d was set")                                                                                 \
     X(secret_removed, false, "$d was removed")                                                                         \
     X(reservation_added, false, "$h keeps $d")                                                                         \

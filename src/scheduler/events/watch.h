@@ -21,6 +21,7 @@ struct event_watch {
     char agent[EVENT_TEXT_MAX + 1], host[EVENT_TEXT_MAX + 1]; /* of an agent whose record the command may drop */
     char lock[EVENT_TEXT_MAX + 1];                            /* that the command frees; `host` has its machine */
     bool restored;                                            /* the command is the first of a new incarnation */
+    bool compared;                                            /* the command ends the comparison of a volume's sides */
     bool rebooted;       /* the command registers a known agent with another boot id */
     const char *stopped; /* why the planner has stopped the copy whose end the command reports, or NULL */
     const char *user;    /* who gave the command, or NULL */

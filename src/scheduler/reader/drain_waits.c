@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "scheduler/reader/misfits.h"
+#include "scheduler/reader/volumes/replica_reasons.h"
 #include "scheduler/state/services/service_steps.h"
 
 #define STATUS_ARENA (4u << 20)
@@ -57,6 +58,14 @@ static void turn_say(const struct state *state, const struct service *service, s
     SAY("; conclave why %s says more", service->name);
 }
 
+static void hand_over_say(const struct state *state, const struct volume *v, struct buf *ret) {
+    if (replica_hands_over(state, v) || (v->syncing && !v->secondary_current))
+        SAY("leaves when the secondary of %s on %.64s %s", v->name, volume_secondary_machine(state, v),
+            v->secondary_current ? "has become the primary" : "has caught up");
+    else
+        SAY("stays with its volume, whose secondary cannot take over now; see conclave volume show %s", v->name);
+}
+
 static void copy_say(const struct view *view, const struct task *task, const struct slot *slot, bool search,
                      struct buf *ret) {
     const struct state *state = view->state;
@@ -75,6 +84,8 @@ static void copy_say(const struct view *view, const struct task *task, const str
             "files, "
             "run conclave volume rm %.200s, name the new machine in a constraint, and run conclave up",
             home.volume->name, home.volume->name);
+    else if (home.agent == agent && home.volume && volume_replicated(home.volume) && !agent->keep_copies)
+        hand_over_say(state, home.volume, ret);
     else if (home.kind > HOME_AT || home.agent == agent)
         SAY("%s", agent->move_volumes ? "leaves when its volume is moved"
                                       : "stays with its volume; --move-volumes takes both along");

@@ -9,6 +9,7 @@
 #include "scheduler/planner/groups.h"
 #include "scheduler/planner/sharing.h"
 #include "scheduler/state/drain.h"
+#include "scheduler/state/services/locks.h"
 #include "wire/resources_reserved.h"
 #include "wire/resources_use.h"
 
@@ -92,10 +93,23 @@ enum misfit misfit_promised(const struct view *view, const struct version *versi
                       &version->policy.need);
 }
 
-static struct placement refine(struct placement why, const struct agent *agent) {
+struct placement misfit_refined(struct placement why, const struct agent *agent) {
     if (agent->shutdown_wall_ms && (why.misfit == MISFIT_UNREACHABLE || why.misfit == MISFIT_NOT_READY))
         why.misfit = MISFIT_SHUT_DOWN;
     if (!why.what) why.what = "";
+    bool is_recent = agent->capabilities & CAPABILITY_HOLDS_LEASES; /* The same release has brought both. */
+    if (why.misfit == MISFIT_TOO_OLD && is_recent && !strcmp(why.what, "replicate a volume"))
+        why.misfit = MISFIT_NO_DRBD;
+    return why;
+}
+
+static struct placement obstacle_refined(struct placement why, struct obstacle obstacle) {
+    if (obstacle.kind == OBSTACLE_SECONDARY) why.misfit = MISFIT_SECONDARY;
+    if (obstacle.kind == OBSTACLE_DISK_LIMIT)
+        return (struct placement){MISFIT_NO_REPLICA,
+                                  "x-size would pass the role's limit of disk; see conclave role ls"};
+    if (obstacle.kind == OBSTACLE_REPLICATED_MAX)
+        return (struct placement){MISFIT_NO_REPLICA, "the cluster has as many replicated volumes as it may"};
     return why;
 }
 
@@ -103,7 +117,8 @@ struct placement misfit_of(const struct view *view, const struct version *versio
     bool ready = !view->soft->current || soft_agent(view->soft, agent->number)->offerable;
     struct placement why = placement_judge(view->state, version, agent, ready, NULL);
     if (why.misfit == MISFIT_NONE) why.misfit = misfit_promised(view, version, agent);
-    return refine(why, agent);
+    if (why.misfit == MISFIT_VOLUME) why = obstacle_refined(why, volumes_obstacle(view->state, version, agent));
+    return misfit_refined(why, agent);
 }
 
 struct placement misfit_of_batch(const struct view *view, const struct batch *batch, const struct agent *agent) {
@@ -113,7 +128,7 @@ struct placement misfit_of_batch(const struct view *view, const struct batch *ba
         why.misfit = MISFIT_HELD;
     if (why.misfit == MISFIT_NONE && soft->slots_reserved_for)
         why.misfit = kept_judge(soft, agent, batch_role(view->state, batch), &batch->policy.need);
-    return refine(why, agent);
+    return misfit_refined(why, agent);
 }
 
 static struct placement judge(const struct view *view, const struct misfits *m, struct groups *groups,

@@ -39,6 +39,8 @@ void misfit_machine_write(struct json_writer *w, const struct view *view, const 
 /* Returns what is said of one such machine: "is drained". The placement's `what` follows it. */
 const char *misfit_words(enum misfit misfit, const struct agent *agent);
 
+/* Gives a verdict of placement.h the kind by which people are told of it, and a `what` that is not NULL. */
+struct placement misfit_refined(struct placement why, const struct agent *agent);
 /* Judges one machine, with what only the leader knows. */
 struct placement misfit_of(const struct view *view, const struct version *version, const struct agent *agent);
 struct placement misfit_of_batch(const struct view *view, const struct batch *batch, const struct agent *agent);

@@ -11,6 +11,7 @@
 #include "conclave/admin.pb-c.h"
 #include "mesos/v1/mesos.pb-c.h"
 #include "scheduler/reader/drain_waits.h"
+#include "scheduler/reader/volumes/replica_reasons.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/maintenance.h"
 #include "wire/arena.h"
@@ -83,6 +84,7 @@ static void staying_list(const struct state *state, const struct agent *a, struc
             state_service(state, slot->service)->job)
             continue;
         const struct home home = placement_home(state, slot);
+        if (home.agent == a && !a->keep_copies && replica_hands_over(state, home.volume)) continue;
         if (home.kind > HOME_AT || home.agent == a) row->staying[row->n_staying++] = t->id;
     }
 }

@@ -8,6 +8,7 @@
 #include "scheduler/api/answer.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/reader/misfits.h"
+#include "scheduler/state/volumes/replicas.h"
 #include "wire/json.h"
 
 #define LIST_DEFAULT 1000
@@ -70,6 +71,7 @@ static void move_serve(const struct call *call, const struct volume *volume, con
     struct placement why = {MISFIT_NONE, NULL};
     if (volume_movable(volume) && volume_agent(state, volume) != target)
         why = placement_of_volume(state, volume, target, ready, &service);
+    if (service) why = misfit_refined(why, target);
     if (service)
         call_reply_format(call, 409, "%s could not run on %.64s, which %s%.100s: choose another machine", service->name,
                           target->hostname, misfit_words(why.misfit, target), why.what ? why.what : "");
@@ -78,6 +80,10 @@ static void move_serve(const struct call *call, const struct volume *volume, con
                           misfit_words(why.misfit, target));
     else
         propose(call, volume, COMMAND(volume_move, .volume = volume->number, .agent_id = target->id));
+}
+
+static bool is_secondary(const Conclave__Catalog__VolumeChange *body) {
+    return body->side && !strcmp(body->side, "secondary");
 }
 
 static int body_read(const struct call *call, const char *verb, Conclave__Catalog__VolumeChange *ret, struct err *err) {
@@ -91,13 +97,15 @@ static int body_read(const struct call *call, const char *verb, Conclave__Catalo
     if ((ret->machine != NULL) != !strcmp(verb, "move"))
         return err_set(err, ERR_INVALID, "machine: move needs it, and nothing else takes it");
     if (ret->service && strcmp(verb, "choose") != 0) return err_set(err, ERR_INVALID, "service: only choose takes it");
+    if (ret->side && (strcmp(verb, "choose") != 0 || (strcmp(ret->side, "primary") != 0 && !is_secondary(ret))))
+        return err_set(err, ERR_INVALID, "side: only choose takes it, as primary or secondary");
     return 0;
 }
 
-/* An operator may move anybody's volume, as a drain does. What can lose data is for the role's owners. */
+/* An operator may move anybody's volume, as a drain does, and compare its sides. What can lose data is for the role's owners. */
 static bool may_change(const struct caller *caller, const struct volume *volume, const char *verb) {
-    bool moves = !strcmp(verb, "move") || !strcmp(verb, "cancel");
-    return caller_may(caller, moves ? RIGHT_OPERATE : RIGHT_ADMIN) || caller_runs(caller, volume->role, NULL);
+    bool is_safe = !strcmp(verb, "move") || !strcmp(verb, "cancel") || !strcmp(verb, "verify");
+    return caller_may(caller, is_safe ? RIGHT_OPERATE : RIGHT_ADMIN) || caller_runs(caller, volume->role, NULL);
 }
 
 static void change_serve(const struct call *call, const struct volume *volume, const char *verb) {
@@ -116,12 +124,19 @@ static void change_serve(const struct call *call, const struct volume *volume, c
     else if (!strcmp(verb, "cancel"))
         propose(call, volume,
                 COMMAND(volume_stay, .volume = number, .move = volume->move, .why = (char *)"it was cancelled"));
+    else if (!volume_replicated(volume) && (is_secondary(&body) || !strcmp(verb, "verify")))
+        call_reply_format(call, 409, "%.100s is not replicated, so it has no secondary", volume->name);
+    else if (!strcmp(verb, "verify"))
+        propose(call, volume,
+                COMMAND(replica_step, .volume = number, .epoch = volume->epoch, .what = REPLICA_STEP(VERIFY)));
     else if (!strcmp(verb, "choose"))
-        propose(call, volume, COMMAND(volume_choose, .volume = number, .service = body.service));
+        propose(call, volume,
+                COMMAND(volume_choose, .volume = number, .service = body.service, .has_secondary = is_secondary(&body),
+                        .secondary = is_secondary(&body)));
     else if (!strcmp(verb, "abandon"))
         propose(call, volume, COMMAND(volume_abandon, .volume = number));
     else
-        call_reply_text(call, 404, "There is no such change: POST to move, cancel, choose or abandon");
+        call_reply_text(call, 404, "There is no such change: POST to move, cancel, choose, abandon or verify");
 }
 
 void admin_volumes(struct call *call) {

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "scheduler/api/volumes/replica_advice.h"
 #include "scheduler/api/volumes/volume_users.h"
 #include "scheduler/planner/sharing.h"
 #include "scheduler/reader/volumes/volume_reasons.h"
@@ -48,8 +49,7 @@ static const struct service *stranger_among(const struct request *w, const struc
     return NULL;
 }
 
-#define NOTE(...)                                                                                                      \
-    (ret->count < VOLUME_NOTES_MAX ? (void)snprintf(ret->texts[ret->count++], VOLUME_NOTE_BYTES, __VA_ARGS__) : (void)0)
+#define NOTE(...) VOLUME_NOTE(ret, __VA_ARGS__)
 
 /* A cache lies where a kept volume of its name would, and its copies go anywhere. A file changes one at a time. */
 static int caches_check(const struct request *w, struct err *err) {
@@ -232,6 +232,8 @@ static int request_check(const struct request *w, struct volume_notes *ret, stru
     const struct policy *policy = &w->policy;
     int rc = caches_check(w, err);
     if (ret && w->known) left_note(w, ret);
+    const struct version *stored = w->known ? state_version(w->state, w->known->version) : NULL;
+    if (ret) replica_notes_add(&(struct replica_request){w->state, w->role, w->spec, policy, stored}, ret);
     for (uint32_t i = 0; rc == 0 && i < policy->mount_count; i++) {
         if (policy->mounts[i].writes)
             rc = writers_check(w, policy->mounts[i].name, ret, err);
@@ -381,4 +383,5 @@ void volume_alarms(const struct state *state, struct alarms *ret) {
     if (state_volume_count(state) == 0) return;
     split_alarms(state, ret);
     held_alarms(state, ret);
+    replicated_volume_alarms(state, ret);
 }

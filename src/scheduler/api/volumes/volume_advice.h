@@ -15,6 +15,12 @@ struct volume_notes {
     char texts[VOLUME_NOTES_MAX][VOLUME_NOTE_BYTES];
 };
 
+/* Adds a note in the manner of printf, unless there are enough. */
+#define VOLUME_NOTE(notes, ...)                                                                                        \
+    ((notes)->count < VOLUME_NOTES_MAX                                                                                 \
+         ? (void)snprintf((notes)->texts[(notes)->count++], VOLUME_NOTE_BYTES, __VA_ARGS__)                            \
+         : (void)0)
+
 /* ERR_EXISTS with the ways out, if another file's service writes a volume of that name and planner/sharing.h has no
  * place for this one, or if one name would be both a cache and a kept volume. */
 int volume_put_check(const struct state *state, Conclave__Log__ServicePut *put, struct volume_notes *ret,

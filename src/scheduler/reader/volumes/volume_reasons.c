@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "scheduler/reader/misfits.h"
+#include "scheduler/reader/volumes/replica_reasons.h"
 
 #define SAY(...) (ret ? (void)buf_printf(ret, __VA_ARGS__) : (void)0)
 
@@ -58,11 +59,23 @@ static bool path_say(const struct agent *agent, struct buf *ret) {
     return away;
 }
 
+static bool is_wanted_replicated(const struct state *state, const struct volume *v) {
+    for (const struct claim *claim = NULL; (claim = volume_claim_after(v, claim));) {
+        const struct slot *slot = state_slot(state, claim->slot);
+        const struct spec_mount *mount =
+            slot ? policy_mount(&state_version(state, slot->version)->policy, v->name) : NULL;
+        if (mount && mount->replicated_bytes) return true;
+    }
+    return false;
+}
+
 static bool kept_say(const struct state *state, const struct volume *v, struct buf *ret) {
     const struct agent *agent = volume_agent(state, v);
     const struct volume *other;
     if (volume_persistent(v)) return persistent_say(agent, v, ret);
     if (volume_is_path(v)) return path_say(agent, ret);
+    if (volume_replicated(v) && (v->unconfirmed || (!volume_broken(v) && !volume_split_from(v))))
+        return replica_say(state, v, ret);
     if (!agent || agent->status != AGENT_ACTIVE) {
         SAY("Its machine %s. Its copies wait for it, unless conclave volume abandon lets them start empty.",
             agent && !agent_given_up(agent) ? "is unreachable" : "was given up");
@@ -82,6 +95,9 @@ static bool kept_say(const struct state *state, const struct volume *v, struct b
             "counts, and conclave volume rm deletes one.",
             volume_machine(state, other));
         return other->holders > 0;
+    } else if (*v->trouble) {
+        SAY("It could not be made replicated, so it stays plain: %s.", v->trouble);
+        return is_wanted_replicated(state, v);
     } else {
         if (*v->failure) SAY("Its last move ended early, so it stays here: %s.", v->failure);
         return false;
@@ -95,6 +111,7 @@ bool volume_say(const struct state *state, const struct volume *v, struct buf *r
     case VOLUME_KEPT:
         return kept_say(state, v, ret);
     case VOLUME_MOVING:
+        if (volume_replicated(v)) return replica_say(state, v, ret);
         task = volume_task_after(state, v, NULL);
         SAY("It is being moved to %.64s%s%s%s.", target_of(state, v), task ? ", as soon as " : "", task ? task->id : "",
             task ? " has ended" : "");
@@ -129,6 +146,17 @@ static enum home_wait obstacle_say(const struct state *state, struct obstacle ob
         SAY("the state has no space for another volume; conclave volume rm deletes one");
     } else if (obstacle.kind == OBSTACLE_QUOTA) {
         SAY("its role may have no more volumes; conclave volume rm deletes one");
+    } else if (obstacle.kind == OBSTACLE_DISK_LIMIT) {
+        SAY("the x-size of its volumes would pass the role's limit of disk; conclave role set raises that");
+    } else if (obstacle.kind == OBSTACLE_REPLICATED_MAX) {
+        SAY("the cluster has %d replicated volumes, and may have no more; conclave volume rm deletes one",
+            STATE_REPLICATED_MAX);
+    } else if (obstacle.kind == OBSTACLE_SECONDARY) {
+        SAY("it has only the secondary of %s; conclave volume move brings the primary from %.64s", v->name,
+            volume_machine(state, v));
+    } else if (obstacle.kind == OBSTACLE_UNCONFIRMED) {
+        SAY("the masters were restored, and the sides of %s have still to report; conclave volume show %s says more",
+            v->name, v->name);
     } else if (obstacle.kind == OBSTACLE_PERSISTENT) {
         SAY("%s is a framework's persistent volume; give the service's volume another name", v->name);
     } else if (obstacle.kind == OBSTACLE_UNSEALED) {
@@ -162,13 +190,15 @@ static enum home_wait misfit_say(const struct state *state, const struct slot *s
     const char *name = home->volume ? home->volume->name : NULL;
     const struct volume *spare;
     bool shut_down = home->agent && home->agent->shutdown_wall_ms;
-    if (shut_down && why.misfit == MISFIT_NOT_READY) why.misfit = MISFIT_SHUT_DOWN;
+    if (home->agent && why.misfit != MISFIT_UNREACHABLE) why = misfit_refined(why, home->agent);
     switch (why.misfit) {
     case MISFIT_UNREACHABLE:
         SAY("it %s; ", !home->agent || agent_given_up(home->agent) ? "was given up"
                        : shut_down                                 ? "is shut down"
                                                                    : "is unreachable");
-        if (name && (spare = spare_of(state, home->volume)))
+        if (name && volume_replicated(home->volume))
+            SAY("conclave volume show %s says why it has not failed over", name);
+        else if (name && (spare = spare_of(state, home->volume)))
             SAY("if it never returns, conclave volume choose %s %.64s takes the directory there", name,
                 volume_machine(state, spare));
         else if (name)
@@ -178,11 +208,18 @@ static enum home_wait misfit_say(const struct state *state, const struct slot *s
         return HOME_WAIT_STUCK;
     case MISFIT_TOO_OLD:
         CHECK(home->agent);
+        if (agent_keeps_volumes(home->agent)) {
+            SAY("its agent (%.40s) is too old to %.100s; upgrade it", home->agent->version, why.what);
+            return HOME_WAIT_STUCK;
+        }
         if (!agent_too_old_for_volumes(state, home->agent)) {
             SAY("its agent has still to report its volumes");
             return HOME_WAIT_PASSES;
         }
         SAY("its agent (%.40s) is too old to keep volumes; upgrade it", home->agent->version);
+        return HOME_WAIT_STUCK;
+    case MISFIT_NO_DRBD:
+        SAY("it cannot replicate a volume; install drbd-utils there, with a kernel that has the module drbd");
         return HOME_WAIT_STUCK;
     case MISFIT_VOLUME:
         return obstacle_say(state, volumes_obstacle(state, state_version(state, slot->version), home->agent), ret);

@@ -8,7 +8,7 @@
 
 /* Returns the host name of the volume's agent, also of one that the cluster has forgotten. */
 const char *volume_machine(const struct state *state, const struct volume *volume);
-/* Appends a sentence, or nothing if all is well. True: somebody should look at the volume. */
+/* Appends a sentence, or nothing if all is well. True: somebody should look at the volume. `ret` may be NULL. */
 bool volume_say(const struct state *state, const struct volume *volume, struct buf *ret);
 /* Returns another current volume of the same name if this one has no claim while that one has, or if neither has. */
 const struct volume *volume_split_from(const struct volume *volume);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "scheduler/reader/reservation_rows.h"
+#include "scheduler/reader/volumes/replica_reasons.h"
 #include "scheduler/reader/volumes/volume_reasons.h"
 #include "scheduler/state/volumes/host_paths.h"
 #include "wire/prometheus.h"
@@ -76,6 +77,22 @@ static void users_write(struct json_writer *w, const struct state *state, const 
 
 /* ---- rows ---- */
 
+static void replication_write(struct json_writer *w, const struct state *state, const struct volume *v) {
+    const struct agent *secondary = volume_secondary(state, v);
+    member_object(w, "replication");
+    member_u64(w, "size", v->size);
+    member_u64(w, "epoch", v->epoch);
+    member_string(w, "state", replication_state_name(v));
+    member_bool(w, "current", v->secondary_current);
+    if (secondary) member_string(w, "secondary", secondary->hostname);
+    if (secondary) member_string(w, "secondary_agent_id", secondary->id);
+    if (v->syncing) member_u64(w, "synced_percent", v->synced_percent);
+    if (v->verify) member_u64(w, "verify", v->verify);
+    if (v->verified) member_u64(w, "verified", v->verified);
+    if (v->verified) member_u64(w, "differing_bytes", v->differing);
+    json_end_object(w);
+}
+
 static void row_write(struct json_writer *w, const struct state *state, const struct volume *v) {
     const struct agent *agent = volume_agent(state, v);
     const struct agent *target = v->phase == VOLUME_MOVING ? state_agent_by_uuid(state, v->target) : NULL;
@@ -98,6 +115,7 @@ static void row_write(struct json_writer *w, const struct state *state, const st
     member_u64(w, "created_wall_ms", v->created_wall_ms);
     users_write(w, state, v);
     persistent_write(w, state, v);
+    if (volume_replicated(v)) replication_write(w, state, v);
     if (v->move) member_u64(w, "move", v->move);
     if (target) member_string(w, "moving_to", target->hostname);
     if (target) member_u64(w, "copied_bytes", v->copied);
@@ -123,7 +141,8 @@ static bool is_of_source(const struct volume *volume, const char *source) {
 }
 
 static bool is_on(const struct state *state, const struct volume *volume, const char *machine) {
-    const struct agent *agent = volume_agent(state, volume);
+    const struct agent *agent = volume_agent(state, volume), *secondary = volume_secondary(state, volume);
+    if (secondary && match_agent(secondary, machine) >= MATCH_HOST) return true;
     return agent ? match_agent(agent, machine) >= MATCH_HOST : strcmp(volume->machine, machine) == 0;
 }
 
@@ -131,7 +150,8 @@ static bool is_asked(const struct question *q, const struct view *view, const st
     return (!*q->volume || strcmp(q->volume, v->name) == 0) && (!*q->role || strcmp(q->role, v->role) == 0) &&
            caller_sees_role(view->caller, v->role) && (!q->by_agent || is_on(view->state, v, q->agent)) &&
            (!*q->service || is_used_by(view->state, v, q->service)) && (!*q->source || is_of_source(v, q->source)) &&
-           (question_finds(q, v->name) || question_finds(q, volume_machine(view->state, v)));
+           (question_finds(q, v->name) || question_finds(q, volume_machine(view->state, v)) ||
+            (volume_secondary(view->state, v) && question_finds(q, volume_secondary_machine(view->state, v))));
 }
 
 static int volume_order(const void *left, const void *right) {
@@ -174,32 +194,69 @@ static void label_append(struct buf *ret, const char *key, const char *value) {
     (void)buf_append_str(ret, "\",");
 }
 
+static double bytes_of(const struct state *state, const struct volume *v) {
+    (void)state;
+    return (double)v->bytes;
+}
+
+static double trouble_of(const struct state *state, const struct volume *v) {
+    return volume_say(state, v, NULL);
+}
+
+static double size_of(const struct state *state, const struct volume *v) {
+    (void)state;
+    return (double)v->size;
+}
+
+static double current_of(const struct state *state, const struct volume *v) {
+    (void)state;
+    return v->secondary_current;
+}
+
+static double synced_of(const struct state *state, const struct volume *v) {
+    (void)state;
+    return v->secondary_current ? 1 : v->syncing ? v->synced_percent / 100.0 : 0;
+}
+
+struct gauge {
+    const char *name, *help;
+    double (*value)(const struct state *state, const struct volume *volume);
+    bool of_replicated;
+};
+
 /* Two agents may have one host name, so the number keeps the series apart. */
-static void gauge_write(struct json_writer *w, const struct view *view, const char *name, const char *help, bool size) {
+static void gauge_write(struct json_writer *w, const struct view *view, const struct gauge *gauge) {
+    const struct state *state = view->state;
+    const struct volume *(*next)(const struct state *, uint64_t) =
+        gauge->of_replicated ? state_replicated_next : state_volume_next;
     const char *type = "gauge";
-    struct buf series, reason;
-    buf_init(&series, (size_t)4 * STATE_TEXT_MAX);
-    buf_init(&reason, REASON_BYTES);
-    for (const struct volume *v = NULL;
-         view_goes_on(view, w) && (v = state_volume_next(view->state, v ? v->number : 0));) {
+    struct buf series;
+    buf_init(&series, (size_t)5 * STATE_TEXT_MAX);
+    for (const struct volume *v = NULL; view_goes_on(view, w) && (v = next(state, v ? v->number : 0));) {
+        const struct agent *secondary = volume_secondary(state, v);
         if (!caller_sees_role(view->caller, v->role)) continue;
         buf_clear(&series);
-        buf_clear(&reason);
-        (void)buf_printf(&series, "%s{", name);
+        (void)buf_printf(&series, "%s{", gauge->name);
         label_append(&series, "volume", v->name);
         label_append(&series, "role", v->role);
-        label_append(&series, "machine", volume_machine(view->state, v));
+        label_append(&series, "machine", volume_machine(state, v));
+        if (gauge->of_replicated) label_append(&series, "secondary", secondary ? secondary->hostname : "");
         if (buf_printf(&series, "number=\"%" PRIu64 "\"}%c", v->number, '\0')) continue;
-        prometheus_put(w->out, (const char *)series.data, type, help,
-                       size ? (double)v->bytes : volume_say(view->state, v, &reason));
+        prometheus_put(w->out, (const char *)series.data, type, gauge->help, gauge->value(state, v));
         type = NULL;
     }
     buf_done(&series);
-    buf_done(&reason);
 }
 
 void volume_metrics_write(struct json_writer *w, const struct view *view) {
-    gauge_write(w, view, "conclave_volume_bytes", "that a volume takes on its disk", true);
-    gauge_write(w, view, "conclave_volume_trouble", "1 if somebody should look at it; conclave volume show says why",
-                false);
+    static const struct gauge gauges[] = {
+        {"conclave_volume_bytes", "that a volume takes on its disk", bytes_of, false},
+        {"conclave_volume_trouble", "1 if somebody should look at it; conclave volume show says why", trouble_of,
+         false},
+        {"conclave_replicated_size_bytes", "the x-size of a replicated volume", size_of, true},
+        {"conclave_replicated_current", "1 if its secondary has every synced write", current_of, true},
+        {"conclave_replicated_synced_ratio", "how much of a resync is done; 1 while it is current", synced_of, true},
+    };
+    for (size_t i = 0; i < sizeof gauges / sizeof *gauges; i++)
+        gauge_write(w, view, &gauges[i]);
 }

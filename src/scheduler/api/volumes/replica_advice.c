@@ -1,0 +1,170 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/api/volumes/replica_advice.h"
+
+#include <stdio.h>
+
+#include "base/check.h"
+#include "scheduler/reader/volumes/replica_reasons.h"
+#include "scheduler/reader/volumes/volume_reasons.h"
+#include "scheduler/state/constraints.h"
+#include "services/spec/spec_replicas.h"
+
+#define LISTED_MAX 8 /* alarms of one kind */
+#define INSTALL    "install drbd-utils, with a kernel that has the module drbd,"
+
+#define NOTE(...) VOLUME_NOTE(ret, __VA_ARGS__)
+
+/* ---- a put ---- */
+
+struct machines {
+    unsigned capable, allowed; /* that replicate; those of them that the constraints allow */
+    bool share_kernel;
+};
+
+static struct machines machines_count(const struct replica_request *w) {
+    struct machines ret = {0};
+    for (const struct agent *a = NULL; ret.allowed < 2 && (a = state_agent_next(w->state, a ? a->number : 0));) {
+        if (agent_given_up(a)) continue;
+        ret.share_kernel |= (a->capabilities & CAPABILITY_SHARES_KERNEL) != 0;
+        if (!agent_replicates(a) || a->ephemeral) continue;
+        ret.capable++;
+        ret.allowed += !constraints_unmet(w->spec, a, scalar_is_decimal);
+    }
+    return ret;
+}
+
+/* Returns a current volume of the name, and a replicated one if there is any; or NULL. */
+static const struct volume *volume_named(const struct replica_request *w, const char *name) {
+    const struct volume_list *family = state_family(w->state, w->role, name);
+    const struct volume *found = NULL;
+    for (const struct volume *v = NULL; (v = family_after(family, v));)
+        if (volume_current(v) && (!found || volume_replicated(v))) found = v;
+    return found;
+}
+
+static void change_note(const struct replica_request *w, const struct spec_mount *mount, struct volume_notes *ret) {
+    const struct volume *v = volume_named(w, mount->name);
+    char size[REPLICA_SIZE_TEXT], wanted[REPLICA_SIZE_TEXT];
+    if (!v || !mount->writes) return;
+    if (mount->unreplicated && volume_replicated(v))
+        NOTE("the volume %.60s becomes plain again: its users are stopped while its files are copied on %.64s, and its "
+             "secondary is deleted",
+             v->name, volume_machine(w->state, v));
+    if (!mount->replicated_bytes) return;
+    (void)replica_size_text(mount->replicated_bytes, wanted);
+    if (!volume_replicated(v) && v->bytes > mount->replicated_bytes)
+        NOTE("the volume %.60s has %s of files, which do not fit into its x-size of %s; raise that", v->name,
+             replica_size_text(v->bytes, size), wanted);
+    else if (!volume_replicated(v))
+        NOTE("the volume %.60s becomes replicated: its users are stopped while its files are copied into a new device "
+             "of %s on %.64s",
+             v->name, wanted, volume_machine(w->state, v));
+    else if (v->size > mount->replicated_bytes)
+        NOTE("the volume %.60s keeps its size of %s, because a volume never shrinks", v->name,
+             replica_size_text(v->size, size));
+    else if (v->size < mount->replicated_bytes)
+        NOTE("the volume %.60s grows from %s to %s, which cannot be undone", v->name, replica_size_text(v->size, size),
+             wanted);
+}
+
+static bool is_plain_companion(const struct replica_request *w, const struct spec_mount *mount) {
+    const struct volume *v = volume_named(w, mount->name);
+    return mount->writes && !mount->replicated_bytes && (mount->unreplicated || !v || !volume_replicated(v));
+}
+
+static void companions_note(const struct replica_request *w, const char *name, struct volume_notes *ret) {
+    struct policy all;
+    const struct spec_mount *m = NULL;
+    CHECK(spec_read(w->spec, &all, NULL) == 0);
+    if (w->spec->stack && w->stored) policy_image_volumes_add(&all, w->spec, w->stored->image_volumes);
+    if (w->spec->stack) policy_paths_add(&all, w->spec, true, w->stored ? w->stored->remote_paths : "");
+    for (uint32_t i = 0; !m && i < all.mount_count; i++)
+        if (is_plain_companion(w, &all.mounts[i])) m = &all.mounts[i];
+    if (m && is_host_path(m->name))
+        NOTE("%.60s cannot fail over, because the service also writes the host path %.100s; use a replicated volume "
+             "instead, or list the path in x-shared-paths",
+             name, m->name);
+    else if (m && !policy_mount(w->policy, m->name))
+        NOTE("%.60s cannot fail over, because the image's VOLUME has made the plain volume %.100s; mount a replicated "
+             "volume or a tmpfs at that path",
+             name, m->name);
+    else if (m)
+        NOTE("%.60s cannot fail over, because the service also writes the plain volume %.100s; give that "
+             "x-replicated: true, or x-keep: false if it may be lost",
+             name, m->name);
+    policy_done(&all);
+}
+
+void replica_notes_add(const struct replica_request *w, struct volume_notes *ret) {
+    const struct policy *policy = w->policy;
+    const char *name = NULL;
+    if (!w->spec->n_replicated) return;
+    for (uint32_t i = 0; !name && i < policy->mount_count; i++)
+        if (policy->mounts[i].replicated_bytes && policy->mounts[i].writes) name = policy->mounts[i].name;
+    const struct machines machines = machines_count(w);
+    if (name && machines.share_kernel && !machines.capable) {
+        NOTE("the agents share one kernel, so %.60s is a plain volume here, and does not fail over", name);
+        return;
+    }
+    if (name && !machines.capable)
+        NOTE("no machine can replicate the volume %.60s, so no copy starts: " INSTALL " on at least two", name);
+    else if (name && machines.capable == 1)
+        NOTE("only one machine can replicate the volume %.60s, so it gets no secondary: " INSTALL " on another", name);
+    else if (name && machines.allowed < 2)
+        NOTE("%.60s cannot fail over, because the constraints allow fewer than two of the machines that replicate",
+             name);
+    for (uint32_t i = 0; i < policy->mount_count; i++)
+        change_note(w, &policy->mounts[i], ret);
+    if (name) companions_note(w, name, ret);
+    if (name && policy->restart.condition == RESTART_NONE && !w->spec->schedule)
+        NOTE("after a failover of %.60s no copy starts, because the restart policy allows none; use restart: always",
+             name);
+}
+
+/* ---- alarms ---- */
+
+static void waiting_alarm(const struct state *state, const struct volume *v, struct alarms *ret) {
+    static const char next[] = "start that machine's agent; conclave volume show says what conclave volume choose "
+                               "would risk if it never returns";
+    if (v->unconfirmed)
+        alarms_add(ret, "VOLUME_WAITS", 0, next,
+                   "no copy starts on the volume %.40s until %.40s%s%.40s reported to the restored masters", v->name,
+                   volume_machine(state, v), uuid_is_set(v->secondary) ? " and " : " has",
+                   uuid_is_set(v->secondary) ? volume_secondary_machine(state, v) : "");
+    else
+        alarms_add(ret, "VOLUME_WAITS", 0, next,
+                   "the volume %.60s waits for its secondary on %.40s, which may have writes that %.40s lacks", v->name,
+                   volume_secondary_machine(state, v), volume_machine(state, v));
+}
+
+static bool is_catching_up(const struct state *state, const struct volume *v) {
+    const struct agent *agent = volume_agent(state, v);
+    return (v->syncing || v->stage == STAGE_FILLING) && !*v->trouble && agent && agent->status == AGENT_ACTIVE;
+}
+
+static void one_copy_alarm(const struct state *state, const struct volume *v, struct alarms *ret) {
+    char cause[100] = "it has no secondary";
+    bool passes = is_catching_up(state, v);
+    if (v->stage == STAGE_FILLING)
+        (void)snprintf(cause, sizeof cause, "it is still being made replicated");
+    else if (uuid_is_set(v->secondary))
+        (void)snprintf(cause, sizeof cause, "its secondary on %.40s is %s", volume_secondary_machine(state, v),
+                       passes ? "catching up" : "stale");
+    alarms_add(ret, "VOLUME_ONE_COPY", 0,
+               passes ? "keep that machine running; conclave volume ls shows the progress"
+                      : "conclave volume show says what the secondary waits for",
+               "only %.40s has all data of the volume %.60s: %s", volume_machine(state, v), v->name, cause);
+    if (passes) alarms_last_only_warns(ret);
+}
+
+void replicated_volume_alarms(const struct state *state, struct alarms *ret) {
+    unsigned waiting = 0, alone[2] = {0}; /* Warnings must not take the places of alarms. */
+    for (const struct volume *v = NULL; (v = state_replicated_after(state, v));) {
+        if (v->phase > VOLUME_MOVING) continue;
+        if (v->unconfirmed || v->waits) {
+            if (waiting++ < LISTED_MAX) waiting_alarm(state, v, ret);
+        } else if (!v->secondary_current && v->stage != STAGE_EMPTYING) {
+            if (alone[is_catching_up(state, v)]++ < LISTED_MAX) one_copy_alarm(state, v, ret);
+        }
+    }
+}
