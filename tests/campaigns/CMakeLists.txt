@@ -2,7 +2,7 @@
 add_executable(campaign_task task.c)
 target_link_libraries(campaign_task PRIVATE conclave_options)
 set_target_properties(campaign_task PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
-foreach(name services jobs updates volumes moves batches exclusive)
+foreach(name services jobs updates volumes moves batches exclusive replicated)
   add_test(NAME campaign_${name} COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/campaign.py" ${name} --short)
   set_tests_properties(campaign_${name} PROPERTIES LABELS integration TIMEOUT 480 SKIP_RETURN_CODE 77
     ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>")

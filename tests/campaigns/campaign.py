@@ -28,6 +28,7 @@ import exclusive  # noqa: E402
 import jobs  # noqa: E402
 import moves  # noqa: E402
 import postgres  # noqa: E402
+import replicated  # noqa: E402
 import services  # noqa: E402
 import updates  # noqa: E402
 import volumes  # noqa: E402
@@ -36,7 +37,7 @@ from cluster import BINARY, TOP  # noqa: E402
 from enclosed import enclose, groups  # noqa: E402
 
 CAMPAIGNS = {"services": services, "jobs": jobs, "updates": updates, "volumes": volumes, "moves": moves, "convert": convert,
-             "batches": batches, "exclusive": exclusive}
+             "batches": batches, "exclusive": exclusive, "replicated": replicated}
 OF_A_DATABASE = ("volumes", "moves")
 RUNS = TOP / "build" / "campaigns"
 
@@ -85,7 +86,7 @@ def part_run(options, name: str) -> dict:
 
 def fingerprint(options) -> str:
     digest = hashlib.sha256(f"{os.environ.get('CONCLAVE_MUTANT', '')}{dealing(options)}".encode())
-    for path in pathlib.Path(BINARY), HERE / "task.c", pathlib.Path(postgres.__file__), *sorted(HERE.glob("*.py")):
+    for path in pathlib.Path(BINARY), HERE / "task.c", pathlib.Path(postgres.__file__), *sorted([*HERE.glob("*.py"), *HERE.glob("../kernels/**/*.py")]):
         digest.update(path.read_bytes())
     return digest.hexdigest()[:16]
 
@@ -156,6 +157,8 @@ def main() -> int:
     need_root(f"campaign_{options.campaign}", "network and PID namespaces")
     if options.campaign in OF_A_DATABASE:
         postgres.image()        # while there is a network
+    if options.campaign == "replicated":
+        replicated.kit(*replicated.PACKAGES)
     if not options.inside:
         return campaign_run(options, options.part or list(parts))
     if options.short:

@@ -6,8 +6,10 @@ import pathlib
 import sys
 
 sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "kernels"))
 import exclusive  # noqa: E402
 import judges  # noqa: E402
+import rows  # noqa: E402
 from claims import equal, run  # noqa: E402
 from clients import Visit  # noqa: E402
 from judges import Span  # noqa: E402
@@ -112,9 +114,18 @@ def an_exclusive_worker_writes_alone():
     finds(exclusive.overlaps([(9, 1.0), (7, 2.0)]), "fence")
 
 
+def a_server_acknowledges_nothing_that_was_sent_after_its_successor_answered():
+    old, new = rows.Server(0, "h1"), rows.Server(10, "h2")
+    both = [rows.Row(1, old, 1, 1.1), rows.Row(3, new, 10.5, 10.6)]
+    finds(rows.two_writers([*both, rows.Row(2, old, 9.9, 20)]))
+    finds(rows.two_writers([*both, rows.Row(2, old, 10.1, 10.2)]), "two-writers")
+    equal(rows.longest_pause(both, 0.5), 9.5, "the longest pause")
+
+
 if __name__ == "__main__":
     sys.exit(run([(claim.__name__, claim) for claim in (
         a_copy_more_needs_an_update_or_an_unreachable_machine, an_old_copy_has_ten_seconds, a_copy_ends_only_with_its_machine_or_its_version,
         only_a_server_that_is_down_may_be_silent, no_request_may_fail, a_leader_takes_one_step, a_due_time_gets_one_run,
         a_missing_run_is_in_the_history, only_the_latest_run_is_made_up, a_database_is_made_once_and_has_all_rows,
-        a_server_returns_only_to_a_host_whose_directory_was_removed, an_exclusive_worker_writes_alone)]))
+        a_server_returns_only_to_a_host_whose_directory_was_removed, an_exclusive_worker_writes_alone,
+        a_server_acknowledges_nothing_that_was_sent_after_its_successor_answered)]))

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# ./dev campaign services|jobs|updates|volumes|moves|batches [ARG...]: real processes under faults, judged by ledgers
-# and clients' records.
+# ./dev campaign NAME [ARG...]: real processes under faults, judged by ledgers and clients' records.
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
 if [[ -z ${CONCLAVE_BIN:-} ]]; then # a binary that is given is used as it is

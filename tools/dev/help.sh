@@ -29,9 +29,11 @@ cat <<'TEXT'
   ./dev sim [ARG...]          the seeded simulator: --seeds A..B or --seed N, --voters V --mode a..h|all [--mutant M]; --mutants;
                               gate [--off]: the 20,000 seeds, and the core without the guard
   ./dev jepsen [ARG...]       real processes as hosts, real faults, a checked history
-  ./dev campaign NAME         services, jobs, batches, updates, volumes, moves or exclusive under faults (--json)
+  ./dev campaign NAME         services, jobs, batches, updates, volumes, moves, exclusive or replicated under faults (--json)
   ./dev campaign convert      converts clusters of the real release 5b80e55, and compares every record
   ./dev hosts [SCENARIO...]   the package on Debian's own kernel with systemd and control groups v2, under QEMU (--help)
+  ./dev kernels NAME          replicated volumes under User-Mode Linux: life, a volume through every change;
+                              resync, the bytes that a returning machine gets; pgbench, beside DRBD alone
   ./dev frameworks NAME       spark, singularity, cassandra, hadoop, flink or toil: a job through two killed leaders (--help);
                               snakemake, mpi: the same with 200 batches, and with a gang on three hosts;
                               pool: Spark, Hadoop, Cassandra and a web service at once, in three roles

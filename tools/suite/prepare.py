@@ -20,6 +20,7 @@ LARGE = {
     "java": re.compile(r"^import jvm", re.M),
     "systemd-root": re.compile(r"\bdebian_root\("),
     "postgres": re.compile(r"^import postgres", re.M),
+    "kernels": re.compile(r"^from uml\b", re.M),
 }
 AREAS_WITH_DOWNLOADS = {"lint", "integration", "asan-clusters", "hosts"}
 RELEASE_USED = re.compile(r'\breleases\.program\((?:"(\w+)")?')

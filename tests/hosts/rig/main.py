@@ -124,7 +124,8 @@ def main() -> int:
     if options.prepare:
         return 0
     options.package = options.package or package_of(options.preset)
-    if {"encryption", "shop"} & set(options.scenarios or SCENARIOS) and not (options.short or options.shell):
+    with_shop = {"encryption", "replicated", "shop"} & set(options.scenarios or SCENARIOS)
+    if with_shop and not (options.short or options.shell):
         shop_images()
     LOGS.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(prefix="conclave-hosts-") as name:

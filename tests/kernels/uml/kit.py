@@ -2,6 +2,7 @@
 """Debian's packages that the guests have on top of this machine's files. They are unpacked, and never installed."""
 import fcntl
 import hashlib
+import re
 import shutil
 import subprocess
 import tempfile
@@ -12,7 +13,7 @@ PACKAGES = ("user-mode-linux", "drbd-utils", "busybox-static")
 
 
 def kit(*more_packages: str) -> Path:
-    """The root of the unpacked packages, without their dependencies. The first call needs the network."""
+    """The root of the unpacked packages, with the dependencies that this machine lacks. The first call downloads."""
     packages = sorted({*PACKAGES, *more_packages})
     root = CACHE / f"kit-{hashlib.sha256(' '.join(packages).encode()).hexdigest()[:16]}"
     CACHE.mkdir(parents=True, exist_ok=True)
@@ -26,7 +27,9 @@ def kit(*more_packages: str) -> Path:
 
 def _unpack(packages: list[str], work: Path) -> Path:
     root = work / "root"
-    subprocess.run(["apt-get", "download", "-qq", "-o", "APT::Sandbox::User=root", *packages], cwd=work, check=True)
+    plan = subprocess.check_output(["apt-get", "install", "-s", "--no-install-recommends", *packages], text=True)
+    wanted = {*packages, *re.findall(r"^Inst (\S+)", plan, re.MULTILINE)}
+    subprocess.run(["apt-get", "download", "-qq", "-o", "APT::Sandbox::User=root", *wanted], cwd=work, check=True)
     for package in work.glob("*.deb"):
         subprocess.run(["dpkg-deb", "--extract", package, root], check=True)
     for name in "bin", "sbin", "lib":       # On this machine they are links into /usr, which a directory would hide.

@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """A bridge in a new network namespace. The test stands on the bridge, so only unplug() keeps it from a host."""
+import contextlib
 import ctypes
 import os
 import subprocess
+from collections.abc import Iterator
 
 NET = "10.78.0"
 OUTSIDE = f"{NET}.1"
@@ -73,6 +75,13 @@ class Lan:
     def unplug(self, name: str) -> None:
         """Takes the port off the bridge. A guest would not recover from a port that is set down."""
         shell(f"ip link set {name} nomaster")
+
+    @contextlib.contextmanager
+    def slow(self, name: str, rate: str) -> Iterator[None]:
+        """Limits what the port receives, to a rate as tc(8) writes it."""
+        shell(f"tc qdisc add dev {name} root tbf rate {rate} burst 128k latency 200ms")
+        yield
+        shell(f"tc qdisc delete dev {name} root")
 
     def heal(self) -> None:
         shell("nft flush set bridge lan cut" + "".join(f"; ip link set {port} master lan" for port in self.ports))

@@ -1,0 +1,39 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A service that only keeps a volume mounted, so that a test can use the volume through it."""
+from stage import PATIENCE_S, until
+from uml.site import Site
+
+VOLUME, MOUNT = "files", "/mnt"
+COMPOSE = f"""
+services:
+  keeper:
+    command: [sh, -c, "trap exit TERM; sleep infinity & wait"]
+    user: root
+    restart: always
+    volumes: ["{VOLUME}:{MOUNT}"]
+volumes:
+  {VOLUME}: KEYS
+"""
+
+
+class Keeper:
+    def __init__(self, site: Site) -> None:
+        self.site, self._file = site, site.where / "keeper.yaml"
+
+    def up(self, keys: str) -> None:
+        self._file.write_text(COMPOSE.replace("KEYS", keys))
+        self.site.do("up", "--wait", f"{PATIENCE_S}s", str(self._file), timeout=2 * PATIENCE_S)
+
+    def down(self) -> None:
+        self.site.do("down", "--wait", f"{PATIENCE_S}s", str(self._file))
+
+    def host(self, but: str = "") -> str:
+        """Waits for a copy that is ready, and says where it runs."""
+        def ready() -> list[str]:
+            copies = self.site.json("ps", "keeper")["copies"]
+            return [copy["host"] for copy in copies if copy.get("ready") and copy["host"] != but]
+        return str(until("the keeper is ready", ready, pause=1)[0])
+
+    def run(self, script: str) -> str:
+        self.host()
+        return self.site.do("task", "exec", "keeper.1", "--", "sh", "-ec", f"cd {MOUNT}; {script}", timeout=900).strip()
