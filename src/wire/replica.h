@@ -70,7 +70,7 @@ struct replica_order {
 };
 
 struct replica_report {
-    struct replica_view view; /* of the last order */
+    struct replica_view view; /* of the last order; but a primary names an earlier secondary if it needs that one */
     enum replica_ask ask;
     enum replica_disk disk, peer_disk;
     bool connected, primary;

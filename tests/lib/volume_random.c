@@ -2,6 +2,7 @@
 #include "volume_random.h"
 
 #include "maintenance_random.h"
+#include "scheduler/state/volumes/replicas.h"
 #include "scheduler/state/command.h"
 #include "scheduler/state/secrets.h"
 #include "scheduler/state/volumes/volumes.h"
@@ -81,6 +82,13 @@ static struct made random_put(struct draw *draw, const struct state *state) {
         if (!state_secret(state, "*", SHIPPED_NAME, 1)) return file_ship();
         file_mount(name, &spec);
     }
+    static const char *const sizes[] = {"data:64M", "data:64M", "data:1G", "data:false"};
+    char *size = NULL;
+    if (state_config(state)->level >= REPLICAS_LEVEL && *spec.volumes[0] == 'd' && below(draw, 2)) {
+        size = ONE_OF(sizes);
+        spec.replicated = &size;
+        spec.n_replicated = 1;
+    }
     return MAKE(service_put, .name = name, .spec = &spec, .source = ONE_OF(sources), .has_count = *name == 'w',
                 .count = 1 + below(draw, 3));
 }
@@ -104,6 +112,31 @@ static void found_draw(struct draw *draw, const struct state *state, Conclave__L
     ret->bytes = below(draw, 3);
 }
 
+/* What an agent has from other masters. */
+static void view_draw(struct draw *draw, const struct state *state, const struct volume *v, const struct agent *agent,
+                      struct replica_view *ret) {
+    volume_view(state, v, ret);
+    ret->origin++;
+    ret->epoch += below(draw, 3);
+    ret->size = REPLICA_BYTES_LEAST;
+    ret->stage = (enum replica_stage)(STAGE_FILLING + below(draw, 3));
+    ret->mark[0] ^= below(draw, 4) == 0;
+    memcpy(below(draw, 2) ? ret->primary : ret->secondary, agent->uuid, sizeof agent->uuid);
+}
+
+/* Mostly the step that leads on to a current secondary. */
+static struct made random_replica_step(struct draw *draw, const struct volume *v, const struct agent *agent) {
+    uint32_t what = v->unconfirmed               ? REPLICA_STEP(CONFIRM)
+                    : v->stage != STAGE_READY    ? REPLICA_STEP(TURNED)
+                    : !uuid_is_set(v->secondary) ? REPLICA_STEP(SECONDARY)
+                    : !v->secondary_current      ? REPLICA_STEP(CURRENT)
+                                                 : REPLICA_STEP(SWAP);
+    if (below(draw, 16) == 0) return MAKE(volume_choose, .volume = v->number, .has_secondary = true, .secondary = true);
+    if (below(draw, 3) == 0) what = 1 + below(draw, REPLICA_STEP(PROGRESS));
+    return MAKE(replica_step, .volume = v->number, .epoch = v->epoch - (below(draw, 16) == 0),
+                .what = (Conclave__Log__ReplicaStep__What)what, .has_agent = true, .agent = agent->number);
+}
+
 static struct made random_inventory(struct draw *draw, const struct state *state, const struct agent *agent) {
     Conclave__Log__VolumeFound found[2], *list[] = {&found[0], &found[1]};
     const struct volume *moving = state_moving_after(state, NULL), *absent = volume_draw(draw, state);
@@ -118,9 +151,16 @@ static struct made random_inventory(struct draw *draw, const struct state *state
         found[0].has_mark = true, found[0].mark.data = (uint8_t *)(uintptr_t)moving->mark;
         found[0].condition = below(draw, 4) ? FOUND(ARRIVED) : below(draw, 4) ? FOUND(ARRIVING) : FOUND(FAILED);
     }
+    struct replica_view view;
+    Conclave__Log__ReplicaView message, *views = &message;
+    bool replicates = state_config(state)->level >= REPLICAS_LEVEL;
+    bool has_view = replicates && absent && below(draw, 16) == 0;
+    if (has_view) view_draw(draw, state, absent, agent, &view);
+    if (has_view) replica_view_write(&view, &message);
     return MAKE(agent_inventory, .agent = agent->number, .registered = agent->registered - (below(draw, 32) == 0),
-                .capabilities = CAPABILITY_KEEPS_VOLUMES, .found = list, .n_found = count, .absent = numbers,
-                .n_absent = below(draw, 3));
+                .replicas = &views, .n_replicas = has_view,
+                .capabilities = CAPABILITY_KEEPS_VOLUMES | (replicates ? CAPABILITY_REPLICATES : 0), .found = list,
+                .n_found = count, .absent = numbers, .n_absent = below(draw, 3));
 }
 
 static struct made random_wish(struct draw *draw, const struct volume *v, const struct agent *agent) {
@@ -157,6 +197,8 @@ struct made volume_random(struct draw *draw, const struct state *state) {
     if (!state_leader(state)->index) return make_leader_seeded(1, "0123456789abcdef", &config);
     if (!state_keeps_volumes(state) && state_applied_index(state) >= RAISED_AT) return make_config(&config);
     if (kind == 0) return random_put(draw, state);
+    if (kind < 23 && kind > 12 && agent && volume && volume_replicated(volume))
+        return random_replica_step(draw, volume, agent);
     if (kind < 7 && agent) return random_inventory(draw, state, agent);
     if (kind < 10 && agent && volume) return random_wish(draw, volume, agent);
     if (kind == 10 && agent && state_keeps_volumes(state))

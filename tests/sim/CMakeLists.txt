@@ -5,3 +5,4 @@ conclave_library(conclave_simulator SOURCES sim.c sim_check.c sim_log.c sim_net.
 conclave_test(test_directed SOURCES test_directed.c LIBS conclave_simulator conclave_mutants LABEL sim)
 
 add_subdirectory(cluster)
+add_subdirectory(replicas)

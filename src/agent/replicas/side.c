@@ -144,10 +144,18 @@ static bool leaves(const struct side *s) {
     return s->facts.halts && !s->facts.in_use;
 }
 
+/* The secondary was replaced just when this disk failed or lost power, so the last one may have writes that it lacks. */
+static bool needs_last_peer(const struct side *s) {
+    const struct side_note *w = &s->wanted;
+    return is_primary(s) && !w->intact && !w->apart && uuid_is_set(w->linked.view.secondary) &&
+           !replica_sides_same(&w->linked.view, &w->order.view);
+}
+
 static bool wants_link(const struct side *s) {
     const struct replica_order *order = &s->wanted.order;
     if (!uuid_is_set(order->view.secondary) || !order->address || !order->peer_port || leaves(s)) return false;
     if (!is_primary(s)) return true;
+    if (needs_last_peer(s)) return false;
     return s->facts.primary ? order->view.current || s->peer_heard : !begins_alone(s);
 }
 
@@ -217,7 +225,7 @@ void side_look(struct side *s, const struct side_facts *facts, uint64_t now_ms) 
 static enum replica_ask ask_of(const struct side *s) {
     const struct side_facts *f = &s->facts;
     const struct replica_order *order = &s->wanted.order;
-    if (!s->ordered || order->removes || !is_primary(s) || is_chosen(s)) return ASK_NOTHING;
+    if (!s->ordered || order->removes || !is_primary(s) || is_chosen(s) || needs_last_peer(s)) return ASK_NOTHING;
     if (is_in_step(s)) {
         if ((!order->view.current || order->waits) && (f->primary || is_complete(s))) return ASK_CURRENT;
     } else if (is_complete(s)) {
@@ -235,6 +243,11 @@ void side_report(struct side *s, struct replica_report *ret) {
     const struct side_facts *f = &s->facts;
     memset(ret, 0, sizeof *ret);
     memcpy(&ret->view, view_of(s), sizeof ret->view);
+    if (needs_last_peer(s)) {
+        const struct replica_view *last = &s->wanted.linked.view;
+        memcpy(ret->view.secondary, uuid_same(last->primary, s->self) ? last->secondary : last->primary, 16);
+        ret->view.current = false;
+    }
     ret->ask = ask_of(s);
     if (ret->ask == ASK_CURRENT) s->spent = view_of(s)->epoch; /* rule 3 */
     ret->disk = f->disk;
@@ -267,7 +280,8 @@ static bool must_demote(const struct side *s) {
     if (!f->primary) return f->open;
     if (leaves(s)) return true;
     if (!s->ordered) return false;
-    bool has_no_data = f->link != LINK_CONNECTED && (f->disk == DISK_NONE || f->disk == DISK_INCONSISTENT);
+    bool peer_has_data = f->link == LINK_CONNECTED && f->peer_disk == DISK_UP_TO_DATE;
+    bool has_no_data = !peer_has_data && (f->disk == DISK_NONE || f->disk == DISK_INCONSISTENT);
     bool closes = f->open && view_of(s)->stage != STAGE_READY && !f->in_use;
     return s->wanted.order.removes || !is_primary(s) || has_no_data || closes;
 }

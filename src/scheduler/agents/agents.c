@@ -380,7 +380,7 @@ static void on_turn(uv_timer_t *timer) {
 static void soft_drop(struct agents *a) {
     slab_done(&a->soft);
     lease_book_clear(&a->lease_book);
-    agents_replicas_restart(a);
+    agents_replicas_clear(a);
     a->here_count = 0;
     a->use_sum = (struct host_use){0};
     a->census = (struct agents_census){0};
@@ -475,7 +475,7 @@ int agents_new(struct leader *lead, const struct agents_options *given, struct a
         queue_init(&a->wheel[i]);
     slab_init(&a->soft, sizeof(struct agent_soft));
     lease_book_init(&a->lease_book);
-    agents_replicas_restart(a);
+    agents_replicas_init(a);
     buf_init(&a->out, 4u << 20);
     struct link_server_options options;
     link_server_options_default(&options);
@@ -510,7 +510,7 @@ static void agents_closed(void *ctx) {
         free(waiting_new(a));
     slab_done(&a->soft);
     lease_book_clear(&a->lease_book);
-    slab_done(&a->replicas.volumes);
+    agents_replicas_clear(a);
     free(a);
     closed(closed_ctx);
 }

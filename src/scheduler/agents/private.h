@@ -429,8 +429,9 @@ bool agents_replicas_order(struct agents *a, const struct agent_link *l, struct 
                            Conclave__Link__VolumeOrders *ret);
 /* Proposes the steps that are due. */
 void agents_replicas_tick(struct agents *a);
-/* Forgets what this term knows. */
-void agents_replicas_restart(struct agents *a);
+void agents_replicas_init(struct agents *a);
+/* Forgets what this term knows. It stays usable. */
+void agents_replicas_clear(struct agents *a);
 
 /* ---- networks.c ---- */
 

@@ -25,9 +25,12 @@ struct proposal {
     uint64_t volume;
 };
 
-void agents_replicas_restart(struct agents *a) {
-    slab_done(&a->replicas.volumes);
+void agents_replicas_init(struct agents *a) {
     slab_init(&a->replicas.volumes, sizeof(struct replica_soft));
+}
+
+void agents_replicas_clear(struct agents *a) {
+    slab_done(&a->replicas.volumes);
     a->replicas.looked = 0;
 }
 
@@ -139,6 +142,19 @@ static void peer_wake(struct agents *a, const struct agent_link *l, const struct
     }
 }
 
+/* Nothing deletes such a side, because it may have the only copy of some writes. */
+static void stranger_log(const struct state *state, const struct agent_link *l, const struct replica_view *view) {
+    const struct agent *agent = state_agent(state, l->agent);
+    const struct volume *v = volume_of_view(state, view);
+    if (!agent || view->origin == state_origin(state) || view_is_news(state, view) ||
+        side_is_left_over(state, agent, view) || (v && (v->unconfirmed || volume_has_side_on(v, agent))))
+        return;
+    log_event(LOG_WARN, "replica_unaccounted",
+              "volume=%s host=%s epoch=%" PRIu64
+              " it has a side from before a restore, which may be newer than the one in use, and is kept",
+              view->name, agent->hostname, view->epoch);
+}
+
 /* Each report has the port and the key that the other side needs. */
 bool agents_replicas_take(struct agents *a, struct agent_link *l, const Conclave__Link__Volumes *list) {
     const uint64_t told = CAPABILITY_REPLICATES | CAPABILITY_SHARES_KERNEL;
@@ -154,6 +170,8 @@ bool agents_replicas_take(struct agents *a, struct agent_link *l, const Conclave
     }
     bool changed =
         !own->taken || count != own->count || (count && memcmp(reports, own->reports, count * sizeof *reports) != 0);
+    for (size_t i = 0; !own->taken && i < count; i++)
+        stranger_log(a->lead->state, l, &reports[i].view);
     free(own->reports);
     *own = (struct link_replicas){true, reports, count, changed ? a->listening.now_ms : own->changed_ms};
     l->capabilities = (l->capabilities & ~told) | (list->capabilities & told);

@@ -83,8 +83,22 @@ static const char *stale_cause(const struct replica_report *p) {
     return p->peer_disk == DISK_NONE ? "the disk of its secondary has failed" : "its secondary has to catch up";
 }
 
+static bool secondary_name(const struct look *l, const struct agent *agent, const char *why, struct replica_plan *ret) {
+    (void)plan(l, REPLICA_STEP(SECONDARY), why, ret);
+    ret->step.has_agent = agent != NULL;
+    ret->step.agent = agent ? agent->number : 0;
+    return true;
+}
+
+static bool last_secondary_plan(const struct look *l, struct replica_plan *ret) {
+    const struct agent *last = state_agent_by_uuid(l->state, l->primary.now->view.secondary);
+    if (last && !agent_given_up(last)) return secondary_name(l, last, "it may have writes that the primary lacks", ret);
+    return !l->v->waits && plan(l, REPLICA_STEP(WAIT), NULL, ret);
+}
+
 static bool ask_plan(const struct look *l, struct replica_plan *ret) {
     const struct replica_report *p = l->primary.now;
+    if (p && !uuid_same(p->view.secondary, l->v->secondary)) return last_secondary_plan(l, ret);
     switch (p ? p->ask : ASK_NOTHING) {
     case ASK_ALONE:
         return plan(l, REPLICA_STEP(ALONE), l->v->secondary_current ? stale_cause(p) : NULL, ret);
@@ -150,13 +164,13 @@ static bool swap_plan(const struct look *l, struct replica_plan *ret) {
 
 bool replica_plan_urgent(const struct replica_scene *scene, const struct volume *volume, struct replica_plan *ret) {
     const struct look l = look_at(scene, volume);
-    const struct replica_report *s = l.secondary.now;
+    const struct replica_report *p = l.primary.now, *s = l.secondary.now;
     if (!is_tended(volume)) return false;
     if (volume->unconfirmed) return confirmation_plan(&l, ret);
     if (ask_plan(&l, ret) || swap_plan(&l, ret)) return true;
     /* The primary has not written since WAIT, which this report is newer than. */
-    return volume->waits && s && !s->connected && s->disk == DISK_INCONSISTENT &&
-           plan(&l, REPLICA_STEP(TRUST), NULL, ret);
+    return volume->waits && p && s && replica_sides_same(&p->view, &s->view) && !s->connected &&
+           s->disk == DISK_INCONSISTENT && plan(&l, REPLICA_STEP(TRUST), NULL, ret);
 }
 
 /* ---- the secondary's machine ---- */
@@ -241,11 +255,7 @@ static bool secondary_plan(const struct look *l, uint32_t *cursor, struct replic
         why = replacement_cause(l);
         next = why ? candidate_find(l, cursor) : NULL;
     }
-    if (next ? !may_stand_by(l, next) : !is_given_up(l)) return false;
-    (void)plan(l, REPLICA_STEP(SECONDARY), why, ret);
-    ret->step.has_agent = next != NULL;
-    ret->step.agent = next ? next->number : 0;
-    return true;
+    return (next ? may_stand_by(l, next) : is_given_up(l)) && secondary_name(l, next, why, ret);
 }
 
 /* A move that has failed or was cancelled is not begun again. */

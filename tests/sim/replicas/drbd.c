@@ -1,0 +1,306 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What DRBD 8.4 does with protocol C, --fencing=resource-and-stonith and --on-io-error=detach, as far as it decides
+ * which writes are acknowledged and which data survive. */
+#include "model.h"
+
+static struct host *peer_of(const struct host *h) {
+    return &model.hosts[h->device.peer];
+}
+
+static bool is_attached(const struct host *h) {
+    return h->device.disk > DISK_NONE;
+}
+
+static bool reaches(const struct host *a, const struct host *b) {
+    return host_computes(a) && host_computes(b) && !lasts(a->cut_ms) && !lasts(b->cut_ms);
+}
+
+static bool session_works(const struct host *h) {
+    const struct device *d = &h->device, *other = &peer_of(h)->device;
+    return d->link == LINK_CONNECTED && other->link == LINK_CONNECTED && d->session == other->session &&
+           reaches(h, peer_of(h));
+}
+
+/* ---- generations ---- */
+
+static void history_add(struct disk *disk, uint64_t id) {
+    if (id) disk->history[disk->history_count++ % HISTORY] = id;
+}
+
+static void generation_begin(struct host *h) {
+    if (!is_attached(h) || h->disk.bitmap) return;
+    h->disk.bitmap = h->disk.current;
+    h->device.exposed = h->disk.current = ++model.serial;
+}
+
+static bool descends(const struct disk *disk, const struct disk *from) {
+    for (unsigned i = 0; i < HISTORY; i++)
+        if (disk->history[i] == from->current) return true;
+    return disk->bitmap == from->current;
+}
+
+enum { A_IS_SOURCE = 1, B_IS_SOURCE = -1, SPLIT_BRAIN = 100 };
+
+static int generations_compare(const struct host *a, const struct host *b) {
+    const struct disk *x = &a->disk, *y = &b->disk;
+    if (x->inconsistent || y->inconsistent) return y->inconsistent - x->inconsistent;
+    if (x->current == y->current) return x->crashed && y->crashed ? A_IS_SOURCE : x->crashed - y->crashed;
+    if (descends(x, y)) return A_IS_SOURCE;
+    if (descends(y, x)) return B_IS_SOURCE;
+    return a->device.discards == b->device.discards ? SPLIT_BRAIN : b->device.discards - a->device.discards;
+}
+
+/* ---- the link ---- */
+
+static void disk_state_set(struct host *h, enum replica_disk state) {
+    h->device.disk = state;
+    h->disk.inconsistent = state == DISK_INCONSISTENT;
+    h->disk.outdated = state == DISK_OUTDATED;
+}
+
+/* A side whose peer has lost its disk begins a new generation, and that is what a primary then shows. */
+static void state_learn(struct host *h, struct host *peer) {
+    bool is_news = peer->device.disk == DISK_NONE && h->device.peer_disk != DISK_NONE;
+    h->device.peer_disk = peer->device.disk;
+    if (!is_news || h->device.disk != DISK_UP_TO_DATE || !(h->device.primary || peer->device.primary)) return;
+    generation_begin(h);
+    peer->device.exposed = h->disk.current;
+}
+
+static void states_exchange(struct host *a, struct host *b) {
+    state_learn(a, b);
+    state_learn(b, a);
+}
+
+/* Returns false if DRBD refuses. */
+static bool disks_negotiate(struct host *a, struct host *b) {
+    struct host *const both[] = {a, b};
+    int source = is_attached(a) && is_attached(b) ? generations_compare(a, b) : 0;
+    struct host *target = source == A_IS_SOURCE ? b : source == B_IS_SOURCE ? a : NULL;
+    if (source == SPLIT_BRAIN || (target && target->device.primary && target->device.disk >= DISK_CONSISTENT))
+        return false;
+    for (unsigned i = 0; i < 2; i++)
+        if (both[i]->device.primary && !is_attached(both[i]) && both[!i]->disk.current != both[i]->device.exposed)
+            return false;
+    for (unsigned i = 0; i < 2; i++)
+        if (both[i]->device.disk > DISK_INCONSISTENT) disk_state_set(both[i], DISK_UP_TO_DATE);
+    if (target) {
+        disk_state_set(target, DISK_INCONSISTENT);
+        target->device.synced_ms = after_ms(TICK_MS, chance(20) ? 6000 : 800);
+    }
+    states_exchange(a, b);
+    return true;
+}
+
+static void handshake(struct host *a, struct host *b) {
+    bool agreed = !memcmp(a->device.secret, b->device.secret, 16) && !(a->device.primary && b->device.primary) &&
+                  !(a->device.discards && b->device.discards) && disks_negotiate(a, b);
+    SAY("h%u and h%u %s", a->index, b->index, agreed ? "are connected" : "refuse each other");
+    a->device.link = b->device.link = agreed ? LINK_CONNECTED : LINK_STANDS_ALONE;
+    a->device.session = b->device.session = ++model.serial;
+    if (agreed) a->device.suspended = b->device.suspended = a->device.discards = b->device.discards = false;
+}
+
+static void link_lose(struct host *h, enum side_link next) {
+    struct device *d = &h->device;
+    bool was_connected = d->link == LINK_CONNECTED;
+    d->link = next;
+    d->notice_ms = d->synced_ms = 0;
+    if (!was_connected) return;
+    if (d->peer_disk != DISK_INCONSISTENT && d->peer_disk != DISK_OUTDATED) d->peer_disk = DISK_UNKNOWN;
+    d->suspended = d->primary && d->peer_disk == DISK_UNKNOWN && d->disk >= DISK_CONSISTENT;
+    if (d->primary && !d->suspended) generation_begin(h);
+    SAY("h%u has lost its peer%s", h->index, d->suspended ? ", and suspends writes" : "");
+}
+
+static void resync_end(struct host *target, struct host *source) {
+    history_add(&source->disk, source->disk.bitmap);
+    source->disk.bitmap = 0;
+    source->disk.crashed = false;
+    target->disk = source->disk;
+    target->device.exposed = source->disk.current;
+    target->device.synced_ms = 0;
+    disk_state_set(target, DISK_UP_TO_DATE);
+    states_exchange(target, source);
+    SAY("h%u has caught up", target->index);
+}
+
+static void link_tick(struct host *h) {
+    struct device *d = &h->device;
+    struct host *peer = peer_of(h);
+    if (d->link == LINK_LISTENS && peer->device.link == LINK_LISTENS && peer->device.peer == h->index &&
+        reaches(h, peer) && chance(15))
+        handshake(h, peer);
+    if (d->link != LINK_CONNECTED) return;
+    if (session_works(h)) {
+        d->notice_ms = 0;
+        states_exchange(h, peer);
+        if (peer->device.disk != DISK_UP_TO_DATE) d->synced_ms = 0;
+        if (d->synced_ms && !lasts(d->synced_ms)) resync_end(h, peer);
+    } else if (!d->notice_ms) {
+        d->notice_ms = after_ms(0, 3500);
+    } else if (!lasts(d->notice_ms)) {
+        link_lose(h, LINK_LISTENS);
+    }
+}
+
+/* ---- writes ---- */
+
+/* The disk keeps no trace of it. */
+static void disk_fail(struct host *h) {
+    SAY("the disk of h%u is detached", h->index);
+    h->device.disk = DISK_NONE;
+    h->device.synced_ms = 0;
+    h->disk.crashed |= h->device.primary;
+    if (session_works(h)) states_exchange(h, peer_of(h));
+}
+
+static void row_store(struct host *h, unsigned row) {
+    if (is_attached(h) && lasts(h->failing_ms)) disk_fail(h);
+    if (is_attached(h)) h->disk.rows.bits[row / 64] |= UINT64_C(1) << row % 64;
+}
+
+static void acknowledge(const struct host *h, const struct host *holder, unsigned row) {
+    uint64_t missing = 0;
+    for (size_t i = 0; i < ROWS / 64; i++)
+        missing |= model.acknowledged.bits[i] & ~holder->disk.rows.bits[i];
+    if (missing) model.broken = "synced_writes_stay";
+    if (missing) SAY("h%u acknowledges a row, and lacks earlier ones", h->index);
+    model.acknowledged.bits[row / 64] |= UINT64_C(1) << row % 64;
+    model.acknowledged_count++;
+    model.acknowledged_ms = model.now_ms;
+}
+
+static bool completes_writes(const struct host *h) {
+    const struct device *d = &h->device;
+    return host_computes(h) && d->primary && !d->suspended && (d->link != LINK_CONNECTED || session_works(h));
+}
+
+static void write_complete(struct host *h) {
+    struct device *d = &h->device;
+    if (!d->pending || !completes_writes(h)) return;
+    if (d->link == LINK_CONNECTED) row_store(peer_of(h), d->pending);
+    const struct host *holder = d->disk != DISK_UP_TO_DATE && d->link == LINK_CONNECTED ? peer_of(h) : h;
+    row_store(h, d->pending);
+    if (d->writer && holder->device.disk == DISK_UP_TO_DATE) acknowledge(h, holder, d->pending);
+    d->pending = 0;
+}
+
+static void writer_tick(struct host *h) {
+    struct device *d = &h->device;
+    if (d->writer && !d->pending && !d->suspended && model.row + 1 < ROWS) row_store(h, d->pending = ++model.row);
+    write_complete(h);
+}
+
+void drbd_tick(void) {
+    unsigned writers = 0;
+    for (struct host *h = model.hosts; h < model.hosts + HOSTS; h++) {
+        if (!host_computes(h) || !h->device.exists) continue;
+        link_tick(h);
+        writer_tick(h);
+        writers += h->device.writer && completes_writes(h) && h->device.disk == DISK_UP_TO_DATE;
+    }
+    if (writers > 1) model.broken = "one_primary";
+}
+
+/* ---- commands ---- */
+
+void drbd_power_cut(struct host *h) {
+    h->disk.crashed |= h->device.primary && is_attached(h);
+    h->device = (struct device){0};
+}
+
+const char *drbd_attach(struct host *h, bool may_be_blank) {
+    struct device *d = &h->device;
+    if (lasts(h->failing_ms)) return "Input/output error";
+    if (!h->disk.exists && !may_be_blank) return "its files are missing";
+    if (!h->disk.exists) h->disk = (struct disk){.exists = true, .inconsistent = true};
+    if (is_attached(h)) return NULL;
+    bool negotiates = d->link == LINK_CONNECTED;
+    if ((negotiates && !session_works(h)) || (d->primary && d->peer_disk != DISK_UP_TO_DATE))
+        return "it has no access to current data";
+    bool was_primary = d->primary;
+    d->exists = true;
+    d->disk = h->disk.inconsistent ? DISK_INCONSISTENT : h->disk.outdated ? DISK_OUTDATED : DISK_CONSISTENT;
+    d->primary = false; /* A disk that is being attached may become the target. */
+    bool agreed = !negotiates || disks_negotiate(h, peer_of(h));
+    d->primary = was_primary;
+    if (!agreed) d->disk = DISK_NONE;
+    return agreed ? NULL : "its peer refuses the disk";
+}
+
+const char *drbd_connect(struct host *h, unsigned peer, const uint8_t secret[16], bool discards) {
+    struct device *d = &h->device;
+    if (d->link != LINK_STANDS_ALONE || (discards && d->primary)) return "it cannot connect";
+    d->link = LINK_LISTENS;
+    d->peer = peer;
+    d->discards = discards;
+    memcpy(d->secret, secret, sizeof d->secret);
+    return NULL;
+}
+
+void drbd_disconnect(struct host *h) {
+    link_lose(h, LINK_STANDS_ALONE);
+}
+
+const char *drbd_promote(struct host *h, bool fenced, bool forced) {
+    struct device *d = &h->device;
+    bool connected = d->link == LINK_CONNECTED;
+    if (connected && (!session_works(h) || peer_of(h)->device.primary)) return "its peer refuses";
+    if (!connected && fenced && d->peer_disk == DISK_UNKNOWN) return "its peer is not fenced";
+    if (d->disk < DISK_CONSISTENT && !(forced && is_attached(h))) return "it needs up-to-date data";
+    disk_state_set(h, DISK_UP_TO_DATE);
+    d->primary = true;
+    d->discards = false;
+    d->exposed = h->disk.current;
+    if (!connected || d->peer_disk == DISK_NONE) generation_begin(h);
+    return NULL;
+}
+
+void drbd_resume(struct host *h) {
+    if (!h->device.suspended) return;
+    h->device.suspended = false;
+    generation_begin(h);
+    write_complete(h);
+}
+
+void drbd_demote(struct host *h) {
+    struct device *d = &h->device;
+    d->open = false;
+    if (model.bug == BUG_RESUMES_BEFORE_KILL) drbd_resume(h);
+    d->writer = false;
+    if (d->link == LINK_CONNECTED && !session_works(h)) link_lose(h, LINK_LISTENS);
+    drbd_resume(h);
+    write_complete(h);
+    d->primary = false;
+}
+
+/* A secondary that leaves in good order becomes outdated, and its primary goes on without suspending. */
+void drbd_down(struct host *h) {
+    if (session_works(h) && peer_of(h)->device.primary) {
+        if (h->device.disk == DISK_UP_TO_DATE && peer_of(h)->device.disk == DISK_UP_TO_DATE)
+            disk_state_set(h, DISK_OUTDATED);
+        states_exchange(h, peer_of(h));
+        link_lose(peer_of(h), LINK_LISTENS);
+    }
+    h->device = (struct device){0};
+}
+
+struct side_facts drbd_facts(const struct host *h) {
+    const struct device *d = &h->device, *other = &peer_of(h)->device;
+    bool connected = d->link == LINK_CONNECTED;
+    return (struct side_facts){.exists = d->exists,
+                               .link = d->link,
+                               .disk = d->exists ? d->disk : DISK_NONE,
+                               .peer_disk = d->peer_disk,
+                               .primary = d->primary,
+                               .peer_primary = connected && other->primary,
+                               .suspended = d->suspended,
+                               .resyncs = connected && (d->synced_ms || other->synced_ms),
+                               .device_bytes = d->exists ? SIZE : 0,
+                               .backing_bytes = d->exists ? SIZE : 0,
+                               .open = d->open,
+                               .in_use = d->writer,
+                               .plain_kept = h->has_plain,
+                               .halts = h->halts};
+}

@@ -1,0 +1,339 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Replicated volumes among services and the planner. Agents here are always well; tests/sim/replicas has their faults. */
+#include "../lib/cmocka_all.h"
+
+#include "planner_rig.h"
+#include "scheduler/networks/distributor.h"
+#include "scheduler/planner/replica_plan.h"
+#include "scheduler/state/quota.h"
+#include "scheduler/state/volumes/homes.h"
+
+#define AGENTS               3
+#define DB                   (char *)"db"
+#define SPEC(volumes, sizes) "{'command':'run','volumes':[" volumes "],'replicated':[" sizes "]}"
+#define ROWS(size)           SPEC("'rows:/rows'", "'rows:" size "'")
+#define APPLY(...)           assert_int_equal(RIG_DO(&rig, __VA_ARGS__), OUTCOME_OK)
+#define STEP(v, name)        RIG_DO(&rig, replica_step, .volume = (v)->number, .epoch = (v)->epoch, .what = REPLICA_STEP(name))
+#define MEGABYTES(n)         ((uint64_t)(n) << 20)
+
+static struct rig rig;
+static uint32_t dead; /* an agent that nobody hears */
+static bool stalls;   /* no secondary catches up */
+
+static const struct agent *agent(uint32_t number) {
+    return state_agent(rig.w.state, number);
+}
+
+static const struct volume *volume(const char *name) {
+    return family_after(state_family(rig.w.state, "*", name), NULL);
+}
+
+static const struct task *copy(void) {
+    return state_task(rig.w.state, service_slot_last(state_service_by_name(rig.w.state, DB))->task);
+}
+
+static uint32_t primary_of(const char *name) {
+    return volume_agent(rig.w.state, volume(name))->number;
+}
+
+static uint32_t secondary_of(const char *name) {
+    const struct agent *secondary = volume_secondary(rig.w.state, volume(name));
+    return secondary ? secondary->number : 0;
+}
+
+static uint32_t third_of(const char *name) {
+    return 1 + 2 + 3 - primary_of(name) - secondary_of(name);
+}
+
+/* ---- agents that do at once what they are told ---- */
+
+static void report_make(const struct volume *v, const struct agent *on, struct replica_report *ret) {
+    const struct agent *primary = volume_agent(rig.w.state, v), *secondary = volume_secondary(rig.w.state, v);
+    memset(ret, 0, sizeof *ret);
+    volume_view(rig.w.state, v, &ret->view);
+    ret->connected = secondary && primary->number != dead && secondary->number != dead;
+    ret->disk = DISK_UP_TO_DATE;
+    ret->complete = true;
+    ret->primary = ret->open = on == primary;
+    if (on != primary) return;
+    if (ret->connected != v->secondary_current && !(ret->connected && stalls))
+        ret->ask = ret->connected ? ASK_CURRENT : ASK_ALONE;
+    if (v->stage != STAGE_READY) ret->ask = ASK_TURNED;
+}
+
+static struct agent_sides sides_of(void *ctx, const struct agent *on) {
+    static struct replica_report reports[AGENTS + 1][4];
+    struct agent_sides ret = {.reported = true, .reports = reports[on->number], .address = on->number};
+    (void)ctx;
+    if (on->number == dead) return (struct agent_sides){.unheard_ms = REPLICA_UNHEARD_MS};
+    for (const struct volume *v = NULL; (v = state_replicated_after(rig.w.state, v));)
+        if (volume_has_side_on(v, on)) report_make(v, on, &reports[on->number][ret.count++]);
+    return ret;
+}
+
+static void volume_tend(const struct volume *v) {
+    const struct replica_scene scene = {rig.w.state, rig.now_ms, true, sides_of, NULL};
+    struct replica_plan plan;
+    uint32_t cursor = 0;
+    if (!replica_plan_urgent(&scene, v, &plan) && !replica_plan_routine(&scene, v, &cursor, &plan)) return;
+    if (plan.hands_over)
+        (void)RIG_DO(&rig, volume_move, .volume = v->number, .agent_id = volume_secondary(rig.w.state, v)->id);
+    else
+        (void)rig_apply(&rig, make_packed(COMMAND_OF(replica_step, &plan.step)->message));
+}
+
+static void run(uint64_t ms) {
+    for (; ms; ms -= 250) {
+        rig_run(&rig, 250);
+        for (const struct volume *v = NULL; (v = state_replicated_after(rig.w.state, v));)
+            volume_tend(v);
+    }
+}
+
+static void serve(const char *json) {
+    assert_int_equal(rig_put(&rig, DB, 1, json), OUTCOME_OK);
+    run(10000);
+}
+
+static void kill_machine(uint32_t number) {
+    dead = rig.silent = rig.dead = number;
+    run(3000);
+}
+
+static void capabilities_tell(uint64_t capabilities) {
+    for (uint32_t n = 1; n <= AGENTS; n++)
+        (void)RIG_DO(&rig, agent_inventory, .agent = n, .registered = agent(n)->registered,
+                     .capabilities = CAPABILITY_KEEPS_VOLUMES | capabilities);
+}
+
+static int set_up(void **unused) {
+    (void)unused;
+    dead = stalls = false;
+    rig_open(&rig, AGENTS, (struct make_amount){.cpus = 4, .mem = 4000});
+    capabilities_tell(CAPABILITY_REPLICATES);
+    return 0;
+}
+
+static int tear_down(void **unused) {
+    (void)unused;
+    rig_close(&rig);
+    return 0;
+}
+
+/* ---- failover ---- */
+
+static void the_copy_starts_on_the_secondary_when_its_machine_dies(void **unused) {
+    (void)unused;
+    serve(ROWS("64M"));
+    assert_string_equal(replication_state_name(volume("rows")), "current");
+    uint32_t old = primary_of("rows"), next = secondary_of("rows");
+    const struct task *lost = copy();
+    kill_machine(old);
+    assert_true(copy()->agent == next && copy()->state == TASK_RUNNING && lost->state == TASK_LOST);
+    assert_true(secondary_of("rows") == old && !volume("rows")->secondary_current);
+}
+
+static void a_stale_secondary_is_never_promoted(void **unused) {
+    (void)unused;
+    serve(ROWS("64M"));
+    const struct volume *v = volume("rows");
+    uint32_t old = primary_of("rows");
+    uint64_t epoch = v->epoch;
+    assert_int_equal(STEP(v, ALONE), OUTCOME_OK);
+    assert_int_equal(RIG_DO(&rig, replica_step, .volume = v->number, .epoch = epoch, .what = REPLICA_STEP(CURRENT)),
+                     OUTCOME_NO_CHANGE);
+    assert_int_equal(STEP(v, SWAP), OUTCOME_NO_CHANGE);
+    kill_machine(old);
+    assert_int_equal(primary_of("rows"), old);
+}
+
+static void an_operator_may_choose_it_only_when_the_primary_is_away(void **unused) {
+    (void)unused;
+    stalls = true;
+    serve(ROWS("64M"));
+    uint32_t old = primary_of("rows"), next = secondary_of("rows");
+    assert_int_equal(RIG_DO(&rig, volume_choose, .volume = 1, .has_secondary = true, .secondary = true),
+                     OUTCOME_REFUSED);
+    kill_machine(old);
+    assert_int_equal(rig_apply(&rig, make_unreachable(old, agent(old)->since)), OUTCOME_OK);
+    APPLY(volume_choose, .volume = 1, .has_secondary = true, .secondary = true);
+    run(2000);
+    assert_true(copy()->agent == next && volume("rows")->chosen == volume("rows")->epoch);
+}
+
+static void volumes_of_one_copy_fail_over_together(void **unused) {
+    (void)unused;
+    serve(SPEC("'rows:/rows','wal:/wal'", "'rows:64M','wal:64M'"));
+    uint32_t next = secondary_of("rows");
+    assert_int_equal(secondary_of("wal"), next);
+    kill_machine(primary_of("rows"));
+    assert_true(primary_of("rows") == next && primary_of("wal") == next && copy()->agent == next);
+}
+
+static void a_plain_companion_keeps_it_where_it_is(void **unused) {
+    (void)unused;
+    serve(SPEC("'rows:/rows','wal:/wal'", "'rows:64M'"));
+    uint32_t old = primary_of("rows");
+    assert_ptr_equal(volume_swap_hindrance(rig.w.state, volume("rows")), volume("wal"));
+    kill_machine(old);
+    assert_int_equal(primary_of("rows"), old);
+}
+
+/* ---- the secondary ---- */
+
+static void a_secondary_that_stays_away_is_replaced(void **unused) {
+    (void)unused;
+    serve(ROWS("64M"));
+    uint32_t old = secondary_of("rows"), third = third_of("rows");
+    struct replica_view left;
+    volume_view(rig.w.state, volume("rows"), &left);
+    stalls = true;
+    kill_machine(old);
+    rig.now_ms += REPLICA_REPLACE_MS - 10000;
+    run(1000);
+    assert_int_equal(secondary_of("rows"), old);
+    run(10000);
+    assert_int_equal(secondary_of("rows"), third);
+    assert_false(side_is_left_over(rig.w.state, agent(old), &left));
+    stalls = false;
+    run(1000);
+    assert_true(side_is_left_over(rig.w.state, agent(old), &left));
+}
+
+static void one_that_is_given_up_is_replaced_at_once(void **unused) {
+    (void)unused;
+    serve(ROWS("64M"));
+    uint32_t third = third_of("rows");
+    kill_machine(secondary_of("rows"));
+    assert_int_equal(rig_apply(&rig, make_gone(dead)), OUTCOME_OK);
+    run(1000);
+    assert_true(secondary_of("rows") == third && volume("rows")->secondary_current);
+}
+
+/* ---- moves ---- */
+
+static void a_drain_changes_the_roles(void **unused) {
+    (void)unused;
+    serve(ROWS("64M"));
+    uint32_t old = primary_of("rows"), next = secondary_of("rows");
+    assert_int_equal(rig_apply(&rig, make_drain(old, -1)), OUTCOME_OK);
+    run(3000);
+    assert_true(copy()->agent == next && secondary_of("rows") == old && volume("rows")->secondary_current);
+    assert_int_equal(state_volume_count(rig.w.state), 1);
+}
+
+static void the_copy_runs_on_until_a_third_machine_has_the_files(void **unused) {
+    (void)unused;
+    serve(ROWS("64M"));
+    uint32_t third = third_of("rows");
+    uint64_t task = copy()->number;
+    stalls = true;
+    APPLY(volume_move, .volume = 1, .agent_id = agent(third)->id);
+    run(5000);
+    assert_true(secondary_of("rows") == third && copy()->number == task && !copy()->kill_wanted);
+    stalls = false;
+    run(3000);
+    assert_true(copy()->agent == third && volume("rows")->phase == VOLUME_KEPT);
+}
+
+/* ---- conversions and limits ---- */
+
+static void only_false_makes_it_plain_again_and_it_never_shrinks(void **unused) {
+    (void)unused;
+    serve(SPEC("'rows:/rows'", ""));
+    assert_false(volume_replicated(volume("rows")));
+    serve(ROWS("128M"));
+    serve(ROWS("1G"));
+    serve(ROWS("64M"));
+    serve(SPEC("'rows:/rows'", ""));
+    assert_true(volume("rows")->size == MEGABYTES(1024) && volume("rows")->secondary_current);
+    serve(ROWS("false"));
+    assert_true(!volume_replicated(volume("rows")) && copy()->state == TASK_RUNNING);
+    assert_int_equal(state_volume_count(rig.w.state), 1);
+}
+
+static void a_conversion_restarts_the_other_users(void **unused) {
+    (void)unused;
+    serve(SPEC("'rows:/rows'", ""));
+    assert_int_equal(rig_put(&rig, "reader", 1, SPEC("'rows:/rows:ro'", "")), OUTCOME_OK);
+    run(1000);
+    const struct slot *reader = service_slot_last(state_service_by_name(rig.w.state, "reader"));
+    uint64_t before = reader->task;
+    serve(ROWS("64M"));
+    assert_true(before && reader->task > before);
+}
+
+static void the_limit_of_disk_counts_its_size(void **unused) {
+    Conclave__Log__RoleTerms terms = CONCLAVE__LOG__ROLE_TERMS__INIT, *list = &terms;
+    (void)unused;
+    terms.role = (char *)"*";
+    terms.limit = (char *)"disk:100";
+    APPLY(role_set, .roles = &list, .n_roles = 1);
+    serve(ROWS("64M"));
+    assert_int_equal(rig_put(&rig, "more", 1, SPEC("'more:/more'", "'more:64M'")), OUTCOME_OK);
+    run(2000);
+    assert_null(volume("more"));
+    terms.limit = (char *)"disk:128";
+    APPLY(role_set, .roles = &list, .n_roles = 1);
+    run(2000);
+    assert_non_null(volume("more"));
+}
+
+static void it_needs_drbd_unless_all_agents_share_a_kernel(void **unused) {
+    (void)unused;
+    capabilities_tell(0);
+    serve(ROWS("64M"));
+    assert_null(copy());
+    capabilities_tell(CAPABILITY_SHARES_KERNEL);
+    run(2000);
+    assert_true(copy() && !volume_replicated(volume("rows")));
+}
+
+/* ---- encryption ---- */
+
+static void tell_nobody(void *ctx, const char *network, uint32_t number) {
+    (void)ctx, (void)network, (void)number;
+}
+
+static void with_encryption_both_sides_get_a_block_and_a_view(void **unused) {
+    Conclave__Log__Config config = CONCLAVE__LOG__CONFIG__INIT;
+    int64_t budget = 100000;
+    (void)unused;
+    capabilities_tell(CAPABILITY_REPLICATES | CAPABILITY_KNOWS_ENCRYPTION | CAPABILITY_ENCRYPTS);
+    serve(ROWS("64M"));
+    assert_int_equal(RIG_DO(&rig, agent_network, .agent = primary_of("rows"), .host = 1), OUTCOME_NO_CHANGE);
+    config.has_encryption = config.encryption = 1;
+    assert_int_equal(rig_apply(&rig, make_config(&config)), OUTCOME_OK);
+    struct distributor *distributor = distributor_new(rig.w.state);
+    for (uint32_t n = 1; n <= AGENTS; n++)
+        assert_int_equal(RIG_DO(&rig, agent_network, .agent = n, .host = n),
+                         n == third_of("rows") ? OUTCOME_NO_CHANGE : OUTCOME_OK);
+    do
+        distributor_work(distributor, &budget, tell_nobody, NULL);
+    while (distributor_gather(distributor));
+    for (uint32_t n = 1; n <= AGENTS; n++)
+        assert_int_equal(distributor_view_for(distributor, NETWORK_REPLICAS, n) != NULL, n != third_of("rows"));
+    distributor_free(distributor);
+}
+
+#define RIGGED(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        RIGGED(the_copy_starts_on_the_secondary_when_its_machine_dies),
+        RIGGED(a_stale_secondary_is_never_promoted),
+        RIGGED(an_operator_may_choose_it_only_when_the_primary_is_away),
+        RIGGED(volumes_of_one_copy_fail_over_together),
+        RIGGED(a_plain_companion_keeps_it_where_it_is),
+        RIGGED(a_secondary_that_stays_away_is_replaced),
+        RIGGED(one_that_is_given_up_is_replaced_at_once),
+        RIGGED(a_drain_changes_the_roles),
+        RIGGED(the_copy_runs_on_until_a_third_machine_has_the_files),
+        RIGGED(only_false_makes_it_plain_again_and_it_never_shrinks),
+        RIGGED(a_conversion_restarts_the_other_users),
+        RIGGED(the_limit_of_disk_counts_its_size),
+        RIGGED(it_needs_drbd_unless_all_agents_share_a_kernel),
+        RIGGED(with_encryption_both_sides_get_a_block_and_a_view),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
