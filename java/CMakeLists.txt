@@ -2,7 +2,7 @@
 # its own position-independent copies of the few files that it shares with the program.
 set(CMAKE_INTERPROCEDURAL_OPTIMIZATION OFF)
 set(shared base/buf.c base/check.c base/clock.c base/err.c base/number.c base/text_file.c net/address.c
-  net/http_response.c wire/canonical.c wire/json_base64.c wire/json_lex.c wire/recordio.c)
+  net/http_response.c wire/canonical.c wire/json/base64.c wire/json/lex.c wire/recordio.c)
 list(TRANSFORM shared PREPEND "${PROJECT_SOURCE_DIR}/src/")
 set(client call_queue.c channel.c detector.c driver.c exchange.c id_set.c libssl.c live_tasks.c master_string.c
   messages.c note.c executor_session.c pb.c registration.c sender.c session.c zk_lookup.c)

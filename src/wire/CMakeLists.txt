@@ -10,7 +10,7 @@ conclave_library(conclave_container_request SOURCES container_request.c containe
           task_labels.c
   LIBS conclave_base conclave_proto conclave_resources m)
 conclave_library(conclave_wire
-  SOURCES alarm_levels.c arena.c cluster_view.c failover.c health_check.c json_base64.c json_lex.c json_number.c json_parse.c json_print.c json_write.c message_field.c
+  SOURCES alarm_levels.c arena.c cluster_view.c failover.c health_check.c json/base64.c json/lex.c json/number.c json/parse.c json/print.c json/write.c message_field.c
           container_id.c executor_info.c legacy_json.c message_write.c
           prometheus.c protobuf.c recordio.c order.c report.c resources/compose.c resources/mesos.c task_fields.c task_view.c
           resources/mesos_terms.c resources/mounts.c resources/operation.c volume_stream.c

@@ -14,6 +14,8 @@
 #define RESOURCES_DOUBTS {"ram", "mem"}, {"RAM", "mem"}, {"storage", "disk"},
 
 /* What a task's control group and its sandbox are held to. */
+#define RESOURCES_DISK "disk" /* which the sizes of replicated volumes count as */
+
 struct resources_limits {
     uint64_t cpu_milli;  /* thousandths of a processor */
     uint64_t mem_bytes;  /* of whole MB; 0: it asked for none */

@@ -45,8 +45,6 @@ const struct role *role_nearest(const struct state *state, const char *name) {
 
 /* ---- limits ---- */
 
-#define DISK "disk"
-
 static int64_t disk_milli(uint64_t bytes) {
     return (int64_t)(bytes >> 20) * 1000;
 }
@@ -63,7 +61,7 @@ void role_consumed(const struct role *role, struct resources *ret) {
     if (!replicated_milli(role)) return;
     struct resources disk = {0};
     char text[32];
-    (void)snprintf(text, sizeof text, DISK ":%" PRId64, replicated_milli(role) / 1000);
+    (void)snprintf(text, sizeof text, RESOURCES_DISK ":%" PRId64, replicated_milli(role) / 1000);
     if (resources_parse_text(text, &disk, NULL) == 0 && resources_sum_fits(ret, &disk)) resources_sum_add(ret, &disk);
     resources_done(&disk);
 }
@@ -72,7 +70,7 @@ void role_consumed(const struct role *role, struct resources *ret) {
 static int64_t consumed_of(const struct role *role, const char *name) {
     return resources_amount(&role->used, name) - resources_amount(&role->away, name) -
            resources_amount(&role->used_reserved, name) + resources_amount(&role->reserved, name) +
-           (replicated_milli(role) && !strcmp(name, DISK) ? replicated_milli(role) : 0);
+           (replicated_milli(role) && !strcmp(name, RESOURCES_DISK) ? replicated_milli(role) : 0);
 }
 
 static struct quota_breach own_breach(const struct role *role, const struct resources *more,
@@ -172,8 +170,8 @@ void quota_volume_note(struct state *state, const char *role, int by) {
 const struct role *quota_replicated_full(const struct state *state, const char *role, uint64_t bytes) {
     const struct role *r = bytes && state->quota_roles ? nearest_find(state, role) : NULL;
     for (; r; r = role_get(state, r->above)) {
-        int64_t limit = *r->limit ? resources_amounts_get(&r->quota->limit, DISK) : -1;
-        if (limit >= 0 && consumed_of(r, DISK) + disk_milli(bytes) > limit) return r;
+        int64_t limit = *r->limit ? resources_amounts_get(&r->quota->limit, RESOURCES_DISK) : -1;
+        if (limit >= 0 && consumed_of(r, RESOURCES_DISK) + disk_milli(bytes) > limit) return r;
     }
     return NULL;
 }

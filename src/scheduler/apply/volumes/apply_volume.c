@@ -8,14 +8,6 @@
 #include "scheduler/state/drain.h"
 #include "scheduler/state/volumes/homes.h"
 
-void volume_tell(struct apply *a, const struct volume *volume) {
-    const struct agent *home = volume_agent(a->state, volume);
-    const struct agent *target = volume->phase == VOLUME_MOVING ? state_agent_by_uuid(a->state, volume->target) : NULL;
-    if (home) effect_agent(a, EFFECT_VOLUMES_CHANGED, home);
-    if (target) effect_agent(a, EFFECT_VOLUMES_CHANGED, target);
-    if (volume_secondary(a->state, volume)) effect_agent(a, EFFECT_VOLUMES_CHANGED, volume_secondary(a->state, volume));
-}
-
 static enum outcome_code not_found(struct apply *a) {
     (void)apply_refuse(a, "There is no such volume: conclave volume ls lists them");
     return OUTCOME_NOT_FOUND;
@@ -113,15 +105,6 @@ enum outcome_code apply_volume_move(struct apply *a, const Conclave__Log__Volume
     }
     volume_tell(a, volume);
     return OUTCOME_OK;
-}
-
-void move_end(struct apply *a, uint64_t move, const char *why) {
-    for (const struct volume *v = NULL; (v = state_moving_after(a->state, v));) {
-        if (v->move != move) continue;
-        volume_tell(a, v);
-        volume_phase_set(a->state, v, VOLUME_KEPT);
-        text_set(&volume_change(a->state, v)->failure, why);
-    }
 }
 
 enum outcome_code apply_volume_stay(struct apply *a, const Conclave__Log__VolumeStay *c) {

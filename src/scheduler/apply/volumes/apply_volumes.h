@@ -4,7 +4,8 @@
  *   apply_inventory.c   what agents find
  *   apply_volume.c      what operators want
  *   apply_paths.c       the homes of host paths
- *   apply_replica.c     the sides of replicated volumes */
+ *   apply_replica.c     the sides of replicated volumes
+ *   apply_orders.c      what all of those tell agents */
 #ifndef CONCLAVE_SCHEDULER_APPLY_VOLUMES_APPLY_VOLUMES_H
 #define CONCLAVE_SCHEDULER_APPLY_VOLUMES_APPLY_VOLUMES_H
 
