@@ -32,7 +32,8 @@ enum {
     LAUNCH_ROOT_RIGHT = 131 << 3,
     LAUNCH_ATTACHMENT = 300 << 3 | 2,
     LAUNCH_ALL_NETWORKS = 520 << 3,
-    LAUNCH_LEASE_MS = 530 << 3
+    LAUNCH_LEASE_MS = 530 << 3,
+    LAUNCH_STORAGE = 540 << 3 | 2
 };
 
 #define CLUSTER_ID_BYTES 16
@@ -99,6 +100,8 @@ static size_t launch_bound(const Conclave__Link__Launch *l, size_t resources_len
                    text_size(l->image_digest) + message_size(l->attachment);
     for (size_t i = 0; i < l->n_volumes; i++)
         bound += CANONICAL_FIELD_MAX + message_size(l->volumes[i]);
+    for (size_t i = 0; i < l->n_storage; i++)
+        bound += CANONICAL_FIELD_MAX + message_size(l->storage[i]);
     return bound + (l->has_framework_info ? l->framework_info.len : 0);
 }
 
@@ -127,6 +130,8 @@ int order_launch_encode(const Conclave__Link__Launch *launch, const struct resou
     p = message_put(p, LAUNCH_ATTACHMENT, launch->attachment);
     if (launch->has_all_networks) p = canonical_put_number(p, LAUNCH_ALL_NETWORKS, launch->all_networks != 0);
     if (launch->has_lease_ms) p = canonical_put_number(p, LAUNCH_LEASE_MS, launch->lease_ms);
+    for (size_t i = 0; i < launch->n_storage; i++)
+        p = message_put(p, LAUNCH_STORAGE, launch->storage[i]);
     CHECK((size_t)(p - begin) <= bound);
     ret->len += (size_t)(p - begin);
     return 0;

@@ -14,15 +14,18 @@ static void terms_draw(struct draw *draw, Conclave__Log__RoleTerms *ret) {
                                         "c/d", "c/d/e", "x", "x/y", "x/y/z", "a//"};
     static const char *const guarantees[] = {NULL, NULL, NULL, "", "cpus:1", "cpus:2;mem:100", "gpus:0", "cpus:1000"};
     static const char *const limits[] = {NULL, NULL, "", "cpus:2", "cpus:4;gpus:0", "mem:1G; cpus:9.5", "ports:[1-2]"};
+    static const char *const mounts[] = {NULL, NULL, NULL, NULL, "", "nfs:files", "nfs:files,ceph:10.0.0.5", "ext4:"};
     conclave__log__role_terms__init(ret);
     ret->role = ONE_OF(roles);
     if (below(draw, 3) == 0) { /* conclave role reset */
         ret->guarantee = ret->limit = (char *)"";
         ret->has_weight_milli = ret->has_max_services = ret->has_max_copies = ret->has_max_volumes = true;
+        ret->mounts = below(draw, 2) ? (char *)"" : NULL; /* An older client sends none. */
         return;
     }
     ret->guarantee = ONE_OF(guarantees);
     ret->limit = ONE_OF(limits);
+    ret->mounts = ONE_OF(mounts);
     ret->weight_milli = below(draw, 3) * 1500;
     ret->max_services = below(draw, 4) ? 0 : 2;
     ret->max_copies = below(draw, 4) ? 0 : 4;

@@ -185,6 +185,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     role->weight_milli = role->max_services = role->max_copies = role->max_volumes = 1;
     text_set(&role->guarantee, "cpus:1");
     text_set(&role->limit, "cpus:2");
+    text_set(&role->mounts, "nfs:files");
     state_records(w.state, once, met);
     secrets_and_order_meet(met);
     assert_all_met(met);

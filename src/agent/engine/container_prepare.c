@@ -136,6 +136,8 @@ static int order_make(struct preparation *p, const struct launch *launch, struct
                                           .runtime = request.image ? p->runtime : NULL,
                                           .volumes = p->task->volumes,
                                           .volume_n = p->task->volume_n,
+                                          .storage = p->task->storage,
+                                          .storage_n = p->task->storage_n,
                                           .any_host_path = launch->host_right,
                                           .root_right = launch->order->root_right,
                                           .confined = task_is_confined(info),

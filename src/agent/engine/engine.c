@@ -196,6 +196,7 @@ static bool describe(struct instance *task, const struct launch_task *launched) 
     task->copy = launched->copy;
     task->drain_ms = launched->drain_ms;
     task->lease_ms = launched->lease_ms;
+    task->has_storage = launched->storage_n > 0;
     task->workload.knows_gone = launched->knows_gone;
     task->workload.batch = launched->batch;
     if (executor_is_custom(info->executor)) return task->name && task->role;

@@ -20,6 +20,8 @@ struct container_order { /* all borrowed; paths are absolute */
     const char *parent_sandbox; /* relative to `work`; NULL: the task is in no group */
     Conclave__Link__VolumeUse *const *volumes;
     size_t volume_n;
+    Conclave__Services__Storage *const *storage;
+    size_t storage_n;
     bool any_host_path, root_right;
     bool confined;
     uint64_t cards;                                   /* task/gpus.h */

@@ -114,11 +114,17 @@ static void stray_count(int proc_fd, const char *pid, const char *directory, con
     (void)snprintf(ret->directory, sizeof ret->directory, "%.511s", directory);
 }
 
-/* Any process can imitate the command line of a shim. Only those of our own user are believed. */
-static bool is_of_our_user(int proc_fd, const char *pid) {
-    char status[1024];
+/* Any process can imitate the command line of a shim. Only those of our own user are believed. The processes of tasks
+ * are passed over, because reading the command line waits while one of them maps a file whose server hangs. */
+static bool may_be_shim(int proc_fd, const char *pid) {
+    char status[4096];
     const char *uid = proc_load(proc_fd, pid, "status", status, sizeof status) ? strstr(status, "\nUid:") : NULL;
-    return uid && strtoul(uid + 5, NULL, 10) == getuid();
+    if (!uid || strtoul(uid + 5, NULL, 10) != getuid()) return false;
+    const char *numbers = strstr(status, "\nNSpid:\t");
+    if (!numbers || strstr(status, "Name:\tconclave-shim\n") == status) return true;
+    numbers += strlen("\nNSpid:\t");
+    const char *innermost = memrchr(numbers, '\t', strcspn(numbers, "\n"));
+    return !innermost || !strncmp(innermost, "\t1\n", 3); /* A shim that has just been started has no name yet. */
 }
 
 int strays_find(const struct store *s, const char *endpoint, struct strays *ret, struct err *err) {
@@ -129,10 +135,10 @@ int strays_find(const struct store *s, const char *endpoint, struct strays *ret,
     struct dirent *e;
     while (rc == 0 && (e = readdir(proc)) != NULL) {
         char line[CONTAINER_PATH_MAX + 4200] = {0};
-        if (e->d_name[0] < '1' || e->d_name[0] > '9') continue;
+        if (e->d_name[0] < '1' || e->d_name[0] > '9' || !may_be_shim(dirfd(proc), e->d_name)) continue;
         if (!proc_load(dirfd(proc), e->d_name, "cmdline", line, sizeof line)) continue;
         const char *directory = shim_directory(line, sizeof line), *path = directory ? container_path(directory) : NULL;
-        if (!path || !is_of_our_user(dirfd(proc), e->d_name)) continue;
+        if (!path) continue;
         enum whose whose = shim_whose(s, dirfd(proc), e->d_name, path);
         if (whose == NOT_OURS) stray_count(dirfd(proc), e->d_name, directory, endpoint, ret);
         if (whose == COPIED)

@@ -242,6 +242,7 @@ void lifecycle_grow_disk(struct lifecycle *l, struct instance *executor, uint64_
 
 void lifecycle_tick(struct lifecycle *l, bool hurry) {
     disk_limits_tick(l->limits, hurry);
+    runner_tick(l->runner);
 }
 
 /* ---- starts ---- */

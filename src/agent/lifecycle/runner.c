@@ -34,13 +34,14 @@ struct runner {
     struct runner_callbacks callbacks;
     void *ctx;
     struct queue watches;
+    struct queue exiting; /* watches without a task, whose shims are still to be reaped */
 };
 
 struct watch {
     uint32_t magic;
     unsigned handles; /* not closed yet */
     struct runner *runner;
-    struct instance *task; /* NULL once closing */
+    struct instance *task; /* NULL once its end is known */
     struct queue in_runner;
     pid_t pid;
     int pid_fd, notice_fd; /* notice_fd -1: adopted, or the notice came */
@@ -63,11 +64,15 @@ static void notice_end(struct watch *w) {
     w->notice_fd = -1;
 }
 
-static void watch_end(struct watch *w) {
-    w->task->watch = NULL;
+static void watch_detach(struct watch *w) {
+    if (w->task) w->task->watch = NULL;
     w->task = NULL;
     queue_remove(&w->in_runner);
     notice_end(w);
+}
+
+static void watch_end(struct watch *w) {
+    watch_detach(w);
     uv_close((uv_handle_t *)&w->pid_poll, on_watch_closed);
 }
 
@@ -96,9 +101,28 @@ static void on_shim_gone(uv_poll_t *handle, int status, int events) {
     struct instance *task = w->task;
     int end = 0;
     pid_t reaped = waitpid(w->pid, &end, WNOHANG); /* none for a shim of an earlier agent: it is no child of ours */
-    up_check(w);
+    if (task) up_check(w);
     watch_end(w);
-    r->callbacks.on_gone(r->ctx, task, reaped > 0 && WIFSIGNALED(end) ? WTERMSIG(end) : 0);
+    if (task) r->callbacks.on_gone(r->ctx, task, reaped > 0 && WIFSIGNALED(end) ? WTERMSIG(end) : 0);
+}
+
+/* A shim writes its record when no other process of its task is left. Its exit then unmounts shared storage, which
+ * may wait for the server. */
+static bool has_ended(const struct runner *r, const struct instance *task) {
+    return task->has_storage && container_dir_has(r->work_fd, task->path, "exit");
+}
+
+void runner_tick(struct runner *r) {
+    for (struct queue *at = r->watches.next, *next; at != &r->watches; at = next) {
+        struct watch *w = QUEUE_ENTRY(at, struct watch, in_runner);
+        struct instance *task = w->task;
+        next = at->next;
+        if (!has_ended(r, task)) continue;
+        up_check(w);
+        watch_detach(w);
+        queue_push(&r->exiting, &w->in_runner);
+        r->callbacks.on_gone(r->ctx, task, 0);
+    }
 }
 
 static void on_up_timer(uv_timer_t *timer) {
@@ -139,6 +163,7 @@ int runner_open(uv_loop_t *loop, int work_fd, const char *work, const char *endp
     r->ctx = ctx;
     stray_network_print("self", r->network_mark);
     queue_init(&r->watches);
+    queue_init(&r->exiting);
     (void)uv_timer_init(loop, &r->up_timer);
     r->up_timer.data = r;
     *ret = r;
@@ -148,6 +173,8 @@ int runner_open(uv_loop_t *loop, int work_fd, const char *work, const char *endp
 void runner_close(struct runner *r) {
     while (!queue_empty(&r->watches))
         watch_end(QUEUE_ENTRY(r->watches.next, struct watch, in_runner));
+    while (!queue_empty(&r->exiting))
+        watch_end(QUEUE_ENTRY(r->exiting.next, struct watch, in_runner));
     uv_close((uv_handle_t *)&r->up_timer, NULL);
     (void)close(r->program_fd);
     if (r->preparer_fd) (void)close(r->preparer_fd);
@@ -289,6 +316,7 @@ int runner_spawn(struct runner *r, struct instance *task, struct err *err) {
 }
 
 static pid_t shim_find(const struct runner *r, const struct instance *task) {
+    if (has_ended(r, task)) return 0;
     pid_t pid = container_dir_shim(r->work_fd, task->path);
     return pid == 0 && volumes_task_claims(task) ? holder_find(r->work_fd, task->path) : pid;
 }

@@ -29,6 +29,8 @@ int runner_open(uv_loop_t *loop, int work_fd, const char *work, const char *endp
 /* Stops watching; run the loop until its handles are closed, then runner_free. */
 void runner_close(struct runner *r);
 void runner_free(struct runner *r);
+/* Each second. A shim that has recorded its end, and is held up by a file server, counts as gone. */
+void runner_tick(struct runner *r);
 
 /* Starts the shim for the task's directory. On failure nothing was started. */
 int runner_spawn(struct runner *r, struct instance *task, struct err *err);

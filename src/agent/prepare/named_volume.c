@@ -13,6 +13,7 @@
 #include "agent/common/crash_point.h"
 #include "agent/prepare/paths.h"
 #include "agent/prepare/shipped_files.h"
+#include "agent/prepare/storage.h"
 #include "agent/prepare/tool.h"
 #include "agent/common/preparer.h"
 #include "agent/common/tree.h"
@@ -59,14 +60,14 @@ int named_volumes_lock(struct job *job, struct err *err) {
     for (size_t i = 0; rc == 0 && i < job->order->n_writers; i++)
         rc = lock_await(job, job->order->writers[i]->volume, job->order->writers[i]->name, err);
     for (size_t i = 0; rc == 0 && i < r->volume_n; i++)
-        if (r->volumes[i].kind == VOLUME_NAMED) rc = lock_await(job, r->volumes[i].source, NULL, err);
+        if (r->volumes[i].kind == VOLUME_NAMED && !storage_of(job, &r->volumes[i]))
+            rc = lock_await(job, r->volumes[i].source, NULL, err);
     return rc;
 }
 
 /* ---- a new volume's files ---- */
 
-/* Links of the image are followed as the container would follow them, so none leads out. */
-static int image_directory_open(const char *image, const char *target) {
+int image_directory_open(const char *image, const char *target) {
     if (!image || *target != '/') return -1;
     int root = path_open(AT_FDCWD, text_of("%s/rootfs", image), O_PATH | O_DIRECTORY, 0);
     int fd = path_open(root, target, O_RDONLY | O_DIRECTORY, RESOLVE_IN_ROOT);

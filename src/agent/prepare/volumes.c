@@ -16,6 +16,7 @@
 #include "agent/prepare/named_volume.h"
 #include "agent/prepare/paths.h"
 #include "agent/prepare/secret_files.h"
+#include "agent/prepare/storage.h"
 #include "base/check.h"
 #include "wire/uri.h"
 
@@ -74,7 +75,9 @@ static int volume_open(const struct job *job, const struct container_volume *v, 
         return fd < 0 ? fd : mount_keep(mounts, fd, v->target, attributes, err);
     }
     if (v->no_copy) image = NULL;
-    int source = v->kind == VOLUME_NAMED ? named_volume_open(job, v, image, err) : source_open(job, v, err);
+    int source = storage_of(job, v)        ? storage_open(job, v, image, err)
+                 : v->kind == VOLUME_NAMED ? named_volume_open(job, v, image, err)
+                                           : source_open(job, v, err);
     return source < 0 ? source : mounts_add(mounts, source, v->target, attributes, err);
 }
 

@@ -4,15 +4,20 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <stdbool.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include "agent/common/descendants.h"
 #include "base/text_file.h"
 
-#define TEXT_BYTES 8192
+#define TEXT_BYTES           8192
+#define STATX_FROM_CACHE     0x4000 /* AT_STATX_DONT_SYNC */
+#define STATX_TYPE_AND_INODE 0x101
 
 /* Returns the length. The text is empty if the process has gone. */
 static size_t proc_read(pid_t pid, const char *name, char ret[TEXT_BYTES]) {
@@ -35,9 +40,21 @@ static bool is_shell(const char *program) {
     return false;
 }
 
+/* Reading the command line waits while any thread maps a file whose server hangs. A shell has only one thread, and maps
+ * no files once it runs. */
+static bool may_be_shell(pid_t pid) {
+    char path[48], text[TEXT_BYTES] = "";
+    (void)snprintf(path, sizeof path, "/proc/%d/exe", (int)pid);
+    if (readlink(path, text, sizeof text - 1) > 0 && (is_shell(text) || !strcmp(basename(text), "busybox")))
+        return true;
+    (void)proc_read(pid, "status", text);
+    return strstr(text, "\nThreads:\t1\n") && !strstr(text, "\nState:\tD");
+}
+
 /* With -c a shell catches SIGINT for purposes of its own. Only its line then tells whether it has a trap. */
 static bool is_shell_without_trap(pid_t pid, int signal) {
     char words[TEXT_BYTES];
+    if (!may_be_shell(pid)) return false;
     const char *end = words + proc_read(pid, "cmdline", words);
     bool applet = strcmp(basename(words), "busybox") == 0 && words + strlen(words) < end;
     if (!is_shell(applet ? words + strlen(words) + 1 : words)) return false;
@@ -48,12 +65,18 @@ static bool is_shell_without_trap(pid_t pid, int signal) {
     return false;
 }
 
-/* Returns the inode of the process's stdin if that is a pipe, or else 0. */
+/* Returns the inode of the process's stdin if that is a pipe, or else 0. It asks no file server. */
 static ino_t input_pipe(pid_t pid) {
     char path[48];
-    struct stat st;
+    struct { /* struct statx, which musl lacks */
+        uint32_t before[7];
+        uint16_t mode;
+        uint64_t inode, after[27];
+    } st;
+    _Static_assert(sizeof st == 256, "as in the kernel");
     (void)snprintf(path, sizeof path, "/proc/%d/fd/0", (int)pid);
-    return stat(path, &st) == 0 && S_ISFIFO(st.st_mode) ? st.st_ino : 0;
+    long rc = syscall(SYS_statx, AT_FDCWD, path, STATX_FROM_CACHE, STATX_TYPE_AND_INODE, &st);
+    return rc == 0 && S_ISFIFO(st.mode) ? st.inode : 0;
 }
 
 /* A filter such as tee would die of the signal. Left alone, it ends with its input. */

@@ -80,6 +80,7 @@ struct instance {
     bool copy;              /* of a service or job */
     bool prepared;          /* its container needs the preparer */
     bool has_image, own_network;
+    bool has_storage;           /* It mounts shared storage. */
     bool custom_executor;       /* It gets SHUTDOWN instead of SIGTERM. */
     struct task_parent *parent; /* owned; NULL: it belongs to no executor */
 

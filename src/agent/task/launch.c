@@ -79,6 +79,8 @@ static int content_read(struct launch *l, const Conclave__Link__Launch *m) {
             return err_set(&l->fault, ERR_INVALID, "The mark of the volume %.100s is malformed", m->volumes[i]->name);
     l->tasks[0].volumes = m->volumes;
     l->tasks[0].volume_n = m->n_volumes;
+    l->tasks[0].storage = m->storage;
+    l->tasks[0].storage_n = m->n_storage;
     l->tasks[0].attachment = m->attachment;
     l->tasks[0].framework_user = m->user;
     l->tasks[0].all_networks = m->all_networks;

@@ -19,6 +19,8 @@ struct launch_task {
     const char *role;                          /* that the master allocated it to; NULL: plan_role */
     Conclave__Link__VolumeUse *const *volumes; /* those of its named volumes that the cluster keeps */
     size_t volume_n;
+    Conclave__Services__Storage *const *storage; /* those that lie on shared storage */
+    size_t storage_n;
     const Conclave__Networks__Attachment *attachment; /* NULL: it is on no network of a stack */
     const char *framework_user;
     bool all_networks; /* It may reach the networks of every role. */

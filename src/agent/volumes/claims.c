@@ -39,14 +39,21 @@ static const char *role_of(const struct launch_task *launched) {
     return launched->role ? launched->role : "*";
 }
 
-/* Leaves only the named volumes in the request. A custom executor's task has no container of its own. */
+static bool is_on_storage(const struct launch_task *launched, const char *name) {
+    for (size_t i = 0; i < launched->storage_n; i++)
+        if (strcmp(launched->storage[i]->name, name) == 0) return true;
+    return false;
+}
+
+/* Leaves only the named volumes of this machine in the request. A custom executor's task has no container of its own. */
 static size_t named_read(const struct launch_task *launched, struct container_request *ret) {
     const Mesos__V1__TaskInfo *info = launched->info;
     size_t n = 0;
     if (!info->container || executor_is_custom(info->executor)) return 0;
     if (container_request_read(info->container, ret, NULL) != 0) return 0;
     for (size_t i = 0; i < ret->volume_n; i++)
-        if (ret->volumes[i].kind == VOLUME_NAMED) ret->volumes[n++] = ret->volumes[i];
+        if (ret->volumes[i].kind == VOLUME_NAMED && !is_on_storage(launched, ret->volumes[i].source))
+            ret->volumes[n++] = ret->volumes[i];
     return n;
 }
 

@@ -90,6 +90,7 @@ static void roles_print(const struct options *o, const Conclave__Roles__Roles *l
     }
     list_print(o->output, role_columns, list->roles, list->n_roles, NULL);
     if (one) counts_print(list->roles[0]);
+    if (one && list->roles[0]->mounts) (void)printf("\nIt may mount %s.\n", list->roles[0]->mounts);
     if (one) waiters_print(list);
     if (!one || list->roles[0]->n_leaves == 0) return;
     (void)putchar('\n');

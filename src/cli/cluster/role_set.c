@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * conclave role set and role reset change the weight, the guarantee and the limit of a role. */
+ * conclave role set and role reset change the weight, the guarantee, the limit and the mounts of a role. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +13,7 @@
 #include "conclave/roles.pb-c.h"
 #include "scheduler/state/quota.h"
 #include "scheduler/state/volumes/volumes.h"
+#include "services/spec/storage_grants.h"
 #include "wire/json.h"
 
 #define NOT_GIVEN     UINT64_MAX
@@ -36,6 +37,15 @@ static int amounts_check(const char *flag, const struct flag_list *values, char 
     if (!*text || (!resource_names_check(*text, err) && !resources_amounts_parse(*text, &amounts, err))) return 0;
     resource_list_explain(*text, err);
     return err_wrap(err, "--%s", flag);
+}
+
+static int mounts_check(const struct flag_list *values, char scratch[LIST_BYTES], char **text, struct err *err) {
+    for (size_t i = 0, len = 0; i < values->count && len < LIST_BYTES; i++)
+        len += (size_t)snprintf(scratch + len, LIST_BYTES - len, "%s%s", i ? "," : "", values->items[i]);
+    if (values->count == 0) return 0;
+    if (!*scratch) return err_set(err, ERR_INVALID, "--mounts: the list is empty; --mounts none takes them away");
+    *text = strcmp(scratch, "none") ? scratch : (char *)"";
+    return storage_grants_check(*text, err) ? err_wrap(err, "--mounts") : 0;
 }
 
 static int weight_check(const char *text, Conclave__Roles__Terms *ret, struct err *err) {
@@ -65,27 +75,19 @@ static void change_tell(const char *name, const Conclave__Roles__Roles *before, 
     if (!before || !now) return;
     list_change_print("guarantee", (old ? old : &unset)->guarantee, (role ? role : &unset)->guarantee);
     list_change_print("limit", (old ? old : &unset)->limit, (role ? role : &unset)->limit);
+    list_change_print("mounts", (old ? old : &unset)->mounts, (role ? role : &unset)->mounts);
 }
 
-static int terms_send(const struct options *o, Conclave__Roles__Terms *terms, bool force) {
+static int terms_post(const struct options *o, Conclave__Roles__Terms *terms, bool force, struct err *err) {
     Conclave__Roles__Change change = CONCLAVE__ROLES__CHANGE__INIT;
     struct answer answer;
-    struct err err = {0};
-    struct arena arena;
     struct buf body;
-    if (!role_valid(terms->role)) {
-        (void)err_set(&err, ERR_INVALID, "'%.60s' is not the name of a role: " ROLE_RULE, terms->role);
-        return usage_error(&err);
-    }
-    role_new_report(o, terms->role, true);
-    arena_init(&arena, 2 * (size_t)CLIENT_ANSWER_MAX);
-    const Conclave__Roles__Roles *before = roles_ask(o, &arena);
     change.n_roles = 1;
     change.roles = &terms;
     change.has_force = change.force = force;
     buf_init(&body, BODY_BYTES);
     int rc = json_print(&change.base, 0, &body);
-    if (rc || buf_append_byte(&body, '\0')) rc = err_set(&err, ERR_INVALID, "the flags are too long");
+    if (rc || buf_append_byte(&body, '\0')) rc = err_set(err, ERR_INVALID, "the flags are too long");
     struct leader_wait wait = {.limit_ms = LEADERLESS_MS, .repeatable = true};
     const struct request request = {.method = "POST",
                                     .path = "/conclave/v1/roles",
@@ -93,11 +95,29 @@ static int terms_send(const struct options *o, Conclave__Roles__Terms *terms, bo
                                     .timeout_ms = 10000,
                                     .follow = true,
                                     .wait = &wait};
-    if (rc == 0) rc = client_ask(o, &request, &answer, &err);
+    if (rc == 0) rc = client_ask(o, &request, &answer, err);
+    if (rc == 0) answer_done(&answer);
     buf_done(&body);
+    return rc;
+}
+
+static int terms_send(const struct options *o, Conclave__Roles__Terms *terms, bool force) {
+    struct err err = {0};
+    struct arena arena;
+    if (!role_valid(terms->role)) {
+        (void)err_set(&err, ERR_INVALID, "'%.60s' is not the name of a role: " ROLE_RULE, terms->role);
+        return usage_error(&err);
+    }
+    role_new_report(o, terms->role, true);
+    arena_init(&arena, 2 * (size_t)CLIENT_ANSWER_MAX);
+    const Conclave__Roles__Roles *before = roles_ask(o, &arena);
+    int rc = terms_post(o, terms, force, &err);
+    if (rc == ERR_INVALID && terms->mounts && !*terms->mounts) { /* Older masters refuse the key, and have no mounts. */
+        terms->mounts = NULL;
+        rc = terms_post(o, terms, force, &err);
+    }
     if (rc == 0) {
         const Conclave__Roles__Roles *now = roles_ask(o, &arena);
-        answer_done(&answer);
         if (o->output == OUTPUT_TABLE)
             change_tell(terms->role, before, now);
         else
@@ -110,8 +130,8 @@ static int terms_send(const struct options *o, Conclave__Roles__Terms *terms, bo
 
 int role_set_main(int argc, char **argv) {
     struct options o = {0};
-    static struct flag_list guarantees, limits;
-    static char guarantee_scratch[LIST_BYTES], limit_scratch[LIST_BYTES];
+    static struct flag_list guarantees, limits, mounts;
+    static char guarantee_scratch[LIST_BYTES], limit_scratch[LIST_BYTES], mounts_scratch[LIST_BYTES];
     const char *weight = NULL, *guarantee = NULL, *limit = NULL;
     uint64_t services = NOT_GIVEN, copies = NOT_GIVEN, volumes = NOT_GIVEN;
     bool force = false;
@@ -124,6 +144,8 @@ int role_set_main(int argc, char **argv) {
         {"max-services", FLAG_U64, &services, 0, STATE_SERVICES_MAX, false, "N", "services and jobs; 0: the default"},
         {"max-copies", FLAG_U64, &copies, 0, STATE_SLOTS_MAX, false, "N", "copies that they want; 0: the default"},
         {"max-volumes", FLAG_U64, &volumes, 0, STATE_VOLUMES_MAX, false, "N", "volumes; 0: the default"},
+        {"mounts", FLAG_LIST, &mounts, 0, 0, false, "LIST",
+         "shared storage that it may mount: nfs:SERVER,..., or none"},
         {"force", FLAG_BOOL, &force, .help = "also a limit below its use, or a guarantee beyond the cluster"},
         {0}};
     Conclave__Roles__Terms terms = CONCLAVE__ROLES__TERMS__INIT;
@@ -132,9 +154,10 @@ int role_set_main(int argc, char **argv) {
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
     if (weight_check(weight, &terms, &err) ||
         amounts_check("guarantee", &guarantees, guarantee_scratch, &guarantee, &err) ||
-        amounts_check("limit", &limits, limit_scratch, &limit, &err))
+        amounts_check("limit", &limits, limit_scratch, &limit, &err) ||
+        mounts_check(&mounts, mounts_scratch, &terms.mounts, &err))
         return usage_error(&err);
-    if (!weight && !guarantee && !limit && (services & copies & volumes) == NOT_GIVEN) {
+    if (!weight && !guarantee && !limit && !terms.mounts && (services & copies & volumes) == NOT_GIVEN) {
         (void)err_set(&err, ERR_INVALID, "say what is to be set, such as --weight, --guarantee or --limit");
         return usage_error(&err);
     }
@@ -154,7 +177,7 @@ int role_reset_main(int argc, char **argv) {
     int rest, code;
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
     terms.role = argv[rest];
-    terms.guarantee = terms.limit = (char *)"";
+    terms.guarantee = terms.limit = terms.mounts = (char *)"";
     terms.has_weight = terms.has_max_services = terms.has_max_copies = terms.has_max_volumes = true;
     return terms_send(&o, &terms, false);
 }

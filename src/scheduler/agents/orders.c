@@ -16,6 +16,7 @@
 #include "scheduler/state/obligations.h"
 #include "scheduler/state/services/services.h"
 #include "services/spec/spec_options.h"
+#include "services/spec/spec_storage.h"
 #include "wire/executor_info.h"
 #include "wire/order.h"
 #include "wire/protobuf.h"
@@ -186,6 +187,8 @@ static void launch_send(struct agents *a, struct link *link, const struct task *
     resources_done(&plain);
 }
 
+_Static_assert(CAPABILITY_MOUNTS_STORAGE == CONCLAVE__LINK__CAPABILITY__MOUNTS_STORAGE, "as in link.proto");
+
 void agents_send_launch(struct agents *a, const struct task *task) {
     struct agent_link *l = agents_link_of(a, task->agent);
     const struct framework *f = state_framework(a->lead->state, task->framework);
@@ -196,6 +199,9 @@ void agents_send_launch(struct agents *a, const struct task *task) {
     if (uses.count && !(l->capabilities & CAPABILITY_KEEPS_VOLUMES)) return;
     const struct lock *lock = state_lock_of(a->lead->state, task->number);
     if (lock && !(l->capabilities & CAPABILITY_HOLDS_LEASES)) return;
+    const struct version *version = version_of(a->lead->state, task);
+    size_t storage_count = version ? version->parsed->n_storage : 0;
+    if (storage_count && !(l->capabilities & CAPABILITY_MOUNTS_STORAGE)) return;
     if (!may_join(a->lead->state, l, task)) return;
     Conclave__Link__Fence fence = agents_fence(a->lead);
     Conclave__Log__LaunchId id = agents_launch_id(task->launch);
@@ -225,9 +231,10 @@ void agents_send_launch(struct agents *a, const struct task *task) {
     launch.has_framework_info = f->info.len > 0 && (f->info.len <= FRAMEWORK_INFO_SENT_MAX || task->is_executor);
     launch.framework_info = (ProtobufCBinaryData){.len = f->info.len, .data = f->info.data};
     rights_tell(a->lead, f, task, &launch);
-    const struct version *version = version_of(a->lead->state, task);
     if (version && version->pins) launch.image_digest = version->digest; /* "": this copy is to look it up */
     launch.has_all_networks = launch.all_networks = version && version->parsed->all_networks;
+    launch.storage = storage_count ? version->parsed->storage : NULL;
+    launch.n_storage = storage_count;
     launch.has_lease_ms = lock != NULL;
     launch.lease_ms = lock ? lock->lease_ms : 0;
     launch.has_drain_ms = task->in_slot;

@@ -11,6 +11,7 @@
 #include "scheduler/api/handlers.h"
 #include "scheduler/state/holdings.h"
 #include "scheduler/state/quota.h"
+#include "services/spec/spec_storage.h"
 #include "wire/json.h"
 #include "wire/resources_mesos.h"
 
@@ -205,6 +206,13 @@ void roles_change(struct call *call) {
         to->role = from->role;
         to->guarantee = from->guarantee;
         to->limit = from->limit;
+        to->mounts = from->mounts;
+        if (from->mounts && *from->mounts && !caller_may(call->caller, RIGHT_ADMIN)) {
+            call_reply_text(call, 403, "Only an administrator decides what a role may mount");
+            return;
+        }
+        /* Below that level no role has any to take away. */
+        if (from->mounts && !*from->mounts && state_config(call->lead->state)->level < STORAGE_LEVEL) to->mounts = NULL;
         to->has_max_services = from->has_max_services, to->max_services = from->max_services;
         to->has_max_copies = from->has_max_copies, to->max_copies = from->max_copies;
         to->has_max_volumes = from->has_max_volumes, to->max_volumes = from->max_volumes;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * RoleSet: weights, guarantees and limits of many roles, all or nothing. The command is judged on a draft of all roles
+ * RoleSet: weights, guarantees, limits and mounts of many roles, all or nothing. It is judged on a draft of all roles
  * as they would be. What `force` would allow is OUTCOME_CONFLICT, and what is wrong in itself OUTCOME_REFUSED. */
 #include "scheduler/apply/apply_role.h"
 
@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "scheduler/state/bounds.h"
+#include "services/spec/storage_grants.h"
 #include "wire/resources_compose.h"
 
 #define TERMS_MAX 1000 /* in one command */
@@ -17,6 +18,7 @@ struct draft {
     const char *name;
     const Conclave__Log__RoleTerms *terms; /* NULL: the command does not name it */
     const struct quota *quota;
+    const char *mounts;
     uint32_t weight_milli, counts[QUOTA_COUNTS];
     /* For each of the plan's names, its place in the guarantee and in the limit, from 1; 0: it is not there. */
     uint8_t in_guarantee[QUOTA_NAMES_MAX], in_limit[QUOTA_NAMES_MAX];
@@ -39,7 +41,7 @@ struct plan {
 
 static bool draft_is_set(const struct draft *d) {
     return d->weight_milli || d->quota->guarantee.count || d->quota->limit.count || d->counts[COUNT_SERVICES] ||
-           d->counts[COUNT_COPIES] || d->counts[COUNT_VOLUMES];
+           d->counts[COUNT_COPIES] || d->counts[COUNT_VOLUMES] || *d->mounts;
 }
 
 /* ---- the drafts ---- */
@@ -47,6 +49,7 @@ static bool draft_is_set(const struct draft *d) {
 static struct draft draft_of(const struct role *role) {
     return (struct draft){.name = role->name,
                           .quota = role->quota,
+                          .mounts = role->mounts,
                           .weight_milli = role->weight_milli,
                           .counts = {role->max_services, role->max_copies, role->max_volumes}};
 }
@@ -63,7 +66,7 @@ static enum outcome_code terms_read(struct plan *p, const Conclave__Log__RoleTer
     if (!role_valid(t->role)) return apply_refuse(p->a, "'%.60s' is not the name of a role: " ROLE_RULE, t->role);
     const struct role *role = role_find(p->a->state, t->role);
     struct draft *d = &p->drafts[p->count++];
-    *d = role ? draft_of(role) : (struct draft){0};
+    *d = role ? draft_of(role) : (struct draft){.mounts = ""};
     if (d->quota) *own = *d->quota;
     d->name = t->role;
     d->terms = t;
@@ -77,6 +80,9 @@ static enum outcome_code terms_read(struct plan *p, const Conclave__Log__RoleTer
         return apply_refuse(p->a, "The guarantee of %.40s: %.100s", t->role, err.text);
     if (t->limit && resources_amounts_parse(t->limit, &own->limit, &err))
         return apply_refuse(p->a, "The limit of %.40s: %.100s", t->role, err.text);
+    if (t->mounts && storage_grants_check(t->mounts, &err))
+        return apply_refuse(p->a, "The mounts of %.40s: %.140s", t->role, err.text);
+    if (t->mounts) d->mounts = t->mounts;
     zeros_drop(&own->guarantee);
     return OUTCOME_OK;
 }
@@ -269,7 +275,7 @@ static bool draft_write(struct state *state, const struct draft *d, struct role 
     (void)resources_amounts_text(&d->quota->guarantee, guarantee);
     (void)resources_amounts_text(&d->quota->limit, limit);
     if (before.weight_milli == d->weight_milli && !memcmp(before.counts, d->counts, sizeof d->counts) &&
-        !strcmp(role->guarantee, guarantee) && !strcmp(role->limit, limit))
+        !strcmp(role->guarantee, guarantee) && !strcmp(role->limit, limit) && !strcmp(role->mounts, d->mounts))
         return false;
     role_touch(state, role);
     role->weight_milli = d->weight_milli;
@@ -278,6 +284,7 @@ static bool draft_write(struct state *state, const struct draft *d, struct role 
     role->max_volumes = d->counts[COUNT_VOLUMES];
     text_set(&role->guarantee, guarantee);
     text_set(&role->limit, limit);
+    if (d->terms->mounts) text_set(&role->mounts, d->terms->mounts);
     CHECK(quota_derive(state, role));
     return true;
 }

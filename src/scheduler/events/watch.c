@@ -11,6 +11,7 @@
 #include "scheduler/state/volumes/homes.h"
 #include "scheduler/state/quota.h"
 #include "services/spec/service_history.h"
+#include "services/spec/storage_grants.h"
 #include "wire/canonical.h"
 #include "wire/resources_reserved.h"
 
@@ -488,13 +489,14 @@ static void tell_config(struct event_watch *w, const struct config_record *now, 
 
 static void tell_role(struct event_watch *w, const struct state *state, const char *name) {
     const struct role *role = role_nearest(state, name);
-    char text[2 * RESOURCES_AMOUNTS_BYTES], weight[RESOURCES_AMOUNT_BYTES];
+    char text[2 * RESOURCES_AMOUNTS_BYTES + STORAGE_GRANTS_MAX], weight[RESOURCES_AMOUNT_BYTES];
     if (!role || strcmp(role->name, name) != 0 || !role->quota)
         (void)snprintf(text, sizeof text, "%.80s has no weight, guarantee or limit any more", name);
     else
-        (void)snprintf(text, sizeof text, "%.80s now has the weight %s, the guarantee %s and the limit %s", name,
+        (void)snprintf(text, sizeof text, "%.80s now has the weight %s, the guarantee %s and the limit %s%s%s", name,
                        resources_amount_text("", role_weight(role), weight) + 1,
-                       *role->guarantee ? role->guarantee : "none", *role->limit ? role->limit : "none");
+                       *role->guarantee ? role->guarantee : "none", *role->limit ? role->limit : "none",
+                       *role->mounts ? ", and may mount " : "", role->mounts);
     tell(w, EVENT_role_changed, text);
 }
 

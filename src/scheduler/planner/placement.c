@@ -19,6 +19,7 @@
 #include "scheduler/state/stock.h"
 #include "scheduler/state/volumes/replicas.h"
 #include "scheduler/state/volumes/written_files.h"
+#include "services/spec/spec_storage.h"
 #include "wire/container_values.h"
 #include "wire/resources_use.h"
 #include "wire/task_labels.h"
@@ -93,6 +94,7 @@ static bool asks_for_replication(const Conclave__Services__Spec *spec) {
 /* Returns what the version needs and the agent cannot do, or NULL. Any agent can pull a digest from a registry. */
 static const char *ability_missing(const Conclave__Services__Spec *spec, bool pinned, const struct agent *agent) {
     const char *signal = spec->stop_signal, *scope = spec->stop_scope;
+    if (spec->n_storage && !(agent->capabilities & CAPABILITY_MOUNTS_STORAGE)) return "mount shared storage";
     if (spec->exclusive && !(agent->capabilities & CAPABILITY_HOLDS_LEASES)) return "run an exclusive copy";
     if (!(agent->capabilities & (CAPABILITY_REPLICATES | CAPABILITY_SHARES_KERNEL)) && asks_for_replication(spec))
         return "replicate a volume";

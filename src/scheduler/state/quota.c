@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "scheduler/state/state_private.h"
 #include "scheduler/state/volumes/replicas.h"
+#include "services/spec/storage_grants.h"
 #include "wire/resources_compose.h"
 #include "wire/resources_reserved.h"
 
@@ -206,7 +207,8 @@ uint32_t state_quota_roles(const struct state *state) {
 }
 
 bool role_is_set(const struct role *role) {
-    return role->weight_milli || role_has_quota(role) || role->max_services || role->max_copies || role->max_volumes;
+    return role->weight_milli || role_has_quota(role) || role->max_services || role->max_copies || role->max_volumes ||
+           *role->mounts;
 }
 
 static bool amounts_read(const char *text, struct resources_amounts *ret) {
@@ -239,6 +241,8 @@ const char *quota_fault(const struct state *state, const struct role *role) {
     if (!role_is_set(role)) return NULL;
     if (state->config.level < QUOTA_LEVEL) return "a weight or quota below its feature level";
     if (role->weight_milli > WEIGHT_MAX) return "weight";
+    if (*role->mounts && (state->config.level < STORAGE_LEVEL || storage_grants_check(role->mounts, NULL)))
+        return "mounts";
     return amounts_read(role->guarantee, &amounts) && amounts_read(role->limit, &amounts) ? NULL : "quota";
 }
 

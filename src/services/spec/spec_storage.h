@@ -8,6 +8,8 @@
 #include "base/err.h"
 #include "conclave/services.pb-c.h"
 
+#define CAPABILITY_MOUNTS_STORAGE 536870912 /* as in link.proto */
+
 #define STORAGE_LEVEL       3
 #define STORAGE_MAX         16 /* of one service */
 #define STORAGE_TYPE_MAX    32

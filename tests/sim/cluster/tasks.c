@@ -277,6 +277,10 @@ int runner_spawn(struct runner *r, struct instance *task, struct err *err) {
     return 0;
 }
 
+void runner_tick(struct runner *r) {
+    (void)r;
+}
+
 int runner_adopt(struct runner *r, struct instance *task, bool up, struct err *err) {
     struct machine *m = world_machine(shim_host);
     struct shim *s = work_launch_shim(work_launch(m->work, task->path));

@@ -14,6 +14,7 @@
 #include "scheduler/api/services/label_rights.h"
 #include "scheduler/api/services/port_claims.h"
 #include "scheduler/api/services/put_links.h"
+#include "scheduler/api/services/storage_rights.h"
 #include "scheduler/api/volumes/volume_advice.h"
 #include "scheduler/planner/constraint_advice.h"
 #include "scheduler/planner/global.h"
@@ -117,6 +118,7 @@ static int rights_check(const struct call *call, const char *name, const struct 
         return err_set(err, ERR_NOT_FOUND, "There is no service or job '%s': conclave ps lists them", name);
     int rc = known ? run_rights_service(call->caller, state, known, command->type == COMMAND_service_rollback, err) : 0;
     if (rc == 0) rc = label_rights_check(call->caller, state, command->message, err);
+    if (rc == 0) rc = storage_rights_check(call->caller, state, command->message, err);
     if (rc || !put) return rc;
     put->role = (char *)role;
     if (known && confinement_awaits(call->caller, state, known)) {

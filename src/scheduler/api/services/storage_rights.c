@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/api/services/storage_rights.h"
+
+#include "scheduler/api/volumes/volume_users.h"
+#include "scheduler/state/quota.h"
+#include "scheduler/state/services/rollback.h"
+#include "services/spec/storage_grants.h"
+
+struct holder {
+    const struct state *state;
+    const char *role;
+};
+
+static bool is_granted(const void *ctx, const char *grant) {
+    const struct holder *h = ctx;
+    for (const struct role *r = role_nearest(h->state, h->role); r; r = state_role(h->state, r->above))
+        if (storage_grants_have(r->mounts, grant)) return true;
+    return false;
+}
+
+static int spec_check(const struct holder *holder, const Conclave__Services__Spec *spec, struct err *err) {
+    for (size_t i = 0; i < spec->n_storage; i++)
+        if (storage_grants_cover(spec->storage[i], holder->role, is_granted, holder, err))
+            return err_wrap(err, "The volume %.40s", spec->storage[i]->name);
+    return 0;
+}
+
+int storage_rights_check(const struct caller *caller, const struct state *state, const Conclave__Log__Command *command,
+                         struct err *err) {
+    const Conclave__Log__ServicePut *put = command->service_put;
+    const Conclave__Log__ServiceRollback *back = command->service_rollback;
+    if (caller_may(caller, RIGHT_ADMIN) || caller_may(caller, RIGHT_HOST)) return 0;
+    if (put) return spec_check(&(struct holder){state, volume_role_of(state, put)}, put->spec, err);
+    const struct service *service = back ? state_service_by_name(state, back->name) : NULL;
+    const struct version *target = service ? service_rollback_target(state, service, back) : NULL;
+    return target ? spec_check(&(struct holder){state, service_role(state, service)}, target->parsed, err) : 0;
+}

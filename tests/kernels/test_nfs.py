@@ -1,0 +1,108 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Volumes on the kernel's own NFS server, which is a third guest beside two agents."""
+import json
+import os
+import shutil
+from pathlib import Path
+
+import pytest
+from cluster import TOP, wait_until
+from uml.host import Host
+from uml.kit import kit
+from uml.lan import NET
+from uml.site import Site, running
+
+pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="the guests' network needs root")
+
+PACKAGES = ("nfs-kernel-server", "nfs-common", "libwrap0")
+SERVER, EXPORT = f"{NET}.30", "/disk/export"
+PATIENCE = 90
+
+# A successor waits for what the server has delegated to a dead client, so the server's leases are short.
+SERVE = f"""mkdir -p {EXPORT} /var/lib/nfs/v4recovery
+touch /var/lib/nfs/etab /etc/exports
+modprobe nfsd
+mount -t nfsd nfsd /proc/fs/nfsd
+exportfs -o rw,sync,no_root_squash,no_subtree_check,fsid=0 {NET}.0/24:{EXPORT}
+rpc.mountd --no-nfs-version 3
+rpc.nfsd --no-nfs-version 3 --lease-time 10 --grace-time 10 2"""
+
+# It counts on from the last line, and tells its output of each line that the server has.
+COUNTER = """n=$(cat /srv/lines | wc -l)
+while :; do n=$((n + 1)); echo $n $(hostname) >>/srv/lines; sync /srv/lines; sleep 0.3; done"""
+
+# While the server is away it hangs in mmap, and so holds the lock that a reader of its command line needs.
+MAPPER = """import ctypes, os, time
+libc, fd = ctypes.CDLL(None), os.open("/srv/lines", os.O_RDONLY)
+libc.mmap.restype = ctypes.c_void_p
+open("/srv/mapping", "w").close()
+while time.sleep(0.3) is None:
+    libc.munmap(ctypes.c_void_p(libc.mmap(None, 1, 1, 1, fd, 0)), 1)"""
+
+
+@pytest.fixture(scope="module")
+def guests():
+    root, where = kit(*PACKAGES), TOP / "build/run/nfs"
+    shutil.rmtree(where, ignore_errors=True)
+    site = Site(where, masters=1, machines=2, packages=PACKAGES)
+    server = Host(site.lan, root, where, "nfs", SERVER, disk_mb=64, memory_mb=256)
+    server.switch_on()
+    try:
+        server.await_boot()
+        server.run(SERVE)
+        with running(site):
+            for machine in site.machines:
+                machine.run(f"echo {SERVER} files >>/etc/hosts")
+            yield site, server
+    finally:
+        server.power_off()
+
+
+def up(site: Site, name: str, command: list, options: dict, *flags: str, **more) -> None:
+    service = {"command": [word.replace("$", "$$") for word in command], "user": "root", "network_mode": "host"}
+    service |= {"stop_grace_period": "1s", "volumes": ["files:/srv"], "deploy": {"update_config": {"monitor": "0s"}}}
+    file = Path(site.where, f"{name}.yaml")
+    volumes = {"files": {"driver": "local", "driver_opts": {"type": "nfs", **options}}}
+    file.write_text(json.dumps({"name": name, "services": {"main": service | more}, "volumes": volumes}))
+    site.do("up", "-f", str(file), *flags)
+
+
+def lines(server: Host) -> list:
+    return [line.split() for line in server.run(f"cat {EXPORT}/lines 2>&- || :").splitlines()]
+
+
+def test_a_service_fails_over_with_its_files_and_a_hanging_server_holds_up_nothing_else(guests):
+    site, server = guests
+    as_docker = {"device": ":/", "o": "addr=files,vers=4.2,rw,noatime"}
+    up(site, "counter", ["sh", "-c", COUNTER], as_docker)
+    before = wait_until("it writes", PATIENCE, lambda: len(found := lines(server)) > 2 and found, 0.3)
+    first = site.machine(before[0][1])
+    [other] = [machine for machine in site.machines if machine is not first]
+    first.power_off()
+    after = wait_until("its successor writes", PATIENCE, lambda: (found := lines(server))[-1][1] == other.name and found, 0.3)
+    assert after[: len(before)] == before and [int(number) for number, _ in after] == list(range(1, len(after) + 1))
+    assert " nfs4 " not in other.run("cat /proc/$(cat /run/agent.pid)/mounts")
+
+    site.do("stop", "counter-main")
+    shared = {"x-exclusive": False}
+    up(site, "mapper", ["/usr/bin/python3", "-c", MAPPER], {"device": "files:/", "o": "vers=4.2,noac"}, "-d", **shared)
+    up(site, "idle", ["sleep", "600"], {"device": ":/", "o": "addr=files,vers=4.0"}, **shared)
+    wait_until("it maps", PATIENCE, lambda: server.attempt(f"ls {EXPORT}/mapping")[0] == 0, 0.3)
+    mapper = other.run("grep -lx python3 /proc/[0-9]*/comm").removesuffix("/comm")
+
+    server.freeze()
+    wait_until("it hangs", PATIENCE, lambda: other.attempt(f"timeout -s KILL 1 cat {mapper}/cmdline")[0] == 137)
+    up(site, "late", ["sleep", "600"], as_docker, "-d", **shared)
+    wait_until("the report", PATIENCE, lambda: "Mounting the volume" in site.conclave("why", "late-main").stdout, 0.3)
+    other.kill_agent()
+    other.start_agent()
+    site.do("run", "--name", "bystander", "--user", "root", "--wait", f"{PATIENCE}s", "--set",
+            "deploy.update_config.monitor=0s", "--", "sleep", "600")
+    site.do("down", "late-main", "idle-main", "mapper-main", "bystander", "--wait", "30s")
+
+    server.thaw()
+    count = len(lines(server))
+    site.do("scale", "counter-main", "1", "-d")
+    wait_until("it writes again", PATIENCE, lambda: len(lines(server)) > count, 0.3)
+    wait_until("no shim is left but one", PATIENCE,
+               lambda: len(other.run("grep -lx conclave-shim /proc/[0-9]*/comm 2>&- || :").split()) == 1, 0.5)
