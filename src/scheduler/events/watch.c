@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "scheduler/events/replica_news.h"
 #include "scheduler/state/batches/batches.h"
 #include "scheduler/state/services/builds.h"
 #include "scheduler/state/services/locks.h"
@@ -59,7 +60,9 @@ static const char *stop_reason(const struct state *state, const struct slot *slo
     if (service->job) return "a later run replaces it";
     if (!slot_wanted(service, slot)) return "its service was scaled down";
     if (task->number == slot->task && slot->spent_ms && !slot->stop_ms) return "it fails its health check";
-    if (task_volume_moves(state, task, slot->version)) return "its volume is being moved";
+    if (task_volume_moves(state, task, slot->version))
+        return task_awaits_conversion(state, task, slot->version) ? "its volume is being made replicated, or plain"
+                                                                  : "its volume is being moved";
     if (state_agent(state, task->agent)->shutdown_wall_ms) return "its host shuts down";
     const struct agent *agent = state_agent(state, task->agent);
     if (agent->drained) return "its machine is draining";
@@ -330,11 +333,13 @@ static void volume_events(struct event_watch *w, const struct state *state, cons
     else if (turned && v->phase == VOLUME_MOVING)
         tell_volume(w, state, v, EVENT_volume_moving, " is being moved to ",
                     state_agent_by_uuid(state, v->target)->hostname);
-    else if (before.phase == VOLUME_MOVING && v->phase == VOLUME_KEPT)
+    else if (before.phase == VOLUME_MOVING && v->phase == VOLUME_KEPT && !replica_has_arrived(v, before))
         tell_volume(w, state, v, EVENT_volume_move_failed, " was not moved: ", v->failure);
     else if (turned && (v->phase == VOLUME_ASIDE || v->phase == VOLUME_REMOVING))
         tell_volume(w, state, v, v->phase == VOLUME_ASIDE ? EVENT_volume_set_aside : EVENT_volume_removing, "", "");
     if (volume_broken(v) && !was_broken && volume_current(v)) tell_volume(w, state, v, EVENT_volume_broken, "", "");
+    struct replica_news news;
+    if (replica_news_find(state, v, before, c, w->compared, &news)) tell_volume(w, state, v, news.type, "", news.more);
 }
 
 /* ---- agents and frameworks ---- */
@@ -561,6 +566,7 @@ void event_watch_before(struct event_watch *w, const struct state *state, const 
     w->restored = command->leader_started && last->index && last->incarnation != state_incarnation(state);
     w->rebooted = command->agent_register && registers_after_reboot(state, command->agent_register);
     w->stopped = command->task_report ? reported_stop(state, command->task_report) : NULL;
+    w->compared = command->replica_step && replica_step_ends_comparison(state, command->replica_step);
     if (command->lease_end) lock_remember(w, state_lock_of(state, command->lease_end->task));
     if (command->batch_change) batch_remember(w, state, command);
     if (command->agent_expire) agent_remember(w, state_agent(state, command->agent_expire->agent));
