@@ -2,7 +2,6 @@
 """Volumes by driver_opts, and who may mount them. A file system in a file stands for the storage.
 tests/kernels/test_nfs.py has a real server, and tests/unit/test_storage_keys.c the variants of files and grants."""
 
-import json
 import pathlib
 
 import pytest
@@ -91,7 +90,7 @@ def test_what_an_empty_one_begins_with(teams, request, mode, left, files):
 @pytest.mark.parametrize(
     ("options", "cause"),
     [
-        ({"type": "nofs", "device": "none"}, "unknown filesystem type 'nofs'"),
+        ({"type": "ext4", "device": "/dev/none"}, "/data: special device /dev/none does not exist"),
         ({"type": "nofs", "device": ":/x", "o": "addr=127.0.0.1"}, "has no file system nofs"),
         ({"type": "ext4", "device": "/dev/none", "o": "nofail"}, "has mounted nothing"),
     ],
@@ -144,8 +143,8 @@ def test_neither_a_plan_nor_a_viewer_shows_a_password(teams):
     plan = teams.says("admin", "up", "-f", file_of(teams, {"files": options}, ["files:/data"], "shop", 0))
     assert "hunter2" not in plan
     for who, sees in ("cy", False), ("admin", True):
-        shown = teams.says(who, "ps", "app-web", "-o", "json")
-        assert json.loads(shown)["versions"] and ("hunter2" in shown) == sees
+        shown = teams.says(who, "history", "app-web", "-o", "json")
+        assert "app_files:/data" in shown and ("hunter2" in shown) == sees
     options["o"] = "username=other,pass=hunter3"
     plan = teams.says("admin", "up", "-f", file_of(teams, {"files": options}, ["files:/data"], "shop", 0))
     assert "username=other" in plan and "hunter" not in plan

@@ -46,16 +46,15 @@ def guests():
     shutil.rmtree(where, ignore_errors=True)
     site = Site(where, masters=1, machines=2, packages=PACKAGES)
     server = Host(site.lan, root, where, "nfs", SERVER, disk_mb=64, memory_mb=256)
-    server.switch_on()
-    try:
-        server.await_boot()
-        server.run(SERVE)
-        with running(site):
+    with running(site):
+        try:
+            server.boot()
+            server.run(SERVE)
             for machine in site.machines:
                 machine.run(f"echo {SERVER} files >>/etc/hosts")
             yield site, server
-    finally:
-        server.power_off()
+        finally:
+            server.power_off()
 
 
 def up(site: Site, name: str, command: list, options: dict, *flags: str, **more) -> None:
@@ -63,8 +62,8 @@ def up(site: Site, name: str, command: list, options: dict, *flags: str, **more)
     service |= {"stop_grace_period": "1s", "volumes": ["files:/srv"], "deploy": {"update_config": {"monitor": "0s"}}}
     file = Path(site.where, f"{name}.yaml")
     volumes = {"files": {"driver": "local", "driver_opts": {"type": "nfs", **options}}}
-    file.write_text(json.dumps({"name": name, "services": {"main": service | more}, "volumes": volumes}))
-    site.do("up", "-f", str(file), *flags)
+    file.write_text(json.dumps({"services": {"main": service | more}, "volumes": volumes}))
+    site.do("up", "-p", name, "-f", str(file), *flags)
 
 
 def lines(server: Host) -> list:
