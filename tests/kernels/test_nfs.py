@@ -27,7 +27,7 @@ exportfs -o rw,sync,no_root_squash,no_subtree_check,fsid=0 {NET}.0/24:{EXPORT}
 rpc.mountd --no-nfs-version 3
 rpc.nfsd --no-nfs-version 3 --lease-time 10 --grace-time 10 2"""
 
-# It counts on from the last line, and tells its output of each line that the server has.
+# It counts on from the last line.
 COUNTER = """n=$(cat /srv/lines | wc -l)
 while :; do n=$((n + 1)); echo $n $(hostname) >>/srv/lines; sync /srv/lines; sleep 0.3; done"""
 
@@ -97,7 +97,10 @@ def test_a_service_fails_over_with_its_files_and_a_hanging_server_holds_up_nothi
     other.start_agent()
     site.do("run", "--name", "bystander", "--user", "root", "--wait", f"{PATIENCE}s", "--set",
             "deploy.update_config.monitor=0s", "--", "sleep", "600")
-    site.do("down", "late-main", "idle-main", "mapper-main", "bystander", "--wait", "30s")
+    site.do("down", "-d", "mapper-main")
+    site.do("down", "late-main", "idle-main", "bystander", "--wait", "40s")
+    # It is killed, but the kernel keeps it until the server has closed its file.
+    wait_until("the mapper is killed", 40, lambda: other.attempt(f"grep VmSize {mapper}/status")[0] != 0, 0.3)
 
     server.thaw()
     count = len(lines(server))
