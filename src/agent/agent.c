@@ -18,6 +18,7 @@
 #include "agent/lifecycle/network_release.h"
 #include "agent/link/uplink.h"
 #include "agent/names/watch.h"
+#include "agent/replicas/take_down.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/descriptors.h"
@@ -178,7 +179,7 @@ static void on_gone(void *ctx, const char *why) {
     struct agent_process *a = ctx;
     log_event(LOG_ERROR, "agent_ends",
               "%s; its tasks are killed. To use this host again, empty the work directory, but first copy what you "
-              "need from its volumes/",
+              "need from its volumes/ and replicas/",
               why);
     engine_force_all(a->engine);
     a->gone = true;
@@ -454,11 +455,17 @@ static bool volumes_obey(void *ctx, const Conclave__Link__Fence *fence) {
 }
 
 static int volumes_start(struct agent_process *a, struct err *err) {
+    const char *ip = a->config.ip;
+    uint32_t host = tunnel_host(&a->config);
     const struct volumes_options options = {.loop = &a->loop,
                                             .net = a->net,
                                             .tls = a->tls,
                                             .store = &a->store,
                                             .hostname = a->config.hostname,
+                                            .advertised = host,
+                                            .shares_kernel =
+                                                ipv4_is_loopback(host) || !strcmp(ip, "::1") ||
+                                                !strncmp(a->config.endpoint, "localhost:", strlen("localhost:")),
                                             .send = volumes_send,
                                             .obeys = volumes_obey,
                                             .ctx = a};
@@ -520,6 +527,7 @@ static void halt_start(struct agent_process *a) {
                                                .store = &a->store,
                                                .scope = &a->scope,
                                                .engine = a->engine,
+                                               .volumes = a->volumes,
                                                .masters = uplink_masters(a->uplink),
                                                .on_may_end = on_may_end,
                                                .ctx = a};
@@ -633,6 +641,7 @@ static int agent_run(struct agent_process *a, struct err *err) {
     if (rc == 0) notify_ready(&a->notify);
     (void)uv_run(&a->loop, UV_RUN_DEFAULT);
     if (a->gone) (void)network_release_all(a->store.work);
+    if (a->gone) (void)replicas_take_down(a->store.work);
     agent_api_free(a->api);
     volumes_free(a->volumes);
     fabric_free(a->fabric);

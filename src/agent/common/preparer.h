@@ -23,7 +23,7 @@
 #define PREPARER_ORDER       "order"       /* conclave.prepare.Order, sealed; by the agent */
 #define PREPARER_PROGRESS    "progress"    /* one line for people; left behind by a preparation that was cut off */
 #define PREPARER_NETWORK     "network"     /* exists from before the first CNI ADD until the last DEL has succeeded */
-#define PREPARER_WAIT        "wait"        /* by the agent: another task writes its volume; the text says which */
+#define PREPARER_WAIT        "wait"        /* by the agent: it must not mount its volumes yet; the text says why */
 #define PREPARER_ADDRESS     "address"     /* the container's IP address */
 #define PREPARER_JOINED      "joined"      /* by the agent: "TAG MTU" once the copy's rules stand, or why not */
 #define PREPARER_HOSTS       "hosts"       /* by the agent, before that: the names of its networks as they were then */
@@ -39,6 +39,8 @@
 #define RUNTIME_LOG          RUNTIME_BUNDLE "/log"
 #define RUNTIME_CONSOLE      RUNTIME_BUNDLE "/console"   /* the socket that gets the task's terminal */
 #define RUNTIME_TEMPLATE     RUNTIME_BUNDLE "/exec.json" /* the task's OCI process without `args` */
+
+#define PREPARER_WAIT_FAILS "!" /* begins the text of PREPARER_WAIT if the task is to fail for that reason */
 
 /* These enclose the names of a stack's networks in the container's /etc/hosts, which lies beside its sandbox. */
 #define HOSTS_BEGIN "# Conclave keeps the following names up to date.\n"

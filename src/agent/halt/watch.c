@@ -45,6 +45,7 @@ static void begin(struct halt_watch *w, enum halt halt) {
     w->halt = halt;
     phase_set(w, STOPPING);
     engine_halt(w->options.engine, halt, halt_ends_host(halt) && master_link_is_welcome(w->options.masters));
+    if (halt_ends_host(halt)) volumes_halt(w->options.volumes);
     (void)uv_timer_start(&w->timer, on_timer, LOOK_MS, LOOK_MS);
 }
 
@@ -70,7 +71,8 @@ static bool tasks_awaited(const struct halt_watch *w, uint64_t now_ms) {
 
 static bool reports_awaited(const struct halt_watch *w, uint64_t now_ms) {
     if (!halt_ends_host(w->halt) || now_ms >= w->phase_ms + REPORT_MS) return false;
-    return now_ms < w->phase_ms + TELL_MS || task_table_count(engine_tasks(w->options.engine)) > 0;
+    return now_ms < w->phase_ms + TELL_MS || task_table_count(engine_tasks(w->options.engine)) > 0 ||
+           !volumes_halted(w->options.volumes);
 }
 
 /* The command ends before the scope does, so systemd is asked too. */

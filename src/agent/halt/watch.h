@@ -3,6 +3,8 @@
  *
  *   at rest --a request--> stopping --no task runs--> reporting --all is acknowledged, or time is up--> done
  *
+ * At a shutdown it also waits, while reporting, until the devices of replicated volumes are down.
+ *
  * After a shutdown it stays done, and starts nothing until the process ends. After a stop of the tasks it is at rest
  * again as soon as it has a new scope. */
 #ifndef CONCLAVE_AGENT_HALT_WATCH_H
@@ -12,6 +14,7 @@
 
 #include "agent/engine/engine.h"
 #include "agent/link/master_link.h"
+#include "agent/volumes/volumes.h"
 
 struct halt_watch; /* opaque */
 
@@ -20,6 +23,7 @@ struct halt_watch_options { /* all pointers are borrowed */
     const struct store *store;
     struct tasks_scope *scope;
     struct engine *engine;
+    struct volumes *volumes;
     const struct master_link *masters;
     void (*on_may_end)(void *ctx); /* after halt_watch_holds */
     void *ctx;

@@ -18,9 +18,16 @@
 #include "agent/common/preparer.h"
 #include "agent/common/tree.h"
 #include "agent/volumes/disk/locks.h"
+#include "agent/volumes/disk/replica_place.h"
 #include "base/text_file.h"
 
 #define WAIT_MS 20
+
+static struct { /* the replicated volumes that were mounted */
+    const char *name;
+    int run_fd;
+} sides[CONTAINER_LIST_MAX];
+static size_t side_n;
 
 static void place_find(const struct job *job, const char *name, struct volume_place *ret) {
     volume_place_set(ret, path_open(AT_FDCWD, job->order->work, O_PATH, 0), basename(job->order->volumes), name);
@@ -28,13 +35,15 @@ static void place_find(const struct job *job, const char *name, struct volume_pl
 
 /* ---- locks ---- */
 
-static void turn_await(const struct job *job) {
+static int turn_await(const struct job *job, struct err *err) {
     char why[256], reported[sizeof why] = "";
     while (faccessat(job->dir_fd, PREPARER_WAIT, F_OK, 0) == 0 || errno != ENOENT) {
         (void)text_file_read(job->dir_fd, PREPARER_WAIT, why, sizeof why);
+        if (*why == *PREPARER_WAIT_FAILS) return err_set(err, ERR_CLOSED, "%s", why + 1);
         if (*why && strcmp(why, reported) != 0) job_progress(job, memcpy(reported, why, sizeof why));
         (void)poll(NULL, 0, WAIT_MS);
     }
+    return 0;
 }
 
 static int lock_await(const struct job *job, const char *name, const char *writer, struct err *err) {
@@ -54,9 +63,9 @@ static int lock_await(const struct job *job, const char *name, const char *write
 
 int named_volumes_lock(struct job *job, struct err *err) {
     const struct container_request *r = &job->request;
-    int rc = 0;
-    job->step = "lock the task's volumes";
-    if (job->order->n_writers) turn_await(job);
+    job->step = "use the task's volumes";
+    int rc = turn_await(job, err);
+    if (rc == 0) job->step = "lock the task's volumes";
     for (size_t i = 0; rc == 0 && i < job->order->n_writers; i++)
         rc = lock_await(job, job->order->writers[i]->volume, job->order->writers[i]->name, err);
     for (size_t i = 0; rc == 0 && i < r->volume_n; i++)
@@ -115,10 +124,41 @@ static int fill(const struct job *job, const struct container_volume *v, const c
     return 0;
 }
 
+/* ---- replicated volumes ---- */
+
+/* Returns 1 if the volume is replicated, 0 if it is plain, or an error. */
+static int side_mount(const struct job *job, const char *name, struct volume_place *place, struct err *err) {
+    char key[REPLICA_KEY_BYTES];
+    struct replica_place side;
+    replica_key_make(basename(job->order->volumes), name, key);
+    replica_place_set(&side, job->order->work, key);
+    if (!replica_has_note(place->work_fd, &side)) return 0;
+    (void)close(place->work_fd);
+    int rc = replica_mount_open(side.run, place, err);
+    if (rc == ERR_CLOSED)
+        return err_set(err, rc, "this machine does not serve %.60s now; `conclave volume show %.60s` names its primary",
+                       name, name);
+    if (rc) return rc;
+    sides[side_n].name = name;
+    sides[side_n++].run_fd = path_open(AT_FDCWD, side.run, O_PATH, 0);
+    return 1;
+}
+
+int named_volumes_confirm(struct job *job, struct err *err) {
+    for (size_t i = 0; i < side_n; i++) {
+        if (replica_is_open(sides[i].run_fd, ".")) continue;
+        job->step = "use the task's volumes";
+        return err_set(err, ERR_CLOSED, "this machine has just ceased to serve %.150s", sides[i].name);
+    }
+    return 0;
+}
+
 int named_volume_open(const struct job *job, const struct container_volume *v, const char *image, struct err *err) {
     struct volume_place place;
     struct volume_state state;
     place_find(job, v->source, &place);
+    int replicated = side_mount(job, v->source, &place, err);
+    if (replicated < 0) return replicated;
     int directory = volume_directory_open(&place), rc = volume_inspect(&place, &state, err);
     if (rc) return rc;
     if (directory < 0 || volume_judge(&state, &(struct volume_precondition){0}) != VOLUME_USE)
@@ -129,7 +169,7 @@ int named_volume_open(const struct job *job, const struct container_volume *v, c
     int notes = volume_notes_open(&place);
     if (notes < 0 && errno != ENOENT) return err_sys(err, errno, "opening %s", place.notes);
     if (notes >= 0) rc = fill(job, v, image, notes, directory, err);
-    while (rc && job_room_made(job, directory, err))
+    while (rc && !replicated && job_room_made(job, directory, err))
         rc = fill(job, v, image, notes, directory, err);
     if (notes >= 0) (void)close(notes);
     (void)close(place.work_fd);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The preparer's part of named volumes (agent/volumes/volumes.h). The agent has made and marked their directories. The
- * preparer locks them for its shim, and fills a new one from the image. */
+ * preparer locks them for its shim, and fills a new one from the image. It mounts the device of a replicated one. */
 #ifndef CONCLAVE_AGENT_PREPARE_NAMED_VOLUME_H
 #define CONCLAVE_AGENT_PREPARE_NAMED_VOLUME_H
 
@@ -12,5 +12,8 @@ int named_volumes_lock(struct job *job, struct err *err);
 int named_volume_open(const struct job *job, const struct container_volume *v, const char *image, struct err *err);
 /* Returns the directory at that path of the image, or -1. Links are followed as the container would follow them. */
 int image_directory_open(const char *image, const char *target);
+/* Fails if a replicated volume was closed meanwhile. A demotion finds only those who have it among their mounts, so
+ * this must follow when all are in place. */
+int named_volumes_confirm(struct job *job, struct err *err);
 
 #endif

@@ -28,6 +28,7 @@
 #include "agent/prepare/image_user.h"
 #include "agent/prepare/image_defaults.h"
 #include "agent/prepare/link_local.h"
+#include "agent/prepare/named_volume.h"
 #include "agent/prepare/oci_process.h"
 #include "agent/prepare/paths.h"
 #include "agent/prepare/secret_files.h"
@@ -223,6 +224,7 @@ int main(int argc, char **argv) {
     if (argc > 1 && !strcmp(argv[1], "prune")) job_exit(&p.job, prune(&p.job, argv + 2, &err), &err);
     if (argc > 1 && !strcmp(argv[1], "shrink")) shrink();
     int rc = prepare(&p, &err);
+    if (rc == 0) rc = named_volumes_confirm(&p.job, &err);
     if (rc == 0) (void)unlinkat(p.job.dir_fd, PREPARER_PROGRESS, 0);
     job_exit(&p.job, rc, &err);
 }

@@ -2,7 +2,7 @@ add_subdirectory(disk)
 
 # The copier is a program of its own, carried inside the binary, so that the agent does not load libarchive.
 add_executable(conclave_copier copier/attributes.c copier/main.c copier/pack.c copier/tree_writer.c copier/unpack.c)
-target_link_libraries(conclave_copier PRIVATE conclave_agent_common conclave_wire PkgConfig::ARCHIVE)
+target_link_libraries(conclave_copier PRIVATE conclave_volume_disk conclave_wire PkgConfig::ARCHIVE)
 target_link_options(conclave_copier PRIVATE -s -Wl,--as-needed)
 if(CONCLAVE_ASAN OR CONCLAVE_TSAN)
   target_compile_definitions(conclave_copier PRIVATE CONCLAVE_SANITIZED)
@@ -11,5 +11,5 @@ set_source_files_properties(copier.c PROPERTIES
   COMPILE_DEFINITIONS "COPIER_PATH=\"${CMAKE_CURRENT_BINARY_DIR}/conclave_copier\""
   OBJECT_DEPENDS "${CMAKE_CURRENT_BINARY_DIR}/conclave_copier")
 
-conclave_directory(conclave_agent_volumes LIBS conclave_agent_host conclave_volume_disk conclave_agent_store conclave_net PkgConfig::UV)
+conclave_directory(conclave_agent_volumes LIBS conclave_agent_replicas conclave_agent_host conclave_volume_disk conclave_agent_store conclave_net PkgConfig::UV)
 add_dependencies(conclave_agent_volumes conclave_copier)

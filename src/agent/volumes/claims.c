@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Which task has which volume. A writer's container begins with the file PREPARER_WAIT, and its preparer mounts nothing
  * while that exists. The agent removes it when no other task of that writer has a process left. So a writer's place in
- * line survives the agent, and does not depend on what the other task's shim can do. */
+ * line survives the agent, and does not depend on what the other task's shim can do. A task that wants a volume
+ * to be replicated, or plain again, waits in the same way. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -20,6 +21,7 @@ struct claim_item {
     struct volume *volume;
     bool writes;
     char *writer; /* owned; NULL: the launch names none */
+    struct side_want want;
 };
 
 struct volume_claim {
@@ -28,6 +30,7 @@ struct volume_claim {
     struct instance *task;
     bool watched;
     bool waits;          /* PREPARER_WAIT exists */
+    bool fails;          /* and tells the preparer to fail */
     uint64_t waits_hash; /* of its text */
     size_t n;
     struct claim_item items[];
@@ -69,7 +72,26 @@ static struct volume_precondition precondition_of(const struct launch_task *laun
                : (struct volume_precondition){0};
 }
 
+static struct side_want want_of(const Conclave__Link__VolumeUse *use) {
+    struct side_want want = {.given = use && use->has_replicated, .replicated = use && use->replicated};
+    if (want.given && use->mark.len == sizeof want.mark) memcpy(want.mark, use->mark.data, sizeof want.mark);
+    return want;
+}
+
 /* ---- checking a launch ---- */
+
+/* A task that does not wait for the side can have it only if it serves now. */
+static int side_admit(const struct volume *volume, const struct replica_standing *side,
+                      const Conclave__Link__VolumeUse *use, char ret_why[WORKLOAD_TEXT_MAX]) {
+    const struct side_want want = want_of(use);
+    if (side->filled && use && !uuid_same(use->mark.data, side->mark))
+        volume_refusal_of(volume->owner, volume, VOLUME_IS_ANOTHER, ret_why, WORKLOAD_TEXT_MAX);
+    else if (!want.given && !side->serves)
+        side_refusal(volume, side, ret_why, WORKLOAD_TEXT_MAX);
+    else
+        return 0;
+    return ERR_FORBIDDEN;
+}
 
 static int provision(const struct volumes *v, struct volume *volume, const struct volume_precondition *expected,
                      bool writes, bool watched, struct err *err) {
@@ -92,18 +114,22 @@ static int admit(struct volumes *v, const struct launch_task *launched, const st
     struct err err = {0};
     struct volume *volume = volume_get(v, role_of(launched), mount->source);
     const struct volume_precondition expected = precondition_of(launched, mount->source);
+    struct replica_standing side = {0};
     int rc = volume ? volume_refresh(volume, &err) : err_set(&err, ERR_NOMEM, "the agent is out of memory");
+    if (rc == 0 && volume_side(volume, &side)) {
+        rc = side_admit(volume, &side, use_of(launched, mount->source), ret_why);
+        if (rc) return rc;
+    }
     if (rc == 0) {
-        enum volume_verdict verdict = volume_in_transfer(v, volume, !mount->read_only)
-                                          ? VOLUME_IS_IN_TRANSFER
-                                          : volume_judge(&volume->state, &expected);
+        enum volume_verdict verdict = side.filled ? VOLUME_USE : volume_judge(&volume->state, &expected);
+        if (volume_in_transfer(v, volume, !mount->read_only)) verdict = VOLUME_IS_IN_TRANSFER;
         if (verdict >= VOLUME_IS_MISSING) {
             volume_refusal_of(v, volume, verdict, ret_why, WORKLOAD_TEXT_MAX);
             return ERR_FORBIDDEN;
         }
     }
     bool watched = label_list_has(task_kept_files(launched->info), mount->source);
-    if (rc == 0 && act) rc = provision(v, volume, &expected, !mount->read_only, watched, &err);
+    if (rc == 0 && act && !side.filled) rc = provision(v, volume, &expected, !mount->read_only, watched, &err);
     if (rc) (void)snprintf(ret_why, WORKLOAD_TEXT_MAX, "Cannot use the volume %.200s: %s", mount->source, err.text);
     return rc;
 }
@@ -149,10 +175,30 @@ static bool wait_reason(const struct volume_claim *claim, char *ret, size_t size
     return false;
 }
 
+/* Returns the worst that the claim's volumes say. */
+static enum side_wait sides_wait(const struct volume_claim *claim, char *ret, size_t size) {
+    enum side_wait worst = SIDE_GOES_ON;
+    for (const struct claim_item *item = claim->items; item < claim->items + claim->n && worst != SIDE_FAILS; item++) {
+        enum side_wait wait = side_wait_of(item->volume, &item->want, ret, size);
+        if (wait > worst) worst = wait;
+    }
+    return worst;
+}
+
+static void fail(struct volume_claim *claim, const char *why) {
+    char text[WORKLOAD_TEXT_MAX];
+    (void)snprintf(text, sizeof text, PREPARER_WAIT_FAILS "%.250s", why);
+    claim->fails = container_dir_text_write(claim->owner->options.store->work_fd, claim->task->path, PREPARER_WAIT,
+                                            text, NULL) == 0;
+}
+
 static void grant(struct volume_claim *claim) {
     char text[CONTAINER_PATH_MAX + sizeof "/" PREPARER_WAIT];
     int work_fd = claim->owner->options.store->work_fd;
-    if (!wait_reason(claim, text, sizeof text)) {
+    enum side_wait wait = sides_wait(claim, text, sizeof text);
+    if (wait == SIDE_FAILS) fail(claim, text);
+    if (wait == SIDE_FAILS || !claim->watched) return;
+    if (wait == SIDE_GOES_ON && !wait_reason(claim, text, sizeof text)) {
         (void)snprintf(text, sizeof text, "%s/" PREPARER_WAIT, claim->task->path);
         claim->waits = unlinkat(work_fd, text, 0) != 0 && errno != ENOENT;
         return;
@@ -167,8 +213,17 @@ static void grant(struct volume_claim *claim) {
 void claims_grant(struct volumes *v) {
     for (struct queue *at = v->claims.next; v->recovered && at != &v->claims; at = at->next) {
         struct volume_claim *claim = QUEUE_ENTRY(at, struct volume_claim, in_all);
-        if (claim->waits && claim->watched) grant(claim);
+        if (claim->waits && !claim->fails) grant(claim);
     }
+}
+
+bool claims_hold(const struct volumes *v, const struct volume *volume) {
+    for (const struct queue *at = v->claims.next; volume->users && at != &v->claims; at = at->next) {
+        const struct volume_claim *claim = QUEUE_ENTRY(at, struct volume_claim, in_all);
+        for (size_t i = 0; !claim->waits && i < claim->n; i++)
+            if (claim->items[i].volume == volume) return true;
+    }
+    return false;
 }
 
 void volumes_recovered(struct volumes *v) {
@@ -189,6 +244,12 @@ static void claim_free(struct volume_claim *claim) {
     free(claim);
 }
 
+static bool was_told_to_fail(int work_fd, const struct instance *task) {
+    char text[WORKLOAD_TEXT_MAX];
+    return container_dir_text(work_fd, task->path, PREPARER_WAIT, text, sizeof text) == 0 &&
+           *text == *PREPARER_WAIT_FAILS;
+}
+
 int volumes_claim(struct volumes *v, struct instance *task, const struct launch_task *launched) {
     struct container_request request;
     size_t n = named_read(launched, &request);
@@ -198,11 +259,13 @@ int volumes_claim(struct volumes *v, struct instance *task, const struct launch_
     claim->owner = v;
     claim->task = task;
     claim->waits = container_dir_has(v->options.store->work_fd, task->path, PREPARER_WAIT);
+    claim->fails = claim->waits && was_told_to_fail(v->options.store->work_fd, task);
     task->claim = claim;
     queue_push(&v->claims, &claim->in_all);
     for (const struct container_volume *mount = request.volumes; mount < request.volumes + n; mount++) {
         const Conclave__Link__VolumeUse *use = use_of(launched, mount->source);
-        struct claim_item item = {volume_get(v, role_of(launched), mount->source), !mount->read_only, NULL};
+        struct claim_item item = {volume_get(v, role_of(launched), mount->source), !mount->read_only, NULL,
+                                  want_of(use)};
         if (item.volume && use && use->writer) item.writer = strdup(use->writer);
         if (!item.volume || (use && use->writer && !item.writer)) {
             claim_free(claim);
@@ -225,6 +288,7 @@ void volumes_task_watched(struct instance *task) {
         log_event(LOG_INFO, "older_shim", "task=%s its shim locks no volumes, so the agent alone counts it as a user",
                   task->key.task_id);
     claims_grant(claim->owner);
+    replicas_wake(claim->owner->replicas);
     volumes_report(claim->owner);
 }
 
@@ -245,6 +309,7 @@ void volumes_task_ended(struct instance *task) {
     claim_refresh(task->claim);
     claim_free(task->claim);
     claims_grant(v);
+    replicas_wake(v->replicas);
     orders_run(v);
     volumes_report(v);
 }

@@ -54,7 +54,7 @@ static int target_check(struct volume *volume, struct err *err) {
     int rc = volume_refresh(volume, err);
     if (rc) return rc;
     if ((s->entry == ENTRY_FILLED && !volume_is_placeholder(s)) || s->entry == ENTRY_OTHER ||
-        (s->marked && s->mark.phase != MARK_KEPT))
+        (s->marked && s->mark.phase != MARK_KEPT) || volume_side(volume, NULL))
         return err_set(err, ERR_EXISTS,
                        "it has the volume already (%.80s): delete that with `conclave volume rm --machine`, or load "
                        "under another name",

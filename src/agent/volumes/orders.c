@@ -157,6 +157,7 @@ int volumes_orders_take(struct volumes *v, const uint8_t *payload, size_t len, s
     size_t n = 0;
     struct order *orders = arena_alloc(arena, (list->n_orders + 1) * sizeof *orders);
     rc = orders ? list_read(v, list, orders, &n, err) : err_set(err, ERR_LIMIT, "too many orders for volumes");
+    if (rc == 0) rc = replicas_orders_take(v->replicas, list->replicas, list->n_replicas, err);
     if (rc) {
         list_free(arena, orders, n);
         return rc;

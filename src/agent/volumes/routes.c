@@ -44,10 +44,15 @@ static void save(struct volumes *v, struct volume *volume, const struct http_req
     const char *host = v->options.hostname;
     struct http_exchange *x = request->exchange;
     struct err err = {0};
+    struct replica_standing side = {0};
+    char why[WORKLOAD_TEXT_MAX];
     bool live = is_set(request, "live");
+    if (volume_side(volume, &side)) side_refusal(volume, &side, why, sizeof why);
     if (volume_refresh(volume, &err) != 0)
         http_reply_format(x, 500, "%s cannot read the volume: %s", host, err.text);
-    else if (!volume_has_directory(&volume->state))
+    else if (!side.serves && volume_is_superseded(volume))
+        http_reply_text(x, 409, why);
+    else if (!side.serves && !volume_has_directory(&volume->state))
         http_reply_format(x, 404, "%s has no directory of the volume %s: see `conclave volume show`", host,
                           volume->name);
     else if (!live && (volume->writers || (!volume->users && volume_in_use(volume))))

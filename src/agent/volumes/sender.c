@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Answers a request with a volume's stream: for the agent that fetches it, or for `conclave volume save`. */
 #include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
@@ -18,6 +19,7 @@ struct sender {
     struct http_exchange *x;
     struct copier *copier; /* NULL: it has ended */
     bool live, ordered;
+    bool of_side;      /* it reads the device of a replicated volume */
     uint8_t token[16]; /* of the order */
 };
 
@@ -78,6 +80,11 @@ static int directory_open(const struct volume *volume, struct err *err) {
     return rc ? rc : fd;
 }
 
+static int side_open(const struct replica_standing *side, struct err *err) {
+    int fd = open(side->run, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return fd < 0 ? err_sys(err, errno, "opening %s", side->run) : fd;
+}
+
 void sender_start(struct volumes *v, struct volume *volume, struct http_exchange *x, bool live, const uint8_t *token) {
     static const struct copier_events events = {.data = on_data, .ended = on_ended};
     static const struct http_field type = {"Content-Type", VOLUME_STREAM_TYPE};
@@ -87,10 +94,14 @@ void sender_start(struct volumes *v, struct volume *volume, struct http_exchange
         http_reply_format(x, 503, "%s copies too many volumes now: try again later", v->options.hostname);
         return;
     }
-    int fd = directory_open(volume, &err);
-    int rc = fd < 0 ? fd
-                    : copier_start(v->options.loop, v->options.store->work_fd, live ? COPIER_PACK_LIVE : COPIER_PACK,
-                                   fd, &events, s, &s->copier, &err);
+    struct replica_standing side;
+    bool of_side = !token && volume_side(volume, &side) && side.serves;
+    int fd = of_side ? side_open(&side, &err) : directory_open(volume, &err);
+    const char *mode = of_side ? (live ? COPIER_PACK_SIDE_LIVE : COPIER_PACK_SIDE)
+                       : live  ? COPIER_PACK_LIVE
+                               : COPIER_PACK;
+    int rc =
+        fd < 0 ? fd : copier_start(v->options.loop, v->options.store->work_fd, mode, fd, &events, s, &s->copier, &err);
     if (fd >= 0) (void)close(fd);
     if (rc) {
         http_reply_format(x, fd < 0 ? 410 : 503, "%s cannot read the volume: %s", v->options.hostname, err.text);
@@ -98,6 +109,7 @@ void sender_start(struct volumes *v, struct volume *volume, struct http_exchange
         return;
     }
     *s = (struct sender){.owner = v, .volume = volume, .x = x, .copier = s->copier, .live = live, .ordered = token};
+    s->of_side = of_side;
     if (token) memcpy(s->token, token, sizeof s->token);
     queue_push(&v->senders, &s->in_all);
     volume->refs++;
@@ -108,11 +120,16 @@ void sender_start(struct volumes *v, struct volume *volume, struct http_exchange
     http_stream_begin(x, 200, &type, 1);
 }
 
+static bool has_lost_its_data(const struct sender *s) {
+    struct replica_standing side;
+    return s->of_side ? !volume_side(s->volume, &side) || !side.serves : volume_is_superseded(s->volume);
+}
+
 void senders_reap(struct volumes *v) {
     for (struct queue *at = v->senders.next, *next; at != &v->senders; at = next) {
         struct sender *s = QUEUE_ENTRY(at, struct sender, in_all);
         next = at->next;
         const struct order *order = s->ordered ? order_of_token(v, s->token) : NULL;
-        if (v->closing || (s->ordered && (!order || order->volume != s->volume))) sender_cut(s);
+        if (v->closing || has_lost_its_data(s) || (s->ordered && (!order || order->volume != s->volume))) sender_cut(s);
     }
 }

@@ -48,6 +48,7 @@ static struct volume *entry_get(struct volumes *v, const char *role_directory, c
     }
     struct volume *volume = calloc(1, sizeof *volume);
     if (!volume) return NULL;
+    volume->owner = v;
     volume->place = place;
     volume->name = strrchr(volume->place.directory, '/') + 1;
     if (!role_of_directory(role_directory, volume->role)) volume->role[0] = '\0';
@@ -69,7 +70,8 @@ int volume_refresh(struct volume *volume, struct err *err) {
     if (rc) return rc;
     (void)volume_watch(volume);
     int condition = volume_condition(now);
-    if ((condition == FOUND(MISSING) || condition == FOUND(REPLACED)) && condition != volume_condition(&before))
+    if ((condition == FOUND(MISSING) || condition == FOUND(REPLACED)) && condition != volume_condition(&before) &&
+        !volume_is_superseded(volume))
         log_event(LOG_WARN, "volume_lost", "directory=%s %s", volume->place.directory,
                   !*now->mark.role              ? "its mark is damaged"
                   : condition == FOUND(MISSING) ? "it is missing"
@@ -152,7 +154,8 @@ void volumes_scan(struct volumes *v, bool recover) {
         if (recover) volume_recover(&volume->place);
         bool known = volume_refresh(volume, NULL) == 0;
         if (known && v->recovered) volume_unwatch(v, volume);
-        if (known && !volume->state.marked && volume->state.entry == ENTRY_NONE && !volume->users && !volume->refs) {
+        if (known && !volume->state.marked && volume->state.entry == ENTRY_NONE && !volume->users && !volume->refs &&
+            !volume_side(volume, NULL)) {
             volume_notes_discard(&volume->place);
             free(volume);
         } else {
@@ -185,6 +188,7 @@ static bool describe(struct volume *volume, Conclave__Log__VolumeFound *ret) {
     if (volume->arrival.listed) return arrival_describe(&volume->arrival, ret);
     int condition = volume_condition(s);
     if (condition == FOUND(PLAIN) && (s->unwritten || (!volume->writers && s->entry == ENTRY_EMPTY))) return false;
+    if (condition == FOUND(MISSING) && volume_is_superseded(volume)) return false;
     ret->condition = (Conclave__Log__VolumeFound__Condition)condition;
     ret->has_mark = ret->has_generation = s->marked;
     ret->mark = (ProtobufCBinaryData){.data = s->mark.id, .len = sizeof s->mark.id};
@@ -217,11 +221,13 @@ void volumes_report(struct volumes *v) {
     if (!v->reporting) return;
     Conclave__Link__Volumes list = CONCLAVE__LINK__VOLUMES__INIT;
     Conclave__Log__VolumeFound *rows = calloc(v->n + 1, sizeof *rows);
+    struct replicas_list replicas;
     struct buf packed;
     buf_init(&packed, LIST_BYTES_MAX);
     list.volumes = calloc(v->n + 1, sizeof *list.volumes);
     if (rows && list.volumes) {
         list_fill(v, rows, &list);
+        replicas_describe(v->replicas, &replicas, &list);
         int rc = protobuf_print(&list.base, &packed);
         struct hash128 hash = hash128_of(packed.len ? packed.data : (const uint8_t *)"", packed.len);
         if (rc == 0 && !hash128_equal(hash, v->reported) && v->options.send(v->options.ctx, &list) == 0)

@@ -12,6 +12,7 @@ void volumes_welcome(struct volumes *v, uint32_t level) {
     v->level = level;
     v->reporting = level >= 2;
     v->reported = (struct hash128){0};
+    replicas_welcome(v->replicas, level);
     if (!v->reporting) return;
     volumes_scan(v, false);
     volumes_report(v);
@@ -21,6 +22,7 @@ void volumes_welcome(struct volumes *v, uint32_t level) {
 void volumes_leader_lost(struct volumes *v) {
     v->reporting = false;
     orders_drop(v);
+    replicas_leader_lost(v->replicas);
 }
 
 /* ---- opening and closing ---- */
@@ -39,12 +41,15 @@ static void on_tick(uv_timer_t *timer) {
 
 struct volumes *volumes_open(const struct volumes_options *options) {
     struct volumes *v = calloc(1, sizeof *v);
-    if (v) v->background = background_new(v);
-    if (!v || !v->background) {
+    if (!v) return NULL;
+    v->options = *options;
+    v->background = background_new(v);
+    if (v->background) v->replicas = replicated_open(v);
+    if (!v->replicas) {
+        if (v->background) background_free(v->background);
         free(v);
         return NULL;
     }
-    v->options = *options;
     queue_init(&v->claims);
     queue_init(&v->senders);
     volumes_scan(v, true);
@@ -57,6 +62,7 @@ struct volumes *volumes_open(const struct volumes_options *options) {
 void volumes_close(struct volumes *v) {
     v->closing = true;
     background_close(v->background);
+    replicas_close(v->replicas);
     volumes_leader_lost(v);
     loads_reap(v);
     uv_close((uv_handle_t *)&v->timer, NULL);
@@ -65,6 +71,7 @@ void volumes_close(struct volumes *v) {
 void volumes_free(struct volumes *v) {
     if (!v) return;
     claims_free(v);
+    replicas_free(v->replicas);
     background_free(v->background);
     for (size_t i = 0; i < v->n; i++)
         free(v->table[i]);

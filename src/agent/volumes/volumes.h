@@ -8,6 +8,7 @@
  *   orders.c              the leader's orders, which last until it revokes them; order_lookup.c searches them
  *   routes.c              HTTP, which leads to sender.c (a move's source, and save) and load.c
  *   fetch.c               a move's target
+ *   replicated.c          what a side of a replicated volume (agent/replicas) means for all these
  *   copier.h              the program that reads and writes the tar of each of these
  *   background.c          measuring and deleting, beside the loop */
 #ifndef CONCLAVE_AGENT_VOLUMES_VOLUMES_H
@@ -31,6 +32,8 @@ struct volumes_options { /* all pointers are borrowed */
     struct tls *tls; /* NULL: none */
     const struct store *store;
     const char *hostname;
+    uint32_t advertised; /* the agent's IPv4 address; 0: it has none */
+    bool shares_kernel;  /* with all other agents, because it is reached by loopback */
     /* Sends the list to the leader. After an error it is sent again later. */
     int (*send)(void *ctx, const Conclave__Link__Volumes *list);
     /* Whether an order's fence is that of the newest leader. */
@@ -54,6 +57,10 @@ void volumes_leader_lost(struct volumes *v);
 /* Takes a VOLUME_ORDERS frame. */
 int volumes_orders_take(struct volumes *v, const uint8_t *payload, size_t len, struct err *err);
 
+/* The host shuts down. Each replicated volume is given up as soon as no task uses it. */
+void volumes_halt(struct volumes *v);
+bool volumes_halted(const struct volumes *v);
+
 /* Answers the agent that fetches a volume. The token of the leader's order is the only credential. */
 void volumes_stream_handle(struct volumes *v, const struct http_request *request);
 /* Answers a save or a piece of a load. The caller has checked the rights. */
@@ -70,7 +77,8 @@ int volumes_claim(struct volumes *v, struct instance *task, const struct launch_
 static inline bool volumes_task_claims(const struct instance *task) {
     return task->claim != NULL;
 }
-/* The agent now monitors its shim. A writer may go on from now, as soon as those before it have ended. */
+/* The agent now monitors its shim. A writer may go on from now, as soon as those before it have ended, and the
+ * user of a replicated volume as soon as that is served here. */
 void volumes_task_watched(struct instance *task);
 /* Its command runs. */
 void volumes_task_up(struct instance *task);

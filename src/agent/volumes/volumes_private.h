@@ -3,6 +3,7 @@
 #ifndef CONCLAVE_AGENT_VOLUMES_VOLUMES_PRIVATE_H
 #define CONCLAVE_AGENT_VOLUMES_VOLUMES_PRIVATE_H
 
+#include "agent/replicas/replicas.h"
 #include "agent/volumes/disk/place.h"
 #include "agent/volumes/volumes.h"
 
@@ -20,6 +21,7 @@ struct arrival { /* a replica that is being fetched, as the leader is to see it 
 };
 
 struct volume {
+    struct volumes *owner;
     struct volume_place place;
     const char *name;                 /* lies in `place` */
     char role[ID_BYTES_MAX + 1];      /* "": neither its directory's name nor a mark tells it */
@@ -59,6 +61,7 @@ struct volumes {
     struct queue senders;
     unsigned transfers;
     struct background *background;
+    struct replicas *replicas;
     bool trash_waits; /* something may lie there */
     bool recovered;   /* all tasks of an earlier agent have their claims */
     bool closing;
@@ -96,8 +99,26 @@ void volume_unwatch(struct volumes *v, struct volume *volume);
 /* Answers how the volume differs from the files that were shipped into it, and how the request's Tree does. */
 void shipped_answer(const struct volume *volume, const struct http_request *request);
 
-/* Lets each waiting task mount its volumes, if no earlier task of its writer is left. */
+struct replicas *replicated_open(struct volumes *v);
+/* Returns whether this agent has a side of a replicated volume of that name. `ret` may be NULL. */
+bool volume_side(const struct volume *volume, struct replica_standing *ret);
+/* Whether the data are in such a side, so that the directory, or its absence, means nothing. */
+bool volume_is_superseded(const struct volume *volume);
+/* Says why a side that does not serve cannot be used, and what to do. */
+void side_refusal(const struct volume *volume, const struct replica_standing *side, char *ret, size_t size);
+struct side_want { /* VolumeUse.replicated */
+    bool given, replicated;
+    uint8_t mark[16];
+};
+enum side_wait { SIDE_GOES_ON, SIDE_WAITS, SIDE_FAILS };
+/* Judges a task that has not mounted the volume yet. The text says why it waits or fails. */
+enum side_wait side_wait_of(const struct volume *volume, const struct side_want *want, char *ret, size_t size);
+
+/* Lets each waiting task mount its volumes, if no earlier task of its writer is left, and each is replicated or plain
+ * as the task wants. */
 void claims_grant(struct volumes *v);
+/* Whether a task has the volume that no longer waits. */
+bool claims_hold(const struct volumes *v, const struct volume *volume);
 void claims_free(struct volumes *v);
 
 /* Carries out what can be done now. */
@@ -113,7 +134,7 @@ bool volume_in_transfer(const struct volumes *v, const struct volume *volume, bo
 
 /* Answers the exchange with the stream, or with an error. `token` is that of its order, or NULL. */
 void sender_start(struct volumes *v, struct volume *volume, struct http_exchange *x, bool live, const uint8_t *token);
-/* Cuts the streams whose orders have ended, and all when the agent stops. */
+/* Cuts the streams whose orders have ended or whose data are elsewhere now, and all when the agent stops. */
 void senders_reap(struct volumes *v);
 
 struct fetch *fetch_start(struct volumes *v, struct volume *volume, const Conclave__Link__VolumeOrder *order);

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The package runs `conclave release-networks` at its removal, after it has stopped the agent and the tasks. */
+ * The package runs `conclave release-networks` at its removal, after it has stopped the agent and the tasks. That
+ * also takes the devices of replicated volumes down. */
 #include <stdio.h>
 
 #include "agent/lifecycle/network_release.h"
+#include "agent/replicas/take_down.h"
 #include "base/exit_status.h"
 #include "base/settings.h"
 #include "cli/client/settings.h"
@@ -23,5 +25,7 @@ int release_networks_main(int argc, char **argv) {
         return 1;
     }
     const char *work = settings_get(&file, "agent", "work-dir", NULL);
-    return !work || network_release_all(work) ? 0 : 1;
+    if (!work) return 0;
+    bool released = network_release_all(work);
+    return replicas_take_down(work) && released ? 0 : 1;
 }

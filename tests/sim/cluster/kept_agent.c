@@ -386,6 +386,15 @@ struct tenant *tenant_of(const struct instance *task) {
     return task->claim == NULL ? NULL : task->claim->tenant;
 }
 
+void volumes_halt(struct volumes *v) {
+    (void)v;
+}
+
+bool volumes_halted(const struct volumes *v) {
+    (void)v;
+    return true;
+}
+
 void volumes_task_watched(struct instance *task) {
     if (task->claim != NULL) tell(task->claim->owner);
 }

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The copier's program (protocol.h). */
+#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
@@ -10,9 +12,25 @@
 
 #include "agent/volumes/copier/protocol.h"
 #include "agent/volumes/copier/tar.h"
+#include "agent/volumes/disk/replica_place.h"
 
 #define MEMORY_BYTES_MAX (1u << 30) /* A compressed archive chooses how much its reader needs. */
 #define SOCKET_BYTES     (1 << 20)
+
+/* Only the working directory follows the process into a new namespace. A preparer that was killed may have left the
+ * image's files half moved. */
+static int side_pack(bool live, struct err *err) {
+    struct volume_place place;
+    int rc =
+        fchdir(COPIER_FD_DIRECTORY) == 0 ? replica_namespace_enter(err) : err_sys(err, errno, "finding its device");
+    if (rc == 0) rc = replica_mount_open(".", &place, err);
+    if (rc) return rc;
+    int fd = volume_directory_open(&place), notes = fd < 0 ? -1 : volume_notes_open(&place);
+    if (notes < 0) return err_sys(err, errno, "opening its directory");
+    if (flock(notes, LOCK_EX | LOCK_NB) == 0) rc = volume_seed_finish(notes, fd, err);
+    (void)close(notes);
+    return rc ? rc : tar_pack(fd, live, err);
+}
 
 int main(int argc, char **argv) {
     struct err err = {0};
@@ -27,6 +45,8 @@ int main(int argc, char **argv) {
 #endif
     if (strcmp(mode, COPIER_PACK) == 0 || strcmp(mode, COPIER_PACK_LIVE) == 0)
         rc = tar_pack(COPIER_FD_DIRECTORY, strcmp(mode, COPIER_PACK_LIVE) == 0, &err);
+    else if (strcmp(mode, COPIER_PACK_SIDE) == 0 || strcmp(mode, COPIER_PACK_SIDE_LIVE) == 0)
+        rc = side_pack(strcmp(mode, COPIER_PACK_SIDE_LIVE) == 0, &err);
     else if (strcmp(mode, COPIER_UNPACK) == 0 || strcmp(mode, COPIER_UNPACK_UNPRIVILEGED) == 0)
         rc = tar_unpack(COPIER_FD_DIRECTORY, strcmp(mode, COPIER_UNPACK) == 0, &err);
     else

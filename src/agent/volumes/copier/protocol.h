@@ -7,10 +7,13 @@
 #ifndef CONCLAVE_AGENT_VOLUMES_COPIER_PROTOCOL_H
 #define CONCLAVE_AGENT_VOLUMES_COPIER_PROTOCOL_H
 
-#define COPIER_FD_DIRECTORY        3
-#define COPIER_FD_CACHE            4 /* to ask for room (agent/common/disk_room.h) */
-#define COPIER_PACK                "pack"
-#define COPIER_PACK_LIVE           "pack-live" /* files may vanish and shrink meanwhile */
+#define COPIER_FD_DIRECTORY 3
+#define COPIER_FD_CACHE     4 /* to ask for room (agent/common/disk_room.h) */
+#define COPIER_PACK         "pack"
+#define COPIER_PACK_LIVE    "pack-live" /* files may vanish and shrink meanwhile */
+/* With these two the directory is that of a replicated volume in /run (disk/replica_place.h). */
+#define COPIER_PACK_SIDE           "pack-side"
+#define COPIER_PACK_SIDE_LIVE      "pack-side-live"
 #define COPIER_UNPACK              "unpack"
 #define COPIER_UNPACK_UNPRIVILEGED "unpack-plain" /* no file gets a privilege: no set-user-ID bit, no capability */
 

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * An agent can replicate if it is root, has the tools, and has DRBD 8.4 in its kernel. It looks again and again, so
+ * that installing the tools takes no restart. */
+#include <unistd.h>
+
+#include "agent/host/container_host.h"
+#include "agent/replicas/drbd_status.h"
+#include "agent/replicas/kernel.h"
+#include "agent/replicas/replicas_private.h"
+#include "base/clock.h"
+#include "base/log.h"
+
+#define PROBE_MS 3000
+#define LOAD_MS  60000
+
+static bool has_tools(void) {
+    static const char *const tools[] = {"drbdsetup", "drbdmeta", "mkfs.ext4"};
+    char path[PATH_MAX];
+    for (size_t i = 0; i < sizeof tools / sizeof *tools; i++)
+        if (!container_tool_find(tools[i], path)) return false;
+    return true;
+}
+
+static void on_loaded(void *ctx, bool succeeded, const char *line) {
+    struct replicas *r = ctx;
+    if (!succeeded && !r->load_failed)
+        log_event(LOG_WARN, "no_replication", "%s; this agent takes no replicated volumes", line);
+    r->load_failed = !succeeded;
+    r->loader = NULL;
+    r->probe_ms = 0;
+    replicas_run(r);
+}
+
+void capability_probe(struct replicas *r) {
+    static const struct worker_job load = {.action = ACT_NOTHING};
+    uint64_t now = clock_mono_ms();
+    if (!r->announced || r->options.shares_kernel || now < r->probe_ms) return;
+    r->probe_ms = now + PROBE_MS;
+    bool equipped = geteuid() == 0 && r->options.advertised && has_tools();
+    const char *status = equipped ? kernel_status() : "";
+    if (!status) return;
+    bool capable = drbd_status_is_known(status);
+    r->changed |= capable != r->capable;
+    r->capable = capable;
+    if (capable || !equipped || r->loader || now < r->load_ms) return;
+    r->load_ms = now + LOAD_MS;
+    (void)worker_start(r->options.loop, &load, -1, on_loaded, r, &r->loader, NULL);
+}

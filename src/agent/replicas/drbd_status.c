@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * An entry has one of these forms, and more lines may follow:
+ *
+ *    7: cs:Unconfigured
+ *   30900: cs:SyncSource ro:Primary/Secondary ds:UpToDate/Inconsistent C r-----
+ *       ns:1 nr:0 dw:0 dr:1 al:0 bm:0 lo:0 pe:0 ua:0 ap:0 ep:1 wo:f oos:2048
+ *       [=>..................] sync'ed: 12.5% (2048/2340)K
+ *
+ * The protocol is a blank without a connection. The first flag is `s` while I/O is suspended. */
+#include "agent/replicas/drbd_status.h"
+
+#include <stdio.h>
+
+#include "base/number.h"
+
+#define COUNT(array) (sizeof(array) / sizeof *(array))
+#define LINE_BYTES   256
+
+static bool begins(const char *text, const char *prefix) {
+    return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+bool drbd_status_is_known(const char *text) {
+    return begins(text, "version: 8.4.");
+}
+
+/* Takes the next line. Returns false if no whole one is left. */
+static bool line_take(const char **text, char ret[LINE_BYTES]) {
+    const char *end = strchr(*text, '\n');
+    if (!end) return false;
+    (void)snprintf(ret, LINE_BYTES, "%.*s", end - *text < LINE_BYTES ? (int)(end - *text) : LINE_BYTES - 1, *text);
+    *text = end + 1;
+    return true;
+}
+
+static bool number_after(const char *line, const char *label, uint64_t max, uint64_t *ret) {
+    const char *at = strstr(line, label);
+    if (!at) return false;
+    at += strlen(label);
+    at += strspn(at, " ");
+    return number_parse(at, strspn(at, "0123456789"), max, ret);
+}
+
+static bool disk_read(const char *name, enum replica_disk *ret) {
+    static const struct {
+        const char *name;
+        enum replica_disk disk;
+    } disks[] = {{"Diskless", DISK_NONE},       {"Failed", DISK_NONE},           {"Attaching", DISK_UNKNOWN},
+                 {"Negotiating", DISK_UNKNOWN}, {"DUnknown", DISK_UNKNOWN},      {"Inconsistent", DISK_INCONSISTENT},
+                 {"Outdated", DISK_OUTDATED},   {"Consistent", DISK_CONSISTENT}, {"UpToDate", DISK_UP_TO_DATE}};
+    for (size_t i = 0; i < COUNT(disks); i++) {
+        if (strcmp(name, disks[i].name) != 0) continue;
+        *ret = disks[i].disk;
+        return true;
+    }
+    return false;
+}
+
+static void connection_read(const char *name, struct side_facts *f) {
+    static const char *const resyncs[] = {"StartingSync", "WFBitMap", "WFSyncUUID", "Sync",
+                                          "PausedSync",   "Ahead",    "Behind"};
+    for (size_t i = 0; i < COUNT(resyncs); i++)
+        f->resyncs |= begins(name, resyncs[i]);
+    f->verifies = begins(name, "Verify");
+    if (f->resyncs || f->verifies || strcmp(name, "Connected") == 0)
+        f->link = LINK_CONNECTED;
+    else
+        f->link = strcmp(name, "StandAlone") == 0 ? LINK_STANDS_ALONE : LINK_LISTENS;
+}
+
+static bool states_read(const char *line, struct side_facts *f) {
+    char connection[24], role[24], peer_role[24], disk[24], peer_disk[24];
+    const char *flags = strrchr(line, ' ');
+    if (sscanf(line, "cs:%23s ro:%23[^/]/%23s ds:%23[^/]/%23s", connection, role, peer_role, disk, peer_disk) != 5 ||
+        !flags || (flags[1] != 'r' && flags[1] != 's'))
+        return false;
+    connection_read(connection, f);
+    f->primary = strcmp(role, "Primary") == 0;
+    f->peer_primary = strcmp(peer_role, "Primary") == 0;
+    f->suspended = flags[1] == 's';
+    return disk_read(disk, &f->disk) && disk_read(peer_disk, &f->peer_disk);
+}
+
+static bool entry_read(const char *states, const char *rest, struct side_facts *f) {
+    char line[LINE_BYTES];
+    uint64_t kilobytes = 0, percent = 0;
+    if (strcmp(states, "cs:Unconfigured") == 0) return true;
+    if (!states_read(states, f) || !line_take(&rest, line) || !number_after(line, "oos:", UINT64_MAX >> 10, &kilobytes))
+        return false;
+    f->differing = kilobytes << 10;
+    if ((f->resyncs || f->verifies) && line_take(&rest, line))
+        (void)number_after(line, f->verifies ? "verified:" : "sync'ed:", 100, &percent);
+    f->percent = (uint32_t)percent;
+    return true;
+}
+
+bool drbd_status_read(const char *text, uint32_t minor, struct side_facts *ret) {
+    char line[LINE_BYTES], head[16];
+    int head_len = snprintf(head, sizeof head, "%2u: ", (unsigned)minor);
+    *ret = (struct side_facts){.disk = DISK_NONE};
+    while (line_take(&text, line)) {
+        if (!begins(line, head)) continue;
+        ret->exists = true;
+        return entry_read(line + head_len, text, ret);
+    }
+    return *text == '\0';
+}

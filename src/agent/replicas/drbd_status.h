@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Reads the text of /proc/drbd, as DRBD 8.4 writes it. Pure. */
+#ifndef CONCLAVE_AGENT_REPLICAS_DRBD_STATUS_H
+#define CONCLAVE_AGENT_REPLICAS_DRBD_STATUS_H
+
+#include "agent/replicas/side.h"
+
+#define DRBD_STATUS_PATH  "/proc/drbd"
+#define DRBD_STATUS_BYTES (256u << 10)
+
+/* Whether the text is of version 8.4. That of version 9 names no devices. */
+bool drbd_status_is_known(const char *text);
+/* Sets the facts that the text has of the minor, and zeroes the others. Returns false if its entry is cut or cannot be
+ * understood; nothing is then known but that it exists. */
+bool drbd_status_read(const char *text, uint32_t minor, struct side_facts *ret);
+
+#endif

@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/replicas/kernel.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "agent/replicas/drbd_status.h"
+#include "base/number.h"
+#include "base/text_file.h"
+
+#define SECTOR_BYTES 512
+
+const char *kernel_status(void) {
+    static char text[DRBD_STATUS_BYTES];
+    size_t len = text_file_read(AT_FDCWD, DRBD_STATUS_PATH, text, sizeof text);
+    if (len == 0) return access(DRBD_STATUS_PATH, F_OK) != 0 && errno == ENOENT ? text : NULL;
+    return len < sizeof text - 1 ? text : NULL;
+}
+
+static bool loop_has(const char *loop, const char *file) {
+    char path[64], backing[PATH_MAX];
+    (void)snprintf(path, sizeof path, "/sys/block/%.31s/loop/backing_file", loop);
+    size_t len = text_file_read(AT_FDCWD, path, backing, sizeof backing);
+    if (len) backing[len - 1] = '\0';
+    const char *name = strrchr(backing, '/');
+    return name && strcmp(name + 1, file) == 0;
+}
+
+bool kernel_loop_find(uint32_t minor, const char *file, char ret[32]) {
+    char path[64];
+    const struct dirent *e;
+    (void)snprintf(path, sizeof path, "/sys/block/drbd%u/slaves", (unsigned)minor);
+    DIR *dir = opendir(path);
+    if (!dir) return false;
+    while ((e = readdir(dir)) != NULL && (e->d_name[0] == '.' || !loop_has(e->d_name, file))) {
+    }
+    bool found = e != NULL;
+    if (found) (void)snprintf(ret, 32, "%.31s", e->d_name);
+    (void)closedir(dir);
+    return found;
+}
+
+uint64_t kernel_device_bytes(const char *device) {
+    char path[64], text[32];
+    uint64_t sectors = 0;
+    (void)snprintf(path, sizeof path, "/sys/block/%.31s/size", device);
+    (void)text_file_read(AT_FDCWD, path, text, sizeof text);
+    (void)number_parse(text, strcspn(text, "\n"), UINT64_MAX / SECTOR_BYTES, &sectors);
+    return sectors * SECTOR_BYTES;
+}

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What the kernel says of DRBD's devices. Nothing here opens a device, so nothing hangs while writes are suspended. */
+#ifndef CONCLAVE_AGENT_REPLICAS_KERNEL_H
+#define CONCLAVE_AGENT_REPLICAS_KERNEL_H
+
+#include "agent/replicas/side.h"
+
+/* Returns the text of /proc/drbd, which lasts until the next call: "" without the module, NULL if it cannot be read. */
+const char *kernel_status(void);
+/* Finds the loop device below the minor whose file has this name, as "loop3". */
+bool kernel_loop_find(uint32_t minor, const char *file, char ret[32]);
+/* Returns the size of a block device such as "loop3", or 0. */
+uint64_t kernel_device_bytes(const char *device);
+
+#endif

@@ -1,0 +1,246 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * One side: it gives side.c the facts, and has the worker do what that decides. */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <netinet/in.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "agent/replicas/drbd_status.h"
+#include "agent/replicas/kernel.h"
+#include "agent/replicas/note.h"
+#include "agent/replicas/replicas_private.h"
+#include "agent/task/launch_key.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/number.h"
+#include "base/rng.h"
+
+/* ---- its beginning and end ---- */
+
+struct replica *replica_new(struct replicas *owner, const struct replica_view *view) {
+    char role_directory[TASK_NAME_MAX], key[REPLICA_KEY_BYTES];
+    struct replica *s = calloc(1, sizeof *s);
+    if (!s) return NULL;
+    task_id_encode(view->role, role_directory);
+    replica_key_make(role_directory, view->name, key);
+    replica_place_set(&s->place, owner->options.store->work, key);
+    s->owner = owner;
+    s->device = (struct lane){.replica = s, .lock_name = LOCK_DEVICE, .lock_fd = -1};
+    s->files = (struct lane){.replica = s, .lock_name = LOCK_FILES, .lock_fd = -1};
+    memcpy(&s->report.view, view, sizeof *view);
+    return s;
+}
+
+static void lane_unlock(struct lane *lane) {
+    if (lane->lock_fd >= 0) (void)close(lane->lock_fd);
+    lane->lock_fd = -1;
+}
+
+void replica_free(struct replica *s) {
+    lane_unlock(&s->device);
+    lane_unlock(&s->files);
+    free(s);
+}
+
+int lane_lock(const struct replica_place *place, const char *lock_name) {
+    char path[sizeof place->run + 16];
+    (void)mkdir(REPLICAS_RUN, 0700);
+    (void)mkdir(place->run, 0700);
+    (void)snprintf(path, sizeof path, "%s/%s", place->run, lock_name);
+    int fd = open(path, O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
+    if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) == 0) return fd;
+    (void)close(fd);
+    return errno = EAGAIN, -1;
+}
+
+static bool lane_is_free(struct lane *lane) {
+    if (!lane->worker && lane->lock_fd < 0) lane->lock_fd = lane_lock(&lane->replica->place, lane->lock_name);
+    return lane->lock_fd >= 0;
+}
+
+int replica_note_load(const struct store *store, const struct replica_place *place, struct side_note *ret) {
+    char path[sizeof place->directory + sizeof REPLICA_NOTE];
+    struct buf file;
+    (void)snprintf(path, sizeof path, "%s/" REPLICA_NOTE, place->directory);
+    buf_init(&file, NOTE_FILE_BYTES);
+    int rc = file_load(store->work_fd, path, &file, NULL);
+    if (rc == ERR_LIMIT || (rc == 0 && !note_decode(file.data, file.len, store->boot_id, ret))) rc = ERR_CORRUPT;
+    buf_done(&file);
+    return rc;
+}
+
+static void failure_log(struct replica *s, const char *text) {
+    if (strcmp(text, s->logged) != 0)
+        log_event(LOG_WARN, "replica_failed", "directory=%s %s", s->place.directory, text);
+    (void)snprintf(s->logged, sizeof s->logged, "%s", text);
+}
+
+static bool start_fails(struct replica *s, const char *why) {
+    s->owner->changed |= strcmp(why, s->report.error) != 0;
+    (void)snprintf(s->report.error, sizeof s->report.error, "%s", why);
+    failure_log(s, why);
+    return false;
+}
+
+bool replica_start(struct replica *s) {
+    const struct store *store = s->owner->options.store;
+    struct side_note note;
+    if (s->started) return true;
+    if (!lane_is_free(&s->device)) return errno != EAGAIN && start_fails(s, "cannot write to " REPLICAS_RUN);
+    int rc = replica_note_load(store, &s->place, &note);
+    if (rc && rc != ERR_NOT_FOUND && rc != ERR_CORRUPT) return start_fails(s, "cannot read its note");
+    side_init(&s->side, store->uuid, rc ? NULL : &note, clock_mono_ms());
+    s->side.note.number = 0; /* So it is written again: a worker may have been killed before it had synced. */
+    s->damaged = rc == ERR_CORRUPT;
+    s->started = true;
+    return true;
+}
+
+void replica_order(struct replica *s, const struct replica_order *order) {
+    uint8_t random[16];
+    random_bytes(random, sizeof random);
+    side_order(&s->side, order, random);
+    if (s->damaged) s->side.wanted.chosen = order->chosen; /* It may have taken that choice long ago. */
+    s->damaged = false;
+}
+
+/* ---- its minor and port ---- */
+
+static bool port_is_free(uint32_t port) {
+    struct sockaddr_in any = {.sin_family = AF_INET, .sin_port = htons((uint16_t)port)};
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) return false;
+    (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int));
+    bool bound = bind(fd, (struct sockaddr *)&any, sizeof any) == 0;
+    (void)close(fd);
+    return bound;
+}
+
+static bool number_is_free(const struct replica *s, uint32_t number, const char *status) {
+    struct side_facts facts;
+    for (size_t i = 0; i < s->owner->n; i++) {
+        const struct replica *other = s->owner->sides[i];
+        if (other != s && other->side.wanted.number == number) return false;
+    }
+    return drbd_status_read(status, number, &facts) && !facts.exists && port_is_free(number);
+}
+
+/* A new side begins at a random number, because the peer of a deleted one may still call that one's port. */
+static void number_choose(struct replica *s, const char *status) {
+    uint32_t *wanted = &s->side.wanted.number, first = *wanted - REPLICA_PORT_FIRST;
+    if (first >= REPLICA_PORTS) random_bytes(&first, sizeof first);
+    for (uint32_t i = 0; i < REPLICA_PORTS && !s->number_tested; i++) {
+        uint32_t number = REPLICA_PORT_FIRST + (first % REPLICA_PORTS + i) % REPLICA_PORTS;
+        s->number_tested = number_is_free(s, number, status);
+        if (s->number_tested) *wanted = number;
+    }
+}
+
+/* ---- facts ---- */
+
+static bool facts_read(struct replica *s, struct side_facts *ret) {
+    const struct replicas_options *o = &s->owner->options;
+    const char *status = kernel_status();
+    uint32_t number = replica_number(s->place.run);
+    char device[32];
+    if (!status || !drbd_status_read(number ? status : "", number, ret)) return false;
+    if (number)
+        s->side.wanted.number = number;
+    else
+        number_choose(s, status);
+    if (ret->exists) {
+        (void)snprintf(device, sizeof device, "drbd%" PRIu32, number);
+        ret->device_bytes = kernel_device_bytes(device);
+        ret->backing_bytes = kernel_loop_find(number, REPLICA_IMAGE, device) ? kernel_device_bytes(device) : 0;
+    }
+    struct plain_facts plain = o->plain_look(o->ctx, &s->side.wanted.order.view);
+    ret->in_use = plain.in_use;
+    ret->plain_kept = plain.plain_kept;
+    ret->open = replica_is_open(AT_FDCWD, s->place.run);
+    ret->halts = s->owner->halts;
+    return true;
+}
+
+static void facts_log(const struct replica *s, const struct side_facts *f) {
+    static const char *const disks[] = {"unknown", "none", "inconsistent", "outdated", "consistent", "up-to-date"};
+    static const char *const links[] = {"none", "listens", "connected"};
+    const struct side_facts *before = &s->facts;
+    if (f->link == before->link && f->disk == before->disk && f->peer_disk == before->peer_disk &&
+        f->primary == before->primary && f->suspended == before->suspended)
+        return;
+    log_event(LOG_INFO, "replica_state", "directory=%s role=%s link=%s disk=%s peer_disk=%s writes=%s",
+              s->place.directory, f->primary ? "primary" : "secondary", links[f->link], disks[f->disk],
+              disks[f->peer_disk], f->suspended ? "suspended" : "allowed");
+}
+
+/* ---- actions ---- */
+
+/* A change of less than a hundredth is not worth a report. */
+static void size_take(struct side *side, const char *line) {
+    uint64_t bytes = side->bytes;
+    (void)number_parse(line, strlen(line), UINT64_MAX, &bytes);
+    if ((bytes > side->bytes ? bytes - side->bytes : side->bytes - bytes) > side->bytes / 100) side->bytes = bytes;
+}
+
+static void action_end(struct lane *lane, bool succeeded, const char *line) {
+    struct replica *s = lane->replica;
+    enum side_action action = lane->action;
+    lane->worker = NULL;
+    lane->action = ACT_NOTHING;
+    side_done(&s->side, action, succeeded ? NULL : line, clock_mono_ms());
+    if (!succeeded && action != ACT_MEASURE) failure_log(s, line);
+    if (succeeded && action == ACT_MEASURE) size_take(&s->side, line);
+    if (!succeeded && action == ACT_ATTACH) s->number_tested = false;
+    s->removed |= succeeded && action == ACT_REMOVE;
+    s->owner->changed = true;
+}
+
+static void on_ended(void *ctx, bool succeeded, const char *line) {
+    struct lane *lane = ctx;
+    action_end(lane, succeeded, line);
+    replicas_run(lane->replica->owner);
+}
+
+static void action_begin(struct lane *lane, enum side_action action) {
+    struct replica *s = lane->replica;
+    const struct replicas_options *o = &s->owner->options;
+    struct worker_job job = {.action = action, .advertised = o->advertised};
+    struct err err = {0};
+    memcpy(&job.note, action == ACT_NOTE ? &s->side.wanted : &s->side.note, sizeof job.note);
+    memcpy(job.self, o->store->uuid, sizeof job.self);
+    memcpy(job.boot_id, o->store->boot_id, sizeof job.boot_id);
+    memcpy(job.key, s->place.key, sizeof job.key);
+    (void)snprintf(job.work, sizeof job.work, "%s", o->store->work);
+    task_id_encode(s->report.view.role, job.role_directory);
+    log_event(action == ACT_NOTE || action == ACT_MEASURE ? LOG_DEBUG : LOG_INFO, "replica_action",
+              "directory=%s action=%s epoch=%" PRIu64, s->place.directory, side_action_name(action),
+              s->report.view.epoch);
+    lane->action = action;
+    int rc = worker_start(o->loop, &job, lane->lock_fd, on_ended, lane, &lane->worker, &err);
+    lane_unlock(lane);
+    if (rc) action_end(lane, false, err.text);
+}
+
+void replica_step(struct replica *s) {
+    struct side_facts facts;
+    struct replica_report report;
+    if (s->removed || !lane_is_free(&s->device)) return;
+    bool files_free = lane_is_free(&s->files);
+    if (!facts_read(s, &facts)) return;
+    facts_log(s, &facts);
+    s->facts = facts;
+    side_look(&s->side, &facts, clock_mono_ms());
+    side_report(&s->side, &report);
+    s->owner->changed |= memcmp(&report, &s->report, sizeof report) != 0;
+    memcpy(&s->report, &report, sizeof report);
+    enum side_action action = side_next(&s->side);
+    if (action)
+        action_begin(&s->device, action);
+    else if (files_free && (action = side_next_on_files(&s->side)) != ACT_NOTHING)
+        action_begin(&s->files, action);
+}

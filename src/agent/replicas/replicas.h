@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The directory agent/replicas keeps this agent's sides of replicated volumes. agent/volumes is its only user.
+ * docs/internals/DESIGN-REPLICAS.md gives the reasons. Its parts:
+ *
+ *   side.h             all decisions
+ *   replicas.c         the set of sides, and the leader's orders
+ *   replica.c          one side: its facts, its report and its actions
+ *   capability.c       whether this host can replicate
+ *   take_down.h        taking all devices down when no agent is left
+ *   note.h, kernel.h   what a side keeps on the disk, and what the kernel says of it (drbd_status.h)
+ *   worker_process.h   the program (worker/) that carries out each action
+ *
+ * The loop never touches a device or its file system, and never syncs. */
+#ifndef CONCLAVE_AGENT_REPLICAS_REPLICAS_H
+#define CONCLAVE_AGENT_REPLICAS_REPLICAS_H
+
+#include "agent/store/store.h"
+#include "wire/replica.h"
+
+struct replicas; /* opaque */
+struct uv_loop_s;
+
+struct plain_facts { /* as in struct side_facts */
+    bool in_use, plain_kept;
+};
+
+struct replicas_options { /* all pointers are borrowed */
+    struct uv_loop_s *loop;
+    const struct store *store;
+    uint32_t advertised; /* the agent's IPv4 address; 0: it has none */
+    bool shares_kernel;  /* with all other agents */
+    struct plain_facts (*plain_look)(void *ctx, const struct replica_view *view);
+    void (*on_changed)(void *ctx); /* a report, a standing or the capabilities */
+    void *ctx;
+};
+
+/* Finds the sides on the disk. No callback comes before the loop runs. Returns NULL without memory. */
+struct replicas *replicas_open(const struct replicas_options *options);
+/* The devices stay as they are. Run the loop before replicas_free. */
+void replicas_close(struct replicas *r);
+void replicas_free(struct replicas *r);
+
+/* A leader has said the cluster's feature level. */
+void replicas_welcome(struct replicas *r, uint32_t level);
+void replicas_leader_lost(struct replicas *r);
+/* Takes the leader's list in the place of the one before. A malformed list changes nothing. */
+int replicas_orders_take(struct replicas *r, Conclave__Link__ReplicaOrder *const *orders, size_t n, struct err *err);
+/* Looks at all sides soon, because the use of a volume has changed. */
+void replicas_wake(struct replicas *r);
+/* The host shuts down. */
+void replicas_halt(struct replicas *r);
+bool replicas_are_down(const struct replicas *r);
+
+struct replicas_list {
+    struct replica_report_message messages[AGENT_REPLICAS_MAX];
+    Conclave__Link__ReplicaReport *reports[AGENT_REPLICAS_MAX];
+};
+/* Adds the capabilities and the reports to the list, which then borrows from `r` and `room`. */
+void replicas_describe(const struct replicas *r, struct replicas_list *room, Conclave__Link__Volumes *list);
+
+struct replica_standing { /* what a side means for the users of its volume */
+    uint8_t mark[16];
+    enum replica_stage stage;
+    bool primary;
+    bool filled;       /* the data are in the device, so a plain directory with that mark does not count */
+    bool serves;       /* tasks may mount it now */
+    bool turn_failed;  /* the files could not be copied as `stage` asks */
+    const char *error; /* "": all is well. These two last until the loop goes on */
+    const char *run;   /* its directory in /run (agent/volumes/disk/replica_place.h) */
+};
+/* Returns false if this agent has no side of that name. */
+bool replicas_standing(const struct replicas *r, const char *role, const char *name, struct replica_standing *ret);
+
+#endif

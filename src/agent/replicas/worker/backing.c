@@ -1,0 +1,184 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The metadata have a file of their own, so growing moves nothing. New files are made under other names, and `meta`
+ * gets its name last and loses it first. So a side has its disk if both names exist. */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <linux/loop.h>
+#include <stdio.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "agent/common/crash_point.h"
+#include "agent/common/tree.h"
+#include "agent/replicas/kernel.h"
+#include "agent/replicas/note.h"
+#include "agent/replicas/worker/worker.h"
+
+#define BLANK      ".blank"
+#define MEBIBYTE   (UINT64_C(1) << 20)
+#define LOOP_TRIES 20 /* Another process may take the free device first. */
+
+static int directory_open(const struct worker *w, struct err *err) {
+    int fd = openat(w->work_fd, w->place.directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return fd < 0 ? err_sys(err, errno, "opening %s", w->place.directory) : fd;
+}
+
+static int directory_sync(int dir_fd, const char *path, struct err *err) {
+    int fd = openat(dir_fd, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return fd >= 0 && CRASH_POINT("replica", fsync(fd)) == 0 ? 0 : err_sys(err, errno, "syncing its directory");
+}
+
+/* ---- the note ---- */
+
+static int note_create(const struct worker *w, const uint8_t file[NOTE_FILE_BYTES], struct err *err) {
+    const char *const paths[] = {".", REPLICAS_DIRECTORY, w->place.directory};
+    for (size_t i = 1; i < sizeof paths / sizeof *paths; i++) {
+        if (mkdirat(w->work_fd, paths[i], 0700) != 0 && errno != EEXIST)
+            return err_sys(err, errno, "making %s", paths[i]);
+        int rc = directory_sync(w->work_fd, paths[i - 1], err);
+        if (rc) return rc;
+    }
+    int dir_fd = directory_open(w, err);
+    return dir_fd < 0 ? dir_fd : file_replace(dir_fd, REPLICA_NOTE, file, NOTE_FILE_BYTES, true, err);
+}
+
+int note_write(struct worker *w, struct err *err) {
+    static uint8_t file[NOTE_FILE_BYTES];
+    struct stat st;
+    note_encode(&w->job.note, w->job.boot_id, file);
+    memcpy(file + NOTE_SLOT_BYTES, file, NOTE_SLOT_BYTES);
+    int fd = openat(w->work_fd, text_of("%s/" REPLICA_NOTE, w->place.directory), O_WRONLY | O_CLOEXEC);
+    if (fd < 0 || fstat(fd, &st) != 0 || st.st_size != (off_t)sizeof file) return note_create(w, file, err);
+    for (off_t at = 0; at < (off_t)sizeof file; at += (off_t)NOTE_SLOT_BYTES) {
+        errno = ENOSPC; /* of a short write */
+        if (CRASH_POINT("replica note", pwrite(fd, file, NOTE_SLOT_BYTES, at)) != (ssize_t)NOTE_SLOT_BYTES ||
+            CRASH_POINT("replica note", fdatasync(fd)) != 0)
+            return err_sys(err, errno, "writing to the agent's disk");
+    }
+    return 0;
+}
+
+/* ---- files and loop devices ---- */
+
+/* The metadata have 36 KiB and one bit for each block. */
+static uint64_t bytes_for(const struct worker *w, const char *name) {
+    uint64_t blocks = (w->job.note.order.view.size + BLOCK_BYTES - 1) / BLOCK_BYTES;
+    return strncmp(name, REPLICA_META, strlen(REPLICA_META)) == 0 ? (blocks / 8 / MEBIBYTE + 2) * MEBIBYTE
+                                                                  : blocks * BLOCK_BYTES;
+}
+
+/* Opens the file, and grows it to its size. Returns the descriptor or an error. */
+static int file_open(const struct worker *w, int dir_fd, const char *name, int flags, struct err *err) {
+    struct stat st;
+    off_t bytes = (off_t)bytes_for(w, name);
+    int fd = openat(dir_fd, name, O_RDWR | O_CLOEXEC | flags, 0600);
+    if (fd < 0 || fstat(fd, &st) != 0) return err_sys(err, errno, "opening its %s", name);
+    if (st.st_size >= bytes) return fd;
+    int rc = CRASH_POINT("replica", fallocate(fd, 0, st.st_size, bytes - st.st_size));
+    if (rc && errno == EOPNOTSUPP) rc = CRASH_POINT("replica", ftruncate(fd, bytes));
+    if (rc == 0 && CRASH_POINT("replica", fsync(fd)) == 0) return fd;
+    rc = err_sys(err, errno, "reserving %" PRIu64 " MiB on the agent's disk", (uint64_t)bytes / MEBIBYTE);
+    (void)!CRASH_POINT("replica", ftruncate(fd, st.st_size)); /* A failed attempt keeps what it has got. */
+    return rc;
+}
+
+/* Both sides need the same size of sectors, so a disk with larger ones goes without direct I/O. */
+static int loop_make(int file_fd, const char **ret_path, struct err *err) {
+    struct loop_config config = {.fd = (uint32_t)file_fd, .block_size = 512, .info.lo_flags = LO_FLAGS_AUTOCLEAR};
+    int control = open("/dev/loop-control", O_RDWR | O_CLOEXEC);
+    for (int tries = 0; control >= 0 && tries < LOOP_TRIES; tries++) {
+        int number = ioctl(control, LOOP_CTL_GET_FREE);
+        if (number < 0) break;
+        *ret_path = text_of("/dev/loop%d", number);
+        int fd = open(*ret_path, O_RDWR | O_CLOEXEC);
+        if (fd >= 0 && ioctl(fd, LOOP_CONFIGURE, &config) == 0) {
+            (void)ioctl(fd, LOOP_SET_DIRECT_IO, 1UL);
+            return 0;
+        }
+        if (errno != EBUSY && errno != ENXIO) break;
+    }
+    return err_sys(err, errno, "setting a loop device up");
+}
+
+static int loop_open(const struct worker *w, int dir_fd, const char *name, int flags, const char **ret_path,
+                     struct err *err) {
+    int fd = file_open(w, dir_fd, name, flags, err);
+    return fd < 0 ? fd : loop_make(fd, ret_path, err);
+}
+
+static int meta_run(const struct worker *w, const char *loop, const char *command, struct err *err) {
+    return program_run(ARGV("drbdmeta", "--force", w->minor, "v08", loop, "flex-external", command), 0, err);
+}
+
+static int files_delete(int dir_fd, struct err *err) {
+    const char *const names[] = {REPLICA_META, REPLICA_IMAGE, REPLICA_META BLANK, REPLICA_IMAGE BLANK};
+    int rc = 0;
+    for (size_t i = 0; rc == 0 && i < sizeof names / sizeof *names; i++) {
+        if (unlinkat(dir_fd, names[i], 0) == 0)
+            rc = directory_sync(dir_fd, ".", err);
+        else if (errno != ENOENT)
+            rc = err_sys(err, errno, "removing its %s", names[i]);
+    }
+    return rc;
+}
+
+static int blank_name(int dir_fd, const char *name, struct err *err) {
+    if (CRASH_POINT("replica", renameat(dir_fd, text_of("%s" BLANK, name), dir_fd, name)) != 0)
+        return err_sys(err, errno, "naming its %s", name);
+    return directory_sync(dir_fd, ".", err);
+}
+
+static int blanks_make(const struct worker *w, int dir_fd, const char **ret_image, const char **ret_meta,
+                       struct err *err) {
+    int rc = files_delete(dir_fd, err);
+    if (rc == 0) rc = loop_open(w, dir_fd, REPLICA_META BLANK, O_CREAT | O_EXCL, ret_meta, err);
+    if (rc == 0) rc = loop_open(w, dir_fd, REPLICA_IMAGE BLANK, O_CREAT | O_EXCL, ret_image, err);
+    if (rc == 0) rc = meta_run(w, *ret_meta, "create-md", err);
+    if (rc == 0) rc = blank_name(dir_fd, REPLICA_IMAGE, err);
+    if (rc == 0) rc = blank_name(dir_fd, REPLICA_META, err);
+    if (rc) (void)files_delete(dir_fd, NULL);
+    return rc;
+}
+
+static bool is_missing(int dir_fd, const char *name) {
+    return faccessat(dir_fd, name, F_OK, 0) != 0 && errno == ENOENT;
+}
+
+int backing_open(const struct worker *w, const char **ret_image, const char **ret_meta, struct err *err) {
+    int dir_fd = directory_open(w, err);
+    if (dir_fd < 0) return dir_fd;
+    if (is_missing(dir_fd, REPLICA_IMAGE) || is_missing(dir_fd, REPLICA_META)) {
+        if (side_may_be_blank(&w->job.note, w->job.self)) return blanks_make(w, dir_fd, ret_image, ret_meta, err);
+        return err_set(err, ERR_NOT_FOUND, "the primary's image or meta is missing; put it back into %.60s/%.60s",
+                       w->job.work, w->place.directory);
+    }
+    int rc = loop_open(w, dir_fd, REPLICA_META, 0, ret_meta, err);
+    if (rc == 0) rc = loop_open(w, dir_fd, REPLICA_IMAGE, 0, ret_image, err);
+    return rc ? rc : meta_run(w, *ret_meta, "apply-al", err);
+}
+
+static int loop_grow(const struct worker *w, int dir_fd, const char *name, struct err *err) {
+    char loop[32];
+    if (!kernel_loop_find(w->number, name, loop)) return err_set(err, ERR_NOT_FOUND, "its %s is not attached", name);
+    int fd = file_open(w, dir_fd, name, 0, err);
+    if (fd < 0) return fd;
+    fd = open(text_of("/dev/%s", loop), O_RDONLY | O_CLOEXEC);
+    return fd >= 0 && ioctl(fd, LOOP_SET_CAPACITY, 0UL) == 0 ? 0 : err_sys(err, errno, "growing %s", loop);
+}
+
+int backing_grow(const struct worker *w, struct err *err) {
+    int dir_fd = directory_open(w, err);
+    int rc = dir_fd < 0 ? dir_fd : loop_grow(w, dir_fd, REPLICA_META, err);
+    return rc ? rc : loop_grow(w, dir_fd, REPLICA_IMAGE, err);
+}
+
+int backing_delete(const struct worker *w, bool note_too, struct err *err) {
+    int dir_fd = directory_open(w, err);
+    if (dir_fd < 0) return dir_fd == ERR_NOT_FOUND ? 0 : dir_fd;
+    int rc = files_delete(dir_fd, err);
+    if (rc || !note_too) return rc;
+    rc = tree_remove(w->work_fd, w->place.directory, err);
+    return rc ? rc : directory_sync(w->work_fd, REPLICAS_DIRECTORY, err);
+}

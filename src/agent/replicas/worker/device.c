@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <errno.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "agent/replicas/worker/worker.h"
+
+/* A crashed primary gets its activity log again, which has 4 MiB for each extent. A resync takes what the link can
+ * carry, and gives way to the volume's users only down to `c-min-rate`. */
+#define DISK_OPTIONS                                                                                                   \
+    FENCING_ON, "--on-io-error=detach", "--al-extents=127", "--resync-rate=50M", "--c-plan-ahead=10",                  \
+        "--c-fill-target=2M", "--c-min-rate=20M", "--c-max-rate=500M"
+
+/* ---- the minor ---- */
+
+static int number_take(struct worker *w, struct err *err) {
+    struct side_facts state;
+    w->number = w->job.note.number;
+    w->minor = text_of("%u", (unsigned)w->number);
+    if (!w->number) return err_set(err, ERR_LIMIT, "all ports from %d on are in use", REPLICA_PORT_FIRST);
+    int rc = state_read(w, &state, err);
+    if (rc) return rc;
+    if (state.exists) return err_set(err, ERR_EXISTS, "another program has taken /dev/drbd%s", w->minor);
+    if ((mkdirat(w->run_fd, REPLICA_MOUNT, 0700) != 0 && errno != EEXIST) ||
+        symlinkat(w->minor, w->run_fd, REPLICA_NUMBER) != 0)
+        return err_sys(err, errno, "writing to %s", w->place.run);
+    return 0;
+}
+
+static int minor_make(const struct worker *w, struct err *err) {
+    int rc = DRBDSETUP(err, "new-resource", w->resource);
+    if (rc == 0) rc = DRBDSETUP(err, "new-minor", w->resource, w->minor, "0");
+    if (rc && DRBDSETUP(NULL, "down", w->resource) == 0) (void)unlinkat(w->run_fd, REPLICA_NUMBER, 0);
+    return rc;
+}
+
+int device_attach(struct worker *w, struct err *err) {
+    struct side_facts state;
+    const char *image = NULL, *meta = NULL;
+    int rc = modules_load(err);
+    if (rc == 0 && !w->number) rc = number_take(w, err);
+    if (rc == 0) rc = state_read(w, &state, err);
+    if (rc || state.disk != DISK_NONE) return rc;
+    if (!state.exists) rc = minor_make(w, err);
+    if (rc == 0) rc = helper_register(w, err);
+    if (rc == 0) rc = backing_open(w, &image, &meta, err);
+    return rc ? rc : DRBDSETUP(err, "attach", w->minor, image, meta, "flexible", DISK_OPTIONS);
+}
+
+/* A graceful disconnect would outdate a disk, and the peer would then write alone without the log. */
+int device_down(struct worker *w, struct err *err) {
+    int rc = device_demote(w, err);
+    if (rc || !w->number) return rc;
+    rc = link_disconnect(w, err);
+    if (rc == 0 && access("/proc/drbd", F_OK) == 0) rc = DRBDSETUP(err, "down", w->resource);
+    if (rc) return rc;
+    link_filter_remove(w);
+    helper_unregister(w);
+    return unlinkat(w->run_fd, REPLICA_NUMBER, 0) == 0 ? 0 : err_sys(err, errno, "writing to %s", w->place.run);
+}
+
+/* ---- roles ---- */
+
+int device_promote(struct worker *w, struct err *err) {
+    int rc = DRBDSETUP(err, "disk-options", w->minor, FENCING_ON);
+    return rc ? rc : DRBDSETUP(err, "primary", w->minor);
+}
+
+int device_promote_alone(struct worker *w, struct err *err) {
+    struct side_facts state;
+    int rc = state_read(w, &state, err);
+    if (rc) return rc;
+    if (state.link != LINK_STANDS_ALONE) return err_set(err, ERR_BUSY, "it is still connected");
+    rc = DRBDSETUP(err, "disk-options", w->minor, "--fencing=dont-care");
+    if (rc == 0) rc = DRBDSETUP(err, "primary", w->minor, side_forces(&w->job.note, state.disk) ? "--force" : NULL);
+    int again = DRBDSETUP(rc ? NULL : err, "disk-options", w->minor, FENCING_ON);
+    return rc ? rc : again;
+}
+
+int device_resume(struct worker *w, struct err *err) {
+    return DRBDSETUP(err, "resume-io", w->minor);
+}
+
+int device_open(struct worker *w, struct err *err) {
+    int rc = plain_discard(w, err);
+    if (rc || symlinkat(text_of("/dev/drbd%s", w->minor), w->run_fd, REPLICA_DEVICE) == 0 || errno == EEXIST) return rc;
+    return err_sys(err, errno, "writing to %s", w->place.run);
+}
+
+/* Resuming completes the writes that wait, and nobody may be left to tell a client of that. */
+int device_demote(struct worker *w, struct err *err) {
+    struct side_facts state;
+    if (unlinkat(w->run_fd, REPLICA_DEVICE, 0) != 0 && errno != ENOENT)
+        return err_sys(err, errno, "writing to %s", w->place.run);
+    int rc = state_read(w, &state, err);
+    if (rc || !state.primary) return rc;
+    rc = users_kill(w, err);
+    if (rc == 0) rc = state_read(w, &state, err);
+    if (rc == 0 && state.suspended && state.link != LINK_CONNECTED) rc = link_disconnect(w, err);
+    if (rc == 0 && state.suspended) rc = device_resume(w, err);
+    return rc ? rc : DRBDSETUP(err, "secondary", w->minor);
+}
+
+/* ---- size and comparison ---- */
+
+/* The new blocks are zeros on both sides, so the secondary need not become inconsistent for them. */
+int device_resize(struct worker *w, struct err *err) {
+    struct side_facts state;
+    int rc = backing_grow(w, err);
+    if (rc == 0) rc = state_read(w, &state, err);
+    if (rc || !state.primary || state.suspended) return rc;
+    if (state.link == LINK_CONNECTED && state.peer_disk == DISK_UP_TO_DATE && !state.resyncs && !state.verifies)
+        return DRBDSETUP(err, "resize", w->minor, "--assume-clean");
+    if (state.link == LINK_STANDS_ALONE && !uuid_is_set(w->job.note.order.view.secondary))
+        return DRBDSETUP(err, "resize", w->minor, "--assume-peer-has-space");
+    return 0;
+}
+
+int device_verify(struct worker *w, struct err *err) {
+    return DRBDSETUP(err, "verify", w->minor, "--start=0");
+}

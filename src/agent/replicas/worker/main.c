@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The worker's program (worker.h). */
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "agent/replicas/worker/worker.h"
+
+static int side_wipe(struct worker *w, struct err *err) {
+    int rc = device_down(w, err);
+    return rc ? rc : backing_delete(w, w->job.action == ACT_REMOVE, err);
+}
+
+static const struct {
+    int (*run)(struct worker *w, struct err *err);
+    bool needs_minor;
+    const char *purpose;
+} actions[ACT_COUNT] = {
+    [ACT_NOTE] = {note_write, false, "write its note"},
+    [ACT_ATTACH] = {device_attach, false, "attach its disk"},
+    [ACT_CONNECT] = {link_connect, true, "connect"},
+    [ACT_DISCONNECT] = {link_disconnect, true, "disconnect"},
+    [ACT_PROMOTE] = {device_promote, true, "become the primary"},
+    [ACT_PROMOTE_ALONE] = {device_promote_alone, true, "become the primary"},
+    [ACT_RESUME] = {device_resume, true, "resume writes"},
+    [ACT_OPEN] = {device_open, true, "open it to tasks"},
+    [ACT_DEMOTE] = {device_demote, false, "become the secondary"},
+    [ACT_RESIZE] = {device_resize, true, "grow"},
+    [ACT_VERIFY] = {device_verify, true, "compare the sides"},
+    [ACT_DOWN] = {device_down, false, "take its device down"},
+    [ACT_WIPE] = {side_wipe, false, "delete its files"},
+    [ACT_REMOVE] = {side_wipe, false, "delete its files"},
+    [ACT_FILL] = {files_fill, true, "copy the files into the device"},
+    [ACT_EMPTY] = {files_empty, true, "copy the files out of the device"},
+    [ACT_GROW] = {files_grow, true, "grow its file system"},
+    [ACT_MEASURE] = {files_measure, true, "measure it"},
+};
+
+static int act(struct worker *w, struct err *err) {
+    replica_place_set(&w->place, w->job.work, w->job.key);
+    w->work_fd = open(w->job.work, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (w->work_fd < 0) return err_sys(err, errno, "opening the work directory");
+    w->run_fd = open(w->place.run, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (w->run_fd < 0) return err_sys(err, errno, "opening %s", w->place.run);
+    w->number = replica_number(w->place.run);
+    w->minor = text_of("%u", (unsigned)w->number);
+    w->resource = text_of("conclave-%s", w->place.id);
+    if (actions[w->job.action].needs_minor && !w->number) return err_set(err, ERR_CLOSED, "its device is not set up");
+    /* An action on the device runs to its end. The next agent would only repeat one on the files. */
+    if (w->job.action >= ACT_FILL) (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
+    return actions[w->job.action].run(w, err);
+}
+
+int main(void) {
+    static struct worker w;
+    struct err err = {0};
+    (void)prctl(PR_SET_NAME, WORKER_NAME);
+    (void)umask(022);
+    if (pread(STDIN_FILENO, &w.job, sizeof w.job, 0) != (ssize_t)sizeof w.job || (unsigned)w.job.action >= ACT_COUNT) {
+        (void)dprintf(STDERR_FILENO, "this program is started by the agent\n");
+        _exit(1);
+    }
+    int rc = w.job.action ? act(&w, &err) : modules_load(&err);
+    for (char *at = err.text; (at = strchr(at, '\n')) != NULL;)
+        *at = ' ';
+    if (rc)
+        (void)dprintf(STDERR_FILENO, "cannot %s: %s\n", w.job.action ? actions[w.job.action].purpose : "load DRBD",
+                      err.text);
+    _exit(rc ? 1 : 0);
+}

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The contract between the agent and the worker (worker/), which carries out one action of side.h and ends.
+ *
+ * Its standard input is a `struct worker_job`; both programs are of one build. It exits with 0, or prints one line with
+ * the reason to stderr. After ACT_MEASURE that line is the number of bytes. It and its tools keep WORKER_FD_LOCK. */
+#ifndef CONCLAVE_AGENT_REPLICAS_WORKER_PROTOCOL_H
+#define CONCLAVE_AGENT_REPLICAS_WORKER_PROTOCOL_H
+
+#include <limits.h>
+
+#include "agent/replicas/side.h"
+#include "agent/volumes/disk/replica_place.h"
+
+#define WORKER_NAME    "conclave-drbd"
+#define WORKER_FD_LOCK 3
+
+struct worker_job {
+    enum side_action action; /* ACT_NOTHING: it loads the kernel's modules, and needs nothing else */
+    struct side_note note;   /* ACT_DOWN needs none */
+    uint8_t self[16];
+    uint32_t advertised; /* the agent's IPv4 address */
+    char boot_id[64];
+    char work[PATH_MAX];
+    char key[REPLICA_KEY_BYTES];
+    char role_directory[256];
+};
+
+#endif
