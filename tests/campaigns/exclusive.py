@@ -6,12 +6,15 @@
     restarted   A restart of its agent, or a change of leader, does not restart it.
     outlived    It writes nothing once its agent has been without a majority of masters for the lease and a second.
 
-Every other round ends only when a successor writes. The full campaign has the default lease."""
+Every other round ends only when a successor writes. The full campaign has the default lease, and one more
+part in which the masters are restored from a backup."""
 import contextlib
 import itertools
+import json
 import os
 import pathlib
 import random
+import shutil
 import signal
 import subprocess
 import time
@@ -198,6 +201,15 @@ ROUNDS = {"agent-restarts": agent_restarts, "leader-dies": leader_dies, "masters
           "frozen-and-updated": partial(struck, frozen, meanwhile=updated)}
 
 
+def verdict(stage: Stage, rounds: int) -> tuple:
+    stage.holder()
+    stage.world.check_whole()
+    lines = stage.lines()
+    return stage.broken + overlaps(lines), {
+        "rounds": rounds, "lines": len(lines), "workers": len({fence for fence, _ in lines}),
+        "max_takeover_s": round(max(stage.takeovers, default=0), 1)}
+
+
 def part(kinds: list, lease_s: int | None, where: pathlib.Path) -> tuple:
     stage = Stage(where, lease_s)
     stage.world.begin()
@@ -207,15 +219,40 @@ def part(kinds: list, lease_s: int | None, where: pathlib.Path) -> tuple:
         machine, fence = stage.holder()
         print(f"{time.time():.1f} {kind}: the worker {fence} on {machine.name}", flush=True)
         ROUNDS[kind](stage, machine, fence)
-    stage.holder()
-    stage.world.check_whole()
-    lines = stage.lines()
-    return stage.broken + overlaps(lines), {
-        "rounds": len(kinds), "lines": len(lines), "workers": len({fence for fence, _ in lines}),
-        "max_takeover_s": round(max(stage.takeovers, default=0), 1)}
+    return verdict(stage, len(kinds))
+
+
+def restored(where: pathlib.Path) -> tuple:
+    """The backup is older than the worker, which is cut off and has the longest lease. So no lock tells of it."""
+    stage, backup, same = Stage(where, 60), str(where / "backup"), []
+    world = stage.world
+    world.begin()
+    with setting_up():
+        world.command("snapshot", "save", backup)
+        world.put("worker", stage.spec)
+    machine, fence = stage.holder()
+    with cut(stage, machine):
+        since = time.time()
+        world.crash(*world.masters)
+        for number, master in enumerate(world.masters, 1):
+            shutil.rmtree(master.dir)
+            peers = master.arguments[master.arguments.index("--peers") + 1]
+            report = world.command("snapshot", "restore", backup, "--peers", peers, "--node", str(number),
+                                   "--data-dir", str(master.dir), "-o", "json", *same)
+            same = ["--incarnation", str(json.loads(report)["incarnation"])]
+        for master in world.masters:
+            master.start()
+        world.put("worker", stage.spec)
+        until("why names the restore", lambda: "the cluster was restored" in world.conclave("why", "worker").stdout)
+        asked = time.time()
+        stage.succeeded(fence, since)
+    check(any(other == fence and at > asked for other, at in stage.lines()), "the worker did not outlast the restore")
+    stage.ended(fence, since)
+    stage.takeovers.clear()     # It says nothing about the default lease.
+    return verdict(stage, 1)
 
 
 DEALT = list(itertools.islice(itertools.cycle(ROUNDS), 50))
-FULL = {f"part-{n + 1}": partial(part, DEALT[n * 5:n * 5 + 5], None) for n in range(10)}
+FULL = {f"part-{n + 1}": partial(part, DEALT[n * 5:n * 5 + 5], None) for n in range(10)} | {"restored": restored}
 SHORT = {"stays": partial(part, ["agent-restarts", "leader-dies"], None),
          "moves": partial(part, ["cut-and-leader", "killed", "frozen_with_shim"], 6)}
