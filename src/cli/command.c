@@ -197,7 +197,9 @@ static const struct verb commands[] = {
     {"status", NULL, status_main, .help = "show the leader, the masters, tasks and alarms",
      .like = "info health cluster leader endpoint", .surplus = "; conclave ps SERVICE shows a service"},
     {"doctor", NULL, doctor_main, .help = "check clocks, disks, ports, versions and limits of all hosts",
-     .about = "Exits with 2 if it finds a problem, and with 3 if no master leads.", .like = "diagnose preflight"},
+     .about = "Exits with 2 if it finds a problem, and with 3 if no master leads.\n"
+              "With --survives, a problem is a machine without which something would stay down.",
+     .like = "diagnose preflight"},
     {"bundle", NULL, bundle_main, "[FILE]", .help = "write an archive for a bug report, without secrets",
      .about = "FILE is conclave-bundle.tar.gz by default. It must not exist.", .like = "debug sosreport"},
     {"upgrade", "check", upgrade_check_main, .help = "say whether an upgrade is safe now, and which step is next",

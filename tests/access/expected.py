@@ -32,7 +32,7 @@ MASTER = """
 public       200 GET    /,/page/main.js,/health,/ready,/version,ca
 public   403|307 POST   join {"token": "guessed", "host_secret": "h.0"}
 public       307 GET    /redirect
-principal    200 GET    /slaves,status,agents,machines,masters,series,whoami
+principal    200 GET    /slaves,status,agents,machines,survival,masters,series,whoami
 principal    501 GET    /system/stats,/logging/toggle,/help
 operate      400 POST   /reserve,/unreserve,/create-volumes,/destroy-volumes
 principal    200 GET    reservations

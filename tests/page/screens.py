@@ -403,6 +403,19 @@ class Screens:
         for key in "web", "db":
             self.cluster.change("DELETE", f"services/twin-{key}", {})
 
+    def the_machines_say_what_their_loss_would_take_down(self) -> None:
+        pinned = {"command": "sleep 1000", "deploy": {"placement": {"constraints": ["node.hostname == a1"]}}}
+        self.cluster.change("PUT", "services/pinned", pinned)
+        self.cluster.service("pinned", ready=1)
+        self.tab.go("machines")
+        self.tab.sees("a1pinnedindefinitely", "table")
+        self.tab.sees("a2 does not meet node.hostname == a1", "table")
+        self._accessible()
+        self.page.locator("tbody", has_text="pinned").get_by_role("link", name="a1").click()
+        self.tab.sees("If this machine died now")
+        self.tab.sees("pinnedindefinitely", "table")
+        self.cluster.change("DELETE", "services/pinned", {})
+
     def a_machine_is_vacated_and_brought_up_after_its_maintenance(self) -> None:
         machines = {"machines": [{"hostname": "a2"}]}
         self.cluster.change("POST", "maintenance/schedule", {"windows": [{**machines, "start_ns": 1}]})

@@ -6,6 +6,7 @@ conclave_test(test_agent_condition SOURCES test_agent_condition.c LIBS conclave_
 conclave_test(test_routes SOURCES test_routes.c LIBS conclave_scheduler)
 conclave_test(test_capacity SOURCES test_capacity.c LIBS conclave_scheduler conclave_state_world)
 conclave_test(test_service_rows SOURCES test_service_rows.c LIBS conclave_scheduler conclave_state_world)
+conclave_test(test_survival SOURCES test_survival.c LIBS conclave_scheduler conclave_state_world)
 conclave_test(test_reader SOURCES test_reader.c LIBS conclave_scheduler conclave_state_world)
 conclave_test(test_agents SOURCES test_agents.c LIBS conclave_scheduler conclave_state_world)
 conclave_test(test_rest SOURCES test_rest.c LIBS conclave_scheduler conclave_state_world)

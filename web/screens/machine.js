@@ -5,6 +5,7 @@ import { duration, moment, resources, sentence } from '../lib/format.js';
 import { html } from '../lib/html.js';
 import { Card, Empty, Facts, Loaded, Notice, Title } from '../parts/basics.js';
 import { EventCard } from '../parts/events.js';
+import { SurvivalCard } from '../parts/survival.js';
 import { VolumeCard } from '../parts/volumes.js';
 import { Load, MachineButton, machineState, machineTone } from './machines.js';
 import { TaskTable } from './tasks.js';
@@ -36,7 +37,8 @@ const About = ({ machine }) => html`
   <${Card} title="Tasks">
     <${TaskTable} measured query=${{ agent: machine.id, live: 1 }}
       empty=${html`<${Empty} text="Nothing runs here." />`} />
-  <//>`;
+  <//>
+  ${machine.status === 'active' && html`<${SurvivalCard} machine=${machine.id} />`}`;
 
 export function Machine({ id }) {
   const result = useRead('machines', { agent: id });

@@ -7,6 +7,7 @@ import { machineLink } from '../lib/route.js';
 import { bringUp, drain, forget, undrain } from '../parts/actions.js';
 import { Badge, Bar, Card, Empty, Loaded, pageQuery, Pager, Search, Setting, Table, Title } from '../parts/basics.js';
 import { Charts } from '../parts/charts.js';
+import { SurvivalCard } from '../parts/survival.js';
 
 export const machineTone = (machine) => (machine.status !== 'active' ? 'bad' : machine.reason ? 'warn' : 'plain');
 
@@ -74,4 +75,5 @@ export const Machines = ({ search, order }) => html`
           empty=${search ? html`<${Empty} text="No machine matches." />` : html`<${NoMachines} />`} />
         <${Pager} shown=${machines.length} more=${more} />`}
     <//>
-  <//>`;
+  <//>
+  <${SurvivalCard} />`;

@@ -7,6 +7,7 @@
 #include "base/version.h"
 #include "cli/cluster/commands.h"
 #include "cli/cluster/controllers.h"
+#include "cli/cluster/survival.h"
 #include "wire/prometheus.h"
 
 #define CLOCK_SKEW_S     1.0
@@ -255,5 +256,19 @@ const struct check doctor_checks[] = {
 };
 
 int doctor_main(int argc, char **argv) {
-    return findings_main(doctor_checks, SURVEY_AGENTS_MAX, argc, argv);
+    struct options o = {0};
+    const char *machine = NULL;
+    bool survives = false;
+    const struct flag table[] = {
+        {"survives", FLAG_BOOL, &survives, 0, 0, false, "", "say instead what would be down if one machine died now"},
+        {"machine", FLAG_STRING, &machine, 1, 255, false, "HOST", "with --survives: only if this one died"},
+        OPTION_FLAGS(o),
+        {0}};
+    struct err err = {0};
+    int rest, code;
+    if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
+    if (survives) return survival_show(&o, machine);
+    if (!machine) return findings_show(doctor_checks, SURVEY_AGENTS_MAX, &o);
+    (void)err_set(&err, ERR_INVALID, "--machine needs --survives, because the other checks are about all hosts");
+    return fail(&err);
 }

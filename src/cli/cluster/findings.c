@@ -57,22 +57,26 @@ void findings_make(const struct check *checks, const struct survey *s, enum outp
     if (output == OUTPUT_JSON) (void)buf_append_str(&ret->text, "]\n");
 }
 
-int findings_main(const struct check *checks, size_t agents_max, int argc, char **argv) {
-    struct options o = {0};
-    const struct flag table[] = {OPTION_FLAGS(o), {0}};
+int findings_show(const struct check *checks, size_t agents_max, const struct options *o) {
     struct survey survey;
     struct findings found;
     struct err err = {0};
-    int rest, code;
-    if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
-    if (survey_take(&o, agents_max, &survey, &err)) {
+    int code;
+    if (survey_take(o, agents_max, &survey, &err)) {
         code = fail(&err);
     } else {
-        findings_make(checks, &survey, o.output, &found);
+        findings_make(checks, &survey, o->output, &found);
         if (found.text.len) (void)fwrite(found.text.data, 1, found.text.len, stdout);
         code = status_exit(survey.status) == EXIT_NO_QUORUM ? EXIT_NO_QUORUM : found.problems ? EXIT_DEGRADED : 0;
         buf_done(&found.text);
     }
     survey_done(&survey);
     return code;
+}
+
+int findings_main(const struct check *checks, size_t agents_max, int argc, char **argv) {
+    struct options o = {0};
+    const struct flag table[] = {OPTION_FLAGS(o), {0}};
+    int rest, code;
+    return options_parse(table, &o, argc, argv, &rest, &code) ? code : findings_show(checks, agents_max, &o);
 }

@@ -28,7 +28,9 @@ void findings_add(struct findings *f, enum verdict verdict, const char *next, co
     __attribute__((format(printf, 4, 5)));
 /* Runs the checks. The caller frees ret->text. */
 void findings_make(const struct check *checks, const struct survey *s, enum output output, struct findings *ret);
-/* Is a whole command: takes a survey, runs the checks, prints the findings and returns the exit status. */
+/* Takes a survey, runs the checks, prints the findings and returns the exit status. */
+int findings_show(const struct check *checks, size_t agents_max, const struct options *o);
+/* The same as a whole command. */
 int findings_main(const struct check *checks, size_t agents_max, int argc, char **argv);
 
 #endif

@@ -349,6 +349,21 @@ void admin_machines(struct call *call) {
     relay_read(call, machines_here);
 }
 
+static void survival_here(struct call *call) {
+    struct question q = {.kind = QUESTION_SURVIVAL, .limit = MACHINES_DEFAULT};
+    if (!call_query_page(call, &q) || !call_query_text(call, "machine", q.agent, sizeof q.agent)) return;
+    q.by_agent = *q.agent != '\0';
+    if (call->lead->current)
+        call_answer(call, &q);
+    else
+        reply_unavailable(call->x, "No leader answers, and only a leader knows which masters and agents run; "
+                                   "conclave status shows the masters");
+}
+
+void admin_survival(struct call *call) {
+    relay_read(call, survival_here);
+}
+
 static void demand_here(struct call *call) {
     call_answer(call, &(struct question){.kind = QUESTION_DEMAND, .limit = UINT64_MAX});
 }

@@ -68,6 +68,7 @@ void admin_agents(struct call *call);
 void admin_frameworks(struct call *call);
 void admin_tasks(struct call *call);
 void admin_machines(struct call *call);
+void admin_survival(struct call *call);
 void admin_demand(struct call *call);
 void admin_roles(struct call *call);
 void admin_framework_why(struct call *call);

@@ -70,6 +70,7 @@ static const struct route routes[] = {
     {"/conclave/v1/traefik", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, admin_traefik},
     {"/conclave/v1/overview", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, admin_overview},
     {"/conclave/v1/machines", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, admin_machines},
+    {"/conclave/v1/survival", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, admin_survival},
     {"/conclave/v1/roles", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_OPERATE, admin_roles},
     {"/conclave/v1/frameworks/why", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, admin_framework_why},
     {"/conclave/v1/demand", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW, RIGHT_NONE, admin_demand},

@@ -10,6 +10,7 @@
 
 #define LOOK_MS  200u   /* between two looks at the configuration */
 #define SWEEP_MS 10000u /* a record without a member belongs to one that is being added, or that never joined */
+#define HEARD_MS 5000   /* a member that has not answered for so long counts as down */
 
 struct members {
     struct leader *lead;
@@ -66,6 +67,9 @@ unsigned members_view(const struct leader *lead, const struct replica_status *st
         const struct replica_peer_status *peer = &status->peers[i];
         const struct member_record *record = state_member(lead->state, peer->id);
         ret[i].id = peer->id;
+        ret[i].voter = peer->voter;
+        ret[i].heard =
+            peer->id == status->node_id || (peer->connected && peer->contact_ms >= 0 && peer->contact_ms < HEARD_MS);
         if (peer->id == status->node_id) {
             text_take(lead->config->http_advertise, ret[i].http);
             text_take(lead->config->link_advertise, ret[i].link);

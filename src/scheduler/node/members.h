@@ -10,6 +10,8 @@
 struct member_view {
     uint64_t id;
     char http[REPLICA_ADDRESS_MAX], link[REPLICA_ADDRESS_MAX]; /* HOST:PORT; "": not known */
+    bool voter;
+    bool heard; /* it is this master, or has answered lately. Only a leader hears all that run */
 };
 
 /* Fills in the members in the order of `status`, and returns how many there are. */

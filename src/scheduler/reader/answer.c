@@ -22,6 +22,7 @@
 #include "scheduler/reader/services/stack_rows.h"
 #include "scheduler/reader/shares.h"
 #include "scheduler/reader/summary.h"
+#include "scheduler/reader/survival/survival.h"
 #include "scheduler/reader/proxy/routing.h"
 #include "scheduler/reader/proxy/traefik.h"
 #include "scheduler/reader/volumes/volume_rows.h"
@@ -137,6 +138,7 @@ static const struct {
     [QUESTION_FRAMEWORK_ROWS] = {rows_frameworks, 0, NULL},
     [QUESTION_MACHINES] = {machines_write, SOFT_AGENTS, NULL},
     [QUESTION_VOLUMES] = {volumes_write, 0, NULL},
+    [QUESTION_SURVIVAL] = {survival_write, SOFT_AGENTS | SOFT_MEMBERS, NULL},
     [QUESTION_STACKS] = {stacks_write, SOFT_AGENTS, NULL},
     [QUESTION_RESERVATIONS] = {reservations_write, 0, NULL},
     [QUESTION_SERVICES] = {services_write, SOFT_AGENTS, NULL},

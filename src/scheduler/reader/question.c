@@ -281,6 +281,10 @@ bool question_is_short(const struct question *q, const struct state *state) {
         written = state_volume_count(state);
         passed = written * (COMPARED + counts.tasks_live);
         break;
+    case QUESTION_SURVIVAL: /* each copy may need a verdict on every machine */
+        return (agents + REPLICA_MEMBERS_MAX) * state_service_count(state) + agents <= SHORT_ROWS &&
+               tasks + state_volume_count(state) <= SHORT_ROWS &&
+               COMPARED * agents * state_slot_count(state) * (1 + services_weight(state, NULL)) <= SHORT_PASSED;
     case QUESTION_RESERVATIONS:
         return agents <= SHORT_ROWS && reserved_count(state) <= SHORT_ROWS;
     case QUESTION_OPERATIONS:

@@ -132,9 +132,7 @@ bool slot_copy_ready(const struct state *state, const struct slot *slot, bool ol
 }
 
 uint64_t slot_stand_in_ms(const struct state *state, const struct slot *slot) {
-    const struct policy *policy = &state_version(state, slot->version)->policy;
-    uint64_t after_ms = policy->restart.unreachable_after_ms, timeout_ms = state_config(state)->agent_timeout_ms;
-    uint64_t delay_ms = after_ms > timeout_ms ? after_ms - timeout_ms : policy->restart.unreachable_ms;
+    uint64_t delay_ms = stand_in_delay_ms(state, &state_version(state, slot->version)->policy);
     if (!delay_ms || !copy_unreachable(state, slot->task)) return 0;
     const struct agent *agent = state_agent(state, state_task(state, slot->task)->agent);
     return delay_ms == UINT64_MAX ? delay_ms : time_add(agent->away_cluster_ms, delay_ms);

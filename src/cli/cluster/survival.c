@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/cluster/survival.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/check.h"
+#include "cli/client/client.h"
+#include "cli/cluster/status.h"
+#include "cli/term/list.h"
+#include "conclave/catalog.pb-c.h"
+
+#define PATH_BYTES    1024
+#define SECONDS_BELOW 180
+
+static const char *length_text(const Conclave__Catalog__Outage *outage, char ret[CELL_BYTES]) {
+    char text[32];
+    uint64_t seconds = outage->ms / 1000 + (outage->ms % 1000 >= 500);
+    if (!outage->has_ms) return "indefinitely";
+    if (seconds < SECONDS_BELOW) return cell_printf(ret, "for about %" PRIu64 " s", seconds);
+    return cell_printf(ret, "for about %s", duration_text((int64_t)(outage->ms & INT64_MAX), text));
+}
+
+static void line_print(const char *start, const char *text) {
+    printf("%s", start);
+    print_plain(text);
+    printf("\n");
+}
+
+static void loss_print(const Conclave__Catalog__MachineLoss *loss) {
+    char text[CELL_BYTES];
+    printf("%-8s ", loss->survives ? "note" : "problem");
+    print_plain(loss->machine);
+    if (loss->has_master) printf(", with master %" PRIu64, loss->master);
+    printf(loss->survives ? ": all comes back by itself\n" : ": not all comes back without it\n");
+    for (size_t i = 0; i < loss->n_outages; i++) {
+        const Conclave__Catalog__Outage *outage = loss->outages[i];
+        printf("%9s", "");
+        print_plain(outage->service ? outage->service : "the masters");
+        printf(", %s", length_text(outage, text));
+        line_print(": ", outage->why);
+        if (outage->remedy) line_print("           next: ", outage->remedy);
+    }
+}
+
+static void losses_print(const Conclave__Catalog__Survival *survival, size_t fatal) {
+    size_t harmless = 0, count = survival->n_machines;
+    for (size_t i = 0; i < count; i++) {
+        if (survival->machines[i]->n_outages)
+            loss_print(survival->machines[i]);
+        else
+            harmless++;
+    }
+    if (harmless) { /* They are the last of the list. */
+        printf("%-8s ", "ok");
+        print_plain(survival->machines[count - harmless]->machine);
+        if (harmless > 1) printf(" and %zu more", harmless - 1);
+        printf(": nothing would be down\n");
+    }
+    if (fatal)
+        printf("\nThe loss of %zu of %zu machines would need a repair or a command.\n", fatal, count);
+    else if (count > 1)
+        printf("\nAny one of the %zu machines can die.\n", count);
+    if (harmless < count)
+        printf("%sThe times leave out how long a copy takes to start.\n", fatal || count > 1 ? "" : "\n");
+}
+
+static int survival_get(const struct options *o, const char *machine, struct arena *arena, ProtobufCMessage **ret,
+                        struct err *err) {
+    struct buf path;
+    buf_init(&path, PATH_BYTES);
+    (void)buf_printf(&path, "/conclave/v1/survival?limit=%" PRIu32 "%s", UINT32_MAX, machine ? "&machine=" : "");
+    if (machine) url_component(machine, &path);
+    CHECK(buf_append_byte(&path, '\0') == 0); /* the flag bounds the value */
+    int rc = client_ask_leader(o, (const char *)path.data, &conclave__catalog__survival__descriptor, arena, ret, err);
+    buf_done(&path);
+    if (rc == ERR_NOT_FOUND)
+        return err_set(err, ERR_INCOMPATIBLE,
+                       "the masters are too old to say what survives, which needs version 0.3.0; conclave upgrade "
+                       "check says how to get there");
+    if (rc == 0 && machine && ((const Conclave__Catalog__Survival *)*ret)->n_machines == 0)
+        return err_set(err, ERR_NOT_FOUND,
+                       "no active machine has the name, address or agent id '%.100s'; conclave agent ls lists them",
+                       machine);
+    return rc;
+}
+
+int survival_show(const struct options *o, const char *machine) {
+    struct err err = {0};
+    struct arena arena;
+    ProtobufCMessage *message = NULL;
+    size_t fatal = 0;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    int rc = survival_get(o, machine, &arena, &message, &err);
+    const Conclave__Catalog__Survival *survival = (const Conclave__Catalog__Survival *)message;
+    for (size_t i = 0; rc == 0 && i < survival->n_machines; i++)
+        fatal += !survival->machines[i]->survives;
+    if (rc == 0 && o->output == OUTPUT_TABLE)
+        losses_print(survival, fatal);
+    else if (rc == 0)
+        list_print(o->output, (const struct column[]){{0}}, survival->machines, survival->n_machines, message);
+    arena_done(&arena);
+    return rc ? fail(&err) : fatal ? EXIT_DEGRADED : 0;
+}

@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What the loss of a machine would do to one service or to the masters, and the words for it. */
+#ifndef CONCLAVE_SCHEDULER_READER_SURVIVAL_OUTAGE_H
+#define CONCLAVE_SCHEDULER_READER_SURVIVAL_OUTAGE_H
+
+#include "scheduler/reader/survival/room.h"
+
+#define OUTAGE_ENDLESS UINT64_MAX
+
+enum cause {
+    /* These end by themselves. */
+    CAUSE_SILENCE,   /* the masters wait before they replace a copy */
+    CAUSE_LEASE,     /* likewise, for the lease of an exclusive one */
+    CAUSE_SWAP,      /* the secondary of `volume` takes over */
+    CAUSE_SECONDARY, /* the primary of `volume` waits until it may write alone */
+    CAUSE_ORDER,     /* the successor waits for `other` (cold_start.h) */
+    /* These last as long as the outage of `other`. */
+    CAUSE_GUEST,
+    CAUSE_DEPENDS,
+    /* These do not end. */
+    CAUSE_MAJORITY,   /* of the masters themselves */
+    CAUSE_UNREPLACED, /* for want of that majority, as the next two */
+    CAUSE_UNLEASED,
+    CAUSE_UNRESUMED,
+    CAUSE_POLICY, /* it does not restart a lost copy */
+    CAUSE_KEPT,   /* x-unreachable-kept */
+    CAUSE_HOME,   /* `volume` cannot leave the machine. It is NULL below feature level 2 */
+    CAUSE_GLOBAL,
+    CAUSE_NO_PLACE /* `place` says why; with `volume`, it is about the machine of its secondary */
+};
+
+struct outage {
+    const struct service *service; /* NULL: the masters */
+    uint64_t ms;                   /* from the loss until a successor is launched */
+    enum cause cause;
+    const struct volume *volume;
+    const struct service *other;
+    struct place place;
+};
+
+struct quorum {
+    unsigned voters, heard; /* of the whole cluster; `heard` are the voters that run now */
+    unsigned lost;          /* of those, on the lost machine */
+};
+
+static inline bool quorum_breaks(const struct quorum *quorum) {
+    return quorum->lost > 0 && quorum->heard - quorum->lost <= quorum->voters / 2;
+}
+
+/* Writes it as an Outage of catalog.proto. */
+void outage_write(struct json_writer *w, const struct state *state, const struct outage *outage,
+                  const struct quorum *quorum);
+
+#endif

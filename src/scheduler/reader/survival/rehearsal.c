@@ -1,0 +1,345 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/reader/survival/rehearsal.h"
+
+#include <stdlib.h>
+
+#include "scheduler/reader/survival/successor.h"
+#include "scheduler/state/services/cold_start.h"
+#include "scheduler/state/services/locks.h"
+#include "scheduler/state/volumes/replicas.h"
+
+#define LIST_BYTES   (1u << 30)
+#define BUDGET_LEAST 10000
+#define BUDGET_EACH  16 /* for each service */
+#define ORDER_DEPTH  8  /* of dependencies that wait for each other */
+#define SEVERAL      UINT32_MAX
+
+struct note {
+    uint32_t sole; /* the one agent that the service relies on; 0: it has no copy; or SEVERAL */
+    bool serves;   /* otherwise its copies that are starting stand for it */
+    /* The rest belongs to one loss. */
+    uint64_t round;
+    bool has_copy, ordered;
+    struct outage first; /* with has_copy: of the copy that gets its successor first */
+    uint64_t listed_ms;  /* of its longest outage in the list */
+};
+
+struct edge {
+    uint64_t from, to;
+};
+
+struct lost_copy {
+    const struct version *version;
+    uint64_t task;
+    struct outage outage;
+};
+
+static int order_of(uint64_t a, uint64_t b) {
+    return (a > b) - (a < b);
+}
+
+static bool is_seen(const struct rehearsal *r, const struct service *service) {
+    return caller_sees_framework(r->view->caller, state_framework(r->view->state, service->framework));
+}
+
+/* ---- edges ---- */
+
+static int edge_order(const void *left, const void *right) {
+    const struct edge *a = left, *b = right;
+    return a->from != b->from ? order_of(a->from, b->from) : order_of(a->to, b->to);
+}
+
+static void edge_add(struct buf *edges, uint64_t from, uint64_t to) {
+    (void)buf_append(edges, &(struct edge){from, to}, sizeof(struct edge));
+}
+
+static void edges_sort(struct buf *edges) {
+    if (edges->len) qsort(edges->data, edges->len / sizeof(struct edge), sizeof(struct edge), edge_order);
+}
+
+/* Returns the least number above `to` that an edge leads to, or 0. */
+static uint64_t edge_after(const struct buf *edges, uint64_t from, uint64_t to) {
+    const struct edge *all = (const struct edge *)(const void *)edges->data, key = {from, to};
+    size_t count = edges->len / sizeof *all, low = 0;
+    for (size_t high = count; low < high;) {
+        size_t middle = low + (high - low) / 2;
+        if (edge_order(&all[middle], &key) <= 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low < count && all[low].from == from ? all[low].to : 0;
+}
+
+/* ---- what holds for all losses ---- */
+
+static const struct task *slot_copy(const struct state *state, const struct slot *slot, bool serves) {
+    if (serves) return slot_endpoint(state, slot);
+    const struct task *copy = state_task(state, slot->task);
+    return copy && !copy->kill_wanted && !copy_unreachable(state, slot->task) ? copy : NULL;
+}
+
+static uint32_t sole_agent(const struct view *view, const struct service *service, bool serves) {
+    uint32_t sole = 0;
+    for (const struct slot *slot = NULL; sole != SEVERAL && (slot = service_slot_after(service, slot));) {
+        const struct task *copy = slot_wanted(service, slot) ? slot_copy(view->state, slot, serves) : NULL;
+        if (copy && !view_agent_silent(view, copy->agent)) sole = sole && sole != copy->agent ? SEVERAL : copy->agent;
+    }
+    return sole;
+}
+
+static void service_note(struct rehearsal *r, const struct service *service) {
+    const struct version *version = state_version(r->view->state, service->version);
+    struct note *note = slab_put(&r->notes, service->number);
+    if (service->job || service->stopped) return;
+    note->sole = sole_agent(r->view, service, true);
+    note->serves = note->sole != 0;
+    if (!note->serves) note->sole = sole_agent(r->view, service, false);
+    for (size_t i = 0; note->sole && is_seen(r, service) && i < version->parsed->n_depends_on; i++) {
+        const Conclave__Services__Dependency *dependency = version->parsed->depends_on[i];
+        const struct service *target = order_target(r->view->state, version, dependency);
+        if (target && !target->job) edge_add(&r->dependents, target->number, service->number);
+    }
+}
+
+void rehearsal_init(struct rehearsal *r, const struct view *view) {
+    const struct state *state = view->state;
+    *r = (struct rehearsal){.view = view, .budget = BUDGET_LEAST + BUDGET_EACH * (int64_t)state_service_count(state)};
+    buf_init(&r->outages, LIST_BYTES);
+    buf_init(&r->dependents, LIST_BYTES);
+    buf_init(&r->secondaries, LIST_BYTES);
+    buf_init(&r->copies, LIST_BYTES);
+    slab_init(&r->notes, sizeof(struct note));
+    rooms_init(&r->rooms, view);
+    for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));)
+        service_note(r, s);
+    for (const struct volume *v = NULL; (v = state_replicated_after(state, v));) {
+        const struct agent *secondary = v->secondary_current ? volume_secondary(state, v) : NULL;
+        if (secondary) edge_add(&r->secondaries, secondary->number, v->number);
+    }
+    edges_sort(&r->dependents);
+    edges_sort(&r->secondaries);
+    r->outages.failed = r->dependents.failed || r->secondaries.failed;
+}
+
+void rehearsal_done(struct rehearsal *r) {
+    buf_done(&r->outages);
+    buf_done(&r->dependents);
+    buf_done(&r->secondaries);
+    buf_done(&r->copies);
+    slab_done(&r->notes);
+    rooms_done(&r->rooms);
+}
+
+/* ---- one loss ---- */
+
+static struct note *note_of(struct rehearsal *r, const struct service *service) {
+    struct note *note = slab_get(&r->notes, service->number);
+    if (note->round != r->round) *note = (struct note){.sole = note->sole, .serves = note->serves, .round = r->round};
+    return note;
+}
+
+/* A service is listed again only for a longer outage. */
+static void outage_add(struct rehearsal *r, struct outage outage) {
+    struct note *note = note_of(r, outage.service);
+    if (outage.ms <= note->listed_ms || !is_seen(r, outage.service)) return;
+    note->listed_ms = outage.ms;
+    (void)buf_append(&r->outages, &outage, sizeof outage);
+}
+
+/* The copies that are replaced first take their room first. A guest needs to know where its host has gone. */
+static int copy_order(const void *left, const void *right) {
+    const struct lost_copy *a = left, *b = right;
+    int order = order_of(a->version->parsed->network_of != NULL, b->version->parsed->network_of != NULL);
+    if (!order) order = order_of(a->outage.ms, b->outage.ms);
+    return order ? order : order_of(a->task, b->task);
+}
+
+/* Returns whether any service relies on the agent alone. */
+static bool copies_collect(struct rehearsal *r, const struct agent *agent) {
+    const struct state *state = r->view->state;
+    bool any = false;
+    buf_clear(&r->copies);
+    for (const struct task *task = agent_task_first(agent); task; task = agent_task_after(agent, task)) {
+        const struct slot *slot = task->in_slot ? state_slot_of_task(state, task->number) : NULL;
+        const struct service *service = slot ? state_service(state, slot->service) : NULL;
+        const struct note *note = service ? note_of(r, service) : NULL;
+        if (!note || !note->sole || !slot_wanted(service, slot) || slot_copy(state, slot, note->serves) != task)
+            continue;
+        const struct lost_copy copy = {state_version(state, slot->version), task->number,
+                                       successor_wait(r->view, slot, task)};
+        r->outages.failed |= buf_append(&r->copies, &copy, sizeof copy) != 0;
+        any |= note->sole == agent->number;
+    }
+    return any && r->copies.len > 0;
+}
+
+/* Returns the note of the service whose network the copy shares, if that loses a copy too; or NULL. */
+static const struct note *host_note(struct rehearsal *r, const struct lost_copy *copy) {
+    const char *name = copy->version->parsed->network_of;
+    const struct service *host = name ? state_service_by_name(r->view->state, name) : NULL;
+    const struct note *note = host && host->framework == copy->outage.service->framework ? note_of(r, host) : NULL;
+    return note && note->has_copy ? note : NULL;
+}
+
+static void copy_place(struct rehearsal *r, struct lost_copy *copy, bool thorough) {
+    struct outage *o = &copy->outage;
+    const struct note *host = host_note(r, copy);
+    const struct agent *only = o->place.agent;
+    const struct volume *swapped = o->volume && volume_secondary(r->view->state, o->volume) == only ? o->volume : NULL;
+    o->place = (struct place){.result = PLACE_NONE};
+    if (!host || host->sole == SEVERAL)
+        o->place = only ? room_at(&r->rooms, copy->version, only, swapped, false)
+                        : room_search(&r->rooms, copy->version, thorough);
+    if (o->place.result != PLACE_FOUND && host) {
+        if (host->first.ms > o->ms) {
+            o->cause = CAUSE_GUEST;
+            o->other = host->first.service;
+            o->ms = host->first.ms;
+        }
+        if (o->ms == OUTAGE_ENDLESS) return;
+        const struct agent *beside = host->first.place.agent;
+        o->place = room_at(&r->rooms, copy->version, only ? only : beside, swapped, !only || only == beside);
+    }
+    if (o->place.result == PLACE_FOUND) return;
+    o->cause = CAUSE_NO_PLACE;
+    o->ms = OUTAGE_ENDLESS;
+}
+
+/* A successor in a stack waits for what it depends on. Its limit counts from when that waits for no other itself. */
+static void order_await(struct rehearsal *r, struct note *note, unsigned depth) {
+    struct outage *o = &note->first;
+    const struct version *version = state_version(r->view->state, o->service->version);
+    const uint64_t due_ms = o->ms;
+    if (note->ordered || !version->parsed->stack || depth == ORDER_DEPTH) return;
+    note->ordered = true;
+    for (size_t i = 0; i < version->parsed->n_depends_on; i++) {
+        const struct service *target = order_target(r->view->state, version, version->parsed->depends_on[i]);
+        struct note *other = target ? note_of(r, target) : NULL;
+        if (!other || !other->has_copy || other->sole == SEVERAL) continue;
+        order_await(r, other, depth + 1);
+        uint64_t ms = other->first.ms, most_ms = time_add(due_ms, COLD_WAIT_MS);
+        if (ms > most_ms && other->first.cause != CAUSE_ORDER) ms = most_ms;
+        if (ms <= o->ms) continue;
+        o->ms = ms;
+        o->cause = CAUSE_ORDER;
+        o->other = target;
+    }
+}
+
+static void copies_replace(struct rehearsal *r, const struct agent *agent, bool leaderless) {
+    if (!copies_collect(r, agent)) return;
+    struct lost_copy *all = (struct lost_copy *)(void *)r->copies.data;
+    const size_t count = r->copies.len / sizeof *all;
+    qsort(all, count, sizeof *all, copy_order);
+    rooms_lose(&r->rooms, agent);
+    for (struct lost_copy *copy = all; copy < all + count; copy++) {
+        struct outage *o = &copy->outage;
+        struct note *note = note_of(r, o->service);
+        if (o->ms != OUTAGE_ENDLESS) copy_place(r, copy, note->sole == agent->number && !note->has_copy);
+        if (o->ms != OUTAGE_ENDLESS && leaderless)
+            *o = (struct outage){.service = o->service, .ms = OUTAGE_ENDLESS, .cause = CAUSE_UNREPLACED};
+        if (!note->has_copy || o->ms < note->first.ms) note->first = *o;
+        note->has_copy = true;
+    }
+    for (const struct lost_copy *copy = all; copy < all + count; copy++) {
+        struct note *note = note_of(r, copy->outage.service);
+        if (note->sole != agent->number) continue;
+        order_await(r, note, 0);
+        outage_add(r, note->first);
+    }
+}
+
+/* A job has no copy between its runs, but its volume still decides where they start. */
+static void jobs_strand(struct rehearsal *r, const struct agent *agent) {
+    const struct state *state = r->view->state;
+    for (const struct volume *v = NULL; (v = neighbour_after(state_volumes_of(state, agent), v));)
+        for (const struct claim *claim = NULL; (claim = volume_claim_after(v, claim));) {
+            const struct service *job = state_service_by_name(state, claim->service);
+            if (!job || !job->job || job->stopped || strcmp(service_role(state, job), v->role) != 0) continue;
+            const struct version *version = state_version(state, job->version);
+            const struct spec_mount *mount = policy_mount(&version->policy, v->name);
+            const struct volume *anchor =
+                mount && version->parsed->schedule->cron ? volume_swap_hindrance(state, v) : NULL;
+            if (anchor)
+                outage_add(
+                    r, (struct outage){.service = job, .ms = OUTAGE_ENDLESS, .cause = CAUSE_HOME, .volume = anchor});
+        }
+}
+
+static void writes_hold(struct rehearsal *r, const struct agent *agent, bool leaderless) {
+    const struct state *state = r->view->state;
+    for (uint64_t number = 0; (number = edge_after(&r->secondaries, agent->number, number));) {
+        const struct volume *v = state_volume(state, number);
+        for (const struct claim *claim = NULL; (claim = volume_claim_after(v, claim));) {
+            const struct slot *slot = state_slot(state, claim->slot);
+            if (!slot || (!slot->task && !slot->old_task)) continue;
+            outage_add(r, (struct outage){.service = state_service(state, slot->service),
+                                          .ms = leaderless ? OUTAGE_ENDLESS : SECONDARY_MS,
+                                          .cause = leaderless ? CAUSE_UNRESUMED : CAUSE_SECONDARY,
+                                          .volume = v});
+        }
+    }
+}
+
+static void leases_end(struct rehearsal *r) {
+    const struct state *state = r->view->state;
+    for (const struct lock *lock = NULL; r->budget-- > 0 && (lock = state_lock_next(state, lock ? lock->number : 0));) {
+        const struct slot *slot = state_slot_of_task(state, lock->number);
+        if (!slot) continue;
+        outage_add(r, (struct outage){.service = state_service(state, slot->service),
+                                      .ms = OUTAGE_ENDLESS,
+                                      .cause = CAUSE_UNLEASED});
+    }
+}
+
+/* The masters come first, and a cause stands before what follows from it. */
+static int outage_order(const void *left, const void *right) {
+    const struct outage *a = left, *b = right;
+    if (!a->service || !b->service) return order_of(a->service != NULL, b->service != NULL);
+    int order = order_of(b->ms, a->ms);
+    if (!order) order = order_of(a->other != NULL, b->other != NULL);
+    return order ? order : strcmp(a->service->name, b->service->name);
+}
+
+static void outages_sort(struct rehearsal *r, size_t first) {
+    if (rehearsal_count(r) > first)
+        qsort(rehearsal_outage(r, first), rehearsal_count(r) - first, sizeof(struct outage), outage_order);
+}
+
+static void dependents_add(struct rehearsal *r, const struct outage *at) {
+    const struct outage cause = *at; /* the list may move */
+    if (!cause.service || cause.cause == CAUSE_SECONDARY) return;
+    for (uint64_t number = 0; r->budget-- > 0 && (number = edge_after(&r->dependents, cause.service->number, number));)
+        outage_add(r, (struct outage){.service = state_service(r->view->state, number),
+                                      .ms = cause.ms,
+                                      .cause = CAUSE_DEPENDS,
+                                      .other = cause.service});
+}
+
+/* Each outage is followed to its end before a shorter one, so that a service is listed with its longest only. */
+static void dependents_follow(struct rehearsal *r, size_t first) {
+    outages_sort(r, first);
+    for (size_t i = first, end = rehearsal_count(r), next = end; i < end; i++) {
+        dependents_add(r, rehearsal_outage(r, i));
+        while (next < rehearsal_count(r))
+            dependents_add(r, rehearsal_outage(r, next++));
+    }
+    outages_sort(r, first);
+}
+
+void rehearsal_lose(struct rehearsal *r, const struct agent *agent, const struct quorum *quorum) {
+    const size_t first = rehearsal_count(r);
+    const bool leaderless = quorum_breaks(quorum);
+    r->round++;
+    if (leaderless)
+        (void)buf_append(&r->outages, &(struct outage){.ms = OUTAGE_ENDLESS, .cause = CAUSE_MAJORITY},
+                         sizeof(struct outage));
+    if (agent) {
+        copies_replace(r, agent, leaderless);
+        jobs_strand(r, agent);
+        writes_hold(r, agent, leaderless);
+    }
+    if (leaderless) leases_end(r);
+    dependents_follow(r, first);
+}

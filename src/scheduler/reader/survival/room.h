@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Finds places for the copies of a lost machine, on paper. It asks placement.h, as the leader does, and notes what
+ * each copy takes. What could be evicted counts as free. */
+#ifndef CONCLAVE_SCHEDULER_READER_SURVIVAL_ROOM_H
+#define CONCLAVE_SCHEDULER_READER_SURVIVAL_ROOM_H
+
+#include "base/slab.h"
+#include "scheduler/reader/misfits.h"
+
+#define ROOM_PROBES 32 /* machines that any search may judge; a thorough one goes on while the budget lasts */
+
+struct rooms {
+    const struct view *view;
+    struct slab_table of_agent;
+    const struct agent *lost;
+    uint32_t cursor; /* the next search begins behind this agent */
+    int64_t budget;  /* of judgements, for the whole answer */
+};
+
+struct place {
+    enum { PLACE_FOUND, PLACE_NONE, PLACE_UNKNOWN /* the search was cut short */ } result;
+    const struct agent *agent; /* the one that was found, or else an example of a misfit; NULL: there is no other */
+    struct placement why;      /* of that example */
+};
+
+void rooms_init(struct rooms *rooms, const struct view *view);
+void rooms_done(struct rooms *rooms);
+/* Forgets what was taken, and turns to the loss of this agent. */
+void rooms_lose(struct rooms *rooms, const struct agent *lost);
+/* Takes room on that very agent. `volume` is NULL, or one that the copy follows to its secondary there. With
+ * `follows_host`, the copy whose network it shares has been placed there. */
+struct place room_at(struct rooms *rooms, const struct version *version, const struct agent *agent,
+                     const struct volume *volume, bool follows_host);
+struct place room_search(struct rooms *rooms, const struct version *version, bool thorough);
+
+#endif

@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The directory reader/survival says what would be down if one machine died now. docs/reference/SURVIVAL.md has the
+ * rules. This header lists the machines, as a Survival of catalog.proto. */
+#ifndef CONCLAVE_SCHEDULER_READER_SURVIVAL_SURVIVAL_H
+#define CONCLAVE_SCHEDULER_READER_SURVIVAL_SURVIVAL_H
+
+#include "scheduler/reader/question.h"
+#include "scheduler/reader/view.h"
+
+void survival_write(struct json_writer *w, const struct question *q, const struct view *view);
+
+#endif

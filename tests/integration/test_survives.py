@@ -1,0 +1,101 @@
+# SPDX-License-Identifier: Apache-2.0
+"""conclave doctor --survives on a real cluster. tests/unit/test_survival.c compares its rules with the planner."""
+
+import json
+import os
+
+import pytest
+import releases
+from cluster import Cluster, request, wait_until
+
+pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root to mount a volume")
+WAIT_S = 120
+
+
+@pytest.fixture(name="c", scope="module")
+def three_masters(tmp_path_factory):
+    """The agent a1 shares its host with master 1."""
+    cluster = Cluster(tmp_path_factory.mktemp("survives") / "cluster", masters=3, agents=2)
+    a1, host = cluster.agents[0], cluster.masters[0].host
+    a1.arguments, a1.host = [host if word == a1.host else word for word in a1.arguments], host
+    try:
+        cluster.start()
+        cluster.ready(WAIT_S)
+        yield cluster
+    finally:
+        cluster.stop()
+
+
+def doctor(c, *words, status: int | None):
+    return c.conclave("doctor", "--survives", *words, status=status, timeout=WAIT_S)
+
+
+def losses(c, *words, status: int | None) -> dict:
+    told = json.loads(doctor(c, "-o", "json", *words, status=status).stdout)
+    return {one["machine"]: one for one in told["machines"]}
+
+
+def serve(c, name: str, **keys) -> str:
+    """Returns the host name of its first copy."""
+    path, host = f"/conclave/v1/services/{name}", c.masters[0].host
+    body = json.dumps({"command": "exec sleep 900", "user": "root", **keys})
+    status, _, text = request(host, "PUT", path, body, timeout=WAIT_S)
+    assert status == 200, text
+
+    def ready():
+        view = json.loads(request(host, "GET", path, timeout=WAIT_S)[2])
+        return view["services"][0]["status"] == "running" and view["copies"][0]["host"]
+
+    return wait_until(f"{name} runs", WAIT_S, ready, 0.2)
+
+
+def test_what_comes_back_by_itself_is_no_problem(c):
+    serve(c, "web", deploy={"replicas": 2, "placement": {"max_replicas_per_node": 1}})
+    assert "and 3 more: nothing would be down" in doctor(c, status=0).stdout
+    host = serve(c, "mailer")
+    said = doctor(c, status=0).stdout
+    assert "mailer, for about 80 s: Its only copy" in said
+    assert "Any one of the 4 machines can die." in said
+    told = losses(c, status=0)
+    assert [(one["service"], one["ms"]) for one in told[host]["outages"]] == [("mailer", 80000)]
+    assert {name: one.get("master") for name, one in told.items()} == {
+        "a1": 1, "a2": None, c.masters[1].host: 2, c.masters[2].host: 3}  # fmt: skip
+    for master in c.masters:
+        page = json.loads(request(master.host, "GET", "/conclave/v1/survival?limit=1", timeout=WAIT_S)[2])
+        assert page == {"machines": [told[host]], "left_out": 3}
+
+
+def test_a_plain_volume_is_a_problem_of_its_machine_alone(c):
+    host = serve(c, "db", volumes=["rows:/mnt"])
+    said = doctor(c, status=2).stdout
+    assert said.startswith(f"problem  {host}")
+    assert "db, indefinitely: It needs the volume rows" in said
+    assert "next: Give the volume x-replicated: true" in said
+    other = ({"a1", "a2"} - {host}).pop()
+    assert list(losses(c, "--machine", other, status=0)) == [other]
+    assert [json.loads(line)["survives"] for line in doctor(c, "-o", "jsonl", status=2).stdout.splitlines()] == [
+        False, True, True, True]  # fmt: skip
+    assert "no active machine" in doctor(c, "--machine", "a 9", status=1).stderr
+    assert "needs --survives" in c.conclave("doctor", "--machine", "a1", status=64).stderr
+
+
+def test_with_one_master_down_the_others_must_not_die(c):
+    c.masters[2].kill()
+    wait_until("its loss is noticed", WAIT_S, lambda: "the masters, indefinitely" in doctor(c, status=None).stdout, 0.2)
+    told = losses(c, status=2)
+    without_majority = {name for name, one in told.items() if any("service" not in it for it in one["outages"])}
+    assert without_majority == {"a1", c.masters[1].host}
+    assert "Only 1 of the 3 voting masters" in told["a1"]["outages"][0]["why"]
+
+
+def test_masters_of_an_earlier_release_are_named_as_too_old(tmp_path):
+    cluster = Cluster(tmp_path / "cluster", masters=1, agents=0)
+    cluster.masters[0].arguments[0] = releases.program(releases.GUARDED[-1].commit)
+    try:
+        cluster.start()
+        cluster.ready(WAIT_S)
+        refused = doctor(cluster, status=None)
+        assert refused.returncode not in (0, 2)
+        assert "the masters are too old" in refused.stderr
+    finally:
+        cluster.stop()

@@ -1,0 +1,425 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What the masters predict of a lost machine (scheduler/reader/survival), beside what the planner then does.
+ *
+ * The rig has no links, leases or DRBD. So machine_lose proposes what a leader would, at the times that it would. */
+#include "../lib/cmocka_all.h"
+
+#include <stdio.h>
+
+#include "base/lease.h"
+#include "batch_rig.h"
+#include "conclave/catalog.pb-c.h"
+#include "scheduler/reader/answer.h"
+#include "scheduler/state/services/builds.h"
+#include "scheduler/state/networks.h"
+#include "scheduler/state/services/locks.h"
+#include "scheduler/state/silence.h"
+#include "scheduler/state/volumes/replicas.h"
+#include "wire/json.h"
+
+#define AGENTS     3
+#define LINK_MS    5000
+#define SWAP_MS    10000
+#define HORIZON_MS 210000
+#define SLACK_MS   3000 /* the start of a copy, and a moment for reports after its dependency is back */
+#define NEVER      UINT64_MAX
+#define ONE_EACH   ",'max_per_machine':1"
+#define ROWS       ",'volumes':['rows:/data']"
+#define REPLICATED ROWS ",'replicated':['rows:1G']"
+#define NETWORK    ",'image':'i','networks':['shop_default']"
+#define AWAITS(x)  ",'depends_on':[{'service':'" x "'}]"
+
+typedef Conclave__Catalog__Survival Survival;
+typedef Conclave__Catalog__MachineLoss Loss;
+typedef Conclave__Catalog__Outage Outage;
+
+static const struct make_amount machine = {.cpus = 4, .mem = 4000, .port_begin = 31000, .port_end = 31099};
+static struct rig rig;
+static struct soft soft;
+static struct arena arena;
+
+static const struct agent *agent(uint32_t number) {
+    return state_agent(rig.w.state, number);
+}
+
+static const struct service *service(const char *name) {
+    return state_service_by_name(rig.w.state, name);
+}
+
+static int set_up(void **unused) {
+    (void)unused;
+    rig_open(&rig, AGENTS, machine);
+    arena_init(&arena, 256u << 20);
+    soft = (struct soft){0};
+    for (uint32_t i = 1; i <= AGENTS; i++)
+        (void)RIG_DO(&rig, agent_inventory, .agent = i, .registered = agent(i)->registered,
+                     .capabilities = CAPABILITY_KEEPS_VOLUMES | CAPABILITY_RUNS_STACKS | CAPABILITY_HOLDS_LEASES |
+                                     CAPABILITY_JOINS_NETWORKS | CAPABILITY_REPLICATES);
+    return 0;
+}
+
+static int tear_down(void **unused) {
+    (void)unused;
+    arena_done(&arena);
+    rig_close(&rig);
+    return 0;
+}
+
+static void put(const char *name, uint32_t count, const char *more) {
+    char json[600];
+    (void)snprintf(json, sizeof json, "{'stack':'shop','stack_service':'%s','command':'run'%s}", name, more);
+    if (rig_put(&rig, name, count, json) != OUTCOME_OK) fail_msg("%s: %s", name, rig.w.outcome->reason);
+    rig_run(&rig, 1000);
+}
+
+/* The other agents can start nothing meanwhile, so no constraint is needed. */
+static void put_on(uint32_t number, const char *name, uint32_t count, const char *more) {
+    rig.silent = number % AGENTS + 1;
+    rig.full = rig.silent % AGENTS + 1;
+    put(name, count, more);
+    rig.silent = rig.full = 0;
+    rig_run(&rig, 100);
+    assert_int_equal(service_copies_on(service(name), number), count);
+}
+
+/* ---- predictions ---- */
+
+static const Survival *ask_of(const struct state *state, struct question q) {
+    ProtobufCMessage *message = NULL;
+    struct buf text;
+    q.kind = QUESTION_SURVIVAL;
+    soft.cluster_ms = rig.now_ms;
+    buf_init(&text, 64u << 20);
+    answer_write(&q, &(struct view){.state = state, .soft = &soft}, &text);
+    if (json_parse_exact(&conclave__catalog__survival__descriptor, text.data, text.len, &arena, &message, &rig.w.err))
+        fail_msg("%s", rig.w.err.text);
+    buf_done(&text);
+    return (const Survival *)message;
+}
+
+static const Survival *ask(struct question q) {
+    return ask_of(rig.w.state, q);
+}
+
+static const Loss *predict(uint32_t number) {
+    struct question q = {.by_agent = true, .limit = 10};
+    (void)snprintf(q.agent, sizeof q.agent, "%s", agent(number)->id);
+    const Survival *survival = ask(q);
+    assert_int_equal(survival->n_machines, 1);
+    return survival->machines[0];
+}
+
+/* Returns the outage of the service, or of the masters, whose cause or remedy has these words. */
+static const Outage *assert_says(const Loss *loss, const char *name, const char *words) {
+    for (size_t i = 0; i < loss->n_outages; i++) {
+        const Outage *o = loss->outages[i];
+        if (strcmp(o->service ? o->service : "", name) != 0) continue;
+        if (strstr(o->why, words) || (o->remedy && strstr(o->remedy, words))) return o;
+        print_message("%s: %s\n", name, o->why);
+    }
+    fail_msg("no outage of '%s' says '%s'", name, words);
+    return NULL;
+}
+
+/* Copies go on running while a service that they depend on is down. */
+static uint64_t predicted_ms(const Loss *loss, const char *name) {
+    for (size_t i = 0; i < loss->n_outages; i++) {
+        const Outage *o = loss->outages[i];
+        if (o->service && !strcmp(o->service, name) && !strstr(o->why, "It depends") && !strstr(o->why, "runs on,"))
+            return o->has_ms ? o->ms : NEVER;
+    }
+    return 0;
+}
+
+/* ---- what happens ---- */
+
+static void step(const struct volume *v, Conclave__Log__ReplicaStep__What what, uint32_t number) {
+    (void)RIG_DO(&rig, replica_step, .volume = v->number, .epoch = v->epoch, .what = what, .has_agent = number != 0,
+                 .agent = number);
+}
+
+static const struct volume *replicate(const char *name, uint32_t secondary, bool current) {
+    const struct volume *v = family_after(state_family(rig.w.state, "*", name), NULL);
+    step(v, REPLICA_STEP(TURNED), 0);
+    step(v, REPLICA_STEP(SECONDARY), secondary);
+    if (current) step(v, REPLICA_STEP(CURRENT), 0);
+    rig_run(&rig, 1000);
+    return v;
+}
+
+static void leader_act(uint32_t number, uint64_t ms) {
+    const struct state *state = rig.w.state;
+    for (const struct volume *v = NULL; ms == SWAP_MS && (v = state_replicated_after(state, v));)
+        if (volume_agent(state, v) == agent(number)) step(v, REPLICA_STEP(SWAP), 0);
+    for (uint64_t task = 0; state_lock_next(state, task);) {
+        const struct lock *lock = state_lock_next(state, task);
+        task = lock->number;
+        if (state_task(state, task)->agent != number) continue;
+        rig.deaf = task; /* or its dead agent would report its end */
+        if (ms >= lease_wait_ms(lock->lease_ms)) (void)RIG_DO(&rig, lease_end, .task = task);
+    }
+    if (ms <= LINK_MS || agent(number)->status != AGENT_ACTIVE) return;
+    (void)rig_apply(&rig, ms >= LINK_MS + state_config(state)->agent_timeout_ms
+                              ? make_unreachable(number, agent(number)->since)
+                              : make_silent(number, agent(number)->since, ms - LINK_MS));
+}
+
+static bool serves_elsewhere(const struct service *s, uint32_t number) {
+    for (const struct slot *slot = NULL; (slot = service_slot_after(s, slot));) {
+        const struct task *copy = slot_endpoint(rig.w.state, slot);
+        if (copy && copy->agent != number) return true;
+    }
+    return false;
+}
+
+/* Each service must be back when that was predicted, and not before. Returns the prediction. */
+static const Loss *machine_lose(uint32_t number) {
+    const Loss *loss = predict(number);
+    uint64_t back_ms[32];
+    bool survives = true;
+    memset(back_ms, 0xff, sizeof back_ms);
+    rig.silent = number;
+    for (uint64_t ms = 0; ms < HORIZON_MS; ms += 500) {
+        for (const struct service *s = NULL; (s = state_service_next(rig.w.state, s ? s->number : 0));)
+            if (back_ms[s->number] == NEVER && serves_elsewhere(s, number)) back_ms[s->number] = ms;
+        leader_act(number, ms);
+        rig_run(&rig, 500);
+    }
+    for (const struct service *s = NULL; (s = state_service_next(rig.w.state, s ? s->number : 0));) {
+        uint64_t said = predicted_ms(loss, s->name), seen = back_ms[s->number];
+        if (seen < said || (seen - said > SLACK_MS))
+            fail_msg("%s: %lld ms were predicted, and %lld seen", s->name, (long long)said, (long long)seen);
+        survives &= seen != NEVER;
+    }
+    assert_int_equal(loss->survives, survives);
+    return loss;
+}
+
+/* ---- tests ---- */
+
+static void each_wait_is_that_of_the_planner(void **unused) {
+    (void)unused;
+    put("spread", 3, ONE_EACH);
+    put_on(1, "single", 1, "");
+    put_on(1, "crowded", 2, "");
+    put_on(1, "soon", 1, ",'restart':{'unreachable_after_ms':7000}");
+    put_on(1, "late", 1, ",'restart':{'unreachable_after_ms':100000}");
+    put_on(1, "delayed", 1, ",'restart':{'unreachable_ms':9000}");
+    put_on(1, "locked", 1, ",'exclusive':true,'lease_ms':30000,'restart':{'unreachable_kept':true}");
+    assert_int_equal(predict(2)->n_outages, 0);
+    const Loss *loss = machine_lose(1);
+    assert_true(loss->survives);
+    assert_int_equal(loss->n_outages, 6);
+    assert_string_equal(loss->outages[0]->service, "late");
+    assert_int_equal(assert_says(loss, "single", "deploy.replicas")->ms, 80000);
+    assert_int_equal(assert_says(loss, "crowded", "conclave rebalance crowded")->ms, 20000);
+    assert_says(loss, "locked", "x-exclusive-lease");
+}
+
+static void what_stays_down_is_named_with_its_remedy(void **unused) {
+    (void)unused;
+    char pin[100], global[120];
+    (void)snprintf(pin, sizeof pin, ",'constraints':['node.id == %s']", agent(1)->id);
+    (void)snprintf(global, sizeof global, ",'global':true%s", pin);
+    put_on(1, "once", 1, ",'restart':{'condition':'none'}");
+    put_on(1, "kept", 1, ",'restart':{'unreachable_kept':true}");
+    put_on(1, "db", 1, ROWS ",'exclusive':true");
+    put_on(1, "report", 1, ",'volumes':['rows:/data:ro']");
+    put_on(1, "files", 1, ",'volumes':['/srv/files:/data']");
+    put_on(1, "media", 1, ",'volumes':['/mnt/media:/data'],'shared_paths':['/mnt/media']");
+    put("pinned", 1, pin);
+    put("daemon", 1, global);
+    const Loss *loss = machine_lose(1);
+    assert_says(loss, "once", "restart: always");
+    assert_says(loss, "kept", "x-unreachable-kept");
+    assert_says(loss, "db", "x-replicated");
+    assert_says(loss, "report", "the volume rows");
+    assert_says(loss, "files", "x-shared-paths");
+    assert_true(assert_says(loss, "media", "only copy")->has_ms);
+    assert_says(loss, "pinned", "does not meet node.id");
+    assert_says(loss, "daemon", "global");
+}
+
+static void copies_that_are_replaced_earlier_take_the_room(void **unused) {
+    (void)unused;
+    put_on(3, "ballast", 1, ",'resources':'cpus:4;mem:1'");
+    put_on(1, "single", 1, ",'resources':'cpus:2;mem:1'");
+    assert_true(predict(1)->survives);
+    put("pair", 2, ",'resources':'cpus:1.5;mem:1'");
+    assert_int_equal(service_copies_on(service("pair"), 1), 1);
+    assert_says(machine_lose(1), "single", "does not have enough free cpus");
+}
+
+static void a_batch_gives_way(void **unused) {
+    (void)unused;
+    struct batch_rig b;
+    batch_rig_open(&b, 2, 4);
+    assert_int_equal(rig_put(&b.rig, "single", 1, "{'command':'run','resources':'cpus:3;mem:1'}"), OUTCOME_OK);
+    batch_rig_run(&b, SECOND);
+    assert_non_null(batch_rig_put(&b, "*", RUNS(ever, 1) TIMES(100)));
+    batch_rig_run(&b, SECOND);
+    const struct state *state = b.rig.w.state;
+    const struct service *single = state_service_by_name(state, "single");
+    const struct agent *lost = state_agent(state, service_copies_on(single, 1) ? 1 : 2);
+    assert_int_equal(state_agent(state, 3 - lost->number)->task_count, 4);
+    const Loss *loss = ask_of(state, (struct question){.limit = 1})->machines[0];
+    assert_true(loss->survives && loss->n_outages == 1);
+    b.rig.silent = lost->number;
+    assert_int_equal(rig_apply(&b.rig, make_unreachable(lost->number, lost->since)), OUTCOME_OK);
+    batch_rig_run(&b, 5 * SECOND);
+    assert_int_equal(single->counts.serving, 1);
+    batch_rig_close(&b);
+}
+
+static void a_guest_waits_for_its_host(void **unused) {
+    (void)unused;
+    put_on(1, "vpn", 1, NETWORK);
+    put_on(1, "guest", 1, ",'image':'i','network_of':'vpn','restart':{'unreachable_after_ms':7000}");
+    put_on(1, "db", 1, NETWORK ROWS);
+    put_on(1, "exporter", 1, ",'image':'i','network_of':'db'");
+    const Loss *loss = machine_lose(1);
+    assert_int_equal(assert_says(loss, "guest", "shares the network of vpn")->ms, 80000);
+    assert_false(assert_says(loss, "exporter", "shares the network of db")->has_ms);
+}
+
+static void dependents_are_listed_with_the_longest_outage_behind_them(void **unused) {
+    (void)unused;
+    put_on(1, "db", 1, ROWS);
+    put_on(1, "cache", 1, "");
+    put_on(1, "api", 1, AWAITS("db"));
+    put_on(1, "warmer", 2, AWAITS("cache"));
+    put("web", 3, ONE_EACH ",'depends_on':[{'service':'cache'},{'service':'api'}]");
+    put("feed", 3, ONE_EACH AWAITS("cache"));
+    const Loss *loss = machine_lose(1);
+    assert_false(assert_says(loss, "api", "depends on db")->has_ms);
+    assert_int_equal(assert_says(loss, "api", "waits for db")->ms, 200000);
+    assert_int_equal(assert_says(loss, "warmer", "waits for cache")->ms, 80000);
+    assert_false(assert_says(loss, "web", "depends on api")->has_ms);
+    assert_int_equal(assert_says(loss, "feed", "depends on cache")->ms, 80000);
+    assert_int_equal(loss->n_outages, 7);
+}
+
+static void a_replicated_volume_fails_over_with_its_copies(void **unused) {
+    (void)unused;
+    put_on(1, "db", 1, REPLICATED);
+    put_on(1, "report", 1, ",'volumes':['rows:/data:ro']");
+    put_on(1, "queue", 1, ",'volumes':['mail:/data'],'replicated':['mail:1G'],'exclusive':true");
+    assert_says(predict(1), "db", "has no secondary");
+    replicate("rows", 2, true);
+    replicate("mail", 2, true);
+    assert_int_equal(predict(3)->n_outages, 0);
+    assert_int_equal(assert_says(predict(2), "db", "its writes wait")->ms, 5000);
+    const Loss *loss = machine_lose(1);
+    assert_true(loss->survives);
+    assert_int_equal(assert_says(loss, "db", "takes over")->ms, 10000);
+    assert_says(loss, "queue", "lease");
+}
+
+static void what_hinders_a_failover_is_named(void **unused) {
+    (void)unused;
+    put_on(2, "ballast", 1, ",'resources':'cpus:3;mem:1'");
+    put_on(1, "large", 1, REPLICATED ",'resources':'cpus:2;mem:1'");
+    put_on(1, "stale", 1, ",'volumes':['old:/data'],'replicated':['old:1G']");
+    put_on(1, "mixed", 1, ",'volumes':['main:/data','logs:/logs'],'replicated':['main:1G']");
+    put_on(1, "reader", 1, ",'volumes':['own:/data','logs:/logs:ro'],'replicated':['own:1G']");
+    replicate("rows", 2, true);
+    replicate("old", 3, false);
+    replicate("main", 3, true);
+    replicate("own", 3, true);
+    const Loss *loss = machine_lose(1);
+    assert_says(loss, "large", "must follow the volume rows");
+    assert_says(loss, "stale", "is not current");
+    assert_says(loss, "mixed", "the volume logs, which is on that machine alone");
+    assert_says(loss, "reader", "the volume logs, which is on that machine alone");
+}
+
+static void a_job_stays_with_its_volume(void **unused) {
+    (void)unused;
+    assert_int_equal(rig_put(&rig, "nightly", 1, "{'command':'true','schedule':{'cron':'* * * * *'}" ROWS "}"), 0);
+    rig_run(&rig, 62000);
+    const struct volume *rows = family_after(state_family(rig.w.state, "*", "rows"), NULL);
+    assert_false(assert_says(predict(volume_agent(rig.w.state, rows)->number), "nightly", "the volume rows")->has_ms);
+    assert_true(ask((struct question){.limit = 9})->machines[1]->survives);
+}
+
+/* All agents of the rig have the address of master 1. */
+static void without_a_majority_nothing_is_replaced_or_renewed(void **unused) {
+    (void)unused;
+    put_on(1, "single", 1, "");
+    put_on(2, "locked", 1, ",'exclusive':true");
+    put_on(2, "db", 1, REPLICATED);
+    replicate("rows", 1, true);
+    for (; soft.member_count < 4; soft.member_count++) {
+        struct member_view *m = &soft.members[soft.member_count];
+        *m = (struct member_view){.id = soft.member_count + 1, .voter = soft.member_count < 3, .heard = true};
+        (void)snprintf(m->http, sizeof m->http, "10.0.0.%u:5050", soft.member_count + 2);
+    }
+    assert_true(predict(1)->survives && predict(1)->master == 1);
+    soft.members[2].heard = false;
+    const Loss *loss = predict(1);
+    assert_false(loss->survives || assert_says(loss, "", "Only 1 of the 3")->has_ms);
+    assert_false(assert_says(loss, "single", "replace nothing")->has_ms);
+    assert_false(assert_says(loss, "locked", "no longer renew")->has_ms);
+    assert_false(assert_says(loss, "db", "only a majority")->has_ms);
+    const Survival *all = ask((struct question){.limit = 9, .search = "10.0.0."});
+    assert_int_equal(all->n_machines, AGENTS + 3);
+    for (size_t i = 0; i < all->n_machines; i++)
+        assert_int_equal(all->machines[i]->survives, all->machines[i]->master > 2);
+}
+
+static void a_caller_sees_its_roles_and_the_worst_come_first(void **unused) {
+    (void)unused;
+    Conclave__Services__Spec spec = CONCLAVE__SERVICES__SPEC__INIT;
+    spec.command = (char *)"run";
+    rig.silent = 1;
+    rig.full = 3;
+    assert_int_equal(RIG_DO(&rig, service_put, .name = (char *)"single", .spec = &spec, .role = (char *)"team"), 0);
+    rig_run(&rig, 1000);
+    put_on(3, "db", 1, ROWS);
+    const Survival *page = ask((struct question){.limit = 2});
+    assert_string_equal(page->machines[0]->agent_id, agent(3)->id);
+    assert_string_equal(page->machines[1]->agent_id, agent(2)->id);
+    assert_int_equal(page->left_out, 1);
+    struct question q = {.limit = 9, .restricted = true};
+    caller_init(&q.caller, "ann", "view team");
+    page = ask(q);
+    assert_says(page->machines[0], "single", "only copy");
+    assert_true(page->machines[0]->survives && page->machines[1]->n_outages == 0);
+}
+
+static void a_search_that_is_cut_short_promises_nothing(void **unused) {
+    (void)unused;
+    char name[20], json[120];
+    const uint32_t count = 500;
+    rig_close(&rig);
+    rig_open(&rig, count, machine);
+    for (uint32_t i = 1; i <= count; i++) {
+        (void)snprintf(name, sizeof name, "s%u", i);
+        (void)snprintf(json, sizeof json, "{'command':'run','constraints':['node.id == %s']}", agent(i)->id);
+        assert_int_equal(rig_put(&rig, name, 1, json), OUTCOME_OK);
+    }
+    rig_run(&rig, 2000);
+    const Survival *all = ask((struct question){.limit = count});
+    assert_says(all->machines[0], "s1", "does not meet");
+    assert_false(assert_says(all->machines[count - 1], name, "not all machines were judged")->has_ms);
+    assert_says(predict(count), name, "does not meet");
+}
+
+int main(void) {
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+    const struct CMUnitTest tests[] = {
+        TEST(each_wait_is_that_of_the_planner),
+        TEST(what_stays_down_is_named_with_its_remedy),
+        TEST(copies_that_are_replaced_earlier_take_the_room),
+        TEST(a_batch_gives_way),
+        TEST(a_guest_waits_for_its_host),
+        TEST(dependents_are_listed_with_the_longest_outage_behind_them),
+        TEST(a_replicated_volume_fails_over_with_its_copies),
+        TEST(what_hinders_a_failover_is_named),
+        TEST(a_job_stays_with_its_volume),
+        TEST(without_a_majority_nothing_is_replaced_or_renewed),
+        TEST(a_caller_sees_its_roles_and_the_worst_come_first),
+        TEST(a_search_that_is_cut_short_promises_nothing),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
