@@ -14,20 +14,20 @@
 #define FIRST_BOUND 6
 #define LAST_BOUND  25
 
-static void head_put(struct buf *out, const char *name, const char *type, const char *help) {
+void prometheus_put_head(struct buf *out, const char *name, const char *type, const char *help) {
     int len = (int)strcspn(name, "{");
     (void)buf_printf(out, "# HELP %.*s %s\n# TYPE %.*s %s\n", len, name, help, len, name, type);
 }
 
 void prometheus_put(struct buf *out, const char *name, const char *type, const char *help, double value) {
-    if (type) head_put(out, name, type, help);
+    if (type) prometheus_put_head(out, name, type, help);
     (void)buf_printf(out, "%s ", name);
     (void)json_append_double(out, value);
     (void)buf_append_byte(out, '\n');
 }
 
 void prometheus_put_latency(struct buf *out, const char *name, const char *help, const struct latency *latency) {
-    head_put(out, name, "histogram", help);
+    prometheus_put_head(out, name, "histogram", help);
     for (unsigned power = FIRST_BOUND; power <= LAST_BOUND; power++) {
         (void)buf_printf(out, "%s_bucket{le=\"", name);
         (void)json_append_double(out, (double)(1u << power) / 1e6);

@@ -15,6 +15,8 @@
 
 /* `type` is "gauge" or "counter"; NULL for all but the first sample of a name, like `help`. */
 void prometheus_put(struct buf *out, const char *name, const char *type, const char *help, double value);
+/* Type and help alone, for a name that has no sample now. */
+void prometheus_put_head(struct buf *out, const char *name, const char *type, const char *help);
 /* A histogram in seconds, with a bound at each power of two from 64 microseconds to 34 seconds. */
 void prometheus_put_latency(struct buf *out, const char *name, const char *help, const struct latency *latency);
 /* What every program tells of itself, under the names that dashboards know. */

@@ -22,3 +22,4 @@ add_test(NAME installed COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/installed.p
 set_tests_properties(installed PROPERTIES LABELS integration TIMEOUT 600 ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>")
 conclave_pytest(test_who_changed test_who_changed.py 300)
 conclave_pytest(test_slow_failover_note test_slow_failover_note.py 300)
+conclave_pytest(test_replicated_commands test_replicated_commands.py 300)

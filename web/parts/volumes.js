@@ -10,9 +10,11 @@ import { Field, Form, open } from './dialog.js';
 /**
  * A Volume of catalog.proto, as far as the page shows it.
  * @typedef {{service: string, slot: number, writes: boolean, exists: boolean}} User
+ * @typedef {{size: number, state: string, current: boolean, secondary?: string, secondary_agent_id?: string,
+ *   synced_percent?: number}} Replication
  * @typedef {{number: number, name: string, role: string, machine: string, agent_id?: string, reachable: boolean,
  *   state: string, current: boolean, trouble: boolean, reason: string, bytes: number, users?: User[],
- *   moving_to?: string, copied_bytes?: number}} Volume
+ *   moving_to?: string, copied_bytes?: number, replication?: Replication}} Volume
  */
 
 /** @type {(volume: Volume, verb: string, body?: object) => Promise<unknown>} */
@@ -22,7 +24,9 @@ const post = ({ number }, verb, body) => change('POST', `volumes/${number}/${ver
 const FORMS = {
   Move: (volume) => ({
     done: `${volume.name} is being moved.`,
-    text: 'Its copies stop, its files are copied and compared, and the copies start on the other machine.',
+    text: volume.replication
+      ? 'The other machine gets a current secondary, unless it has one. Then the copies stop, and start there.'
+      : 'Its copies stop, its files are copied and compared, and the copies start on the other machine.',
     children: html`<${Field} label="To the machine" name="machine" hint="A host name or an agent's id." required />`,
     act: (/** @type {{machine: string}} */ { machine }) => post(volume, 'move', { machine }),
   }),
@@ -30,6 +34,11 @@ const FORMS = {
     done: `${volume.name} stays where it is.`,
     text: 'Its move ends, and its copies start again where they were.',
     act: () => post(volume, 'cancel'),
+  }),
+  Verify: (volume) => ({
+    done: `The sides of ${volume.name} are being compared.`,
+    text: 'Both sides are read whole and compared. Its copies run on.',
+    act: () => post(volume, 'verify'),
   }),
   Choose: (volume) => ({
     done: `${volume.name} on ${volume.machine} was chosen.`,
@@ -49,9 +58,13 @@ const FORMS = {
 };
 
 /** @type {(volume: Volume) => string[]} */
-function wordsFor({ state, current, trouble, reachable, users = [] }) {
+function wordsFor({ state, current, trouble, reachable, replication, users = [] }) {
   if (state === 'moving') return ['Keep'];
   if (state === 'removing') return [];
+  if (replication && state === 'kept') { // The choice of a side can lose data, so the reason names its command.
+    return [reachable && 'Move', replication.state === 'current' && 'Verify', !reachable && 'Abandon', 'Delete']
+      .filter((word) => typeof word === 'string');
+  }
   const unclaimed = state === 'kept' && !users.some((user) => user.writes);
   return [
     state === 'kept' && reachable && 'Move',
@@ -78,25 +91,39 @@ function userText({ service, slot, writes, exists }, index) {
 /** @type {(volume: Volume) => string} */
 const tone = ({ state, trouble }) => (trouble ? 'bad' : { moving: 'busy', kept: 'good' }[state] ?? 'plain');
 
+/** @type {(name: string, id?: string) => unknown} */
+const machineText = (name, id) => (id ? html`<a href=${machineLink(id)}>${name}</a>` : name);
+
+/** @type {(volume: Volume) => unknown} */
+function secondaryCell({ replication }) {
+  if (!replication) return '–';
+  const { state, secondary, secondary_agent_id: id } = replication;
+  const sideTone = { current: 'good', syncing: 'busy', filling: 'busy', emptying: 'busy' }[state] ?? 'bad';
+  return html`${secondary && html`<div>${machineText(secondary, id)}</div>`}<${Badge} word=${state} tone=${sideTone} />`;
+}
+
 /** @type {Record<string, (volume: Volume) => unknown>} */
 const COLUMNS = {
   Volume: (one) => html`<span class="name">${one.name}</span>${one.role !== '*' && ` (${one.role})`}`,
   State: (one) => html`<${Badge} word=${one.state} tone=${tone(one)} />`,
-  Machine: (one) => (one.agent_id ? html`<a href=${machineLink(one.agent_id)}>${one.machine}</a>` : one.machine),
-  Size: (one) => bytes(one.bytes),
+  Machine: (one) => machineText(one.machine, one.agent_id),
+  Secondary: secondaryCell,
+  Size: (one) => (one.replication ? `${bytes(one.bytes)} of ${bytes(one.replication.size)}` : bytes(one.bytes)),
   Users: (one) => (one.users?.length ? one.users.map(userText) : '–'),
   Actions: buttons,
 };
+const PLAIN_COLUMNS = Object.fromEntries(Object.entries(COLUMNS).filter(([name]) => name !== 'Secondary'));
 
 /** @type {(volume: Volume) => unknown} */
 const note = (one) => one.reason && html`
   <p class="reason ${one.trouble ? 'bad' : 'plain'}">${one.reason}</p>
-  ${one.moving_to && html`<${Bar} share=${percent(one.copied_bytes, one.bytes)} />`}`;
+  ${one.moving_to && !one.replication && html`<${Bar} share=${percent(one.copied_bytes, one.bytes)} />`}
+  ${one.replication?.synced_percent !== undefined && html`<${Bar} share=${one.replication.synced_percent} />`}`;
 
 /** @type {(props: {volumes: Volume[], empty?: unknown}) => unknown} */
 export const VolumeTable = ({ volumes, empty }) => html`
-  <${Table} rows=${volumes} id=${(/** @type {Volume} */ one) => one.number} columns=${COLUMNS} note=${note}
-    empty=${empty} />`;
+  <${Table} rows=${volumes} id=${(/** @type {Volume} */ one) => one.number} note=${note} empty=${empty}
+    columns=${volumes.some((one) => one.replication) ? COLUMNS : PLAIN_COLUMNS} />`;
 
 /**
  * The volumes of a service or a machine. It shows nothing if there are none.

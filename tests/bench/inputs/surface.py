@@ -27,7 +27,8 @@ REASONS = {
         command:join_token_add command:join_token_revoke command:agent_forget command:agent_revoke
         command:operation_acknowledge""",
     "It names one volume by its number. Its route has a case with the largest body.": """
-        command:volume_move command:volume_stay command:volume_choose command:volume_abandon command:volume_remove""",
+        command:volume_move command:volume_stay command:volume_choose command:volume_abandon command:volume_remove
+        command:replica_step""",
 }
 
 

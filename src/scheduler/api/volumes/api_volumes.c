@@ -102,7 +102,7 @@ static int body_read(const struct call *call, const char *verb, Conclave__Catalo
     return 0;
 }
 
-/* An operator may move anybody's volume, as a drain does, and compare its sides. What can lose data is for the role's owners. */
+/* An operator may move or verify anybody's volume. What can lose data is for the role's owners. */
 static bool may_change(const struct caller *caller, const struct volume *volume, const char *verb) {
     bool is_safe = !strcmp(verb, "move") || !strcmp(verb, "cancel") || !strcmp(verb, "verify");
     return caller_may(caller, is_safe ? RIGHT_OPERATE : RIGHT_ADMIN) || caller_runs(caller, volume->role, NULL);

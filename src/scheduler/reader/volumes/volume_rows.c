@@ -245,6 +245,7 @@ static void gauge_write(struct json_writer *w, const struct view *view, const st
         prometheus_put(w->out, (const char *)series.data, type, gauge->help, gauge->value(state, v));
         type = NULL;
     }
+    if (type && gauge->of_replicated) prometheus_put_head(w->out, gauge->name, type, gauge->help);
     buf_done(&series);
 }
 
