@@ -32,13 +32,13 @@ MASTER = """
 public       200 GET    /,/page/main.js,/health,/ready,/version,ca
 public   403|307 POST   join {"token": "guessed", "host_secret": "h.0"}
 public       307 GET    /redirect
-principal    200 GET    /slaves,status,agents,machines,survival,masters,series,whoami
+principal    200 GET    /slaves,status,agents,machines,masters,series,whoami
 principal    501 GET    /system/stats,/logging/toggle,/help
 operate      400 POST   /reserve,/unreserve,/create-volumes,/destroy-volumes
 principal    200 GET    reservations
 operate      404 POST   reservations/add,reservations/release {"machine": "none", "role": "r", "resources": "cpus:1"}
 own-list     200 GET    /state,/master/state.json,/state-summary,/frameworks,/tasks,/v2/apps,/metrics/services
-own-list     200 GET    /tasks?task_id=victim-task,/frameworks?framework_id=$framework
+own-list     200 GET    survival,/tasks?task_id=victim-task,/frameworks?framework_id=$framework
 own-list     200 GET    frameworks,frameworks?find=$framework,frameworks/why?framework=$framework,tasks,tasks?find=vic,services?copies=1,overview,http_sd,events?follow=0
 principal    200 GET    roles,roles?role=*
 own-list     200 GET    roles?role=shared

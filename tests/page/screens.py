@@ -329,6 +329,28 @@ class Screens:
         self.cluster.change("DELETE", "services/orders", {})
         self.tab.sees("orders.1 (down)", "table")
 
+    def a_replicated_volume_shows_both_sides(self) -> None:
+        """This host has no DRBD, so a plain volume's row gets a secondary on its way to the page."""
+        sides = {"size": 1 << 30, "epoch": 3, "state": "syncing", "current": False, "synced_percent": 40,
+                 "secondary": "far", "secondary_agent_id": "S9"}
+
+        def replicate(route) -> None:
+            told = get(self.cluster.leading(), "volumes")
+            told["volumes"][0].update(replication=sides, reason="It is catching up.")
+            route.fulfill(json=told, headers={"Access-Control-Allow-Origin": "*"})
+        self.page.route(re.compile(r"/conclave/v1/volumes(\?|$)"), replicate)
+        self.tab.sees(re.compile(r"far\s*syncing"), "table")
+        self.tab.sees("of 1", "table")
+        expect(self.page.locator("table .bar i")).to_have_attribute("style", re.compile("40%"))
+        expect(self.page.get_by_role("button", name=re.compile("^(Verify|Choose|Abandon) rows"))).to_have_count(0)
+        self._accessible()
+        sides.update(state="current", current=True)
+        self.page.get_by_role("button", name=re.compile("^Verify rows")).click()
+        self.page.locator("dialog .solid").click()
+        self.tab.sees("rows is not replicated", "[role=alert]")
+        self.tab.click("Cancel")
+        self.page.unroute_all(behavior="wait")
+
     def a_stack_is_listed_and_shows_its_services(self) -> None:
         self.cluster.put("till-agent", {"command": "sleep 1000", "x-stack": "till", "x-stack-service": "Agent", "deploy": {"mode": "global"}})
         self.tab.go("services")
