@@ -119,7 +119,7 @@ static void outage_say(struct saying *s, const struct quorum *quorum) {
         break;
     case CAUSE_LEASE:
         WHY("Its copy is exclusive, so the successor waits until the lease has ended.");
-        REMEDY("A shorter x-exclusive-lease shortens the wait, but also the time that the copy outlasts the masters.");
+        REMEDY("A shorter x-exclusive-lease shortens the wait, but the copy then ends sooner without masters.");
         break;
     case CAUSE_SWAP:
         WHY("The secondary of its volume %s takes over, on %.64s, and the copy starts there.", o->volume->name,

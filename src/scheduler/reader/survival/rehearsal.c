@@ -244,7 +244,7 @@ static void copies_replace(struct rehearsal *r, const struct agent *agent, bool 
     }
     for (const struct lost_copy *copy = all; copy < all + count; copy++) {
         struct note *note = note_of(r, copy->outage.service);
-        if (note->sole != agent->number) continue;
+        if (!note->has_copy || note->sole != agent->number) continue;
         order_await(r, note, 0);
         outage_add(r, note->first);
     }
