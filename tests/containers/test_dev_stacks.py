@@ -24,6 +24,19 @@ services:
   stranger: {image: IMAGE, command: SERVE, networks: [other]}
 networks: {other: }
 """
+REPLICATED = """
+services:
+  db: {image: IMAGE, command: SERVE, volumes: ["rows:/rows"]}
+volumes:
+  rows: {x-replicated: true, x-size: 1G}
+"""
+
+
+def a_replicated_volume_is_a_plain_one(stacks: Stacks) -> None:
+    assert "kept_rows is a plain volume here" in stacks.up("kept", REPLICATED).stderr
+    assert stacks.inside("kept-db", "echo row >/rows/one; cat /rows/one") == "row\n"
+    assert "SECONDARY" not in stacks.cli("volume", "ls").stdout
+    assert "is not replicated" in stacks.cli("volume", "verify", "kept_rows", status=1).stderr
 
 
 def an_app_runs_its_image_on_the_bridge(image: str) -> None:
@@ -60,6 +73,7 @@ def test_a_stack_works_without_a_tunnel_and_clean_removes_every_rule():
         assert sum(line.startswith("table") and "_host" not in line for line in kernel_inventory()) == 3
         assert not any("tunnel" in line for line in kernel_inventory())
         an_app_runs_its_image_on_the_bridge(stacks.image)
+        a_replicated_volume_is_a_plain_one(stacks)
     finally:
         stacks.cli("dev", "clean")
     assert kernel_inventory() == []

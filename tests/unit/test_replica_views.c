@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 
+#include "conclave/admin.pb-c.h"
 #include "conclave/catalog.pb-c.h"
 #include "planner_rig.h"
 #include "scheduler/api/volumes/volume_advice.h"
@@ -260,6 +261,10 @@ static void a_new_volume_is_told_until_its_secondary_is_current(void **unused) {
     assert_string_equal(row()->replication->secondary_agent_id, agent(after(primary()))->id);
     assert_int_equal(listed_on(after(primary()))->n_volumes, 1);
     assert_int_equal(listed_on(after(after(primary())))->n_volumes, 0);
+    const Conclave__Admin__Demand *demand =
+        answer(&(struct question){.kind = QUESTION_DEMAND}, &conclave__admin__demand__descriptor);
+    assert_int_equal(demand->n_empty, 1); /* An autoscaler may take only that machine away. */
+    assert_string_equal(demand->empty[0]->id, agent(after(after(primary())))->id);
 }
 
 static void a_failover_and_a_stale_side_have_their_causes(void **unused) {

@@ -11,6 +11,7 @@
 #include "scheduler/state/drain.h"
 #include "scheduler/state/holdings.h"
 #include "scheduler/state/services/service_steps.h"
+#include "scheduler/state/volumes/replicas.h"
 #include "wire/prometheus.h"
 #include "wire/resources_use.h"
 
@@ -131,7 +132,7 @@ static bool is_empty(const struct state *state, const struct agent *agent) {
         if (v->phase != VOLUME_REMOVING && v->found != CONCLAVE__LOG__VOLUME_FOUND__CONDITION__MOVED) return false;
     for (const struct volume *v = NULL; (v = state_moving_after(state, v));)
         if (state_agent_by_uuid(state, v->target) == agent) return false;
-    return true;
+    return !agent_has_sides(state, agent);
 }
 
 /* ---- the route ---- */
