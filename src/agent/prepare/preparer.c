@@ -2,7 +2,8 @@
  * The preparer's program (agent/common/preparer.h). `conclave-prepare` gets a container ready, and
  * `conclave-prepare release` gives back its network. `conclave-prepare prune IMAGE...` runs in the directory of the
  * caches, and removes all other images that no task uses. `conclave-prepare shrink` runs there too, removes the oldest
- * of the images and files that no task uses, and fails if there are none.
+ * of the images and files that no task uses, and fails if there are none. `conclave-prepare pull IMAGE` runs
+ * beside an order, and only gets that image into the store.
  *
  * It works with two mount namespaces. The task's view hides the work directory and the host's /tmp, and the fetcher
  * runs there. The host's view has those covers removed, and images and volumes are opened there. The shim ends up with
@@ -203,6 +204,20 @@ static int prune(struct job *job, char *const *kept, struct err *err) {
     return image_store_prune(kept, err);
 }
 
+static int pull(struct job *job, const char *image, struct err *err) {
+    const char *entry;
+    int rc = job_open(job, err);
+    if (rc) return rc;
+    job->step = "pull it";
+    job->request.image = image;
+    const char *caches = text_of("%s/" CACHE_DIRECTORY, job->order->work);
+    (void)mkdir(caches, 0700);
+    if (dup2(open(caches, O_RDONLY | O_DIRECTORY | O_CLOEXEC), PREPARER_FD_CACHE) < 0 ||
+        dup2(openat(PREPARER_FD_CACHE, CACHE_LOCKS, O_RDWR | O_CREAT | O_CLOEXEC, 0600), PREPARER_FD_LOCKS) < 0)
+        return err_sys(err, errno, "opening the caches");
+    return image_store_get(job, &entry, err);
+}
+
 static _Noreturn void shrink(void) {
     const char *const names[] = {"images", "files"};
     struct cache caches[2];
@@ -222,6 +237,7 @@ int main(int argc, char **argv) {
     (void)umask(022);
     if (argc > 1 && !strcmp(argv[1], "release")) job_exit(&p.job, release(&p.job, &err), &err);
     if (argc > 1 && !strcmp(argv[1], "prune")) job_exit(&p.job, prune(&p.job, argv + 2, &err), &err);
+    if (argc > 2 && !strcmp(argv[1], "pull")) job_exit(&p.job, pull(&p.job, argv[2], &err), &err);
     if (argc > 1 && !strcmp(argv[1], "shrink")) shrink();
     int rc = prepare(&p, &err);
     if (rc == 0) rc = named_volumes_confirm(&p.job, &err);

@@ -1,5 +1,5 @@
 set(shared drbd_status.c kernel.c note.c side.c) # with the worker
-conclave_library(conclave_replica_common SOURCES ${shared} LIBS conclave_agent_common conclave_resources)
+conclave_library(conclave_replica_common SOURCES ${shared} LIBS conclave_agent_common conclave_container_request)
 
 # The worker is a program of its own, carried inside the binary, so that the agent never waits for a device.
 add_executable(conclave_replicator worker/backing.c worker/device.c worker/files.c worker/helper.c worker/link.c

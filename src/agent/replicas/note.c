@@ -4,7 +4,6 @@
 #include "agent/common/sealed.h"
 #include "base/check.h"
 
-#define NOTE_MAGIC  0x52534e43u /* "CNSR" */
 #define AT_MESSAGE  (SEALED_HEAD + 4)
 #define MESSAGE_MAX (NOTE_SLOT_BYTES - AT_MESSAGE)
 

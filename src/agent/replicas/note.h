@@ -7,6 +7,7 @@
 
 #include "agent/replicas/side.h"
 
+#define NOTE_MAGIC      0x52534e43u /* "CNSR" */
 #define NOTE_SLOT_BYTES ((size_t)4096)
 #define NOTE_FILE_BYTES (2 * NOTE_SLOT_BYTES)
 

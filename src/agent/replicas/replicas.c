@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "agent/common/tree.h"
+#include "agent/replicas/pulls.h"
 #include "agent/replicas/replicas_private.h"
 #include "base/log.h"
 
@@ -96,7 +97,7 @@ static void orders_set(struct replicas *r, struct standing_order *orders, size_t
 }
 
 int replicas_orders_take(struct replicas *r, Conclave__Link__ReplicaOrder *const *orders, size_t n, struct err *err) {
-    if (n == 0 && r->order_n == 0) return 0;
+    if (n == 0 && r->n == 0 && r->order_n == 0) return 0;
     if (n > ORDERS_MAX) return err_set(err, ERR_LIMIT, "too many orders for replicated volumes");
     struct standing_order *list = calloc(n + 1, sizeof *list);
     if (!list) return err_set(err, ERR_NOMEM, "no memory for the orders of replicated volumes");
@@ -106,6 +107,7 @@ int replicas_orders_take(struct replicas *r, Conclave__Link__ReplicaOrder *const
         return err_set(err, ERR_INVALID, "a malformed order for a replicated volume");
     }
     orders_set(r, list, n);
+    pulls_set(r->pulls, orders, n);
     replicas_run(r);
     return 0;
 }
@@ -141,6 +143,7 @@ void replicas_run(struct replicas *r) {
         else
             s->removed = true; /* An earlier agent's worker has removed it, or its order is gone. */
     }
+    if (r->n && !r->halts) pulls_run(r->pulls);
     timer_set(r, r->n ? TICK_MS : IDLE_TICK_MS);
     if (!r->changed) return;
     r->changed = false;
@@ -170,7 +173,11 @@ bool replicas_are_down(const struct replicas *r) {
 
 struct replicas *replicas_open(const struct replicas_options *options) {
     struct replicas *r = calloc(1, sizeof *r);
-    if (!r) return NULL;
+    if (r) r->pulls = pulls_new(&r->options);
+    if (!r || !r->pulls) {
+        free(r);
+        return NULL;
+    }
     r->options = *options;
     (void)uv_timer_init(options->loop, &r->timer);
     r->timer.data = r;
@@ -183,6 +190,7 @@ void replicas_close(struct replicas *r) {
     r->closing = true;
     uv_close((uv_handle_t *)&r->timer, NULL);
     worker_leave(r->loader);
+    pulls_close(r->pulls);
     for (size_t i = 0; i < r->n; i++) {
         worker_leave(r->sides[i]->device.worker);
         worker_leave(r->sides[i]->files.worker);
@@ -193,6 +201,7 @@ void replicas_free(struct replicas *r) {
     if (!r) return;
     for (size_t i = 0; i < r->n; i++)
         replica_free(r->sides[i]);
+    pulls_free(r->pulls);
     free(r->orders);
     free(r);
 }

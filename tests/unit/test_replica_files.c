@@ -1,0 +1,133 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What an agent reads of one side of a replicated volume: the kernel's status, and its own note. */
+#include "../lib/cmocka_all.h"
+
+#include <stdio.h>
+
+#include "agent/replicas/drbd_status.h"
+#include "agent/replicas/note.h"
+
+#define HEAD     "version: 8.4.11 (api:1/proto:86-101)\nsrcversion: 0123456789ABCDEF0123456 \n\n"
+#define COUNTERS "    ns:1 nr:0 dw:0 dr:1 al:0 bm:0 lo:0 pe:0 ua:0 ap:0 ep:1 wo:f oos:"
+
+static const char STATUS[] =
+    HEAD " 9: cs:Connected ro:Secondary/Primary ds:UpToDate/UpToDate C r-----\n" COUNTERS "0\n\n"
+         "30900: cs:SyncSource ro:Primary/Secondary ds:UpToDate/Inconsistent C r-----\n" COUNTERS "2048\n"
+         "\t[=>..................] sync'ed: 12.5% (2048/2340)K\n\tfinish: 0:00:01 speed: 1,024 (1,024) K/sec\n"
+         "30901: cs:StandAlone ro:Primary/Unknown ds:UpToDate/DUnknown   s-----\n" COUNTERS "4\n"
+         "30902: cs:Unconfigured\n"
+         "30903: cs:VerifyS ro:Primary/Secondary ds:UpToDate/UpToDate C r----s\n" COUNTERS "0\n"
+         "\t[>....................] verified:  3.0% (64/65)K\n";
+
+static struct side_facts facts_of(const char *text, uint32_t minor) {
+    struct side_facts f;
+    assert_true(drbd_status_read(text, minor, &f));
+    return f;
+}
+
+static struct side_facts facts_in(const char *connection, const char *disk) {
+    char text[512];
+    (void)snprintf(text, sizeof text, HEAD " 1: cs:%s ro:Secondary/Unknown ds:%s/DUnknown C r-----\n" COUNTERS "0\n",
+                   connection, disk);
+    return facts_of(text, 1);
+}
+
+static void each_minor_has_its_own_facts(void **unused) {
+    (void)unused;
+    struct side_facts f = facts_of(STATUS, 30900);
+    assert_true(f.exists && f.primary && !f.peer_primary && f.resyncs && !f.verifies && !f.suspended);
+    assert_true(f.link == LINK_CONNECTED && f.disk == DISK_UP_TO_DATE && f.peer_disk == DISK_INCONSISTENT);
+    assert_true(f.percent == 12 && f.differing == 2048 << 10);
+    f = facts_of(STATUS, 30901);
+    assert_true(f.suspended && f.link == LINK_STANDS_ALONE && f.peer_disk == DISK_UNKNOWN && f.percent == 0);
+    f = facts_of(STATUS, 30902);
+    assert_true(f.exists && f.disk == DISK_NONE && f.link == LINK_STANDS_ALONE && !f.primary);
+    f = facts_of(STATUS, 30903);
+    assert_true(f.verifies && !f.resyncs && !f.suspended && f.percent == 3);
+    f = facts_of(STATUS, 9);
+    assert_true(f.peer_primary && !f.primary && !f.resyncs);
+    assert_false(facts_of(STATUS, 900).exists || facts_of(STATUS, 3090).exists || facts_of("", 9).exists);
+    assert_int_equal(facts_of(STATUS, 900).disk, DISK_NONE);
+}
+
+static void only_a_link_that_carries_writes_is_connected(void **unused) {
+    (void)unused;
+    const char *const listening[] = {"Disconnecting", "Unconnected", "Timeout",      "BrokenPipe",    "NetworkFailure",
+                                     "ProtocolError", "TearDown",    "WFConnection", "WFReportParams"};
+    const char *const resyncing[] = {"StartingSyncS", "StartingSyncT", "WFBitMapS",   "WFBitMapT",  "WFSyncUUID",
+                                     "SyncSource",    "SyncTarget",    "PausedSyncS", "PausedSyncT"};
+    for (size_t i = 0; i < sizeof listening / sizeof *listening; i++)
+        assert_int_equal(facts_in(listening[i], "UpToDate").link, LINK_LISTENS);
+    for (size_t i = 0; i < sizeof resyncing / sizeof *resyncing; i++) {
+        struct side_facts f = facts_in(resyncing[i], "UpToDate");
+        assert_true(f.link == LINK_CONNECTED && f.resyncs);
+    }
+    assert_int_equal(facts_in("Connected", "Failed").disk, DISK_NONE);
+    assert_int_equal(facts_in("Connected", "Negotiating").disk, DISK_UNKNOWN);
+    assert_int_equal(facts_in("Connected", "Outdated").disk, DISK_OUTDATED);
+}
+
+static void a_status_that_is_cut_or_strange_tells_nothing(void **unused) {
+    struct side_facts f;
+    (void)unused;
+    assert_false(drbd_status_read(HEAD " 1: cs:Conn", 1, &f));
+    assert_false(drbd_status_read(HEAD " 1: cs:Connected ro:Primary/Secondary ds:UpToDate/UpToDate C r-----\n", 1, &f));
+    assert_false(
+        drbd_status_read(" 1: cs:Connected ro:Primary/Secondary ds:Fine/Fine C r-----\n" COUNTERS "0\n", 1, &f));
+    assert_true(drbd_status_is_known(STATUS));
+    assert_false(drbd_status_is_known("version: 9.2.5 (api:2/proto:86-122)\n") || drbd_status_is_known(""));
+}
+
+/* Its names are the longest that there are. */
+static void note_make(uint64_t epoch, struct side_note *ret, uint8_t slot[NOTE_SLOT_BYTES]) {
+    struct replica_view *view = &ret->order.view;
+    memset(ret, 0, sizeof *ret);
+    memset(view->role, 'r', ID_BYTES_MAX);
+    memset(view->name, 'n', VOLUME_NAME_MAX);
+    view->primary[0] = 1, view->secondary[0] = 2, view->mark[0] = 3;
+    view->epoch = epoch, view->size = REPLICA_BYTES_MOST, view->stage = STAGE_READY;
+    memcpy(&ret->linked, &ret->order, sizeof ret->linked);
+    ret->linked.peer_port = 30907, ret->number = 30900, ret->key[15] = 9;
+    ret->intact = ret->apart = ret->filled = true;
+    ret->chosen = 7, ret->file_system_bytes = 1 << 30;
+    note_encode(ret, "boot", slot);
+}
+
+static void a_note_is_intact_only_in_its_own_boot(void **unused) {
+    uint8_t slot[NOTE_SLOT_BYTES];
+    struct side_note note, read;
+    (void)unused;
+    note_make(5, &note, slot);
+    assert_true(note_decode(slot, sizeof slot, "boot", &read));
+    assert_memory_equal(&read, &note, sizeof note);
+    note.intact = false;
+    assert_true(note_decode(slot, sizeof slot, "next boot", &read));
+    assert_memory_equal(&read, &note, sizeof note);
+    note.intact = true;
+    note_encode(&note, "", slot);
+    assert_true(note_decode(slot, sizeof slot, "", &read) && !read.intact);
+}
+
+static void the_second_slot_counts_only_if_the_first_is_torn(void **unused) {
+    uint8_t file[NOTE_FILE_BYTES];
+    struct side_note note;
+    (void)unused;
+    note_make(6, &note, file);
+    note_make(5, &note, file + NOTE_SLOT_BYTES);
+    assert_true(note_decode(file, sizeof file, "boot", &note) && note.order.view.epoch == 6);
+    file[600] ^= 1;
+    assert_true(note_decode(file, sizeof file, "boot", &note) && note.order.view.epoch == 5);
+    file[NOTE_SLOT_BYTES + 600] ^= 1;
+    assert_false(note_decode(file, sizeof file, "boot", &note));
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(each_minor_has_its_own_facts),
+        cmocka_unit_test(only_a_link_that_carries_writes_is_connected),
+        cmocka_unit_test(a_status_that_is_cut_or_strange_tells_nothing),
+        cmocka_unit_test(a_note_is_intact_only_in_its_own_boot),
+        cmocka_unit_test(the_second_slot_counts_only_if_the_first_is_torn),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
