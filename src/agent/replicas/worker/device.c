@@ -81,7 +81,10 @@ int device_resume(struct worker *w, struct err *err) {
     return DRBDSETUP(err, "resume-io", w->minor);
 }
 
+/* The locks of volumes lie in a directory that a host may never have needed. */
 int device_open(struct worker *w, struct err *err) {
+    if (mkdirat(w->work_fd, VOLUMES_DIRECTORY, 0700) != 0 && errno != EEXIST)
+        return err_sys(err, errno, "making " VOLUMES_DIRECTORY);
     int rc = plain_discard(w, err);
     if (rc || symlinkat(text_of("/dev/drbd%s", w->minor), w->run_fd, REPLICA_DEVICE) == 0 || errno == EEXIST) return rc;
     return err_sys(err, errno, "writing to %s", w->place.run);
