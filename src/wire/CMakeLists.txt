@@ -4,10 +4,10 @@ conclave_library(conclave_pattern SOURCES pattern.c LIBS conclave_base PkgConfig
 conclave_library(conclave_resources
   SOURCES canonical.c canonical_message.c names.c nested_call.c networks.c rights.c resources/sets.c resources/bytes.c resources/lists.c resources/need.c
           resources/ports.c resources/put.c resources/text.c resources/use.c resources/terms.c resources/reserved.c
-          resources/conversion.c replica.c task_state.c
+          resources/conversion.c task_state.c
   LIBS conclave_base conclave_proto)
 conclave_library(conclave_container_request SOURCES container_request.c container_values.c docker_parameters.c resources/task.c task_container.c uri.c
-          task_labels.c
+          replica.c task_labels.c
   LIBS conclave_base conclave_proto conclave_resources m)
 conclave_library(conclave_wire
   SOURCES alarm_levels.c arena.c cluster_view.c failover.c health_check.c json/base64.c json/lex.c json/number.c json/parse.c json/print.c json/write.c message_field.c
