@@ -12,6 +12,8 @@
 #include "agent/replicas/kernel.h"
 #include "agent/replicas/worker/worker.h"
 
+#define DRBDSETUP_84 "/lib/drbd/drbdsetup-84"
+
 struct program {
     const char *const *argv;
     int output;
@@ -39,6 +41,11 @@ int program_run(const char *const *argv, unsigned seconds, struct err *err) {
     while (len > 0 && text[len - 1] == ' ')
         len--;
     return len > 0 ? err_set(err, rc, "%s: %.*s", basename(argv[0]), (int)len, text) : rc;
+}
+
+/* The program in PATH is that of DRBD 9, and would only start this one. */
+const char *drbdsetup_path(void) {
+    return access(DRBDSETUP_84, X_OK) == 0 ? DRBDSETUP_84 : "drbdsetup";
 }
 
 int modules_load(struct err *err) {

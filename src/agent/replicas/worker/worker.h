@@ -32,7 +32,8 @@ struct worker {
 
 /* An error has all that the program has printed, in one line. With `seconds` 0, the limit is TOOL_SECONDS. */
 int program_run(const char *const *argv, unsigned seconds, struct err *err);
-#define DRBDSETUP(err, ...) program_run(ARGV("drbdsetup", __VA_ARGS__), 0, (err))
+const char *drbdsetup_path(void);
+#define DRBDSETUP(err, ...) program_run(ARGV(drbdsetup_path(), __VA_ARGS__), 0, (err))
 int modules_load(struct err *err);
 /* Reads the state of the side's minor. */
 int state_read(const struct worker *w, struct side_facts *ret, struct err *err);
