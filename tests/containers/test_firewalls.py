@@ -152,7 +152,7 @@ def test_firewalld(site):
         assert "the tunnel" in alarm["text"]
         site.follow(alarm, shell, "firewall-cmd --reload")
         shell("firewall-cmd --add-service=conclave-agent --add-service=conclave-master")
-        assert "5051/tcp 4789/udp" in shell("firewall-cmd --info-service=conclave-agent")
+        assert "5051/tcp 30900-30999/tcp 4789/udp" in shell("firewall-cmd --info-service=conclave-agent")
         socket.create_connection((site.agents[0].host, 5051), PATIENCE).close()
 
 

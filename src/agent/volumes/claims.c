@@ -176,9 +176,9 @@ static bool wait_reason(const struct volume_claim *claim, char *ret, size_t size
 }
 
 /* Returns the worst that the claim's volumes say. */
-static enum side_wait sides_wait(const struct volume_claim *claim, char *ret, size_t size) {
+static enum side_wait sides_wait(struct volume_claim *claim, char *ret, size_t size) {
     enum side_wait worst = SIDE_GOES_ON;
-    for (const struct claim_item *item = claim->items; item < claim->items + claim->n && worst != SIDE_FAILS; item++) {
+    for (struct claim_item *item = claim->items; item < claim->items + claim->n && worst != SIDE_FAILS; item++) {
         enum side_wait wait = side_wait_of(item->volume, &item->want, ret, size);
         if (wait > worst) worst = wait;
     }
@@ -271,6 +271,8 @@ int volumes_claim(struct volumes *v, struct instance *task, const struct launch_
             claim_free(claim);
             return ERR_NOMEM;
         }
+        struct replica_standing side;
+        item.want.came_late = volume_side(item.volume, &side) && side.turn_failed;
         item.volume->users++;
         item.volume->writers += item.writes;
         claim->items[claim->n++] = item;

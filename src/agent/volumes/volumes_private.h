@@ -109,10 +109,11 @@ void side_refusal(const struct volume *volume, const struct replica_standing *si
 struct side_want { /* VolumeUse.replicated */
     bool given, replicated;
     uint8_t mark[16];
+    bool came_late; /* The side had failed before the launch, which begins another attempt. */
 };
 enum side_wait { SIDE_GOES_ON, SIDE_WAITS, SIDE_FAILS };
 /* Judges a task that has not mounted the volume yet. The text says why it waits or fails. */
-enum side_wait side_wait_of(const struct volume *volume, const struct side_want *want, char *ret, size_t size);
+enum side_wait side_wait_of(const struct volume *volume, struct side_want *want, char *ret, size_t size);
 
 /* Lets each waiting task mount its volumes, if no earlier task of its writer is left, and each is replicated or plain
  * as the task wants. */
