@@ -69,7 +69,8 @@ static void waiting_say(const struct state *state, const struct volume *v, struc
 static bool hindrance_say(const struct state *state, const struct volume *v, struct buf *ret) {
     const struct volume *other = volume_swap_hindrance(state, v);
     const struct agent *agent = volume_secondary(state, v);
-    const struct placement why = other ? (struct placement){0} : standby_of(state, v, agent);
+    struct placement why = {MISFIT_NONE, ""};
+    if (!other) why = standby_of(state, v, agent);
     if (!other && !is_misfit(why)) return false;
     SAY("It cannot fail over to %.64s, ", volume_secondary_machine(state, v));
     if (!other)
