@@ -6,7 +6,7 @@ import pathlib
 
 import pytest
 from apart import needs_root
-from cluster import wait_until
+from cluster import Cluster, wait_until
 from images import entry, tool
 from rig import PATIENCE, WHERE
 from tenant import tenant_of
@@ -100,6 +100,28 @@ def test_a_failed_mount_starts_no_copy_and_tells_why(teams, options, cause):
     wait_until(cause, PATIENCE, lambda: cause in teams.says("admin", "why", "app-web", status=None), 0.3)
 
 
+def test_no_update_turns_it_into_an_empty_directory(teams):
+    teams.says("admin", "up", "-f", file_of(teams, {"files": disk("left")}, ["files:/data"], copies=0))
+    said = teams.says("admin", "up", "-f", file_of(teams, {"files": {}}, ["files:/data"], copies=0), status=1)
+    assert "app_files would leave its shared storage" in said
+    teams.says("admin", "up", "-f", file_of(teams, {"other": {}}, ["other:/data"], copies=0))
+
+
+def test_a_cluster_at_level_2_refuses_it_and_still_resets_roles(teams):
+    old = Cluster(WHERE / "old", masters=1, agents=0, master_flags=("--feature-level", "2"))
+    try:
+        old.start()
+        old.ready(PATIENCE)
+        file = file_of(teams, {"files": disk("old")}, ["files:/data"], copies=2)
+        for words in ("up", "-f", str(file)), ("role", "set", "shop", "--mounts", "nfs:one.test"):
+            assert "level 3" in old.conclave(*words, status=1).stderr
+        old.conclave("role", "set", "shop", "--weight", "2", status=0)
+        old.conclave("role", "reset", "shop", status=0)
+        assert "shop" not in old.conclave("role", "ls", status=0).stdout
+    finally:
+        old.stop()
+
+
 # ---- rights. These services have no copies, so no server is asked. ----
 
 
@@ -115,7 +137,7 @@ def test_a_role_mounts_what_an_administrator_has_granted(teams):
     assert "may not mount nfs:one.test" in refused("up", "-f", nfs_file(teams, "one.test"))
     operator = teams.cluster.user("op", "view; operate")
     assert "Only an administrator" in teams.says(operator, "role", "set", "shop", "--mounts", "nfs:x", status=None)
-    assert "TYPE:SERVER" in teams.says("admin", "role", "set", "shop", "--mounts", "ext4:disk", status=64)
+    assert "TYPE:SERVER" in teams.says("admin", "role", "set", "shop", "--mounts", "ext4:disk", status=None)
     assert not teams.rows()
 
     assert "none -> nfs:one.test,nfs:two.test" in teams.says(
@@ -135,7 +157,8 @@ def test_a_role_mounts_what_an_administrator_has_granted(teams):
     assert "may not mount nfs:two.test" in refused("update", "app-web", "-e", "A=1")
     teams.says("ada", "down", "app-web", *WAIT)
 
-    teams.says(teams.cluster.user("root", "run shop as root; host"), "up", "-f", nfs_file(teams, "any.test", more=",suid"))
+    trusted = teams.cluster.user("root", "run shop as root; host")
+    teams.says(trusted, "up", "-f", nfs_file(teams, "any.test", more=",suid"))
 
 
 def test_neither_a_plan_nor_a_viewer_shows_a_password(teams):

@@ -4,6 +4,7 @@ foreach(name test_resolvers test_docker_run test_work_directories test_networks 
 endforeach()
 conclave_pytest(test_exclusive ../containers/test_exclusive.py 600)
 conclave_pytest(test_storage ../containers/test_storage.py 600)
+conclave_pytest(test_nfs ../kernels/test_nfs.py 600)
 conclave_pytest(test_packets ../containers/test_packets.py 600)
 conclave_pytest(test_encryption ../containers/test_encryption.py 1200)
 conclave_pytest(test_firewalls ../containers/test_firewalls.py 900)

@@ -78,18 +78,22 @@ def test_a_service_fails_over_with_its_files_and_a_hanging_server_holds_up_nothi
     first = site.machine(before[0][1])
     [other] = [machine for machine in site.machines if machine is not first]
     first.power_off()
-    after = wait_until("its successor writes", PATIENCE, lambda: (found := lines(server))[-1][1] == other.name and found, 0.3)
+    wait_until("its successor writes", PATIENCE, lambda: lines(server)[-1][1] == other.name, 0.3)
+    after = lines(server)
     assert after[: len(before)] == before and [int(number) for number, _ in after] == list(range(1, len(after) + 1))
     assert " nfs4 " not in other.run("cat /proc/$(cat /run/agent.pid)/mounts")
 
     site.do("stop", "counter-main")
     shared = {"x-exclusive": False}
-    up(site, "mapper", ["/usr/bin/python3", "-c", MAPPER], {"device": "files:/", "o": "vers=4.2,noac"}, "-d", **shared)
-    up(site, "idle", ["sleep", "600"], {"device": ":/", "o": "addr=files,vers=4.0"}, **shared)
+    up(site, "mapper", ["/usr/bin/python3", "-c", MAPPER], {"device": "files:/", "o": "vers=4.2,noac"}, "-d",
+       **shared, **{"stop_grace_period": "5m", "x-stop-scope": "first"})
+    # With a version of its own it is the last user of a session, and its unmount waits for the server.
+    up(site, "idle", ["sleep", "600"], {"device": ":/", "o": "addr=files,vers=4.1"}, **shared)
     wait_until("it maps", PATIENCE, lambda: server.attempt(f"ls {EXPORT}/mapping")[0] == 0, 0.3)
     mapper = other.run("grep -lx python3 /proc/[0-9]*/comm").removesuffix("/comm")
 
     server.freeze()
+    site.do("down", "idle-main", "--wait", "40s")
     wait_until("it hangs", PATIENCE, lambda: other.attempt(f"timeout -s KILL 1 cat {mapper}/cmdline")[0] == 137)
     up(site, "late", ["sleep", "600"], as_docker, "-d", **shared)
     wait_until("the report", PATIENCE, lambda: "Mounting the volume" in site.conclave("why", "late-main").stdout, 0.3)
@@ -98,9 +102,9 @@ def test_a_service_fails_over_with_its_files_and_a_hanging_server_holds_up_nothi
     site.do("run", "--name", "bystander", "--user", "root", "--wait", f"{PATIENCE}s", "--set",
             "deploy.update_config.monitor=0s", "--", "sleep", "600")
     site.do("down", "-d", "mapper-main")
-    site.do("down", "late-main", "idle-main", "bystander", "--wait", "40s")
-    # It is killed, but the kernel keeps it until the server has closed its file.
-    wait_until("the mapper is killed", 40, lambda: other.attempt(f"grep VmSize {mapper}/status")[0] != 0, 0.3)
+    site.do("down", "late-main", "bystander", "--wait", "40s")
+    # The signal ends it, but the kernel keeps it until the server has closed its file.
+    wait_until("the mapper has its stop signal", 40, lambda: other.attempt(f"grep VmSize {mapper}/status")[0] != 0, 0.3)
 
     server.thaw()
     count = len(lines(server))

@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/common/crash_point.h"
 #include "agent/prepare/paths.h"
 #include "agent/prepare/storage_fill.h"
 #include "agent/prepare/tool.h"
@@ -103,8 +104,9 @@ static int program_exec(void *ctx, struct err *err) {
     const struct mounting *m = ctx;
     const Storage *s = m->storage;
     (void)dup2(m->output, STDERR_FILENO);
-    (void)execlp("mount", "mount", "--no-mtab", "-t", s->type, "-o", s->options ? s->options : "defaults", "--source",
-                 s->device, "--target", m->point, (char *)NULL);
+    (void)CRASH_POINT("mount",
+                      execlp("mount", "mount", "--no-mtab", "-t", s->type, "-o", s->options ? s->options : "defaults",
+                             "--source", s->device, "--target", m->point, (char *)NULL));
     return err_sys(err, errno, "install mount on this agent, because it cannot be run");
 }
 

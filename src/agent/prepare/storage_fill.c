@@ -10,6 +10,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "agent/common/crash_point.h"
 #include "agent/common/mount_calls.h"
 #include "agent/common/tree.h"
 #include "agent/prepare/named_volume.h"
@@ -19,7 +20,9 @@
 #define SEED  ".conclave-seed"
 #define DRAFT SEED "-" /* and the container's id */
 
-#define NO_SYMLINKS 0x00200000 /* MOUNT_ATTR_NOSYMFOLLOW, which older headers lack */
+#ifndef MOUNT_ATTR_NOSYMFOLLOW
+#define MOUNT_ATTR_NOSYMFOLLOW 0x00200000
+#endif
 
 static DIR *listing_open(int dir_fd, const char *name) {
     int fd = openat(dir_fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
@@ -62,8 +65,9 @@ static int seed_unpack(int root, struct err *err) {
     int rc = 0;
     if (!dir) return 0;
     for (const char *name; rc == 0 && (name = name_next(dir)) != NULL;)
-        if (fstatat(root, name, &st, AT_SYMLINK_NOFOLLOW) != 0 && renameat(dirfd(dir), name, root, name) != 0 &&
-            errno != ENOENT && errno != ESTALE && errno != EEXIST && errno != ENOTEMPTY)
+        if (fstatat(root, name, &st, AT_SYMLINK_NOFOLLOW) != 0 &&
+            CRASH_POINT("storage seed", renameat(dirfd(dir), name, root, name)) != 0 && errno != ENOENT &&
+            errno != ESTALE && errno != EEXIST && errno != ENOTEMPTY)
             rc = err_sys(err, errno, "moving the image's %.100s into it", name);
     (void)closedir(dir);
     if (rc || !(dir = listing_open(root, "."))) return rc;
@@ -77,14 +81,15 @@ static int seed_unpack(int root, struct err *err) {
 /* Others can write the volume meanwhile. So cp gets a mount on which no link of theirs leads it to the host's files. */
 static int draft_make(int root, const char *draft, int source, struct err *err) {
     int guarded = sys_open_tree(root, "", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_EMPTY_PATH);
-    const struct mount_attr attr = {.attr_set = NO_SYMLINKS | MOUNT_ATTR_NODEV};
+    const struct mount_attr attr = {.attr_set = MOUNT_ATTR_NOSYMFOLLOW | MOUNT_ATTR_NODEV};
     if (guarded < 0 || sys_mount_setattr(guarded, "", AT_EMPTY_PATH, &attr) != 0)
         return err_sys(err, errno, "it needs Linux 5.14");
     const char *from = text_of("/proc/%d/fd/%d/.", (int)getpid(), source);
     const char *to = text_of("/proc/%d/fd/%d/%s", (int)getpid(), guarded, draft);
     int rc = tool_run(&(struct tool){.argv = ARGV("cp", "-a", from, to), .seconds = TOOL_SECONDS_LONG}, err);
     int made = rc ? -1 : openat(root, draft, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    if (rc == 0 && (made < 0 || syncfs(made) != 0)) rc = err_sys(err, errno, "syncing the files");
+    if (rc == 0 && (made < 0 || CRASH_POINT("storage seed", syncfs(made)) != 0))
+        rc = err_sys(err, errno, "syncing the files");
     if (made >= 0) (void)close(made);
     (void)close(guarded);
     return rc;
@@ -94,7 +99,8 @@ static int seed_make(const struct job *job, const char *name, int root, int sour
     const char *draft = text_of(DRAFT "%s", job->order->container_id);
     job_progress(job, text_of("Filling the new volume %s from the image", name));
     int rc = draft_make(root, draft, source, err);
-    if (rc == 0 && is_blank(root) && renameat(root, draft, root, SEED) != 0) rc = err_sys(err, errno, "renaming them");
+    if (rc == 0 && is_blank(root) && CRASH_POINT("storage seed", renameat(root, draft, root, SEED)) != 0)
+        rc = err_sys(err, errno, "renaming them");
     (void)tree_remove(root, draft, NULL);
     if (rc == 0 || !is_blank(root)) return 0; /* Another copy may have been quicker. */
     const char *text = text_of("%s", err->text), *cause = strrchr(text, ':');

@@ -13,7 +13,6 @@
 #include "conclave/roles.pb-c.h"
 #include "scheduler/state/quota.h"
 #include "scheduler/state/volumes/volumes.h"
-#include "services/spec/storage_grants.h"
 #include "wire/json.h"
 
 #define NOT_GIVEN     UINT64_MAX
@@ -39,13 +38,14 @@ static int amounts_check(const char *flag, const struct flag_list *values, char 
     return err_wrap(err, "--%s", flag);
 }
 
+/* The masters judge the entries. */
 static int mounts_check(const struct flag_list *values, char scratch[LIST_BYTES], char **text, struct err *err) {
     for (size_t i = 0, len = 0; i < values->count && len < LIST_BYTES; i++)
         len += (size_t)snprintf(scratch + len, LIST_BYTES - len, "%s%s", i ? "," : "", values->items[i]);
     if (values->count == 0) return 0;
     if (!*scratch) return err_set(err, ERR_INVALID, "--mounts: the list is empty; --mounts none takes them away");
     *text = strcmp(scratch, "none") ? scratch : (char *)"";
-    return storage_grants_check(*text, err) ? err_wrap(err, "--mounts") : 0;
+    return 0;
 }
 
 static int weight_check(const char *text, Conclave__Roles__Terms *ret, struct err *err) {

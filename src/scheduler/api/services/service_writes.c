@@ -112,13 +112,15 @@ static int rights_check(const struct call *call, const char *name, const struct 
     Conclave__Log__ServicePut *put = command->message->service_put;
     const char *role = !put ? NULL : put->role ? put->role : known ? service_role(state, known) : "*";
     const Conclave__Services__Spec *stored = known ? state_version(state, known->version)->parsed : NULL;
-    if (caller_may(call->caller, RIGHT_ADMIN))
-        return put ? confinement_of_spec(call->caller, role, stored, put->spec, err) : 0;
+    if (caller_may(call->caller, RIGHT_ADMIN)) {
+        int rc = storage_change_check(call->caller, state, command->message, err);
+        return rc || !put ? rc : confinement_of_spec(call->caller, role, stored, put->spec, err);
+    }
     if (!known && !put)
         return err_set(err, ERR_NOT_FOUND, "There is no service or job '%s': conclave ps lists them", name);
     int rc = known ? run_rights_service(call->caller, state, known, command->type == COMMAND_service_rollback, err) : 0;
     if (rc == 0) rc = label_rights_check(call->caller, state, command->message, err);
-    if (rc == 0) rc = storage_rights_check(call->caller, state, command->message, err);
+    if (rc == 0) rc = storage_change_check(call->caller, state, command->message, err);
     if (rc || !put) return rc;
     put->role = (char *)role;
     if (known && confinement_awaits(call->caller, state, known)) {

@@ -25,10 +25,27 @@ static int spec_check(const struct holder *holder, const Conclave__Services__Spe
     return 0;
 }
 
-int storage_rights_check(const struct caller *caller, const struct state *state, const Conclave__Log__Command *command,
+/* An older client drops x-storage from what it sends back, so its absence is no decision. */
+static int departure_check(const struct state *state, const Conclave__Log__ServicePut *put, struct err *err) {
+    const struct service *known = state_service_by_name(state, put->name);
+    const Conclave__Services__Spec *old =
+        known && !known->removed ? state_version(state, known->version)->parsed : NULL;
+    for (size_t i = 0; old && i < put->spec->n_volumes; i++) {
+        const Conclave__Services__Storage *was = spec_storage(old, put->spec->volumes[i]);
+        if (was && !spec_storage(put->spec, was->name))
+            return err_set(err, ERR_EXISTS,
+                           "The volume %.40s would leave its shared storage and start empty. Keep its driver_opts, "
+                           "with a client of version 0.3.0 or later, or give it a new name",
+                           was->name);
+    }
+    return 0;
+}
+
+int storage_change_check(const struct caller *caller, const struct state *state, const Conclave__Log__Command *command,
                          struct err *err) {
     const Conclave__Log__ServicePut *put = command->service_put;
     const Conclave__Log__ServiceRollback *back = command->service_rollback;
+    if (put && departure_check(state, put, err)) return ERR_EXISTS;
     if (caller_may(caller, RIGHT_ADMIN) || caller_may(caller, RIGHT_HOST)) return 0;
     if (put) return spec_check(&(struct holder){state, volume_role_of(state, put)}, put->spec, err);
     const struct service *service = back ? state_service_by_name(state, back->name) : NULL;
