@@ -25,7 +25,10 @@ browser) bash tests/page/install.sh ;;
 java) python3 -B tests/java/libmesos.py --install ;;
 systemd-root) [ "$(id -u)" != 0 ] || PYTHONPATH=tests/lib python3 -B -c 'import systemd_host as s; s.debian_root()' ;;
 postgres) [ "$(id -u)" != 0 ] || python3 -B tests/lib/postgres.py >/dev/null ;;
-kernels) PYTHONPATH=tests/kernels:tests/lib python3 -B -c 'import stage, uml.kit; uml.kit.kit(*stage.PACKAGES)' ;;
+kernels)
+    PYTHONPATH=tests/kernels:tests/lib /usr/bin/python3 -B -c \
+        'import stage, test_nfs, uml.kit; uml.kit.kit(*stage.PACKAGES); uml.kit.kit(*test_nfs.PACKAGES)'
+    ;;
 hosts) bash tools/dev/hosts.sh --short --prepare ;;
 
 # Builds.
