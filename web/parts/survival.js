@@ -18,7 +18,8 @@ const length = (ms) => `about ${ms < 180000 ? `${Math.round(ms / 1000)} s` : dur
 /** @type {Record<string, (row: Outage) => unknown>} */
 const COLUMNS = {
   Down: ({ service }) => (service ? html`<a class="name" href=${serviceLink(service)}>${service}</a>` : 'The masters'),
-  For: ({ ms }) => html`<${Badge} word=${ms ? glued(length(ms)) : 'indefinitely'} tone=${ms ? 'warn' : 'bad'} />`,
+  'How long': ({ ms }) =>
+    html`<${Badge} word=${ms ? glued(length(ms)) : 'indefinitely'} tone=${ms ? 'warn' : 'bad'} />`,
 };
 /** @type {Record<string, (row: Loss & Outage) => unknown>} */
 const WITH_MACHINE = {
