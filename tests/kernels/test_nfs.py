@@ -18,9 +18,10 @@ PACKAGES = ("nfs-kernel-server", "nfs-common", "libwrap0")
 SERVER, EXPORT = f"{NET}.30", "/disk/export"
 PATIENCE = 90
 
-# A successor waits for what the server has delegated to a dead client, so the server's leases are short.
+# It gives no delegations. A successor would wait for those of a dead client, and their holder would not hang.
 SERVE = f"""mkdir -p {EXPORT} /var/lib/nfs/v4recovery
 touch /var/lib/nfs/etab /etc/exports
+echo 0 >/proc/sys/fs/leases-enable
 modprobe nfsd
 mount -t nfsd nfsd /proc/fs/nfsd
 exportfs -o rw,sync,no_root_squash,no_subtree_check,fsid=0 {NET}.0/24:{EXPORT}
@@ -35,7 +36,7 @@ while :; do n=$((n + 1)); echo $n $(hostname) >>/srv/lines; sync /srv/lines; sle
 MAPPER = """import ctypes, os, time
 libc, fd = ctypes.CDLL(None), os.open("/srv/lines", os.O_RDONLY)
 libc.mmap.restype = ctypes.c_void_p
-open("/srv/mapping", "w").close()
+open("/run/mapping", "w").close()
 while time.sleep(0.3) is None:
     libc.munmap(ctypes.c_void_p(libc.mmap(None, 1, 1, 1, fd, 0)), 1)"""
 
@@ -89,7 +90,7 @@ def test_a_service_fails_over_with_its_files_and_a_hanging_server_holds_up_nothi
        **shared, **{"stop_grace_period": "5m", "x-stop-scope": "first"})
     # With a version of its own it is the last user of a session, and its unmount waits for the server.
     up(site, "idle", ["sleep", "600"], {"device": ":/", "o": "addr=files,vers=4.1"}, **shared)
-    wait_until("it maps", PATIENCE, lambda: server.attempt(f"ls {EXPORT}/mapping")[0] == 0, 0.3)
+    wait_until("it maps", PATIENCE, lambda: other.attempt("ls /run/mapping")[0] == 0, 0.3)
     mapper = other.run("grep -lx python3 /proc/[0-9]*/comm").removesuffix("/comm")
 
     server.freeze()
