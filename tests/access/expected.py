@@ -82,7 +82,7 @@ principal    200 GET    volumes,stacks,traefik
 inside       404 GET    volumes/archive?role=private&name=v&agent=none
 inside       404 POST   volumes/archive?role=private&name=v&agent=none&load=1
 principal    404 DELETE volumes/999
-principal    404 POST   volumes/999/move,volumes/999/cancel,volumes/999/choose,volumes/999/abandon
+principal    404 POST   volumes/999/move,volumes/999/cancel,volumes/999/choose,volumes/999/abandon,volumes/999/verify
 operate      200 PUT    config {"history_tasks": 9000}
 operate      404 POST   commands/agent_drain,commands/agent_undrain,commands/agent_forget,commands/agent_gone,commands/agent_revoke {"agent_id": "none"}
 operate      200 POST   agents/release-brake {}
