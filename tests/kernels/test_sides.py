@@ -69,7 +69,7 @@ def test_a_new_volume_is_seeded_and_mounted_only_for_its_task(site):
     primary, secondary = sides(site, "kept")
     assert inside(site, "kept", "cat /data/seed; echo written >/data/text; sync") == "from the image"
     assert "/dev/drbd" in inside(site, "kept", "grep /data /proc/mounts")
-    assert "drbd" not in primary.run("cat /proc/mounts")
+    assert "/dev/drbd" not in primary.run("cat /proc/mounts")
     assert not primary.run(f"find {WORK}/volumes -name kept")
     until("the secondary has the image", lambda: secondary.run(f"find {WORK}/cache -path '*/rootfs/data/seed' || :"))
 

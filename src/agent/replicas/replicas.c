@@ -34,7 +34,7 @@ static struct replica *side_add(struct replicas *r, const struct replica_view *v
 static void side_drop(struct replicas *r, size_t at) {
     struct replica *s = r->sides[at];
     log_event(LOG_INFO, "replica_removed", "directory=%s", s->place.directory);
-    (void)tree_remove(AT_FDCWD, s->place.run, NULL);
+    if (!replica_number(s->place.run)) (void)tree_remove(AT_FDCWD, s->place.run, NULL);
     replica_free(s);
     memmove(r->sides + at, r->sides + at + 1, (--r->n - at) * sizeof *r->sides);
     r->changed = true;

@@ -48,7 +48,7 @@ static bool is_on_storage(const struct launch_task *launched, const char *name) 
     return false;
 }
 
-/* Leaves only the named volumes of this machine in the request. A custom executor's task has no container of its own. */
+/* Leaves only the named volumes of this machine in the request. The task of a custom executor has no container. */
 static size_t named_read(const struct launch_task *launched, struct container_request *ret) {
     const Mesos__V1__TaskInfo *info = launched->info;
     size_t n = 0;

@@ -49,11 +49,12 @@ int device_attach(struct worker *w, struct err *err) {
 
 /* A graceful disconnect would outdate a disk, and the peer would then write alone without the log. */
 int device_down(struct worker *w, struct err *err) {
+    struct side_facts state;
     int rc = device_demote(w, err);
     if (rc || !w->number) return rc;
     rc = link_disconnect(w, err);
-    if (rc == 0 && access("/proc/drbd", F_OK) == 0) rc = DRBDSETUP(err, "down", w->resource);
-    if (rc) return rc;
+    if (rc == 0) rc = DRBDSETUP(err, "down", w->resource);
+    if (rc && (state_read(w, &state, NULL) != 0 || state.exists)) return rc;
     link_filter_remove(w);
     helper_unregister(w);
     return unlinkat(w->run_fd, REPLICA_NUMBER, 0) == 0 ? 0 : err_sys(err, errno, "writing to %s", w->place.run);
