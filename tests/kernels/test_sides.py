@@ -21,6 +21,20 @@ services:
 volumes:
   {name}: {keys}
 """
+FLUSHER = """
+import glob, os, threading
+device = os.open(glob.glob("/dev/drbd3*")[0], os.O_RDONLY)
+def flush():
+    while not os.path.exists("/run/enough"):
+        os.fsync(device)
+threads = [threading.Thread(target=flush) for _ in range(8)]    # With one, too seldom is a flush under way.
+for thread in threads:
+    thread.start()
+print("begun", flush=True)
+for thread in threads:
+    thread.join()
+print("ended")
+"""
 REPLICATED = "{x-replicated: true, x-size: 64M}"
 
 
@@ -74,13 +88,33 @@ def test_a_new_volume_is_seeded_and_mounted_only_for_its_task(site):
     until("the secondary has the image", lambda: secondary.run(f"find {WORK}/cache -path '*/rootfs/data/seed' || :"))
 
 
+def test_flushes_end_when_the_link_is_reset_and_each_write_reaches_the_disk(site):
+    primary, secondary = sides(site, "kept")
+    program = site.where / "flusher.py"
+    program.write_text(FLUSHER)
+    primary.run(f"python3 {program} >/run/flusher.log 2>&1 &")
+    until("it flushes", lambda: primary.run("cat /run/flusher.log") == "begun")
+    secondary.run("drbdsetup disconnect $(cat /run/conclave-replicas/*/endpoints) --force")
+    logged(site, "writes=suspended")
+    until("writes go on", lambda: " r---" in drbd(primary))
+    primary.run("touch /run/enough")
+    until("the last flush has ended", lambda: "ended" in primary.run("cat /run/flusher.log"), 30)
+    sides(site, "kept")
+
+    def flushes():
+        return int(primary.run("cat /sys/block/ubda/stat").split()[15])
+    before = flushes()
+    inside(site, "kept", "dd if=/dev/zero of=/data/direct bs=4k count=100 oflag=direct")
+    assert flushes() >= before + 100
+
+
 def test_a_damaged_note_loses_nothing(site):
     primary, secondary = sides(site, "kept")
     for machine in primary, secondary:
         machine.kill_agent()
         machine.run(f"dd if=/dev/zero of=$(ls {WORK}/replicas/kept.*/note) bs=8k count=1 conv=notrunc")
         machine.start_agent()
-        until("it has a new note", lambda machine=machine: machine.run(f"head -c 4 {WORK}/replicas/kept.*/note") == "CNSR")
+        until("it has a new note", lambda one=machine: one.run(f"head -c 4 {WORK}/replicas/kept.*/note") == "CNSR")
         assert "replica_damaged" in machine.log.read_text()
     primary, secondary = sides(site, "kept")
     site.do("volume", "move", "kept", secondary.name)

@@ -172,9 +172,9 @@ static int custom_task_prepare(struct preparation *p, const struct launch *launc
     return refuse(p, ERR_IO, TASK_FAILED, REASON_LAUNCH_FAILED, err.text);
 }
 
-static bool is_writer(const struct launch_task *task) {
+static bool waits_for_volumes(const struct launch_task *task) {
     for (size_t i = 0; i < task->volume_n; i++)
-        if (task->volumes[i]->writer) return true;
+        if (task->volumes[i]->writer || task->volumes[i]->has_replicated) return true;
     return false;
 }
 
@@ -215,7 +215,7 @@ static int directory_make(struct preparation *p, const struct launch *launch) {
     if (rc == 0) rc = directory_get(p, launch, &err);
     if (rc == 0) rc = task_dir_create(fd, p->path, p->task->key.task_id, p->host.switch_user ? &owner : NULL, &err);
     if (rc == 0 && order.len) rc = container_dir_write(fd, p->path, PREPARER_ORDER, &order, &err);
-    if (rc == 0 && is_writer(p->task)) rc = container_dir_text_write(fd, p->path, PREPARER_WAIT, "", &err);
+    if (rc == 0 && waits_for_volumes(p->task)) rc = container_dir_text_write(fd, p->path, PREPARER_WAIT, "", &err);
     if (rc == 0 && p->task->executor) rc = executor_files_write(p, &err);
     if (rc == 0) rc = number_write(p, SPEC_RESERVED, p->spec.reserved_mb, &err);
     if (rc == 0) rc = number_write(p, SPEC_STOP_SCOPE, p->spec.stop_scope_turned, &err);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The file `note` of a side. Writes may stay suspended until a new note is on the disk, so that must work on a full
  * one: the file has a fixed size, and is overwritten in place. It has the note twice. The second slot is written when
- * the first is on the disk, so one of them is always whole, and neither is older than what the agent has acted on. Pure. */
+ * the first is on the disk, so one is always whole, and neither is older than what the agent has acted on. Pure. */
 #ifndef CONCLAVE_AGENT_REPLICAS_NOTE_H
 #define CONCLAVE_AGENT_REPLICAS_NOTE_H
 

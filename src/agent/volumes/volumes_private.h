@@ -99,7 +99,6 @@ void volume_unwatch(struct volumes *v, struct volume *volume);
 /* Answers how the volume differs from the files that were shipped into it, and how the request's Tree does. */
 void shipped_answer(const struct volume *volume, const struct http_request *request);
 
-struct replicas *replicated_open(struct volumes *v);
 /* Returns whether this agent has a side of a replicated volume of that name. `ret` may be NULL. */
 bool volume_side(const struct volume *volume, struct replica_standing *ret);
 /* Whether the data are in such a side, so that the directory, or its absence, means nothing. */

@@ -4,10 +4,15 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <linux/fs.h>
 #include <linux/loop.h>
+#include <linux/magic.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #include "agent/common/crash_point.h"
@@ -15,6 +20,7 @@
 #include "agent/replicas/kernel.h"
 #include "agent/replicas/note.h"
 #include "agent/replicas/worker/worker.h"
+#include "base/text_file.h"
 
 #define BLANK      ".blank"
 #define MEBIBYTE   (UINT64_C(1) << 20)
@@ -102,10 +108,34 @@ static int loop_make(int file_fd, const char **ret_path, struct err *err) {
     return err_sys(err, errno, "setting a loop device up");
 }
 
+/* Returns whether each write of a loop device to the file will be on the disk when it completes. Before Linux 6.0,
+ * direct I/O of a loop device ignored the attribute. */
+static bool sync_attribute_set(int fd) {
+    struct utsname kernel;
+    struct statfs fs;
+    int flags = 0;
+    if (uname(&kernel) != 0 || strtoul(kernel.release, NULL, 10) < 6 || fstatfs(fd, &fs) != 0 ||
+        (fs.f_type != EXT4_SUPER_MAGIC && fs.f_type != XFS_SUPER_MAGIC) || ioctl(fd, FS_IOC_GETFLAGS, &flags) != 0)
+        return false;
+    flags |= FS_SYNC_FL;
+    return ioctl(fd, FS_IOC_SETFLAGS, &flags) == 0 && ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 && flags & FS_SYNC_FL;
+}
+
+/* DRBD 8.4 never completes a flush without data that was under way when it suspended I/O: resuming releases only the
+ * requests in its transfer log, and such a flush is not among them. The file system then hangs until a reboot. A device
+ * without a write cache gets no flushes, and needs none if the image is written synchronously. */
+static int write_cache_set(const struct worker *w, int image_fd, struct err *err) {
+    const char *path = text_of("/sys/block/drbd%s/queue/write_cache", w->minor);
+    if (text_file_write(path, sync_attribute_set(image_fd) ? "write through" : "write back") == 0) return 0;
+    return err_sys(err, errno, "writing %s", path);
+}
+
 static int loop_open(const struct worker *w, int dir_fd, const char *name, int flags, const char **ret_path,
                      struct err *err) {
     int fd = file_open(w, dir_fd, name, flags, err);
-    return fd < 0 ? fd : loop_make(fd, ret_path, err);
+    if (fd < 0) return fd;
+    int rc = strncmp(name, REPLICA_IMAGE, strlen(REPLICA_IMAGE)) == 0 ? write_cache_set(w, fd, err) : 0;
+    return rc ? rc : loop_make(fd, ret_path, err);
 }
 
 static int meta_run(const struct worker *w, const char *loop, const char *command, struct err *err) {

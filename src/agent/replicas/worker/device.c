@@ -37,6 +37,9 @@ static int minor_make(const struct worker *w, struct err *err) {
 int device_attach(struct worker *w, struct err *err) {
     struct side_facts state;
     const char *image = NULL, *meta = NULL;
+    /* A task that waits for this side opens the locks in there. */
+    if (mkdirat(w->work_fd, VOLUMES_DIRECTORY, 0700) != 0 && errno != EEXIST)
+        return err_sys(err, errno, "making " VOLUMES_DIRECTORY);
     int rc = modules_load(err);
     if (rc == 0 && !w->number) rc = number_take(w, err);
     if (rc == 0) rc = state_read(w, &state, err);
@@ -82,10 +85,7 @@ int device_resume(struct worker *w, struct err *err) {
     return DRBDSETUP(err, "resume-io", w->minor);
 }
 
-/* The locks of volumes lie in a directory that a host may never have needed. */
 int device_open(struct worker *w, struct err *err) {
-    if (mkdirat(w->work_fd, VOLUMES_DIRECTORY, 0700) != 0 && errno != EEXIST)
-        return err_sys(err, errno, "making " VOLUMES_DIRECTORY);
     int rc = plain_discard(w, err);
     if (rc || symlinkat(text_of("/dev/drbd%s", w->minor), w->run_fd, REPLICA_DEVICE) == 0 || errno == EEXIST) return rc;
     return err_sys(err, errno, "writing to %s", w->place.run);

@@ -39,7 +39,7 @@ int modules_load(struct err *err);
 int state_read(const struct worker *w, struct side_facts *ret, struct err *err);
 
 int note_write(struct worker *w, struct err *err);
-/* Makes the files if it may, and gives each a loop device. These go away when this process and DRBD have closed them. */
+/* Makes the files if it may, and gives each a loop device. These go when this process and DRBD have closed them. */
 int backing_open(const struct worker *w, const char **ret_image, const char **ret_meta, struct err *err);
 int backing_grow(const struct worker *w, struct err *err);
 int backing_delete(const struct worker *w, bool note_too, struct err *err);
