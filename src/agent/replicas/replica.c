@@ -16,6 +16,7 @@
 #include "agent/replicas/replicas_private.h"
 #include "agent/task/launch_key.h"
 #include "base/clock.h"
+#include "base/hash.h"
 #include "base/log.h"
 #include "base/number.h"
 #include "base/rng.h"
@@ -236,7 +237,7 @@ void replica_step(struct replica *s) {
     s->facts = facts;
     side_look(&s->side, &facts, clock_mono_ms());
     side_report(&s->side, &report);
-    s->owner->changed |= memcmp(&report, &s->report, sizeof report) != 0;
+    s->owner->changed |= !hash128_equal(hash128_of(&report, sizeof report), hash128_of(&s->report, sizeof report));
     memcpy(&s->report, &report, sizeof report);
     enum side_action action = side_next(&s->side);
     if (action)
