@@ -25,7 +25,7 @@ from uml.site import Machine, Site, running
 MB = 1 << 20
 EXTENT_BYTES = 4 * MB       # of DRBD's activity log
 PORTS = {"replicated": postgres.PORT, "by_hand": postgres.PORT + 1, "plain": postgres.PORT + 2}
-TURNS, TURN_S, CLIENTS, SCALE = 3, 20, 4, 4
+TURNS, TURN_S, CLIENTS, SCALE = 3, 10, 2, 2
 
 # DRBD's defaults, on the kind of file that the agent uses.
 BY_HAND = """fallocate --length 512M /disk/by-hand
@@ -80,7 +80,9 @@ def pgbench(where: Path) -> bool:
     with running(stage.site) as site:
         def run(kind: str, *flags: object) -> str:
             words = [program, "-h", primary.address, "-p", PORTS[kind], "-U", "postgres", *flags]
-            return subprocess.check_output(list(map(str, words)), stderr=subprocess.STDOUT, text=True, env=libraries)
+            done = subprocess.run(list(map(str, words)), capture_output=True, text=True, env=libraries, check=False)
+            assert done.returncode == 0, f"pgbench on {kind}: {done.stderr}\n{stage.views()}"
+            return done.stdout
 
         def answers(kind: str) -> bool:
             postgres.Connection((primary.address, PORTS[kind])).close()

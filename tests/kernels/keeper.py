@@ -27,13 +27,16 @@ class Keeper:
     def down(self) -> None:
         self.site.do("down", "--wait", f"{PATIENCE_S}s", str(self._file))
 
+    def _copy(self, but: str = "") -> dict[str, str]:
+        def ready() -> list[dict[str, str]]:
+            copies = self.site.json("ps", "keeper")["copies"]
+            return [copy for copy in copies if copy.get("ready") and copy["host"] != but]
+        return dict(until("the keeper is ready", ready, pause=1)[0])
+
     def host(self, but: str = "") -> str:
         """Waits for a copy that is ready, and says where it runs."""
-        def ready() -> list[str]:
-            copies = self.site.json("ps", "keeper")["copies"]
-            return [copy["host"] for copy in copies if copy.get("ready") and copy["host"] != but]
-        return str(until("the keeper is ready", ready, pause=1)[0])
+        return self._copy(but)["host"]
 
     def run(self, script: str) -> str:
-        self.host()
-        return self.site.do("task", "exec", "keeper.1", "--", "sh", "-ec", f"cd {MOUNT}; {script}", timeout=900).strip()
+        task = self._copy()["task"]
+        return self.site.do("task", "exec", task, "--", "sh", "-ec", f"cd {MOUNT}; {script}", timeout=900).strip()
