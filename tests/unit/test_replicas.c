@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Replicated volumes among services and the planner. Agents here are always well; tests/sim/replicas has their faults. */
+ * Replicated volumes among services and the planner. tests/sim/replicas has the faults of agents. */
 #include "../lib/cmocka_all.h"
 
 #include "planner_rig.h"

@@ -144,7 +144,7 @@ static bool leaves(const struct side *s) {
     return s->facts.halts && !s->facts.in_use;
 }
 
-/* The secondary was replaced just when this disk failed or lost power, so the last one may have writes that it lacks. */
+/* The secondary was replaced just when this disk failed or lost power. The last one may have writes that it lacks. */
 static bool needs_last_peer(const struct side *s) {
     const struct side_note *w = &s->wanted;
     return is_primary(s) && !w->intact && !w->apart && uuid_is_set(w->linked.view.secondary) &&

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "scheduler/agents/private.h"
 #include "scheduler/planner/replica_plan.h"
@@ -18,6 +19,7 @@ struct replica_soft { /* of one volume, in this term */
     bool proposing;
     uint64_t urgent_ms, routine_ms; /* listening time of the next looks */
     uint32_t cursor;
+    uint64_t asked_epoch, asked_ms; /* at which its primary last asked to write alone, and the monotonic time */
 };
 
 struct proposal {
@@ -103,6 +105,19 @@ static void plan_propose(struct agents *a, const struct volume *v, struct replic
     free(p);
 }
 
+/* A primary that only sends would never learn that it may write alone, and its secondary could no longer take over.
+ * So it must first answer a ping that is younger than its request. */
+static bool primary_hears(struct agents *a, const struct volume *v, struct replica_soft *soft) {
+    struct agent_link *l = agents_link_here(a, volume_agent(a->lead->state, v)->number);
+    if (!l) return false;
+    if (soft->asked_epoch != v->epoch) {
+        soft->asked_epoch = v->epoch;
+        soft->asked_ms = clock_mono_ms();
+        agents_ping(a, l, soft->asked_ms);
+    }
+    return l->answered_ms >= soft->asked_ms;
+}
+
 static void volume_tend(struct agents *a, const struct volume *v) {
     struct replica_soft *soft = slab_get(&a->replicas.volumes, v->number);
     uint64_t now_ms = a->listening.now_ms;
@@ -112,6 +127,8 @@ static void volume_tend(struct agents *a, const struct volume *v) {
     if (v->unconfirmed) (void)agents_volumes_unknown(a);
     const struct replica_scene scene = scene_of(a);
     bool planned = replica_plan_urgent(&scene, v, &plan);
+    bool outdates = planned && plan.step.what == REPLICA_STEP(ALONE) && v->secondary_current;
+    if (outdates && !primary_hears(a, v, soft)) return;
     if (!planned && now_ms >= soft->routine_ms) {
         soft->routine_ms = now_ms + ROUTINE_MS;
         planned = replica_plan_routine(&scene, v, &soft->cursor, &plan);
