@@ -79,7 +79,7 @@ def pgbench(where: Path) -> bool:
     libraries = {**os.environ, "LD_LIBRARY_PATH": f"{root}/usr/lib/x86_64-linux-gnu"}
     with running(stage.site) as site:
         def run(kind: str, *flags: object) -> str:
-            words = [program, "-h", primary.address, "-p", PORTS[kind], "-U", "postgres", *flags]
+            words = [program, "-h", primary.address, "-p", PORTS[kind], "-U", "postgres", *flags, "postgres"]
             done = subprocess.run(list(map(str, words)), capture_output=True, text=True, env=libraries, check=False)
             assert done.returncode == 0, f"pgbench on {kind}: {done.stderr}\n{stage.views()}"
             return done.stdout
