@@ -180,7 +180,10 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     struct volume *volume = (struct volume *)(uintptr_t)state_volume_next(w.state, 0);
     text_set(&volume->failure, "The target is full");
     volume->copied = 1;
-    volume->arrived = true;
+    volume->arrived = volume->syncing = volume->waits = volume->unconfirmed = true;
+    volume->synced_percent = 1;
+    volume->verify = volume->verified = volume->differing = volume->chosen = volume->restored = 1;
+    text_set(&volume->trouble, "The disk is full");
     struct role *role = role_get(w.state, state_role_next(w.state, 0)->number);
     role->weight_milli = role->max_services = role->max_copies = role->max_volumes = 1;
     text_set(&role->guarantee, "cpus:1");
