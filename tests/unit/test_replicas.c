@@ -13,8 +13,9 @@
 #define SPEC(volumes, sizes) "{'command':'run','volumes':[" volumes "],'replicated':[" sizes "]}"
 #define ROWS(size)           SPEC("'rows:/rows'", "'rows:" size "'")
 #define APPLY(...)           assert_int_equal(RIG_DO(&rig, __VA_ARGS__), OUTCOME_OK)
-#define STEP(v, name)        RIG_DO(&rig, replica_step, .volume = (v)->number, .epoch = (v)->epoch, .what = REPLICA_STEP(name))
 #define MEGABYTES(n)         ((uint64_t)(n) << 20)
+
+#define STEP(v, name) RIG_DO(&rig, replica_step, .volume = (v)->number, .epoch = (v)->epoch, .what = REPLICA_STEP(name))
 
 static struct rig rig;
 static uint32_t dead; /* an agent that nobody hears */

@@ -31,7 +31,7 @@
     X(RESUMES_UNASKED, "rule 1: a primary resumes writes without the log")                                             \
     X(RESTART_FORGETS, "rule 1: a restarted agent takes the last entry for its own")                                   \
     X(STALE_PROMOTED, "rule 2: a secondary is promoted although the log calls it stale")                               \
-    X(EPOCH_IGNORED, "rule 3: apply takes a step of an earlier epoch")                                             \
+    X(EPOCH_IGNORED, "rule 3: apply takes a step of an earlier epoch")                                                 \
     X(DISK_BELIEVED, "rule 2: a disk that was attached anew counts as complete")                                       \
     X(CLAIM_UNSPENT, "rule 3: a primary goes on alone after it has reported its secondary as current")                 \
     X(RESUMES_BEFORE_KILL, "an old primary resumes writes before it kills its writer")                                 \
