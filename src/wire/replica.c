@@ -56,7 +56,7 @@ bool replica_view_read(const Conclave__Log__ReplicaView *m, struct replica_view 
     ret->size = m->size;
     ret->stage = (enum replica_stage)m->stage;
     ret->current = m->current;
-    return bytes_read(m->mark, ret->mark) && bytes_read(m->primary, ret->primary) &&
+    return bytes_read(m->mark, ret->mark) && bytes_read(m->primary, ret->primary) && uuid_is_set(ret->primary) &&
            (!m->has_secondary || bytes_read(m->secondary, ret->secondary)) &&
            !uuid_same(ret->primary, ret->secondary) && (!ret->current || uuid_is_set(ret->secondary));
 }

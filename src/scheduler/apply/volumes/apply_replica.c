@@ -46,6 +46,7 @@ static bool is_wanted_replicated(const struct state *state, const struct volume 
 void replication_follow(struct apply *a, const struct volume *found, const struct spec_mount *mount,
                         const struct task *task) {
     if (found->phase != VOLUME_KEPT || volume_broken(found) || found->unconfirmed) return;
+    if (!uuid_is_set(found->home)) return; /* as a secondary, such an agent would stand for none */
     enum replica_stage stage = (enum replica_stage)found->stage;
     uint64_t size = found->size;
     if (mount->replicated_bytes && agent_replicates(state_agent(a->state, task->agent))) {
