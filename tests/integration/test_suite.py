@@ -111,7 +111,8 @@ def test_a_set_up_that_fails_ends_a_campaign(tmp_path):
     broken.chmod(0o755)
     for directory in "campaigns", "lib":  # a copy, so that its results do not mix with real ones
         shutil.copytree(TOP / "tests" / directory, tmp_path / "tests" / directory)
-    (tmp_path / "tests" / "releases").symlink_to(TOP / "tests" / "releases")
+    for directory in "releases", "kernels":
+        (tmp_path / "tests" / directory).symlink_to(TOP / "tests" / directory)
     done = run(sys.executable, "-B", tmp_path / "tests/campaigns/campaign.py", "updates", CONCLAVE_BIN=str(broken))
     assert done.returncode == 1
     assert done.stdout.count("exited with 3: no ") == 1

@@ -32,7 +32,7 @@ def calling(function: str) -> str:
 
 def test_the_program_and_those_that_it_carries() -> None:
     assert faults(PROGRAM) == []
-    assert len(programs_in(PROGRAM)) == 5, "conclave, shim, preparer, fetcher and copier"
+    assert len(programs_in(PROGRAM)) == 6, "conclave, shim, preparer, fetcher, copier and replicator"
 
 
 def test_the_library_for_java() -> None:

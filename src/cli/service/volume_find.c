@@ -34,7 +34,7 @@ static struct machine machine_resolve(const struct service_client *c, const char
 
 static bool machine_is(struct machine m, const char *id, const char *host) {
     if (m.id && id) return !strcmp(m.id, id);
-    return (id && !strcmp(m.asked, id)) || (host && !strcmp(m.asked, host));
+    return m.asked && ((id && !strcmp(m.asked, id)) || (host && !strcmp(m.asked, host)));
 }
 
 static enum volume_side side_of(const VolumeRow *v, struct machine m) {

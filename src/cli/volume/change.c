@@ -113,7 +113,7 @@ static int side_find(struct change *ch) {
 static void chosen_tell(const struct change *ch) {
     const VolumeRow *v = ch->volume;
     bool swaps = ch->body.side && !strcmp(ch->body.side, "secondary");
-    if (swaps || (ch->body.side && is_in_doubt(v->replication)))
+    if (v->replication && (swaps || (ch->body.side && is_in_doubt(v->replication))))
         service_say(&ch->client, "%s on %s: chosen as the primary; its data replaces that on %s", v->name,
                     swaps ? v->replication->secondary : v->machine, swaps ? v->machine : v->replication->secondary);
     else

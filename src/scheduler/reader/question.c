@@ -229,6 +229,13 @@ static bool batches_are_short(const struct question *q, const struct state *stat
     return batch->loss_notes <= 4 * SHORT_ROWS && batch->failed <= SHORT_PASSED;
 }
 
+/* Each copy may need a verdict on every machine. */
+static bool survival_is_short(const struct state *state, uint64_t agents, uint64_t tasks) {
+    return (agents + REPLICA_MEMBERS_MAX) * state_service_count(state) + agents <= SHORT_ROWS &&
+           tasks + state_volume_count(state) <= SHORT_ROWS &&
+           COMPARED * agents * state_slot_count(state) * (1 + services_weight(state, NULL)) <= SHORT_PASSED;
+}
+
 bool question_is_short(const struct question *q, const struct state *state) {
     struct state_counts counts;
     state_counts(state, &counts);
@@ -281,10 +288,8 @@ bool question_is_short(const struct question *q, const struct state *state) {
         written = state_volume_count(state);
         passed = written * (COMPARED + counts.tasks_live);
         break;
-    case QUESTION_SURVIVAL: /* each copy may need a verdict on every machine */
-        return (agents + REPLICA_MEMBERS_MAX) * state_service_count(state) + agents <= SHORT_ROWS &&
-               tasks + state_volume_count(state) <= SHORT_ROWS &&
-               COMPARED * agents * state_slot_count(state) * (1 + services_weight(state, NULL)) <= SHORT_PASSED;
+    case QUESTION_SURVIVAL:
+        return survival_is_short(state, agents, tasks);
     case QUESTION_RESERVATIONS:
         return agents <= SHORT_ROWS && reserved_count(state) <= SHORT_ROWS;
     case QUESTION_OPERATIONS:
