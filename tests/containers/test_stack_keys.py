@@ -57,6 +57,9 @@ SEEN = {
         "test_labels_become_a_configuration_for_traefik": "expose",
         "test_a_guest_shares_a_network_and_follows_its_host": "deploy.endpoint_mode",
     },
+    "../integration/test_replicated_commands.py": {
+        "test_only_false_takes_the_key_back": "/volumes.{x-replicated,x-size}",
+    },
 }
 CLAIMS = [(file, test, keys) for file, tests in SEEN.items() for test, keys in tests.items()]
 

@@ -129,7 +129,7 @@ static int fill(const struct job *job, const struct container_volume *v, const c
 /* Returns 1 if the volume is replicated, 0 if it is plain, or an error. */
 static int side_mount(const struct job *job, const char *name, struct volume_place *place, struct err *err) {
     char key[REPLICA_KEY_BYTES];
-    struct replica_place side;
+    struct replica_place side = {0};
     replica_key_make(basename(job->order->volumes), name, key);
     replica_place_set(&side, job->order->work, key);
     if (!replica_has_note(place->work_fd, &side)) return 0;

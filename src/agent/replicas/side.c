@@ -98,8 +98,10 @@ static bool is_primary(const struct side *s) {
     return side_is_primary(&s->wanted, s->self);
 }
 
+/* Notes are copied byte for byte. Padding that differed would cost one more write. */
 static bool is_noted(const struct side *s) {
-    return memcmp(&s->note, &s->wanted, sizeof s->note) == 0;
+    const uint8_t *note = (const uint8_t *)&s->note, *wanted = (const uint8_t *)&s->wanted;
+    return memcmp(note, wanted, sizeof s->note) == 0;
 }
 
 /* Whether the link leads to the peer that the order names, by the way that it names. */
