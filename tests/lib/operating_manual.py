@@ -103,7 +103,7 @@ class Readme:
     def __init__(self):
         text = _read("README.md")
         self.session, self.on_hosts, others = [], [], sorted(_in_sentences(text))
-        for _, block in FENCE.findall(text):
+        for _, block in FENCE.findall(DATA.sub("", text)):
             if "examples/shop" in block:
                 self.shop = [re.sub(r" +# .*", "", line.removeprefix("$ ")) for line in block.splitlines()]
                 continue
