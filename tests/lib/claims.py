@@ -8,23 +8,26 @@ import time
 import traceback
 
 
-def run(claims: list, story: bool = False) -> int:
+def run(claims: list, story: bool = False, evidence=None) -> int:
     """Runs each (name, function) and prints the verdicts. A story ends with its first failure, because each claim begins where the one
-    before has ended. Returns the exit status."""
-    failed, passed = [], 0
+    before has ended. After a failure it prints what `evidence` returns, and then the reasons again, because a CI may keep only the
+    end. Returns the exit status."""
+    failed, passed = {}, 0
     for name, function in claims:
         begun = time.monotonic()
         try:
             function()
             verdict = "      OK"
         except Exception:       # whatever it is, the claim does not hold
-            traceback.print_exc(file=sys.stdout)
-            failed.append(name)
+            failed[name] = traceback.format_exc()
+            print(failed[name], end="")
             verdict = "  FAILED"
         print(f"[{verdict:^10}] {name} ({time.monotonic() - begun:.1f} s)", flush=True)
         passed += verdict != "  FAILED"
         if failed and story:
             break
+    if failed and evidence:
+        print(evidence(), *failed.values(), sep="\n")
     print(f"[  PASSED  ] {passed} test(s).")
     if failed:
         print(f"[  FAILED  ] tests: {len(failed)} test(s), listed below:")
@@ -39,9 +42,7 @@ def run_on(cluster, make) -> int:
         cluster.start()
         cluster.ready()
         test = make(cluster)
-        status = run([(name, getattr(test, name)) for name in vars(make) if name[0] != "_"])
-        if status:
-            print(cluster.tails())
+        status = run([(name, getattr(test, name)) for name in vars(make) if name[0] != "_"], evidence=cluster.tails)
     finally:
         cluster.stop()
     if status == 0:
