@@ -88,7 +88,6 @@ static void mistakes_name_the_key_and_the_way_out(void **state) {
     (void)state;
     for (enum stack_mode mode = STACK_MODE_STACK; mode <= STACK_MODE_PLAIN; mode++) {
         assert_mistake(mode, DB " rows: {x-replicated: true}", "volumes.rows.x-replicated: a replicated volume needs");
-        assert_mistake(mode, DB " rows: {x-size: 1G}", "volumes.rows.x-size: only a replicated volume has a size");
         assert_mistake(mode, DB " rows: {x-replicated: 2, x-size: 1G}", "neither true nor false");
         assert_mistake(mode, DB " rows: {x-replicated: true, x-size: 63M}", "between 64M and 16T");
         assert_mistake(mode, DB " rows: {x-replicated: true, x-size: 17T}", "between 64M and 16T");
@@ -103,6 +102,14 @@ static void mistakes_name_the_key_and_the_way_out(void **state) {
                    "services: {db: {image: i, volumes: ['rows:/r'], deploy: {mode: global}}}\n"
                    "volumes: {rows: {x-replicated: true, x-size: 1G}}",
                    "for a global service");
+}
+
+static void a_size_alone_is_an_extension_as_in_every_release(void **state) {
+    (void)state;
+    assert_int_not_equal(yaml_read(STACK_MODE_PLAIN_TRIAL, DB " rows: {x-size: large}"), 0);
+    assert_string_equal(entries_in(STACK_MODE_STACK, DB " rows: {x-size: large}", 0), "");
+    assert_non_null(stack.notes.first);
+    assert_string_equal(stack.notes.first->text, "volumes.rows.x-size: this has no effect without x-replicated: true");
 }
 
 static void a_body_gives_the_mounts_their_sizes(void **state) {
@@ -148,6 +155,7 @@ int main(void) {
         cmocka_unit_test(each_service_that_mounts_the_volume_gets_its_entry),
         cmocka_unit_test(sizes_are_dockers_and_are_rounded_up),
         cmocka_unit_test(mistakes_name_the_key_and_the_way_out),
+        cmocka_unit_test(a_size_alone_is_an_extension_as_in_every_release),
         cmocka_unit_test(a_body_gives_the_mounts_their_sizes),
         cmocka_unit_test(only_false_ends_replication),
     };

@@ -107,10 +107,11 @@ static int text_interpolate(void *arg, const char *text, const char **ret, bool 
 
 /* ---- volumes ---- */
 
-/* A named volume is made when it is first used, so its declaration has only these keys. */
+/* A named volume is made when it is first used, so its declaration has only these keys. An x-size that stands alone is
+ * an extension like any other, and makes the file a stack. */
 static size_t volume_keys_count(const struct tree *volume) {
-    return (size_t)(tree_find(volume, "x-keep") != NULL) + (tree_find(volume, "x-replicated") != NULL) +
-           (tree_find(volume, "x-size") != NULL);
+    bool replicated = tree_find(volume, "x-replicated") != NULL;
+    return (size_t)(tree_find(volume, "x-keep") != NULL) + replicated + (replicated && tree_find(volume, "x-size"));
 }
 
 static bool declares_volumes(const struct tree_item *item) {

@@ -31,9 +31,7 @@ struct replication stack_replication_of(struct stack_reader *r, const struct tre
                                         const struct scope *variables) {
     const struct tree_item *wanted = stack_find(volume, "x-replicated"), *size = stack_find(volume, "x-size");
     uint64_t bytes;
-    if (!wanted)
-        return size ? FAULT(size, "only a replicated volume has a size; add x-replicated: true")
-                    : (struct replication){0};
+    if (!wanted) return (struct replication){0};
     const char *word = text_of(r, wanted, variables), *conflict = conflict_of(r, volume);
     if (!word) return (struct replication){0};
     if (stack_is_among(word, NO)) return (struct replication){.value = conflict ? NULL : "false"};
@@ -68,8 +66,13 @@ void stack_replicas_step(struct stack_reader *r) {
         size_t entered = stack_enter(r, "volumes");
         (void)stack_enter(r, v->key);
         struct replication wanted = stack_replication_of(r, v, NULL);
-        if (wanted.fault && stack_find(v, "x-replicated") && stack_volume_place(r, v) == VOLUME_ON_STORAGE)
+        if (wanted.fault && stack_volume_place(r, v) == VOLUME_ON_STORAGE)
             wanted.fault = NULL; /* storage.c has reported it */
+        const struct tree_item *idle_size = stack_find(v, "x-replicated") ? NULL : stack_find(v, "x-size");
+        if (idle_size) {
+            (void)stack_enter(r, idle_size->key);
+            stack_note(r, idle_size, "this has no effect without x-replicated: true");
+        }
         const char *name = wanted.value ? stack_object_name(r, v, &external) : NULL;
         if (wanted.fault) {
             (void)stack_enter(r, wanted.item->key);
