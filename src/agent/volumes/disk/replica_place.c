@@ -25,6 +25,7 @@ void replica_key_make(const char *role_directory, const char *name, char ret[REP
 
 void replica_place_set(struct replica_place *ret, const char *work, const char *key) {
     uint64_t id = hash64_of(work, strlen(work)) * 31 + hash64_of(key, strlen(key));
+    *ret = (struct replica_place){0};
     (void)snprintf(ret->key, sizeof ret->key, "%.217s", key);
     (void)snprintf(ret->id, sizeof ret->id, "%016" PRIx64, id);
     (void)snprintf(ret->directory, sizeof ret->directory, REPLICAS_DIRECTORY "/%.217s", key);
