@@ -152,6 +152,15 @@ static void a_missing_controller_is_named_with_its_remedy(void **state) {
     assert_finds(0, "Delegate=yes");
 }
 
+static void a_host_on_which_drbd_can_hang_is_a_problem(void **state) {
+    (void)state;
+    survey.nodes[survey.count++] =
+        (struct surveyed){.name = "agent new", .metrics = "conclave_agent_replicas_may_hang 0\n"};
+    survey.nodes[survey.count++] =
+        (struct surveyed){.name = "agent old", .metrics = "conclave_agent_replicas_may_hang 1\n"};
+    assert_finds(1, "a replicated volume on agent old can hang");
+}
+
 static void odd_answers_are_harmless(void **state) {
     (void)state;
     survey.nodes[0].metrics = "process_max_fds nan\nconclave_clock_seconds \n7\nconclave_disk_free_bytes 1";
@@ -169,6 +178,7 @@ int main(void) {
         cmocka_unit_test_setup(a_disk_is_named_before_it_reaches_its_reserve, sound_cluster),
         cmocka_unit_test_setup(blocked_ports_are_named, sound_cluster),
         cmocka_unit_test_setup(a_missing_controller_is_named_with_its_remedy, sound_cluster),
+        cmocka_unit_test_setup(a_host_on_which_drbd_can_hang_is_a_problem, sound_cluster),
         cmocka_unit_test_setup(odd_answers_are_harmless, sound_cluster),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

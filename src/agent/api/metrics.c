@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/volumes/volumes.h"
 #include "base/clock.h"
 #include "base/process_usage.h"
 #include "wire/prometheus.h"
@@ -131,6 +132,8 @@ void metrics_write(const struct agent_api_options *o, struct buf *ret) {
     metrics_tls(ret, o->tls);
     metrics_dns(ret, o->dns);
     metrics_networks(ret, o->fabric);
+    put(ret, "replicas_may_hang", "gauge", "1 if it has a replicated volume, but not Linux 6.0 with ext4 or XFS",
+        volumes_may_hang(o->volumes));
     metrics_tasks(ret, o->engine);
     metrics_alarms(ret, engine_room(o->engine));
     metrics_controllers(ret, o->scope);

@@ -5,7 +5,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/magic.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <sys/statfs.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #include "agent/replicas/drbd_status.h"
@@ -51,4 +55,11 @@ uint64_t kernel_device_bytes(const char *device) {
     (void)text_file_read(AT_FDCWD, path, text, sizeof text);
     (void)number_parse(text, strcspn(text, "\n"), UINT64_MAX / SECTOR_BYTES, &sectors);
     return sectors * SECTOR_BYTES;
+}
+
+bool kernel_syncs_loop_writes(int fd) {
+    struct utsname kernel;
+    struct statfs fs;
+    return uname(&kernel) == 0 && strtoul(kernel.release, NULL, 10) >= 6 && fstatfs(fd, &fs) == 0 &&
+           (fs.f_type == EXT4_SUPER_MAGIC || fs.f_type == XFS_SUPER_MAGIC);
 }

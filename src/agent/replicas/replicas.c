@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "agent/common/tree.h"
+#include "agent/replicas/kernel.h"
 #include "agent/replicas/pulls.h"
 #include "agent/replicas/replicas_private.h"
 #include "base/log.h"
@@ -169,6 +170,10 @@ bool replicas_are_down(const struct replicas *r) {
     for (size_t i = 0; i < r->n; i++)
         if (replica_number(r->sides[i]->place.run)) return false;
     return true;
+}
+
+bool replicas_may_hang(const struct replicas *r) {
+    return r->n > 0 && !kernel_syncs_loop_writes(r->options.store->work_fd);
 }
 
 struct replicas *replicas_open(const struct replicas_options *options) {

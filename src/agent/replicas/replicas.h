@@ -53,6 +53,8 @@ void replicas_wake(struct replicas *r);
 /* The host shuts down. */
 void replicas_halt(struct replicas *r);
 bool replicas_are_down(const struct replicas *r);
+/* Returns whether the agent has a side whose flushes can hang (worker/backing.c). */
+bool replicas_may_hang(const struct replicas *r);
 
 struct replicas_list {
     struct replica_report_message messages[AGENT_REPLICAS_MAX];

@@ -66,6 +66,10 @@ bool volumes_halted(const struct volumes *v) {
     return replicas_are_down(v->replicas);
 }
 
+bool volumes_may_hang(const struct volumes *v) {
+    return replicas_may_hang(v->replicas);
+}
+
 /* ---- opening and closing ---- */
 
 static void on_tick(uv_timer_t *timer) {

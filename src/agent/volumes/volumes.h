@@ -62,6 +62,8 @@ int volumes_orders_take(struct volumes *v, const uint8_t *payload, size_t len, s
 /* The host shuts down. Each replicated volume is given up as soon as no task uses it. */
 void volumes_halt(struct volumes *v);
 bool volumes_halted(const struct volumes *v);
+/* Returns whether a replicated volume lies on a kernel or file system on which DRBD can hang. */
+bool volumes_may_hang(const struct volumes *v);
 
 /* Answers the agent that fetches a volume. The token of the leader's order is the only credential. */
 void volumes_stream_handle(struct volumes *v, const struct http_request *request);

@@ -248,11 +248,29 @@ static void cgroups_check(const struct survey *s, struct findings *f) {
                      s->count - s->masters);
 }
 
+static void replicas_check(const struct survey *s, struct findings *f) {
+    double may_hang;
+    for (size_t i = s->masters; i < s->count; i++)
+        if (metric(&s->nodes[i], "conclave_agent_replicas_may_hang", &may_hang) && may_hang > 0)
+            findings_add(f, VERDICT_PROBLEM, "run it on Linux 6.0 or later, with its work directory on ext4 or XFS",
+                         "a replicated volume on %s can hang until a reboot when its other side is lost",
+                         s->nodes[i].name);
+}
+
 const struct check doctor_checks[] = {
-    {"alarms", alarms_check},      {"clocks", clocks_check},        {"fsync", fsync_check},
-    {"failover", failover_check},  {"space", disk_check},           {"network", ports_check},
-    {"tunnel", doctor_encryption}, {"versions", doctor_versions},   {"limits", limits_check},
-    {"cgroups", cgroups_check},    {"public", doctor_public_ports}, {0},
+    {"alarms", alarms_check},
+    {"clocks", clocks_check},
+    {"fsync", fsync_check},
+    {"failover", failover_check},
+    {"space", disk_check},
+    {"network", ports_check},
+    {"tunnel", doctor_encryption},
+    {"versions", doctor_versions},
+    {"limits", limits_check},
+    {"cgroups", cgroups_check},
+    {"public", doctor_public_ports},
+    {"drbd", replicas_check},
+    {0},
 };
 
 int doctor_main(int argc, char **argv) {

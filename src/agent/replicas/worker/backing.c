@@ -6,13 +6,9 @@
 #include <inttypes.h>
 #include <linux/fs.h>
 #include <linux/loop.h>
-#include <linux/magic.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
-#include <sys/statfs.h>
-#include <sys/utsname.h>
 #include <unistd.h>
 
 #include "agent/common/crash_point.h"
@@ -108,15 +104,10 @@ static int loop_make(int file_fd, const char **ret_path, struct err *err) {
     return err_sys(err, errno, "setting a loop device up");
 }
 
-/* Returns whether each write of a loop device to the file will be on the disk when it completes. Before Linux 6.0,
- * direct I/O of a loop device ignored the attribute. */
+/* Returns whether each write of a loop device to the file will be on the disk when it completes. */
 static bool sync_attribute_set(int fd) {
-    struct utsname kernel;
-    struct statfs fs;
     int flags = 0;
-    if (uname(&kernel) != 0 || strtoul(kernel.release, NULL, 10) < 6 || fstatfs(fd, &fs) != 0 ||
-        (fs.f_type != EXT4_SUPER_MAGIC && fs.f_type != XFS_SUPER_MAGIC) || ioctl(fd, FS_IOC_GETFLAGS, &flags) != 0)
-        return false;
+    if (!kernel_syncs_loop_writes(fd) || ioctl(fd, FS_IOC_GETFLAGS, &flags) != 0) return false;
     flags |= FS_SYNC_FL;
     return ioctl(fd, FS_IOC_SETFLAGS, &flags) == 0 && ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 && flags & FS_SYNC_FL;
 }
