@@ -127,8 +127,15 @@ class Node:
         return self.process is not None and self.process.poll() is None
 
     def kill(self, sig: int = signal.SIGKILL) -> None:
+        """SIGSTOP has taken effect on return. Until one thread gets to handle it, the others go on answering."""
         if self.alive():
             self.process.send_signal(sig)
+        if sig == signal.SIGSTOP:
+            wait_until(f"{self.name} has stopped", 60, lambda: not self.alive() or self._stopped(), pause=0.001)
+
+    def _stopped(self) -> bool:
+        threads = pathlib.Path(f"/proc/{self.process.pid}/task").iterdir()
+        return any((thread / "stat").read_text(errors="replace").rpartition(") ")[2][0] in "Tt" for thread in threads)
 
     def reap(self, seconds: float = 10) -> int:
         return self.process.wait(timeout=seconds)
