@@ -112,6 +112,21 @@ static void a_size_alone_is_an_extension_as_in_every_release(void **state) {
     assert_string_equal(stack.notes.first->text, "volumes.rows.x-size: this has no effect without x-replicated: true");
 }
 
+static void a_key_in_the_wrong_place_is_told_where_it_belongs(void **state) {
+    (void)state;
+    static const char *const cases[][2] = {
+        {"services: {db: {image: i, x-replicated: true}}", "top-level volumes"},
+        {"services: {db: {image: i, volumes: [{type: volume, source: r, target: /r, x-size: 1G}]}}\nvolumes: {r: }",
+         "top-level volumes"},
+        {"services: {db: {image: i, deploy: {x-exclusive: true}}}", "the service itself"},
+        {DB " rows: {x-exclusive: true}", "the service itself"}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        assert_int_equal(yaml_read(STACK_MODE_STACK, cases[i][0]), 0);
+        if (!stack.notes.first || !strstr(stack.notes.first->text, cases[i][1]))
+            fail_msg("no note for %s", cases[i][0]);
+    }
+}
+
 static void a_body_gives_the_mounts_their_sizes(void **state) {
     (void)state;
     static const char *const refused[][2] = {{"a", "must be VOLUME:SIZE"},     {"a:true", "must be VOLUME:SIZE"},
@@ -156,6 +171,7 @@ int main(void) {
         cmocka_unit_test(sizes_are_dockers_and_are_rounded_up),
         cmocka_unit_test(mistakes_name_the_key_and_the_way_out),
         cmocka_unit_test(a_size_alone_is_an_extension_as_in_every_release),
+        cmocka_unit_test(a_key_in_the_wrong_place_is_told_where_it_belongs),
         cmocka_unit_test(a_body_gives_the_mounts_their_sizes),
         cmocka_unit_test(only_false_ends_replication),
     };

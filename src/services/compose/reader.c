@@ -169,6 +169,12 @@ void stack_option(struct stack_reader *r, const struct tree_item *item, const ch
 
 /* ---- keys ---- */
 
+/* Returns where an extension belongs that is easily put in another place, or NULL. */
+static const char *place_of(const char *key) {
+    if (stack_is_among(key, "|x-replicated|x-size|x-keep|x-per-copy|")) return "an entry of the top-level volumes";
+    return stack_is_among(key, "|x-exclusive|x-exclusive-lease|") ? "the service itself" : NULL;
+}
+
 static void key_check(struct stack_reader *r, const struct stack_key *keys, const struct tree_item *item) {
     const char *meant = NULL;
     unsigned best = NEAREST_FAR;
@@ -180,7 +186,10 @@ static void key_check(struct stack_reader *r, const struct stack_key *keys, cons
     }
     size_t entered = stack_enter(r, item->key);
     if (!strncmp(item->key, "x-", 2)) {
-        if (meant && best <= 1) stack_note(r, item, "this key is ignored; did you mean %s?", meant);
+        if (place_of(item->key))
+            stack_note(r, item, "this key is ignored here; it belongs to %s", place_of(item->key));
+        else if (meant && best <= 1)
+            stack_note(r, item, "this key is ignored; did you mean %s?", meant);
     } else if (meant) {
         stack_mistake(r, item, "there is no such key; did you mean %s?", meant);
     } else {
