@@ -18,6 +18,7 @@
 
 #define DRAIN_LOOK_MS 500   /* between two looks */
 #define MOVE_LOOKS    6     /* looks without a move, and two more for each volume, after which no machine takes them */
+#define SIDE_LOOKS    60    /* more for secondaries, which leave only when their primaries serve again */
 #define LEADERLESS_MS 60000 /* that a check may fail for want of a leader */
 
 static const char *status_cell(const void *row, char ret[CELL_BYTES]) {
@@ -137,18 +138,20 @@ struct drain {
 /* Returns the exit status when the command is over, and -1 until then. */
 static int drain_judge(struct drain *d, const Conclave__Admin__Agent *a) {
     const struct volumes_left left = volumes_left_on(d->o, a->id, false);
-    bool moves = (a->move_volumes && left.count) || left.leaving, empty = a->running == 0 && !moves;
+    unsigned secondaries = a->move_volumes ? left.secondaries : 0, volumes = left.count + secondaries;
+    unsigned patience = MOVE_LOOKS + 2 * left.count + (secondaries ? SIDE_LOOKS : 0);
+    bool moves = (a->move_volumes && volumes) || left.leaving, empty = a->running == 0 && !moves;
     d->idle = a->running == a->n_staying && !a->has_evict_in_ms && !left.moving ? d->idle + 1 : 0;
-    bool stuck = !empty && d->idle > (moves ? MOVE_LOOKS + 2 * left.count : 0), over = !d->wait || empty || stuck;
+    bool stuck = !empty && d->idle > (moves ? patience : 0), over = !d->wait || empty || stuck;
     if (d->o->output != OUTPUT_TABLE && over) print_row(&a->base);
     uint32_t waits = 0;
     for (size_t i = 0; i < a->n_waits; i++)
         waits = crc32c(waits, a->waits[i], strlen(a->waits[i]));
-    bool news = d->told != a->running || d->told_waits != waits || (a->running == 0 && d->told_volumes && !left.count);
-    if (d->o->output == OUTPUT_TABLE && news) drain_tell(a, left.count > 0);
+    bool news = d->told != a->running || d->told_waits != waits || (a->running == 0 && d->told_volumes && !volumes);
+    if (d->o->output == OUTPUT_TABLE && news) drain_tell(a, volumes > 0);
     d->told_waits = waits;
     d->told = a->running;
-    d->told_volumes = left.count > 0;
+    d->told_volumes = volumes > 0;
     if (!over) return -1;
     (void)volumes_left_on(d->o, a->id, true);
     if (!d->wait || !stuck) return 0;

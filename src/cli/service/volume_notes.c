@@ -71,13 +71,12 @@ struct volumes_left volumes_left_on(const struct options *o, const char *agent_i
     VolumeList *list = NULL;
     arena_init(&c.arena, CLIENT_ANSWER_MAX);
     int rc = volumes_get(&c, &(struct volume_query){.machine = agent_id, .any_side = true}, &c.arena, &list);
-    unsigned secondaries = 0;
     for (size_t i = 0; rc == 0 && i < list->n_volumes; i++) {
         const VolumeRow *v = list->volumes[i];
         char what[400];
         if (!v->current) continue;
         if (v->replication && (!v->agent_id || strcmp(v->agent_id, agent_id) != 0)) {
-            if (report && secondaries++ < NOTES_MAX)
+            if (left.secondaries++ < NOTES_MAX && report)
                 note_print(v, "has its secondary on the drained machine, and cannot fail over while that is away");
             continue;
         }

@@ -10,14 +10,14 @@ void volumes_report_kept(struct service_client *c, const ServiceRow *service);
 /* Says which volumes lie on an agent that is given up. */
 void volumes_report_stranded(const struct options *o, const char *agent_id);
 
-struct volumes_left { /* of an agent that is being drained */
-    unsigned count;   /* that are still there */
-    unsigned paths;   /* of those, the host paths, which no command moves */
-    unsigned leaving; /* and the replicated ones that should change their roles by themselves */
-    bool moving;      /* one of them is on its way */
+struct volumes_left {     /* of an agent that is being drained */
+    unsigned count;       /* that are still there */
+    unsigned paths;       /* of those, the host paths, which no command moves */
+    unsigned leaving;     /* and the replicated ones that should change their roles by themselves */
+    unsigned secondaries; /* that lie there; `count` leaves them out */
+    bool moving;          /* one of them is on its way */
 };
-/* With `report` it prints each of them, and what is known of why it has not moved. The secondaries that lie there are
- * not counted, but reported. */
+/* With `report` it prints each of them, and what is known of why it has not moved. */
 struct volumes_left volumes_left_on(const struct options *o, const char *agent_id, bool report);
 
 /* Refuses a service that would begin to write beside one that its file has had, as after a change of its name. */
