@@ -39,6 +39,14 @@ def test_a_volume_keeps_its_files_through_every_change(tmp_path):
         assert 40 < size_mb() <= 64
         step("replicated")
 
+        keeper.run("head -c 64M /dev/zero >ballast || :")
+        until("the alarm of a full volume", lambda: "VOLUME_FULL" in site.conclave("status").stdout, pause=2)
+        keeper.run("rm ballast")
+        keeper.up("{x-replicated: true, x-size: 20G}")
+        until("the alarm of a size beyond the disks", lambda: "too little free" in site.conclave("status").stdout, pause=2)
+        assert volume(site, VOLUME)["replication"]["size"] == 64 << 20
+        step("refused to grow")
+
         keeper.up("{x-replicated: true, x-size: 128M}")
         until("the file system has grown", lambda: 100 < size_mb() <= 128, pause=2)
         primary, secondary = sides(site, VOLUME)
@@ -53,7 +61,7 @@ def test_a_volume_keeps_its_files_through_every_change(tmp_path):
         saved = files
         with tarfile.open(archive) as tar:
             [text] = [member for member in tar if member.name.endswith("inner/text")]
-            assert tar.extractfile(text).read() == b"first\nreplicated\ngrown\n"
+            assert tar.extractfile(text).read() == b"first\nreplicated\nrefused to grow\ngrown\n"
         step("saved")
 
         site.do("volume", "move", VOLUME, secondary.name)
@@ -67,6 +75,14 @@ def test_a_volume_keeps_its_files_through_every_change(tmp_path):
         [spare] = set(site.machines) - {primary, secondary}
         nothing_remains([spare])
         step("moved to a third machine")
+
+        site.do("agent", "drain", primary.name, "--wait", "--move-volumes")
+        row = volume(site, VOLUME)
+        assert (row["machine"], row["replication"]["secondary"]) == (secondary.name, spare.name)
+        site.do("agent", "undrain", primary.name)
+        primary, secondary, spare = *sides(site, VOLUME), primary
+        nothing_remains([spare])
+        step("drained")
 
         secondary.power_off()
         until("the secondary is stale", lambda: not volume(site, VOLUME)["replication"]["current"])

@@ -277,7 +277,7 @@ static void a_failover_and_a_stale_side_have_their_causes(void **unused) {
     assert_has(reason_if("stale", true), "30900-30999/tcp");
     assert_has(alarms(), "alarm VOLUME_ONE_COPY\nis stale");
     (void)STEP(PROGRESS, .why = (char *)"the disk is full");
-    assert_has(row()->reason, "/tcp. An agent reports: the disk is full.");
+    assert_has(row()->reason, "!/tcp\nAn agent reports: the disk is full.");
     cut_off(first);
     assert_has(row()->reason, "After 10 minutes");
     rig_run(&rig, 5000);
@@ -353,6 +353,41 @@ static void machines_without_drbd_are_told_what_to_install(void **unused) {
     assert_has(reason_if("single", true), "No other machine can have one: %s needs drbd-utils", agent(2)->hostname);
 }
 
+static void an_older_volume_that_blocks_a_secondary_is_named_with_its_removal(void **unused) {
+    (void)unused;
+    (void)healthy_start(REPLICATED);
+    const struct volume *old = rows();
+    const char *first = agent(primary())->hostname;
+    assert_int_equal(RIG_DO(&rig, service_stop, .name = (char *)"db"), OUTCOME_OK);
+    rig_run(&rig, 20000);
+    assert_int_equal(RIG_DO(&rig, volume_abandon, .volume = old->number), OUTCOME_OK);
+    put(REPLICATED);
+    const struct volume *fresh = family_after(state_family(rig.w.state, "*", "rows"), NULL);
+    if (fresh == old) fresh = family_after(state_family(rig.w.state, "*", "rows"), old);
+    (void)STEP_OF(fresh, TURNED, );
+    assert_has(listed_on(volume_agent(rig.w.state, fresh)->number)->volumes[0]->reason,
+               "conclave volume rm rows --machine %s deletes", first);
+}
+
+static void a_full_volume_and_one_that_cannot_grow_raise_alarms(void **unused) {
+    (void)unused;
+    (void)healthy_start(REPLICATED);
+    (void)STEP(PROGRESS, .has_bytes = true, .bytes = 900u << 20);
+    assert_string_equal(alarms(), "");
+    (void)STEP(PROGRESS, .has_bytes = true, .bytes = 930u << 20);
+    assert_has(alarms(), "alarm VOLUME_FULL");
+    assert_has(reason_if("current", true), "It is full, or nearly; raise its x-size");
+    put(DB(", x-replicated: 'rows:2G'"));
+    rig_run(&rig, 20000);
+    (void)STEP(PROGRESS, .why = (char *)"h1: no room");
+    assert_has(alarms(), "alarm VOLUME_FAULT\nrows has a fault on h1: no room");
+    assert_has(reason_if("current", true), "It grows to 2G as soon as");
+    (void)STEP(GROW, );
+    (void)STEP(PROGRESS, );
+    assert_string_equal(alarms(), "");
+    assert_int_equal(row()->replication->size, UINT64_C(2) << 30);
+}
+
 static void conversions_and_sizes_are_announced(void **unused) {
     (void)unused;
     put(DB(""));
@@ -369,6 +404,7 @@ static void conversions_and_sizes_are_announced(void **unused) {
     assert_true(!row()->replication && row()->trouble);
     assert_has(row()->reason, "stays plain: it is full");
     rig_run(&rig, 20000);
+    assert_string_equal(notes_of(DB(", x-replicated: 'rows:512M'")), ""); /* It has no size to keep yet. */
     current_make(rows());
     assert_string_equal(notes_of(REPLICATED), "");
     assert_has(notes_of(DB(", x-replicated: 'rows:512M'")), "keeps its size of 1G");
@@ -432,6 +468,8 @@ int main(void) {
         TEST(what_prevents_a_failover_is_named),
         TEST(a_drained_copy_leaves_with_its_volume),
         TEST(machines_without_drbd_are_told_what_to_install),
+        TEST(an_older_volume_that_blocks_a_secondary_is_named_with_its_removal),
+        TEST(a_full_volume_and_one_that_cannot_grow_raise_alarms),
         TEST(conversions_and_sizes_are_announced),
         TEST(the_limit_of_a_role_is_named),
         TEST(a_comparison_has_one_event_when_it_ends),

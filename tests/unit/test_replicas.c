@@ -19,7 +19,8 @@
 
 static struct rig rig;
 static uint32_t dead; /* an agent that nobody hears */
-static bool stalls;   /* no secondary catches up */
+static uint64_t rooms[AGENTS + 1];
+static bool stalls; /* no secondary catches up */
 
 static const struct agent *agent(uint32_t number) {
     return state_agent(rig.w.state, number);
@@ -64,7 +65,8 @@ static void report_make(const struct volume *v, const struct agent *on, struct r
 
 static struct agent_sides sides_of(void *ctx, const struct agent *on) {
     static struct replica_report reports[AGENTS + 1][4];
-    struct agent_sides ret = {.reported = true, .reports = reports[on->number], .address = on->number};
+    struct agent_sides ret = {
+        .reported = true, .reports = reports[on->number], .room = rooms[on->number], .address = on->number};
     (void)ctx;
     if (on->number == dead) return (struct agent_sides){.unheard_ms = REPLICA_UNHEARD_MS};
     for (const struct volume *v = NULL; (v = state_replicated_after(rig.w.state, v));)
@@ -110,6 +112,8 @@ static void capabilities_tell(uint64_t capabilities) {
 static int set_up(void **unused) {
     (void)unused;
     dead = stalls = false;
+    for (uint32_t n = 1; n <= AGENTS; n++)
+        rooms[n] = MEGABYTES(4096);
     rig_open(&rig, AGENTS, (struct make_amount){.cpus = 4, .mem = 4000});
     capabilities_tell(CAPABILITY_REPLICATES);
     return 0;
@@ -253,6 +257,37 @@ static void only_false_makes_it_plain_again_and_it_never_shrinks(void **unused) 
     assert_int_equal(state_volume_count(rig.w.state), 1);
 }
 
+static void it_grows_only_when_both_machines_have_room(void **unused) {
+    (void)unused;
+    serve(ROWS("64M"));
+    serve(ROWS("20G"));
+    assert_int_equal(volume("rows")->size, MEGABYTES(64));
+    assert_non_null(strstr(volume("rows")->trouble, "too little free space"));
+    kill_machine(primary_of("rows"));
+    assert_int_equal(copy()->state, TASK_RUNNING);
+    serve(ROWS("256M"));
+    assert_int_equal(volume("rows")->size, MEGABYTES(64)); /* Nobody knows the room of the dead machine. */
+    rooms[dead] = MEGABYTES(191);
+    dead = rig.silent = rig.dead = 0;
+    run(5000);
+    assert_int_equal(volume("rows")->size, MEGABYTES(64));
+    assert_non_null(strstr(volume("rows")->trouble, agent(secondary_of("rows"))->hostname));
+    rooms[secondary_of("rows")] = MEGABYTES(192);
+    run(1000);
+    assert_true(volume("rows")->size == MEGABYTES(256) && !volume("rows")->growth && !*volume("rows")->trouble);
+}
+
+static void the_secondary_goes_only_where_there_is_room(void **unused) {
+    (void)unused;
+    memset(rooms, 0, sizeof rooms);
+    serve(ROWS("1G"));
+    assert_int_equal(secondary_of("rows"), 0);
+    uint32_t roomy = primary_of("rows") == AGENTS ? AGENTS - 1 : AGENTS;
+    rooms[roomy] = MEGABYTES(1024);
+    run(1000);
+    assert_int_equal(secondary_of("rows"), roomy);
+}
+
 static void a_conversion_restarts_the_other_users(void **unused) {
     (void)unused;
     serve(SPEC("'rows:/rows'", ""));
@@ -332,6 +367,8 @@ int main(void) {
         RIGGED(the_copy_runs_on_until_a_third_machine_has_the_files),
         RIGGED(only_false_makes_it_plain_again_and_it_never_shrinks),
         RIGGED(a_conversion_restarts_the_other_users),
+        RIGGED(it_grows_only_when_both_machines_have_room),
+        RIGGED(the_secondary_goes_only_where_there_is_room),
         RIGGED(the_limit_of_disk_counts_its_size),
         RIGGED(it_needs_drbd_unless_all_agents_share_a_kernel),
         RIGGED(with_encryption_both_sides_get_a_block_and_a_view),

@@ -10,8 +10,9 @@
 #include "base/clock.h"
 #include "base/log.h"
 
-#define PROBE_MS 3000
-#define LOAD_MS  60000
+#define PROBE_MS   3000
+#define LOAD_MS    60000
+#define ROOM_STEPS 64 /* The room is rounded down to fewer steps than these, so that it is seldom news. */
 
 static bool has_tools(void) {
     static const char *const tools[] = {"drbdsetup", "drbdmeta", "mkfs.ext4"};
@@ -31,6 +32,13 @@ static void on_loaded(void *ctx, bool succeeded, const char *line) {
     replicas_run(r);
 }
 
+static uint64_t room_rounded(uint64_t bytes) {
+    uint64_t step = UINT64_C(16) << 20;
+    while (bytes / step >= ROOM_STEPS)
+        step *= 2;
+    return bytes / step * step;
+}
+
 void capability_probe(struct replicas *r) {
     static const struct worker_job load = {.action = ACT_NOTHING};
     uint64_t now = clock_mono_ms();
@@ -40,7 +48,9 @@ void capability_probe(struct replicas *r) {
     const char *status = equipped ? kernel_status() : "";
     if (!status) return;
     bool capable = drbd_status_is_known(status);
-    r->changed |= capable != r->capable;
+    uint64_t room = capable ? room_rounded(kernel_room(r->options.store->work_fd)) : 0;
+    r->changed |= capable != r->capable || room != r->room;
+    r->room = room;
     r->capable = capable;
     if (capable || !equipped || r->loader || now < r->load_ms) return;
     r->load_ms = now + LOAD_MS;

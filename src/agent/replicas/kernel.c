@@ -17,6 +17,7 @@
 #include "base/text_file.h"
 
 #define SECTOR_BYTES 512
+#define SPARED_BYTES (UINT64_C(128) << 20) /* An agent takes no tasks with half of this (task/room.h). */
 
 const char *kernel_status(void) {
     static char text[DRBD_STATUS_BYTES];
@@ -55,6 +56,12 @@ uint64_t kernel_device_bytes(const char *device) {
     (void)text_file_read(AT_FDCWD, path, text, sizeof text);
     (void)number_parse(text, strcspn(text, "\n"), UINT64_MAX / SECTOR_BYTES, &sectors);
     return sectors * SECTOR_BYTES;
+}
+
+uint64_t kernel_room(int fd) {
+    struct statfs fs;
+    uint64_t bytes = fstatfs(fd, &fs) == 0 ? (uint64_t)fs.f_bavail * (uint64_t)fs.f_frsize : 0;
+    return bytes > SPARED_BYTES ? bytes - SPARED_BYTES : 0;
 }
 
 bool kernel_syncs_loop_writes(int fd) {

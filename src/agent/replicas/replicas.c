@@ -219,6 +219,8 @@ void replicas_describe(const struct replicas *r, struct replicas_list *room, Con
                          : r->capable             ? CONCLAVE__LINK__CAPABILITY__REPLICATES
                                                   : 0;
     list->has_capabilities = 1;
+    list->has_room = r->capable;
+    list->room = r->room;
     list->replicas = room->reports;
     for (size_t i = 0; i < r->n; i++)
         room->reports[list->n_replicas++] = replica_report_write(&r->sides[i]->report, &room->messages[i]);

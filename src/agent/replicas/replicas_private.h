@@ -52,6 +52,7 @@ struct replicas {
     bool changed, halts, closing;
 
     bool capable;
+    uint64_t room;                 /* as it is told to the leader */
     struct worker_process *loader; /* of the modules */
     uint64_t probe_ms, load_ms;    /* when each is due */
     bool load_failed;

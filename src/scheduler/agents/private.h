@@ -88,6 +88,7 @@ struct link_replicas { /* of replicas.c: the sides in its last VOLUMES frame */
     struct replica_report *reports;
     size_t count;
     uint64_t changed_ms; /* listening time */
+    uint64_t room;
 };
 
 struct agents_replicas { /* of replicas.c, for one term */

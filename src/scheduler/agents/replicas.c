@@ -57,6 +57,7 @@ static struct agent_sides sides_of(void *ctx, const struct agent *agent) {
                                 .steady_ms = a->listening.now_ms - l->replicas.changed_ms,
                                 .reports = l->replicas.reports,
                                 .count = l->replicas.count,
+                                .room = l->replicas.room,
                                 .address = address_of(a->lead->state, agent, l)};
 }
 
@@ -190,7 +191,7 @@ bool agents_replicas_take(struct agents *a, struct agent_link *l, const Conclave
     for (size_t i = 0; !own->taken && i < count; i++)
         stranger_log(a->lead->state, l, &reports[i].view);
     free(own->reports);
-    *own = (struct link_replicas){true, reports, count, changed ? a->listening.now_ms : own->changed_ms};
+    *own = (struct link_replicas){true, reports, count, changed ? a->listening.now_ms : own->changed_ms, list->room};
     l->capabilities = (l->capabilities & ~told) | (list->capabilities & told);
     for (size_t i = 0; changed && i < count; i++)
         peer_wake(a, l, &reports[i].view);

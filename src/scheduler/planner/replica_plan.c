@@ -192,10 +192,12 @@ static bool may_stand_by(const struct look *l, const struct agent *agent) {
 /* Lower is better, and UINT32_MAX is impossible: another zone, then room, then few sides. */
 static uint32_t candidate_cost(const struct look *l, const struct agent *agent) {
     if (!may_stand_by(l, agent) || agent_drains(agent) || agent->vacating || agent->shutdown_wall_ms) return UINT32_MAX;
+    const struct side_seen side = side_find(l->scene, l->v, agent);
+    if (!side.any && side.all.room < l->v->size) return UINT32_MAX;
     enum misfit misfit = placement_of_standby(l->state, l->v, agent, NULL).misfit;
     if (misfit != MISFIT_NONE && misfit != MISFIT_FULL) return UINT32_MAX;
     uint32_t same_zone = !strcmp(agent->zone, l->primary.agent->zone), full = misfit == MISFIT_FULL;
-    return (2 * same_zone + full) * AGENT_REPLICAS_MAX + (uint32_t)l->scene->sides_of(l->scene->ctx, agent).count;
+    return (2 * same_zone + full) * AGENT_REPLICAS_MAX + (uint32_t)side.all.count;
 }
 
 static const struct agent *candidate_find(const struct look *l, uint32_t *cursor) {
@@ -268,13 +270,35 @@ static bool hand_over_plan(const struct look *l, struct replica_plan *ret) {
     return ret->hands_over;
 }
 
+/* ---- growing ---- */
+
+static bool lacks_room(const struct look *l, const struct side_seen *side) {
+    return side->any && side->all.room < l->v->growth;
+}
+
+static bool can_grow(const struct look *l, const struct side_seen *side) {
+    return side->now && side->now->disk > DISK_NONE && !lacks_room(l, side);
+}
+
+/* A size cannot be taken back, so the log gets none that a machine could not hold. */
+static bool growth_plan(const struct look *l, struct replica_plan *ret) {
+    return l->v->growth && can_grow(l, &l->primary) && (!uuid_is_set(l->v->secondary) || can_grow(l, &l->secondary)) &&
+           plan(l, REPLICA_STEP(GROW), NULL, ret);
+}
+
 /* ---- what people are shown ---- */
 
+static const char *trouble_of(const struct look *l, const struct side_seen *side) {
+    if (side->any && *side->any->error) return side->any->error;
+    return lacks_room(l, side) ? "its disk has too little free space for the new x-size; make room, or lower that"
+                               : NULL;
+}
+
 static void trouble_say(const struct look *l, char ret[VOLUME_FAILURE_MAX + 1]) {
-    const struct side_seen *side = l->primary.any && *l->primary.any->error ? &l->primary : &l->secondary;
+    const struct side_seen *side = trouble_of(l, &l->primary) ? &l->primary : &l->secondary;
+    const char *trouble = trouble_of(l, side);
     ret[0] = '\0';
-    if (side->any && *side->any->error)
-        (void)snprintf(ret, VOLUME_FAILURE_MAX + 1, "%.64s: %s", side->agent->hostname, side->any->error);
+    if (trouble) (void)snprintf(ret, VOLUME_FAILURE_MAX + 1, "%.64s: %s", side->agent->hostname, trouble);
 }
 
 static bool differs_by(uint64_t a, uint64_t b, uint64_t least) {
@@ -306,7 +330,7 @@ bool replica_plan_routine(const struct replica_scene *scene, const struct volume
                           struct replica_plan *ret) {
     const struct look l = look_at(scene, volume);
     if (!is_tended(volume) || volume->unconfirmed) return false;
-    return secondary_plan(&l, cursor, ret) || hand_over_plan(&l, ret) || progress_plan(&l, ret);
+    return secondary_plan(&l, cursor, ret) || hand_over_plan(&l, ret) || growth_plan(&l, ret) || progress_plan(&l, ret);
 }
 
 /* ---- orders ---- */

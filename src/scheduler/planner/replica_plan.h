@@ -13,6 +13,7 @@ struct agent_sides {     /* what the leader knows of one agent */
     uint64_t steady_ms;  /* since its list has last changed */
     const struct replica_report *reports;
     size_t count;
+    uint64_t room;    /* bytes of its disk that sides may still take */
     uint32_t address; /* by which other agents reach it; 0: none is known */
 };
 

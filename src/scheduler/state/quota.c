@@ -181,7 +181,7 @@ void quota_replicated_note(struct state *state, const struct volume *volume, int
     struct role *r = volume->size && state->quota_roles ? nearest_find(state, volume->role) : NULL;
     for (; r; r = role_get(state, r->above)) {
         if (!r->quota) continue;
-        r->quota->replicated_bytes += by > 0 ? volume->size : -volume->size;
+        r->quota->replicated_bytes += by > 0 ? volume_size_wanted(volume) : -volume_size_wanted(volume);
         (void)bits_add(&state->restocking, r->number);
     }
 }
@@ -260,7 +260,7 @@ const char *quota_sums_fault(const struct state *state, const struct role *role)
         return "its quota is not that of its record";
     for (const struct volume *v = NULL; (v = state_volume_next(state, v ? v->number : 0));) {
         volumes += role_within(v->role, role->name);
-        bytes += role_within(v->role, role->name) ? v->size : 0;
+        bytes += role_within(v->role, role->name) ? volume_size_wanted(v) : 0;
     }
     if (bytes != role->quota->replicated_bytes) return "the size of its replicated volumes";
     return volumes == role->quota->volumes ? NULL : "its number of volumes";

@@ -435,7 +435,8 @@
     X(553, trouble, TEXT) /* what one of its agents cannot do */                                                       \
     X(554, verify, U64)   /* index of the last VERIFY, and of the last one that has ended */                           \
     X(555, verified, U64)                                                                                              \
-    X(556, differing, U64)
+    X(556, differing, U64)                                                                                             \
+    X(557, growth, U64) /* bytes that x-size asks for beyond `size`, and that its machines have not had room for yet */
 
 #define CLAIM_RECORD(X)                                                                                                \
     X(1, number, U64)                                                                                                  \

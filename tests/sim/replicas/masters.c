@@ -116,6 +116,7 @@ static struct agent_sides sides_of(void *ctx, const struct agent *agent) {
                                 .steady_ms = model.now_ms - h->changed_ms,
                                 .reports = &h->seen,
                                 .count = h->has_report,
+                                .room = REPLICA_BYTES_MOST,
                                 .address = h->index + 1};
 }
 

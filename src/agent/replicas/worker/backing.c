@@ -71,16 +71,23 @@ static uint64_t bytes_for(const struct worker *w, const char *name) {
                                                                   : blocks * BLOCK_BYTES;
 }
 
-/* Opens the file, and grows it to its size. Returns the descriptor or an error. */
-static int file_open(const struct worker *w, int dir_fd, const char *name, int flags, struct err *err) {
+static int file_open(int dir_fd, const char *name, int flags, struct err *err) {
+    int fd = openat(dir_fd, name, O_RDWR | O_CLOEXEC | flags, 0600);
+    return fd < 0 ? err_sys(err, errno, "opening its %s", name) : fd;
+}
+
+/* An attempt that cannot succeed is not made, because it would fill the agent's disk for a moment. */
+static int file_grow(const struct worker *w, int fd, const char *name, struct err *err) {
     struct stat st;
     off_t bytes = (off_t)bytes_for(w, name);
-    int fd = openat(dir_fd, name, O_RDWR | O_CLOEXEC | flags, 0600);
-    if (fd < 0 || fstat(fd, &st) != 0) return err_sys(err, errno, "opening its %s", name);
-    if (st.st_size >= bytes) return fd;
+    if (fstat(fd, &st) != 0) return err_sys(err, errno, "looking at its %s", name);
+    if (st.st_size >= bytes) return 0;
+    if ((uint64_t)(bytes - st.st_size) > kernel_room(fd))
+        return err_set(err, ERR_LIMIT, "the agent's disk has too little free space for an x-size of %" PRIu64 "M",
+                       w->job.note.order.view.size / MEBIBYTE);
     int rc = CRASH_POINT("replica", fallocate(fd, 0, st.st_size, bytes - st.st_size));
     if (rc && errno == EOPNOTSUPP) rc = CRASH_POINT("replica", ftruncate(fd, bytes));
-    if (rc == 0 && CRASH_POINT("replica", fsync(fd)) == 0) return fd;
+    if (rc == 0 && CRASH_POINT("replica", fsync(fd)) == 0) return 0;
     rc = err_sys(err, errno, "reserving %" PRIu64 " MiB on the agent's disk", (uint64_t)bytes / MEBIBYTE);
     (void)!CRASH_POINT("replica", ftruncate(fd, st.st_size)); /* A failed attempt keeps what it has got. */
     return rc;
@@ -121,11 +128,13 @@ static int write_cache_set(const struct worker *w, int image_fd, struct err *err
     return err_sys(err, errno, "writing %s", path);
 }
 
+/* A file that exists is attached as it is, so that its data stay in reach when there is no room to grow. */
 static int loop_open(const struct worker *w, int dir_fd, const char *name, int flags, const char **ret_path,
                      struct err *err) {
-    int fd = file_open(w, dir_fd, name, flags, err);
+    int fd = file_open(dir_fd, name, flags, err);
     if (fd < 0) return fd;
-    int rc = strncmp(name, REPLICA_IMAGE, strlen(REPLICA_IMAGE)) == 0 ? write_cache_set(w, fd, err) : 0;
+    int rc = flags & O_CREAT ? file_grow(w, fd, name, err) : 0;
+    if (rc == 0 && strncmp(name, REPLICA_IMAGE, strlen(REPLICA_IMAGE)) == 0) rc = write_cache_set(w, fd, err);
     return rc ? rc : loop_make(fd, ret_path, err);
 }
 
@@ -183,8 +192,9 @@ int backing_open(const struct worker *w, const char **ret_image, const char **re
 static int loop_grow(const struct worker *w, int dir_fd, const char *name, struct err *err) {
     char loop[32];
     if (!kernel_loop_find(w->number, name, loop)) return err_set(err, ERR_NOT_FOUND, "its %s is not attached", name);
-    int fd = file_open(w, dir_fd, name, 0, err);
-    if (fd < 0) return fd;
+    int fd = file_open(dir_fd, name, 0, err);
+    int rc = fd < 0 ? fd : file_grow(w, fd, name, err);
+    if (rc) return rc;
     fd = open(text_of("/dev/%s", loop), O_RDONLY | O_CLOEXEC);
     return fd >= 0 && ioctl(fd, LOOP_SET_CAPACITY, 0UL) == 0 ? 0 : err_sys(err, errno, "growing %s", loop);
 }

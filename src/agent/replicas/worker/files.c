@@ -145,11 +145,14 @@ int files_grow(struct worker *w, struct err *err) {
     return ioctl(fd, EXT4_RESIZE, &blocks) == 0 ? file_system_sync(fd, err) : err_sys(err, errno, "ext4 refuses");
 }
 
+/* What cannot be written counts as used, so a volume that is full shows its whole size. */
 int files_measure(struct worker *w, struct err *err) {
     struct statvfs st;
     int fd = root_open(w, err);
     if (fd < 0) return fd;
     if (fstatvfs(fd, &st) != 0) return err_sys(err, errno, "asking its file system");
-    (void)dprintf(STDERR_FILENO, "%" PRIu64 "\n", (uint64_t)(st.f_blocks - st.f_bfree) * st.f_frsize);
+    uint64_t available = st.f_favail ? (uint64_t)st.f_bavail * st.f_frsize : 0;
+    uint64_t size = kernel_device_bytes(text_of("drbd%s", w->minor));
+    (void)dprintf(STDERR_FILENO, "%" PRIu64 "\n", size > available ? size - available : 0);
     return 0;
 }

@@ -59,12 +59,14 @@ static void change_note(const struct replica_request *w, const struct spec_mount
         NOTE("the volume %.60s becomes replicated: its users are stopped while its files are copied into a new device "
              "of %s on %.64s",
              v->name, wanted, volume_machine(w->state, v));
+    else if (!volume_on_device(v))
+        return;
     else if (v->size > mount->replicated_bytes)
         NOTE("the volume %.60s keeps its size of %s, because a volume never shrinks", v->name,
              replica_size_text(v->size, size));
     else if (v->size < mount->replicated_bytes)
-        NOTE("the volume %.60s grows from %s to %s, which cannot be undone", v->name, replica_size_text(v->size, size),
-             wanted);
+        NOTE("the volume %.60s grows from %s to %s if both of its machines have room, and that cannot be undone",
+             v->name, replica_size_text(v->size, size), wanted);
 }
 
 static bool is_plain_companion(const struct replica_request *w, const struct spec_mount *mount) {
@@ -158,13 +160,19 @@ static void one_copy_alarm(const struct state *state, const struct volume *v, st
 }
 
 void replicated_volume_alarms(const struct state *state, struct alarms *ret) {
-    unsigned waiting = 0, alone[2] = {0}; /* Warnings must not take the places of alarms. */
+    unsigned waiting = 0, faulty = 0, full = 0, alone[2] = {0}; /* Warnings must not take the places of alarms. */
     for (const struct volume *v = NULL; (v = state_replicated_after(state, v));) {
         if (v->phase > VOLUME_MOVING) continue;
         if (v->unconfirmed || v->waits) {
             if (waiting++ < LISTED_MAX) waiting_alarm(state, v, ret);
         } else if (!v->secondary_current && v->stage != STAGE_EMPTYING) {
             if (alone[is_catching_up(state, v)]++ < LISTED_MAX) one_copy_alarm(state, v, ret);
+        } else if (*v->trouble && faulty++ < LISTED_MAX) {
+            alarms_add(ret, "VOLUME_FAULT", 0, "conclave volume show has the whole report",
+                       "the volume %.40s has a fault on %.150s", v->name, v->trouble);
         }
+        if (volume_is_nearly_full(v) && full++ < LISTED_MAX)
+            alarms_add(ret, "VOLUME_FULL", 0, "raise its x-size, or delete files",
+                       "the volume %.60s is full, or nearly", v->name);
     }
 }

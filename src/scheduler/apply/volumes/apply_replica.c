@@ -25,7 +25,7 @@ static void stale_set(const struct apply *a, struct volume *v) {
 
 static void plain_set(struct apply *a, struct volume *v) {
     stale_set(a, v);
-    volume_stage_set(a->state, v, STAGE_PLAIN, 0);
+    volume_stage_set(a->state, v, STAGE_PLAIN, 0, 0);
     memset(v->secondary, 0, sizeof v->secondary);
     v->stale_ms = v->chosen = v->restored = v->verify = v->verified = v->differing = v->synced_percent = 0;
     v->unconfirmed = v->syncing = false;
@@ -42,26 +42,28 @@ static bool is_wanted_replicated(const struct state *state, const struct volume 
     return false;
 }
 
-/* A conversion that is under way has changed nothing yet, so it can be called off. */
+/* A conversion that is under way has changed nothing yet, so it can be called off. So can a growth before its GROW. */
 void replication_follow(struct apply *a, const struct volume *found, const struct spec_mount *mount,
                         const struct task *task) {
     if (found->phase != VOLUME_KEPT || volume_broken(found) || found->unconfirmed) return;
     if (!uuid_is_set(found->home)) return; /* as a secondary, such an agent would stand for none */
     enum replica_stage stage = (enum replica_stage)found->stage;
-    uint64_t size = found->size;
+    uint64_t size = found->size, growth = found->growth;
     if (mount->replicated_bytes && agent_replicates(state_agent(a->state, task->agent))) {
         stage = volume_on_device(found) ? STAGE_READY : STAGE_FILLING;
-        if (mount->replicated_bytes > size) size = mount->replicated_bytes;
+        if (stage == STAGE_FILLING && mount->replicated_bytes > size) size = mount->replicated_bytes;
+        growth = mount->replicated_bytes > size ? mount->replicated_bytes - size : 0;
     } else if (mount->unreplicated && !is_wanted_replicated(a->state, found)) {
         stage = volume_on_device(found) ? STAGE_EMPTYING : STAGE_PLAIN;
+        growth = 0;
     }
-    if (stage == found->stage && size == found->size) return;
+    if (stage == found->stage && size == found->size && growth == found->growth) return;
     struct volume *v = epoch_raise(a, found);
     if (stage != v->stage) v->turned = task->number;
     if (stage == STAGE_PLAIN)
         plain_set(a, v);
     else
-        volume_stage_set(a->state, v, stage, size);
+        volume_stage_set(a->state, v, stage, size, growth);
 }
 
 static void turn_end(struct apply *a, struct volume *v, bool done, const char *why) {
@@ -72,7 +74,7 @@ static void turn_end(struct apply *a, struct volume *v, bool done, const char *w
         return;
     }
     if (v->stage == STAGE_FILLING) v->stale_ms = a->state->cluster_ms;
-    volume_stage_set(a->state, v, STAGE_READY, v->size);
+    volume_stage_set(a->state, v, STAGE_READY, v->size, 0);
     v->made = VOLUME_MARKED;
     v->found = 0;
 }
@@ -172,7 +174,7 @@ bool view_follow(struct apply *a, const Conclave__Log__ReplicaView *message) {
     struct volume *v = found ? volume_change(a->state, found) : volume_add_at(a, view.role, view.name, view.primary);
     if (!uuid_same(v->home, view.primary)) users_lose(a, v);
     volume_home_set(a->state, v, view.primary);
-    volume_stage_set(a->state, v, view.stage, view.size);
+    volume_stage_set(a->state, v, view.stage, view.size, 0);
     memcpy(v->mark, view.mark, sizeof v->mark);
     memcpy(v->secondary, view.secondary, sizeof v->secondary);
     v->generation = view.generation;
@@ -217,6 +219,7 @@ static bool step_is_possible(const struct volume *v, Conclave__Log__ReplicaStep_
     if (v->unconfirmed) return false;
     if (what == REPLICA_STEP(CURRENT)) return uuid_is_set(v->secondary);
     if (what == REPLICA_STEP(TRUST)) return v->waits;
+    if (what == REPLICA_STEP(GROW)) return v->growth > 0;
     if (what == REPLICA_STEP(TURNED) || what == REPLICA_STEP(UNTURNED)) return v->stage != STAGE_READY;
     return true;
 }
@@ -228,6 +231,7 @@ static void step_take(struct apply *a, const struct volume *found, const Conclav
     if (c->what == REPLICA_STEP(TRUST)) v->chosen = v->epoch;
     if (c->what == REPLICA_STEP(WAIT)) v->waits = true;
     if (c->what == REPLICA_STEP(PLAIN)) plain_set(a, v);
+    if (c->what == REPLICA_STEP(GROW)) volume_stage_set(a->state, v, STAGE_READY, volume_size_wanted(v), 0);
     if (c->what == REPLICA_STEP(TURNED) || c->what == REPLICA_STEP(UNTURNED))
         turn_end(a, v, c->what == REPLICA_STEP(TURNED), c->why ? c->why : "");
     if (c->what != REPLICA_STEP(CURRENT)) return;

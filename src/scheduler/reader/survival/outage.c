@@ -75,7 +75,7 @@ static void home_say(struct saying *s, const struct volume *v) {
     const struct agent *secondary = volume_secondary(s->state, v);
     if (!secondary) {
         WHY("The replicated volume %s has no secondary.", v->name);
-        REMEDY("Add a machine that has drbd-utils and fits the service; conclave volume ls says what is missing.");
+        REMEDY("conclave volume show says why no machine has one, and what to do.");
         return;
     }
     if (v->secondary_current && v->stage == STAGE_READY && !v->unconfirmed)

@@ -6,6 +6,7 @@
 #include "scheduler/reader/misfits.h"
 #include "scheduler/reader/volumes/volume_reasons.h"
 #include "scheduler/state/drain.h"
+#include "services/spec/spec_replicas.h"
 
 #define JUDGED_MAX 256 /* machines, for one volume without a secondary */
 #define NAMED_MAX  3
@@ -146,6 +147,8 @@ static void candidates_say(const struct state *state, const struct volume *v, st
     for (unsigned i = 0; i < count && i < NAMED_MAX; i++) {
         const struct placement why = candidate_of(state, v, named[i]);
         SAY("%s %.64s %s%.100s", i ? ";" : ":", named[i]->hostname, misfit_words(why.misfit, named[i]), why.what);
+        if (why.misfit == MISFIT_VOLUME || why.misfit == MISFIT_SECONDARY)
+            SAY(" (conclave volume rm %s --machine %.64s deletes that older volume)", v->name, named[i]->hostname);
     }
     if (count > NAMED_MAX) SAY("; and %u more cannot either", count - NAMED_MAX);
     SAY(".");
@@ -172,7 +175,9 @@ static bool alone_say(const struct state *state, const struct volume *v, struct 
         return false;
     } else {
         SAY("Its secondary on %.64s is stale, so %.64s has the only copy of its data. ", secondary, primary->hostname);
-        if (is_active(volume_secondary(state, v)))
+        if (*v->trouble && is_active(volume_secondary(state, v)))
+            SAY("It catches up once the fault is mended.");
+        else if (is_active(volume_secondary(state, v)))
             SAY("It catches up as soon as the two machines reach each other on the ports %d-%d/tcp.",
                 REPLICA_PORT_FIRST, REPLICA_PORT_FIRST + REPLICA_PORTS - 1);
         else
@@ -215,7 +220,12 @@ static bool sides_say(const struct state *state, const struct volume *v, struct 
 
 bool replica_say(const struct state *state, const struct volume *v, struct buf *ret) {
     size_t before = ret ? ret->len : 0;
-    bool trouble = sides_say(state, v, ret);
+    char size[REPLICA_SIZE_TEXT];
+    bool trouble = sides_say(state, v, ret), full = volume_is_nearly_full(v);
+    if (full) SAY("%sIt is full, or nearly; raise its x-size, or delete files.", ret->len > before ? " " : "");
+    if (v->growth)
+        SAY("%sIt grows to %s as soon as both machines have room for that.", ret->len > before ? " " : "",
+            replica_size_text(volume_size_wanted(v), size));
     if (*v->trouble) SAY("%sAn agent reports: %s.", ret->len > before ? " " : "", v->trouble);
-    return trouble || *v->trouble;
+    return trouble || full || *v->trouble;
 }

@@ -158,7 +158,7 @@ uint64_t version_replicated_growth(const struct state *state, const struct versi
         if (!mount->writes || !mount->replicated_bytes) continue;
         const struct volume *v = state_volume_at(state, service_role(state, state_service(state, version->service)),
                                                  mount->name, agent->uuid);
-        uint64_t size = v ? v->size : 0;
+        uint64_t size = v ? volume_size_wanted(v) : 0;
         if (mount->replicated_bytes > size) growth += mount->replicated_bytes - size;
     }
     return growth;

@@ -31,6 +31,14 @@ static inline bool volume_replicated(const struct volume *volume) {
 static inline bool volume_on_device(const struct volume *volume) {
     return volume->stage >= STAGE_READY;
 }
+/* The size that it has once it has grown. A role's limit counts this. */
+static inline uint64_t volume_size_wanted(const struct volume *volume) {
+    return volume->size + volume->growth;
+}
+/* Whether nine tenths of its device are in use. */
+static inline bool volume_is_nearly_full(const struct volume *volume) {
+    return volume->stage == STAGE_READY && volume->bytes >= volume->size / 10 * 9;
+}
 static inline bool agent_replicates(const struct agent *agent) {
     return (agent->capabilities & CAPABILITY_REPLICATES) != 0;
 }

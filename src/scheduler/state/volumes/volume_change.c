@@ -120,10 +120,12 @@ struct volume *volume_change(struct state *state, const struct volume *volume) {
     return tally_touch(state, RECORD_VOLUME, volume->number);
 }
 
-void volume_stage_set(struct state *state, struct volume *volume, enum replica_stage stage, uint64_t size) {
+void volume_stage_set(struct state *state, struct volume *volume, enum replica_stage stage, uint64_t size,
+                      uint64_t growth) {
     replicated_count(state, volume, -1);
     volume->stage = stage;
     volume->size = size;
+    volume->growth = growth;
     replicated_count(state, volume, 1);
 }
 

@@ -18,7 +18,8 @@ struct volume *volume_add(struct apply *a, const char *role, const char *name, c
 /* The same for an agent that the cluster need not know. */
 struct volume *volume_add_at(struct apply *a, const char *role, const char *name, const uint8_t home[16]);
 /* These two change a record that is touched. There is no other volume of that name at the new home. */
-void volume_stage_set(struct state *state, struct volume *volume, enum replica_stage stage, uint64_t size);
+void volume_stage_set(struct state *state, struct volume *volume, enum replica_stage stage, uint64_t size,
+                      uint64_t growth);
 void volume_home_set(struct state *state, struct volume *volume, const uint8_t home[16]);
 /* Returns the record, touched. Its phase changes only by volume_phase_set. */
 struct volume *volume_change(struct state *state, const struct volume *volume);

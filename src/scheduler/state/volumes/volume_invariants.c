@@ -17,10 +17,12 @@ static bool persistent_sound(const struct volume *v) {
 static bool replication_sound(const struct state *state, const struct volume *v) {
     if (strlen(v->trouble) > VOLUME_FAILURE_MAX || (v->epoch && state->config.level < REPLICAS_LEVEL)) return false;
     if (!volume_replicated(v))
-        return !v->size && !uuid_is_set(v->secondary) && !v->secondary_current && !v->waits && !v->unconfirmed;
+        return !v->size && !v->growth && !uuid_is_set(v->secondary) && !v->secondary_current && !v->waits &&
+               !v->unconfirmed;
     return v->stage <= STAGE_EMPTYING && v->size >= REPLICA_BYTES_LEAST && v->size <= REPLICA_BYTES_MOST &&
-           !volume_is_path(v) && !volume_persistent(v) && !uuid_same(v->secondary, v->home) &&
-           (!v->secondary_current || uuid_is_set(v->secondary)) && v->synced_percent <= 100;
+           v->growth <= REPLICA_BYTES_MOST - v->size && !volume_is_path(v) && !volume_persistent(v) &&
+           !uuid_same(v->secondary, v->home) && (!v->secondary_current || uuid_is_set(v->secondary)) &&
+           v->synced_percent <= 100;
 }
 
 static const char *volume_fault(const struct state *state, const struct volume *v) {
