@@ -186,12 +186,24 @@ class Hostile:
 
     def a_master_passes_on_64_files_and_beyond_8_at_4_mib_a_second_each(self):
         path = "/conclave/v1/files/download?task=big.1.1&path="
-        streams = [stream_open(self.leader.host, path + "large") for _ in range(8)]
+        streams = []
+
+        def open_eight() -> None:
+            """Each stream reads a little, because a master cuts one that takes nothing for 15 s."""
+            for _ in range(8):
+                streams.append(stream_open(self.leader.host, path + "large"))
+                streams[-1].setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 64 << 10)
+            for stream in streams:
+                with stream.makefile("rb") as file:
+                    equal(len(file.read(256 << 10)), 256 << 10, "bytes of a stream")
+
+        open_eight()
         begun = time.monotonic()
         equal(len(request(self.leader.host, "GET", path + "small", timeout=60)[2]), 8 << 20)
         print(f"a download ran at {8 / (time.monotonic() - begun):.2f} MiB/s")
         check(time.monotonic() - begun > 1.95, "8 MiB came faster than 4 MiB/s")
-        streams += [stream_open(self.leader.host, path + "large") for _ in range(56)]
+        while len(streams) < 64:
+            open_eight()
         equal(request(self.leader.host, "GET", path + "stdout", timeout=60)[0], 503)
         streams.pop().close()
         wait_until("a free place", 30, lambda: request(self.leader.host, "GET", path + "stdout")[0] == 200)
