@@ -119,7 +119,8 @@ static void a_key_in_the_wrong_place_is_told_where_it_belongs(void **state) {
         {"services: {db: {image: i, volumes: [{type: volume, source: r, target: /r, x-size: 1G}]}}\nvolumes: {r: }",
          "top-level volumes"},
         {"services: {db: {image: i, deploy: {x-exclusive: true}}}", "the service itself"},
-        {DB " rows: {x-exclusive: true}", "the service itself"}};
+        {DB " rows: {x-exclusive: true}", "the service itself"},
+        {DB " rows: {x-replication: true}", "did you mean x-replicated?"}};
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         assert_int_equal(yaml_read(STACK_MODE_STACK, cases[i][0]), 0);
         if (!stack.notes.first || !strstr(stack.notes.first->text, cases[i][1]))

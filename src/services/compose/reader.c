@@ -169,6 +169,8 @@ void stack_option(struct stack_reader *r, const struct tree_item *item, const ch
 
 /* ---- keys ---- */
 
+#define STEM_BYTES 8 /* Extensions that begin alike are taken for each other, as x-replicas for x-replicated. */
+
 /* Returns where an extension belongs that is easily put in another place, or NULL. */
 static const char *place_of(const char *key) {
     if (stack_is_among(key, "|x-replicated|x-size|x-keep|x-per-copy|")) return "an entry of the top-level volumes";
@@ -182,6 +184,9 @@ static void key_check(struct stack_reader *r, const struct stack_key *keys, cons
         if (!strcmp(key->name, item->key)) return;
         unsigned distance = nearest_distance(item->key, strlen(item->key), key->name, strlen(key->name));
         if (!strncmp(key->name, "x-", 2) && !strcmp(key->name + 2, item->key)) distance = 0;
+        if (!strncmp(item->key, "x-", 2) && strlen(key->name) >= STEM_BYTES &&
+            !strncmp(key->name, item->key, STEM_BYTES) && distance > 1)
+            distance = 1;
         if (distance < best) best = distance, meant = key->name;
     }
     size_t entered = stack_enter(r, item->key);
