@@ -13,6 +13,7 @@ from shop import IMAGES
 
 SERVICES = {f"shop-{name}" for name in ("proxy", "web", "worker", "db", "queue")}
 PATIENCE_S = 1200
+PAUSE_S = 3     # between orders and between looks; an emulated guest is quick only while it is idle
 
 
 class Customers:
@@ -34,14 +35,16 @@ class Customers:
         over = threading.Event()
 
         def run() -> None:
-            while not over.wait(1):
+            while not over.wait(PAUSE_S):
                 self.order(guest)
 
         thread = threading.Thread(target=run, daemon=True)
         thread.start()
-        yield
-        over.set()
-        thread.join()
+        try:
+            yield
+        finally:
+            over.set()
+            thread.join()
 
 
 def ready_copies(guest: Guest, service: str) -> list:
@@ -75,23 +78,29 @@ def lose_power(victim: Guest, guests: list, customers: Customers) -> set:
     assert outages.get(None, 0) is not None, "the masters outlive any one host"
     down = {name for name in SERVICES if outages.get(name, 0) is None}
 
-    def elsewhere() -> set:
-        return {name for name in SERVICES if any(one["host"] != victim.name for one in ready_copies(watcher, name))}
+    def runs_elsewhere(name: str) -> bool:
+        return any(one["host"] != victim.name for one in ready_copies(watcher, name))
 
-    assert SERVICES - elsewhere() <= set(outages), "a service that runs only there has no predicted outage"
+    only_there = {name for name in SERVICES if not runs_elsewhere(name)}
+    assert only_there <= set(outages), "a service that runs only there has no predicted outage"
     with customers.ordering(watcher):
         before = len(customers.acknowledged)
         watcher.wait_for(lambda: len(customers.acknowledged) > before + 2, "orders flow", PATIENCE_S)
         victim.cut_power()
         began = watcher.uptime()
-        watcher.wait_for(lambda: elsewhere() >= SERVICES - down, f"all but {down} runs elsewhere", PATIENCE_S)
-        print(f"{victim.name}: all but {down} is back after {watcher.uptime() - began:.0f} s; predicted {outages}")
+        for name in sorted(only_there - down, key=outages.get):
+            while not runs_elsewhere(name):
+                assert watcher.uptime() < began + PATIENCE_S, f"{name} is not back"
+                watcher.sleep(PAUSE_S)
+            print(f"{victim.name}: {name} is ready elsewhere after {watcher.uptime() - began:.0f} s;",
+                  f"its launch was predicted after {outages[name] / 1000:.0f} s")
         if down:
             watcher.sleep(max(0, began + 120 - watcher.uptime()))       # longer than any machine is waited for
-            assert not elsewhere() & down
+            assert not any(map(runs_elsewhere, down))
             assert not customers.order(watcher)
         else:
             watcher.wait_for(lambda: all(map(customers.order, others)), "the other hosts take orders", PATIENCE_S)
+    print(f"{victim.name}: down until its return: {sorted(down)}; {len(customers.acknowledged)} orders so far")
     victim.boot()
     return down
 

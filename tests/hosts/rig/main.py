@@ -81,7 +81,7 @@ def run_scenario(debian: int, scenario: str, options: argparse.Namespace, work: 
                "-p", "no:cacheprovider", f"--rootdir={HERE}", f"--basetemp={results.with_suffix('')}",
                f"--junit-xml={results}", f"--debian={debian}", f"--package={options.package}"]
     command += [f"--program={options.program}"] if options.program else []
-    command += ["-q", "-m", "short"] if options.short else ["-v", "--durations=3"]
+    command += ["-q", "-m", "short"] if options.short else ["-v", "--durations=3", "-rP"]
     command += ["-k", options.k] if options.k else []
     environment = {**os.environ, "CONCLAVE_BIN": str(options.program or work / "package/usr/bin/conclave")}
     log = LOGS / f"{debian}-{scenario}.log"

@@ -18,7 +18,7 @@ NEIGHBOUR = "10.0.0.254"
 SUITES = {12: "bookworm", 13: "trixie"}
 PACKAGES = """linux-image-amd64 systemd systemd-sysv udev kmod dbus dbus-user-session libpam-systemd tzdata
     ca-certificates procps iproute2 curl python3 busybox-static crun runc skopeo umoci containernetworking-plugins
-    iptables nftables libjansson4 default-jre-headless nodejs cloud-init drbd-utils""".split()
+    iptables nftables libjansson4 default-jre-headless nodejs cloud-init drbd-utils e2fsprogs""".split()
 # A guest has no mirror, so it has every library beforehand. On Debian 12 those of the second release are among them.
 LIBRARIES = {
     12: "libarchive13 libuv1 libraft2 liblz4-1 libprotobuf-c1 libyaml-0-2 libtre5".split(),
