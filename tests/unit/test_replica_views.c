@@ -274,7 +274,8 @@ static void a_failover_and_a_stale_side_have_their_causes(void **unused) {
                agent(first)->hostname, agent(second)->hostname);
     assert_has(STEP(ALONE, .why = (char *)"no link"), "volume_stale\non %s: no link", agent(first)->hostname);
     assert_string_equal(STEP(ALONE, ), "");
-    assert_has(reason_if("stale", true), "30900-30999/tcp");
+    assert_has(reason_if("stale", true), "cannot fail over, and is down whenever %s is\n30900-30999/tcp",
+               agent(second)->hostname);
     assert_has(alarms(), "alarm VOLUME_ONE_COPY\nis stale");
     (void)STEP(PROGRESS, .why = (char *)"the disk is full");
     assert_has(row()->reason, "!/tcp\nAn agent reports: the disk is full.");
@@ -344,8 +345,8 @@ static void machines_without_drbd_are_told_what_to_install(void **unused) {
     put(REPLICATED);
     assert_has(why(), "too old to replicate a volume");
     all_have(RECENT);
-    assert_has(notes_of(REPLICATED), "no copy starts: install drbd-utils");
-    assert_has(why(), "need drbd-utils and the kernel's module drbd to replicate a volume\n!too old");
+    assert_has(notes_of(REPLICATED), "no copy starts: install drbd-utils and e2fsprogs");
+    assert_has(why(), "need drbd-utils, e2fsprogs and the kernel's module drbd to replicate a volume\n!too old");
     capabilities_set(1, CAPABLE);
     assert_has(notes_of(REPLICATED), "gets no secondary: install drbd-utils");
     rig_run(&rig, 20000);

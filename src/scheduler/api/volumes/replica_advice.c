@@ -10,7 +10,7 @@
 #include "services/spec/spec_replicas.h"
 
 #define LISTED_MAX 8 /* alarms of one kind */
-#define INSTALL    "install drbd-utils, with a kernel that has the module drbd,"
+#define INSTALL    "install drbd-utils and e2fsprogs, with a kernel that has the module drbd,"
 
 #define NOTE(...) VOLUME_NOTE(ret, __VA_ARGS__)
 

@@ -36,8 +36,9 @@ static enum outcome_code mover_check(struct apply *a, const struct volume *v, co
             a, "%.60s cannot be moved, because its state is %s: conclave volume show says what to do", v->name,
             v->phase == VOLUME_KEPT && volume_replicated(v) ? replication_state_name(v) : volume_state_name(v));
     if (volume_replicated(v) && !agent_replicates(target))
-        return apply_refuse(a, "%.50s cannot replicate %.40s: install drbd-utils there, or choose another machine",
-                            target->hostname, v->name);
+        return apply_refuse(
+            a, "%.50s cannot replicate %.40s: install drbd-utils and e2fsprogs there, or choose another machine",
+            target->hostname, v->name);
     const struct volume *standing_by = volume_standing_by(a->state, v->role, v->name, target);
     if (standing_by && standing_by != v)
         return apply_refuse(a, "%.50s has the secondary of another volume %.40s: choose another machine",

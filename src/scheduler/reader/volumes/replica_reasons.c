@@ -178,8 +178,9 @@ static bool alone_say(const struct state *state, const struct volume *v, struct 
         if (*v->trouble && is_active(volume_secondary(state, v)))
             SAY("It catches up once the fault is mended.");
         else if (is_active(volume_secondary(state, v)))
-            SAY("It catches up as soon as the two machines reach each other on the ports %d-%d/tcp.",
-                REPLICA_PORT_FIRST, REPLICA_PORT_FIRST + REPLICA_PORTS - 1);
+            SAY("It cannot fail over, and is down whenever %.64s is. The secondary catches up once both machines run, "
+                "and reach each other on the ports %d-%d/tcp.",
+                primary->hostname, REPLICA_PORT_FIRST, REPLICA_PORT_FIRST + REPLICA_PORTS - 1);
         else
             SAY("It catches up when that machine returns. After %d minutes, or conclave agent gone, another machine "
                 "takes its place if one can.",

@@ -219,7 +219,8 @@ static enum home_wait misfit_say(const struct state *state, const struct slot *s
         SAY("its agent (%.40s) is too old to keep volumes; upgrade it", home->agent->version);
         return HOME_WAIT_STUCK;
     case MISFIT_NO_DRBD:
-        SAY("it cannot replicate a volume; install drbd-utils there, with a kernel that has the module drbd");
+        SAY("it cannot replicate a volume; install drbd-utils and e2fsprogs there, with a kernel that has the module "
+            "drbd");
         return HOME_WAIT_STUCK;
     case MISFIT_VOLUME:
         return obstacle_say(state, volumes_obstacle(state, state_version(state, slot->version), home->agent), ret);
