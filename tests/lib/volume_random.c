@@ -132,7 +132,7 @@ static struct made random_replica_step(struct draw *draw, const struct volume *v
                     : !v->secondary_current      ? REPLICA_STEP(CURRENT)
                                                  : REPLICA_STEP(SWAP);
     if (below(draw, 16) == 0) return MAKE(volume_choose, .volume = v->number, .has_secondary = true, .secondary = true);
-    if (below(draw, 3) == 0) what = 1 + below(draw, REPLICA_STEP(PROGRESS));
+    if (below(draw, 3) == 0) what = 1 + below(draw, REPLICA_STEP(GROW));
     return MAKE(replica_step, .volume = v->number, .epoch = v->epoch - (below(draw, 16) == 0),
                 .what = (Conclave__Log__ReplicaStep__What)what, .has_agent = true, .agent = agent->number);
 }

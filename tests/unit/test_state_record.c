@@ -181,7 +181,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     text_set(&volume->failure, "The target is full");
     volume->copied = 1;
     volume->arrived = volume->syncing = volume->waits = volume->unconfirmed = true;
-    volume->synced_percent = 1;
+    volume->growth = volume->synced_percent = 1;
     volume->verify = volume->verified = volume->differing = volume->chosen = volume->restored = 1;
     text_set(&volume->trouble, "The disk is full");
     struct role *role = role_get(w.state, state_role_next(w.state, 0)->number);
