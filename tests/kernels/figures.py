@@ -91,7 +91,7 @@ def pgbench(where: Path) -> bool:
         stage.up("{x-replicated: true, x-size: 512M}")
         primary, secondary = sides(site, VOLUME, 900)
         site.do("run", "--name", "plain", "--user", "nobody", "--constraint", f"node.hostname=={primary.name}",
-                "-v", f"plain:{DATA}", "-e", f"PGPORT={PORTS['plain']}", "--", "sh", SERVER_FILE)
+                "--mem", "256", "-v", f"plain:{DATA}", "-e", f"PGPORT={PORTS['plain']}", "--", "sh", SERVER_FILE)
         start_by_hand(primary, secondary)
         for kind in PORTS:
             until(f"the server of {kind} answers", lambda kind=kind: answers(kind), 2 * PATIENCE_S, 2)
