@@ -186,6 +186,7 @@ static const Loss *machine_lose(uint32_t number) {
         rig_run(&rig, 500);
     }
     for (const struct service *s = NULL; (s = state_service_next(rig.w.state, s ? s->number : 0));) {
+        if (s->job) continue; /* It has no copy that could be back. */
         uint64_t said = predicted_ms(loss, s->name), seen = back_ms[s->number];
         if (seen < said || (seen - said > SLACK_MS))
             fail_msg("%s: %lld ms were predicted, and %lld seen", s->name, (long long)said, (long long)seen);
@@ -297,6 +298,16 @@ static void dependents_are_listed_with_the_longest_outage_behind_them(void **unu
     assert_false(assert_says(loss, "web", "depends on api")->has_ms);
     assert_int_equal(assert_says(loss, "feed", "depends on cache")->ms, 80000);
     assert_int_equal(loss->n_outages, 7);
+}
+
+static void a_dependency_counts_through_a_job(void **unused) {
+    (void)unused;
+    put_on(1, "db", 1, ROWS);
+    put("migrate", 0, ",'schedule':{'awaited':true,'off':true}" AWAITS("db"));
+    put_on(1, "worker", 1, AWAITS("migrate"));
+    const Loss *loss = machine_lose(1);
+    assert_int_equal(assert_says(loss, "worker", "waits for db")->ms, 200000);
+    assert_false(assert_says(loss, "worker", "depends on db")->has_ms);
 }
 
 static void a_replicated_volume_fails_over_with_its_copies(void **unused) {
@@ -414,6 +425,7 @@ int main(void) {
         TEST(a_batch_gives_way),
         TEST(a_guest_waits_for_its_host),
         TEST(dependents_are_listed_with_the_longest_outage_behind_them),
+        TEST(a_dependency_counts_through_a_job),
         TEST(a_replicated_volume_fails_over_with_its_copies),
         TEST(what_hinders_a_failover_is_named),
         TEST(a_job_stays_with_its_volume),

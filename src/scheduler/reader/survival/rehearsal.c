@@ -10,8 +10,9 @@
 
 #define LIST_BYTES   (1u << 30)
 #define BUDGET_LEAST 10000
-#define BUDGET_EACH  16 /* for each service */
-#define ORDER_DEPTH  8  /* of dependencies that wait for each other */
+#define BUDGET_EACH  16  /* for each service */
+#define ORDER_DEPTH  8   /* of dependencies that wait for each other */
+#define TARGETS_MAX  256 /* dependencies that are looked at for one service */
 #define SEVERAL      UINT32_MAX
 
 struct note {
@@ -40,6 +41,24 @@ static int order_of(uint64_t a, uint64_t b) {
 
 static bool is_seen(const struct rehearsal *r, const struct service *service) {
     return caller_sees_framework(r->view->caller, state_framework(r->view->state, service->framework));
+}
+
+/* ---- dependencies ---- */
+
+struct targets {
+    const struct service *all[TARGETS_MAX];
+    unsigned count, looked;
+};
+
+/* Adds the services that the version depends on. As in a cold start, a job stands for its own dependencies. */
+static void targets_add(const struct state *state, const struct version *version, struct targets *ret) {
+    for (size_t i = 0; i < version->parsed->n_depends_on && ret->looked++ < TARGETS_MAX; i++) {
+        const struct service *target = order_target(state, version, version->parsed->depends_on[i]);
+        if (target && !target->job)
+            ret->all[ret->count++] = target;
+        else if (target && !target->stopped)
+            targets_add(state, state_version(state, target->version), ret);
+    }
 }
 
 /* ---- edges ---- */
@@ -95,11 +114,11 @@ static void service_note(struct rehearsal *r, const struct service *service) {
     note->sole = sole_agent(r->view, service, true);
     note->serves = note->sole != 0;
     if (!note->serves) note->sole = sole_agent(r->view, service, false);
-    for (size_t i = 0; note->sole && is_seen(r, service) && i < version->parsed->n_depends_on; i++) {
-        const Conclave__Services__Dependency *dependency = version->parsed->depends_on[i];
-        const struct service *target = order_target(r->view->state, version, dependency);
-        if (target && !target->job) edge_add(&r->dependents, target->number, service->number);
-    }
+    if (!note->sole || !is_seen(r, service) || !version->parsed->n_depends_on) return;
+    struct targets targets = {0};
+    targets_add(r->view->state, version, &targets);
+    for (unsigned i = 0; i < targets.count; i++)
+        edge_add(&r->dependents, targets.all[i]->number, service->number);
 }
 
 void rehearsal_init(struct rehearsal *r, const struct view *view) {
@@ -213,10 +232,12 @@ static void order_await(struct rehearsal *r, struct note *note, unsigned depth) 
     const uint64_t due_ms = o->ms;
     if (note->ordered || !version->parsed->stack || depth == ORDER_DEPTH) return;
     note->ordered = true;
-    for (size_t i = 0; i < version->parsed->n_depends_on; i++) {
-        const struct service *target = order_target(r->view->state, version, version->parsed->depends_on[i]);
-        struct note *other = target ? note_of(r, target) : NULL;
-        if (!other || !other->has_copy || other->sole == SEVERAL) continue;
+    struct targets targets = {0};
+    targets_add(r->view->state, version, &targets);
+    for (unsigned i = 0; i < targets.count; i++) {
+        const struct service *target = targets.all[i];
+        struct note *other = note_of(r, target);
+        if (!other->has_copy || other->sole == SEVERAL) continue;
         order_await(r, other, depth + 1);
         uint64_t ms = other->first.ms, most_ms = time_add(due_ms, COLD_WAIT_MS);
         if (ms > most_ms && other->first.cause != CAUSE_ORDER) ms = most_ms;
