@@ -34,7 +34,11 @@ def program() -> pathlib.Path:
     if not path.exists():
         assert shutil.which("micromamba"), "micromamba is not on PATH: install it, or set CONCLAVE_TRAEFIK"
         channel = "--override-channels", "--channel", "conda-forge"
-        subprocess.run(["micromamba", "create", "-qy", "-p", prefix, *channel, f"traefik=={VERSION}"], check=True)
+        create = ["micromamba", "create", "-qy", "-p", prefix, *channel, f"traefik=={VERSION}"]
+        for last in False, False, True:     # A download fails now and then.
+            shutil.rmtree(prefix, ignore_errors=True)
+            if subprocess.run(create, check=last).returncode == 0:
+                break
     return path
 
 
