@@ -147,7 +147,9 @@ static void candidates_say(const struct state *state, const struct volume *v, st
     for (unsigned i = 0; i < count && i < NAMED_MAX; i++) {
         const struct placement why = candidate_of(state, v, named[i]);
         SAY("%s %.64s %s%.100s", i ? ";" : ":", named[i]->hostname, misfit_words(why.misfit, named[i]), why.what);
-        if (why.misfit == MISFIT_VOLUME || why.misfit == MISFIT_SECONDARY)
+        const struct volume *other = state_volume_at(state, v->role, v->name, named[i]->uuid);
+        if (!other) other = volume_standing_by(state, v->role, v->name, named[i]);
+        if (other && other->phase == VOLUME_ASIDE) /* Any other one may still be needed. */
             SAY(" (conclave volume rm %s --machine %.64s deletes that older volume)", v->name, named[i]->hostname);
     }
     if (count > NAMED_MAX) SAY("; and %u more cannot either", count - NAMED_MAX);
