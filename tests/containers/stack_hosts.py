@@ -142,7 +142,8 @@ class Hosts(Stacks):
         self.cluster = kind(WHERE / "c", masters, agents, net=NET, master_flags=("--agent-timeout-ms", "600000"))
         super().__init__(self.conclave, image_make())
         self.agents = self.cluster.agents
-        tool("ip", "link", "add", "hub", "up", "type", "bridge")
+        # Without an address of its own, a bridge takes the lowest of its ports, and a new port outdates ARP entries.
+        tool("ip", "link", "add", "hub", "address", "02:00:00:00:00:01", "up", "type", "bridge")
         for host in OUTSIDE, *(master.host for master in self.cluster.masters):
             tool("ip", "address", "add", f"{host}/24", "dev", "hub")
         for agent in self.agents:

@@ -79,7 +79,7 @@ def system(debian) -> System:
 @pytest.fixture(scope="session")
 def network() -> str:
     """A bridge for guests with a tap. Gives the address under which they reach the test's own processes."""
-    commands = f"link add {BRIDGE} type bridge\naddress add {NEIGHBOUR}/24 dev {BRIDGE}\nlink set {BRIDGE} up\n"
+    commands = f"link add {BRIDGE} address 02:00:00:00:00:01 up type bridge\naddress add {NEIGHBOUR}/24 dev {BRIDGE}\n"
     subprocess.run(["ip", "-batch", "-"], input=commands, text=True, check=True)
     return NEIGHBOUR
 

@@ -92,7 +92,7 @@ def _ip(lines: str, *inside: str) -> None:
 
 def bridge(address: str) -> None:
     """The network that hosts with addresses of 24 bits share with the test."""
-    _ip(f"link add {BRIDGE} type bridge\naddress add {address.rsplit('.', 1)[0]}.{OWN}/24 dev {BRIDGE}\nlink set {BRIDGE} up\n")
+    _ip(f"link add {BRIDGE} address 02:00:00:00:00:01 up type bridge\naddress add {address.rsplit('.', 1)[0]}.{OWN}/24 dev {BRIDGE}\n")
 
 
 class SystemdHost:
