@@ -4,6 +4,8 @@
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
 
+of_containers() { PYTHONPATH=tests/containers:tests/lib /usr/bin/python3 -B -c "$1"; }
+
 [ "$1" != asan ] || rerun_in_bookworm "$@" # for its clang
 step=$1
 shift
@@ -29,6 +31,10 @@ kernels)
     PYTHONPATH=tests/kernels:tests/lib /usr/bin/python3 -B -c \
         'import stage, test_nfs, uml.kit; uml.kit.kit(*stage.PACKAGES); uml.kit.kit(*test_nfs.PACKAGES)'
     ;;
+firewalls) [ "$(id -u)" != 0 ] || of_containers 'import host_firewalls; host_firewalls.root_make()' ;;
+shop-images) [ "$(id -u)" != 0 ] || bash tools/dev/shop.sh --images >/dev/null ;;
+traefik) # Without micromamba only the tests with Traefik fail, and they say what to install.
+    ! command -v micromamba >/dev/null || of_containers 'import proxy_rig; proxy_rig.program()' ;;
 hosts) bash tools/dev/hosts.sh --short --prepare ;;
 
 # Builds.

@@ -21,13 +21,17 @@ LARGE = {
     "systemd-root": re.compile(r"\bdebian_root\("),
     "postgres": re.compile(r"^import postgres", re.M),
     "kernels": re.compile(r"^from uml\b", re.M),
+    "firewalls": re.compile(r"\broot_make\("),
+    "shop-images": re.compile(r"^from shop_hosts import", re.M),
+    "traefik": re.compile(r"^from proxy_rig import", re.M),
 }
 AREAS_WITH_DOWNLOADS = {"lint", "integration", "asan-clusters", "hosts"}
 RELEASE_USED = re.compile(r'\breleases\.program\((?:"(\w+)")?')
 PACKAGES = {
     "lint": "lint", "asan": "sanitizers", "fuzz": "sanitizers", "tsan": "sanitizers", "asan-clusters": "sanitizers",
     "integration": "integration", "clients": "clients", "jepsen": "jepsen", "hosts": "hosts",
-    "browser": "browser", "java": "java", "systemd-root": "roots", "postgres": "roots",
+    "browser": "browser", "java": "java", "systemd-root": "roots", "postgres": "roots", "firewalls": "roots",
+    "shop-images": "stacks",
 }
 
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Lists every test program. A program is the smallest thing that the suite can select, and its name is AREA/NAME."""
 import dataclasses
+import os
 import re
 import subprocess
 from collections.abc import Iterator
@@ -44,7 +45,8 @@ def _statements(directory: Path) -> Iterator[tuple[str, str]]:
 def _paths(text: str) -> list[Path]:
     """The absolute paths in the quoted words of a statement, also in lists and behind NAME=."""
     parts = (part for word in QUOTED.findall(text) for part in word.split(";"))
-    return [Path(path) for path in (re.sub(r"^\w+=", "", part) for part in parts) if path.startswith("/")]
+    paths = (re.sub(r"^\w+=", "", part) for part in parts)
+    return [Path(os.path.normpath(path)) for path in paths if path.startswith("/")]
 
 
 def _areas_of(name: str, labels: list[str]) -> list[str]:

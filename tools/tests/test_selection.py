@@ -20,7 +20,7 @@ PROJECT = {
         target_include_directories(compiled PRIVATE ../src)
         add_test(NAME compiled COMMAND compiled "${PROJECT_BINARY_DIR}/ran")
         foreach(name first second)
-          add_test(NAME ${name} COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/${name}/run.py")
+          add_test(NAME ${name} COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/../tests/${name}/run.py")
         endforeach()
         set_tests_properties(compiled first second PROPERTIES LABELS sim SKIP_RETURN_CODE 77
           ENVIRONMENT "PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/lib;RAN=${PROJECT_BINARY_DIR}/ran")""",
