@@ -402,11 +402,17 @@ static uint32_t tunnel_host(const struct agent_config *c) {
     return ipv4_parse(first.host, strlen(first.host), &host) && !ipv4_is_loopback(host) ? host : 0;
 }
 
+static size_t masters_find(void *ctx, uint32_t ret[MASTERS_MAX]) {
+    const struct agent_process *a = ctx;
+    return uplink_living_masters(a->uplink, ret);
+}
+
 static int fabric_start(struct agent_process *a, struct err *err) {
     struct fabric_options options = {.loop = &a->loop,
                                      .store = &a->store,
                                      .host = tunnel_host(&a->config),
                                      .upstream = a->config.dns ? a->config.dns_listen.host : NULL,
+                                     .masters = {masters_find, a},
                                      .marks = &a->scope.marks,
                                      .send = holdings_send,
                                      .send_key = key_send,

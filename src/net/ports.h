@@ -10,6 +10,10 @@
 #define MASTER_ZK_PORT   2181 /* ZooKeeper clients, in `conclave dev` */
 #define AGENT_HTTP_PORT  5051 /* files of tasks, and the agent's state */
 
+/* Every agent resolves it to a living master, and every master's certificate has it. It lies outside the domain
+ * "conclave", in which each label is the name of a service. */
+#define MASTERS_NAME "masters.conclave.internal"
+
 #define MASTERS_MAX 16 /* addresses in a list of masters, as agents and tools are given */
 
 #endif

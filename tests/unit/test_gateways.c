@@ -12,7 +12,7 @@ static void a_closed_server_stays_until_the_loop_is_done_with_it(void **state) {
     struct gateways gateways;
     uv_loop_t loop;
     assert_int_equal(uv_loop_init(&loop), 0);
-    gateways_init(&gateways, &loop, &topology, NULL);
+    gateways_init(&gateways, &loop, &topology, NULL, (struct masters_source){0});
     gateways_follow(&gateways, true);
     gateways_follow(&gateways, false);
     gateways_reap(&gateways);

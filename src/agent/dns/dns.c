@@ -85,6 +85,11 @@ static void on_request(void *ctx, struct dns_request *request) {
     domain_name_read(&request->query, &name);
     if (request->query.class_code != DNS_CLASS_IN || (name.kind == DOMAIN_OUTSIDE && !request->local)) {
         dns_request_fail(request, DNS_REFUSED);
+    } else if (masters_name_is_asked(request)) {
+        if (dns->options.agent)
+            dns_forward(&dns->to_agent, request);
+        else
+            masters_name_answer(&dns->options.masters, request);
     } else if (name.kind == DOMAIN_OUTSIDE) {
         dns->stats.forwarded++;
         dns_forward(&dns->forwarder, request);

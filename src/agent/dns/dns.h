@@ -10,6 +10,7 @@
 #include <stdbool.h>
 #include <uv.h>
 
+#include "agent/dns/masters_name.h"
 #include "conclave/link.pb-c.h"
 #include "net/address.h"
 
@@ -23,6 +24,7 @@ struct dns_options {
     unsigned sockets_max; /* for connections of clients and for forwarding, half each */
     void (*ask)(void *ctx, const Conclave__Link__Lookup *lookup); /* sends it to the leader; it may get lost */
     void *ctx;
+    struct masters_source masters;
     const char *agent; /* in a relay, instead of `ask`: the agent's host; borrowed, and its text may change */
 };
 

@@ -9,6 +9,7 @@
 #include "agent/link/search.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/ipv4.h"
 #include "base/log.h"
 #include "base/rng.h"
 #include "net/http_guard.h"
@@ -698,6 +699,22 @@ bool master_link_is_welcome(const struct master_link *m) {
 
 const char *master_link_leader(const struct master_link *m) {
     return m->leader_text;
+}
+
+static bool host_read(const struct address *address, uint32_t *ret) {
+    return ipv4_parse(address->host, strlen(address->host), ret);
+}
+
+static bool conn_answers(const struct conn *c, uint32_t *ret) {
+    return c && c->state >= CONN_REDIRECTED && host_read(link_peer(c->link), ret);
+}
+
+size_t master_link_living(const struct master_link *m, uint32_t ret[MASTERS_MAX]) {
+    size_t count = 0;
+    if (conn_answers(m->main, ret) || conn_answers(m->watch, ret)) return 1;
+    for (size_t i = 0; i < m->masters.count; i++)
+        count += host_read(&m->masters.items[i], &ret[count]);
+    return count;
 }
 
 const char *master_link_http_names(const struct master_link *m) {

@@ -78,6 +78,9 @@ bool master_link_is_welcome(const struct master_link *m);
 void master_link_hurry(struct master_link *m);
 /* "HOST:PORT" of the leader that has us, or "". */
 const char *master_link_leader(const struct master_link *m);
+/* Writes the IPv4 address of a master that answers the agent now, the leader if possible. If none does, it writes those
+ * of all that it knows. Returns their count. */
+size_t master_link_living(const struct master_link *m, uint32_t ret[MASTERS_MAX]);
 /* The configuration's http_names as a leader sent them last, between commas; "" before the first Welcome. */
 const char *master_link_http_names(const struct master_link *m);
 /* Sends to the leader. ERR_CLOSED without one; ERR_BUSY, ERR_LIMIT as link_send. */

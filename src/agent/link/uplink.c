@@ -131,6 +131,10 @@ static void leader_ask(void *ctx, const Conclave__Link__Lookup *lookup) {
     (void)master_link_send(u->masters, LINK_CONTROL, FRAME(LOOKUP), &lookup->base);
 }
 
+static size_t masters_find(void *ctx, uint32_t ret[MASTERS_MAX]) {
+    return uplink_living_masters(ctx, ret);
+}
+
 struct uplink *uplink_open(const struct uplink_options *options) {
     CHECK(options->net && options->store && options->profile && options->on_gone && options->on_fatal);
     struct uplink *u = calloc(1, sizeof *u);
@@ -140,7 +144,8 @@ struct uplink *uplink_open(const struct uplink_options *options) {
                                     .address = options->dns_listen,
                                     .sockets_max = options->dns_sockets,
                                     .ask = leader_ask,
-                                    .ctx = u};
+                                    .ctx = u,
+                                    .masters = {masters_find, u}};
     u->dns = names_open(&dns, options->dns_for_tasks, options->store, options->containment);
     return u;
 }
@@ -218,6 +223,10 @@ void uplink_renew(struct uplink *u, uint64_t now_ms) {
 
 struct master_link *uplink_masters(const struct uplink *u) {
     return u->masters;
+}
+
+size_t uplink_living_masters(const struct uplink *u, uint32_t ret[MASTERS_MAX]) {
+    return u && u->masters && !u->closing ? master_link_living(u->masters, ret) : 0;
 }
 
 struct permits *uplink_permits(const struct uplink *u) {

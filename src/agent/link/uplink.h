@@ -64,6 +64,9 @@ void uplink_tick(struct uplink *u, uint64_t now_ms);
 /* Asks for a new certificate at once, if the agent renews its own. */
 void uplink_renew(struct uplink *u, uint64_t now_ms);
 
+/* As master_link_living. It takes NULL, and finds none before uplink_connect. */
+size_t uplink_living_masters(const struct uplink *u, uint32_t ret[MASTERS_MAX]);
+
 /* These parts stay the same from uplink_connect to uplink_close. */
 struct master_link *uplink_masters(const struct uplink *u);
 struct permits *uplink_permits(const struct uplink *u); /* NULL without TLS */

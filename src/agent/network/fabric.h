@@ -23,6 +23,7 @@
 
 #include <uv.h>
 
+#include "agent/dns/masters_name.h"
 #include "agent/host/spawn.h"
 #include "agent/host/mark_groups.h"
 #include "agent/store/store.h"
@@ -40,6 +41,7 @@ struct fabric_options {
     uint32_t host;                     /* where tunnels reach this machine; 0: it has no IPv4 address */
     bool ingress;                      /* It has that attribute. */
     const char *upstream;              /* the name server for all other names; NULL: those of the host. Borrowed */
+    struct masters_source masters;     /* for the name servers */
     const struct spawn_groups *groups; /* where wireguard-go lives, so that it outlasts the agent. Borrowed */
     const struct mark_groups *marks;   /* borrowed; NULL: the agent has no host */
     int (*send)(void *ctx, const Conclave__Networks__Holdings *holdings);

@@ -19,6 +19,7 @@ _Static_assert(COPY_SERVERS_MAX <= RESOLV_SERVERS_MAX, "the forwarder takes all 
 struct gateway {
     struct queue on_list;
     const struct topology *topology;
+    const struct masters_source *masters;
     uint32_t address;
     bool listens;
     struct dns_listener listener;
@@ -102,6 +103,8 @@ static void on_request(void *ctx, struct dns_request *request) {
     const struct local_copy *asker = asker_of(p, request);
     if (!asker)
         dns_request_fail(request, DNS_REFUSED);
+    else if (masters_name_is_asked(request) && !asker->attachment->isolated)
+        masters_name_answer(gateway->masters, request);
     else if (request->query.class_code != DNS_CLASS_IN ||
              !(reverse_answer(p, asker, request) || addresses_answer(p, asker, request)))
         forward(gateway, asker, request);
@@ -113,6 +116,7 @@ static void gateway_open(struct gateways *g, uint32_t address) {
     if (!made) return;
     made->address = address;
     made->topology = g->topology;
+    made->masters = &g->masters;
     made->listener = (struct dns_listener){
         .address.port = DNS_PORT, .absent = true, .clients_max = CLIENTS_MAX, .on_request = on_request, .ctx = made};
     (void)snprintf(made->listener.address.host, IPV4_TEXT_BYTES, IPV4_FORMAT, IPV4_PARTS(address));
@@ -168,8 +172,9 @@ void gateways_reap(struct gateways *g) {
     }
 }
 
-void gateways_init(struct gateways *g, uv_loop_t *loop, const struct topology *topology, const char *upstream) {
-    *g = (struct gateways){.loop = loop, .topology = topology, .upstream = upstream};
+void gateways_init(struct gateways *g, uv_loop_t *loop, const struct topology *topology, const char *upstream,
+                   struct masters_source masters) {
+    *g = (struct gateways){.loop = loop, .topology = topology, .upstream = upstream, .masters = masters};
     queue_init(&g->open);
     queue_init(&g->closed);
 }

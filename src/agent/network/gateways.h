@@ -6,16 +6,19 @@
 
 #include <uv.h>
 
+#include "agent/dns/masters_name.h"
 #include "agent/network/topology.h"
 
 struct gateways {
     uv_loop_t *loop;
     const struct topology *topology;
-    const char *upstream;      /* as in fabric_options */
+    const char *upstream; /* as in fabric_options */
+    struct masters_source masters;
     struct queue open, closed; /* private */
 };
 
-void gateways_init(struct gateways *g, uv_loop_t *loop, const struct topology *topology, const char *upstream);
+void gateways_init(struct gateways *g, uv_loop_t *loop, const struct topology *topology, const char *upstream,
+                   struct masters_source masters);
 /* Opens and closes servers as the topology has it. Without `wanted` it closes all. */
 void gateways_follow(struct gateways *g, bool wanted);
 /* Frees the closed servers with which the loop is done. Those of this turn stay until a later call. */

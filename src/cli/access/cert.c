@@ -15,6 +15,7 @@
 #include "cli/client/options.h"
 #include "cli/term/print.h"
 #include "cli/term/usage.h"
+#include "net/ports.h"
 #include "net/tls_cert.h"
 #include "wire/json_write.h"
 
@@ -81,13 +82,15 @@ int cert_master_main(int argc, char **argv) {
                                  {0}};
     struct tls_identity identity = {.role = TLS_MASTER};
     struct err err = {0};
-    char name[40];
+    char name[40], hosts[TLS_HOSTS_MAX];
     int code;
     if (cert_parse(table, argc, argv, &code)) return code;
     if (f.node == 0) (void)err_set(&err, ERR_INVALID, "--node is required: the master's id in --peers");
     if (err.code || cluster_id_parse(f.cluster_id, identity.cluster_id, &err)) return usage_error(&err);
     identity.node = f.node;
     (void)snprintf(name, sizeof name, "master-%" PRIu64, f.node);
+    (void)snprintf(hosts, sizeof hosts, "%s%s" MASTERS_NAME, f.hosts ? f.hosts : "", f.hosts && *f.hosts ? "," : "");
+    f.hosts = hosts;
     return sign(&f, name, &identity);
 }
 

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "net/http_guard.h"
 #include "net/http_overlap.h"
+#include "net/ports.h"
 #include "scheduler/api/answer.h"
 #include "scheduler/api/aside.h"
 #include "scheduler/api/api_diff.h"
@@ -213,6 +214,7 @@ static void guard_fill(void *ctx, struct http_guard_ours *ret) {
     struct member_view views[REPLICA_MEMBERS_MAX];
     http_guard_add_machine(&ret->machine);
     http_guard_add(&ret->machine, lead->config->hostname);
+    http_guard_add(&ret->machine, MASTERS_NAME);
     http_guard_add(&ret->named, state_config(lead->state)->http_names);
     replica_status(lead->replica, &status);
     for (unsigned i = 0, n = members_view(lead, &status, views); i < n; i++)

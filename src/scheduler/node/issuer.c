@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "net/ports.h"
 #include "net/tls_cert.h"
 
 #define LOOK_MS 2000
@@ -19,7 +20,7 @@ static void hosts_write(const struct master_config *c, const char *http_names, c
     if (address_to_sockaddr(&own, &numeric, NULL) == 0) address_from_sockaddr((struct sockaddr *)&numeric, &own);
     (void)gethostname(name, sizeof name - 1);
     bool named = address_parse(name, 1, 0, &machine, NULL) == 0;
-    (void)snprintf(ret, TLS_HOSTS_MAX, "%s,localhost,127.0.0.1%s%s%s%s", own.host, named ? "," : "",
+    (void)snprintf(ret, TLS_HOSTS_MAX, "%s,localhost,127.0.0.1," MASTERS_NAME "%s%s%s%s", own.host, named ? "," : "",
                    named ? machine.host : "", *http_names ? "," : "", http_names);
 }
 
