@@ -8,6 +8,7 @@
 #include "scheduler/state/command.h"
 #include "scheduler/state/networks.h"
 #include "services/proxy/reach.h"
+#include "services/proxy/urls.h"
 #include "wire/json.h"
 
 #define LABELS_MAX 40
@@ -20,6 +21,18 @@ static void apply(struct state *state, uint64_t index, struct made made) {
     struct err err;
     (void)made_apply(state, index, 0, made, &outcome, &effects, &err);
     effects_done(&effects);
+}
+
+/* A page makes links of them. */
+static void urls_check(const Conclave__Services__Spec *spec) {
+    struct proxy_urls urls = {0};
+    struct proxy_set set;
+    proxy_set_read(spec, &set);
+    for (size_t i = 0; i < set.object_count; i++)
+        proxy_urls_add(&urls, &set.objects[i]);
+    for (size_t i = 0; i < urls.count; i++)
+        CHECK(!strncmp(urls.items[i], "http", 4) && !strpbrk(urls.items[i], " \"'<>@\\\n\033"));
+    proxy_set_done(&set);
 }
 
 /* Takes the lines up to the next empty one. */
@@ -40,6 +53,7 @@ static struct made service_of(const char *name, char **rest) {
         pair->value = line ? line : (char *)"";
     }
     CHECK(!proxy_reach_find(&spec, &spec, (struct ipv4_range){0}).key); /* What is allowed may stay. */
+    urls_check(&spec);
     return make_packed(COMMAND(service_put, .name = (char *)name, .role = (char *)name, .spec = &spec)->message);
 }
 

@@ -9,3 +9,4 @@ conclave_test(test_cli_leader_wait SOURCES test_cli_leader_wait.c LIBS conclave_
 conclave_test(test_cli_shortage SOURCES test_cli_shortage.c LIBS conclave_cli)
 conclave_test(test_log_archive SOURCES test_log_archive.c LIBS conclave_cli)
 conclave_test(test_cli_doctor SOURCES test_cli_doctor.c LIBS conclave_cli)
+conclave_test(test_site_plan SOURCES test_site_plan.c LIBS conclave_cli)

@@ -136,6 +136,14 @@ static const struct column volume_columns[] = {
     {0},
 };
 
+static void urls_print(const struct service_client *c, const ServiceView *view) {
+    for (size_t i = 0, said = 0; i < view->n_services; i++)
+        for (size_t k = 0; k < view->services[i]->n_urls; k++) {
+            if (said++ == 0) (void)putchar('\n');
+            service_say(c, "%s is at %s", view->services[i]->stack_service, view->services[i]->urls[k]);
+        }
+}
+
 int stack_print(struct service_client *c, const char *name) {
     ServiceView *view = NULL;
     VolumeList *list = NULL;
@@ -157,6 +165,7 @@ int stack_print(struct service_client *c, const char *name) {
         (void)putchar('\n');
         list_print(OUTPUT_TABLE, volume_columns, list->volumes, list->n_volumes, NULL);
     }
+    urls_print(c, view);
     for (size_t i = 0, said = 0; i < kept; i++) {
         if (!*view->services[i]->reason) continue;
         if (said++ == 0) (void)putchar('\n');

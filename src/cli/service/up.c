@@ -7,6 +7,7 @@
 #include "cli/service/commands.h"
 #include "cli/service/down.h"
 #include "cli/service/names.h"
+#include "cli/service/plan_notes.h"
 #include "cli/service/put.h"
 #include "cli/service/restarts.h"
 #include "cli/service/role_hints.h"
@@ -36,7 +37,8 @@ struct up {
 
 /* ---- the plan ---- */
 
-static void plan_json(const struct compose_service *service, const char *action, const struct buf *changes) {
+static void plan_json(const struct compose_service *service, const char *action, const struct buf *changes,
+                      const struct proxy_urls *urls) {
     const Conclave__Services__Spec *spec = service->spec;
     struct json_writer w;
     struct buf line;
@@ -49,6 +51,12 @@ static void plan_json(const struct compose_service *service, const char *action,
     if (spec->stack) {
         member_string(&w, "stack", spec->stack);
         member_string(&w, "stack_service", spec->stack_service);
+    }
+    if (urls->count) {
+        member_array(&w, "urls");
+        for (size_t i = 0; i < urls->count; i++)
+            json_string(&w, urls->items[i]);
+        json_end_array(&w);
     }
     json_end_object(&w);
     CHECK(json_writer_finish(&w) == 0);
@@ -101,6 +109,7 @@ static int service_plan(struct up *u, size_t i) {
     const struct project *p = &u->project;
     struct compose_service *service = u->services[i];
     ServiceView *before = NULL;
+    struct proxy_urls urls;
     struct buf changes;
     int rc = service_look(c, service->name, &c->arena, &before);
     if (rc == 0 && before) rc = name_check(c, service, before->services[0]);
@@ -128,18 +137,22 @@ static int service_plan(struct up *u, size_t i) {
                                                                     : "unchanged";
     u->starts |= !strcmp(action, "start");
     rc = service_check(u, &u->changes[i], differs);
+    plan_urls_find(service, &urls);
     if (rc) {
         const char *file = p->is_stack ? p->stack.files[service - p->file.services] : basename(p->path);
         (void)err_wrap(&c->err, "%.60s: line %u: %s", file, service->line, service->name);
         if (rc == ERR_INVALID) c->err.code = ERR_PARSE; /* the file is wrong, and not the command line */
     } else if (u->plan_only && c->o.output != OUTPUT_TABLE) {
-        plan_json(service, action, &changes);
+        plan_json(service, action, &changes, &urls);
     } else {
         service_say(c, "%s: %s", service->name, action);
         if (old && !old->source && p->source)
             service_say(c, "  it was made without a file; %s takes it over", p->source);
         if (old || u->plan_only) service_say_lines(c, &changes);
+        for (size_t k = 0; k < urls.count; k++)
+            service_say(c, "  at %s", urls.items[k]);
     }
+    if (rc == 0) plan_downtime_note(&u->changes[i]);
     buf_done(&changes);
     return rc;
 }

@@ -12,6 +12,7 @@
 #include "scheduler/state/volumes/host_paths.h"
 #include "scheduler/state/networks.h"
 #include "scheduler/reader/machines.h"
+#include "scheduler/reader/proxy/routing.h"
 #include "scheduler/reader/services/order_reasons.h"
 #include "scheduler/reader/services/service_past.h"
 #include "scheduler/reader/shares.h"
@@ -19,6 +20,7 @@
 #include "scheduler/state/services/builds.h"
 #include "services/body/compose.h"
 #include "services/body/conceal.h"
+#include "services/proxy/urls.h"
 #include "wire/prometheus.h"
 
 #define LISTED_SLOTS 10000 /* in the list of all services */
@@ -67,6 +69,18 @@ static void networks_write(struct json_writer *w, const struct state *state, con
     texts_write(w, "public_ports", spec->public_ports, spec->n_public_ports);
 }
 
+static void urls_write(struct json_writer *w, const struct view *view, const struct service *s) {
+    if (!view->routing || !spec_is_proxied(state_version(view->state, s->version)->parsed)) return;
+    const struct site *site = routing_site(view->routing, s);
+    struct proxy_urls urls = {0};
+    for (size_t i = 0; i < site->set.object_count; i++)
+        if (site_serves(site, &site->set.objects[i])) proxy_urls_add(&urls, &site->set.objects[i]);
+    member_array(w, "urls");
+    for (size_t i = 0; i < urls.count; i++)
+        json_string(w, urls.items[i]);
+    json_end_array(w);
+}
+
 static void stack_write(struct json_writer *w, const struct state *state, const struct version *version) {
     const struct policy *policy = &version->policy;
     member_string(w, "stack", version->parsed->stack);
@@ -84,8 +98,9 @@ static void stack_write(struct json_writer *w, const struct state *state, const 
     member_bool(w, "knows_paths", version->knows_paths || !spec_has_host_paths(version->parsed));
 }
 
-static void row_write(struct json_writer *w, const struct state *state, const struct diagnosis *d) {
+static void row_write(struct json_writer *w, const struct view *view, const struct diagnosis *d) {
     static const struct misfits none;
+    const struct state *state = view->state;
     const struct service *s = d->service;
     const struct version *wanted = state_version(state, s->version);
     json_begin_object(w);
@@ -113,6 +128,7 @@ static void row_write(struct json_writer *w, const struct state *state, const st
     if (*s->source) member_string(w, "source", s->source);
     if (wanted->parsed->stack) stack_write(w, state, wanted);
     networks_write(w, state, s);
+    urls_write(w, view, s);
     if (wanted->policy.lease_ms) member_u64(w, "lease_ms", wanted->policy.lease_ms);
     member_string(w, "framework", state_framework(state, s->framework)->id);
     member_u64(w, "created_wall_ms", s->created_wall_ms);
@@ -160,7 +176,7 @@ static void listing_done(struct listing *l) {
 static void listing_rows(struct json_writer *w, const struct view *view, const struct listing *l, struct page page) {
     member_array(w, "services");
     for (size_t i = 0; i < l->count; i++)
-        if (page_takes(&page)) row_write(w, view->state, &l->items[i]);
+        if (page_takes(&page)) row_write(w, view, &l->items[i]);
     json_end_array(w);
     member_u64(w, "left_out", page.left_out);
 }
@@ -255,7 +271,7 @@ void why_write(struct json_writer *w, const struct question *q, const struct vie
     if (l.count) {
         const struct diagnosis *d = l.items;
         json_key(w, "service");
-        row_write(w, view->state, d);
+        row_write(w, view, d);
         misfits_count(view, d->misfits ? d->misfits->version : state_version(view->state, d->service->version), false,
                       &misfits);
     }

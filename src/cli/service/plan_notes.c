@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/service/plan_notes.h"
+
+#include <stdio.h>
+
+#include "cli/service/downtime.h"
+
+void plan_urls_find(const struct compose_service *service, struct proxy_urls *ret) {
+    struct proxy_set set;
+    ret->count = 0;
+    if (!spec_is_proxied(service->spec)) return;
+    proxy_set_read(service->spec, &set);
+    for (size_t i = 0; i < set.object_count && proxy_set_cost(&set) < COSTS_ROUTES; i++)
+        proxy_urls_add(ret, &set.objects[i]);
+    proxy_set_done(&set);
+}
+
+/* A change of the count alone makes no new version. */
+static bool makes_version(const struct service_change *change) {
+    struct compose_service old = service_wanted(change->before);
+    struct buf lines;
+    old.has_count = change->put->has_count;
+    old.count = change->put->count;
+    buf_init(&lines, COMPOSE_FILE_MAX);
+    bool differs = compose_diff(&old, change->put, false, &lines) > 0;
+    buf_done(&lines);
+    return differs || change->pull;
+}
+
+void plan_downtime_note(const struct service_change *change) {
+    const ServiceRow *old = change->before ? change->before->services[0] : NULL;
+    const struct compose_service *service = change->put;
+    struct policy policy;
+    struct err err;
+    if (!old || old->job || !old->ready || !makes_version(change) || spec_read(service->spec, &policy, &err)) return;
+    uint32_t count = service->has_count && !old->global && service->count < old->count ? service->count : old->count;
+    const char *cause = count ? downtime_cause(&policy, count) : NULL;
+    if (cause) fprintf(stderr, "conclave: note: %s will be down during the update: %s\n", service->name, cause);
+    policy_done(&policy);
+}

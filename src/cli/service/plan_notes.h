@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What the plan of `up` says about a service beside its changes. */
+#ifndef CONCLAVE_CLI_SERVICE_PLAN_NOTES_H
+#define CONCLAVE_CLI_SERVICE_PLAN_NOTES_H
+
+#include "cli/service/client.h"
+#include "services/proxy/urls.h"
+
+void plan_urls_find(const struct compose_service *service, struct proxy_urls *ret);
+/* Prints a note if the change replaces the copies of a service that is up, and leaves it without any meanwhile. */
+void plan_downtime_note(const struct service_change *change);
+
+#endif
