@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Real Traefik serves two stacks by their host names, over HTTPS, as docs/NETWORKS.md describes it. It runs in a stack
+"""Real Traefik serves two stacks by their host names, over HTTPS, with certificates of their own. It runs in a stack
 of its own, and asks masters that have TLS and users. The arguments are pytest's.
 
 Traefik is fetched from conda-forge with micromamba, unless CONCLAVE_TRAEFIK names the program."""

@@ -2,7 +2,7 @@
 """Every command in a block of a user's guide is typed on `conclave dev`. Each guide gets a new cluster.
 
 A new line in one of these guides is typed without a change here, and must exit with 0. The operator's guides are typed
-by tests/integration/operating.py."""
+by tests/integration/operating.py, and those of TYPED_ELSEWHERE by tests in tests/containers."""
 
 import gzip
 import json
@@ -33,6 +33,7 @@ VARIABLES = {
     "CONCLAVE_RUN_DIR": str(WHERE / "run"),
     "CONCLAVE_ELECTION_MS": "3000",
 }
+TYPED_ELSEWHERE = {"HTTPS.md": "test_https"}
 GUIDES: dict[str, tuple] = {}  # by page: its text, and the function that types it
 
 
@@ -334,8 +335,10 @@ def test_the_commands_of_a_guide_work_as_they_stand(page):
 
 
 def test_no_guide_has_commands_that_nobody_types():
-    of_operators = Manual().text
-    others = {path.name: path.read_text() for path in (TOP / "docs").glob("*.md") if path.name not in GUIDES}
+    of_operators, typed = Manual().text, GUIDES.keys() | TYPED_ELSEWHERE.keys()
+    for page, test in TYPED_ELSEWHERE.items():
+        assert f'text_of("{page}")' in (TOP / f"tests/containers/{test}.py").read_text()
+    others = {path.name: path.read_text() for path in (TOP / "docs").glob("*.md") if path.name not in typed}
     blocks = [(page, block) for page, text in others.items() for block in command_blocks(text)]
     assert blocks
     assert [(page, block) for page, block in blocks if block not in of_operators] == []

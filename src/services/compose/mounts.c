@@ -125,7 +125,7 @@ static void path_mount(struct stack_reader *r, const struct mount *m) {
     if (strstr(m->source, "docker.sock") || strstr(m->source, "docker_engine")) {
         stack_mistake(r, m->item,
                       "there is no Docker daemon behind docker.sock; remove that mount, and let the program ask "
-                      "the masters (docs/NETWORKS.md)");
+                      "the masters, as Traefik does in examples/proxy (docs/HTTPS.md)");
     } else if (*m->source != '/') {
         stack_relative_mount(r, m->item, m->source, m->target, m->read_only);
     } else if (mount_add(r, m, stack_path_join(r, "/", m->source))) {

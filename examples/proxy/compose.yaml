@@ -1,0 +1,45 @@
+# SPDX-License-Identifier: Apache-2.0
+# Traefik serves the sites of all stacks over HTTPS, with certificates from Let's Encrypt. See docs/HTTPS.md.
+name: proxy
+
+services:
+  traefik:
+    image: traefik:v3.7
+    # Traefik orders missing certificates as it starts, and does not repeat an order that has failed. So the ports must
+    # lead to the copy by then. That is why it pauses first, and has no health check, which would keep them closed.
+    entrypoint: [sh, -ec]
+    command:
+      - |
+        export TRAEFIK_PROVIDERS_HTTP_HEADERS_AUTHORIZATION="Bearer $$(cat /run/secrets/token)"
+        sleep 2
+        exec traefik
+    environment:
+      TRAEFIK_PROVIDERS_HTTP_ENDPOINT: https://masters.conclave.internal:5050/conclave/v1/traefik
+      TRAEFIK_PROVIDERS_HTTP_TLS_CA: /ca.pem
+      TRAEFIK_PROVIDERS_HTTP_POLLINTERVAL: 2s
+      TRAEFIK_ENTRYPOINTS_WEB_ADDRESS: ":80"
+      TRAEFIK_ENTRYPOINTS_WEB_HTTP_REDIRECTIONS_ENTRYPOINT_TO: websecure
+      TRAEFIK_ENTRYPOINTS_WEBSECURE_ADDRESS: ":443"
+      TRAEFIK_ENTRYPOINTS_WEBSECURE_ASDEFAULT: "true"
+      TRAEFIK_ENTRYPOINTS_WEBSECURE_HTTP_TLS_CERTRESOLVER: le
+      TRAEFIK_CERTIFICATESRESOLVERS_LE_ACME_STORAGE: /acme/acme.json
+      TRAEFIK_CERTIFICATESRESOLVERS_LE_ACME_HTTPCHALLENGE_ENTRYPOINT: web
+      TRAEFIK_GLOBAL_CHECKNEWVERSION: "false"
+      TRAEFIK_LOG_LEVEL: INFO
+      TRAEFIK_LOG_NOCOLOR: "true"
+    ports: ["80:80", "443:443"]
+    x-all-networks: true # It reaches each service that has labels, so no stack has to join a network.
+    x-drain: 0s          # No other copy could take the clients meanwhile.
+    secrets: [token]
+    configs: [{source: ca, target: /ca.pem}]
+    volumes: [certificates:/acme]
+    restart: always
+
+volumes:
+  certificates: {x-replicated: true, x-size: 128M}
+
+secrets:
+  token: {external: true, name: proxy-token}
+
+configs:
+  ca: {file: "${CONCLAVE_CA:-/etc/conclave/ca.pem}"}
