@@ -21,6 +21,7 @@ NOT_DURABLE = {
     "network/role_marks.c": "pwrite",                       # a file in memory
     "network/wireguard/userspace.c": "write execve",        # wireguard-go keeps nothing, and the next agent starts one
     "shim/output_trim.c": "pwrite ftruncate fallocate",     # the task's own output, which recovery does not read
+    "shim/output_times.c": "pwrite ftruncate",              # likewise
     "shim/path_exec.c": "execv",                            # the whole search is one point, at its caller
     "common/tree.c": "renameat",                            # inside a directory that is being removed
 }

@@ -95,7 +95,8 @@ static _Noreturn void init_run(const struct shim_init *init, int sys, char *titl
     (void)sigemptyset(&children);
     (void)sigaddset(&children, SIGCHLD);
     int signal_fd = signalfd(-1, &children, SFD_NONBLOCK);
-    const int kept[] = {init->fd, signal_fd, pipes[0].from, pipes[0].to, pipes[1].from, pipes[1].to};
+    const int kept[] = {init->fd,      signal_fd,      pipes[0].from,       pipes[0].to.fd, pipes[0].to.times_fd,
+                        pipes[1].from, pipes[1].to.fd, pipes[1].to.times_fd};
     if (!sys && !(signal_fd >= 0 && proc_mount() && files_keep(kept, sizeof kept / sizeof *kept) && powers_drop()))
         sys = errno;
     (void)send(init->fd, &sys, sizeof sys, 0);

@@ -3,7 +3,6 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
-#include <sys/uio.h>
 #include <unistd.h>
 
 #include "agent/common/mount_calls.h"
@@ -20,7 +19,7 @@ int output_pipes_make(struct output_pipe ret[OUTPUT_FILES], const struct output_
         if (mkdir(directories[i], 0755) != 0) return -1;
     for (int i = 0; i < OUTPUT_FILES; i++) {
         if (mkfifo(names[i], 0600) != 0 || chmod(names[i], 0666) != 0) return -1;
-        ret[i] = (struct output_pipe){open(names[i], O_RDWR | O_NONBLOCK | O_CLOEXEC), files->files[i].fd};
+        ret[i] = (struct output_pipe){open(names[i], O_RDWR | O_NONBLOCK | O_CLOEXEC), files->files[i].log};
         if (ret[i].from < 0) return -1;
     }
     return 0;
@@ -42,8 +41,7 @@ bool output_pipe_copy(const struct output_pipe *pipe) {
     static char block[BLOCK_BYTES];
     ssize_t n = read(pipe->from, block, sizeof block);
     if (n <= 0) return false;
-    ssize_t logged = pwritev2(pipe->to, &(struct iovec){block, (size_t)n}, 1, 0, RWF_APPEND);
-    (void)logged; /* A full disk costs the lines, and must not stop the task. */
+    output_log_append(&pipe->to, block, (size_t)n);
     return true;
 }
 

@@ -13,7 +13,7 @@
 
 struct output_pipe {
     int from; /* the FIFO, which never blocks and has no end of file */
-    int to;   /* the file */
+    struct output_log to;
 };
 
 /* Makes and opens the FIFOs, once the bundle exists. Returns 0, or -1 with errno. */

@@ -11,15 +11,34 @@
 #define BLOCK_MIN   4096
 #define SPARE_BYTES 32768 /* over the bound before anything is freed: the list of a file's extents takes blocks too */
 
+static const char *const names[OUTPUT_FILES] = {"stdout", "stderr"};
+
+static int file_open(int directory, const char *name, mode_t mode) {
+    return openat(directory, name, O_RDWR | O_CREAT | O_NOFOLLOW | O_NOCTTY | O_CLOEXEC, mode);
+}
+
 void output_trim_open(struct output_trim *t, const char *sandbox, uint64_t keep, uint64_t now_ms) {
-    static const char *const names[OUTPUT_FILES] = {"stdout", "stderr"};
     int directory = open(sandbox, O_PATH | O_DIRECTORY | O_CLOEXEC);
     *t = (struct output_trim){
         .keep = keep, .looked_ms = now_ms, .next_ms = now_ms + OUTPUT_PAUSE_MIN_MS, .pause_ms = OUTPUT_PAUSE_MIN_MS};
     for (int i = 0; i < OUTPUT_FILES; i++)
-        t->files[i].fd =
-            keep ? openat(directory, names[i], O_RDWR | O_CREAT | O_NOFOLLOW | O_NOCTTY | O_CLOEXEC, 0644) : -1;
+        t->files[i].log = (struct output_log){keep ? file_open(directory, names[i], 0644) : -1, -1};
     if (directory >= 0) (void)close(directory);
+}
+
+/* The first mark is for what the preparer writes, which does not come through the pipes. */
+void output_trim_times_open(struct output_trim *t) {
+    char name[32];
+    for (int i = 0; i < OUTPUT_FILES; i++) {
+        (void)snprintf(name, sizeof name, "%s" OUTPUT_TIMES_SUFFIX, names[i]);
+        t->files[i].log.times_fd = file_open(AT_FDCWD, name, 0600);
+        output_log_mark(&t->files[i].log);
+    }
+}
+
+static void times_forget(const struct output_file *f) {
+    int failed = f->log.times_fd < 0 ? 0 : ftruncate(f->log.times_fd, 0);
+    (void)failed;
 }
 
 int output_trim_wait_ms(const struct output_trim *t, uint64_t now_ms) {
@@ -34,27 +53,38 @@ static void newest_copy(struct output_file *f, uint64_t size, uint64_t keep) {
     uint64_t from = size - keep / 2, end = size + keep; /* a task that writes faster than this copies loses more */
     int head = snprintf(block, sizeof block, "[conclave: %llu bytes of older output were removed here]\n",
                         (unsigned long long)from);
-    if (pwrite(f->fd, block, (size_t)head, 0) != head) return;
+    if (pwrite(f->log.fd, block, (size_t)head, 0) != head) return;
     uint64_t to = (uint64_t)head;
     ssize_t n;
-    while (from < end && (n = pread(f->fd, block, sizeof block, (off_t)from)) > 0) {
-        if (pwrite(f->fd, block, (size_t)n, (off_t)to) != n) break;
+    while (from < end && (n = pread(f->log.fd, block, sizeof block, (off_t)from)) > 0) {
+        if (pwrite(f->log.fd, block, (size_t)n, (off_t)to) != n) break;
         from += (uint64_t)n;
         to += (uint64_t)n;
     }
-    if (ftruncate(f->fd, (off_t)to) == 0) f->size = to;
+    if (ftruncate(f->log.fd, (off_t)to) == 0) f->size = to;
+    times_forget(f); /* The bytes have moved. */
 }
 
 /* The hole always starts at offset 0, because the task may have truncated and rewritten the file meanwhile. */
-static void file_trim(struct output_trim *t, struct output_file *f, const struct stat *st) {
+static void hole_punch(struct output_trim *t, int fd, const struct stat *st) {
     uint64_t size = (uint64_t)st->st_size, block = st->st_blksize > BLOCK_MIN ? (uint64_t)st->st_blksize : BLOCK_MIN;
-    if (size <= t->keep) return;
     uint64_t cut = (size - t->keep) / block * block; /* whole blocks, so that the first data is where the hole ends */
     bool is_over = (uint64_t)st->st_blocks * 512 > t->keep + block + SPARE_BYTES;
     if (!t->no_holes && is_over && cut > 0 &&
-        fallocate(f->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, (off_t)cut) != 0)
+        fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, (off_t)cut) != 0)
         t->no_holes = errno == EOPNOTSUPP || errno == ENOSYS;
-    if (t->no_holes) newest_copy(f, size, t->keep);
+}
+
+static void file_trim(struct output_trim *t, struct output_file *f, const struct stat *st) {
+    struct stat times;
+    if ((uint64_t)st->st_size > t->keep) {
+        hole_punch(t, f->log.fd, st);
+        if (t->no_holes) newest_copy(f, (uint64_t)st->st_size, t->keep);
+    }
+    if (f->log.times_fd >= 0 && fstat(f->log.times_fd, &times) == 0 && (uint64_t)times.st_size > t->keep) {
+        hole_punch(t, f->log.times_fd, &times);
+        if (t->no_holes) times_forget(f);
+    }
 }
 
 void output_trim_look(struct output_trim *t, uint64_t now_ms) {
@@ -63,7 +93,7 @@ void output_trim_look(struct output_trim *t, uint64_t now_ms) {
     if (t->keep == 0 || now_ms < t->next_ms) return;
     for (int i = 0; i < OUTPUT_FILES; i++) {
         struct output_file *f = &t->files[i];
-        if (f->fd < 0 || fstat(f->fd, &st) != 0) continue;
+        if (f->log.fd < 0 || fstat(f->log.fd, &st) != 0) continue;
         uint64_t before = f->size;
         f->size = (uint64_t)st.st_size;
         if (f->size > before && f->size - before > grown) grown = f->size - before;

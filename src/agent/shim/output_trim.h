@@ -12,13 +12,15 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "agent/shim/output_times.h"
+
 #define OUTPUT_PAUSE_MIN_MS 100
 #define OUTPUT_PAUSE_MAX_MS 5000
 #define OUTPUT_FILES        2
 
 struct output_file {
-    int fd;        /* -1: it could not be opened, and is left alone */
-    uint64_t size; /* when it was last looked at */
+    struct output_log log; /* A file that could not be opened is left alone. */
+    uint64_t size;         /* when it was last looked at */
 };
 
 struct output_trim {
@@ -32,6 +34,8 @@ struct output_trim {
 
 /* Makes or opens `sandbox`/stdout and `sandbox`/stderr. Call it before the task runs. */
 void output_trim_open(struct output_trim *t, const char *sandbox, uint64_t keep, uint64_t now_ms);
+/* Also makes the files for their times, in the working directory, which is the container's. */
+void output_trim_times_open(struct output_trim *t);
 /* How long a poll may wait before output_trim_look is due; -1: for ever. */
 int output_trim_wait_ms(const struct output_trim *t, uint64_t now_ms);
 /* Frees what is over, if it is time to look; `now_ms` UINT64_MAX looks in any case. */

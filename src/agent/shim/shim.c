@@ -171,9 +171,10 @@ static int marker_make(const char *name, const struct shim *s) {
     char text[160];
     struct tms used = {0};
     (void)times(&used);
-    int n = snprintf(text, sizeof text, "%d %llu %llu %llu %u %ld %ld\n", (int)s->child,
-                     (unsigned long long)clock_mono_ms(), inode_of(s->output.files[0].fd),
-                     inode_of(s->output.files[1].fd), SHIM_CAPABILITIES, (long)used.tms_cutime, (long)used.tms_cstime);
+    int n =
+        snprintf(text, sizeof text, "%d %llu %llu %llu %u %ld %ld\n", (int)s->child,
+                 (unsigned long long)clock_mono_ms(), inode_of(s->output.files[0].log.fd),
+                 inode_of(s->output.files[1].log.fd), SHIM_CAPABILITIES, (long)used.tms_cutime, (long)used.tms_cstime);
     ssize_t written = CRASH_POINT(name, write(fd, text, (size_t)n));
     (void)close(fd);
     return written == n ? 0 : -EIO;
@@ -315,8 +316,9 @@ static int child_start(struct shim *s) {
                      spec.reserved_mb && descendants_known() ? (uint64_t)spec.reserved_mb << 20 : 0);
     spec.oom_adjustment = s->rank.within;
     output_trim_open(&s->output, spec.sandbox, spec.output_bytes, clock_mono_ms());
+    if (spec.runtime) output_trim_times_open(&s->output);
     for (int i = 0; i < OUTPUT_FILES; i++)
-        s->board.logs[i] = s->output.files[i].fd;
+        s->board.logs[i] = s->output.files[i].log;
     s->child = child_fork(s, go);
     if (s->child == 0) {
         s->files.go_fd = go[0];

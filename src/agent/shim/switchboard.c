@@ -30,7 +30,7 @@ static void fd_close(int *fd) {
 }
 
 void switchboard_init(struct switchboard *b) {
-    *b = (struct switchboard){.listener = -1, .input = -1, .outputs = {-1, -1}, .logs = {-1, -1}};
+    *b = (struct switchboard){.listener = -1, .input = -1, .outputs = {-1, -1}, .logs = {{-1, -1}, {-1, -1}}};
 }
 
 int switchboard_listen(const char *path, int type) {
@@ -101,10 +101,7 @@ static bool output_pass(struct switchboard *b, int stream) {
     ssize_t n = b->outputs[stream] < 0 ? 0 : read(b->outputs[stream], block, sizeof block);
     if (n == 0 || (n < 0 && errno != EAGAIN)) fd_close(&b->outputs[stream]);
     if (n <= 0) return false;
-    if (b->logs[stream] >= 0) {
-        ssize_t logged = pwritev2(b->logs[stream], &(struct iovec){block, (size_t)n}, 1, 0, RWF_APPEND);
-        (void)logged; /* A full disk must not stop the readers. */
-    }
+    if (b->logs[stream].fd >= 0) output_log_append(&b->logs[stream], block, (size_t)n);
     for (struct switchboard_line *line = b->lines; line < b->lines + b->line_n; line++) {
         if (line->request != FRAME_OUTPUT && line->request != FRAME_SESSION) continue;
         if (frame_send(line->fd, stream ? FRAME_STDERR : FRAME_STDOUT, block, (size_t)n)) {

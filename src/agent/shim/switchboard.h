@@ -14,6 +14,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "agent/shim/output_times.h"
+
 #define SWITCHBOARD_SOCKET    "switchboard" /* the task's own */
 #define SWITCHBOARD_LINES     32            /* connections at once */
 #define SWITCHBOARD_FRAME_MAX (96u << 10)
@@ -41,8 +43,8 @@ struct switchboard_line {
 
 struct switchboard { /* A descriptor of -1 means none. A process has at most one switchboard. */
     int listener;
-    int input, outputs[2]; /* the other ends of the command's stdin, stdout and stderr; they do not block */
-    int logs[2];           /* borrowed files to which the output is appended */
+    int input, outputs[2];     /* the other ends of the command's stdin, stdout and stderr; they do not block */
+    struct output_log logs[2]; /* to which the output is appended */
     bool attachable, terminal;
     bool abandoned; /* the connection of FRAME_SESSION has ended */
     pid_t command;  /* gets the signals of FRAME_KILL; 0: nobody */
