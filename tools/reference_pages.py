@@ -126,6 +126,7 @@ def cluster_with_every_metric() -> Iterator[Cluster]:
             cluster.start()
             cluster.ready(PATIENCE_S)
             command(cluster, "job", "run", "--name", "yearly", "--cron", "0 0 1 1 *", "true")
+            command(cluster, "run", "--name", "measured", "sleep 1000")
             command(cluster, "role", "set", "web", "--guarantee", "cpus:1", "--limit", "cpus:2")
             command(cluster, "volume", "load", "data", f"{scratch}/volume.tar", "--machine", cluster.agents[0].name)
             yield cluster
@@ -149,7 +150,7 @@ def lists() -> dict[str, str]:
         host = cluster.masters[0].host
         master = scrape(host, "/metrics", "conclave_alarms", "conclave_resources_capacity")
         services = scrape(host, "/metrics/services", "conclave_volume_bytes")
-        agent = scrape(f"{cluster.agents[0].host}:5051", "/metrics")
+        agent = scrape(f"{cluster.agents[0].host}:5051", "/metrics", "conclave_service_memory_bytes")
         settings = {f"{role}_flags": flag_list(command(cluster, role, "--help")) for role in ("master", "agent")}
         settings["keys"] = key_list(command(cluster, "config", "get"), "\n".join(sources))
     if unseen := unseen_metrics(sources, {*master, *services, *agent}):

@@ -60,6 +60,10 @@ own-inside   409 POST   exec?task=victim-task,exec?task=victim-web.1.1 {"type": 
 own-figures  200 GET    stats?task=victim-task
 own-file     200 GET    files/read?task=victim-task&path=stdout&offset=0,files/browse?task=victim-task&framework=$framework
 own-file     200 GET    files/download?task=victim-task&path=stdout,files/download?task=victim-web.1.1&path=stdout
+own-file     200 GET    files/download?task=victim-task&path=stdout&framework=$framework&agent=$agent
+own-file     200 GET    files/tasks?framework=$framework&agent=$agent&prefix=vic
+own-inside   200 GET    files/times?task=victim-task&path=stdout,files/times?task=victim-task&path=stdout&framework=$framework&agent=$agent
+own-figures  200 GET    usage?service=victim-web&framework=$framework&agent=$agent
 owner        200 PUT    services/victim-web?dry_run=1 {"command": "true", "user": "$user"}
 owner        200 PUT    services?dry_run=1 {"services": {"victim-web": {"command": "true", "user": "$user"}}}
 owner        200 DELETE services/victim-web?dry_run=1
@@ -120,9 +124,11 @@ public       200 GET    /health,/ready,/version
 principal    501 GET    /containerizer/debug,/system/stats,/logging/toggle,/help
 admin        400 POST   /api/v1/executor
 principal    501 POST   /api/v1/resource_provider
-view         200 GET    /flags,/metrics,/metrics/snapshot
-view-work    200 GET    /state,/slave(1)/state,/containers,/monitor/statistics
-view         200 GET    /monitor/container
+view         200 GET    /flags,/metrics/snapshot
+view-work    200 GET    /metrics,/state,/slave(1)/state,/containers,/monitor/statistics
+view         200 GET    /monitor/container,/monitor/service?service=victim-web&framework_id=$framework
+inside       200 GET    /files/times?path=$sandbox/stdout
+owner        200 GET    /files/tasks?path=/frameworks/$framework&prefix=vic
 owner        200 GET    /files/read?offset=0&path=$sandbox/stdout,/files/browse?path=$sandbox,/files/download?path=$sandbox/stdout
 owner        200 GET    /files/download?path=$directory/stdout
 admin        200 GET    /files/read?path=/slave/log

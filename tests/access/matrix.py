@@ -76,8 +76,11 @@ class Matrix:
         self.agent_id = running["agent_id"]["value"]
         directory = next(c.agents[0].dir.glob("containers/*/*/tasks/victim-task/sandbox"))
         wait_until("the task's output", 30, (directory / "stdout").read_text)
+        measured = c.at(f"{c.agents[0].host}:{AGENT_HTTP}", c.admin)
+        wait_until("the service is measured", 60, lambda: b"victim-web" in request(measured, "GET", "/metrics")[2], 0.2)
         self.values = {"framework": self.owner.id, "user": ME, "id": '{"value": "none"}', "bytes": base64.b64encode(b"J" * 16).decode(),
                        "sandbox": f"/frameworks/{self.owner.id}/executors/victim-task/runs/latest", "directory": directory,
+                       "agent": self.agent_id,
                        "container": json.dumps(running["container_status"]["container_id"]),
                        "disk": '{"name": "disk", "type": "SCALAR", "scalar": {"value": 1}}',
                        "info": json.dumps({"id": {"value": self.owner.id}, "name": "victim", **self.owner.info})}

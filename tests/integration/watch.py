@@ -54,7 +54,10 @@ class Watch:
         self._agent = f"{cluster.agents[0].host}:5051"
 
     def promtool_finds_nothing(self) -> None:
-        """In what the leader, a follower and the agent tell, nor in the alerts."""
+        """In what the leader, a follower and the agent tell, nor in the alerts. The agent has measured a service by then."""
+        self._cluster.conclave("run", "--name", "measured", "sleep 1000", status=0)
+        wait_until("its use", 60, lambda: 'conclave_service_memory_bytes{service="measured"}' in metrics(self._agent), 0.2)
+        self._cluster.conclave("down", "measured", status=0)
         follower = next(node for node in self._cluster.masters if node is not self._leader)
         for host in self._leader.host, follower.host, self._agent:
             promtool(host, "metrics", text=metrics(host), excused=RELEASED_NAMES)

@@ -14,7 +14,8 @@
 #include "wire/prometheus.h"
 #include "wire/volume_stream.h"
 
-#define PROCESS_NAME "/slave(1)"
+#define PROCESS_NAME  "/slave(1)"
+#define METRICS_BYTES (65536 + 256 * SERVICE_USE_MAX)
 
 static void health_handle(struct agent_api *a, const struct http_request *request) {
     (void)a;
@@ -47,8 +48,9 @@ static void unbuilt_handle(struct agent_api *a, const struct http_request *reque
 
 static void metrics_handle(struct agent_api *a, const struct http_request *request) {
     struct buf body;
-    buf_init(&body, 65536);
+    buf_init(&body, METRICS_BYTES);
     metrics_write(&a->options, &body);
+    service_use_metrics(a->use, &body);
     http_reply_buffer(request->exchange, PROMETHEUS_CONTENT_TYPE, &body);
 }
 
@@ -69,6 +71,29 @@ static void browse_handle(struct agent_api *a, const struct http_request *reques
 static void download_handle(struct agent_api *a, const struct http_request *request) {
     const struct file_source source = files_source(&a->options);
     files_download(&source, request);
+}
+
+static void times_handle(struct agent_api *a, const struct http_request *request) {
+    files_times(&a->options, request);
+}
+
+static void tasks_handle(struct agent_api *a, const struct http_request *request) {
+    files_tasks(&a->options, request);
+}
+
+static void history_handle(struct agent_api *a, const struct http_request *request) {
+    char framework[ID_BYTES_MAX + 1], service[ID_BYTES_MAX + 1];
+    struct buf body;
+    struct json_writer w;
+    if (http_query_get(request->query, "framework_id", framework, sizeof framework) != 0 ||
+        http_query_get(request->query, "service", service, sizeof service) != 0) {
+        http_reply_text(request->exchange, 400, "Expecting 'framework_id' and 'service' in the query");
+        return;
+    }
+    buf_init(&body, OPERATOR_ANSWER_BYTES_MAX);
+    json_writer_init(&w, &body);
+    service_use_history(a->use, framework, service, &w);
+    http_reply_buffer(request->exchange, "application/json", &body);
 }
 
 static void archive_handle(struct agent_api *a, const struct http_request *request) {
@@ -93,9 +118,12 @@ static const struct agent_route {
     {"/containers", READS, RIGHT_VIEW, containers_handle},
     {"/monitor/statistics", READS, RIGHT_VIEW, statistics_handle},
     {"/monitor/container", READS, RIGHT_VIEW, usage_handle},
+    {"/monitor/service", READS, RIGHT_VIEW, history_handle},
     {"/files/read", READS, RIGHT_RUN, read_handle},
     {"/files/browse", READS, RIGHT_RUN, browse_handle},
     {"/files/download", READS, RIGHT_RUN, download_handle},
+    {"/files/times", READS, RIGHT_RUN, times_handle},
+    {"/files/tasks", READS, RIGHT_RUN, tasks_handle},
     {"/files/debug", READS, RIGHT_ADMIN, real_paths_handle},
     {VOLUME_ARCHIVE_PATH, ANY_METHOD, RIGHT_ADMIN, archive_handle},
     {"/api/v1", ANY_METHOD, RIGHT_VIEW_OWN, operator_handle},
@@ -197,7 +225,9 @@ struct agent_api *agent_api_open(const struct agent_api_options *options) {
     a->options = *options;
     a->lines_free = options->lines_max;
     a->listings = listings_new(options->loop, options->store, engine_tasks(options->engine), &options->scope->groups);
-    if (!a->listings) {
+    a->use = a->listings ? service_use_open(&a->options) : NULL;
+    if (!a->use) {
+        if (a->listings) listings_free(a->listings);
         free(a);
         return NULL;
     }
@@ -209,6 +239,7 @@ void agent_api_close(struct agent_api *a) {
     CHECK(!a->closing);
     a->closing = true;
     listings_close(a->listings);
+    service_use_close(a->use);
     pace_close(a->executor_pace);
     prune_close(a);
 }
@@ -217,5 +248,6 @@ void agent_api_free(struct agent_api *a) {
     if (!a) return;
     CHECK(a->closing);
     listings_free(a->listings);
+    service_use_free(a->use);
     free(a);
 }

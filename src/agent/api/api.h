@@ -5,9 +5,9 @@
  *   executor  POST /api/v1/executor, behind a rate limit (pace.h)
  *   legacy    the old addresses of Mesos, such as /state
  *   listings  writes the answers that list containers (inventory.h) on another thread
- *   files     the files of sandboxes
+ *   files     the files of sandboxes, and when their output arrived (times.h)
  *   prune     PRUNE_IMAGES
- *   metrics   figures for Prometheus, and under the keys of Mesos
+ *   metrics   figures for Prometheus, and under the keys of Mesos; service_use.h measures those of services
  *
  * The caller owns the server, because it must hold the address before any other part opens. */
 #ifndef CONCLAVE_AGENT_API_API_H

@@ -10,11 +10,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/openat2.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "agent/api/times.h"
 #include "agent/shim/output_trim.h"
+#include "base/number.h"
 
 static int open_beneath(int dir_fd, const char *path, uint64_t flags, uint64_t resolve) {
     struct open_how how = {.flags = flags | O_CLOEXEC, .resolve = resolve};
@@ -120,4 +123,79 @@ bool files_allow(const struct agent_api_options *o, const struct http_request *r
     return permits_allow(
         o->permits, request,
         (struct permit_need){.right = owned ? RIGHT_RUN : RIGHT_ADMIN, .framework_id = owned ? framework : NULL});
+}
+
+/* ---- the output of tasks ---- */
+
+static bool query_u64(const struct http_request *request, const char *name, uint64_t *ret) {
+    char text[32];
+    int rc = http_query_get(request->query, name, text, sizeof text);
+    return rc == ERR_NOT_FOUND || (rc == 0 && (!*text || number_parse(text, strlen(text), INT64_MAX, ret)));
+}
+
+/* The times are in the directory of the container, which is the first three names of the sandbox's path. */
+static int times_open(const struct agent_api_options *o, const char *sandbox, const char *stream) {
+    char path[TASK_PATH_MAX + 16];
+    size_t len = 0;
+    for (int slashes = 0; sandbox[len] && slashes < 3; len++)
+        slashes += sandbox[len] == '/';
+    (void)snprintf(path, sizeof path, "%.*s%.6s" OUTPUT_TIMES_SUFFIX, (int)len, sandbox, stream);
+    return open_beneath(o->store->work_fd, path, O_RDONLY, RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS);
+}
+
+void files_times(const struct agent_api_options *o, const struct http_request *request) {
+    const struct file_source source = files_source(o);
+    char path[FILES_PATH_BYTES] = "", sandbox[TASK_PATH_MAX];
+    struct times_question q = {.until_wall_ms = UINT64_MAX};
+    struct served_file file = {.fd = -1};
+    (void)http_query_get(request->query, "path", path, sizeof path);
+    const char *name = strrchr(path, '/'), *rest = virtual_path(o, path, sandbox);
+    if (!name || (strcmp(name, "/stdout") != 0 && strcmp(name, "/stderr") != 0) || (rest && rest != name) ||
+        !query_u64(request, "offset", &q.offset) || !query_u64(request, "since_wall_ms", &q.since_wall_ms) ||
+        !query_u64(request, "until_wall_ms", &q.until_wall_ms)) {
+        http_reply_text(request->exchange, 400, "Expecting the path of stdout or stderr, and otherwise whole numbers");
+        return;
+    }
+    int status = rest ? files_open(&source, path, &file) : 404;
+    if (status && status != 404) {
+        http_reply_text(request->exchange, 403, "Not a readable file of the sandbox");
+        return;
+    }
+    const struct output_log log = {file.fd, status ? -1 : times_open(o, sandbox, name + 1)};
+    struct buf body;
+    struct json_writer w;
+    buf_init(&body, OPERATOR_ANSWER_BYTES_MAX);
+    json_writer_init(&w, &body);
+    output_times_write(&w, &log, &q);
+    if (log.fd >= 0) (void)close(log.fd);
+    if (log.times_fd >= 0) (void)close(log.times_fd);
+    http_reply_buffer(request->exchange, "application/json", &body);
+}
+
+static void task_list(struct json_writer *w, const struct launch_key *key, const char *framework, const char *prefix) {
+    if (!strcmp(key->framework_id, framework) && !strncmp(key->task_id, prefix, strlen(prefix)))
+        json_string(w, key->task_id);
+}
+
+void files_tasks(const struct agent_api_options *o, const struct http_request *request) {
+    const struct task_table *tasks = engine_tasks(o->engine);
+    char path[FILES_PATH_BYTES], framework[ID_BYTES_MAX + 1], prefix[ID_BYTES_MAX + 1];
+    struct buf body;
+    struct json_writer w;
+    if (http_query_get(request->query, "path", path, sizeof path) != 0 || !framework_of(o, path, framework) ||
+        http_query_get(request->query, "prefix", prefix, sizeof prefix) != 0) {
+        http_reply_text(request->exchange, 400, "Expecting 'path=/frameworks/ID' and 'prefix' in the query");
+        return;
+    }
+    buf_init(&body, OPERATOR_ANSWER_BYTES_MAX);
+    json_writer_init(&w, &body);
+    json_begin_object(&w);
+    member_array(&w, "tasks");
+    for (const struct kept *k = NULL; (k = kept_next(tasks, k));)
+        task_list(&w, &k->key, framework, prefix);
+    for (const struct instance *t = NULL; (t = task_table_next(tasks, t));)
+        if (t->path) task_list(&w, &t->key, framework, prefix);
+    json_end_array(&w);
+    json_end_object(&w);
+    http_reply_buffer(request->exchange, "application/json", &body);
 }

@@ -10,5 +10,9 @@
 struct file_source files_source(const struct agent_api_options *o);
 /* permits_allow for a file. A sandbox is for the owner of its framework, and any other path for administrators. */
 bool files_allow(const struct agent_api_options *o, const struct http_request *request, const char *path);
+/* GET /files/times: when the bytes of a task's stdout or stderr arrived. */
+void files_times(const struct agent_api_options *o, const struct http_request *request);
+/* GET /files/tasks: the tasks of a framework that have a sandbox here, and whose ids begin with a prefix. */
+void files_tasks(const struct agent_api_options *o, const struct http_request *request);
 
 #endif

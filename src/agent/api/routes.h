@@ -6,12 +6,14 @@
 #include "agent/api/api.h"
 #include "agent/api/listings.h"
 #include "agent/api/pace.h"
+#include "agent/api/service_use.h"
 #include "net/http_guard.h"
 #include "net/operator/call.h"
 
 struct agent_api {
     struct agent_api_options options;
     struct listings *listings;
+    struct service_use *use;
     struct pace *executor_pace;
     unsigned lines_free;                 /* How many more calls may be connected to switchboards. */
     struct http_guard_list http_masters; /* See agent_api_masters_set. */

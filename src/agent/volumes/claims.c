@@ -322,3 +322,24 @@ void claims_free(struct volumes *v) {
         claim_free(QUEUE_ENTRY(at, struct volume_claim, in_all));
     }
 }
+
+static bool is_of_service(const struct volume_claim *claim, const char *service) {
+    size_t len = strlen(service);
+    return claim->task->copy && !strncmp(claim->task->key.task_id, service, len) &&
+           claim->task->key.task_id[len] == '.';
+}
+
+/* The first pass marks the volumes and the second counts them, so that one which copies share counts once. */
+uint64_t volumes_service_bytes(const struct volumes *v, const char *service) {
+    uint64_t bytes = 0;
+    for (int pass = 0; pass < 2; pass++)
+        for (struct queue *at = v->claims.next; at != &v->claims; at = at->next) {
+            const struct volume_claim *claim = QUEUE_ENTRY(at, struct volume_claim, in_all);
+            for (size_t i = 0; i < claim->n && is_of_service(claim, service); i++) {
+                struct volume *volume = claim->items[i].volume;
+                if (pass == 1 && volume->uncounted) bytes += volume->bytes;
+                volume->uncounted = pass == 0;
+            }
+        }
+    return bytes;
+}

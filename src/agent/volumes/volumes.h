@@ -86,6 +86,8 @@ static inline bool volumes_task_claims(const struct instance *task) {
 void volumes_task_watched(struct instance *task);
 /* Its command runs. */
 void volumes_task_up(struct instance *task);
+/* Returns what the named volumes take on the disk that the live copies of a service mount, as last measured. */
+uint64_t volumes_service_bytes(const struct volumes *v, const char *service);
 /* No process of it lives any more. */
 void volumes_task_ended(struct instance *task);
 

@@ -35,6 +35,7 @@ struct volume {
     struct load *load;
     uint64_t bytes;
     bool measured;
+    bool uncounted;      /* only inside volumes_service_bytes */
     uint64_t measure_ms; /* when it is due */
 };
 

@@ -44,7 +44,7 @@ static int path_open(const struct file_source *source, const char *path, struct 
 }
 
 /* The same for reading. The kind was looked at before: opening a pipe or a device can have effects. */
-static int file_open(const struct file_source *source, const char *path, struct served_file *ret) {
+int files_open(const struct file_source *source, const char *path, struct served_file *ret) {
     char self[40];
     int status = path_open(source, path, ret);
     if (status) return status;
@@ -127,7 +127,7 @@ struct piece {
 /* False: it cannot be read, and the exchange is answered. */
 static bool piece_read(const struct file_source *source, const char *path, struct http_exchange *x, struct piece *p) {
     struct served_file file;
-    int status = file_open(source, path, &file);
+    int status = files_open(source, path, &file);
     if (status) {
         status_reply(x, status);
         return false;
@@ -307,7 +307,7 @@ struct download {
     struct http_exchange *exchange;
     uv_timer_t timer;
     struct served_file file;
-    int64_t at; /* next byte to send; ends at the size that it had when it began */
+    int64_t at, end; /* the next byte to send, and at most the size that the file had when it began */
 };
 
 static void on_download_closed(uv_handle_t *handle) {
@@ -335,7 +335,7 @@ static void on_download_timer(uv_timer_t *timer) {
     struct download *d = timer->data;
     char block[32768];
     for (size_t sent = 0; sent < DOWNLOAD_AHEAD; sent += sizeof block) {
-        int64_t left = d->file.st.st_size - d->at;
+        int64_t left = d->end - d->at;
         size_t want = left < (int64_t)sizeof block ? (size_t)(left > 0 ? left : 0) : sizeof block;
         ssize_t n = want ? pread(d->file.fd, block, want, (off_t)d->at) : 0;
         /* What is freed while it is sent ends the answer: its bytes would stand for other offsets. */
@@ -362,13 +362,14 @@ void files_disposition(const char *path, char ret[FILES_DISPOSITION_BYTES]) {
 void files_download(const struct file_source *source, const struct http_request *request) {
     char path[FILES_PATH_BYTES];
     struct served_file file;
-    int64_t offset; /* ours: where to begin, so that output can be followed byte by byte */
+    int64_t offset, limit; /* ours, so that output can be followed byte by byte */
     if (!query_path(request, path)) return;
-    if (!query_number(request->query, "offset", 0, &offset) || offset < 0) {
-        http_reply_text(request->exchange, 400, "Failed to parse offset");
+    if (!query_number(request->query, "offset", 0, &offset) || offset < 0 ||
+        !query_number(request->query, "limit", -1, &limit)) {
+        http_reply_text(request->exchange, 400, "Failed to parse offset or limit");
         return;
     }
-    int status = file_open(source, path, &file);
+    int status = files_open(source, path, &file);
     struct download *d = status == 0 ? calloc(1, sizeof *d) : NULL;
     if (!d) {
         if (status == 0) (void)close(file.fd);
@@ -387,6 +388,7 @@ void files_download(const struct file_source *source, const struct http_request 
     d->exchange = request->exchange;
     d->file = file;
     d->at = offset < first ? first : offset;
+    d->end = limit >= 0 && limit < file.st.st_size - d->at ? d->at + limit : file.st.st_size;
     if (!strcmp(request->method, "HEAD")) d->at = file.st.st_size; /* no backlog would ever pause the reading */
     (void)uv_timer_init(source->loop, &d->timer);
     d->timer.data = d;

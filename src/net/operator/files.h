@@ -28,6 +28,9 @@ struct file_source {
 /* Looks where stderr goes, once at the start. A file becomes the flag external_log_file. */
 void files_find_log(void);
 
+/* Opens a regular file for reading. Returns 0 or the HTTP status. */
+int files_open(const struct file_source *source, const char *path, struct served_file *ret);
+
 void files_read(const struct file_source *source, const struct http_request *request);
 void files_browse(const struct file_source *source, const struct http_request *request);
 void files_download(const struct file_source *source, const struct http_request *request);

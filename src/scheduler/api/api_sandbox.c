@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
- * GET /conclave/v1/files/read, browse and download: the files of a task, fetched from its agent.
+ * GET /conclave/v1/files/read, browse, download and times: the files of a task, fetched from its agent.
+ * GET /conclave/v1/files/tasks: which tasks have files on an agent, likewise.
+ * GET /conclave/v1/usage: what a service has used on an agent in the last hour, likewise.
  * GET /conclave/v1/stats: what its container uses, likewise.
  * POST /conclave/v1/exec: a call that looks inside its container, likewise.
  *
- * The client names a task and never an address, so a master asks only its own agents. The agent keeps the path inside
- * the task's sandbox. */
+ * The client names a task or an agent and never an address, so a master asks only its own agents. The agent keeps
+ * the path inside the task's sandbox. */
 #include <stdio.h>
 #include <string.h>
 
@@ -41,9 +43,9 @@ static bool value_pass(const struct call *call, const char *name, struct buf *ta
     return true;
 }
 
-static const char *file_name(const struct task *task, const char *path, char ret[128]) {
+static const char *file_name(const char *task, const char *path, char ret[128]) {
     const char *slash = strrchr(path, '/');
-    (void)snprintf(ret, 128, "%.60s-%.58s", task->id, slash ? slash + 1 : path);
+    (void)snprintf(ret, 128, "%.60s-%.58s", task, slash ? slash + 1 : path);
     return ret;
 }
 
@@ -59,32 +61,77 @@ static const struct task *task_asked(const struct call *call) {
     return NULL;
 }
 
-static void sandbox_ask(const struct call *call, const char *verb) {
-    char path[PATH_BYTES] = "", name[128];
-    const struct task *task = call_query_text(call, "path", path, sizeof path) ? task_asked(call) : NULL;
-    if (!task) return;
-    const struct framework *f = state_framework(call->lead->state, task->framework);
-    const struct agent *agent = state_agent(call->lead->state, task->agent);
-    const char *id = task->id;
-    if (!caller_owns_framework(call->caller, f)) {
-        call_reply_format(call, 403,
-                          "The task '%s' is another principal's: only its owner and administrators read its files", id);
-        return;
+struct sandbox { /* or those of a framework on a machine, if `task` is empty */
+    const struct framework *framework;
+    const struct agent *agent;
+    char task[STATE_ID_MAX + 1];
+};
+
+/* The agent has the files of a task for longer than the masters remember it. Then the query names its machine. */
+static bool sandbox_on_machine(const struct call *call, struct sandbox *ret) {
+    char framework[STATE_ID_MAX + 1] = "", agent[STATE_ID_MAX + 1] = "";
+    if (!call_query_text(call, "task", ret->task, sizeof ret->task) ||
+        !call_query_text(call, "framework", framework, sizeof framework) ||
+        !call_query_text(call, "agent", agent, sizeof agent))
+        return false;
+    ret->framework = state_framework_by_id(call->lead->state, framework);
+    ret->agent = state_agent_by_id(call->lead->state, agent);
+    if (ret->framework && caller_sees_framework(call->caller, ret->framework) && ret->agent) return true;
+    call_reply_text(call, 404, "There is no such framework or agent: give their ids in framework= and agent=");
+    return false;
+}
+
+/* False: the caller may not read it, or there is none. The call is answered then. */
+static bool sandbox_asked(const struct call *call, bool of_task, struct sandbox *ret) {
+    char agent[STATE_ID_MAX + 1] = "";
+    *ret = (struct sandbox){0};
+    if (!call_query_text(call, "agent", agent, sizeof agent)) return false;
+    if (of_task && !*agent) {
+        const struct task *task = task_asked(call);
+        if (!task) return false;
+        ret->framework = state_framework(call->lead->state, task->framework);
+        ret->agent = state_agent(call->lead->state, task->agent);
+        (void)snprintf(ret->task, sizeof ret->task, "%s", task->id);
+    } else if (!sandbox_on_machine(call, ret)) {
+        return false;
     }
-    const char *const parts[] = {"/frameworks/", f->id, "/executors/", id, "/runs/latest/", path};
+    if (!caller_owns_framework(call->caller, ret->framework))
+        call_reply_format(call, 403,
+                          "The %s '%s' is another principal's: only its owner and administrators read its files",
+                          of_task ? "task" : "framework", of_task ? ret->task : ret->framework->id);
+    else if (of_task && (!*ret->task || strchr(ret->task, '/')))
+        call_reply_text(call, 404, "There is no task of this id: check task=");
+    else
+        return true;
+    return false;
+}
+
+/* Asks the agent for `target`, which it takes. */
+static void target_relay(const struct call *call, const struct agent *agent, struct buf *target, const char *name) {
+    if (buf_append_byte(target, '\0'))
+        reply_unavailable(call->x, "Out of memory");
+    else
+        relay_agent(call, agent, (const char *)target->data, name);
+    buf_done(target);
+}
+
+static void sandbox_ask(const struct call *call, const char *verb) {
+    static const char *const passed[] = {"offset", "length", "limit", "since_wall_ms", "until_wall_ms"};
+    char path[PATH_BYTES] = "", name[128];
+    struct sandbox s;
     struct buf target;
+    if (!call_query_text(call, "path", path, sizeof path) || !sandbox_asked(call, true, &s)) return;
+    const char *const parts[] = {"/frameworks/", s.framework->id, "/executors/", s.task, "/runs/latest/", path};
     buf_init(&target, TARGET_BYTES);
     (void)buf_printf(&target, "/files/%s?path=", verb);
     for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
         url_component(parts[i], &target);
-    if (value_pass(call, "offset", &target) && value_pass(call, "length", &target)) {
-        if (buf_append_byte(&target, '\0'))
-            reply_unavailable(call->x, "Out of memory");
-        else
-            relay_agent(call, agent, (const char *)target.data,
-                        !strcmp(verb, "download") ? file_name(task, path, name) : NULL);
-    }
-    buf_done(&target);
+    for (size_t i = 0; i < sizeof passed / sizeof *passed; i++)
+        if (!value_pass(call, passed[i], &target)) {
+            buf_done(&target);
+            return;
+        }
+    target_relay(call, s.agent, &target, !strcmp(verb, "download") ? file_name(s.task, path, name) : NULL);
 }
 
 void sandbox_read(struct call *call) {
@@ -97,6 +144,36 @@ void sandbox_browse(struct call *call) {
 
 void sandbox_download(struct call *call) {
     sandbox_ask(call, "download");
+}
+
+void sandbox_times(struct call *call) {
+    sandbox_ask(call, "times");
+}
+
+void sandbox_tasks(struct call *call) {
+    char prefix[STATE_ID_MAX + 1] = "";
+    struct sandbox s;
+    struct buf target;
+    if (!call_query_text(call, "prefix", prefix, sizeof prefix) || !sandbox_asked(call, false, &s)) return;
+    buf_init(&target, TARGET_BYTES);
+    (void)buf_append_str(&target, "/files/tasks?path=/frameworks/");
+    url_component(s.framework->id, &target);
+    (void)buf_append_str(&target, "&prefix=");
+    url_component(prefix, &target);
+    target_relay(call, s.agent, &target, NULL);
+}
+
+void sandbox_usage(struct call *call) {
+    char service[STATE_ID_MAX + 1] = "";
+    struct sandbox s = {0};
+    struct buf target;
+    if (!call_query_text(call, "service", service, sizeof service) || !sandbox_on_machine(call, &s)) return;
+    buf_init(&target, TARGET_BYTES);
+    (void)buf_append_str(&target, "/monitor/service?framework_id=");
+    url_component(s.framework->id, &target);
+    (void)buf_append_str(&target, "&service=");
+    url_component(service, &target);
+    target_relay(call, s.agent, &target, NULL);
 }
 
 /* The task's status names the container, which is that of its executor if it has a custom one. */
@@ -116,11 +193,7 @@ void sandbox_stats(struct call *call) {
     const Mesos__V1__ContainerID *container = task->holds ? container_of_task(call, task, &arena) : NULL;
     (void)buf_append_str(&target, "/monitor/container?container_id=");
     if (container) url_component(container->value, &target);
-    if (buf_append_byte(&target, '\0'))
-        reply_unavailable(call->x, "Out of memory");
-    else
-        relay_agent(call, state_agent(call->lead->state, task->agent), (const char *)target.data, NULL);
-    buf_done(&target);
+    target_relay(call, state_agent(call->lead->state, task->agent), &target, NULL);
     arena_done(&arena);
 }
 

@@ -78,6 +78,9 @@ void admin_diff(struct call *call);    /* api_diff.c */
 void sandbox_read(struct call *call);  /* api_sandbox.c */
 void sandbox_browse(struct call *call);
 void sandbox_download(struct call *call);
+void sandbox_times(struct call *call);
+void sandbox_tasks(struct call *call);
+void sandbox_usage(struct call *call);
 void sandbox_exec(struct call *call);
 void admin_volume_files(struct call *call); /* api_volume_files.c */
 void sandbox_stats(struct call *call);

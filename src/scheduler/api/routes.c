@@ -80,10 +80,13 @@ static const struct route routes[] = {
     {"/conclave/v1/files/read", ROUTE_EXACT | ROUTE_ANY, RIGHT_RUN, RIGHT_NONE, sandbox_read},
     {"/conclave/v1/files/browse", ROUTE_EXACT | ROUTE_ANY, RIGHT_RUN, RIGHT_NONE, sandbox_browse},
     {"/conclave/v1/files/download", ROUTE_EXACT | ROUTE_ANY, RIGHT_RUN, RIGHT_NONE, sandbox_download},
+    {"/conclave/v1/files/times", ROUTE_EXACT | ROUTE_ANY, RIGHT_RUN, RIGHT_NONE, sandbox_times},
+    {"/conclave/v1/files/tasks", ROUTE_EXACT | ROUTE_ANY, RIGHT_RUN, RIGHT_NONE, sandbox_tasks},
     {"/conclave/v1/exec", ROUTE_EXACT | ROUTE_ANY, RIGHT_RUN, RIGHT_NONE,
      sandbox_exec}, /* The log has no part in it. */
     {"/conclave/v1/volumes/archive", ROUTE_EXACT | ROUTE_ANY | ROUTE_TAR, RIGHT_RUN, RIGHT_NONE, admin_volume_files},
     {"/conclave/v1/stats", ROUTE_EXACT, RIGHT_VIEW_OWN, RIGHT_NONE, sandbox_stats},
+    {"/conclave/v1/usage", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, sandbox_usage},
     {"/conclave/v1/config", ROUTE_EXACT, RIGHT_VIEW, RIGHT_OPERATE, admin_config},
     {"/conclave/v1/commands", 0, RIGHT_VIEW, RIGHT_OPERATE, admin_command},
     {"/conclave/v1/maintenance", 0, RIGHT_VIEW_OWN, RIGHT_OPERATE, admin_maintenance},

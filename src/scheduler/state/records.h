@@ -320,7 +320,8 @@
     X(330, wish, U64)           /* desired.h explains these three */                                                   \
     X(331, wishes, TEXT)                                                                                               \
     X(332, pending, FLAG)                                                                                              \
-    X(400, changes, TEXT) /* service_history.h */
+    X(400, changes, TEXT) /* service_history.h */                                                                      \
+    X(570, restarts, U64) /* copies and runs that ended unasked and got another attempt; from level 3 on */
 
 #define VERSION_RECORD(X)                                                                                              \
     X(1, number, U64)                                                                                                  \

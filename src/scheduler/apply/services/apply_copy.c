@@ -58,8 +58,7 @@ static bool work_done(const struct apply *a, const struct slot *slot, const stru
 }
 
 /* Decides whether and when the slot launches again. */
-static void restart_decide(const struct state *state, struct slot *slot, const struct task *task,
-                           enum slot_result end) {
+static void restart_decide(struct state *state, struct slot *slot, const struct task *task, enum slot_result end) {
     const struct policy *policy = &state_version(state, slot->version)->policy;
     bool job = state_service(state, slot->service)->job;
     bool lost_by_agent = end == SLOT_LOST && task->mesos_reason == MESOS_REASON_NONE && !copy_halts(state, task);
@@ -75,6 +74,7 @@ static void restart_decide(const struct state *state, struct slot *slot, const s
     uint64_t from_ms = slot->spent_ms ? slot->spent_ms : state->cluster_ms;
     slot->not_before_ms = time_add(from_ms, restart_delay_ms(policy, slot->failures));
     if (slot->failures < UINT32_MAX) slot->failures++;
+    if (state_config(state)->level >= RESTARTS_LEVEL) service_change(state, slot->service)->restarts++;
 }
 
 static void copy_ended(struct apply *a, struct slot *slot, const struct task *task, bool killed) {

@@ -124,6 +124,7 @@ static void row_write(struct json_writer *w, const struct view *view, const stru
     member_bool(w, "stopped", s->stopped);
     member_bool(w, "job", s->job);
     spec_command_write(w, wanted->parsed);
+    if (wanted->parsed->image) member_string(w, "image", wanted->parsed->image);
     if (*wanted->digest) member_string(w, "digest", wanted->digest);
     if (*s->source) member_string(w, "source", s->source);
     if (wanted->parsed->stack) stack_write(w, state, wanted);
@@ -338,6 +339,37 @@ static void job_metrics_write(struct json_writer *w, const struct listing *l) {
     }
 }
 
+/* Sums up the volumes that the service writes: all of its slots, each volume once. */
+static uint64_t volume_bytes(const struct state *state, const struct service *s) {
+    const struct policy *policy = &state_version(state, s->version)->policy;
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < policy->mount_count; i++) {
+        const struct volume_list *family = state_family(state, service_role(state, s), policy->mounts[i].name);
+        bool again = policy_mount(policy, policy->mounts[i].name) != &policy->mounts[i];
+        for (const struct volume *v = NULL; !again && (v = family_after(family, v));) {
+            const struct claim *claim = volume_claim_after(v, NULL);
+            while (claim && strcmp(claim->service, s->name) != 0)
+                claim = volume_claim_after(v, claim);
+            if (claim) bytes += v->bytes;
+        }
+    }
+    return bytes;
+}
+
+static void use_metrics_write(struct json_writer *w, const struct state *state, const struct listing *l) {
+    static const char *const metrics[][3] = {
+        {"conclave_service_restarts_total", "counter", "copies or runs that failed or exited, and got another attempt"},
+        {"conclave_service_volume_bytes", "gauge", "that the volumes which it writes take on their disks"}};
+    for (size_t m = 0; m < sizeof metrics / sizeof *metrics; m++)
+        for (size_t i = 0; i < l->count; i++) {
+            const struct service *s = l->items[i].service;
+            char name[160];
+            (void)snprintf(name, sizeof name, "%s{service=\"%s\"}", metrics[m][0], s->name);
+            prometheus_put(w->out, name, i ? NULL : metrics[m][1], metrics[m][2],
+                           (double)(m ? volume_bytes(state, s) : s->restarts));
+        }
+}
+
 void service_metrics_write(struct json_writer *w, const struct question *q, const struct view *view) {
     static const char *const gauges[][2] = {
         {"conclave_service_copies_wanted", "copies that a service is to have; 0 for a job"},
@@ -361,6 +393,7 @@ void service_metrics_write(struct json_writer *w, const struct question *q, cons
             (void)snprintf(name, sizeof name, "%s{service=\"%s\"}", gauges[g][0], s->name);
             prometheus_put(w->out, name, i ? NULL : "gauge", gauges[g][1], (double)values[g]);
         }
+    use_metrics_write(w, view->state, &l);
     job_metrics_write(w, &l);
     volume_metrics_write(w, view);
     demand_metrics_write(w, q, view);

@@ -22,6 +22,7 @@
 #define JOB_QUEUE_MAX      10   /* runs that have not ended; further ones are skipped */
 #define SERVICE_PUTS_MAX   1000 /* in one command */
 #define STACK_ORDER_LEVEL  3    /* has the reverse order, jobs that are off, and puts that start ended copies */
+#define RESTARTS_LEVEL     3    /* counts the restarts of a service */
 #define SLOT_ENDS          3
 #define SLOT_LABEL_MAX     31
 #define REAL_RUN_MS        500 /* a copy that exits with 0 any sooner has done no work */
