@@ -25,11 +25,14 @@ import { Secrets } from './screens/secrets.js';
 import { Service } from './screens/service.js';
 import { Services } from './screens/services.js';
 import { Stack } from './screens/stack.js';
+import { Stacks } from './screens/stacks.js';
 import { Task } from './screens/task.js';
 import { Tasks } from './screens/tasks.js';
 import { Volumes } from './screens/volumes.js';
 
-const MENU = { Overview, Services, Batches, Tasks, Volumes, Secrets, Machines, Masters, Frameworks, Roles, History };
+const MENU = {
+  Overview, Stacks, Services, Batches, Tasks, Volumes, Secrets, Machines, Masters, Frameworks, Roles, History
+};
 const DETAILS = { Service, Batch, Stack, Task, Machine };
 const root = document.documentElement;
 

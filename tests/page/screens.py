@@ -84,7 +84,7 @@ class Screens:
     def empty_screens_say_what_to_type(self) -> None:
         leader = self.cluster.leading()
         self.tab.load(next(node for node in self.cluster.masters if node is not leader).host)
-        for screen, text in (("Services", "conclave run --name"), ("Tasks", "conclave run 'echo"), ("Machines", "conclave agent"),
+        for screen, text in (("Stacks", "conclave up"), ("Services", "conclave run --name"), ("Tasks", "conclave run 'echo"), ("Machines", "conclave agent"),
                              ("Frameworks", "/api/v1/scheduler"), ("Overview", "survives the loss of 1 master")):
             self.tab.click(screen, "link")
             self.tab.sees(text)
@@ -362,6 +362,47 @@ class Screens:
         self._accessible()
         self.cluster.change("DELETE", "services/till-agent", {})
         self.tab.sees("This stack has no services")
+
+    def a_stack_shows_its_urls_its_images_and_its_logs_merged_by_their_times(self) -> None:
+        """No image runs here and no proxy, so the page gets those facts and the times of lines from the test."""
+        def with_sites(route) -> None:
+            told = route.fetch().json()
+            for one in told["services"]:
+                one.update(image=f"mill/{one['stack_service']}:{MARKUP}", urls=[f"https://{one['name']}.example/", "javascript:window.ran=1"])
+            route.fulfill(json=told)
+
+        def with_times(route) -> None:
+            first = 1_800_000_000 + ("mill-b" in route.request.url)
+            route.fulfill(json={"timed": True, "offsets": [0, 4], "wall_us": [first * 10**6, (first + 2) * 10**6], "next": 100})
+
+        for key, words in ("a", "one three"), ("b", "two four"):
+            self.cluster.put(f"mill-{key}", {"command": f"printf '%s\\n' {words}; sleep 1000", "x-stack": "mill", "x-stack-service": key})
+        self.page.route(re.compile(r"/services\?source=mill"), with_sites)
+        self.page.route(re.compile(r"/files/times\?"), with_times)
+        self.tab.click("Stacks", "link")
+        self._accessible()
+        self.tab.click("mill", "link")
+        expect(self.page.locator(".log span")).to_have_text(["one", "two", "three", "four"])
+        expect(self.page.locator(".log time").first).to_have_attribute("title", "2027-01-15T08:00:00.000Z")
+        self.tab.sees(f"mill/a:{MARKUP}", "table")
+        self.tab.sees("javascript:window.ran=1", "table")
+        links = self.page.locator("[data-label=URL] a").evaluate_all("(all) => all.map((one) => one.href)")
+        equal(sorted(links), ["https://mill-a.example/", "https://mill-b.example/"], "the links")
+        self._accessible()
+        self.tab.go("stacks")
+        self.page.unroute_all(behavior="wait")
+        for key in "ab":
+            self.cluster.change("DELETE", f"services/mill-{key}", {})
+
+    def a_service_shows_what_it_has_used_and_how_often_it_has_failed(self) -> None:
+        held = "case $MESOS_TASK_ID in *.1) exit 1; esac; exec python3 -c 'import time; held = b\"x\" * (30 << 20); time.sleep(1000)'"
+        self.cluster.put("holder", spec(held, 2))
+        self.tab.go("service?id=holder&tab=usage")
+        expect(self.page.locator(".chart", has_text="Memory").locator(".legend")).to_have_text(re.compile(r"^[67]\d(\.\d)? MiB used$"))
+        expect(self.page.locator(".chart", has_text="Failures").locator(".legend b")).to_have_text("2")
+        expect(self.page.get_by_role("img", name=re.compile("over time"))).to_have_count(4)
+        self._accessible()
+        self.cluster.change("DELETE", "services/holder", {})
 
     def a_batch_shows_its_progress_and_its_failures_and_takes_every_action(self) -> None:
         self.tab.go("batches")

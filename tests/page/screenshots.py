@@ -20,7 +20,7 @@ from own_api import get  # noqa: E402
 from shop import Shop, shop_spec, spec  # noqa: E402
 
 OUT = TOP / "build" / "screenshots"
-LISTS = {name: name for name in ("overview", "services", "batches", "tasks", "volumes", "secrets", "machines", "masters", "frameworks", "roles", "history")}
+LISTS = {name: name for name in ("overview", "stacks", "services", "batches", "tasks", "volumes", "secrets", "machines", "masters", "frameworks", "roles", "history")}
 
 
 def stage_processors(node, percent: int) -> None:
@@ -61,7 +61,7 @@ def tour(tab, scene: str, screens: dict) -> list:
 
 def details(cluster: Shop, name: str) -> dict:
     copy = cluster.service(name)["copies"][0]
-    return {**{f"service-{tab}": f"service?id={name}&tab={tab}" for tab in ("summary", "logs", "versions", "placement")},
+    return {**{f"service-{tab}": f"service?id={name}&tab={tab}" for tab in ("summary", "logs", "usage", "versions", "placement")},
             "task": f"task?id={copy['task']}", "machine": f"machine?id={copy['agent']}"}
 
 

@@ -25,7 +25,7 @@ function roundUp(value) {
   return power * [1, 2, 5, 10].find((step) => step * power >= value);
 }
 
-function Chart({ title, points, unit = '', top, lines, look = '' }) {
+export function Chart({ title, points, unit = '', top, lines, look = '' }) {
   const [pointed, setPointed] = useState(null);
   const last = points.length - 1, at = Math.min(pointed ?? last, last);
   const series = Object.values(lines).map((line) => points.map((point, i) => line(point, points[i - 1])));
@@ -55,7 +55,7 @@ function Chart({ title, points, unit = '', top, lines, look = '' }) {
             <span class="legend line${n}"><b>${number(series[n][at])}${unit}</b> ${name}</span>`)}
         </div>
       </div>
-      ${last < 1 ? html`<p class="empty">The first figures arrive within ten seconds.</p>` : html`
+      ${last < 1 ? html`<p class="empty">The first figures arrive within twenty seconds.</p>` : html`
         <div class="axis">${number(most)}${unit}</div>
         <svg viewBox="0 0 100 100" preserveAspectRatio="none" role="img" aria-label="${title} over time"
           onPointerMove=${point} onPointerLeave=${() => setPointed(null)}>

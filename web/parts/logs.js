@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The output of one task or of several: follow, filter, download. A source is {task, framework}.
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { sentence } from '../lib/format.js';
+import { moment, sentence } from '../lib/format.js';
 import { html } from '../lib/html.js';
 import { route, taskLink } from '../lib/route.js';
 import { sleep } from '../lib/stream.js';
@@ -35,7 +35,7 @@ function useLines(sources, follow) {
       tail.due = performance.now() + (tail.error ? 4000 : 1000);
       if (!mounted || (!fresh && before === tail.error)) return;
       fresh?.forEach((line) => (line.key = serial++));
-      lines = lines.concat(fresh ?? []).slice(-LINES_KEPT);
+      lines = lines.concat(fresh ?? []).sort((a, b) => a.order - b.order).slice(-LINES_KEPT);
       setState({ lines, errors: tails.filter((one) => one.error && one.path === FILES[0]) });
     };
     (async () => {
@@ -85,9 +85,10 @@ export function Logs({ sources, named, children }) {
     <${Card} title="Logs" aside=${tools}>
       <div class="log" ref=${box} role="log" aria-live="off" aria-label="Log lines" tabindex="0" onScroll=${scrolled}>
         ${matching.length > LINES_SHOWN && html`<div class="dim">… Filter or download to see earlier lines.</div>`}
-        ${matching.slice(-LINES_SHOWN).map(({ key, tail: { source, path }, text, remark }) => html`
+        ${matching.slice(-LINES_SHOWN).map(({ key, tail: { source, path }, text, remark, ms }) => html`
           <div key=${key} class=${remark ? 'dim' : path}>
             ${named && html`<a href=${taskLink(source.task, source.framework)} tabindex="-1">${source.task}</a>`}
+            ${ms > 0 && html`<time class="dim" title=${new Date(ms).toISOString()}>${moment(ms)}</time>`}
             <span>${text}</span>
           </div>`)}
         ${!matching.length && html`<div class="dim">${lines.length ? 'No line matches.' : 'No output so far.'}</div>`}

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The table of stacks, for the screen of services. It shows nothing if there are none.
+// The table of stacks, and its card on the screen of services, which shows nothing if there are none.
 import { useRead } from '../lib/api.js';
 import { glued, number } from '../lib/format.js';
 import { html } from '../lib/html.js';
@@ -29,6 +29,11 @@ const COLUMNS = {
 /** @type {(stack: Stack) => unknown} */
 const note = (one) => one.trouble && html`<p class="reason warn">${glued(one.reason)}</p>`;
 
+/** @type {(props: {stacks: Stack[], empty?: unknown}) => unknown} */
+export const StackTable = ({ stacks, empty }) => html`
+  <${Table} rows=${stacks} id=${(/** @type {Stack} */ one) => `${one.name} ${one.role}`} columns=${COLUMNS}
+    note=${note} empty=${empty} />`;
+
 /** @param {{search?: string}} props */
 export function StackCard({ search }) {
   /** @type {{data?: {stacks: Stack[], left_out: number}}} */
@@ -36,7 +41,6 @@ export function StackCard({ search }) {
   const stacks = data?.stacks ?? [], more = data?.left_out ?? 0;
   return stacks.length > 0 && html`
     <${Card} title="Stacks" aside=${more > 0 && `and ${number(more)} more: conclave stack ls`}>
-      <${Table} rows=${stacks} id=${(/** @type {Stack} */ one) => `${one.name} ${one.role}`} columns=${COLUMNS}
-        note=${note} />
+      <${StackTable} stacks=${stacks} />
     <//>`;
 }

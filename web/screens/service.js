@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// One service or job: its copies or runs, what changed, its logs, its versions, and where another copy would fit.
+// One service or job: its copies or runs, what changed, its logs, use and versions, and where another copy would fit.
 import { servicePath, useRead } from '../lib/api.js';
 import { count, duration, moment, percent, resources, sentence, taskState } from '../lib/format.js';
 import { html } from '../lib/html.js';
@@ -11,6 +11,8 @@ import {
 import { Difference, differences } from '../parts/difference.js';
 import { EventCard } from '../parts/events.js';
 import { Logs } from '../parts/logs.js';
+import { Urls } from '../parts/urls.js';
+import { Usage } from '../parts/usage.js';
 import { VolumeCard } from '../parts/volumes.js';
 import { Ready, Reason, troubleTone } from './services.js';
 
@@ -94,6 +96,7 @@ function Summary(props) {
         Schedule: service.cron && `${service.cron} (${service.zone ?? 'UTC'})`,
         'Next run': service.next_due_wall_ms && moment(service.next_due_wall_ms),
         Stack: service.stack && html`<a href=${stackLink(service.stack, service.role)}>${service.stack}</a>`,
+        URL: service.urls?.length > 0 && html`<${Urls} urls=${service.urls} />`,
         'Virtual address': service.virtual_address,
         'Public ports': service.public_ports?.join(', '),
         Exclusive: service.lease_ms && `killed after ${duration(service.lease_ms)} without a majority of masters`,
@@ -142,7 +145,9 @@ function Placement({ service }) {
     <//>`;
 }
 
-const TABS = new Map([['summary', Summary], ['logs', AllLogs], ['versions', Versions], ['placement', Placement]]);
+const TABS = new Map([
+  ['summary', Summary], ['logs', AllLogs], ['usage', Usage], ['versions', Versions], ['placement', Placement]
+]);
 
 function Buttons({ service, versions }) {
   const wanted = versions.find((one) => one.wanted);

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// One stack: its services with their order, addresses and public ports, its volumes and its secrets.
+// One stack: its URLs, its services with their order and addresses, its images, volumes, secrets and logs.
 import { useRead } from '../lib/api.js';
 import { html } from '../lib/html.js';
 import { serviceLink, stackLink } from '../lib/route.js';
 import { Badge, Card, Empty, Loaded, pageQuery, Pager, Table, Title } from '../parts/basics.js';
+import { Logs } from '../parts/logs.js';
 import { SecretCard } from '../parts/secrets.js';
 import { listed } from '../parts/stacks.js';
+import { Urls } from '../parts/urls.js';
 import { VolumeCard } from '../parts/volumes.js';
 import { Ready, Reason, troubleTone } from './services.js';
 
@@ -14,8 +16,12 @@ import { Ready, Reason, troubleTone } from './services.js';
  * @typedef {{service: string, condition: string, state: string}} Awaited
  * @typedef {{name: string, role: string, stack?: string, stack_service: string, status: string, trouble: boolean,
  *   reason: string, global?: boolean, volumes?: string[], public_ports?: string[], depends_on?: Awaited[],
- *   virtual_address?: string, networks?: string[]}} Member
+ *   virtual_address?: string, networks?: string[], framework: string, urls?: string[], image?: string,
+ *   digest?: string}} Member
+ * @typedef {{service: string, task?: string}} Copy
  */
+
+const LOGGED_MAX = 50;
 
 /** @type {Record<string, string>} */
 const CONDITIONS = { service_started: 'started', service_healthy: 'healthy', service_completed_successfully: 'done' };
@@ -50,6 +56,36 @@ function Members({ services, left_out: more }) {
     <${Pager} shown=${services.length} more=${more} />`;
 }
 
+/** @type {(member: Member) => unknown} */
+const memberLink = (one) => html`<a href=${serviceLink(one.name)}>${one.stack_service}</a>`;
+
+/** @type {Record<string, (member: Member) => unknown>} */
+const SITES = { URL: (one) => html`<${Urls} urls=${one.urls} />`, Service: memberLink };
+
+/** @type {Record<string, (member: Member) => unknown>} */
+const IMAGES = {
+  Image: (one) => html`<code>${one.image}</code>`,
+  Digest: ({ digest }) => (digest ? html`<code title=${digest}>${digest.slice(0, 'sha256:'.length + 12)}</code>` : '–'),
+  Service: memberLink,
+};
+
+/** @type {(props: {title: string, members: Member[], columns: unknown}) => unknown} */
+const MemberCard = ({ title, members, columns }) => members.length > 0 && html`
+  <${Card} title=${title}>
+    <${Table} rows=${members} id=${(/** @type {Member} */ one) => one.name} columns=${columns} />
+  <//>`;
+
+/** @type {(props: {members: Member[], copies: Copy[]}) => unknown} */
+function StackLogs({ members, copies }) {
+  const sources = members.flatMap(({ name, framework }) =>
+    copies.filter((copy) => copy.service === name && copy.task).map(({ task }) => ({ task, framework })));
+  return sources.length > 0 && html`
+    <${Logs} named sources=${sources.slice(0, LOGGED_MAX)}>
+      ${sources.length > LOGGED_MAX && html`
+        <p class="dim">Only ${LOGGED_MAX} copies are shown. The screen of each service has the others.</p>`}
+    <//>`;
+}
+
 /** @type {(props: {id: string, roles: string[]}) => unknown} */
 const Choice = ({ id, roles }) => html`
   <${Title} kind="Stack" text=${id} />
@@ -60,14 +96,18 @@ const Choice = ({ id, roles }) => html`
 
 /** @param {{id: string, role?: string}} props */
 export function Stack({ id, role }) {
-  /** @type {{data?: {services: Member[]}}} */
-  const answer = useRead('services', { source: id, role, ...pageQuery() }, { every: 2000 });
-  const roles = [...new Set(answer.data?.services.filter((one) => one.stack).map((one) => one.role))];
+  /** @type {{data?: {services: Member[], copies?: Copy[]}}} */
+  const answer = useRead('services', { source: id, role, copies: 1, ...pageQuery() }, { every: 2000 });
+  const members = answer.data?.services.filter((one) => one.stack) ?? [];
+  const roles = [...new Set(members.map((one) => one.role))];
   if (roles.length > 1) return html`<${Choice} id=${id} roles=${roles} />`;
   const own = role ?? roles[0];
   return html`
     <${Title} kind="Stack" text=${own && own !== '*' ? `${id} (${own})` : id} />
+    <${MemberCard} title="Sites" members=${members.filter((one) => one.urls?.length)} columns=${SITES} />
     <${Card} title="Services"><${Loaded} from=${answer}>${Members}<//><//>
+    <${MemberCard} title="Images" members=${members.filter((one) => one.image)} columns=${IMAGES} />
     <${VolumeCard} query=${{ source: id, role: own }} />
-    <${SecretCard} services=${answer.data?.services.map((one) => one.name) ?? []} />`;
+    <${SecretCard} services=${answer.data?.services.map((one) => one.name) ?? []} />
+    <${StackLogs} members=${members} copies=${answer.data?.copies ?? []} />`;
 }
