@@ -70,8 +70,9 @@ static const struct verb commands[] = {
     {"ps", NULL, ps_main, "[SERVICE]", .help = "list the services and jobs, or the copies of one",
      .like = "service services apps"},
     {"logs", NULL, logs_main, "[SERVICE...]", .help = "show what the copies of a service wrote, or a job's last run",
-     .about = "SERVICE.2 is the second copy alone, and the id of a copy or a run is that task. conclave task logs "
-              "shows other tasks.\n" OF_THE_FILE},
+     .about = "SERVICE.2 is the second copy alone, and the id of a copy or a run is that task. The lines of images are "
+              "merged by their time. "
+              "conclave task logs shows other tasks.\n" OF_THE_FILE},
     {"inspect", NULL, inspect_main, "SERVICE",
      .help = "print the settings of a service as a file that conclave up takes"},
     {"why", NULL, why_main, "SERVICE", .help = "explain why copies fail, or find no machine",

@@ -21,7 +21,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 import expected  # noqa: E402
 from certificates import Certificates  # noqa: E402
 from claims import check, equal, run_on  # noqa: E402
-from cluster import BINARY, HTTP, LINK, PEERS, TOP, Endpoint, connect, wait_until  # noqa: E402
+from cluster import BINARY, HTTP, LINK, PEERS, TOP, Endpoint, connect, request, wait_until  # noqa: E402
 from frames import LINK_FRAMES, Link, enum_of, hello  # noqa: E402
 from framework import Framework  # noqa: E402
 from scheduler_api import SCHEDULER  # noqa: E402
@@ -76,7 +76,7 @@ class Matrix:
         self.agent_id = running["agent_id"]["value"]
         directory = next(c.agents[0].dir.glob("containers/*/*/tasks/victim-task/sandbox"))
         wait_until("the task's output", 30, (directory / "stdout").read_text)
-        measured = c.at(f"{c.agents[0].host}:{AGENT_HTTP}", c.admin)
+        measured = c.at(c.agents[0], c.admin)
         wait_until("the service is measured", 60, lambda: b"victim-web" in request(measured, "GET", "/metrics")[2], 0.2)
         self.values = {"framework": self.owner.id, "user": ME, "id": '{"value": "none"}', "bytes": base64.b64encode(b"J" * 16).decode(),
                        "sandbox": f"/frameworks/{self.owner.id}/executors/victim-task/runs/latest", "directory": directory,

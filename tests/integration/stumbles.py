@@ -221,7 +221,7 @@ class Stumbles:
                            ("run --memory 1G true", "called --mem"), ("up --dry-run", "--plan"), ("update web --force", "conclave restart"),
                            ("update web --env-rm A", "--unset environment."), ("job run --name nightly", "conclave job run nightly"),
                            ("alloc status", "conclave task show?"), ("server members", "conclave members ls?"), ("cancel", "stop or task kill?"),
-                           ("update web --pull", "conclave restart"), ("logs web --since 1h", "--tail N"), ("run --entrypoint sh", "--set entrypoint="),
+                           ("update web --pull", "conclave restart"), ("logs web --since yesterday", "such as 10m"), ("run --entrypoint sh", "--set entrypoint="),
                            ("run -w tmp true", "absolute path"), ("run -d --host a1 true", "--constraint node.hostname==")):
             self._says(line, USAGE, ours)
         self._says("run -d --name idle --count 0 true", OK)

@@ -1,209 +1,63 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/service/logs.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/number.h"
+#include "cli/output/attempts.h"
+#include "cli/output/merge.h"
 #include "cli/service/commands.h"
-#include "cli/term/interrupt.h"
-#include "cli/client/task_output.h"
-#include "cli/service/log_lines.h"
 #include "cli/service/names.h"
-#include "scheduler/state/state.h"
-#include "services/body/tree.h"
+#include "cli/term/interrupt.h"
+#include "cli/term/when.h"
 
-#define SLOTS_MAX     100              /* whose output is shown */
-#define SOURCES_MAX   (10 * SLOTS_MAX) /* two copies and three ends of each slot, in two looks */
-#define TAIL_BYTES    4096             /* that are read at first for each line of --tail */
-#define TAIL_ALL      UINT64_MAX
-#define LAST_LINES    5
-#define LOOK_MS       300
-#define ASK_MS        30000
-#define SILENT_ASK_MS 500   /* for a machine that is known to be silent; it may only be reconnecting */
-#define SILENT_LOOKS  6     /* that -f waits for a machine that has fallen silent, as all do when the leader changes */
-#define SILENT_MS     10000 /* until a machine that did not answer is asked again */
+#define SLOTS_MAX    100              /* whose output is shown */
+#define SOURCES_MAX  (10 * SLOTS_MAX) /* two copies and three ends of each slot, in two looks */
+#define LAST_LINES   5
+#define LOOK_MS      300
+#define SILENT_LOOKS 6     /* that -f waits for a machine that has fallen silent, as all do when the leader changes */
+#define SILENT_MS    10000 /* until a machine that did not answer is asked again */
 
-static const char *const streams[] = {"stdout", "stderr"};
-
-struct source { /* the output of one task */
-    char task[STATE_ID_MAX + 1];
-    uint64_t offsets[2];
-    uint64_t tail;
+struct source {
+    struct output_source output;
     uint64_t retry_ms; /* 0: its machine answers */
     unsigned patience; /* looks that are left of SILENT_LOOKS */
     bool listed;       /* by the last look at the service */
-    bool ended;        /* the next read is the last */
+    bool due;          /* it is read after this look */
     bool done;
-    bool silent; /* the leader has no link to its machine */
 };
 
-struct logs {
+struct logs { /* of one service */
     struct service_client *c;
+    const struct output_wish *wish;
     const char *name, *framework;
     const char *wanted; /* "web", "web.2" or "web.2.7" */
-    bool follow, previous, excerpt;
+    bool previous, all;
     uint64_t tail;
-    FILE *out;
     struct source *sources;
     size_t count;
+    bool names_task; /* `wanted` is an attempt or a run */
+    bool searched;   /* attempts_add has looked for it */
+    bool any, found; /* some task was to be read; some task had files */
     bool incomplete;
     bool more; /* may come, and is waited for */
 };
 
-/* ---- the output of one task ---- */
-
-static int file_ask(const struct logs *l, const struct source *s, size_t stream, const char *verb, int64_t offset,
-                    const struct body_sink *sink, struct answer *ret) {
-    struct buf path;
-    buf_init(&path, CLIENT_ANSWER_MAX);
-    (void)buf_printf(&path, "/conclave/v1/files/%s?path=%s&offset=%" PRId64 "&task=", verb, streams[stream], offset);
-    url_component(s->task, &path);
-    (void)buf_append_str(&path, "&framework=");
-    url_component(l->framework, &path);
-    CHECK(buf_append_byte(&path, '\0') == 0);
-    const struct request request = {.method = "GET",
-                                    .path = (const char *)path.data,
-                                    .timeout_ms = s->silent ? SILENT_ASK_MS : ASK_MS,
-                                    .sink = sink,
-                                    .watched = &l->c->o};
-    struct options asked = l->c->o;
-    if (s->silent) asked.master_count = 1;
-    int rc = client_ask(&asked, &request, ret, &l->c->err);
-    if (rc && rc != ERR_NOT_FOUND && s->silent)
-        rc = err_set(&l->c->err, ERR_IO, "its machine is silent; see conclave agent ls");
-    buf_done(&path);
-    return rc;
-}
-
-static int size_ask(const struct logs *l, const struct source *s, size_t stream, uint64_t *ret) {
-    static const struct tree_bounds bounds = {4096, 64, 64};
-    const struct tree *json = NULL;
-    struct answer answer;
-    uint64_t size = 0;
-    int rc = file_ask(l, s, stream, "read", -1, NULL, &answer);
-    if (rc) return rc;
-    rc = tree_read(answer.body.data, answer.body.len, &bounds, &l->c->arena, &json, &l->c->err);
-    answer_done(&answer);
-    const struct tree_item *item = rc ? NULL : tree_find(json, "offset");
-    if (item && item->value->text) (void)number_parse(item->value->text, strlen(item->value->text), INT64_MAX, &size);
-    *ret = size;
-    return rc;
-}
-
-struct reading { /* of one stream of a task */
-    const struct logs *l;
-    struct source *s;
-    size_t stream;
-    struct task_output output;
-    struct log_lines lines;
-    uint64_t *begins; /* a ring with the offsets of the last `tail` lines, while those are looked for */
-    uint64_t count;   /* of the lines that have begun */
-    bool in_line;
-};
-
-static int download(void *ctx, uint64_t offset, const struct body_sink *sink, struct answer *ret) {
-    const struct reading *r = ctx;
-    return file_ask(r->l, r->s, r->stream, "download", (int64_t)offset, sink, ret);
-}
-
-static bool lines_print(void *ctx, const uint8_t *data, size_t len) {
-    return log_lines_add(&((struct reading *)ctx)->lines, data, len) && !interrupted();
-}
-
-static bool lines_count(void *ctx, const uint8_t *data, size_t len) {
-    struct reading *r = ctx;
-    for (size_t at = 0; at < len && r->s->tail > 0;) {
-        const uint8_t *newline = memchr(data + at, '\n', len - at);
-        if (!r->in_line) r->begins[r->count++ % r->s->tail] = r->output.offset + at;
-        r->in_line = !newline;
-        at = newline ? (size_t)(newline - data) + 1 : len;
-    }
-    return !interrupted();
-}
-
-static void on_deleted(void *ctx, uint64_t bytes) {
-    struct reading *r = ctx;
-    if (r->begins) return;
-    log_lines_break(&r->lines);
-    fprintf(stderr, "conclave: %s: the agent has deleted %" PRIu64 " bytes of older %s\n", r->s->task, bytes,
-            streams[r->stream]);
-}
-
-static void on_emptied(void *ctx) {
-    struct reading *r = ctx;
-    log_lines_break(&r->lines);
-    fprintf(stderr, "conclave: %s: its %s was emptied, so lines may be missing\n", r->s->task, streams[r->stream]);
-}
-
-/* Finds where the last lines begin and end. They are read again to print them, so that they need not be held.
- * The search begins near the end, so that a few lines do not cost the whole file, and goes back while they are cut. */
-static int tail_find(struct reading *r) {
-    uint64_t wanted = r->s->tail, begin = 0, size = 0;
-    int rc = size_ask(r->l, r->s, r->stream, &size);
-    if (rc) return rc;
-    r->begins = calloc(wanted + 1, sizeof *r->begins);
-    CHECK(r->begins);
-    r->output.take = lines_count;
-    for (uint64_t back = wanted * TAIL_BYTES + LOG_LINE_BYTES;; back *= 8) {
-        r->output.offset = size > back ? size - back : 0;
-        r->count = 0;
-        r->in_line = false;
-        rc = task_output_read(&r->output);
-        if (rc || size <= back || wanted == 0 || r->count > wanted || r->l->excerpt || interrupted()) break;
-    }
-    if (wanted > 0) begin = r->begins[r->count < wanted ? 0 : r->count % wanted];
-    r->output.until = r->output.offset;
-    if (r->count > 0) r->output.offset = begin;
-    free(r->begins);
-    r->begins = NULL;
-    return rc;
-}
-
-/* Prints what is new. An unfinished line is left for the next read. A missing file counts as empty. */
-static int stream_copy(const struct logs *l, struct source *s, size_t stream) {
-    enum log_form form = l->excerpt ? LOG_FORM_EXCERPT : l->c->o.output == OUTPUT_TABLE ? LOG_FORM_TEXT : LOG_FORM_JSON;
-    struct reading r = {.l = l, .s = s, .stream = stream};
-    bool tail = s->tail != TAIL_ALL && s->offsets[stream] == 0;
-    r.output = (struct task_output){
-        .offset = s->offsets[stream], .ctx = &r, .ask = download, .on_deleted = on_deleted, .on_emptied = on_emptied};
-    log_lines_init(&r.lines, l->out, form, s->task, streams[stream]);
-    int rc = tail ? tail_find(&r) : 0;
-    bool found = rc == 0;
-    r.output.take = lines_print;
-    if (found && (!tail || r.output.offset < r.output.until)) rc = task_output_read(&r.output);
-    size_t unfinished = log_lines_done(&r.lines, l->follow && (!s->ended || rc));
-    if (found) s->offsets[stream] = r.output.offset - unfinished;
-    return rc == ERR_NOT_FOUND ? 0 : rc;
-}
-
-static void source_copy(struct logs *l, struct source *s) {
-    if (s->done || (s->listed && clock_mono_ms() < s->retry_ms)) return;
-    if (s->silent && s->patience && !s->ended) {
-        s->patience--;
-        return;
-    }
-    char leader[HOST_PORT_MAX];
-    memcpy(leader, l->c->o.masters[0], sizeof leader);
-    int rc = stream_copy(l, s, 0);
-    if (rc == 0) rc = stream_copy(l, s, 1);
-    (void)fflush(l->out);
-    if (rc && l->more && !s->ended && strcmp(leader, l->c->o.masters[0]) != 0) return; /* the next look tries again */
-    if (rc && !s->retry_ms) fprintf(stderr, "conclave: the output of %s cannot be read: %s\n", s->task, l->c->err.text);
-    if (rc == 0) s->tail = TAIL_ALL;
-    s->done = s->ended && (rc == 0 || s->retry_ms);
-    s->retry_ms = rc ? clock_mono_ms() + SILENT_MS : 0;
-    l->incomplete |= rc != 0;
+static void failure_tell(const struct output_source *s) {
+    fprintf(stderr, "conclave: the output of %s cannot be read: %s\n", s->task, s->err.text);
 }
 
 void service_last_output(struct service_client *c, const ServiceRow *service, const char *task, FILE *out) {
-    struct logs l = {.c = c, .framework = service->framework, .excerpt = true, .out = out};
-    struct source source = {.tail = LAST_LINES};
+    const struct output_wish wish = {.o = &c->o, .out = out, .form = LOG_FORM_EXCERPT};
+    struct output_source source = {.framework = service->framework, .tail = LAST_LINES};
+    int rc = 0;
     if (!task) return;
     (void)snprintf(source.task, sizeof source.task, "%s", task);
-    source_copy(&l, &source);
+    for (size_t i = 0; i < OUTPUT_STREAMS && (rc == 0 || rc == ERR_NOT_FOUND); i++)
+        rc = output_stream_copy(&wish, &source, i);
+    (void)fflush(out);
+    if (rc && rc != ERR_NOT_FOUND) failure_tell(&source);
 }
 
 /* ---- which tasks ---- */
@@ -213,23 +67,29 @@ static bool is_wanted(const struct logs *l, const char *task) {
     return task && !strncmp(task, l->wanted, len) && (!task[len] || task[len] == '.');
 }
 
+/* Returns the task's source, which is added if it is new. NULL: there are too many. */
+static struct source *source_get(struct logs *l, const char *task, bool shown) {
+    struct source *s = l->sources;
+    while (s < l->sources + l->count && strcmp(s->output.task, task) != 0)
+        s++;
+    if (s < l->sources + l->count) return s;
+    if (l->count == SOURCES_MAX) return NULL;
+    *s = (struct source){.output = {.framework = l->framework, .tail = l->tail, .ended = true}, .done = !shown};
+    (void)snprintf(s->output.task, sizeof s->output.task, "%s", task);
+    l->count++;
+    l->any |= shown;
+    return s;
+}
+
 /* A task that is not shown is noted too, so that a later look does not take it for a new one. */
 static void source_note(struct logs *l, const char *task, bool ended, bool shown, bool silent) {
-    struct source *s = l->sources;
-    if (!is_wanted(l, task)) return;
-    while (s < l->sources + l->count && strcmp(s->task, task) != 0)
-        s++;
-    if (s == l->sources + SOURCES_MAX) return;
-    if (s == l->sources + l->count) {
-        *s = (struct source){.tail = l->tail, .done = !shown && strcmp(task, l->wanted) != 0};
-        (void)snprintf(s->task, sizeof s->task, "%s", task);
-        l->count++;
-    }
+    struct source *s = is_wanted(l, task) ? source_get(l, task, shown || l->all || !strcmp(task, l->wanted)) : NULL;
+    if (!s) return;
     s->listed = true;
-    s->ended = ended;
-    if (s->silent && !silent && s->retry_ms) s->retry_ms = 1; /* its machine is back, so it is asked at once */
+    s->output.ended = ended;
+    if (s->output.silent && !silent && s->retry_ms) s->retry_ms = 1; /* its machine is back, so it is asked at once */
     if (!silent) s->patience = SILENT_LOOKS;
-    s->silent = silent;
+    s->output.silent = silent;
 }
 
 /* The first look picks the current copies or the previous ones. Of a job it picks the newest run, or the one before.
@@ -237,7 +97,7 @@ static void source_note(struct logs *l, const char *task, bool ended, bool shown
 static void sources_update(struct logs *l, const ServiceView *view, bool first) {
     size_t slots = 0;
     for (size_t i = 0; i < l->count; i++)
-        l->sources[i].listed = false, l->sources[i].ended = true;
+        l->sources[i].listed = false, l->sources[i].output.ended = true;
     for (size_t i = 0; view && i < view->n_copies; i++) {
         const CopyRow *copy = view->copies[i];
         bool wanted = is_wanted(l, copy->task), ended = service_copy_ended(copy);
@@ -252,24 +112,34 @@ static void sources_update(struct logs *l, const ServiceView *view, bool first) 
     }
     if (first && slots > SLOTS_MAX && !view->services[0]->job)
         fprintf(stderr, "conclave: only %d copies are shown; conclave logs %s.N shows copy N\n", SLOTS_MAX, l->wanted);
-    l->tail = TAIL_ALL;
 }
 
-/* Returns how many tasks were read. */
-static size_t sources_copy(struct logs *l) {
-    size_t kept = 0, read = 0;
-    for (size_t i = 0; i < l->count; i++) {
-        read += !l->sources[i].done;
-        if (!interrupted()) source_copy(l, &l->sources[i]);
-        if (l->sources[i].listed) l->sources[kept++] = l->sources[i];
+/* Adds the tasks that a look at the service does not name. Half of the sources stay free for those that it does. */
+static int attempts_add(struct logs *l) {
+    struct attempts found;
+    size_t left_out = 0;
+    l->searched = true;
+    int rc = attempts_find(&l->c->o, l->framework, l->wanted, &l->c->arena, &found, &l->c->err);
+    for (size_t i = 0; rc == 0 && i < found.count; i++) {
+        const struct attempt *a = &found.items[i];
+        if (!is_wanted(l, a->task) || (i > 0 && !strcmp(a->task, a[-1].task))) continue;
+        struct source *s = l->count < SOURCES_MAX / 2 ? source_get(l, a->task, true) : NULL;
+        if (s) s->output.agent = a->agent;
+        left_out += !s;
     }
-    l->count = kept;
-    return read;
+    if (left_out)
+        fprintf(stderr, "conclave: %zu attempts of %s are left out; name one copy, or one attempt\n", left_out,
+                l->name);
+    if (rc == 0 && found.unasked)
+        fprintf(stderr,
+                "conclave: note: %zu of the machines could not be asked for attempts that the masters have forgotten\n",
+                found.unasked);
+    return rc;
 }
 
 /* Tells whether more output may come. A job is followed until its runs have ended. */
-static bool goes_on(const ServiceView *view) {
-    if (!view) return false;
+static bool goes_on(const struct logs *l, const ServiceView *view) {
+    if (!view || !l->wish->follow || clock_wall_ms() > l->wish->until_wall_ms) return false;
     const ServiceRow *s = view->services[0];
     bool open = !s->job || !view->n_copies;
     for (size_t i = 0; i < view->n_copies && view->copies[i]->run; i++)
@@ -277,8 +147,7 @@ static bool goes_on(const ServiceView *view) {
     return open && strcmp(s->status, "stopped") != 0 && strcmp(s->status, "finished") != 0;
 }
 
-/* Shows what is there already, and adds the number of tasks that it has read. */
-static int logs_begin(struct logs *l, size_t *read) {
+static int logs_begin(struct logs *l) {
     ServiceView *view = NULL;
     int rc = service_need_of(l->c, l->wanted, &view);
     if (rc == ERR_NOT_FOUND || rc == ERR_INVALID)
@@ -291,14 +160,21 @@ static int logs_begin(struct logs *l, size_t *read) {
     if (key && !strncmp(rest, key, strlen(key))) rest += strlen(key); /* it may have dots */
     (void)sprintf(whole, "%.*s%s", SERVICE_NAME_MAX, view->services[0]->name, rest + strcspn(rest, "."));
     l->wanted = whole;
-    if (l->follow && view->services[0]->cron)
+    if (l->wish->follow && view->services[0]->cron)
         fprintf(stderr, "conclave: note: %s is a job, so -f ends with its current run\n", view->services[0]->name);
     l->name = view->services[0]->name;
     l->framework = view->services[0]->framework;
-    l->more = l->follow && goes_on(view);
+    const char *dot = strchr(whole, '.');
+    l->names_task = dot && (view->services[0]->job || strchr(dot + 1, '.'));
+    l->more = goes_on(l, view);
+    if (l->all) rc = attempts_add(l);
     sources_update(l, view, true);
-    *read += sources_copy(l);
-    return 0;
+    if (l->names_task && !l->any && !l->all && !l->previous) {
+        rc = attempts_add(l);
+        if (l->any) l->more = false;
+    }
+    l->tail = TAIL_ALL;
+    return rc;
 }
 
 static int logs_continue(struct logs *l) {
@@ -308,62 +184,141 @@ static int logs_continue(struct logs *l) {
     l->c->stale = false;
     int rc = service_look(l->c, l->name, &arena, &view);
     if (rc == 0) sources_update(l, view, false);
-    l->more = rc == 0 && goes_on(view);
+    l->more = rc == 0 && goes_on(l, view);
     arena_done(&arena);
-    (void)sources_copy(l);
     return rc;
+}
+
+/* ---- reading ---- */
+
+static bool source_is_due(struct source *s) {
+    if (s->done || (s->listed && clock_mono_ms() < s->retry_ms)) return false;
+    if (!s->output.silent || !s->patience || s->output.ended) return true;
+    s->patience--;
+    return false;
+}
+
+static void source_was_read(struct logs *l, struct source *s, bool new_leader) {
+    int rc = s->output.rc;
+    l->found |= s->output.found;
+    if (rc && l->more && !s->output.ended && new_leader) return; /* the next look tries again */
+    if (rc && !s->retry_ms) failure_tell(&s->output);
+    if (rc == 0) s->output.tail = TAIL_ALL;
+    s->done = s->output.ended && (rc == 0 || s->retry_ms);
+    s->retry_ms = rc ? clock_mono_ms() + SILENT_MS : 0;
+    l->incomplete |= rc != 0;
+}
+
+/* Prints what is new of all services together, and forgets the tasks that they do not name any more. */
+static void logs_print(struct logs *all, size_t count) {
+    struct output_source **due = calloc(count * SOURCES_MAX, sizeof(struct output_source *));
+    char leader[HOST_PORT_MAX];
+    size_t n = 0;
+    CHECK(due);
+    for (struct logs *l = all; l < all + count; l++)
+        for (struct source *s = l->sources; s < l->sources + l->count; s++)
+            if ((s->due = source_is_due(s))) due[n++] = &s->output;
+    memcpy(leader, all->c->o.masters[0], sizeof leader);
+    output_merge(all->wish, due, n);
+    free(due);
+    for (struct logs *l = all; l < all + count; l++) {
+        size_t kept = 0;
+        for (struct source *s = l->sources; s < l->sources + l->count; s++) {
+            if (s->due) source_was_read(l, s, strcmp(leader, l->c->o.masters[0]) != 0);
+            if (s->listed && l->more) l->sources[kept++] = *s;
+        }
+        l->count = kept;
+    }
+}
+
+static bool any_goes_on(const struct logs *all, size_t count) {
+    for (size_t i = 0; i < count; i++)
+        if (all[i].more) return true;
+    return false;
+}
+
+/* Says why nothing was shown, if that is an error. A task of the last look may have ended before it had files. */
+static int nothing_explain(const struct logs *all, size_t count) {
+    for (size_t i = 0; i < count; i++)
+        if (all[i].more || all[i].found || all[i].incomplete || (all[i].any && !all[i].searched)) return 0;
+    if (all->names_task && !all->previous)
+        return err_set(&all->c->err, ERR_NOT_FOUND,
+                       "no machine has the output of %.60s; conclave task history %.60s shows how it ended",
+                       all->wanted, all->wanted);
+    return err_set(&all->c->err, ERR_NOT_FOUND, "%.80s has no %s; see conclave ps %s", all->wanted,
+                   all->all        ? "output on any machine"
+                   : all->previous ? "earlier task"
+                                   : "task now",
+                   all->name);
 }
 
 static int logs_show(const struct logs *how, const struct service_names *names) {
     static struct logs all[COMPOSE_FILE_SERVICES];
-    size_t read = 0, open = 0;
     int rc = 0;
     for (size_t i = 0; i < names->count && rc == 0; i++) {
         all[i] = *how;
         all[i].wanted = names->items[i];
-        rc = logs_begin(&all[i], &read);
-        open += all[i].more;
+        rc = logs_begin(&all[i]);
     }
-    bool names_task = rc == 0 && !read && !open && strchr(all->wanted, '.') != strrchr(all->wanted, '.');
-    if (names_task && !how->previous)
-        rc = err_set(&how->c->err, ERR_NOT_FOUND,
-                     "%.60s is not among the last tasks of its copy, whose output is kept; conclave task history %.60s "
-                     "shows how it ended",
-                     all->wanted, all->wanted);
-    if (rc == 0 && !read && !open)
-        rc = err_set(&how->c->err, ERR_NOT_FOUND, "%.80s has no %s; see conclave ps %s", all->wanted,
-                     how->previous ? "earlier task" : "task now", all->name);
-    while (open && rc == 0 && !interrupted() && !ferror(how->out)) {
+    if (rc == 0) logs_print(all, names->count);
+    if (rc == 0) rc = nothing_explain(all, names->count);
+    while (rc == 0 && any_goes_on(all, names->count) && !interrupted() && !ferror(how->wish->out)) {
         interrupt_sleep_ms(LOOK_MS);
-        for (size_t i = 0; i < names->count && rc == 0; i++) {
-            if (!all[i].more) continue;
-            rc = logs_continue(&all[i]);
-            open -= !all[i].more;
-        }
+        for (size_t i = 0; i < names->count && rc == 0; i++)
+            if (all[i].more) rc = logs_continue(&all[i]);
+        logs_print(all, names->count);
     }
     for (size_t i = 0; i < names->count; i++) {
-        if (rc == 0) rc = all[i].incomplete && !how->follow;
+        if (rc == 0) rc = all[i].incomplete && !how->wish->follow;
         free(all[i].sources);
     }
     return interrupted() ? 0 : rc;
 }
 
+/* ---- the command ---- */
+
+static int time_read(const char *flag, const char *text, uint64_t *ret_wall_ms, struct err *err) {
+    if (text && !strcmp(text, "now"))
+        *ret_wall_ms = clock_wall_ms();
+    else if (text && !when_parse(text, clock_wall_ms(), ret_wall_ms))
+        return err_set(err, ERR_INVALID,
+                       "%s %.40s is no time: give an age such as 10m, a time in UTC such as 2026-12-18T10:30, or now",
+                       flag, text);
+    return 0;
+}
+
+static int span_read(const char *since, const char *until, struct output_wish *wish, struct err *err) {
+    int rc = time_read("--since", since, &wish->since_wall_ms, err);
+    if (rc == 0) rc = time_read("--until", until, &wish->until_wall_ms, err);
+    if (rc == 0 && wish->since_wall_ms > wish->until_wall_ms)
+        rc = err_set(err, ERR_INVALID, "--since %.40s is later than --until %.40s: swap them", since, until);
+    return rc;
+}
+
 int logs_main(int argc, char **argv) {
     struct service_client c = {.shows_only = true};
-    struct logs l = {.c = &c, .tail = TAIL_ALL, .out = stdout};
+    struct output_wish wish = {.o = &c.o, .out = stdout, .until_wall_ms = UINT64_MAX};
+    struct logs l = {.c = &c, .wish = &wish, .tail = TAIL_ALL};
+    const char *since = NULL, *until = NULL;
+    bool timestamps = false;
     const struct flag table[] = {
         OPTION_FLAGS(c.o),
         STACK_FLAG(c, "project-name"),
         STACK_ROLE_FLAG(c),
-        {"follow,f", FLAG_BOOL, &l.follow, 0, 0, false, "", "go on with new lines and new copies"},
+        {"follow,f", FLAG_BOOL, &wish.follow, 0, 0, false, "", "go on with new lines and new copies"},
         {"previous,p", FLAG_BOOL, &l.previous, 0, 0, false, "", "show the copies that ended last, or the run before"},
+        {"all,a", FLAG_BOOL, &l.all, 0, 0, false, "", "show every attempt or run whose output is still kept"},
         {"tail,n", FLAG_U64, &l.tail, 0, 1000000, false, "N", "begin with the last N lines of each stream"},
-        {"since", FLAG_ABSENT, .help = "lines are kept without their time; --tail N shows the last ones"},
+        {"since", FLAG_STRING, &since, 1, 64, false, "TIME", "leave out older lines: 10m, or 2026-12-18T10:30 in UTC"},
+        {"until", FLAG_STRING, &until, 1, 64, false, "TIME", "leave out newer lines"},
+        {"timestamps,t", FLAG_BOOL, &timestamps, 0, 0, false, "", "show when each line of an image arrived, in UTC"},
         {0}};
     struct service_names names;
     int rest, code;
     if (service_client_begin(&c, table, argc, argv, &rest, &code)) return code;
-    int rc = service_names_find(&c, argv + rest, argc - rest, &names);
-    if (l.follow) interrupt_catch();
+    wish.form = c.o.output != OUTPUT_TABLE ? LOG_FORM_JSON : timestamps ? LOG_FORM_TIMED_TEXT : LOG_FORM_TEXT;
+    int rc = span_read(since, until, &wish, &c.err);
+    if (rc == 0) rc = service_names_find(&c, argv + rest, argc - rest, &names);
+    if (wish.follow) interrupt_catch();
     return service_client_end(&c, rc ? rc : logs_show(&l, &names));
 }

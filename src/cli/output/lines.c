@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/service/log_lines.h"
+#include "cli/output/lines.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/check.h"
-#include "cli/term/plain.h"
+#include "cli/term/print.h"
 #include "wire/json_write.h"
 
 #define TEXT_BYTES    (128u << 10) /* that are written at a time */
@@ -16,19 +17,32 @@ void log_lines_init(struct log_lines *l, FILE *out, enum log_form form, const ch
     buf_init(&l->head, SIZE_MAX / 2);
     buf_init(&l->held, SIZE_MAX / 2);
     buf_init(&l->text, SIZE_MAX / 2);
-    if (form != LOG_FORM_JSON) {
+    if (form == LOG_FORM_JSON) {
+        struct json_writer w;
+        json_writer_init(&w, &l->head);
+        json_begin_object(&w);
+        json_key(&w, "task"), json_string(&w, task);
+        json_key(&w, "stream"), json_string(&w, stream);
+    } else {
         (void)buf_printf(&l->head, "%s%s | ", form == LOG_FORM_EXCERPT ? "  " : "", task);
-        return;
     }
-    struct json_writer w;
-    json_writer_init(&w, &l->head);
-    json_begin_object(&w);
-    json_key(&w, "task"), json_string(&w, task);
-    json_key(&w, "stream"), json_string(&w, stream);
-    (void)buf_append_str(&l->head, ",\"text\":\"");
+    l->name_len = l->head.len;
+    log_lines_time(l, 0);
 }
 
-static void text_write(struct log_lines *l) {
+void log_lines_time(struct log_lines *l, uint64_t wall_ms) {
+    char text[32];
+    l->head.len = l->name_len;
+    if (l->form == LOG_FORM_TIMED_TEXT) (void)buf_printf(&l->head, "%s ", wall_ms ? wall_text(wall_ms, text) : "-");
+    if (l->form == LOG_FORM_JSON && wall_ms) (void)buf_printf(&l->head, ",\"wall_ms\":%" PRIu64, wall_ms);
+    if (l->form == LOG_FORM_JSON) (void)buf_append_str(&l->head, ",\"text\":\"");
+}
+
+static bool is_text(const struct log_lines *l) {
+    return l->form == LOG_FORM_TEXT || l->form == LOG_FORM_TIMED_TEXT;
+}
+
+void log_lines_flush(struct log_lines *l) {
     CHECK(!l->text.failed && !l->held.failed);
     if (l->text.len) (void)fwrite(l->text.data, 1, l->text.len, l->out);
     buf_clear(&l->text);
@@ -54,12 +68,12 @@ static void excerpt_append(struct buf *text, const uint8_t *data, size_t len) {
 
 static void part_print(struct log_lines *l, const uint8_t *data, size_t len, bool last) {
     if (!l->begun) (void)buf_append(&l->text, l->head.data, l->head.len);
-    if (l->form == LOG_FORM_TEXT) (void)buf_append(&l->text, data, len);
+    if (is_text(l)) (void)buf_append(&l->text, data, len);
     if (l->form == LOG_FORM_JSON) escaped_append(&l->text, data, len);
     if (l->form == LOG_FORM_EXCERPT && !l->begun) excerpt_append(&l->text, data, len);
     if (last) (void)buf_append_str(&l->text, l->form == LOG_FORM_JSON ? "\"}\n" : "\n");
     l->begun = !last;
-    if (l->text.len >= TEXT_BYTES) text_write(l);
+    if (l->text.len >= TEXT_BYTES) log_lines_flush(l);
 }
 
 void log_lines_break(struct log_lines *l) {
@@ -82,7 +96,7 @@ static const uint8_t *text_lines_print(struct log_lines *l, const uint8_t *at, c
     for (const uint8_t *newline; (newline = memchr(at, '\n', (size_t)(end - at))); at = newline + 1) {
         size_t len = (size_t)(newline - at) + 1;
         if (l->text.len + head + len > l->text.cap) {
-            text_write(l);
+            log_lines_flush(l);
             CHECK(buf_reserve(&l->text, head + len > TEXT_BYTES ? head + len : TEXT_BYTES));
         }
         memcpy(l->text.data + l->text.len, l->head.data, head);
@@ -101,7 +115,7 @@ bool log_lines_add(struct log_lines *l, const uint8_t *data, size_t len) {
         } else {
             part_print(l, at, (size_t)(newline - at), true);
         }
-        at = l->form == LOG_FORM_TEXT ? text_lines_print(l, newline + 1, end) : newline + 1;
+        at = is_text(l) ? text_lines_print(l, newline + 1, end) : newline + 1;
     }
     (void)buf_append(&l->held, at, (size_t)(end - at));
     if (l->held.len >= LOG_LINE_BYTES) held_print(l);
@@ -111,7 +125,7 @@ bool log_lines_add(struct log_lines *l, const uint8_t *data, size_t len) {
 size_t log_lines_done(struct log_lines *l, bool more) {
     if (!more || l->begun) log_lines_break(l);
     size_t left = l->held.len;
-    text_write(l);
+    log_lines_flush(l);
     buf_done(&l->head);
     buf_done(&l->held);
     buf_done(&l->text);

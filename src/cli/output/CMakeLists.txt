@@ -1,0 +1,1 @@
+conclave_directory(conclave_cli_output LIBS conclave_cli_client conclave_compose)
