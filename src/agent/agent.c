@@ -75,6 +75,7 @@ struct agent_process {
     struct net *net;
     struct http_server *http;
     struct fabric *fabric;
+    struct images *images;
     struct uplink *uplink;
     struct relay_watch relay;
     struct volumes *volumes;
@@ -125,6 +126,7 @@ static void agent_stop(struct agent_process *a, int status) {
     engine_close(a->engine);
     fabric_close(a->fabric);
     volumes_close(a->volumes);
+    images_close(a->images);
     a->parts = 2;
     uplink_close(a->uplink, on_part_closed, a);
     http_server_close(a->http, on_part_closed, a);
@@ -224,6 +226,7 @@ static void on_upkeep_timer(uv_timer_t *timer) {
     notify_alive(&a->notify, clock_mono_ms());
     tls_poll(a->tls, clock_mono_ms(), false);
     uplink_tick(a->uplink, clock_mono_ms());
+    images_tick(a->images);
     if (engine_live(a->engine) > 0) relay_watch_tick(&a->relay);
     halt_watch_tick(a->halt);
     memory_bound(a);
@@ -425,6 +428,23 @@ static int fabric_start(struct agent_process *a, struct err *err) {
     return a->fabric ? 0 : err_set(err, ERR_NOMEM, "no memory");
 }
 
+static int images_send(void *ctx, uint16_t type, const ProtobufCMessage *message) {
+    const struct agent_process *a = ctx;
+    return master_link_send(uplink_masters(a->uplink), LINK_BULK, type, message);
+}
+
+static void images_start(struct agent_process *a) {
+    const struct images_options options = {.net = a->net,
+                                           .tls = a->tls,
+                                           .work_fd = a->store.work_fd,
+                                           .hostname = a->config.hostname,
+                                           .bytes_max = a->config.containers.image_store_mb << 20,
+                                           .send = images_send,
+                                           .ctx = a};
+    a->images = images_open(&options);
+    CHECK(a->images); /* a few kilobytes, at the start of the process */
+}
+
 static int uplink_start(struct agent_process *a, struct err *err) {
     const struct uplink_options options = {
         .net = a->net,
@@ -440,6 +460,7 @@ static int uplink_start(struct agent_process *a, struct err *err) {
         .dns_for_tasks = a->config.dns,
         .containment = &a->containment,
         .fabric = a->fabric,
+        .images = a->images,
         .on_permit = on_request,
         .measure = host_use_measure,
         .on_http_masters = on_http_masters,
@@ -510,6 +531,7 @@ static int api_start(struct agent_process *a, struct err *err) {
         .loop = &a->loop,
         .engine = a->engine,
         .volumes = a->volumes,
+        .images = a->images,
         .fabric = a->fabric,
         .masters = uplink_masters(a->uplink),
         .permits = uplink_permits(a->uplink),
@@ -569,6 +591,7 @@ static int parts_open(struct agent_process *a, struct err *err) {
     profile_make(a);
     rc = fabric_start(a, err);
     if (rc) goto close_http;
+    images_start(a);
     rc = uplink_start(a, err); /* It gives tasks their resolv.conf, so it comes before any task starts. */
     if (rc) goto close_fabric;
     rc = volumes_start(a, err);
@@ -595,6 +618,7 @@ close_volumes:
 close_uplink:
     uplink_close(a->uplink, on_part_closed, a);
 close_fabric:
+    images_close(a->images);
     fabric_close(a->fabric);
 close_http:
     a->parts++;
@@ -651,6 +675,7 @@ static int agent_run(struct agent_process *a, struct err *err) {
     if (a->gone) (void)replicas_take_down(a->store.work);
     agent_api_free(a->api);
     volumes_free(a->volumes);
+    images_free(a->images);
     fabric_free(a->fabric);
     if (a->engine) engine_free(a->engine);
     uplink_free(a->uplink);

@@ -17,6 +17,7 @@
 #include "cli/completion.h"
 #include "cli/convert/commands.h"
 #include "cli/dev/commands.h"
+#include "cli/image/commands.h"
 #include "cli/log/commands.h"
 #include "cli/manual.h"
 #include "cli/mesos/commands.h"
@@ -162,6 +163,14 @@ static const struct verb commands[] = {
     {"secret", "show", secret_show_main, "NAME", .help = "print a config; nobody can print a secret",
      .like = "secret-inspect"},
     {"secret", "rm", secret_rm_main, "NAME [NAME...]", .help = "remove a secret or a config that nothing uses"},
+    {"image", "push", image_push_main, "SOURCE [NAME]", .help = "send an image to the cluster, without a registry",
+     .about = "SOURCE is an image of Docker, Podman or Buildah on this machine, an archive that one of them has saved, "
+              "or an OCI layout. Only the layers that the cluster lacks are sent. It prints the name under which "
+              "tasks of the role run this build.",
+     .like = "push"},
+    {"image", "ls", image_ls_main, .help = "list the pushed images, and the machines that keep them", .like = "images"},
+    {"image", "rm", image_rm_main, "IMAGE [IMAGE...]", .help = "remove a pushed image that no service or batch names",
+     .about = "IMAGE is NAME[:TAG] for all builds of that name, or the digest of one.", .like = "rmi"},
     {"volume", "ls", volume_ls_main, .help = "list the named volumes, with their machines, sizes and users",
      .like = "volumes"},
     {"volume", "show", volume_show_main, "VOLUME", .help = "show each directory of a volume, and what is wrong with it",

@@ -7,7 +7,7 @@ conclave_library(conclave_resources
           resources/conversion.c task_state.c
   LIBS conclave_base conclave_proto)
 conclave_library(conclave_container_request SOURCES container_request.c container_values.c docker_parameters.c resources/task.c task_container.c uri.c
-          replica.c task_labels.c
+          replica.c task_labels.c pushed_image.c
   LIBS conclave_base conclave_proto conclave_resources m)
 conclave_library(conclave_wire
   SOURCES alarm_levels.c arena.c cluster_view.c failover.c health_check.c json/base64.c json/lex.c json/number.c json/parse.c json/print.c json/write.c message_field.c

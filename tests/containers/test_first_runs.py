@@ -134,14 +134,14 @@ def test_a_file_that_is_no_stack_either_keeps_its_plain_reading(running, go):
     assert plan.startswith(AS_PLAIN) and "no agent offers the port 18082" in plan
 
 
-def test_of_a_file_with_builds_only_the_builds_are_named(running, go):
+def test_a_file_with_builds_is_a_stack(running, go):
     go("built")
     pathlib.Path("compose.yaml").write_text(
         "services:\n  web: {build: ., container_name: w, depends_on: [db]}\n  db: {build: db, networks: [n]}\n"
         "networks: {n: }\n"
     )
-    *mistakes, last = (line for line in running.up(status=1).splitlines() if ": note: " not in line)
-    assert len(mistakes) == 2 and all(": build: " in line for line in mistakes) and "2 lines" in last
+    plan = running.typed("up", "--plan")
+    assert "is read as the stack built" in plan and "images.conclave/built-db" in plan
 
 
 def test_a_renamed_service_keeps_the_files_that_its_orphan_had(running, go):

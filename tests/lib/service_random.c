@@ -6,6 +6,7 @@
 #include "mesos/v1/mesos.pb-c.h"
 #include "scheduler/planner/copy_launch.h"
 #include "scheduler/state/command.h"
+#include "scheduler/state/images.h"
 #include "scheduler/state/services/locks.h"
 #include "scheduler/state/services/service_steps.h"
 #include "wire/container_values.h"
@@ -223,8 +224,23 @@ static struct made random_principal(struct draw *draw, const struct state *state
     }
 }
 
+static struct made random_image(struct draw *draw, const struct state *state) {
+    char digest[] = "sha256:0000000000000000000000000000000000000000000000000000000000000000";
+    const struct image *image = state_image_next(state, 0);
+    uint64_t number = image ? image->number + below(draw, 3) : 0;
+    digest[sizeof digest - 2] = "01x"[below(draw, 3)];
+    if (!image || below(draw, 3) == 0)
+        return MAKE(image_put, .role = (char *)(below(draw, 2) ? "*" : "shop"), .name = (char *)"app:latest",
+                    .digest = digest, .bytes = 1);
+    if (below(draw, 2)) return MAKE(image_use, .image = number, .used = below(draw, 3) == 0);
+    return MAKE(image_remove, .image = number, .has_if_unused_wall_ms = below(draw, 2),
+                .if_unused_wall_ms = image->unused_wall_ms);
+}
+
 struct made service_random(struct draw *draw, const struct state *state) {
-    if (below(draw, 64) == 0) return random_principal(draw, state);
+    uint32_t rare = below(draw, 64);
+    if (rare == 0) return random_principal(draw, state);
+    if (rare == 1 && state_config(state)->level >= PUSHED_LEVEL) return random_image(draw, state);
     if (below(draw, 2) == 0 || !state_leader(state)->index) return command_random(draw, state);
     const struct lock *lock = state_lock_next(state, 0);
     if (lock && below(draw, 24) == 0) return MAKE(lease_end, .task = lock->number + below(draw, 2));

@@ -152,7 +152,7 @@ static void errors_name_the_line_and_the_key(void **state) {
         {WEB3 "networks: {}", "line 4: networks: this key is not supported"},
         {WEB3 " My_App: {command: x}", "line 4: the name"},
         {WEB3 " other: {user: x}", "line 4: command: is missing"},
-        {WEB3 "  build: .", "line 4: build: images are not built"},
+        {WEB3 "  build: .", "line 4: build: only the file of a stack is built"},
         {WEB3 "  image: a b", "line 4: image: 'a b' must be"},
         {WEB3 "  entrypoint: a", "line 4: entrypoint: needs an image"},
         {WEB3 "  volumes: [a]", "line 4: volumes: 'a' must be SOURCE:/PATH"},

@@ -244,7 +244,23 @@ static void a_key_without_effect_gets_one_note(void **state) {
     (void)state;
     assert_read(FILES(WEB "  tty: true\n  stdin_open: false\n  build: .\n  x-note: a\n db: {image: i, tty: true}"));
     assert_int_equal(stack.notes.count, 2);
-    assert_has(remarks_text(&stack.notes), "4: tty: this has no effect, because\n6: build: nothing is built here");
+    assert_has(remarks_text(&stack.notes), "4: tty: this has no effect, because\n6: build: beside image, this");
+}
+
+static void a_build_is_merged_and_is_read_beside_an_image_only_on_request(void **state) {
+    (void)state;
+    assert_read(FILES("services: {web: {build: app}}", "compose.override.yaml",
+                      "services: {web: {build: {dockerfile: D, args: [N, A=b, UNSET]}}}"));
+    const struct stack_build *build = stack.file.services[0].build;
+    assert_string_equal(stack.file.services[0].spec->image, "images.conclave/shop-web");
+    assert_string_equal(build->dockerfile, "/Shop/app/D");
+    assert_int_equal(build->n_options, 2);
+    assert_string_equal(build->options[0], "--build-arg=N=7");
+    assert_means(WEB "  build: {ssh: [a]}", "image: i");
+    request.build = true;
+    assert_refused(FILES(WEB "  build: {ssh: [a]}"), "build.ssh");
+    assert_means(WEB "  build: .", "image: images.conclave/i");
+    request.build = false;
 }
 
 static void one_run_names_all_mistakes(void **state) {
@@ -252,11 +268,11 @@ static void one_run_names_all_mistakes(void **state) {
     assert_refused(
         FILES(WEB "  imgae: x\n  pid: host\n  volumes:\n  - /var/run/docker.sock:/s\n  - v:/v\n  - {type: npipe}\n"
                   "  cap_add: [FLY]\n  working_dir: w\n  stop_signal: BANG\n  deploy: {update_config: {order: any}}\n"
-                  "  mem_limit: much\n api:\n  build: .\nvolumes:\n w: {driver: pxd}\nservics: {}"),
+                  "  mem_limit: much\n api:\n  build: {ssh: [a]}\nvolumes:\n w: {driver: pxd}\nservics: {}"),
         "4: imgae: there is no such key; did you mean image?\n5: pid: this is not supported\n"
         "7: volumes: there is no Docker daemon\n8: volumes: the volume v is not declared\n9: volumes: the type\n"
         "10: cap_add: 'FLY'\n11: working_dir\n12: stop_signal\n13: deploy.update_config.order\n14: mem_limit\n"
-        "16: build: images are not built here\n18: volumes.driver\n19: servics");
+        "16: build.ssh: this is not supported\n18: volumes.driver\n19: servics");
     assert_int_equal(stack.mistakes.count, 13);
 }
 
@@ -264,7 +280,7 @@ static void a_missing_image_causes_no_further_mistakes(void **state) {
     (void)state;
     assert_refused(FILES("services:\n a: {image: '${I:?}', hostname: h}\n b: {build: ., cap_add: [KILL]}"),
                    "I is required");
-    assert_int_equal(stack.mistakes.count, 2);
+    assert_int_equal(stack.mistakes.count, 1);
     assert_means(WEB "  healthcheck: {interval: .5s}", "x-image: true\ninterval: 500ms");
     assert_means(WEB "  deploy: {mode: replicated-job}", "x-schedule\n!healthcheck");
 }
@@ -359,6 +375,7 @@ static void the_manual_has_each_key_under_its_rule(void **state) {
     keys_compare("ulimits.", stack_ulimit_keys);
     keys_compare("env_file[].", stack_env_file_keys);
     keys_compare("extends.", stack_extends_keys);
+    keys_compare("build.", stack_build_keys);
     keys_compare("/include[].", stack_include_keys);
 }
 
@@ -430,6 +447,7 @@ int main(void) {
         cmocka_unit_test(mounts_have_a_short_and_a_long_form),
         cmocka_unit_test(resources_have_dockers_units),
         cmocka_unit_test(a_key_without_effect_gets_one_note),
+        cmocka_unit_test(a_build_is_merged_and_is_read_beside_an_image_only_on_request),
         cmocka_unit_test(one_run_names_all_mistakes),
         cmocka_unit_test(a_missing_image_causes_no_further_mistakes),
         cmocka_unit_test(aliases_meet_a_bound),

@@ -155,6 +155,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     (void)stpcpy(w.state->config.public_ports, "443");
     (void)stpcpy(w.state->config.public_addresses, "192.0.2.7");
     w.state->config.encryption = w.state->config.key_generation = 1;
+    w.state->config.image_keep_ms = 1;
     framework->sweep_next = framework->sweep_last = 1;
     text_set(&agent->boot_id, "boot");
     text_set(&agent->certificate, "conclave://30313233343536373839616263646566/agent");

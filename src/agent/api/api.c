@@ -8,10 +8,12 @@
 #include "agent/api/files.h"
 #include "agent/api/metrics.h"
 #include "agent/api/routes.h"
+#include "agent/images/images.h"
 #include "base/check.h"
 #include "net/operator/routes.h"
 #include "wire/legacy_json.h"
 #include "wire/prometheus.h"
+#include "wire/pushed_image.h"
 #include "wire/volume_stream.h"
 
 #define PROCESS_NAME  "/slave(1)"
@@ -100,6 +102,13 @@ static void archive_handle(struct agent_api *a, const struct http_request *reque
     volumes_archive_handle(a->options.volumes, request);
 }
 
+static void upload_handle(struct agent_api *a, const struct http_request *request) {
+    if (a->options.images)
+        images_upload_handle(a->options.images, request);
+    else
+        unbuilt_handle(a, request);
+}
+
 enum methods { READS, ANY_METHOD };
 
 static const struct agent_route {
@@ -126,6 +135,7 @@ static const struct agent_route {
     {"/files/tasks", READS, RIGHT_RUN, tasks_handle},
     {"/files/debug", READS, RIGHT_ADMIN, real_paths_handle},
     {VOLUME_ARCHIVE_PATH, ANY_METHOD, RIGHT_ADMIN, archive_handle},
+    {PUSHED_UPLOAD_PATH, ANY_METHOD, RIGHT_ADMIN, upload_handle},
     {"/api/v1", ANY_METHOD, RIGHT_VIEW_OWN, operator_handle},
     {"/api/v1/executor", ANY_METHOD, RIGHT_ANYBODY, executor_handle}, /* It checks the executor's token. */
     {"/api/v1/resource_provider", ANY_METHOD, RIGHT_VIEW_OWN, unbuilt_handle},
@@ -147,6 +157,7 @@ static const struct agent_route *route_of(const char *path) {
 static bool takes_type(const char *path, const char *type) {
     const struct agent_route *route = route_of(path);
     if (route && route->handle == archive_handle) return http_type_is(type, VOLUME_STREAM_TYPE);
+    if (route && route->handle == upload_handle) return http_type_is(type, PUSHED_BODY_TYPE);
     return route && route->handle == operator_handle && http_type_is(type, "application/recordio");
 }
 
@@ -185,15 +196,17 @@ static bool route_allows(struct agent_api *a, const struct agent_route *route, c
     char path[FILES_PATH_BYTES];
     if (route->right == RIGHT_RUN && http_query_get(request->query, "path", path, sizeof path) == 0)
         return files_allow(&a->options, request, path);
-    return permits_allow(
-        a->options.permits, request,
-        (struct permit_need){.right = route->right,
-                             .own_api = route->handle == metrics_handle || route->handle == archive_handle});
+    bool own_api = route->handle == metrics_handle || route->handle == archive_handle || route->handle == upload_handle;
+    return permits_allow(a->options.permits, request, (struct permit_need){.right = route->right, .own_api = own_api});
 }
 
 void agent_api_handle(struct agent_api *a, const struct http_request *request) {
     if (strcmp(request->path, VOLUME_STREAM_PATH) == 0) { /* No page has its token, so any Host will do. */
         volumes_stream_handle(a->options.volumes, request);
+        return;
+    }
+    if (strcmp(request->path, IMAGE_BLOB_PATH) == 0 && a->options.images) { /* likewise */
+        images_blob_handle(a->options.images, request);
         return;
     }
     if (!guard_admits(a, request)) return;

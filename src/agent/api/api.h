@@ -30,6 +30,7 @@ struct agent_api_options { /* All pointers are borrowed. */
     /* The parts that requests act on. */
     struct engine *engine;
     struct volumes *volumes;
+    struct images *images; /* NULL: it keeps none */
     const struct fabric *fabric;
     struct master_link *masters;
     struct permits *permits; /* NULL allows every request. */

@@ -52,6 +52,7 @@ static void host_describe(const struct container_order *o, struct arena *arena, 
     m->directory = lend(o->directory);
     if (o->parent_sandbox) m->parent_sandbox = join(arena, o->work, "/", o->parent_sandbox);
     m->volumes = join(arena, o->work, "/volumes/", role);
+    m->role = lend(o->role);
     m->any_host_path = o->any_host_path;
     m->has_confined = m->confined = o->confined;
     m->image_scope = lend(o->image_scope);

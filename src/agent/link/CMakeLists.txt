@@ -1,1 +1,1 @@
-conclave_directory(conclave_agent_link LIBS conclave_agent_engine conclave_agent_names conclave_dns conclave_net)
+conclave_directory(conclave_agent_link LIBS conclave_agent_engine conclave_agent_images conclave_agent_names conclave_dns conclave_net)

@@ -149,6 +149,7 @@ int hello_make(const struct agent_profile *profile, const struct store *store, c
     hello.capabilities |= CONCLAVE__LINK__CAPABILITY__KEEPS_FILES;
     hello.capabilities |= CONCLAVE__LINK__CAPABILITY__HOLDS_LEASES;
     hello.capabilities |= CONCLAVE__LINK__CAPABILITY__MOUNTS_STORAGE;
+    hello.capabilities |= CONCLAVE__LINK__CAPABILITY__KEEPS_IMAGES;
     hello.has_ephemeral = hello.ephemeral = profile->ephemeral;
     if (*profile->domain.zone) hello.region = unconst(profile->domain.region);
     if (*profile->domain.zone) hello.zone = unconst(profile->domain.zone);

@@ -58,6 +58,7 @@ static void on_lost(void *ctx) {
     const struct uplink *u = ctx;
     dns_linked(u->dns, false);
     if (u->volumes) volumes_leader_lost(u->volumes);
+    if (u->options.images) images_leader_lost(u->options.images);
     if (!u->closing) engine_report_all(u->engine); /* an update that waits makes the link hurry */
 }
 
@@ -66,6 +67,7 @@ static void on_level(void *ctx, uint32_t level) {
     /* The leader records the capabilities with the volumes, and one of them follows from what the fabric says. */
     if (u->options.fabric && !u->closing) fabric_welcome(u->options.fabric, level);
     if (u->volumes && !u->closing) volumes_welcome(u->volumes, level);
+    if (u->options.images && !u->closing) images_welcome(u->options.images, level);
 }
 
 /* A type that no part knows comes from a newer master, and is nothing that an agent must know. */
@@ -73,6 +75,10 @@ static int frame_take(struct uplink *u, uint16_t type, const uint8_t *payload, s
     switch (type) {
     case FRAME(VOLUME_ORDERS):
         return u->volumes ? volumes_orders_take(u->volumes, payload, len, err) : 0;
+    case FRAME(IMAGE_ORDERS):
+        return u->options.images ? images_orders_take(u->options.images, payload, len, err) : 0;
+    case FRAME(IMAGE_FOUND):
+        return u->options.images ? images_found_take(u->options.images, payload, len, err) : 0;
     case FRAME(NETWORK_UPDATE):
         return u->options.fabric ? fabric_update_take(u->options.fabric, payload, len, err) : 0;
     case FRAME(NETWORK_KEY_ORDER):

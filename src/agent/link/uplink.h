@@ -14,6 +14,7 @@
 #define CONCLAVE_AGENT_LINK_UPLINK_H
 
 #include "agent/engine/engine.h"
+#include "agent/images/images.h"
 #include "agent/link/hello.h"
 #include "agent/link/master_link.h"
 #include "agent/link/permits.h"
@@ -36,6 +37,7 @@ struct uplink_options { /* All pointers are borrowed. */
     bool dns_for_tasks;              /* Tasks get a resolv.conf that names it, by a change of `containment`. */
     struct containment *containment;
     struct fabric *fabric; /* NULL if the agent joins no networks of stacks. */
+    struct images *images; /* may be NULL */
     /* Handles a request again that has waited for its permit. It is needed only with TLS. */
     void (*on_permit)(void *ctx, const struct http_request *request);
     /* These four are as in master_link_options. */

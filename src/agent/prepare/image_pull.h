@@ -3,6 +3,7 @@
  *
  *   image_store.c      names, locks, attempts
  *   image_registry.c   gets an image from a registry     image_disk.c   gets one from the agent's disk
+ *   image_pushed.c     gets one that the cluster keeps
  *   image_layers.c     makes an entry of the store from it, and keeps its layers for later pulls
  *   image_pull.c       runs the tools
  *
@@ -26,7 +27,7 @@ struct pull {
     const struct job *job;
     struct cache cache;
     const char *source;     /* in the syntax of skopeo */
-    const char *repository; /* the same without tag and digest; NULL: the image is on disk */
+    const char *repository; /* the same without tag and digest; NULL: the image is on disk, or pushed */
     const char *path;       /* of an image on disk, without links */
     const char *pin;        /* the digest that it must have, or NULL */
     const char *key, *tmp;  /* of what is wanted */
@@ -40,11 +41,12 @@ struct pull {
     unsigned stalled;
 };
 
-/* ---- image_registry.c and image_disk.c: each uses an entry, and sets `entry` ---- */
+/* ---- image_registry.c, image_disk.c and image_pushed.c: each uses an entry, and sets `entry` ---- */
 int registry_pull(struct pull *p, struct err *err);
 /* Tells by its text whether an error of registry_pull may pass. */
 enum failure_kind registry_failure(const struct err *err);
 int disk_pull(struct pull *p, struct err *err);
+int pushed_pull(struct pull *p, struct err *err);
 
 /* ---- image_layers.c ---- */
 /* Puts links to the layers of all images of the scope into the layout, so that skopeo does not download them. */

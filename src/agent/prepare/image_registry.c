@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/common/architecture.h"
 #include "agent/prepare/image_pull.h"
 #include "agent/prepare/secret_files.h"
 #include "agent/prepare/tool.h"
@@ -12,14 +13,6 @@
 #include "base/whole_file.h"
 
 #define CREDENTIALS_BYTES (512u << 10)
-
-#ifdef __aarch64__
-#define ARCHITECTURE "arm64"
-#elif defined(__x86_64__)
-#define ARCHITECTURE "amd64"
-#else
-#define ARCHITECTURE "unnamed" /* skopeo chooses */
-#endif
 
 static bool says_any(const struct err *err, const char *const *phrases) {
     while (*phrases && !strcasestr(err->text, *phrases))
@@ -59,7 +52,7 @@ static int tag_look_up(struct pull *p, struct err *err) {
         rc = pull_inspect(p, p->source, &manifest, p->digest, err);
     }
     if (rc || pull_name_use(p, pull_build_key(p, p->digest), 0)) return rc;
-    const char *own = index_choose(manifest, ARCHITECTURE);
+    const char *own = index_choose(manifest, OWN_ARCHITECTURE);
     return image_copy(p, text_of("%s@%s", p->repository, own ? own : p->digest), err);
 }
 

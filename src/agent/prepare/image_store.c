@@ -12,6 +12,7 @@
 #include "agent/prepare/image_pull.h"
 #include "agent/prepare/paths.h"
 #include "base/clock.h"
+#include "wire/pushed_image.h"
 
 /* Tasks that are launched together share a look-up. One that comes this much later may follow a push. */
 #define LOOK_UP_SHARED_MS 2000
@@ -25,6 +26,12 @@ static int source_find(struct pull *p, struct err *err) {
     const char *image = p->job->request.image, *path = image_disk_path(image), *pin = p->job->order->image_digest;
     if (is_scout(p->job)) pin = NULL;
     if (pin && !image_digest_valid(pin)) return err_set(err, ERR_INVALID, "'%.80s' is no SHA-256 digest", pin);
+    if (image_is_pushed(image)) {
+        const char *digest = strchr(image, '@');
+        p->pin = digest ? digest + 1 : pin;
+        p->source = image;
+        return 0;
+    }
     if (!path) { /* skopeo refuses a tag beside a digest */
         const char *name = basename(image), *digest = strchr(name, '@');
         p->pin = digest ? digest + 1 : pin;
@@ -63,7 +70,7 @@ static int attempt(void *ctx, struct failure *ret_failure, struct err *err) {
     uint64_t fresh_until_ms = clock_wall_ms() + LOOK_UP_SHARED_MS;
     *p->digest = '\0';
     p->repaired = false;
-    int rc = p->repository ? registry_pull(p, err) : disk_pull(p, err);
+    int rc = p->repository ? registry_pull(p, err) : p->path ? disk_pull(p, err) : pushed_pull(p, err);
     if (rc && disk_room_lacked(err)) return rc; /* The next task may find room. */
     if (rc) {
         ret_failure->kind = p->repaired ? FAILURE_PASSING : p->repository ? registry_failure(err) : FAILURE_LASTING;
@@ -104,8 +111,20 @@ static int digest_tell(const struct pull *p, bool fresh, struct err *err) {
     return *digest ? file_replace(p->job->dir_fd, PREPARER_DIGEST, digest, strlen(digest), false, err) : 0;
 }
 
+/* A pushed image is its role's, whatever credentials the task has. No role's name has a space. */
+static const struct job *job_scoped(const struct job *job) {
+    static Conclave__Prepare__Order order;
+    static struct job scoped;
+    if (!image_is_pushed(job->request.image)) return job;
+    order = *job->order;
+    order.image_scope = text_of("pushed %s", job->order->volumes);
+    scoped = *job;
+    scoped.order = &order;
+    return &scoped;
+}
+
 int image_store_get(const struct job *job, const char **ret_path, struct err *err) {
-    struct pull p = {.job = job};
+    struct pull p = {.job = job_scoped(job)};
     const char *store = text_of("%s/" CACHE_DIRECTORY "/images", job->order->work);
     int rc = cache_open("images", PREPARER_FD_LOCKS, job->order->image_store_bytes, &p.cache, err);
     if (rc == 0) rc = source_find(&p, err);

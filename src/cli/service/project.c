@@ -126,7 +126,8 @@ static struct stack_request request_of(const struct project *p) {
         .files = texts_of(&p->files),
         .env_files = texts_of(&p->env_files),
         .profiles = texts_of(&p->profiles),
-        .strict_mounts = p->strict_mounts};
+        .strict_mounts = p->strict_mounts,
+        .build = p->build};
     free(directory);
     CHECK(request.directory);
     return request;

@@ -9,7 +9,7 @@
 struct project {
     struct service_client *client;
     struct flag_list files, env_files, profiles; /* of the command line */
-    bool take_over;                              /* likewise */
+    bool take_over, build;                       /* likewise */
     const char *path;                            /* the first file */
     const char *source;                          /* what the cluster calls it; NULL for a pipe without `name` */
     const char *plain_source;                    /* the same if it were plain */

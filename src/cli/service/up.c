@@ -4,8 +4,10 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "cli/image/builder.h"
 #include "cli/service/commands.h"
 #include "cli/service/down.h"
+#include "cli/service/image_builds.h"
 #include "cli/service/names.h"
 #include "cli/service/plan_notes.h"
 #include "cli/service/put.h"
@@ -26,6 +28,7 @@ struct up {
     struct waiting waiting;
     struct take_over plain;
     struct values_plan values;
+    const char *builder;
     bool pull, plan_only, remove_orphans;
     bool differs, starts; /* some service does */
     size_t count;         /* of the services that are meant */
@@ -307,6 +310,8 @@ static int up(struct up *u, struct stack_texts names) {
     if (rc) return rc;
     services_sort(u);
     project_notes_print(p, u->plan_only);
+    rc = image_builds_run(c, &(struct image_builds){u->builder, u->plan_only, u->pull}, u->services, u->count);
+    if (rc) return rc > 0 ? rc : err_wrap(&c->err, "no service was changed");
     if ((p->is_stack && take_over_prepare(p, p->take_over, &u->plain)) || plan_make(u, &together))
         return err_wrap(&c->err, "nothing was changed");
     if (p->is_stack) rc = orphans_treat(u);
@@ -338,11 +343,12 @@ int up_main(int argc, char **argv) {
         {"remove-orphans", FLAG_BOOL, &u.remove_orphans, 0, 0, false, "",
          "remove the stack's services that its file has lost"},
         {"pull", FLAG_BOOL, &u.pull, 0, 0, false, "", "resolve the tags of the images again, and update to new builds"},
+        {"build", FLAG_BOOL, &u.project.build, 0, 0, false, "", "also build the services that have image beside build"},
+        BUILDER_FLAG(u.builder),
         {"plan", FLAG_BOOL, &u.plan_only, 0, 0, false, "", "only show what would change"},
         {"dry-run", FLAG_ABSENT, .help = "the flag is called --plan"},
         {"force-recreate", FLAG_ABSENT, .help = "conclave restart replaces the copies without a change"},
         {"scale", FLAG_ABSENT, .help = "write deploy.replicas in the file, or use conclave scale afterwards"},
-        {"build", FLAG_ABSENT, .help = "images are not built here; push them to a registry, and give --pull"},
         {0}};
     int rest, code;
     if (service_client_begin(&u.client, table, argc, argv, &rest, &code)) return code;

@@ -4,6 +4,7 @@
 #define CONCLAVE_CLI_SERVICE_VOLUME_FIND_H
 
 #include "cli/service/client.h"
+#include "cli/term/print.h"
 
 #define VOLUMES_PATH "/conclave/v1/volumes"
 
@@ -39,8 +40,5 @@ struct volume_body { /* NULL: the member is left out */
 /* Sends POST volumes/NUMBER/VERB, or DELETE for the verb "". `members` may be NULL. */
 int volume_send(struct service_client *c, const VolumeRow *volume, const char *verb, const struct volume_body *members,
                 Conclave__Catalog__VolumeChanged **ret, bool *ret_unsure);
-
-/* Writes a size as people read it: "512 B", "38.2 MB", "1.1 GB". A MB has 2^20 bytes. */
-const char *size_text(uint64_t bytes, char ret[24]);
 
 #endif

@@ -108,3 +108,16 @@ const char *wall_text(uint64_t wall_ms, char ret[32]) {
     (void)snprintf(ret + n, 32 - n, ".%03uZ", (unsigned)(wall_ms % 1000));
     return ret;
 }
+
+const char *size_text(uint64_t bytes, char ret[24]) {
+    static const char *const units[] = {"KB", "MB", "GB", "TB", "PB", "EB"};
+    double size = (double)bytes / 1024;
+    size_t unit = 0;
+    for (; size >= 1024; unit++)
+        size /= 1024;
+    if (bytes < 1024)
+        (void)snprintf(ret, 24, "%" PRIu64 " B", bytes);
+    else
+        (void)snprintf(ret, 24, "%.1f %s", size, units[unit]);
+    return ret;
+}

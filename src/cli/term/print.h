@@ -40,5 +40,7 @@ const char *duration_text(int64_t ms, char ret[32]);
 const char *age_text(uint64_t since_wall_ms, char ret[32]);
 /* Writes a time in UTC: "2026-01-02T03:04:05.678Z". */
 const char *wall_text(uint64_t wall_ms, char ret[32]);
+/* Writes a size as people read it: "512 B", "38.2 MB", "1.1 GB". A MB has 2^20 bytes. */
+const char *size_text(uint64_t bytes, char ret[24]);
 
 #endif

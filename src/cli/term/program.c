@@ -1,17 +1,33 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/term/program.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <spawn.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-bool program_run(const char *const *words, int output) {
+static bool run(const char *const *words, int output, int errors) {
     posix_spawn_file_actions_t actions;
     pid_t pid;
     int status = 0;
     if (posix_spawn_file_actions_init(&actions)) return false;
     int rc = posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
+    if (rc == 0) rc = posix_spawn_file_actions_adddup2(&actions, errors, STDERR_FILENO);
     if (rc == 0) rc = posix_spawnp(&pid, words[0], &actions, NULL, (char *const *)words, environ);
     (void)posix_spawn_file_actions_destroy(&actions);
-    return rc == 0 && waitpid(pid, &status, 0) == pid && status == 0;
+    while (rc == 0 && waitpid(pid, &status, 0) != pid)
+        if (errno != EINTR) return false;
+    return rc == 0 && status == 0;
+}
+
+bool program_run(const char *const *words, int output) {
+    return run(words, output, STDERR_FILENO);
+}
+
+bool program_succeeds(const char *const *words) {
+    int nowhere = open("/dev/null", O_WRONLY | O_CLOEXEC);
+    bool succeeded = nowhere >= 0 && run(words, nowhere, nowhere);
+    if (nowhere >= 0) (void)close(nowhere);
+    return succeeded;
 }

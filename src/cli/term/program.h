@@ -7,5 +7,7 @@
 
 /* Runs a program with `output` as its standard output. `words` ends with NULL. Returns whether it succeeded. */
 bool program_run(const char *const *words, int output);
+/* The same for a program whose output nobody is to see. */
+bool program_succeeds(const char *const *words);
 
 #endif

@@ -231,6 +231,10 @@ static void on_frame(void *ctx, struct link *link, uint16_t type, const uint8_t 
         frame_message(a, l, payload, len, &arena);
     else if (type == FRAME(VOLUMES) && ours)
         agents_volumes_take(a, l, payload, len);
+    else if (type == FRAME(IMAGES_HELD) && ours)
+        agents_images_take(a, l, payload, len, &arena);
+    else if (type == FRAME(IMAGE_WANTED) && ours)
+        agents_image_find(a, l, payload, len, &arena);
     else if (type == FRAME(NETWORKS_HELD) && ours)
         agents_networks_take(a, l, payload, len, &arena);
     else if (type == FRAME(NETWORK_KEY_HELD) && ours)
@@ -347,6 +351,7 @@ static void link_serve(struct agents *a, struct agent_link *l) {
     if (due & DUE_NAMES) agents_send_names(a, l);
     if ((due & DUE_VOLUMES) || ((due & DUE_PING) && (l->volumes.again || l->replicas.count)))
         agents_volumes_serve(a, l);
+    if (due & (DUE_IMAGES | DUE_NAMES)) agents_images_serve(a, l); /* The second follows any new configuration. */
     if (due & (DUE_NETWORKS | DUE_PING)) agents_key_serve(a, l);
     if (due & (DUE_NETWORKS | DUE_PING)) agents_networks_serve(a, l);
     if (due & DUE_PING) agents_volumes_drain(a, l);
@@ -366,6 +371,7 @@ static void on_turn(uv_timer_t *timer) {
     for (int work = AGENTS_TURN_WORK; work > 0 && (l = due_take(a));) {
         CHECK_MAGIC(l, AGENT_LINK_MAGIC);
         bool had_hello = l->state == LINK_WAITING;
+        if ((l->due & (DUE_IMAGES | DUE_NAMES)) && l->images.keeps) work -= 10; /* for the walk over all images */
         link_serve(a, l);
         work -= work_of(a, l, had_hello);
     }
@@ -381,6 +387,7 @@ static void soft_drop(struct agents *a) {
     slab_done(&a->soft);
     lease_book_clear(&a->lease_book);
     agents_replicas_clear(a);
+    agents_images_clear(a);
     a->here_count = 0;
     a->use_sum = (struct host_use){0};
     a->census = (struct agents_census){0};
@@ -438,6 +445,8 @@ void agents_tick(struct agents *a, uint64_t now_ms) {
     agents_leases_tick(a);
     agents_replicas_tick(a);
     agents_moves_watch(a, now_ms);
+    agents_images_tick(a, now_ms);
+    agents_image_expiry_tick(a, now_ms);
     agents_networks_tick(a, now_ms);
 }
 
@@ -476,6 +485,7 @@ int agents_new(struct leader *lead, const struct agents_options *given, struct a
     slab_init(&a->soft, sizeof(struct agent_soft));
     lease_book_init(&a->lease_book);
     agents_replicas_init(a);
+    slab_init(&a->images.soft, sizeof(struct image_soft));
     buf_init(&a->out, 4u << 20);
     struct link_server_options options;
     link_server_options_default(&options);
@@ -511,6 +521,7 @@ static void agents_closed(void *ctx) {
     slab_done(&a->soft);
     lease_book_clear(&a->lease_book);
     agents_replicas_clear(a);
+    agents_images_clear(a);
     free(a);
     closed(closed_ctx);
 }

@@ -22,6 +22,14 @@ struct agent_link *agents_link_here(const struct agents *a, uint32_t agent) {
     return soft ? soft->here : NULL;
 }
 
+struct image_soft *agents_image_soft(struct agents *a, uint64_t image) {
+    struct image_soft *soft = slab_get(&a->images.soft, image);
+    if (soft) return soft;
+    soft = slab_put(&a->images.soft, image);
+    *soft = (struct image_soft){0};
+    return soft;
+}
+
 struct agent_link *agents_link_of(struct agents *a, uint32_t agent) {
     return a->lead->current ? agents_link_here(a, agent) : NULL;
 }
@@ -156,6 +164,7 @@ void agents_link_drop(struct agent_link *l) {
     if (l->link || l->uses) return;
     buf_done(&l->volumes.report);
     free(l->replicas.reports);
+    free(l->images.held);
     buf_done(&l->hello);
     free(l->condition);
     free(l->origin);

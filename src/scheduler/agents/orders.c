@@ -188,6 +188,7 @@ static void launch_send(struct agents *a, struct link *link, const struct task *
 }
 
 _Static_assert(CAPABILITY_MOUNTS_STORAGE == CONCLAVE__LINK__CAPABILITY__MOUNTS_STORAGE, "as in link.proto");
+_Static_assert(CAPABILITY_KEEPS_IMAGES == CONCLAVE__LINK__CAPABILITY__KEEPS_IMAGES, "as in link.proto");
 
 void agents_send_launch(struct agents *a, const struct task *task) {
     struct agent_link *l = agents_link_of(a, task->agent);
@@ -240,6 +241,7 @@ void agents_send_launch(struct agents *a, const struct task *task) {
     launch.has_drain_ms = task->in_slot;
     launch.drain_ms = task->in_slot ? drain_ms_of(a->lead->state, task) : 0;
     launch.attachment = attachment_of(a->lead->state, task, &arena);
+    (void)agents_image_task_note(a, task);
     secret_payload_send(a, l, task, &id);
     launch_send(a, l->link, task, &launch);
     arena_done(&arena);

@@ -12,6 +12,7 @@
  *   permit.c     whether an agent may answer an HTTP request
  *   volumes.c    what an agent reports of its volumes, and what it is told to do with them
  *   replicas.c   the same for the sides of replicated volumes
+ *   image_copies.c  which agents have a pushed image, and are to keep it
  *   networks.c   the views of networks that an agent holds, and is sent
  *   leases.c     the leases of exclusive copies are granted, and found to have ended
  *   census.c     what alarms and metrics count over all agents
@@ -20,6 +21,7 @@
  *   vouch.c      agents that only followers hear
  *   relay.c      links that a follower passes on to the leader
  *   orders.c     refusals, orders, who leads
+ *   image_expiry.c  which pushed images nothing names
  *   pings.c      when an agent is pinged, and when it is silent
  *   links.c      which agent is on which link
  *
@@ -39,6 +41,7 @@
 #include "base/slab.h"
 #include "conclave/link.pb-c.h"
 #include "scheduler/agents/agents.h"
+#include "scheduler/agents/images.h"
 #include "scheduler/agents/lease_book.h"
 #include "wire/arena.h"
 
@@ -70,6 +73,7 @@ enum due {
     DUE_NAMES = 8,   /* the configuration's http_names */
     DUE_PING = 16,
     DUE_NETWORKS = 1024, /* what the state should say of its blocks: agents_networks_serve */
+    DUE_IMAGES = 64,     /* which pushed images it keeps: agents_images_serve */
     DUE_VOLUMES = 32     /* what follows from its volumes: agents_volumes_serve */
 };
 
@@ -94,6 +98,29 @@ struct link_replicas { /* of replicas.c: the sides in its last VOLUMES frame */
 struct agents_replicas { /* of replicas.c, for one term */
     struct slab_table volumes;
     uint64_t looked; /* the volume behind which the look at all goes on */
+};
+
+struct link_images {         /* of image_copies.c: its last IMAGES_HELD */
+    struct held_image *held; /* sorted; NULL: there was none */
+    size_t count;
+    char architecture[16];
+    bool full;
+    bool keeps; /* its orders may name an image */
+};
+
+struct image_soft { /* what the leader of this term knows of an image besides the log */
+    uint32_t keepers[IMAGE_KEEPERS_MAX];
+    unsigned count;
+    bool named; /* by something, since image_expiry.c has last judged it */
+};
+
+struct agents_images {      /* for one term */
+    struct slab_table soft; /* struct image_soft by the image's number */
+    uint64_t tended;        /* the image behind which the round of image_copies.c goes on; 0: it is over */
+    uint64_t round_ms;
+    unsigned walk;   /* which walk of image_expiry.c is under way, */
+    uint64_t walked; /* and behind which record it goes on */
+    uint64_t walk_due_ms;
 };
 
 struct link_key { /* of network_keys.c: its last NETWORK_KEY_HELD */
@@ -162,6 +189,7 @@ struct agent_link {
     uint64_t capabilities; /* of its Hello */
     struct link_volumes volumes;
     struct link_replicas replicas;
+    struct link_images images;
     struct link_networks networks;
     struct agent_condition *condition; /* what it said last (condition.c); NULL: nothing */
     uint64_t condition_ms;             /* when it became full, or ceased to be */
@@ -286,6 +314,7 @@ struct agents {
     uint8_t volume_secret[16]; /* from which the tokens of this term's moves follow */
     uint64_t move_ended_ms;    /* when a VolumeStay was last proposed */
     struct agents_replicas replicas;
+    struct agents_images images;
     struct agents_networks networks;
     struct lease_book lease_book; /* of this term */
     struct agents_leases leases;
@@ -305,6 +334,7 @@ struct agents {
 
 /* Returns the record of an agent, and makes it when there is none yet. */
 struct agent_soft *agents_soft(struct agents *a, uint32_t number);
+struct image_soft *agents_image_soft(struct agents *a, uint64_t image); /* likewise of an image */
 /* Returns the agent's welcomed link in this term, or NULL. */
 struct agent_link *agents_link_here(const struct agents *a, uint32_t agent);
 /* The same, but NULL while we are not current. */
@@ -329,6 +359,21 @@ void agents_turn_plan(struct agents *a);
 void agents_list_join(struct queue *to, struct queue *from);
 /* Frees the link once its connection is closed and no proposal of it is under way. */
 void agents_link_drop(struct agent_link *l);
+
+/* ---- image_copies.c and image_expiry.c ---- */
+
+void agents_images_take(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len,
+                        struct arena *arena);
+/* Sends the agent all that it is to keep. */
+void agents_images_serve(struct agents *a, struct agent_link *l);
+/* Answers an IMAGE_WANTED. */
+void agents_image_find(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len, struct arena *arena);
+void agents_images_tick(struct agents *a, uint64_t now_ms);
+/* Forgets all that is known of images, and holds no memory afterwards. */
+void agents_images_clear(struct agents *a);
+void agents_image_expiry_tick(struct agents *a, uint64_t now_ms);
+/* Notes the image that a task names, because a short task may be over before the next round. Returns the work. */
+unsigned agents_image_task_note(struct agents *a, const struct task *task);
 
 /* ---- pings.c ---- */
 

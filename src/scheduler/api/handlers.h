@@ -54,6 +54,9 @@ void api_metrics_services(struct call *call);
 void admin_secrets(struct call *call); /* api_secrets.c */
 void admin_volumes(struct call *call); /* api_volumes.c */
 
+void admin_images(struct call *call);       /* api_images.c */
+void admin_image_upload(struct call *call); /* api_image_upload.c */
+
 void api_reserve(struct call *call); /* api_reservations.c */
 void api_unreserve(struct call *call);
 void api_create_volumes(struct call *call);

@@ -10,6 +10,7 @@
 #include "net/http_client.h"
 #include "net/http_upload.h"
 #include "wire/nested_call.h"
+#include "wire/pushed_image.h"
 #include "wire/volume_stream.h"
 
 #define FORWARDED        "Conclave-Forwarded"
@@ -27,7 +28,7 @@
 #define ANSWER_MAX       (2u << 20)
 
 struct relays { /* how many of each kind are under way */
-    unsigned reads, changes, local, execs, volumes;
+    unsigned reads, changes, local, execs, volumes, images;
     struct queue at_leader; /* the changes that relays_tick may give up */
 };
 
@@ -338,9 +339,10 @@ void relay_exec(const struct call *call, const struct agent *agent, const struct
 }
 
 /* Each holds a piece of a load up to three times, so they are few. */
-void relay_volume(const struct call *call, const struct agent *agent, const char *target, const char *file_name) {
-    static const struct http_field type = {"Content-Type", VOLUME_STREAM_TYPE};
-    struct relay relay = {.call = *call, .count = &call->modules->relays->volumes, .failed = exec_failed};
+static bool bulk_start(struct relay relay, const struct agent *agent, const char *target, const char *body_type,
+                       const char *file_name) {
+    const struct http_field type = {"Content-Type", body_type};
+    const struct call *call = &relay.call;
     const struct http_client_request request = {.address = agent->http,
                                                 .method = call->request->method,
                                                 .target = target,
@@ -355,7 +357,18 @@ void relay_volume(const struct call *call, const struct agent *agent, const char
                                                 .expect = agent_expected(agent)};
     (void)snprintf(relay.host, sizeof relay.host, "%s", agent->hostname);
     if (file_name) files_disposition(file_name, relay.disposition);
-    if (*relay.count >= VOLUMES_MAX || !relay_start(&relay, &request))
+    return *relay.count < VOLUMES_MAX && relay_start(&relay, &request);
+}
+
+void relay_image(const struct call *call, const struct agent *agent, const char *target) {
+    const struct relay relay = {.call = *call, .count = &call->modules->relays->images, .failed = exec_failed};
+    if (!bulk_start(relay, agent, target, PUSHED_BODY_TYPE, NULL))
+        reply_unavailable(call->x, "Too many images are pushed through this master: try again, or ask another");
+}
+
+void relay_volume(const struct call *call, const struct agent *agent, const char *target, const char *file_name) {
+    const struct relay relay = {.call = *call, .count = &call->modules->relays->volumes, .failed = exec_failed};
+    if (!bulk_start(relay, agent, target, VOLUME_STREAM_TYPE, file_name))
         reply_unavailable(call->x,
                           "Too many volumes are saved and loaded through this master: try again, or ask another");
 }

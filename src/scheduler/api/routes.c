@@ -6,6 +6,7 @@
 #include "net/operator/routes.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/marathon.h"
+#include "wire/pushed_image.h"
 #include "wire/volume_stream.h"
 
 /* Without the leading process name: "/master/state" and "/state" are one route. A row without its rights does not
@@ -65,6 +66,8 @@ static const struct route routes[] = {
     {"/conclave/v1/stacks", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, admin_stacks},
     {"/conclave/v1/volumes", ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_VIEW_OWN, admin_volumes}, /* each change has its own */
     {"/conclave/v1/secrets", ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_RUN, admin_secrets},
+    {"/conclave/v1/images", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_RUN, admin_images},
+    {"/conclave/v1/images/upload", ROUTE_EXACT | ROUTE_ANY | ROUTE_BYTES, RIGHT_RUN, RIGHT_NONE, admin_image_upload},
     {"/conclave/v1/reservations", ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_OPERATE, admin_reservations},
     {"/conclave/v1/http_sd", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, admin_http_sd},
     {"/conclave/v1/traefik", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, admin_traefik},
@@ -123,6 +126,7 @@ const struct route *route_find(const char *path) {
 bool route_takes(const char *path, const char *type) {
     const struct route *route = route_find(path);
     if (route && (route->flags & ROUTE_TAR)) return http_type_is(type, VOLUME_STREAM_TYPE);
+    if (route && (route->flags & ROUTE_BYTES)) return http_type_is(type, PUSHED_BODY_TYPE);
     return route && (route->flags & ROUTE_FORM) && http_type_is(type, "application/x-www-form-urlencoded");
 }
 

@@ -14,6 +14,7 @@ enum route_flags {
     ROUTE_TAR = 1 << 5,    /* its body may be a tar */
     ROUTE_FRESH = 1 << 6,  /* with ROUTE_ANY: a read has all changes that were answered before it began */
     ROUTE_LASTS = 1 << 7,  /* with that: but without a leader it is answered as things stand here */
+    ROUTE_BYTES = 1 << 8,  /* its body may be a piece of an image */
 };
 
 struct route {

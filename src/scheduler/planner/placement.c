@@ -9,6 +9,7 @@
 #include "scheduler/planner/sharing.h"
 #include "scheduler/state/batches/batches.h"
 #include "scheduler/state/services/builds.h"
+#include "scheduler/state/images.h"
 #include "scheduler/state/services/locks.h"
 #include "scheduler/state/constraints.h"
 #include "scheduler/state/domains.h"
@@ -98,6 +99,7 @@ static const char *ability_missing(const Conclave__Services__Spec *spec, bool pi
     if (spec->exclusive && !(agent->capabilities & CAPABILITY_HOLDS_LEASES)) return "run an exclusive copy";
     if (!(agent->capabilities & (CAPABILITY_REPLICATES | CAPABILITY_SHARES_KERNEL)) && asks_for_replication(spec))
         return "replicate a volume";
+    if (image_is_pushed(spec->image) && !(agent->capabilities & CAPABILITY_KEEPS_IMAGES)) return "run a pushed image";
     if (spec->confined && !(agent->capabilities & CAPABILITY_CONFINES)) return "confine an image";
     if ((spec->n_networks || spec->network_of) && !(agent->capabilities & CAPABILITY_JOINS_NETWORKS))
         return "join the network of a stack";

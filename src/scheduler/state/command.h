@@ -99,6 +99,9 @@
     X(agent_silent, AgentSilent, 3)                                                                                    \
     X(replica_step, ReplicaStep, 3)                                                                                    \
     X(lease_end, LeaseEnd, 3)                                                                                          \
+    X(image_put, ImagePut, 3)                                                                                          \
+    X(image_use, ImageUse, 3)                                                                                          \
+    X(image_remove, ImageRemove, 3)                                                                                    \
     X(volume_remove, VolumeRemove, 2)
 
 /* X(field of Command, noun, verb, what it does): the commands that operators give. From a row follow the route
@@ -145,6 +148,7 @@
     X(log, config, 304, 3)                                                                                             \
     X(log, config, 305, 3)                                                                                             \
     X(log, config, 306, 3)                                                                                             \
+    X(log, config, 600, 3)                                                                                             \
     X(log, agent_network, 4, 3)                                                                                        \
     X(log, task_launch, 360, 2)                                                                                        \
     X(log, config, 300, 2)                                                                                             \

@@ -581,6 +581,10 @@ void secret_done(struct secret *r) {
     SECRET_RECORD(DONE)
 }
 
+void image_done(struct image *r) {
+    IMAGE_RECORD(DONE)
+}
+
 void volume_done(struct volume *r) {
     VOLUME_RECORD(DONE)
 }

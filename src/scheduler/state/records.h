@@ -43,7 +43,8 @@
     X(24, batch_part, BATCH_PART, struct batch_part)                                                                   \
     X(25, batch_input, BATCH_INPUT, struct batch_input)                                                                \
     X(26, batch_note, BATCH_NOTE, struct batch_note)                                                                   \
-    X(27, lock, LOCK, struct lock)
+    X(27, lock, LOCK, struct lock)                                                                                     \
+    X(28, image, IMAGE, struct image)
 
 #define GLOBALS_RECORD(X)                                                                                              \
     X(1, applied_index, U64) /* position of the last command */                                                        \
@@ -83,6 +84,7 @@
     X(361, batch_part_last, U64)                                                                                       \
     X(362, batch_input_last, U64)                                                                                      \
     X(363, batch_note_last, U64)                                                                                       \
+    X(600, image_last, U64)                                                                                            \
     X(530, locks_from_ms, U64) /* cluster time before which no lock is taken, because of a restore */
 
 /* The last leader_started. */
@@ -116,6 +118,7 @@
     X(9, history_bytes, U64, 33554432, 0, 1099511627776, "bytes in the state of completed tasks")                      \
     X(40, open, U32, 0, 0, 1, "1: without TLS and users, masters serve everybody who reaches them")                    \
     X(45, require_agent_domain, U32, 0, 0, 1, "1: an agent without a zone cannot register")                            \
+    X(600, image_keep_ms, U64, 0, 0, 31536000000, "before a pushed image that nothing names is dropped; 0: 24 hours")  \
     X(305, encryption, U32, 0, 0, 1, "1: WireGuard encrypts the traffic of stacks between machines")                   \
     X(306, key_generation, U32, 0, 0, 4294967295, "another number makes all agents change their WireGuard keys")
 
@@ -488,6 +491,17 @@
     X(8, of_file, FLAG) /* it goes with the last version of a service that mounts it */                                \
     X(9, created_wall_ms, U64)
 
+/* images.h explains it. */
+#define IMAGE_RECORD(X)                                                                                                \
+    X(1, number, U64)                                                                                                  \
+    X(2, role, TEXT)                                                                                                   \
+    X(3, name, TEXT) /* NAME:TAG */                                                                                    \
+    X(4, digest, TEXT)                                                                                                 \
+    X(5, bytes, U64)                                                                                                   \
+    X(6, push, U64) /* orders the pushes */                                                                            \
+    X(7, pushed_wall_ms, U64)                                                                                          \
+    X(8, unused_wall_ms, U64) /* since when nothing names it; 0: something does, or it has just been pushed */
+
 /* An operation with an id that is done, until its framework has acknowledged that (stock.h). */
 #define OPERATION_RECORD(X)                                                                                            \
     X(1, number, U64)                                                                                                  \
@@ -629,7 +643,7 @@ enum record_kind {
     RECORDS(RECORD_ENUM)
 #undef RECORD_ENUM
 };
-#define RECORD_LAST RECORD_LOCK
+#define RECORD_LAST RECORD_IMAGE
 
 /* From RECORD_AGENT to RECORD_LAST, each kind but RECORD_END has a table by number. This returns the next such kind. */
 static inline enum record_kind record_table_after(enum record_kind kind) {

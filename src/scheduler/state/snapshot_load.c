@@ -143,6 +143,7 @@ static int service_part_take(struct state_loader *r, enum record_kind kind, cons
     if (kind == RECORD_OPERATION) return read_into(r, kind, operation_put(r->state, number), data, len);
     if (kind == RECORD_CLAIM) return read_into(r, kind, claim_put(r->state, number), data, len);
     if (kind == RECORD_LOCK) return read_into(r, kind, lock_put(r->state, number), data, len);
+    if (kind == RECORD_IMAGE) return read_into(r, kind, image_put(r->state, number), data, len);
     if (kind == RECORD_BLOCK) return read_into(r, kind, block_put(r->state, number), data, len);
     if (kind == RECORD_LEASE) return read_into(r, kind, lease_put(r->state, number), data, len);
     return read_into(r, kind, slot_put(r->state, number), data, len);
@@ -302,6 +303,7 @@ static int end_take(struct state_loader *r, const uint8_t *data, size_t len) {
     if (!fault) fault = stocks_link(r->state);
     if (!fault) fault = operations_link(r->state);
     if (!fault) fault = batches_link(r->state);
+    if (!fault) fault = images_fault(r->state);
     rc = fault ? corrupt(r, fault) : tasks_name(r);
     if (rc == 0) rc = tasks_enter(r);
     if (rc) return rc;
@@ -363,6 +365,7 @@ static int record_take(struct state_loader *r, enum record_kind kind, const uint
     case RECORD_BLOCK:
     case RECORD_LEASE:
     case RECORD_LOCK:
+    case RECORD_IMAGE:
     case RECORD_OPERATION:
     case RECORD_BATCH:
     case RECORD_BATCH_PART:

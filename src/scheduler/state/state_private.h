@@ -15,6 +15,7 @@
 #include "base/slab.h"
 #include "scheduler/state/batches/batches.h"
 #include "scheduler/state/command.h"
+#include "scheduler/state/images.h"
 #include "scheduler/state/join_tokens.h"
 #include "scheduler/state/maintenance.h"
 #include "scheduler/state/interned.h"
@@ -77,6 +78,7 @@ struct state {
     struct slab_table maintenances, operations;
     struct slab_table blocks, leases;
     struct slab_table locks;
+    struct slab_table images;
     struct slab_table replicated; /* the numbers of such volumes */
     struct slab_table batches, batch_parts, batch_inputs, batch_notes;
     struct queue history; /* struct task.in_history, oldest first */
@@ -334,6 +336,13 @@ const char *networks_fault(const struct state *state);
 /* The record changes or goes: a snapshot that is under way and has not written it yet does so now. */
 void epoch_save(struct state *state, enum record_kind kind, uint64_t number);
 
+/* ---- images.c ---- */
+
+struct image *image_put(struct state *state, uint64_t number); /* empty and touched */
+void image_drop(struct state *state, uint64_t number);
+void images_done(struct state *state);
+const char *images_fault(const struct state *state);
+
 /* ---- join_tokens.c ---- */
 
 struct join_token *join_token_put(struct state *state, uint64_t number); /* empty and touched */
@@ -420,6 +429,7 @@ void service_done(struct service *service);
 void version_done(struct version *version);
 void slot_done(struct slot *slot);
 void secret_done(struct secret *secret);
+void image_done(struct image *image);
 void volume_done(struct volume *volume);
 void claim_done(struct claim *claim);
 void maintenance_done(struct maintenance *machine);

@@ -36,6 +36,7 @@ struct compose_service {
     uint64_t revision, pull;
     bool restart_implied;             /* its stack has no restart policy for it, and `spec` has that of Swarm */
     const struct compose_file *stack; /* the enabled services of the stack that it was read with, or NULL */
+    const struct stack_build *build;  /* how its stack builds its image, or NULL */
 };
 
 struct compose_file {

@@ -242,7 +242,7 @@ const struct compose_key compose_keys[] = {
     {"x-exclusive", KEY_SWITCH, .field = "exclusive"},
     {"x-exclusive-lease", KEY_TIME, .field = "lease_ms"},
     {"x-all-networks", KEY_SWITCH, .field = "all_networks"},
-    {"build", KEY_REFUSED, .field = "images are not built here; push one to a registry and name it under image"},
+    {"build", KEY_REFUSED, .field = "only the file of a stack is built; send the image with conclave image push"},
     {"container_name", KEY_REFUSED, .field = "copies are named after their service; a stack (-p NAME) takes this key"},
     {"replicas", KEY_REFUSED, .field = "this key belongs under deploy"},
     RESOURCES_COMPOSE_MISPLACED(MISPLACED),

@@ -99,7 +99,7 @@ static const struct stack_key schedule[] = {SAME("cron"), SAME("zone"),    SAME(
 /* The keys are read in this order, whatever their order in the file is. */
 const struct stack_key stack_service_keys[] = {
     SAME("image"),
-    NOTED_BY("build", stack_build_read),
+    READ("build", stack_build_read),
     LOOKED_UP("extends"),
     LOOKED_UP("profiles"),
     READ("entrypoint", stack_entrypoint_read),

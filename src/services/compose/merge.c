@@ -15,6 +15,7 @@ enum shape {
     NAMES,  /* a mapping, or a list of its keys */
     NEEDS,  /* the same, where a name alone has the condition service_started */
     LISTED, /* a list, a single text, or a mapping that stands for a list of KEY=VALUE */
+    BUILD,  /* a mapping, or a text that stands for its key context */
 };
 
 static const struct {
@@ -25,7 +26,10 @@ static const struct {
     {"/services/*/entrypoint", REPLACED},
     {"/services/*/healthcheck/test", REPLACED},
     {"/services/*/ulimits/*", REPLACED},
-    {"/services/*/build", REPLACED},
+    {"/services/*/build", BUILD},
+    {"/services/*/build/args", PAIRS},
+    {"/services/*/build/labels", PAIRS},
+    {"/services/*/build/additional_contexts", PAIRS},
     {"/services/*/logging", REPLACED},
     {"/services/*/environment", PAIRS},
     {"/services/*/annotations", PAIRS},
@@ -115,6 +119,11 @@ static enum shape shape_of(const char *path) {
 }
 
 static const struct tree *shaped(struct stack_reader *r, const struct tree_item *item, enum shape shape) {
+    if (shape == BUILD && item->value->kind == TREE_TEXT) {
+        struct tree *map = stack_tree_new(r, TREE_MAP, NULL);
+        stack_tree_put(r, map, "context", item, item->value);
+        return map;
+    }
     if (shape == NAMES || shape == NEEDS) return names_of(r, item, shape == NEEDS);
     return shape == PAIRS ? stack_pairs_of(r, item) : shape == LISTED ? list_of(r, item) : item->value;
 }

@@ -22,13 +22,6 @@ void stack_same_switch_read(struct stack_reader *r, const struct tree_item *item
     if (stack_switch(r, item, &on) && on) (void)stack_set(r, item, r->path, "true");
 }
 
-void stack_build_read(struct stack_reader *r, const struct tree_item *item) {
-    if (stack_find(r->definition, "image"))
-        stack_note(r, item, "nothing is built here; the agents pull the image, so push it first");
-    else
-        stack_mistake(r, item, "images are not built here; build it, push it to a registry, and name it under image");
-}
-
 /* ---- commands ---- */
 
 /* Returns the words of a list or of a line. */
@@ -100,8 +93,7 @@ static const char *bare_text(struct stack_reader *r, const char *text) {
     return float_text(r, *text == '-' ? -value : value);
 }
 
-/* Returns the value of an entry of a mapping, or NULL. */
-static const char *pair_value(struct stack_reader *r, const struct tree_item *pair) {
+const char *stack_pair_value(struct stack_reader *r, const struct tree_item *pair) {
     const char *text = stack_text(r, pair), *meant = text && pair->value->bare ? bare_text(r, text) : text;
     if (text && strcmp(text, meant) != 0 && !stack_is_among(text, "|true|false|"))
         stack_note(r, pair, "as in Compose, YAML takes %.60s for a number and rewrites it; quotes keep it as it is",
@@ -109,7 +101,7 @@ static const char *pair_value(struct stack_reader *r, const struct tree_item *pa
     return meant;
 }
 
-static const struct tree_item *pairs_first(struct stack_reader *r, const struct tree_item *item) {
+const struct tree_item *stack_pairs_first(struct stack_reader *r, const struct tree_item *item) {
     if (item->value->kind != TREE_TEXT) return stack_pairs_of(r, item)->first;
     stack_mistake(r, item, "a mapping is expected here, or a list of KEY=VALUE");
     return NULL;
@@ -123,17 +115,17 @@ static void pair_set(struct stack_reader *r, const char *path, const struct tree
 }
 
 void stack_pairs_read(struct stack_reader *r, const struct tree_item *item) {
-    for (const struct tree_item *pair = pairs_first(r, item); pair; pair = pair->next)
+    for (const struct tree_item *pair = stack_pairs_first(r, item); pair; pair = pair->next)
         if (pair->value->tag != TAG_RESET)
-            pair_set(r, r->path, pair, pair->value->kind == TREE_NULL ? "" : pair_value(r, pair));
+            pair_set(r, r->path, pair, pair->value->kind == TREE_NULL ? "" : stack_pair_value(r, pair));
 }
 
 /* A name alone takes the caller's variable. If that is not set, the copy has none, not even from an env_file. */
 void stack_environment_read(struct stack_reader *r, const struct tree_item *item) {
-    for (const struct tree_item *pair = pairs_first(r, item); pair; pair = pair->next) {
+    for (const struct tree_item *pair = stack_pairs_first(r, item); pair; pair = pair->next) {
         if (pair->value->tag == TAG_RESET) continue;
         bool alone = pair->value->kind == TREE_NULL;
-        const char *value = alone ? stack_variable(r, pair->origin->variables, pair->key) : pair_value(r, pair);
+        const char *value = alone ? stack_variable(r, pair->origin->variables, pair->key) : stack_pair_value(r, pair);
         if (value)
             pair_set(r, "environment", pair, value);
         else

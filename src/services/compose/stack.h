@@ -54,6 +54,7 @@ struct stack_request {
     struct stack_texts services;  /* none: all that the profiles enable */
     bool name_only;               /* only the stack's name is read, or the names of a plain file's services */
     bool strict_mounts;           /* has_unset_mount is a mistake */
+    bool build;                   /* a service that has `image` beside `build` is built too */
 };
 
 struct stack_remark {
@@ -82,6 +83,18 @@ struct stack_value { /* a secret or a config whose bytes the files have, or what
     uint32_t mode;
     const struct tree_item *item; /* its first relative mount, or NULL */
     bool written;                 /* one of those is writable */
+};
+
+struct stack_build {               /* the key `build` of a service; paths are absolute */
+    const char *name;              /* of the image in the cluster, as NAME:TAG */
+    const char *instead_of;        /* the service's `image`, or NULL */
+    bool wanted;                   /* Otherwise that is pulled, and the members below are not set. */
+    const char *context;           /* a directory, or a URL that the builder fetches */
+    const char *dockerfile;        /* NULL: the builder's default */
+    const char *dockerfile_inline; /* or NULL */
+    const char **options;          /* words that Docker, Podman and Buildah all take */
+    size_t n_options;
+    bool pull; /* its base images anew */
 };
 
 struct stack { /* a plain file has only `file`, `mistakes` and `err` */

@@ -29,6 +29,8 @@ REASONS = {
     "It names one volume by its number. Its route has a case with the largest body.": """
         command:volume_move command:volume_stay command:volume_choose command:volume_abandon command:volume_remove
         command:replica_step""",
+    "It needs an agent that has the image. It walks at most 2,000 images, and a removal the versions too.": """
+        command:image_put command:image_use command:image_remove""",
 }
 
 

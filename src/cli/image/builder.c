@@ -1,0 +1,178 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/image/builder.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/utsname.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/text_file.h"
+#include "cli/term/program.h"
+
+#define WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
+#define OWN_WORDS  16 /* of a build, beside its options */
+#define PATH_BYTES (PATH_MAX + 32)
+
+struct builder {
+    const char *name;
+    bool has_engine; /* which may run on another machine, with another processor */
+    bool saves;      /* it has `save` and `image inspect` */
+};
+
+static const struct builder builders[] = {{"docker", true, true}, {"podman", false, true}, {"buildah", false, false}};
+
+/* ---- finding one ---- */
+
+/* `version` fails for a client of Docker that reaches no engine. */
+static bool builder_suits(const struct builder *b, const char *image) {
+    if (!image) return program_succeeds(WORDS(b->name, "version"));
+    return program_succeeds(b->saves ? WORDS(b->name, "image", "inspect", image)
+                                     : WORDS(b->name, "inspect", "--type=image", image));
+}
+
+int builder_find(const char *wanted, const char *image, const struct builder **ret, struct err *err) {
+    bool known = !wanted;
+    for (const struct builder *b = builders; b < builders + sizeof builders / sizeof *builders; b++) {
+        if (wanted && strcmp(wanted, b->name) != 0) continue;
+        known = true;
+        if (!builder_suits(b, image)) continue;
+        *ret = b;
+        return 0;
+    }
+    if (!known) return err_set(err, ERR_INVALID, "--builder must be docker, podman or buildah");
+    if (image)
+        return err_set(err, ERR_NOT_FOUND, "%.100s is neither a file nor an image of %s on this machine", image,
+                       wanted ? wanted : "docker, podman or buildah");
+    if (wanted) return err_set(err, ERR_NOT_FOUND, "%s does not work here: `%s version` says why", wanted, wanted);
+    return err_set(err, ERR_NOT_FOUND,
+                   "no builder works here: install Docker, Podman or Buildah, or start Docker's engine; or build "
+                   "elsewhere, and send the archive with conclave image push");
+}
+
+const char *builder_name(const struct builder *builder) {
+    return builder->name;
+}
+
+/* ---- its files ---- */
+
+struct scratch {
+    char directory[PATH_MAX], archive[PATH_BYTES], id[PATH_BYTES], dockerfile[PATH_BYTES];
+};
+
+/* An archive may have gigabytes, and /tmp often lies in memory. */
+static int scratch_open(struct scratch *s, struct err *err) {
+    const char *parent = getenv("TMPDIR");
+    (void)snprintf(s->directory, sizeof s->directory, "%.4000s/conclave-XXXXXX",
+                   parent && *parent ? parent : "/var/tmp");
+    if (!mkdtemp(s->directory)) return err_sys(err, errno, "making %.100s (set TMPDIR)", s->directory);
+    (void)snprintf(s->archive, sizeof s->archive, "%s/image.tar", s->directory);
+    (void)snprintf(s->id, sizeof s->id, "%s/id", s->directory);
+    (void)snprintf(s->dockerfile, sizeof s->dockerfile, "%s/Dockerfile", s->directory);
+    return 0;
+}
+
+static void scratch_close(const struct scratch *s) {
+    (void)unlink(s->archive);
+    (void)unlink(s->id);
+    (void)unlink(s->dockerfile);
+    (void)rmdir(s->directory);
+}
+
+/* Docker's form of archive has uncompressed layers, whose digests do not depend on a compressor. */
+static int image_save(const struct builder *b, const char *image, const struct scratch *s, struct local_image *to,
+                      struct err *err) {
+    char destination[PATH_BYTES + 16];
+    (void)snprintf(destination, sizeof destination, "docker-archive:%s", s->archive);
+    if (!program_run(b->saves ? WORDS(b->name, "save", "-o", s->archive, image)
+                              : WORDS(b->name, "push", "--quiet", image, destination),
+                     STDERR_FILENO))
+        return err_set(err, ERR_IO, "%s could not save the image in %.100s; TMPDIR chooses another directory", b->name,
+                       s->directory);
+    return local_image_add(to, s->archive, err) ? err_wrap(err, "the archive of %s", b->name) : 0;
+}
+
+int builder_export(const struct builder *b, const char *image, struct local_image *to, struct err *err) {
+    struct scratch s;
+    int rc = scratch_open(&s, err);
+    if (rc) return rc;
+    rc = image_save(b, image, &s, to, err);
+    scratch_close(&s);
+    return rc;
+}
+
+/* ---- building ---- */
+
+static bool is_native(const char *architecture) {
+    struct utsname host;
+    if (uname(&host) != 0) return false;
+    return !strcmp(architecture, !strcmp(host.machine, "x86_64")    ? "amd64"
+                                 : !strcmp(host.machine, "aarch64") ? "arm64"
+                                                                    : host.machine);
+}
+
+static int dockerfile_write(const char *path, const char *text, struct err *err) {
+    FILE *f = fopen(path, "we");
+    bool written = f && fputs(text, f) >= 0;
+    return f && fclose(f) == 0 && written ? 0 : err_sys(err, errno, "writing %.100s", path);
+}
+
+/* The tag only keeps the layers in the builder's cache. Docker's format has the HEALTHCHECK, which OCI's lacks. Podman
+ * and Buildah ask a registry for the base image whenever they are told a platform, so they are told only another. */
+static bool build_run(const struct builder *b, const struct stack_build *build, const char *architecture,
+                      const struct scratch *s) {
+    char tag[PUSHED_NAME_MAX + 64], platform[48];
+    const char **words = calloc(OWN_WORDS + build->n_options, sizeof *words), **next = words;
+    const char *dockerfile = build->dockerfile_inline ? s->dockerfile : build->dockerfile;
+    CHECK(words);
+    (void)snprintf(tag, sizeof tag, "localhost/conclave/%.*s:%.15s", (int)strcspn(build->name, ":"), build->name,
+                   architecture);
+    for (char *c = tag; *c; c++)
+        *c = (char)tolower((unsigned char)*c);
+    (void)snprintf(platform, sizeof platform, "--platform=linux/%.15s", architecture);
+    *next++ = b->name, *next++ = "build";
+    *next++ = "--tag", *next++ = tag;
+    *next++ = "--iidfile", *next++ = s->id;
+    if (!b->has_engine) *next++ = "--layers", *next++ = "--format=docker";
+    if (b->has_engine || !is_native(architecture)) *next++ = platform;
+    if (build->pull) *next++ = b->has_engine ? "--pull" : "--pull-always";
+    if (dockerfile) *next++ = "--file", *next++ = dockerfile;
+    for (size_t i = 0; i < build->n_options; i++)
+        *next++ = build->options[i];
+    *next = build->context;
+    bool built = program_run(words, STDERR_FILENO);
+    free(words);
+    return built;
+}
+
+static int build_in(const struct builder *b, const struct stack_build *build, const char *architecture,
+                    const struct scratch *s, struct local_image *to, struct err *err) {
+    char id[IMAGE_DIGEST_TEXT + 2] = "";
+    int rc = build->dockerfile_inline ? dockerfile_write(s->dockerfile, build->dockerfile_inline, err) : 0;
+    if (rc) return rc;
+    if (!build_run(b, build, architecture, s))
+        return err_set(err, ERR_IO, "%s could not build it%s; its output is above", b->name,
+                       is_native(architecture) ? "" : " for the agents' processor, which needs QEMU on this machine");
+    (void)text_file_read(AT_FDCWD, s->id, id, sizeof id);
+    id[strcspn(id, "\n")] = '\0';
+    if (!image_digest_valid(id)) return err_set(err, ERR_IO, "%s has not said which image it has built", b->name);
+    rc = image_save(b, id + strlen(IMAGE_DIGEST_PREFIX), s, to, err);
+    if (rc || local_image_runs_on(to, architecture)) return rc;
+    return err_set(err, ERR_IO,
+                   "%s has not built it for %.15s, which the agents have: check the FROM of its Dockerfile", b->name,
+                   architecture);
+}
+
+int builder_build(const struct builder *b, const struct stack_build *build, const char *architecture,
+                  struct local_image *to, struct err *err) {
+    struct scratch s;
+    int rc = scratch_open(&s, err);
+    if (rc) return rc;
+    rc = build_in(b, build, architecture, &s, to, err);
+    scratch_close(&s);
+    return rc;
+}

@@ -1,0 +1,227 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave image push|ls|rm. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "base/exit_status.h"
+#include "cli/image/builder.h"
+#include "cli/image/commands.h"
+#include "cli/image/push.h"
+#include "cli/term/interrupt.h"
+#include "cli/term/list.h"
+
+#define ROLE_FLAG(role, help)                                                                                          \
+    { "role", FLAG_STRING, &(role), 1, 255, false, "ROLE", help }
+#define SHORT_DIGITS 12
+
+typedef Conclave__Images__Image Row;
+
+static int command_end(struct arena *arena, int rc, struct err *err) {
+    arena_done(arena);
+    text_plain(err->text);
+    return rc == 0 ? 0 : interrupted() ? EXIT_INTERRUPTED : fail(err);
+}
+
+/* ---- push ---- */
+
+/* A directory of the image's name, such as that of its source, is no layout. */
+static bool is_archive(const char *source) {
+    char index[4200];
+    struct stat st;
+    (void)snprintf(index, sizeof index, "%.4096s/index.json", source);
+    return stat(source, &st) == 0 && (!S_ISDIR(st.st_mode) || stat(index, &st) == 0);
+}
+
+static int source_read(const char *source, const char *wanted, struct local_image *image, struct err *err) {
+    const struct builder *builder = NULL;
+    if (is_archive(source)) return local_image_add(image, source, err) ? err_wrap(err, "%.100s", source) : 0;
+    if (!container_name_valid(source, "._-/:@", 512))
+        return err_set(err, ERR_NOT_FOUND, "there is no archive or layout %.150s", source);
+    int rc = builder_find(wanted, source, &builder, err);
+    if (rc == 0) rc = builder_export(builder, source, image, err);
+    image->name = source;
+    return rc;
+}
+
+static int name_choose(const char *given, const char *own, char ret[PUSHED_NAME_MAX + 1], struct err *err) {
+    struct pushed_reference reference;
+    if (!given && own && pushed_name_of(own, ret)) return 0;
+    if (!given) return err_set(err, ERR_INVALID, "the archive does not name its image, so give a NAME after it");
+    if (!pushed_reference_read(given, &reference) || *reference.digest)
+        return err_set(err, ERR_INVALID, "the name of an image " PUSHED_NAME_RULE);
+    memcpy(ret, reference.name, sizeof reference.name);
+    return 0;
+}
+
+static int push_tell(const struct push *p, struct err *err) {
+    char summary[200];
+    fprintf(stderr, "%s: %s\n", p->name, push_summary(p, summary));
+    if (p->o->output == OUTPUT_TABLE)
+        puts(p->row->reference);
+    else
+        print_row(&p->row->base);
+    if (p->row->n_machines && p->row->n_machines >= p->row->copies_wanted) return 0;
+    return err_set(err, ERR_TIMEOUT,
+                   "it is stored, but some of its copies are still missing: the agents' logs say why");
+}
+
+int image_push_main(int argc, char **argv) {
+    struct options o = {0};
+    struct arena arena;
+    char name[PUSHED_NAME_MAX + 1];
+    struct push push = {.o = &o, .arena = &arena, .role = "*", .name = name};
+    const char *builder = NULL;
+    const struct flag table[] = {
+        OPTION_FLAGS(o), ROLE_FLAG(push.role, "whose tasks may run it"), BUILDER_FLAG(builder), {0}};
+    struct err err = {0};
+    int rest, code;
+    if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
+    const char *given = rest + 1 < argc ? argv[rest + 1] : NULL;
+    struct local_image *image = local_image_new();
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    interrupt_catch();
+    int rc = given ? name_choose(given, NULL, name, &err) : 0;
+    if (rc == 0) rc = source_read(argv[rest], builder, image, &err);
+    if (rc == 0) rc = name_choose(given, image->name, name, &err);
+    if (rc == 0) rc = local_image_finish(image, &err);
+    if (rc == 0 && push_run(&push, image, &err)) rc = err_wrap(&err, "%.40s", name);
+    if (rc == 0) rc = push_tell(&push, &err);
+    local_image_free(image);
+    return command_end(&arena, rc, &err);
+}
+
+/* ---- ls ---- */
+
+static const char *digest_cell(const void *row, char ret[CELL_BYTES]) {
+    const char *digest = ((const Row *)row)->digest;
+    return image_digest_valid(digest) ? cell_printf(ret, "%.*s", SHORT_DIGITS, strchr(digest, ':') + 1) : NULL;
+}
+
+static const char *size_cell(const void *row, char ret[CELL_BYTES]) {
+    return size_text(((const Row *)row)->bytes, ret);
+}
+
+static const char *copies_cell(const void *row, char ret[CELL_BYTES]) {
+    const Row *image = row;
+    return image->n_machines ? cell_printf(ret, "%zu/%u", image->n_machines, image->copies_wanted) : "none";
+}
+
+static const char *expires_cell(const void *row, char ret[CELL_BYTES]) {
+    const Row *image = row;
+    return image->has_expires_wall_ms ? wall_text(image->expires_wall_ms, ret) : NULL;
+}
+
+static const char *machines_cell(const void *row, char ret[CELL_BYTES]) {
+    const Row *image = row;
+    size_t len = 0;
+    for (size_t i = 0; i < image->n_machines && len < CELL_BYTES; i++)
+        len += (size_t)snprintf(ret + len, CELL_BYTES - len, "%s%s", i ? "," : "", image->machines[i]);
+    return len ? ret : NULL;
+}
+
+/* The newest build of a name comes first. */
+static int row_compare(const void *a, const void *b) {
+    const Row *x = *(Row *const *)a, *y = *(Row *const *)b;
+    int order = strcmp(x->name, y->name) ? strcmp(x->name, y->name) : strcmp(x->role, y->role);
+    return order ? order : (x->pushed_wall_ms < y->pushed_wall_ms) - (x->pushed_wall_ms > y->pushed_wall_ms);
+}
+
+static int images_list(struct options *o, const char *role, struct arena *arena, Conclave__Images__Images **ret,
+                       struct err *err) {
+    return images_ask(o, "GET", (const char *const[6]){"role", role}, NULL, &conclave__images__images__descriptor,
+                      arena, ret, err);
+}
+
+int image_ls_main(int argc, char **argv) {
+    static const struct column columns[] = {{"NAME", .field = "name"},
+                                            {"ROLE", .field = "role"},
+                                            {"DIGEST", .cell = digest_cell},
+                                            {"SIZE", .cell = size_cell},
+                                            {"COPIES", .cell = copies_cell},
+                                            {"PUSHED", .field = "pushed_wall_ms", .format = wall_text},
+                                            {"EXPIRES", .cell = expires_cell},
+                                            {"MACHINES", .cell = machines_cell},
+                                            {0}};
+    struct options o = {0};
+    const char *role = NULL;
+    const struct flag table[] = {OPTION_FLAGS(o), ROLE_FLAG(role, "only those of this role"), {0}};
+    Conclave__Images__Images *all = NULL;
+    struct err err = {0};
+    struct arena arena;
+    int rest, code;
+    if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    int rc = images_list(&o, role, &arena, &all, &err);
+    if (rc == 0 && all->n_images) qsort(all->images, all->n_images, sizeof(Row *), row_compare);
+    if (rc == 0) list_print(o.output, columns, all->images, all->n_images, NULL);
+    return command_end(&arena, rc, &err);
+}
+
+/* ---- rm ---- */
+
+/* A name means all its builds, and a digest all its names. */
+static bool is_meant(const Row *image, const char *word) {
+    struct pushed_reference reference;
+    const char *digits = strchr(image->digest, ':');
+    if (digits && strlen(word) >= SHORT_DIGITS &&
+        (!strncmp(digits + 1, word, strlen(word)) || !strcmp(image->digest, word)))
+        return true;
+    if (!pushed_reference_read(word, &reference)) return false;
+    if (!*reference.digest) return !strcmp(image->name, reference.name);
+    return !strcmp(image->digest, reference.digest) && pushed_names_akin(image->name, reference.name);
+}
+
+static int one_remove(struct options *o, const Row *image, struct arena *arena, struct err *err) {
+    ProtobufCMessage *changed = NULL;
+    char name[PUSHED_REFERENCE_BYTES];
+    (void)snprintf(name, sizeof name, "%s@%s", image->name, image->digest);
+    int rc = images_ask(o, "DELETE", (const char *const[6]){"role", image->role, "name", name}, NULL,
+                        &conclave__images__changed__descriptor, arena, &changed, err);
+    text_plain(name);
+    if (rc) return err_wrap(err, "%.*s", (int)(strcspn(name, "@") + strlen("@sha256:") + SHORT_DIGITS), name);
+    if (o->output == OUTPUT_TABLE)
+        printf("removed %s\n", name);
+    else
+        print_row(&image->base);
+    return 0;
+}
+
+/* It goes on after a build that is in use, and fails at the end. */
+static int word_remove(struct options *o, const char *role, const char *word, struct arena *arena, struct err *err) {
+    Conclave__Images__Images *all = NULL;
+    const Row *first = NULL;
+    int rc = images_list(o, role, arena, &all, err);
+    for (size_t i = 0; rc == 0 && i < all->n_images; i++) {
+        if (!is_meant(all->images[i], word)) continue;
+        if (first && strcmp(first->role, all->images[i]->role) != 0)
+            return err_set(err, ERR_EXISTS, "the roles %.40s and %.40s both have %.80s; name one with --role",
+                           first->role, all->images[i]->role, word);
+        first = all->images[i];
+    }
+    if (rc) return rc;
+    if (!first) return err_set(err, ERR_NOT_FOUND, "there is no image %.150s: conclave image ls lists them", word);
+    for (size_t i = 0; i < all->n_images && (rc == 0 || rc == ERR_EXISTS); i++) {
+        struct err own = {0};
+        if (!is_meant(all->images[i], word) || one_remove(o, all->images[i], arena, &own) == 0) continue;
+        text_plain(err->text);
+        if (rc) fprintf(stderr, "conclave: %s\n", err->text);
+        *err = own;
+        rc = own.code;
+    }
+    return rc;
+}
+
+int image_rm_main(int argc, char **argv) {
+    struct options o = {0};
+    const char *role = NULL;
+    const struct flag table[] = {OPTION_FLAGS(o), ROLE_FLAG(role, "default: the role that has this image"), {0}};
+    struct err err = {0};
+    struct arena arena;
+    int rest, code, rc = 0;
+    if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    for (; rc == 0 && rest < argc; rest++)
+        rc = word_remove(&o, role, argv[rest], &arena, &err);
+    return command_end(&arena, rc, &err);
+}

@@ -1,0 +1,267 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/image/push.h"
+
+#include <inttypes.h>
+#include <lz4.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "cli/term/interrupt.h"
+#include "cli/term/print.h"
+#include "cli/term/transfer_progress.h"
+#include "wire/json.h"
+#include "wire/protobuf.h"
+
+#define PATH_BYTES      4096
+#define LEADER_MS       30000
+#define ANSWER_MS       15000
+#define PIECE_ANSWER_MS 150000 /* longer than a master waits for the agent, so that its reason arrives */
+#define PIECE_LEAST     (128u << 10)
+#define PIECE_MS        2000 /* Pieces grow while they take less, because a master waits only so long for a body. */
+#define ATTEMPTS        5
+#define PAUSE_MS        1000
+#define LOOK_MS         100
+#define COPIES_MS       60000 /* and a millisecond for each KB */
+
+/* ---- the leader ---- */
+
+static void on_leaderless(void *ctx, const struct err *why) {
+    (void)why;
+    (void)client_leader_first(ctx);
+}
+
+/* Only a cluster that has answered once is worth waiting for. */
+int images_ask(struct options *o, const char *method, const char *const query[6], const char *body,
+               const ProtobufCMessageDescriptor *type, struct arena *arena, void *ret_message, struct err *err) {
+    static bool answered;
+    if (!answered) answered = client_leader_first(o) || client_any_answers(o);
+    struct leader_wait wait = {.limit_ms = answered ? LEADER_MS : 0,
+                               .repeatable = strcmp(method, "DELETE") != 0,
+                               .on_pause = on_leaderless,
+                               .ctx = o};
+    struct buf path;
+    char separator = '?';
+    buf_init(&path, PATH_BYTES);
+    (void)buf_append_str(&path, IMAGES_PATH);
+    for (size_t i = 0; query && i < 6; i += 2) {
+        if (!query[i] || !query[i + 1]) continue;
+        (void)buf_printf(&path, "%c%s=", separator, query[i]);
+        url_component(query[i + 1], &path);
+        separator = '&';
+    }
+    CHECK(buf_append_byte(&path, '\0') == 0); /* Flags and names have their bounds. */
+    const struct request request = {
+        .method = method, .path = (const char *)path.data, .body = body, .timeout_ms = ANSWER_MS, .wait = &wait};
+    int rc = client_ask_message(o, &request, type, arena, ret_message, err);
+    buf_done(&path);
+    if (rc == ERR_NOT_FOUND && !strcmp(err->text, "Not found"))
+        return err_set(err, ERR_LEVEL, "these masters are too old to keep images: see conclave upgrade check");
+    return rc;
+}
+
+/* A new leader hears from the agents only after a moment. */
+int push_target(const struct push *p, const Conclave__Images__Images **ret, struct err *err) {
+    const char *const query[6] = {"role", p->role, "name", p->name, "target", "1"};
+    for (unsigned attempt = 0; attempt < ATTEMPTS && !interrupted(); attempt++) {
+        if (attempt) interrupt_sleep_ms(PAUSE_MS);
+        int rc = images_ask(p->o, "GET", query, NULL, &conclave__images__images__descriptor, p->arena, ret, err);
+        if (rc || (*ret)->target) return rc;
+    }
+    return err_set(err, ERR_EXISTS, "no agent that keeps images is connected: see conclave status");
+}
+
+/* ---- the agent ---- */
+
+struct upload {
+    struct push *push;
+    const char *agent;
+    uint64_t id;
+    bool may_pass; /* another attempt may get past the error */
+    size_t piece_max;
+    uint64_t done;
+    struct progress progress;
+    char plain[PUSHED_PIECE_MAX], packed[PUSHED_PIECE_MAX];
+};
+
+/* Of the refusals, only a size over a limit and a lack of rights would meet each attempt. */
+static int upload_send(struct upload *u, const char *more, const void *data, size_t len, struct answer *ret,
+                       struct err *err) {
+    struct leader_wait wait = {.limit_ms = LEADER_MS, .on_pause = on_leaderless, .ctx = u->push->o};
+    struct buf path;
+    buf_init(&path, PATH_BYTES);
+    (void)buf_append_str(&path, "/conclave/v1" PUSHED_UPLOAD_PATH "?agent=");
+    url_component(u->agent, &path);
+    (void)buf_append_str(&path, "&role=");
+    url_component(u->push->role, &path);
+    (void)buf_printf(&path, "%s%c", more, '\0');
+    CHECK(!path.failed);
+    const struct request request = {.method = "POST",
+                                    .path = (const char *)path.data,
+                                    .headers = {"Content-Type: " PUSHED_BODY_TYPE, "Expect:"},
+                                    .bytes = data,
+                                    .byte_count = len,
+                                    .timeout_ms = PIECE_ANSWER_MS,
+                                    .wait = &wait};
+    int rc = client_ask(u->push->o, &request, ret, err);
+    buf_done(&path);
+    u->push->sent += len;
+    const char *limit = rc == ERR_IO ? strstr(err->text, "HTTP 413: ") : NULL;
+    u->may_pass = rc && !limit && rc != ERR_FORBIDDEN && rc != ERR_INVALID && rc != ERR_NO_QUORUM;
+    if (limit) memmove(err->text, limit + strlen("HTTP 413: "), strlen(limit) - strlen("HTTP 413: ") + 1);
+    return rc == ERR_INVALID ? err->code = ERR_IO : rc; /* Damage is no mistake of usage. */
+}
+
+static int piece_send(struct upload *u, const struct local_blob *blob, uint32_t place, uint64_t offset, size_t len,
+                      struct err *err) {
+    struct answer answer;
+    char more[128];
+    uint64_t began_ms = clock_mono_ms();
+    int rc = local_blob_read(blob, offset, u->plain, len, err);
+    if (rc) return rc;
+    int packed = LZ4_compress_default(u->plain, u->packed, (int)len, (int)len - 1); /* 0: it would not shrink */
+    (void)snprintf(more, sizeof more, "&upload=%" PRIu64 "&blob=%" PRIu32 "&offset=%" PRIu64 "&unpacked=%zu", u->id,
+                   place, offset, packed ? len : 0);
+    rc = upload_send(u, more, packed ? u->packed : u->plain, packed ? (size_t)packed : len, &answer, err);
+    if (rc) return rc;
+    answer_done(&answer);
+    size_t max = clock_mono_ms() - began_ms >= PIECE_MS ? u->piece_max / 2
+                 : len < u->piece_max                   ? u->piece_max
+                                                        : 2 * len;
+    u->piece_max = max < PIECE_LEAST ? PIECE_LEAST : max > PUSHED_PIECE_MAX ? PUSHED_PIECE_MAX : max;
+    progress_show(&u->progress, u->done += len);
+    return interrupted() ? err_set(err, ERR_CLOSED, "it was interrupted") : 0;
+}
+
+static int upload_begin(struct upload *u, const struct local_image *image, ProtobufCMessage **ret, struct err *err) {
+    static Conclave__Images__Contents__Blob blobs[PUSHED_BLOBS_MAX], *list[PUSHED_BLOBS_MAX];
+    Conclave__Images__Contents contents = CONCLAVE__IMAGES__CONTENTS__INIT;
+    struct answer answer;
+    struct buf body;
+    for (size_t i = 0; i < image->blob_count; i++) {
+        conclave__images__contents__blob__init(list[i] = &blobs[i]);
+        blobs[i].digest = (char *)image->blobs[i].digest;
+        blobs[i].bytes = image->blobs[i].bytes;
+    }
+    contents.blobs = list;
+    contents.n_blobs = image->blob_count;
+    buf_init(&body, PUSHED_PIECE_MAX);
+    CHECK(protobuf_print(&contents.base, &body) == 0);
+    int rc = upload_send(u, "", body.data, body.len, &answer, err);
+    buf_done(&body);
+    if (rc) return rc;
+    rc = answer_message(&answer, &conclave__images__begun__descriptor, u->push->arena, ret, err);
+    answer_done(&answer);
+    return rc;
+}
+
+static int blobs_send(struct upload *u, const struct local_image *image, struct err *err) {
+    ProtobufCMessage *message = NULL;
+    int rc = upload_begin(u, image, &message, err);
+    if (rc) return rc;
+    const Conclave__Images__Begun *begun = (const Conclave__Images__Begun *)message;
+    u->id = begun->upload;
+    u->done = 0;
+    u->progress = (struct progress){.name = u->push->name, .verb = "sent", .exact = true, .begun_ms = clock_mono_ms()};
+    for (size_t i = 0; i < begun->n_missing; i++) {
+        if (begun->missing[i] >= image->blob_count) return err_set(err, ERR_PARSE, "the agent asks for no known blob");
+        u->progress.total += image->blobs[begun->missing[i]].bytes;
+    }
+    for (size_t i = 0; rc == 0 && i < begun->n_missing; i++) {
+        const struct local_blob *blob = &image->blobs[begun->missing[i]];
+        for (uint64_t at = 0, len; rc == 0 && at < blob->bytes; at += len) {
+            len = blob->bytes - at < u->piece_max ? blob->bytes - at : u->piece_max;
+            rc = piece_send(u, blob, begun->missing[i], at, len, err);
+        }
+    }
+    progress_clear(&u->progress);
+    return rc;
+}
+
+/* The agent's report may reach the leader a moment after its answer has reached this command. */
+static int record(struct upload *u, const char *digest, struct err *err) {
+    const struct push *p = u->push;
+    Conclave__Images__Put put = CONCLAVE__IMAGES__PUT__INIT;
+    ProtobufCMessage *changed = NULL;
+    struct buf body;
+    int rc = ERR_NOT_FOUND;
+    put.role = (char *)p->role, put.name = (char *)p->name, put.digest = (char *)digest, put.agent = (char *)u->agent;
+    buf_init(&body, PATH_BYTES);
+    CHECK(json_print(&put.base, 0, &body) == 0 && buf_append_byte(&body, '\0') == 0);
+    for (uint64_t end_ms = clock_mono_ms() + ANSWER_MS; clock_mono_ms() < end_ms; interrupt_sleep_ms(LOOK_MS)) {
+        rc = images_ask(p->o, "POST", NULL, (const char *)body.data, &conclave__images__changed__descriptor, p->arena,
+                        &changed, err);
+        if (rc != ERR_NOT_FOUND || interrupted()) break;
+    }
+    buf_done(&body);
+    u->may_pass = rc == ERR_NOT_FOUND;
+    return rc;
+}
+
+static int processors_check(const struct local_image *image, const Conclave__Images__Images *target, bool tell,
+                            struct err *err) {
+    size_t runs = 0;
+    for (size_t i = 0; i < target->n_architectures; i++)
+        runs += local_image_runs_on(image, target->architectures[i]);
+    if (runs == 0 && target->n_architectures)
+        return err_set(err, ERR_EXISTS,
+                       "it was built for %s, and no agent has that: build it with --platform linux/%.15s",
+                       image->builds[0].architecture, target->architectures[0]);
+    if (tell && runs < target->n_architectures)
+        fputs("conclave: note: some agents have a processor for which the image has no build\n", stderr);
+    return 0;
+}
+
+/* An attempt keeps the blobs that earlier ones have brought to the same agent. */
+static int attempts_run(struct upload *u, const struct local_image *image, struct err *err) {
+    for (unsigned attempt = 1;; attempt++) {
+        const Conclave__Images__Images *target = NULL;
+        int rc = push_target(u->push, &target, err);
+        if (rc == 0) rc = processors_check(image, target, attempt == 1, err);
+        if (rc) return rc;
+        u->agent = target->target;
+        u->piece_max = PIECE_LEAST;
+        rc = blobs_send(u, image, err);
+        if (rc == 0) rc = record(u, image->blobs[0].digest, err);
+        if (rc == 0 || !u->may_pass || attempt == ATTEMPTS || interrupted()) return rc;
+        interrupt_sleep_ms(attempt * PAUSE_MS);
+    }
+}
+
+/* ---- the copies ---- */
+
+static int copies_await(struct push *p, const char *digest, struct err *err) {
+    const char *const query[6] = {"role", p->role, "name", p->name};
+    uint64_t began_ms = clock_mono_ms();
+    for (unsigned pause_ms = LOOK_MS / 4;; pause_ms += pause_ms < PAUSE_MS ? pause_ms / 4 : 0) {
+        const Conclave__Images__Images *list = NULL;
+        int rc = images_ask(p->o, "GET", query, NULL, &conclave__images__images__descriptor, p->arena, &list, err);
+        if (rc) return err_wrap(err, "it is stored, but its copies are not known");
+        p->row = NULL;
+        for (size_t i = 0; i < list->n_images; i++)
+            if (!strcmp(list->images[i]->digest, digest)) p->row = list->images[i];
+        if (!p->row) return err_set(err, ERR_NOT_FOUND, "it was removed right after it had been stored");
+        if ((p->row->n_machines && p->row->n_machines >= p->row->copies_wanted) || interrupted() ||
+            clock_mono_ms() > began_ms + COPIES_MS + p->row->bytes / 1024)
+            return 0;
+        interrupt_sleep_ms(pause_ms);
+    }
+}
+
+int push_run(struct push *p, const struct local_image *image, struct err *err) {
+    struct upload *u = calloc(1, sizeof *u);
+    CHECK(u);
+    u->push = p;
+    int rc = attempts_run(u, image, err);
+    free(u);
+    return rc ? rc : copies_await(p, image->blobs[0].digest, err);
+}
+
+const char *push_summary(const struct push *p, char ret[200]) {
+    char sent[24], size[24];
+    (void)snprintf(ret, 200, "sent %s for an image of %s, which %zu %s", size_text(p->sent, sent),
+                   size_text(p->row->bytes, size), p->row->n_machines,
+                   p->row->n_machines == 1 ? "machine keeps" : "machines keep");
+    return ret;
+}

@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Sends an image to the cluster. The leader names an agent, that agent names the blobs that it lacks, and those go to
+ * it through any master. Only then is the image recorded, so a push that fails changes nothing. */
+#ifndef CONCLAVE_CLI_IMAGE_PUSH_H
+#define CONCLAVE_CLI_IMAGE_PUSH_H
+
+#include "cli/client/client.h"
+#include "cli/image/local_image.h"
+#include "conclave/images.pb-c.h"
+
+#define IMAGES_PATH "/conclave/v1/images"
+
+struct push {
+    struct options *o;
+    struct arena *arena; /* for the answers */
+    const char *role, *name;
+    /* The results. */
+    uint64_t sent;                      /* bytes, as they went over the network */
+    const Conclave__Images__Image *row; /* as the leader has it now */
+};
+
+/* Sends a request about images, and waits for a leader if need be. Each of `query` but NULL is a key and its value. */
+int images_ask(struct options *o, const char *method, const char *const query[6], const char *body,
+               const ProtobufCMessageDescriptor *type, struct arena *arena, void *ret_message, struct err *err);
+/* Asks where the image is to go, and which processors the agents have. So it fails early for want of a right. */
+int push_target(const struct push *p, const Conclave__Images__Images **ret, struct err *err);
+/* Returns when the image has all the copies that it can have, or after a time that is ample for its size. */
+int push_run(struct push *p, const struct local_image *image, struct err *err);
+/* Writes what was sent, and where the image is kept. */
+const char *push_summary(const struct push *p, char ret[200]);
+
+#endif

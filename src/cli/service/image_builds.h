@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What conclave up does for the key `build`: it builds the image, pushes it, and gives the service its digest. So a
+ * build that is new makes a new version, and one that is not changes nothing. */
+#ifndef CONCLAVE_CLI_SERVICE_IMAGE_BUILDS_H
+#define CONCLAVE_CLI_SERVICE_IMAGE_BUILDS_H
+
+#include "cli/service/client.h"
+
+struct image_builds {
+    const char *builder; /* --builder, or NULL */
+    bool plan_only;      /* nothing is built, and a service keeps the build that it has */
+    bool pull;           /* a service with `image` goes back to that, even if it runs a build */
+};
+
+/* Sets the image of each service that has one built. */
+int image_builds_run(struct service_client *c, const struct image_builds *how, struct compose_service *const *services,
+                     size_t count);
+
+#endif

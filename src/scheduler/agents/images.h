@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What the leader knows of the copies of pushed images (docs/internals/DESIGN-IMAGES.md). Nothing of it is in the log:
+ * agents tell each leader what they have. These functions need a master that is current. */
+#ifndef CONCLAVE_SCHEDULER_AGENTS_IMAGES_H
+#define CONCLAVE_SCHEDULER_AGENTS_IMAGES_H
+
+#include "scheduler/agents/agents.h"
+#include "scheduler/state/images.h"
+
+#define IMAGE_KEEPERS_MAX (2 * PUSHED_COPIES) /* also agents that are leaving, until others have the image */
+#define ARCHITECTURES_MAX 8
+
+struct image_copies {
+    const struct agent *agents[IMAGE_KEEPERS_MAX]; /* that keep it, have it, and are here */
+    unsigned count;
+    unsigned wanted; /* with those that are here and have still to fetch it */
+};
+
+struct image_copies agents_image_copies(struct agents *a, const struct image *image);
+/* Chooses the agents that keep the image now, and not only in the next round. */
+void agents_image_tend(struct agents *a, const struct image *image);
+/* Tells whether the agent has reported this image whole. */
+bool agents_image_held(struct agents *a, uint32_t agent, const char *role, const char *digest, uint64_t *ret_bytes);
+/* Returns the agent that is likely to have most layers of the next build of this name, or NULL if none takes one. */
+const struct agent *agents_image_target(struct agents *a, const char *role, const char *name);
+/* Writes those of the agents that are here, sorted, and returns their number. They are borrowed for this turn. */
+size_t agents_architectures(struct agents *a, const char *ret[ARCHITECTURES_MAX]);
+
+#endif

@@ -1,0 +1,178 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * /conclave/v1/images: GET lists pushed images, POST records one that an agent has got, and DELETE removes one
+ * (images.proto). Only the leader knows where the copies are, so other masters hand reads on as well. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "conclave/images.pb-c.h"
+#include "scheduler/agents/images.h"
+#include "scheduler/api/handlers.h"
+#include "scheduler/api/images/image_rights.h"
+#include "scheduler/api/relay.h"
+#include "scheduler/state/sight.h"
+#include "wire/json.h"
+
+#define ROLE_BYTES (STATE_ID_MAX + 1)
+
+struct listed_image {
+    Conclave__Images__Image row;
+    char reference[PUSHED_REFERENCE_BYTES], *machines[IMAGE_KEEPERS_MAX];
+};
+
+/* ---- reading ---- */
+
+static Conclave__Images__Image *row_make(const struct call *call, const struct image *image) {
+    const struct image_copies copies = agents_image_copies(call->parts->agents, image);
+    struct listed_image *listed = arena_alloc(call->arena, sizeof *listed);
+    CHECK(listed); /* PUSHED_IMAGES_MAX of them are far below CALL_ANSWER_MAX */
+    Conclave__Images__Image *row = &listed->row;
+    conclave__images__image__init(row);
+    row->name = image->name;
+    row->role = image->role;
+    row->digest = image->digest;
+    row->reference = (char *)pushed_reference_text(image->name, image->digest, listed->reference);
+    row->bytes = image->bytes;
+    row->pushed_wall_ms = image->pushed_wall_ms;
+    row->has_expires_wall_ms = image->unused_wall_ms != 0;
+    row->expires_wall_ms = image->unused_wall_ms + state_image_keep_ms(call->lead->state);
+    row->machines = listed->machines;
+    for (unsigned i = 0; i < copies.count; i++)
+        row->machines[row->n_machines++] = copies.agents[i]->hostname;
+    row->copies_wanted = copies.wanted;
+    return row;
+}
+
+/* Says where a push of this name goes, and for which processors it is to be built. */
+static void target_serve(const struct call *call, const char *role, const char *name) {
+    Conclave__Images__Images out = CONCLAVE__IMAGES__IMAGES__INIT;
+    const char *architectures[ARCHITECTURES_MAX];
+    if (!image_change_admit(call, role)) return;
+    const struct agent *target = agents_image_target(call->parts->agents, role, name);
+    out.target = target ? target->id : NULL;
+    out.architectures = (char **)architectures;
+    out.n_architectures = agents_architectures(call->parts->agents, architectures);
+    reply_message(call->x, &out.base);
+}
+
+static void list_serve(struct call *call) {
+    Conclave__Images__Images out = CONCLAVE__IMAGES__IMAGES__INIT;
+    Conclave__Images__Image *rows[PUSHED_IMAGES_MAX];
+    char role[ROLE_BYTES] = "", name[PUSHED_NAME_MAX + 1] = "";
+    uint64_t target = 0;
+    struct arena arena;
+    if (!call->lead->current) {
+        reply_unavailable(call->x, "No leader could be asked");
+        return;
+    }
+    if (!call_query_text(call, "role", role, sizeof role) || !call_query_text(call, "name", name, sizeof name) ||
+        !call_query_u64(call, "target", &target))
+        return;
+    if (target) {
+        target_serve(call, *role ? role : "*", name);
+        return;
+    }
+    struct call own = *call; /* After a relay that has failed, the call has no arena. */
+    arena_init(own.arena = &arena, CALL_ANSWER_MAX);
+    out.images = rows;
+    for (const struct image *i = NULL; (i = state_image_next(call->lead->state, i ? i->number : 0));)
+        if ((!*role || !strcmp(i->role, role)) && (!*name || !strcmp(i->name, name)) &&
+            caller_sees_role(call->caller, i->role))
+            rows[out.n_images++] = row_make(&own, i);
+    reply_message(call->x, &out.base);
+    arena_done(&arena);
+}
+
+/* ---- changes ---- */
+
+struct image_change {
+    struct call call;      /* without its arena */
+    char role[ROLE_BYTES]; /* these two are of a push */
+    struct pushed_reference reference;
+};
+
+static void on_applied(void *ctx, int status, const struct outcome *outcome) {
+    struct image_change *c = ctx;
+    const struct leader *lead = c->call.lead;
+    Conclave__Images__Changed out = CONCLAVE__IMAGES__CHANGED__INIT;
+    if (status) {
+        reply_outcome_unknown(c->call.x);
+    } else if (outcome->code != OUTCOME_OK) {
+        http_reply_text(c->call.x, outcome->code == OUTCOME_NOT_FOUND ? 404 : 409, outcome->reason);
+    } else {
+        const struct image *image = lead->current ? state_image_meant(lead->state, c->role, &c->reference) : NULL;
+        if (image) agents_image_tend(c->call.parts->agents, image);
+        out.applied = state_applied_index(lead->state);
+        reply_message(c->call.x, &out.base);
+    }
+    free(c);
+}
+
+static void propose(const struct image_change *c, const struct command *command) {
+    struct image_change *kept = malloc(sizeof *kept);
+    CHECK(kept);
+    *kept = *c;
+    kept->call.arena = NULL;
+    int rc = leader_propose(c->call.lead, c->call.principal, command, on_applied, kept);
+    if (rc == 0) return;
+    free(kept);
+    call_reply_not_proposed(&c->call, rc);
+}
+
+static void put_serve(const struct call *call) {
+    struct image_change c = {.call = *call};
+    ProtobufCMessage *message = NULL;
+    struct err err;
+    uint64_t bytes = 0;
+    if (json_parse_exact(&conclave__images__put__descriptor, call->request->body, call->request->body_len, call->arena,
+                         &message, &err)) {
+        call_reply_format(call, 400, "The body needs role, name, digest and agent: %s", err.text);
+        return;
+    }
+    const Conclave__Images__Put *put = (const Conclave__Images__Put *)message;
+    if (!image_change_admit(call, put->role)) return;
+    const char *fault = image_fields_fault(put->role, put->name, put->digest);
+    const struct agent *agent = state_agent_by_id(call->lead->state, put->agent);
+    if (fault) {
+        call_reply_text(call, 400, fault);
+    } else if (!agent || !agents_image_held(call->parts->agents, agent->number, put->role, put->digest, &bytes)) {
+        call_reply_text(call, 404, "That agent has not reported the image whole: push it again");
+    } else {
+        memcpy(c.role, put->role, strlen(put->role) + 1);
+        memcpy(c.reference.name, put->name, strlen(put->name) + 1);
+        propose(&c, COMMAND(image_put, .role = put->role, .name = put->name, .digest = put->digest, .bytes = bytes));
+    }
+}
+
+/* The record with just that tag goes first, if a build has several. */
+static void remove_serve(const struct call *call) {
+    const struct state *state = call->lead->state;
+    char role[ROLE_BYTES] = "*", text[PUSHED_REFERENCE_BYTES] = "";
+    struct pushed_reference reference;
+    if (!call_query_text(call, "role", role, sizeof role) || !call_query_text(call, "name", text, sizeof text) ||
+        !image_change_admit(call, role))
+        return;
+    if (!pushed_reference_read(text, &reference)) {
+        call_reply_text(call, 400, "name: " PUSHED_NAME_RULE ", and may end in @DIGEST");
+        return;
+    }
+    const struct image *image = state_image_meant(state, role, &reference);
+    for (const struct image *i = NULL; *reference.digest && (i = state_image_next(state, i ? i->number : 0));)
+        if (image_matches(i, role, &reference) && !strcmp(i->name, reference.name)) image = i;
+    if (image)
+        propose(&(struct image_change){.call = *call}, COMMAND(image_remove, .image = image->number));
+    else
+        call_reply_format(call, 404, "The role %.60s has no image %s: conclave image ls lists them", role, text);
+}
+
+void admin_images(struct call *call) {
+    const char *method = call->request->method;
+    if (!strcmp(method, "GET") || !strcmp(method, "HEAD"))
+        relay_read(call, list_serve);
+    else if (!strcmp(method, "POST"))
+        put_serve(call);
+    else if (!strcmp(method, "DELETE"))
+        remove_serve(call);
+    else
+        call_reply_text(call, 405, "GET lists images, POST records one, and DELETE removes one");
+}

@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/api/images/image_rights.h"
+
+#include "scheduler/state/images.h"
+#include "wire/names.h"
+
+bool image_change_admit(const struct call *call, const char *role) {
+    if (!caller_runs(call->caller, role, NULL))
+        call_reply_format(call, 403,
+                          "The principal '%s' may not change the images of the role %.50s: choose one of its roles "
+                          "(--role)",
+                          call->principal, role);
+    else if (!role_valid(role))
+        call_reply_text(call, 400, "The role is not valid: " ROLE_RULE);
+    else if (state_config(call->lead->state)->level < PUSHED_LEVEL)
+        call_reply_text(call, 409, "The cluster keeps images from feature level 3 on: see conclave upgrade check");
+    else
+        return true;
+    return false;
+}

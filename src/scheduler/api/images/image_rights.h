@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The directory scheduler/api/images has the routes of pushed images. This header says who may change them. */
+#ifndef CONCLAVE_SCHEDULER_API_IMAGES_IMAGE_RIGHTS_H
+#define CONCLAVE_SCHEDULER_API_IMAGES_IMAGE_RIGHTS_H
+
+#include "scheduler/api/call.h"
+
+/* Whether the caller may push and remove images of the role, and the cluster keeps any. If not, the call is
+ * answered. */
+bool image_change_admit(const struct call *call, const char *role);
+
+#endif

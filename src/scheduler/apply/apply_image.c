@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Pushed images come, fall out of use, and go (state/images.h). */
+#include <inttypes.h>
+#include <string.h>
+
+#include "scheduler/apply/apply.h"
+#include "scheduler/state/batches/batches.h"
+#include "scheduler/state/bounds.h"
+#include "scheduler/state/images.h"
+
+/* Pushing a build again makes it the newest of its name, and gives it a whole day anew. */
+enum outcome_code apply_image_put(struct apply *a, const Conclave__Log__ImagePut *c) {
+    struct state *state = a->state;
+    const char *fault = image_fields_fault(c->role, c->name, c->digest);
+    uint64_t known = 0, of_role = 0;
+    if (fault) return apply_refuse(a, "%s", fault);
+    for (const struct image *i = NULL; (i = state_image_next(state, i ? i->number : 0));) {
+        if (strcmp(i->role, c->role) != 0) continue;
+        of_role++;
+        if (!strcmp(i->digest, c->digest) && !strcmp(i->name, c->name)) known = i->number;
+    }
+    if (!known && (of_role >= IMAGES_OF_ROLE_MAX || slab_count(&state->images) >= PUSHED_IMAGES_MAX))
+        return apply_refuse(a, "A role may have %d images, and the cluster %d: remove some with conclave image rm",
+                            IMAGES_OF_ROLE_MAX, PUSHED_IMAGES_MAX);
+    fault = known ? NULL : growth_refusal(state, NULL, bounds_count(RECORD_IMAGE, PUSHED_NAME_MAX));
+    if (fault) return apply_refuse(a, "%s", fault);
+    uint64_t push = ++state->image_last;
+    struct image *image = known ? tally_touch(state, RECORD_IMAGE, known) : image_put(state, push);
+    text_set(&image->role, c->role);
+    text_set(&image->name, c->name);
+    text_set(&image->digest, c->digest);
+    image->bytes = c->bytes;
+    image->push = push;
+    image->pushed_wall_ms = a->wall_ms;
+    image->unused_wall_ms = 0;
+    return OUTCOME_OK;
+}
+
+enum outcome_code apply_image_use(struct apply *a, const Conclave__Log__ImageUse *c) {
+    const struct image *known = state_image(a->state, c->image);
+    if (!known || c->used == !known->unused_wall_ms) return OUTCOME_NO_CHANGE;
+    struct image *image = tally_touch(a->state, RECORD_IMAGE, c->image);
+    image->unused_wall_ms = c->used ? 0 : a->wall_ms ? a->wall_ms : 1;
+    return OUTCOME_OK;
+}
+
+/* A reference without a digest means only the newest build of its name. */
+static bool is_named(const struct image *image, bool newest, const char *role, const Conclave__Services__Spec *spec,
+                     const char *pin) {
+    struct pushed_reference reference;
+    return spec_names_image(spec, pin, &reference) && (newest || *reference.digest) &&
+           image_matches(image, role, &reference);
+}
+
+/* Invariant images_outlive_their_users. Only specifications that may mean the image are read to their end. */
+static enum outcome_code users_check(struct apply *a, const struct image *image) {
+    const struct state *state = a->state;
+    struct pushed_reference tag = {0};
+    size_t host = strlen(PUSHED_HOST), len = strcspn(image->name, ":");
+    (void)pushed_reference_read(image->name, &tag);
+    bool newest = state_image_meant(state, image->role, &tag) == image;
+    for (const struct version *v = NULL; (v = state_version_next(state, v ? v->number : 0));) {
+        if (!image_is_pushed(v->parsed->image) || strncmp(v->parsed->image + host, image->name, len) != 0) continue;
+        const struct service *service = state_service(state, v->service);
+        if (is_named(image, newest, service_role(state, service), v->parsed, v->digest))
+            return apply_refuse(a, "Version %" PRIu64 " of %.64s names this image, which stays as long as that version",
+                                v->ordinal, service->name);
+    }
+    for (const struct batch *b = NULL; (b = state_batch_next(state, b ? b->number : 0));)
+        if (!b->removed && is_named(image, newest, batch_role(state, b), b->parsed->spec, ""))
+            return apply_refuse(a, "The batch %" PRIu64 " names this image: remove that first with conclave batch rm",
+                                b->number);
+    return OUTCOME_OK;
+}
+
+enum outcome_code apply_image_remove(struct apply *a, const Conclave__Log__ImageRemove *c) {
+    const struct image *image = state_image(a->state, c->image);
+    if (!image) {
+        (void)apply_refuse(a, "There is no such image: conclave image ls lists them");
+        return OUTCOME_NOT_FOUND;
+    }
+    if (c->has_if_unused_wall_ms && c->if_unused_wall_ms != image->unused_wall_ms) return OUTCOME_NO_CHANGE;
+    enum outcome_code code = users_check(a, image);
+    if (code == OUTCOME_OK) image_drop(a->state, c->image);
+    return code;
+}

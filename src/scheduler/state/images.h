@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The images that users have pushed (docs/internals/DESIGN-IMAGES.md). Pure.
+ *
+ * A record promises that the role has this build under this name. Which agents have its bytes is not in the state: they
+ * tell each leader (agents/image_copies.c). A record stays while a version or a batch names it. */
+#ifndef CONCLAVE_SCHEDULER_STATE_IMAGES_H
+#define CONCLAVE_SCHEDULER_STATE_IMAGES_H
+
+#include "scheduler/state/services/services.h"
+#include "wire/pushed_image.h"
+
+#define CAPABILITY_KEEPS_IMAGES 4194304 /* as in link.proto */
+#define IMAGES_OF_ROLE_MAX      500
+#define IMAGE_KEEP_MS           86400000 /* what an image_keep_ms of 0 stands for */
+
+struct image {
+    IMAGE_RECORD(RECORD_FIELD_MEMBER)
+    struct record_tally tally; /* private */
+};
+
+const struct image *state_image(const struct state *state, uint64_t number);
+const struct image *state_image_next(const struct state *state, uint64_t number); /* 0 begins */
+/* Tells whether the reference may mean this image. Beside a digest the tag does not count, as in a registry. */
+bool image_matches(const struct image *image, const char *role, const struct pushed_reference *reference);
+/* Returns the last pushed of the images that match, or NULL. */
+const struct image *state_image_meant(const struct state *state, const char *role,
+                                      const struct pushed_reference *reference);
+/* Says which pushed image a specification names, if any. `pin` is the digest of its version, or "". */
+bool spec_names_image(const Conclave__Services__Spec *spec, const char *pin, struct pushed_reference *ret);
+const struct version *state_version_next(const struct state *state, uint64_t number); /* 0 begins */
+
+static inline uint64_t state_image_keep_ms(const struct state *state) {
+    return state_config(state)->image_keep_ms ? state_config(state)->image_keep_ms : IMAGE_KEEP_MS;
+}
+
+/* Returns what is wrong with the fields of a record, or NULL. */
+const char *image_fields_fault(const char *role, const char *name, const char *digest);
+
+#endif
