@@ -82,6 +82,11 @@ own-list     200 GET    secrets
 own-by-name  200 GET    secrets/victim-config?role=private
 owner        200 PUT    secrets/victim-config?role=private&dry_run=1 {"text": "other"}
 inside       404 DELETE secrets/none?role=private
+own-list     200 GET    images
+inside       200 GET    images?role=private&target=1
+inside       404 POST   images {"role": "private", "name": "none:1", "digest": "sha256:$digits", "agent": "none"}
+inside       404 DELETE images?role=private&name=none
+inside       404 POST   images/upload?role=private&agent=none
 principal    200 GET    volumes,stacks,traefik
 inside       404 GET    volumes/archive?role=private&name=v&agent=none
 inside       404 POST   volumes/archive?role=private&name=v&agent=none&load=1
@@ -135,6 +140,8 @@ admin        200 GET    /files/read?path=/slave/log
 admin        200 GET    /files/debug
 admin        404 GET    /volumes/archive?role=private&name=v
 public       403 GET    /volumes/stream
+admin        400 POST   /images/upload?role=private
+public       403 GET    /images/blob?role=private&image=sha256:$digits
 """
 
 # RULE STATUS TYPE[,TYPE...] [the member of the call]

@@ -24,6 +24,7 @@ from claims import check, equal, run_on  # noqa: E402
 from cluster import BINARY, HTTP, LINK, PEERS, TOP, Endpoint, connect, request, wait_until  # noqa: E402
 from frames import LINK_FRAMES, Link, enum_of, hello  # noqa: E402
 from framework import Framework  # noqa: E402
+from images import empty_image  # noqa: E402
 from scheduler_api import SCHEDULER  # noqa: E402
 from secured import AGENT_HTTP, SecuredCluster, run_directory  # noqa: E402
 
@@ -67,6 +68,7 @@ class Matrix:
         self.callers = self._callers()
         c.must("agent", "drain", "a2")
         c.must("secret", "set", "victim-config", "--config", "--role", "private", stdin=ENVIRONMENT.decode())
+        c.must("image", "push", "--role", "private", empty_image(c.where), "victim-image")
         c.must("run", "--name", "victim-web", "--role", "private", "--user", ME, "-e", f"KEY={ENVIRONMENT.decode()}", "--health-cmd", "true",
                "echo victim $PORT; sleep 900", secret=self.callers["owner"][0])
         c.cli(self.callers["owner"][0], "batch", "run", "--name", "victim-batch", "--role", "private", "--user", ME, "--lines", "-",
@@ -79,6 +81,7 @@ class Matrix:
         measured = c.at(c.agents[0], c.admin)
         wait_until("the service is measured", 60, lambda: b"victim-web" in request(measured, "GET", "/metrics")[2], 0.2)
         self.values = {"framework": self.owner.id, "user": ME, "id": '{"value": "none"}', "bytes": base64.b64encode(b"J" * 16).decode(),
+                       "digits": "0" * 64,
                        "sandbox": f"/frameworks/{self.owner.id}/executors/victim-task/runs/latest", "directory": directory,
                        "agent": self.agent_id,
                        "container": json.dumps(running["container_status"]["container_id"]),

@@ -44,6 +44,10 @@ SEEN = {
         "test_the_masters_keep_the_order_and_a_failed_migration_leaves_the_old_copies": "depends_on.condition",
         "test_a_private_registry_and_the_secret_fields_of_a_task_take_secrets_of_the_role": "x-pull-secret",
     },
+    "test_built_stacks.py": {
+        "test_the_keys_of_a_build": """build.{context,dockerfile,dockerfile_inline,args,labels,target,network}
+            build.{no_cache,pull,secrets,additional_contexts}""",
+    },
     "test_host_mounts.py": {
         "test_a_path_that_could_not_be_mounted_gets_no_home": "volumes[].bind.create_host_path",
         "test_a_path_that_the_file_calls_shared_has_no_home": "x-shared-paths",

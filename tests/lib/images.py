@@ -4,6 +4,7 @@ import ctypes
 import io
 import json
 import pathlib
+import platform
 import subprocess
 import tarfile
 
@@ -35,6 +36,14 @@ def tar(*entries: tuple, compression: str = "") -> bytes:
         for info, data in entries:
             archive.addfile(info, io.BytesIO(data))
     return packed.getvalue()
+
+
+def empty_image(where: pathlib.Path) -> pathlib.Path:
+    """Writes the archive of an image without layers, for this machine's processor."""
+    architecture = {"x86_64": "amd64", "aarch64": "arm64"}[platform.machine()]
+    config = json.dumps({"architecture": architecture, "os": "linux"}).encode()
+    (where / "empty.tar").write_bytes(tar(entry("config", config), entry("manifest.json", b'[{"Config": "config"}]')))
+    return where / "empty.tar"
 
 
 def private_run_directory() -> None:
