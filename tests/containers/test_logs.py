@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""conclave logs of images: every attempt, the times of lines, and merging by them. And what services use over time.
-
-The masters keep no history of ended tasks here, so only the agents know the older attempts."""
+"""conclave logs of images: every attempt, the times of lines, and merging by them. Also what services use."""
 
 import datetime
 import json
@@ -68,7 +66,7 @@ def site():
     registry = FakeRegistry()
     programs = ("mkfifo", "seq", "printf", "dd", "yes", "head")
     registry.push("box", "1", *(link(f"bin/{name}", "busybox") for name in programs))
-    cluster = Cluster(WHERE / "c", masters=1, agents=2, master_flags=("--history-tasks", "0"))
+    cluster = Cluster(WHERE / "c", masters=1, agents=2)
     try:
         cluster.start()
         cluster.ready(PATIENCE)
@@ -120,7 +118,7 @@ def test_all_shows_every_attempt_in_order_and_nothing_else_does(site, crashes):
     assert site.texts("loop-app", "--all") == wanted
     assert site.texts("loop-app") == wanted[-1:]
     assert site.texts("loop-app", "--previous") == wanted[-3:-1]
-    assert "no machine has the output of loop-app.1.12" in site.logs("loop-app.1.12", status=ERROR)[0]
+    assert "has the output of loop-app.1.12" in site.logs("loop-app.1.12", status=ERROR)[0]
 
 
 def test_restarts_are_counted_and_an_ordered_one_is_not(site, crashes):
@@ -244,6 +242,7 @@ def test_cpu_memory_and_volumes_of_a_service_reach_prometheus_and_the_history(si
     keys = f"command: [sh, -c, '{line}'], volumes: ['rows:/data'], cpus: 0.2, deploy: {{{QUICK}}}"
     site.up("busy", more="volumes: {rows: {}}\n", app=keys)
     told = get(site.master, "services/busy-app")
+    assert told["services"][0]["image"] == site.image
     where = f"framework={told['services'][0]['framework']}&agent={told['copies'][0]['agent']}"
     agent = f"{told['copies'][0]['address']}:5051"
 

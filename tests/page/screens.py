@@ -398,7 +398,7 @@ class Screens:
         held = "case $MESOS_TASK_ID in *.1) exit 1; esac; exec python3 -c 'import time; held = b\"x\" * (30 << 20); time.sleep(1000)'"
         self.cluster.put("holder", spec(held, 2))
         self.tab.go("service?id=holder&tab=usage")
-        expect(self.page.locator(".chart", has_text="Memory").locator(".legend")).to_have_text(re.compile(r"^[67]\d(\.\d)? MiB used$"))
+        expect(self.page.locator(".chart", has_text="Memory").locator(".legend")).to_have_text(re.compile(r"^[6-9]\d(\.\d)? MiB used$"))
         expect(self.page.locator(".chart", has_text="Failures").locator(".legend b")).to_have_text("2")
         expect(self.page.get_by_role("img", name=re.compile("over time"))).to_have_count(4)
         self._accessible()

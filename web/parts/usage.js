@@ -22,6 +22,7 @@ const HOUR_MS = 3600000;
 const MEASURING_MS = 2000; // in which all agents have finished a point
 const MACHINES_MAX = 50;
 const TASKS_MAX = 2000;
+const EVENTS_MAX = 1000;
 const MIB = 2 ** 20;
 
 /** @type {Record<string, {unit?: string, look?: string, lines: Record<string, (point: Point) => number>}>} */
@@ -33,15 +34,28 @@ const CHARTS = {
 };
 
 /**
+ * Returns the machines that have had a copy in the last hour. The masters keep only the last tasks of each copy, so
+ * the events name the others.
+ * @type {(service: Service) => Promise<string[]>}
+ */
+async function agentsRead({ name, framework }) {
+  const since = now.peek() - HOUR_MS;
+  /** @type {{agent?: string, time_ms: number}[]} */
+  const lines = await read('events', { service: name, type: 'task', last: EVENTS_MAX, follow: 0 });
+  const events = lines.filter((one) => one.time_ms > since);
+  /** @type {{tasks?: Copy[]}} */
+  const { tasks = [] } = await read('tasks', { framework, search: `${name}.`, order: 'newest', limit: TASKS_MAX });
+  const recent = tasks.filter((one) => one.id.startsWith(`${name}.`) &&
+    (!one.completed || (one.changed_wall_ms ?? 0) > since));
+  return [...new Set([...recent, ...events].flatMap((one) => one.agent ?? []))];
+}
+
+/**
  * Asks one machine at a time, so one that hangs holds only one of the browser's connections.
  * @type {(service: Service) => Promise<History>}
  */
 async function historyRead({ name, framework }) {
-  /** @type {{tasks?: Copy[]}} */
-  const { tasks = [] } = await read('tasks', { framework, search: `${name}.`, order: 'newest', limit: TASKS_MAX });
-  const recent = tasks.filter((one) => one.id.startsWith(`${name}.`) &&
-    (!one.completed || (one.changed_wall_ms ?? 0) > now.peek() - HOUR_MS));
-  const agents = [...new Set(recent.map((one) => one.agent))];
+  const agents = await agentsRead({ name, framework });
   /** @type {History} */
   const history = { points: [], machines: agents.length, answered: 0 };
   for (const agent of agents.slice(0, MACHINES_MAX)) {
@@ -78,7 +92,7 @@ function pointsOf(measured, failures, until) {
 export function Usage({ service }) {
   const [history, setHistory] = useState(/** @type {History & {until: number} | null} */ (null));
   /** @type {{time_ms: number}[]} */
-  const failures = useEvents({ service: service.name, type: 'task_failed', last: 1000 }).data ?? [];
+  const failures = useEvents({ service: service.name, type: 'task_failed', last: EVENTS_MAX }).data ?? [];
   useEffect(() => {
     let wanted = true;
     (async () => {

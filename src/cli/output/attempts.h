@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Finds the tasks of a service whose output may still exist. The masters forget ended tasks by one rule, and an agent
- * removes their files by another. So both are asked. */
+ * Finds the tasks of a service whose output may still exist. The masters know only the last attempts of each copy, so
+ * the agents are asked too. Those of an older release cannot list their tasks. */
 #ifndef CONCLAVE_CLI_OUTPUT_ATTEMPTS_H
 #define CONCLAVE_CLI_OUTPUT_ATTEMPTS_H
 

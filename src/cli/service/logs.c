@@ -242,9 +242,10 @@ static int nothing_explain(const struct logs *all, size_t count) {
     for (size_t i = 0; i < count; i++)
         if (all[i].more || all[i].found || all[i].incomplete || (all[i].any && !all[i].searched)) return 0;
     if (all->names_task && !all->previous)
-        return err_set(&all->c->err, ERR_NOT_FOUND,
-                       "no machine has the output of %.60s; conclave task history %.60s shows how it ended",
-                       all->wanted, all->wanted);
+        return err_set(
+            &all->c->err, ERR_NOT_FOUND,
+            "no machine that answers has the output of %.60s; conclave task history %.60s shows how it ended",
+            all->wanted, all->wanted);
     return err_set(&all->c->err, ERR_NOT_FOUND, "%.80s has no %s; see conclave ps %s", all->wanted,
                    all->all        ? "output on any machine"
                    : all->previous ? "earlier task"
