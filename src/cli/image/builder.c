@@ -97,7 +97,7 @@ static int image_save(const struct builder *b, const char *image, const struct s
 }
 
 int builder_export(const struct builder *b, const char *image, struct local_image *to, struct err *err) {
-    struct scratch s;
+    struct scratch s = {0};
     int rc = scratch_open(&s, err);
     if (rc) return rc;
     rc = image_save(b, image, &s, to, err);
@@ -169,7 +169,7 @@ static int build_in(const struct builder *b, const struct stack_build *build, co
 
 int builder_build(const struct builder *b, const struct stack_build *build, const char *architecture,
                   struct local_image *to, struct err *err) {
-    struct scratch s;
+    struct scratch s = {0};
     int rc = scratch_open(&s, err);
     if (rc) return rc;
     rc = build_in(b, build, architecture, &s, to, err);

@@ -108,7 +108,7 @@ static int file_take(const struct source *s, const char *name, struct local_blob
     if (!file_find(s, name, ret) || !ret->bytes) return err_set(s->err, ERR_PARSE, "it lacks the file %.100s", name);
     int rc = blob_hash(ret, s->err);
     if (rc || strspn(base, "0123456789abcdef") != IMAGE_DIGEST_DIGITS ||
-        !strncmp(base, ret->digest + strlen(IMAGE_DIGEST_PREFIX), IMAGE_DIGEST_DIGITS))
+        !memcmp(base, ret->digest + strlen(IMAGE_DIGEST_PREFIX), IMAGE_DIGEST_DIGITS))
         return rc;
     return err_set(s->err, ERR_PARSE, "its file %.100s is damaged", name);
 }
