@@ -31,6 +31,7 @@
 #include "scheduler/node/keyring.h"
 #include "scheduler/node/members.h"
 #include "scheduler/node/region.h"
+#include "scheduler/notify/notifier.h"
 #include "scheduler/state/level.h"
 #include "scheduler/state/services/prepared_puts.h"
 #include "scheduler/state/principals.h"
@@ -74,6 +75,7 @@ static void master_first_command(void *ctx, uint64_t term, struct buf *ret) {
 /* Streams, offers and filters belong to the term that has ended. */
 static void master_term_ended(struct master *m) {
     api_term_ended(m->api);
+    notifier_term_ended(m->parts.notifier);
     sessions_reset(m->parts.sessions);
     inverse_offers_reset(m->parts.inverse_offers);
     planning_reset(m->parts.planning);
@@ -441,6 +443,7 @@ void master_tick(struct master *m, uint64_t now_ms) {
     planning_tick(p->planning, now_ms);
     pool_input_waits(m->pool, net_input_waits(p->net));
     offers_tick(p->offers, now_ms);
+    notifier_tick(p->notifier, now_ms);
     if (!m->lead.current) return;
     sessions_tick(p->sessions, now_ms);
     inverse_offers_tick(p->inverse_offers, now_ms);
@@ -467,6 +470,10 @@ static int open_tls(struct master *m, struct err *err) {
                   "links have no TLS, so anybody who reaches them can act as a master or an agent: keep them in a "
                   "trusted network, or set --tls-ca, --tls-cert and --tls-key");
     return rc;
+}
+
+static void master_alarms(void *ctx, struct alarms *ret) {
+    api_alarms_of(((const struct master *)ctx)->api, ret);
 }
 
 /* Opens lower layers first: offers use sessions and agents, which report changes to them. */
@@ -503,6 +510,7 @@ static int open_parts(struct master *m, struct err *err) {
     m->pool = offers_pool(p->offers);
     m->lead.listener = offers_listener(p->offers);
     m->frameworks.lead = &m->lead;
+    p->notifier = notifier_new(p, master_alarms, m);
     return api_open(p, &m->api, err);
 }
 
@@ -604,6 +612,7 @@ void master_close(struct master *m, void (*closed)(void *ctx), void *ctx) {
 
 void master_free(struct master *m) {
     api_free(m->api);
+    notifier_free(m->parts.notifier);
     inverse_offers_free(m->parts.inverse_offers);
     sessions_free(m->parts.sessions);
     planning_free(m->parts.planning);

@@ -70,6 +70,7 @@ owner        200 DELETE services/victim-web?dry_run=1
 owner        200 POST   services/victim-web/scale?dry_run=1 {"count": 2}
 owner        200 POST   services/victim-web/restart?dry_run=1,services/victim-web/rollback?dry_run=1
 owner        200 POST   services/victim-web/stop?dry_run=1,services/victim-web/run?dry_run=1
+owner        200 POST   services/victim-web/one-off?dry_run=1 {"id": "0000abcd"}
 own-list     200 GET    batches,batches?name=victim-batch
 own-by-name  200 GET    batches/1,batches/1/why
 own-figures  200 GET    batches/1/tasks,batches/1/tasks/1
@@ -93,6 +94,9 @@ inside       404 POST   volumes/archive?role=private&name=v&agent=none&load=1
 principal    404 DELETE volumes/999
 principal    404 POST   volumes/999/move,volumes/999/cancel,volumes/999/choose,volumes/999/abandon,volumes/999/verify
 operate      200 PUT    config {"history_tasks": 9000}
+admin        400 PUT    config/webhook_url,config/heartbeat_url {"text": "none"}
+admin        200 DELETE config/webhook_url,config/heartbeat_url
+admin        405 GET    config/webhook_url,config/heartbeat_url
 operate      404 POST   commands/agent_drain,commands/agent_undrain,commands/agent_forget,commands/agent_gone,commands/agent_revoke {"agent_id": "none"}
 operate      200 POST   agents/release-brake {}
 operate      404 POST   commands/task_kill {"framework_id": "none", "task_id": "none"}

@@ -3,6 +3,7 @@
 
 #include "scheduler/state/command.h"
 #include "scheduler/state/services/order.h"
+#include "scheduler/state/notices.h"
 #include "scheduler/state/secrets.h"
 
 #define MAKE(...)       make_packed(COMMAND(__VA_ARGS__)->message)
@@ -57,9 +58,49 @@ static struct made random_put(struct draw *draw, const struct state *state) {
     return MAKE(service_put, .name = name, .spec = &spec);
 }
 
+static struct made random_notice(struct draw *draw, const struct state *state) {
+    static const char *const kinds[] = {"alarm", "service", "machine", "machine", ""};
+    const struct secret *url = state_secret(state, SECRET_OF_CLUSTER, WEBHOOK_URL, 0);
+    const struct notice *due = state_notice_due(state), *first = state_notice_after(state, NULL);
+    uint8_t bytes[SECRET_SEAL_BYTES + 4] = {1};
+    Conclave__Log__Trouble trouble = CONCLAVE__LOG__TROUBLE__INIT, *begun[] = {&trouble, &trouble};
+    uint64_t number = first ? first->number + below(draw, 4) : 1, ended[] = {number, number};
+    uint32_t kind = below(draw, 32);
+    if (!url || kind == 0)
+        return MAKE(secret_set, .role = (char *)SECRET_OF_CLUSTER, .name = (char *)WEBHOOK_URL,
+                    .kind = (char *)"secret", .version = url ? url->version + 1 : 1, .key_id = {16, bytes},
+                    .sealed = {sizeof bytes, bytes});
+    if (kind == 1) return MAKE(secret_remove, .role = (char *)SECRET_OF_CLUSTER, .name = (char *)WEBHOOK_URL);
+    if (kind < 16) return MAKE(notice_sent, .message = due && below(draw, 8) ? notice_message(due) : number);
+    trouble.kind = ONE_OF(kinds);
+    trouble.name = ONE_OF(secret_names);
+    trouble.text = (char *)"it fails";
+    return MAKE(notice_change, .begun = begun, .n_begun = below(draw, 3), .ended = ended, .n_ended = below(draw, 3));
+}
+
+/* It takes the lock of "db", and writes the volume that other services do. */
+static struct made random_one_off(struct draw *draw) {
+    static const char *const names[] = {"db-run-00000001", "db-run-00000002"};
+    Conclave__Services__Spec spec = CONCLAVE__SERVICES__SPEC__INIT;
+    Conclave__Services__Schedule schedule = CONCLAVE__SERVICES__SCHEDULE__INIT;
+    Conclave__Services__OneOff one_off = CONCLAVE__SERVICES__ONE_OFF__INIT;
+    char *volumes[] = {(char *)"data:/data"};
+    one_off.service = (char *)"db";
+    one_off.has_shares_volumes = one_off.shares_volumes = below(draw, 2);
+    spec.command = (char *)"sleep 1";
+    spec.schedule = below(draw, 8) ? &schedule : NULL;
+    spec.one_off = &one_off;
+    spec.has_exclusive = spec.exclusive = below(draw, 2);
+    spec.volumes = volumes;
+    spec.n_volumes = below(draw, 2);
+    return MAKE(service_put, .name = ONE_OF(names), .spec = &spec);
+}
+
 struct made secret_random(struct draw *draw, const struct state *state) {
     uint32_t kind = state_leader(state)->index ? below(draw, 128) : UINT32_MAX;
     if (kind < 3) return random_set(draw, state);
     if (kind == 3) return MAKE(secret_remove, .role = (char *)"*", .name = ONE_OF(secret_names));
+    if (kind >= 7 && kind < 14 && state_config(state)->level >= NOTICES_LEVEL)
+        return kind == 7 ? random_one_off(draw) : random_notice(draw, state);
     return kind < 7 ? random_put(draw, state) : service_random(draw, state);
 }

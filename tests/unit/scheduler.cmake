@@ -14,4 +14,5 @@ conclave_test(test_rest SOURCES test_rest.c LIBS conclave_scheduler conclave_sta
 target_link_options(test_rest PRIVATE "LINKER:--wrap=clock_mono_us")
 conclave_test(test_sessions SOURCES test_sessions.c ../lib/fake_stream.c LIBS conclave_scheduler conclave_state_world)
 conclave_test(test_events SOURCES test_events.c LIBS conclave_scheduler conclave_state_world)
+conclave_test(test_notices SOURCES test_notices.c LIBS conclave_scheduler conclave_state_world)
 conclave_test(test_alarm_levels SOURCES test_alarm_levels.c LIBS conclave_state_world conclave_scheduler)

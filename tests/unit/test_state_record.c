@@ -190,6 +190,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     text_set(&role->guarantee, "cpus:1");
     text_set(&role->limit, "cpus:2");
     text_set(&role->mounts, "nfs:files");
+    notice_put(w.state, ++w.state->message_last)->dropped = 1;
     state_records(w.state, once, met);
     secrets_and_order_meet(met);
     assert_all_met(met);

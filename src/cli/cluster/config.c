@@ -10,10 +10,12 @@
 #include "cli/client/client.h"
 #include "cli/cluster/commands.h"
 #include "cli/cluster/config.h"
+#include "cli/cluster/config_url.h"
 #include "cli/term/list.h"
 #include "cli/term/print.h"
 #include "conclave/admin.pb-c.h"
 #include "scheduler/state/config.h"
+#include "scheduler/state/notices.h"
 
 /* The keys are CONFIG_KEYS, and some that are no number or have rules of their own. */
 static const struct key {
@@ -28,6 +30,8 @@ static const struct key {
             {"http_names", "further host names that the HTTP ports answer to: NAME,..."},
     {"plain_http", "networks whose frameworks may send their secrets without TLS: 10.0.0.0/8,..."},
     {"region", "of the masters; agents of other regions get only work that asks for them"},
+    {WEBHOOK_URL, "is told when a trouble begins and ends; it is sealed, and never shown"},
+    {HEARTBEAT_URL, "is called each minute while there is a quorum; it is sealed too"},
     {"level", "feature level, which every master's program must know; it only grows"},
 };
 #define KEY_COUNT (sizeof keys / sizeof *keys)
@@ -45,7 +49,8 @@ static const char *key_find(const char *text) {
         if (*p == '-') *p = '_';
     for (size_t i = 0; i < KEY_COUNT; i++)
         if (!strcmp(keys[i].name, name)) return keys[i].name;
-    fprintf(stderr, "conclave: the configuration has no key '%.60s'; its keys are", text);
+    int shown = (int)strcspn(name, "=:"); /* What follows may be a secret URL. */
+    fprintf(stderr, "conclave: the configuration has no key '%.*s'; its keys are", shown < 60 ? shown : 60, text);
     for (size_t i = 0; i < KEY_COUNT; i++)
         fprintf(stderr, "%s %s", i ? "," : "", keys[i].name);
     fprintf(stderr, "\n");
@@ -67,6 +72,11 @@ static void key_value(const Conclave__Admin__ClusterConfig *c, const char *key, 
     }
     if (!strcmp(key, "region")) {
         (void)snprintf(ret, STATE_HTTP_NAMES_MAX, "%s", c->region ? c->region : "");
+        return;
+    }
+    if (is_cluster_url(key)) {
+        const char *condition = !strcmp(key, WEBHOOK_URL) ? c->webhook_url : c->heartbeat_url;
+        (void)snprintf(ret, STATE_HTTP_NAMES_MAX, "%s", condition ? condition : "");
         return;
     }
 #define TEXT_VALUE(number, name, kind, usual, ...)                                                                     \
@@ -212,6 +222,10 @@ int config_set_main(int argc, char **argv) {
     int rest, code;
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
     const char *key = key_find(argv[rest]), *value = argv[rest + 1];
+    if (key && is_cluster_url(key)) {
+        if (expected) (void)err_set(&err, ERR_INVALID, "--if does not go with %s, which is a secret", key);
+        return expected ? usage_error(&err) : config_url_set(&o, key, value);
+    }
     buf_init(&body, 4096);
     if (!key || !body_make(key, value, &body)) {
         buf_done(&body);

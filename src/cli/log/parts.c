@@ -68,6 +68,8 @@ static const struct row {
     {"batch_sweep", "batch=batch", NULL},
     {"task_evict", "task#tasks", "tasks"},
     {"lease_end", "task#task", NULL},
+    {"notice_change", "trouble=begun.name notice=ended", "webhook"},
+    {"notice_sent", "message=message", NULL},
 };
 
 struct walk {

@@ -325,6 +325,7 @@ int record_summary(const struct record *record, struct buf *ret) {
         [RECORD_LEASE] = " address task service ",
         [RECORD_LOCK] = " name lease_ms machine ",
         [RECORD_IMAGE] = " role name digest bytes ",
+        [RECORD_NOTICE] = " kind name told end ",
         [RECORD_OPERATION] = " framework id agent_id type ",
         [RECORD_BATCH] = " name framework launches held cancelled ",
         [RECORD_BATCH_PART] = " batch first ",

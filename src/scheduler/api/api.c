@@ -11,6 +11,7 @@
 #include "net/http_guard.h"
 #include "net/http_overlap.h"
 #include "net/ports.h"
+#include "scheduler/api/alarms.h"
 #include "scheduler/api/answer.h"
 #include "scheduler/api/aside.h"
 #include "scheduler/api/api_diff.h"
@@ -299,6 +300,10 @@ void api_tick(struct api *api, uint64_t now_ms) {
     access_review(api->parts, api->server, now_ms - api->leader_heard_ms >= CUT_OFF_MS);
     if (now_ms - api->leader_heard_ms >= CUT_OFF_MS) app_streams_end(api->modules.app_streams);
     app_streams_tick(api->modules.app_streams, now_ms);
+}
+
+void api_alarms_of(const struct api *api, struct alarms *ret) {
+    api_alarms_collect(&(struct call){.parts = api->parts, .lead = api->lead, .server = api->server}, ret);
 }
 
 void api_applied(struct api *api) {

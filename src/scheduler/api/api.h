@@ -39,6 +39,8 @@ void api_applied(struct api *api);
 void api_term_ended(struct api *api);
 /* Samples the figures of the charts, and cuts the streams of those who may no longer read them. */
 void api_tick(struct api *api, uint64_t now_ms);
+/* Adds the alarms and warnings of this master. */
+void api_alarms_of(const struct api *api, struct alarms *ret);
 /* Serves or refuses held requests, after a change of leader and at every tick. */
 void api_retry_held(struct api *api, uint64_t now_ms);
 

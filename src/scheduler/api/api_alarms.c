@@ -12,6 +12,7 @@
 #include "scheduler/frameworks/events.h"
 #include "scheduler/node/keyring.h"
 #include "scheduler/node/region.h"
+#include "scheduler/notify/notifier.h"
 #include "scheduler/state/join_tokens.h"
 #include "scheduler/state/level.h"
 #include "scheduler/state/principals.h"
@@ -90,6 +91,7 @@ void api_alarms_collect(const struct call *call, struct alarms *ret) {
     if (parts->lead->current) volume_alarms(parts->lead->state, ret);
     if (parts->lead->current) alarms_of_join_tokens(parts->lead->state, ret);
     reader_alarms(parts->reader, ret);
+    notifier_alarms(parts->notifier, ret);
     if (parts->lead->current && state_principals_unconfirmed(parts->lead->state))
         alarms_add(ret, "PRINCIPALS_RESTORED", 0,
                    "check conclave user ls, revoke again what is too much, then run conclave user ls --confirm",

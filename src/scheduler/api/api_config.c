@@ -23,10 +23,18 @@
 #include "scheduler/agents/agents.h"
 #include "scheduler/api/call_parse.h"
 #include "scheduler/node/exposure.h"
+#include "scheduler/node/keyring.h"
 #include "scheduler/state/config.h"
 #include "scheduler/state/level.h"
+#include "scheduler/state/notices.h"
 
 /* ---- reading ---- */
+
+static char *url_condition(const struct leader *lead, const char *key) {
+    const struct secret *secret = state_secret(lead->state, SECRET_OF_CLUSTER, key, 0);
+    if (!secret) return NULL;
+    return (char *)(keys_find(keyring_keys(lead->keyring), secret->key_id) ? "sealed" : "lost");
+}
 
 static void reply_config(struct leader *lead, struct http_exchange *x) {
     const struct config_record *c = state_config(lead->state);
@@ -54,6 +62,8 @@ static void reply_config(struct leader *lead, struct http_exchange *x) {
 #define TEXT_PUT(number, key, kind, usual, ...) out.key = c->level < 2 ? NULL : (char *)(*c->key ? c->key : (usual));
     CONFIG_TEXTS(TEXT_PUT)
 #undef TEXT_PUT
+    out.webhook_url = url_condition(lead, WEBHOOK_URL);
+    out.heartbeat_url = url_condition(lead, HEARTBEAT_URL);
     reply_message(x, &out.base);
 }
 
@@ -198,6 +208,7 @@ static int keys_check(const struct http_request *r, const Conclave__Log__Config 
     uint64_t seen = 0;
     while (key_next(&scan, key)) {
         const ProtobufCFieldDescriptor *f = protobuf_c_message_descriptor_get_field_by_name(type, key);
+        if (is_cluster_url(key)) return err_set(err, ERR_INVALID, "%s: is a secret, so PUT it to config/%s", key, key);
         if (!f) return err_set(err, ERR_INVALID, "%s: there is no such key; GET shows all", key);
         uint64_t bit = UINT64_C(1) << (f - type->fields);
         if (seen & bit) return err_set(err, ERR_INVALID, "%s: is there twice", key);

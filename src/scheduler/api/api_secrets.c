@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * /conclave/v1/secrets: GET lists secrets and configs, PUT sets one, and DELETE removes one (secrets.proto). */
+ * /conclave/v1/secrets: GET lists secrets and configs, PUT sets one, and DELETE removes one (secrets.proto).
+ * /conclave/v1/config/webhook_url and heartbeat_url: PUT and DELETE do the same for these two secrets of the cluster. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,10 +13,12 @@
 #include "scheduler/api/confinement.h"
 #include "scheduler/node/keyring.h"
 #include "scheduler/state/batches/batches.h"
+#include "scheduler/state/notices.h"
 #include "scheduler/state/services/order.h"
 #include "scheduler/state/sight.h"
 #include "wire/json.h"
 #include "wire/secrets/tree.h"
+#include "wire/web_url.h"
 
 #define USERS_SHOWN 100
 #define NAME_BYTES  130 /* a longer name stays too long */
@@ -102,7 +105,7 @@ static void list_serve(const struct call *call, const struct asked *a) {
     for (const struct secret *s = NULL; (s = state_secret_next(state, s ? s->number : 0));) {
         if (!secret_is_newest(s) || (*a->name && strcmp(s->name, a->name)) || (*a->role && strcmp(s->role, a->role)))
             continue;
-        if (!caller_sees_role(call->caller, s->role)) continue;
+        if (!strcmp(s->role, SECRET_OF_CLUSTER) || !caller_sees_role(call->caller, s->role)) continue;
         Row *row = out.secrets[out.n_secrets++] = slab_put(&rows, s->number);
         row_fill(call, s, row);
         if (*a->name) value_add(call, s, row);
@@ -212,8 +215,10 @@ static int put_read(const struct change *c, const struct secret *before, Conclav
     if (!ret->text == !ret->has_value) return err_set(err, ERR_INVALID, "The body needs one of text and value");
     if (ret->text) ret->value = (ProtobufCBinaryData){strlen(ret->text), (uint8_t *)ret->text};
     if (!ret->kind) ret->kind = before ? before->kind : (char *)SECRET_KIND_SECRET;
-    const char *fault =
-        secret_fields_fault(c->asked.role, c->asked.name, ret->kind, ret->value.len + SECRET_SEAL_BYTES);
+    if (!strcmp(c->asked.role, SECRET_OF_CLUSTER) && !web_url_valid((const char *)ret->value.data, ret->value.len))
+        return err_set(err, ERR_INVALID, "%s " WEB_URL_RULE, c->asked.name);
+    const char *fault = secret_fields_fault(c->call.lead->state, c->asked.role, c->asked.name, ret->kind,
+                                            ret->value.len + SECRET_SEAL_BYTES);
     if (fault) return err_set(err, ret->value.len > SECRET_BYTES_MAX ? ERR_LIMIT : ERR_INVALID, "%s", fault);
     if (before && secret_kind_differs(before, ret->kind))
         return err_set(err, ERR_EXISTS, SECRET_OTHER_KIND, before->name, before->kind);
@@ -352,4 +357,25 @@ void admin_secrets(struct call *call) {
         call_reply_text(call, 409, err.text);
     else
         propose(&c, COMMAND(secret_remove, .role = a->role, .name = a->name));
+}
+
+void admin_config_url(struct call *call) {
+    const char *method = call->request->method;
+    const struct state *state = call->lead->state;
+    struct change c = {.call = *call, .asked.role = SECRET_OF_CLUSTER};
+    struct asked *a = &c.asked;
+    (void)snprintf(a->name, sizeof a->name, "%s",
+                   strstr(call->request->path, WEBHOOK_URL) ? WEBHOOK_URL : HEARTBEAT_URL);
+    if (strcmp(method, "PUT") && strcmp(method, "DELETE"))
+        call_reply_text(call, 405, "PUT or DELETE it; the URL is never shown, and GET config says whether it is set");
+    else if (call->request->query && *call->request->query)
+        call_reply_text(call, 400, "This takes no query: the URL belongs into the body, as {\"text\": URL}");
+    else if (state_config(state)->level < NOTICES_LEVEL)
+        call_reply_format(call, 409, "%s needs feature level %d: see conclave upgrade check", a->name, NOTICES_LEVEL);
+    else if (!strcmp(method, "PUT"))
+        put_serve(&c, true);
+    else if (state_secret(state, a->role, a->name, 0))
+        propose(&c, COMMAND(secret_remove, .role = a->role, .name = a->name));
+    else
+        changed_reply(&c, false);
 }

@@ -52,6 +52,7 @@ void admin_stacks(struct call *call);
 void api_metrics_services(struct call *call);
 
 void admin_secrets(struct call *call); /* api_secrets.c */
+void admin_config_url(struct call *call);
 void admin_volumes(struct call *call); /* api_volumes.c */
 
 void admin_images(struct call *call);       /* api_images.c */

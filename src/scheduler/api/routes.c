@@ -91,6 +91,8 @@ static const struct route routes[] = {
     {"/conclave/v1/stats", ROUTE_EXACT, RIGHT_VIEW_OWN, RIGHT_NONE, sandbox_stats},
     {"/conclave/v1/usage", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_NONE, sandbox_usage},
     {"/conclave/v1/config", ROUTE_EXACT, RIGHT_VIEW, RIGHT_OPERATE, admin_config},
+    {"/conclave/v1/config/webhook_url", ROUTE_EXACT | ROUTE_ANY, RIGHT_ADMIN, RIGHT_ADMIN, admin_config_url},
+    {"/conclave/v1/config/heartbeat_url", ROUTE_EXACT | ROUTE_ANY, RIGHT_ADMIN, RIGHT_ADMIN, admin_config_url},
     {"/conclave/v1/commands", 0, RIGHT_VIEW, RIGHT_OPERATE, admin_command},
     {"/conclave/v1/maintenance", 0, RIGHT_VIEW_OWN, RIGHT_OPERATE, admin_maintenance},
     {"/conclave/v1/members", ROUTE_EXACT, RIGHT_VIEW, RIGHT_ADMIN, admin_members},

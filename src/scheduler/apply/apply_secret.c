@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "scheduler/apply/apply_notice.h"
 #include "scheduler/apply/services/apply_services.h"
 #include "scheduler/state/bounds.h"
 #include "services/spec/stored_spec.h"
@@ -103,6 +104,10 @@ static enum outcome_code growth_check(struct apply *a, const Conclave__Log__Secr
     return full ? apply_refuse(a, "%s", full) : OUTCOME_OK;
 }
 
+static bool is_webhook(const char *role, const char *name) {
+    return !strcmp(role, SECRET_OF_CLUSTER) && !strcmp(name, WEBHOOK_URL);
+}
+
 static void secret_add(struct apply *a, const Conclave__Log__SecretSet *c, const struct secret *before) {
     if (before) secret_leave(a->state, before->number);
     struct secret *secret = secret_put(a->state, ++a->state->secret_last);
@@ -115,6 +120,7 @@ static void secret_add(struct apply *a, const Conclave__Log__SecretSet *c, const
     secret->of_file = c->of_file;
     secret->created_wall_ms = a->wall_ms;
     secret_join(a->state, secret);
+    if (is_webhook(c->role, c->name)) notices_greet(a);
 }
 
 enum outcome_code apply_secret_set(struct apply *a, const Conclave__Log__SecretSet *c) {
@@ -123,7 +129,7 @@ enum outcome_code apply_secret_set(struct apply *a, const Conclave__Log__SecretS
 
 enum outcome_code prepared_secret_apply(struct apply *a, const Conclave__Log__SecretSet *c,
                                         struct prepared_puts *prepared) {
-    const char *fault = secret_fields_fault(c->role, c->name, c->kind, c->sealed.len);
+    const char *fault = secret_fields_fault(a->state, c->role, c->name, c->kind, c->sealed.len);
     if (fault || c->key_id.len != 16) return apply_refuse(a, "%s", fault ? fault : "The id of a key has 16 bytes");
     const struct secret *before = state_secret(a->state, c->role, c->name, 0);
     if (c->version != (before ? before->version : 0) + !c->again || c->version > UINT32_MAX || (c->again && !before)) {
@@ -171,5 +177,6 @@ enum outcome_code apply_secret_remove(struct apply *a, const Conclave__Log__Secr
         if (version_names(state, version, c)) version_drop(state, number);
     while ((secret = state_secret(state, c->role, c->name, 0)))
         secret_drop(state, secret->number);
+    if (is_webhook(c->role, c->name)) notices_clear(a);
     return OUTCOME_OK;
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "scheduler/events/replica_news.h"
+#include "scheduler/state/secrets.h"
 #include "scheduler/state/batches/batches.h"
 #include "scheduler/state/services/builds.h"
 #include "scheduler/state/services/locks.h"
@@ -514,6 +515,10 @@ static void tell_master(struct event_watch *w, enum cluster_event_type type, uin
 static void tell_secret(struct event_watch *w, const Conclave__Log__Command *c) {
     char detail[EVENT_TEXT_MAX + 1];
     const Conclave__Log__SecretSet *set = c->secret_set;
+    if (!strcmp(set ? set->role : c->secret_remove->role, SECRET_OF_CLUSTER)) {
+        tell(w, EVENT_config_changed, set ? set->name : c->secret_remove->name);
+        return;
+    }
     if (set)
         (void)snprintf(detail, sizeof detail, "Version %" PRIu64 " of the %.9s %.128s of role %.64s", set->version,
                        set->kind, set->name, set->role);

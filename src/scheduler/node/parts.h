@@ -56,6 +56,7 @@ struct master_parts {
     struct offers *offers;
     struct planning *planning;
     struct reader *reader;
+    struct notifier *notifier;
 };
 
 #endif

@@ -22,6 +22,7 @@
 #include "scheduler/reader/services/stack_rows.h"
 #include "scheduler/reader/shares.h"
 #include "scheduler/reader/summary.h"
+#include "scheduler/reader/troubles.h"
 #include "scheduler/reader/survival/survival.h"
 #include "scheduler/reader/proxy/routing.h"
 #include "scheduler/reader/proxy/traefik.h"
@@ -158,6 +159,7 @@ static const struct {
     [QUESTION_BATCH_TASKS] = {batch_tasks_write, 0, NULL},
     [QUESTION_BATCH_TASK] = {batch_task_write, 0, NULL},
     [QUESTION_BATCH_WHY] = {batch_why_write, SOFT_AGENTS, NULL},
+    [QUESTION_TROUBLES] = {troubles_write, SOFT_AGENTS, NULL},
 };
 
 unsigned answer_parts(const struct question *q) {
@@ -178,7 +180,8 @@ void answer_write(const struct question *q, const struct view *view, struct buf 
     }
     struct routing routing = {.state = view->state};
     bool has_rows = q->kind == QUESTION_STACKS || q->kind == QUESTION_SERVICES || q->kind == QUESTION_SERVICE ||
-                    q->kind == QUESTION_WHY || q->kind == QUESTION_OVERVIEW || q->kind == QUESTION_SERVICE_METRICS;
+                    q->kind == QUESTION_WHY || q->kind == QUESTION_OVERVIEW || q->kind == QUESTION_SERVICE_METRICS ||
+                    q->kind == QUESTION_TROUBLES;
     own.routing = has_rows ? &routing : NULL;
     json_writer_init(&w, ret);
     if (!answers[q->kind].type) json_begin_object(&w);

@@ -200,7 +200,7 @@ static bool services_are_short(const struct question *q, const struct state *sta
     if (q->kind == QUESTION_ENDPOINTS) return paged <= SHORT_ROWS && slots <= SHORT_PASSED;
     if (q->kind == QUESTION_TARGETS) return services + slots <= SHORT_ROWS;
     if (q->kind == QUESTION_APPS) return APP_ROWS * services + slots <= SHORT_ROWS;
-    if (q->kind == QUESTION_WHY || q->kind == QUESTION_DEMAND) written += agents;
+    if (q->kind == QUESTION_WHY || q->kind == QUESTION_DEMAND || q->kind == QUESTION_TROUBLES) written += agents;
     if (q->kind == QUESTION_SERVICE_METRICS) written += state_volume_count(state);
     if (q->kind == QUESTION_SERVICES && q->copies) written += slots;
     if (q->kind == QUESTION_SERVICE && one) {
@@ -277,6 +277,7 @@ bool question_is_short(const struct question *q, const struct state *state) {
     case QUESTION_TRAEFIK:
     case QUESTION_APPS:
     case QUESTION_DEMAND:
+    case QUESTION_TROUBLES:
         return services_are_short(q, state, agents);
     case QUESTION_BATCHES:
     case QUESTION_BATCH:

@@ -48,6 +48,7 @@ enum question_kind {                           /* Mesos' first: their plain form
                      QUESTION_BATCH_TASKS,     /* GET /conclave/v1/batches/N/tasks */
                      QUESTION_BATCH_TASK,      /* GET /conclave/v1/batches/N/tasks/INDEX */
                      QUESTION_BATCH_WHY,       /* GET /conclave/v1/batches/N/why */
+                     QUESTION_TROUBLES,        /* for the webhook: troubles.h */
 };
 
 enum question_form {

@@ -102,6 +102,8 @@
     X(image_put, ImagePut, 3)                                                                                          \
     X(image_use, ImageUse, 3)                                                                                          \
     X(image_remove, ImageRemove, 3)                                                                                    \
+    X(notice_change, NoticeChange, 3)                                                                                  \
+    X(notice_sent, NoticeSent, 3)                                                                                      \
     X(volume_remove, VolumeRemove, 2)
 
 /* X(field of Command, noun, verb, what it does): the commands that operators give. From a row follow the route
@@ -131,6 +133,7 @@
     X(log, config, 1000, STATE_LEVEL_MAX + 1)                                                                          \
     X(services, schedule, 410, 3)                                                                                      \
     X(log, secret_set, 410, 3)                                                                                         \
+    X(services, spec, 620, 3)                                                                                          \
     X(services, spec, 490, 3)                                                                                          \
     X(services, spec, 491, 3)                                                                                          \
     X(services, spec, 520, 3)                                                                                          \

@@ -362,6 +362,8 @@ static int services_check(const struct state *state, struct totals *totals, stru
     if (fault) return broken(err, "locks", 0, fault);
     fault = images_fault(state);
     if (fault) return broken(err, "images", 0, fault);
+    fault = notices_fault(state);
+    if (fault) return broken(err, "notices", 0, fault);
     fault = operations_fault(state);
     if (fault) return broken(err, "operations", 0, fault);
     fault = batches_fault(state);

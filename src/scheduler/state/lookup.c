@@ -60,7 +60,8 @@ struct slab_table *table_of(const struct state *state, enum record_kind kind) {
                                                &state->batch_inputs,
                                                &state->batch_notes,
                                                &state->locks,
-                                               &state->images};
+                                               &state->images,
+                                               &state->notices};
     CHECK(kind >= RECORD_AGENT && kind <= RECORD_LAST && kind != RECORD_END);
     return (struct slab_table *)(uintptr_t)tables[kind - RECORD_AGENT];
 }
@@ -89,7 +90,8 @@ uint64_t table_end(const struct state *state, enum record_kind kind) {
                              state->batch_input_last + 1,
                              state->batch_note_last + 1,
                              state->task_next,
-                             state->image_last + 1};
+                             state->image_last + 1,
+                             state->message_last + 1};
     CHECK(kind >= RECORD_AGENT && kind <= RECORD_LAST && kind != RECORD_END);
     return ends[kind - RECORD_AGENT];
 }

@@ -597,6 +597,10 @@ void lock_done(struct lock *r) {
     LOCK_RECORD(DONE)
 }
 
+void notice_done(struct notice *r) {
+    NOTICE_RECORD(DONE)
+}
+
 void claim_done(struct claim *r) {
     CLAIM_RECORD(DONE)
 }

@@ -44,7 +44,8 @@
     X(25, batch_input, BATCH_INPUT, struct batch_input)                                                                \
     X(26, batch_note, BATCH_NOTE, struct batch_note)                                                                   \
     X(27, lock, LOCK, struct lock)                                                                                     \
-    X(28, image, IMAGE, struct image)
+    X(28, image, IMAGE, struct image)                                                                                  \
+    X(29, notice, NOTICE, struct notice)
 
 #define GLOBALS_RECORD(X)                                                                                              \
     X(1, applied_index, U64) /* position of the last command */                                                        \
@@ -85,7 +86,8 @@
     X(362, batch_input_last, U64)                                                                                      \
     X(363, batch_note_last, U64)                                                                                       \
     X(600, image_last, U64)                                                                                            \
-    X(530, locks_from_ms, U64) /* cluster time before which no lock is taken, because of a restore */
+    X(530, locks_from_ms, U64) /* cluster time before which no lock is taken, because of a restore */                  \
+    X(620, message_last, U64)  /* notices.h */
 
 /* The last leader_started. */
 #define LEADER_RECORD(X)                                                                                               \
@@ -401,6 +403,18 @@
     X(3, lease_ms, U64)                                                                                                \
     X(4, machine, TEXT) /* the host name of the task's agent */
 
+/* notices.h explains it. */
+#define NOTICE_RECORD(X)                                                                                               \
+    X(1, number, U64) /* also that of the message which tells of its beginning */                                      \
+    X(2, kind, TEXT)                                                                                                   \
+    X(3, name, TEXT)                                                                                                   \
+    X(4, text, TEXT)                                                                                                   \
+    X(5, begun_wall_ms, U64)                                                                                           \
+    X(6, told, FLAG) /* the webhook has taken that message */                                                          \
+    X(7, end, U64)   /* the number of the message which tells of its end; 0: it lasts */                               \
+    X(8, ended_wall_ms, U64)                                                                                           \
+    X(9, dropped, U64) /* messages that were given up to make room for it */
+
 /* volumes.h explains these two. */
 #define VOLUME_RECORD(X)                                                                                               \
     X(1, number, U64)                                                                                                  \
@@ -643,7 +657,7 @@ enum record_kind {
     RECORDS(RECORD_ENUM)
 #undef RECORD_ENUM
 };
-#define RECORD_LAST RECORD_IMAGE
+#define RECORD_LAST RECORD_NOTICE
 
 /* From RECORD_AGENT to RECORD_LAST, each kind but RECORD_END has a table by number. This returns the next such kind. */
 static inline enum record_kind record_table_after(enum record_kind kind) {

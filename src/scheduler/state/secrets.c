@@ -53,8 +53,11 @@ uint64_t state_secret_count(const struct state *state) {
     return slab_count(&state->secrets);
 }
 
-const char *secret_fields_fault(const char *role, const char *name, const char *kind, size_t sealed_len) {
-    if (strlen(role) > STATE_ID_MAX || !role_valid(role)) return "The role is not valid: " ROLE_RULE;
+const char *secret_fields_fault(const struct state *state, const char *role, const char *name, const char *kind,
+                                size_t sealed_len) {
+    bool of_cluster = state->config.level >= NOTICES_LEVEL && !strcmp(role, SECRET_OF_CLUSTER) &&
+                      is_cluster_url(name) && !strcmp(kind, SECRET_KIND_SECRET);
+    if (!of_cluster && (strlen(role) > STATE_ID_MAX || !role_valid(role))) return "The role is not valid: " ROLE_RULE;
     if (!secret_name_valid(name)) return "The name of a secret " SECRET_NAME_RULE;
     if (strcmp(kind, SECRET_KIND_SECRET) && strcmp(kind, SECRET_KIND_CONFIG) && strcmp(kind, SECRET_KIND_DIRECTORY))
         return "The kind must be secret, config or directory";
@@ -160,7 +163,7 @@ const char *secrets_link(struct state *state) {
     struct secret *secret;
     for (uint64_t number = 0; (secret = slab_next(&state->secrets, number, &number)); number++) {
         const struct secret *before = newest_get(state, secret->role, secret->name);
-        if (secret_fields_fault(secret->role, secret->name, secret->kind, secret->sealed.len)) return "a secret";
+        if (secret_fields_fault(state, secret->role, secret->name, secret->kind, secret->sealed.len)) return "a secret";
         if (secret->version <= (before ? before->version : 0) || secret->version > UINT32_MAX)
             return "the version of a secret";
         secret_join(state, secret);

@@ -14,6 +14,7 @@
 
 #define STATE_SECRETS_MAX        20000 /* versions */
 #define SECRET_AGAIN_LEVEL       3     /* has SecretSet.again */
+#define SECRET_OF_CLUSTER        ""    /* the role of a secret that only masters use: notices.h */
 #define SECRET_SEAL_BYTES        28    /* that sealing adds: a nonce and a tag */
 #define CAPABILITY_HOLDS_SECRETS 256   /* as in link.proto */
 
@@ -43,7 +44,8 @@ static inline bool secret_kind_differs(const struct secret *secret, const char *
 }
 #define SECRET_OTHER_KIND "%s is a %s: choose another name, or remove it first with conclave secret rm"
 /* Returns what is wrong with these fields of a secret, as a sentence; or NULL. */
-const char *secret_fields_fault(const char *role, const char *name, const char *kind, size_t sealed_len);
+const char *secret_fields_fault(const struct state *state, const char *role, const char *name, const char *kind,
+                                size_t sealed_len);
 
 /* Returns the first use in the specification that names no version which exists, or NULL. */
 const Conclave__Services__SecretUse *spec_secret_missing(const struct state *state, const char *role,

@@ -144,6 +144,7 @@ static int service_part_take(struct state_loader *r, enum record_kind kind, cons
     if (kind == RECORD_CLAIM) return read_into(r, kind, claim_put(r->state, number), data, len);
     if (kind == RECORD_LOCK) return read_into(r, kind, lock_put(r->state, number), data, len);
     if (kind == RECORD_IMAGE) return read_into(r, kind, image_put(r->state, number), data, len);
+    if (kind == RECORD_NOTICE) return read_into(r, kind, notice_put(r->state, number), data, len);
     if (kind == RECORD_BLOCK) return read_into(r, kind, block_put(r->state, number), data, len);
     if (kind == RECORD_LEASE) return read_into(r, kind, lease_put(r->state, number), data, len);
     return read_into(r, kind, slot_put(r->state, number), data, len);
@@ -298,6 +299,7 @@ static int end_take(struct state_loader *r, const uint8_t *data, size_t len) {
     if (!fault) fault = secrets_link(r->state);
     if (!fault) fault = services_link(r->state);
     if (!fault) fault = locks_link(r->state);
+    if (!fault) fault = notices_fault(r->state);
     if (!fault) fault = volumes_link(r->state);
     if (!fault) fault = networks_link(r->state);
     if (!fault) fault = stocks_link(r->state);
@@ -366,6 +368,7 @@ static int record_take(struct state_loader *r, enum record_kind kind, const uint
     case RECORD_LEASE:
     case RECORD_LOCK:
     case RECORD_IMAGE:
+    case RECORD_NOTICE:
     case RECORD_OPERATION:
     case RECORD_BATCH:
     case RECORD_BATCH_PART:

@@ -35,6 +35,7 @@ static void state_init(struct state *state) {
     slab_init(&state->leases, sizeof(struct lease));
     slab_init(&state->locks, sizeof(struct lock));
     slab_init(&state->images, sizeof(struct image));
+    slab_init(&state->notices, sizeof(struct notice));
     slab_init(&state->replicated, 1);
     slab_init(&state->operations, sizeof(struct operation_record));
     slab_init(&state->batches, sizeof(struct batch));
@@ -68,6 +69,7 @@ static void state_done(struct state *state) {
     operations_done(state);
     locks_done(state);
     images_done(state);
+    notices_done(state);
     volumes_done(state);
     networks_done(state);
     services_done(state);

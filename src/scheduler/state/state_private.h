@@ -20,6 +20,7 @@
 #include "scheduler/state/maintenance.h"
 #include "scheduler/state/interned.h"
 #include "scheduler/state/networks.h"
+#include "scheduler/state/notices.h"
 #include "scheduler/state/principals.h"
 #include "scheduler/state/secrets.h"
 #include "scheduler/state/services/locks.h"
@@ -79,6 +80,7 @@ struct state {
     struct slab_table blocks, leases;
     struct slab_table locks;
     struct slab_table images;
+    struct slab_table notices;
     struct slab_table replicated; /* the numbers of such volumes */
     struct slab_table batches, batch_parts, batch_inputs, batch_notes;
     struct queue history; /* struct task.in_history, oldest first */
@@ -283,6 +285,12 @@ const char *stock_fault(const struct state *state, const struct agent *agent);
 const char *role_reserved_fault(const struct state *state, const struct role *role);
 
 /* ---- services/locks.c ---- */
+
+struct notice *notice_put(struct state *state, uint64_t number); /* empty and touched */
+void notice_drop(struct state *state, uint64_t number);          /* this command has not touched it */
+void notice_done(struct notice *notice);                         /* record.c */
+void notices_done(struct state *state);
+const char *notices_fault(const struct state *state);
 
 struct lock *lock_put(struct state *state, uint64_t task); /* empty and touched */
 void lock_join(struct state *state, const struct lock *lock);

@@ -60,6 +60,7 @@ struct record_tally *record_tally_of(enum record_kind kind, void *record) {
     if (kind == RECORD_LEASE) return &((struct lease *)record)->tally;
     if (kind == RECORD_LOCK) return &((struct lock *)record)->tally;
     if (kind == RECORD_IMAGE) return &((struct image *)record)->tally;
+    if (kind == RECORD_NOTICE) return &((struct notice *)record)->tally;
     if (kind == RECORD_OPERATION) return &((struct operation_record *)record)->tally;
     if (kind == RECORD_AUDIT) return &((struct audit *)record)->tally;
     if (kind == RECORD_SERVICE) return &((struct service *)record)->tally;

@@ -43,7 +43,8 @@ def every_route_gets_a_long_query(s: Scene, size: int) -> None:
 @case(
     BODY_MAX,
     """route:/conclave/v1/config route:/conclave/v1/commands route:/conclave/v1/members route:/conclave/v1/join-tokens
-    route:/conclave/v1/users route:/conclave/v1/maintenance""",
+    route:/conclave/v1/users route:/conclave/v1/maintenance route:/conclave/v1/config/webhook_url
+    route:/conclave/v1/config/heartbeat_url""",
 )
 def every_route_gets_a_large_body(s: Scene, size: int) -> None:
     def listed(key: str, element: bytes) -> bytes:

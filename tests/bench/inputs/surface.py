@@ -21,6 +21,8 @@ REASONS = {
         command:agent_unreachable command:agent_expire command:agent_evict command:agent_shutdown command:agent_network
         command:agent_silent command:agent_leave command:lease_end
         command:agent_vacate command:job_run command:task_evict command:member_promoted""",
+    "The leader proposes it for a table of at most 256 records, whose texts are bounded.": """
+        command:notice_change command:notice_sent""",
     "It names one master, of at most 32, and would change who leads. Its route has a case.": """
         command:member_add command:member_join command:member_remove command:member_request""",
     "It names one record by an id or a number. Its route has a case with the largest body.": """

@@ -1,0 +1,190 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/notify/notifier.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "scheduler/node/keyring.h"
+#include "scheduler/notify/lookout.h"
+#include "scheduler/notify/message.h"
+#include "scheduler/notify/web_call.h"
+#include "wire/web_url.h"
+
+#define HEARTBEAT_MS 60000
+#define PACE_MS      1000 /* between two messages, which is what Slack allows */
+#define RETRY_MS_MAX 60000
+
+struct target {
+    const char *key;       /* the name of its secret */
+    uint64_t secret;       /* the number of that record when it was last seen; 0: none */
+    struct web_call *call; /* under way, or NULL */
+    bool waits;            /* for the log */
+    uint64_t due_ms;
+    uint64_t failing_ms; /* since when; 0: its last request succeeded */
+    struct err failure;
+};
+
+struct notifier {
+    struct leader *lead;
+    struct lookout *lookout;
+    struct target webhook, heartbeat;
+    uint64_t message;  /* that the webhook's request carries */
+    uint64_t retry_ms; /* the pause after its last failure */
+};
+
+/* ---- either URL ---- */
+
+static void target_reset(struct target *t) {
+    t->secret = t->due_ms = t->failing_ms = 0;
+    if (t->call) web_call_cancel(t->call);
+}
+
+/* Returns the target's secret, or NULL. Another URL owes nothing to the failures of the last one. */
+static const struct secret *target_follow(const struct notifier *n, struct target *t) {
+    const struct secret *secret = n->lead->current ? state_secret(n->lead->state, SECRET_OF_CLUSTER, t->key, 0) : NULL;
+    if (t->secret != (secret ? secret->number : 0)) target_reset(t);
+    t->secret = secret ? secret->number : 0;
+    return secret;
+}
+
+static void target_fail(struct target *t, uint64_t now_ms) {
+    if (t->failing_ms) return;
+    t->failing_ms = now_ms;
+    log_event(LOG_WARN, "notify_fails", "key=%s why=\"%s\"", t->key, t->failure.text);
+}
+
+static bool target_is_due(const struct target *t, uint64_t now_ms) {
+    return t->secret && !t->call && !t->waits && now_ms >= t->due_ms;
+}
+
+/* Returns false after noting why no request could be started. */
+static bool target_call(const struct notifier *n, struct target *t, const struct secret *secret,
+                        const char *const *headers, const struct buf *body, uint64_t now_ms) {
+    char url[WEB_URL_MAX + 1] = "";
+    if (secret_bytes(secret) > WEB_URL_MAX || keys_open(keyring_keys(n->lead->keyring), secret, (uint8_t *)url))
+        (void)err_set(&t->failure, ERR_NOT_FOUND, "the leader lacks the key that it is sealed with");
+    else
+        (void)web_call_start(url, headers, body, &t->call, &t->failure);
+    explicit_bzero(url, sizeof url);
+    if (!t->call) target_fail(t, now_ms);
+    return t->call != NULL;
+}
+
+/* Returns what web_call_result does, or ERR_BUSY if there is no request. */
+static int target_result(struct target *t, uint64_t now_ms) {
+    int rc = t->call ? web_call_result(t->call, &t->failure) : ERR_BUSY;
+    if (rc == ERR_BUSY) return rc;
+    web_call_free(t->call);
+    t->call = NULL;
+    if (rc == 0) t->failing_ms = 0;
+    if (rc == ERR_IO) target_fail(t, now_ms);
+    return rc;
+}
+
+/* ---- the webhook ---- */
+
+static void webhook_back_off(struct notifier *n, uint64_t now_ms) {
+    n->retry_ms = n->webhook.failing_ms == now_ms ? PACE_MS : 2 * n->retry_ms;
+    if (n->retry_ms > RETRY_MS_MAX) n->retry_ms = RETRY_MS_MAX;
+    n->webhook.due_ms = now_ms + n->retry_ms;
+}
+
+static void on_sent_applied(void *ctx, int status, const struct outcome *outcome) {
+    (void)status, (void)outcome; /* a message that is still owed is sent again */
+    ((struct notifier *)ctx)->webhook.waits = false;
+}
+
+static void webhook_send(struct notifier *n, const struct secret *secret, const struct notice *notice,
+                         uint64_t now_ms) {
+    struct buf body;
+    buf_init(&body, MESSAGE_BYTES_MAX);
+    message_write(notice, state_cluster_name(n->lead->state), &body);
+    CHECK(!body.failed);
+    n->message = notice_message(notice);
+    if (!target_call(n, &n->webhook, secret, message_headers, &body, now_ms)) webhook_back_off(n, now_ms);
+    buf_done(&body);
+}
+
+static void webhook_tick(struct notifier *n, uint64_t now_ms) {
+    struct target *t = &n->webhook;
+    const struct secret *secret = target_follow(n, t);
+    int rc = target_result(t, now_ms);
+    if (rc == ERR_IO) webhook_back_off(n, now_ms);
+    if (rc == 0) {
+        t->due_ms = now_ms + PACE_MS;
+        t->waits = leader_propose(n->lead, NULL, COMMAND(notice_sent, .message = n->message), on_sent_applied, n) == 0;
+    }
+    if (secret) lookout_tick(n->lookout, now_ms);
+    if (!secret) lookout_reset(n->lookout);
+    const struct notice *notice = secret && target_is_due(t, now_ms) ? state_notice_due(n->lead->state) : NULL;
+    if (notice) webhook_send(n, secret, notice, now_ms);
+}
+
+/* ---- the heartbeat ---- */
+
+static void on_quorum(void *ctx, int status) {
+    struct notifier *n = ctx;
+    struct target *t = &n->heartbeat;
+    const struct secret *secret = target_follow(n, t);
+    uint64_t now_ms = clock_mono_ms();
+    t->waits = false;
+    if (status || !secret) return;
+    t->due_ms = now_ms + HEARTBEAT_MS;
+    (void)target_call(n, t, secret, NULL, NULL, now_ms);
+}
+
+/* A leader that is cut off does not know so at once. So a majority confirms each call. */
+static void heartbeat_tick(struct notifier *n, uint64_t now_ms) {
+    struct target *t = &n->heartbeat;
+    (void)target_follow(n, t);
+    (void)target_result(t, now_ms);
+    if (!target_is_due(t, now_ms)) return;
+    t->waits = true;
+    t->due_ms = now_ms + PACE_MS;
+    replica_read(n->lead->replica, on_quorum, n);
+}
+
+/* ---- the whole ---- */
+
+void notifier_tick(struct notifier *n, uint64_t now_ms) {
+    webhook_tick(n, now_ms);
+    heartbeat_tick(n, now_ms);
+}
+
+void notifier_term_ended(struct notifier *n) {
+    target_reset(&n->webhook);
+    target_reset(&n->heartbeat);
+    lookout_reset(n->lookout);
+}
+
+void notifier_alarms(const struct notifier *n, struct alarms *ret) {
+    const struct target *const targets[] = {&n->webhook, &n->heartbeat};
+    for (size_t i = 0; i < sizeof targets / sizeof *targets; i++) {
+        if (!targets[i]->failing_ms) continue;
+        alarms_add(ret, "NOTIFY_FAILS", targets[i]->failing_ms,
+                   "check that the leader reaches it, or give another URL to conclave config set",
+                   "the requests to %s fail: %.150s", targets[i]->key, targets[i]->failure.text);
+        alarms_last_only_warns(ret);
+    }
+}
+
+struct notifier *notifier_new(struct master_parts *parts, void (*collect)(void *ctx, struct alarms *ret), void *ctx) {
+    struct notifier *n = calloc(1, sizeof *n);
+    CHECK(n);
+    n->lead = parts->lead;
+    n->lookout = lookout_new(parts, collect, ctx);
+    n->webhook.key = WEBHOOK_URL;
+    n->heartbeat.key = HEARTBEAT_URL;
+    return n;
+}
+
+void notifier_free(struct notifier *n) {
+    if (!n) return;
+    web_call_free(n->webhook.call);
+    web_call_free(n->heartbeat.call);
+    lookout_free(n->lookout);
+    free(n);
+}
