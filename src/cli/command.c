@@ -115,6 +115,14 @@ static const struct verb commands[] = {
      .about =
          "Without STACK it is that of compose.yaml. conclave up makes a stack, and conclave down -p STACK removes it.",
      .like = "stack-ps stack-services port"},
+    {"stack", "run", stack_run_main, "SERVICE [COMMAND...]", .help = "run a command in a new container of a service",
+     .about =
+         "The container has the service's image, variables, secrets, volumes and networks, and ends with conclave.\n"
+         "The command's exit status becomes that of conclave. A volume that a running copy writes is read-only."},
+    {"forward", NULL, forward_main, "SERVICE [LOCAL:]PORT",
+     .help = "open a port of a service at 127.0.0.1 of this machine",
+     .about = "SERVICE may be a copy such as web.2. LOCAL is PORT by default, and 0 takes any free port.",
+     .like = "port-forward tunnel"},
     {"job", "run", job_run_main, "[COMMAND|JOB [ARG...]]",
      .help = "make a job that runs by the clock, or run a job now",
      .about = "conclave job run --name nightly --cron '0 3 * * *' COMMAND makes a job; conclave job run nightly runs "
@@ -329,7 +337,9 @@ static const struct verb commands[] = {
      .about = "A cluster without principals records none; conclave events shows what has happened there."},
     {"config", "get", config_get_main, "[KEY]", .help = "show the cluster's configuration"},
     {"config", "set", config_set_main, "KEY VALUE",
-     .help = "change one key of the configuration, or raise the feature level"},
+     .help = "change one key of the configuration, or raise the feature level",
+     .about =
+         "For webhook_url and heartbeat_url, the VALUE - reads the URL from the standard input, and '' removes it."},
     {"config", "check", config_check_main, "[FILE]", .help = "check this host's configuration file",
      .about = "FILE is /etc/conclave/conclave.conf by default. The certificates that it names are checked too."},
     {"hash", NULL, hash_main, .help = "compare the masters' states at one position of the log"},

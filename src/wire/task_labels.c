@@ -92,8 +92,16 @@ bool label_list_has(const char *list, const char *name) {
     return false;
 }
 
-bool task_is_confined(const Mesos__V1__TaskInfo *task) {
+static bool has_label(const Mesos__V1__TaskInfo *task, const char *key) {
     for (size_t i = 0; task->labels && i < task->labels->n_labels; i++)
-        if (!strcmp(task->labels->labels[i]->key, LABEL_CONFINED)) return true;
+        if (!strcmp(task->labels->labels[i]->key, key)) return true;
     return false;
+}
+
+bool task_is_confined(const Mesos__V1__TaskInfo *task) {
+    return has_label(task, LABEL_CONFINED);
+}
+
+bool task_is_attached(const Mesos__V1__TaskInfo *task) {
+    return has_label(task, LABEL_ATTACHED);
 }

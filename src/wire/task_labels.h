@@ -53,6 +53,10 @@ enum { OWN_INTERVAL = 'i', OWN_TIMEOUT = 't', OWN_START_PERIOD = 'p', OWN_START_
  * a volume until that file has been written. */
 #define LABEL_KEPT_FILES "conclave/kept_files"
 
+/* The task belongs to one client. Its command starts when that has attached to its output, takes input and signals
+ * from it, and is killed when it leaves. */
+#define LABEL_ATTACHED "conclave/attached"
+
 /* The task belongs to the batch of this number, so its last status carries a conclave.batches.TaskEnd. */
 #define LABEL_BATCH "conclave/batch"
 
@@ -89,5 +93,6 @@ const char *task_kept_files(const Mesos__V1__TaskInfo *task);
 bool label_list_has(const char *list, const char *name);
 /* Whether the task has LABEL_CONFINED, whatever else is wrong with its labels. */
 bool task_is_confined(const Mesos__V1__TaskInfo *task);
+bool task_is_attached(const Mesos__V1__TaskInfo *task);
 
 #endif

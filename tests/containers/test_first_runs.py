@@ -191,12 +191,12 @@ def test_a_service_in_the_place_of_a_program_is_refused_with_the_command_that_wa
     running.write({"touch": {**ALONE, **needs, "sh": ""}, "setup": {**ALONE, "command": "echo"}})
     running.up()
     mark = str(WHERE / "mark")
-    meant = "conclave task exec shop-touch.1 -- ls 'a b'"
+    meant = "conclave stack run shop-touch ls 'a b'"
     for verb in ("job", "run"), ("run",), ("run", "-d"):
         assert "is a service" in running.typed(*verb, "touch", mark, status=None)
         assert meant in running.typed(*verb, "touch", "ls", "a b", status=None)
     assert "conclave job run shop-setup runs it" in running.typed("job", "run", "setup", "now", status=USAGE)
-    assert "conclave task exec shop-touch.1 -- ls" in running.typed("job", "run", "touch ls", status=USAGE)
+    assert "conclave stack run shop-touch ls" in running.typed("job", "run", "touch ls", status=USAGE)
     go("elsewhere")
     for name in "touch", "shop-touch":
         assert meant in running.typed("job", "run", name, "ls", "a b", status=USAGE)

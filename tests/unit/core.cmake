@@ -30,6 +30,7 @@ conclave_test(test_shutdown_steps SOURCES test_shutdown_steps.c LIBS conclave_st
 conclave_test(test_planner SOURCES test_planner.c LIBS conclave_state_world)
 conclave_test(test_locks SOURCES test_locks.c LIBS conclave_state_world)
 conclave_test(test_images SOURCES test_images.c LIBS conclave_state_world)
+conclave_test(test_one_off_jobs SOURCES test_one_off_jobs.c LIBS conclave_state_world)
 conclave_test(test_replicas SOURCES test_replicas.c LIBS conclave_state_world)
 conclave_test(test_silence SOURCES test_silence.c LIBS conclave_state_world)
 conclave_test(test_maintenance SOURCES test_maintenance.c LIBS conclave_state_world)

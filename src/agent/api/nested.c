@@ -110,12 +110,14 @@ static void container_enter(struct agent_api *a, const struct nested_call *call,
     bool launches = nested_launches(call->verb);
     struct launch *launch = NULL;
     struct err err = {0};
-    if (!directory || container_launch_load(a->options.store->work_fd, directory, &launch, &err) != 0) {
+    bool found = directory && container_launch_load(a->options.store->work_fd, directory, &launch, &err) == 0;
+    bool takes_signals = id->parent || (found && !launch->fault.code && task_is_attached(launch->tasks[0].info));
+    if (call->verb == NESTED_KILL && !takes_signals) {
+        http_reply_text(order->call.x, 400, NESTED_PARENT_MISSING);
+    } else if (!found) {
         http_reply_text(order->call.x, 404,
                         "This agent has no such container: the task's status names its container_id");
-        return;
-    }
-    if (launch->fault.code) {
+    } else if (launch->fault.code) {
         http_reply_text(order->call.x, 500, launch->fault.text);
     } else if (call_admit(a, order->request, call, launch)) {
         nested_place_init(&order->place, a->options.store->work_fd, directory,
@@ -123,7 +125,7 @@ static void container_enter(struct agent_api *a, const struct nested_call *call,
         if (launches) nested_make_room(&order->place);
         nested_line_open(order, frame);
     }
-    launch_free(launch);
+    if (found) launch_free(launch);
 }
 
 void nested_handle(struct agent_api *a, const struct http_request *request, const struct operator_call *call) {

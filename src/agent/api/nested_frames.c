@@ -31,8 +31,21 @@ static const char *field_refused(const Mesos__V1__CommandInfo *command, const Me
     return c->rlimit_info ? "container.rlimit_info" : NULL;
 }
 
-static int launch_append(const struct nested_call *call, struct buf *ret, struct err *err) {
-    char name[NESTED_NAME_LEN + 1];
+/* A session that has a port mapping instead of a command is a connection to that port of the task. */
+static const Mesos__V1__NetworkInfo__PortMapping *connection_asked(const struct nested_call *call) {
+    const Mesos__V1__ContainerInfo *c = call->container;
+    if (call->verb != NESTED_SESSION || call->command || !c || c->n_network_infos != 1) return NULL;
+    return c->network_infos[0]->n_port_mappings == 1 ? c->network_infos[0]->port_mappings[0] : NULL;
+}
+
+static int connection_plan(uint32_t port, struct spec *ret, struct buf *frame, struct err *err) {
+    if (port < 1 || port > UINT16_MAX) return err_set(err, ERR_INVALID, "'container_port' must be between 1 and 65535");
+    ret->sandbox = "";
+    ret->connect_port = (uint16_t)port;
+    return spec_encode(ret, frame, err);
+}
+
+static int command_plan(const struct nested_call *call, struct spec *ret, struct buf *frame, struct err *err) {
     struct workload_outcome refusal;
     struct arena arena;
     if (!call->command) return err_set(err, ERR_INVALID, "Expecting 'command' to be present");
@@ -40,14 +53,22 @@ static int launch_append(const struct nested_call *call, struct buf *ret, struct
     if (field)
         return err_set(err, ERR_INVALID,
                        "A nested container shares all with its task, so it cannot set '%s': leave that out", field);
+    arena_init(&arena, ARENA_BYTES_MAX);
+    int rc = plan_nested(call->command, call->container, &arena, ret, &refusal);
+    rc = rc ? err_set(err, rc, "%s", refusal.text) : spec_encode(ret, frame, err);
+    arena_done(&arena);
+    return rc;
+}
+
+static int launch_append(const struct nested_call *call, struct buf *ret, struct err *err) {
+    char name[NESTED_NAME_LEN + 1];
+    const Mesos__V1__NetworkInfo__PortMapping *connection = connection_asked(call);
     struct spec *spec = calloc(1, sizeof *spec);
     if (!spec) return err_set(err, ERR_NOMEM, "The agent is out of memory");
     nested_file_name(call->id->value, name);
     (void)buf_append_str(ret, name);
-    arena_init(&arena, ARENA_BYTES_MAX);
-    int rc = plan_nested(call->command, call->container, &arena, spec, &refusal);
-    rc = rc ? err_set(err, rc, "%s", refusal.text) : spec_encode(spec, ret, err);
-    arena_done(&arena);
+    int rc =
+        connection ? connection_plan(connection->container_port, spec, ret, err) : command_plan(call, spec, ret, err);
     free(spec);
     return rc;
 }
@@ -59,9 +80,8 @@ static int id_check(const struct nested_call *call, struct err *err) {
     if (id->parent && id->parent->parent)
         return err_set(err, ERR_INVALID,
                        "Containers nest only one level deep: name the task's container as the parent");
-    if (id->parent || call->verb == NESTED_INPUT || call->verb == NESTED_OUTPUT || call->verb == NESTED_WAIT) return 0;
-    return err_set(err, ERR_INVALID,
-                   "Expecting 'container_id.parent' to be present: only masters launch and kill tasks");
+    if (id->parent || !(nested_launches(call->verb) || call->verb == NESTED_REMOVE)) return 0;
+    return err_set(err, ERR_INVALID, NESTED_PARENT_MISSING);
 }
 
 int nested_request_frame(const struct nested_call *call, struct buf *ret, struct err *err) {

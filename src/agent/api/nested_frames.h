@@ -8,7 +8,8 @@
 #include "wire/nested_call.h"
 #include "wire/recordio.h"
 
-#define NESTED_RECORD_MAX (64u << 10) /* bytes of one record of ATTACH_CONTAINER_INPUT */
+#define NESTED_PARENT_MISSING "Expecting 'container_id.parent' to be present: only masters launch and kill tasks"
+#define NESTED_RECORD_MAX     (64u << 10) /* bytes of one record of ATTACH_CONTAINER_INPUT */
 
 /* Writes the name of a nested container's file. */
 void nested_file_name(const char *id, char ret[NESTED_NAME_LEN + 1]);

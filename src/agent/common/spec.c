@@ -51,6 +51,8 @@ static void put_container(struct buf *b, const struct spec *s) {
     if (s->runtime) put_u64(b, "runtime", s->runtime);
     if (s->terminal) put_u64(b, "rows", s->rows);
     if (s->terminal) put_u64(b, "columns", s->columns);
+    if (s->attached) put_u64(b, "attached", 1);
+    if (s->connect_port) put_u64(b, "connect", s->connect_port);
     if (s->own_network) put_u64(b, "own-network", 1);
     if (s->hostname) put(b, "hostname", s->hostname);
     if (s->no_new_privs) put_u64(b, "no-new-privs", 1);
@@ -139,6 +141,8 @@ static int number_take(struct spec *s, const char *key, const char *value) {
     if (strcmp(key, "prepare") == 0) return s->prepare = v != 0, 0;
     if (strcmp(key, "rows") == 0) return s->terminal = true, s->rows = (uint16_t)v, 0;
     if (strcmp(key, "columns") == 0) return s->columns = (uint16_t)v, 0;
+    if (strcmp(key, "attached") == 0) return s->attached = v != 0, 0;
+    if (strcmp(key, "connect") == 0) return s->connect_port = (uint16_t)v, v <= UINT16_MAX ? 0 : ERR_CORRUPT;
     if (strcmp(key, "own-network") == 0) return s->own_network = v != 0, 0;
     if (strcmp(key, "no-new-privs") == 0) return s->no_new_privs = v != 0, 0;
     if (strcmp(key, "caps-dropped") == 0) return s->caps_dropped = v, 0;
@@ -182,7 +186,8 @@ int spec_decode(char *data, size_t len, struct spec *ret, struct err *err) {
         if (rc) return err_set(err, rc, "key %.32s: %s", at, err_text(rc));
         at = next;
     }
-    if (!ret->command.file || ret->command.arg_n == 0) return err_set(err, ERR_CORRUPT, "no command");
+    if (!ret->connect_port && (!ret->command.file || ret->command.arg_n == 0))
+        return err_set(err, ERR_CORRUPT, "no command");
     if (ret->check.file && ret->check.arg_n == 0) return err_set(err, ERR_CORRUPT, "a check without arguments");
     if (!ret->sandbox) return err_set(err, ERR_CORRUPT, "no sandbox");
     return 0;

@@ -60,6 +60,8 @@ struct spec { /* strings are borrowed from the decoded buffer, or from the calle
     enum spec_runtime runtime; /* the commands are this runtime's, which applies user and working directory */
     bool terminal;             /* stdin, stdout and stderr are a terminal */
     uint16_t rows, columns;
+    bool attached;         /* it runs only while its client is there: LABEL_ATTACHED */
+    uint16_t connect_port; /* of a nested container: it has no command, but is a TCP connection to this port */
     bool own_network;
     const char *hostname; /* NULL: the host's */
     bool no_new_privs;

@@ -148,6 +148,7 @@ int hello_make(const struct agent_profile *profile, const struct store *store, c
     hello.capabilities |= CONCLAVE__LINK__CAPABILITY__HOLDS_SECRETS;
     hello.capabilities |= CONCLAVE__LINK__CAPABILITY__KEEPS_FILES;
     hello.capabilities |= CONCLAVE__LINK__CAPABILITY__HOLDS_LEASES;
+    hello.capabilities |= CONCLAVE__LINK__CAPABILITY__AWAITS_CLIENTS;
     hello.capabilities |= CONCLAVE__LINK__CAPABILITY__MOUNTS_STORAGE;
     hello.capabilities |= CONCLAVE__LINK__CAPABILITY__KEEPS_IMAGES;
     hello.has_ephemeral = hello.ephemeral = profile->ephemeral;

@@ -178,13 +178,16 @@ _Noreturn void shim_child_run(const struct spec *spec, const struct shim_files *
     output_open(spec, "stderr", STDERR_FILENO, status_fd);
     /* The output is open before the preparer puts any file of the task into the sandbox. */
     if (spec->prepare && (send(files->go_fd, &go, 1, 0) != 1 || read(files->go_fd, &go, 1) != 1)) _exit(127);
+    bool piped = spec->attached && !spec->terminal;
     if (spec->runtime && output_pipes_attach() != 0) fail(status_fd, "cannot open", "the pipes for its output", errno);
     if (spec->terminal && !spec->runtime) {
         const int stdio[] = {files->terminal_fd, files->terminal_fd, files->terminal_fd};
         stdio_give(spec, stdio, status_fd);
         stdio_take(stdio, status_fd);
     }
+    if (piped) stdio_give(spec, files->stdio, status_fd);
     confine(spec, status_fd);
+    if (piped) stdio_take(files->stdio, status_fd);
     environ = (char **)(void *)spec->command.env;
     command_run(&spec->command, status_fd);
 }

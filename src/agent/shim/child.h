@@ -15,6 +15,7 @@ struct shim_files {
     int tmp_fd;      /* the host's /tmp, -1 where the task sees it anyway */
     int var_tmp_fd;  /* its /var/tmp */
     int terminal_fd; /* the slave side, if a plain command has a terminal */
+    int stdio[3];    /* the pipes of an attached command without a terminal */
 };
 
 /* Runs the command. The working directory is the container's. */

@@ -17,6 +17,7 @@
 #include "agent/common/descendants.h"
 #include "agent/shim/runtime_exec.h"
 #include "agent/shim/child.h"
+#include "agent/shim/own_port.h"
 #include "agent/shim/prepare.h"
 #include "agent/shim/terminal.h"
 
@@ -44,21 +45,9 @@ static bool not_run(struct keeper *k, const char *what) {
 
 /* ---- starting ---- */
 
-static bool pipes_open(struct keeper *k) {
-    int *const ours[] = {&k->board.input, &k->board.outputs[0], &k->board.outputs[1]};
-    for (int i = 0; i < 3; i++) {
-        int ends[2];
-        if (pipe2(ends, O_CLOEXEC) != 0) return not_run(k, "cannot make a pipe");
-        k->stdio[i] = ends[i != STDIN_FILENO];
-        *ours[i] = ends[i == STDIN_FILENO];
-        (void)fcntl(*ours[i], F_SETFL, O_NONBLOCK);
-    }
-    k->board.attachable = true;
-    return true;
-}
-
 static bool stdio_open(struct keeper *k) {
-    if (!nested.terminal || k->shim->task->runtime) return pipes_open(k);
+    if (!nested.terminal || k->shim->task->runtime)
+        return switchboard_pipes(&k->board, k->stdio) || not_run(k, "cannot make a pipe");
     switchboard_terminal(&k->board, terminal_open(nested.rows, nested.columns, &k->stdio[0]));
     if (!k->board.terminal) return not_run(k, "cannot make a terminal");
     for (int i = 1; i < 3; i++)
@@ -198,6 +187,29 @@ static void keeper_run(struct keeper *k, bool session) {
     if (!runs) start_refuse(k);
 }
 
+/* The keeper is in the task's network, and the socket takes the place of a command's pipes. */
+static void connection_run(struct keeper *k) {
+    char text[160];
+    struct pollfd fds[SWITCHBOARD_POLLS];
+    if (!name_take(k, true)) return;
+    k->board.input = own_port_connect(nested.connect_port);
+    if (k->board.input < 0) {
+        (void)snprintf(text, sizeof text, "Nothing in the task takes a connection to port %u: %s", nested.connect_port,
+                       strerror(errno));
+        switchboard_answer(k->caller, 409, text);
+    } else {
+        k->board.outputs[0] = fcntl(k->board.input, F_DUPFD_CLOEXEC, 0);
+        k->board.attachable = true;
+        switchboard_answer(k->caller, 200, "");
+        switchboard_line_add(&k->board, k->caller, FRAME_SESSION);
+    }
+    while (k->board.outputs[0] >= 0 && !k->board.abandoned) {
+        (void)poll(fds, switchboard_polls(&k->board, fds), -1);
+        switchboard_serve(&k->board, fds);
+    }
+    (void)unlink(k->path);
+}
+
 /* All signals are blocked, because the task's stop signal goes to every process. */
 static _Noreturn void keeper_main(const struct shim_nested *n, int fd, uint8_t *frame, size_t len) {
     struct keeper k = {.shim = n, .caller = fcntl(fd, F_DUPFD_CLOEXEC, 0)};
@@ -217,6 +229,8 @@ static _Noreturn void keeper_main(const struct shim_nested *n, int fd, uint8_t *
     if (len <= 1 + NESTED_NAME_LEN || memchr(name, '/', NESTED_NAME_LEN) ||
         spec_decode(name + NESTED_NAME_LEN, len - 1 - NESTED_NAME_LEN, &nested, NULL) != 0)
         switchboard_answer(k.caller, 500, "The task's shim does not understand this agent: restart the task");
+    else if (nested.connect_port)
+        connection_run(&k);
     else if (k.signal_fd >= 0)
         keeper_run(&k, *frame == FRAME_SESSION);
     _exit(0);

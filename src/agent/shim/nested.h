@@ -5,6 +5,8 @@
  * Between shim and command stands a keeper, which serves the command's switchboard. When the command ends, the keeper
  * kills whatever that has started. Keepers end with the task, like every process below the shim.
  *
+ * Instead of a command it may be a TCP connection to a port of the task, for conclave forward. That leaves no record.
+ *
  * A nested container has one file in NESTED_DIRECTORY. It is the switchboard's socket, and then the exit record
  * (spec.h). A socket on which nobody listens means that the keeper was killed. */
 #ifndef CONCLAVE_AGENT_SHIM_NESTED_H

@@ -40,7 +40,9 @@
 #include "agent/shim/terminal.h"
 #include "base/clock.h"
 
-#define ORPHANS_PAUSE_MS 100 /* An orphan of an image goes to its init, so the shim gets no SIGCHLD for it. */
+#define ORPHANS_PAUSE_MS 100   /* An orphan of an image goes to its init, so the shim gets no SIGCHLD for it. */
+#define CLIENT_WAIT_MS   30000 /* for the client of an attached task */
+#define CLIENT_DRAIN_MS  90000 /* The agent cuts a stalled reader before this. */
 
 struct shim {
     bool init; /* of a PID namespace of its own: whatever else runs in it is of the task */
@@ -234,10 +236,43 @@ static bool prepare(struct shim *s, int host_network) {
     return !s->record.kind;
 }
 
+/* Tells the agent that the task runs. After a preparation the marker is renewed, because health checks and time limits
+ * count from the command's start. */
+static void up_notify(const struct shim *s) {
+    if (spec.prepare && marker_make("started.tmp", s) == 0)
+        (void)CRASH_POINT("started", rename("started.tmp", "started"));
+    /* This is for an agent that comes later. A link takes no inode. */
+    if (CRASH_POINT("up", link("lock", "up")) != 0) (void)mknod("up", S_IFREG | 0600, 0);
+    ssize_t told = write(SHIM_FD_NOTICE, "up\n", 3);
+    (void)told; /* the agent may be gone */
+    (void)close(SHIM_FD_NOTICE);
+}
+
+/* Holds the command of an attached task back until its client is there, so that it never runs unwatched, and no output
+ * is missed. The task counts as running meanwhile, because only then can a client find it. Returns whether it came. */
+static bool client_await(struct shim *s) {
+    uint64_t until_ms = clock_mono_ms() + CLIENT_WAIT_MS;
+    s->board.attachable = s->board.unclaimed = true;
+    s->board.listener = switchboard_listen(SWITCHBOARD_SOCKET, SOCK_SEQPACKET);
+    up_notify(s);
+    for (uint64_t now_ms; s->board.unclaimed && !s->prompted && !s->ended && !s->record.kind && lease_enforce(s) &&
+                          (now_ms = clock_mono_ms()) < until_ms;) {
+        struct pollfd fds[2 + SWITCHBOARD_POLLS] = {{.fd = s->signal_fd, .events = POLLIN},
+                                                    {.fd = s->lease.timer_fd, .events = POLLIN}};
+        (void)poll(fds, 2 + switchboard_polls(&s->board, fds + 2), (int)(until_ms - now_ms));
+        switchboard_serve(&s->board, fds + 2);
+        signals_take(s);
+    }
+    if (!s->record.kind && (s->board.unclaimed || s->prompted))
+        s->record = (struct exit_record){.kind = EXIT_NOT_RUN, .text = "Its client has not come"};
+    return !s->record.kind;
+}
+
 /* A child that is gone shows at waitpid. */
 static void child_release(struct shim *s, int go_fd, int host_network) {
     char byte;
     bool go = !spec.prepare || (send(go_fd, "g", 1, 0) == 1 && read(go_fd, &byte, 1) == 1 && prepare(s, host_network));
+    if (go && spec.attached) go = client_await(s);
     s->released_ms = clock_mono_ms();
     if (go && lease_enforce(s)) (void)send(go_fd, "g", 1, 0);
     (void)close(go_fd);
@@ -251,6 +286,12 @@ static bool terminal_make(struct shim *s) {
     switchboard_terminal(&s->board, terminal_open(spec.rows, spec.columns, &s->files.terminal_fd));
     if (!s->board.terminal) record_fail(s, "making the task's terminal", errno);
     return s->board.terminal;
+}
+
+static bool pipes_make(struct shim *s) {
+    if (!spec.attached || spec.terminal || switchboard_pipes(&s->board, s->files.stdio)) return true;
+    record_fail(s, "making the pipes for its client", errno);
+    return false;
 }
 
 /* A value that the kernel refuses is the task's fault, and must not keep the agent from starting others. */
@@ -310,7 +351,7 @@ static int child_start(struct shim *s) {
         record_fail(s, "pipe", errno);
         return record_write(s);
     }
-    if (!terminal_make(s) || !group_make(s)) return record_write(s);
+    if (!terminal_make(s) || !pipes_make(s) || !group_make(s)) return record_write(s);
     s->oom_fd = cgroup_oom_watch(&s->group);
     memory_rank_open(&s->rank, &s->group,
                      spec.reserved_mb && descendants_known() ? (uint64_t)spec.reserved_mb << 20 : 0);
@@ -333,6 +374,8 @@ static int child_start(struct shim *s) {
         return record_write(s);
     }
     (void)close(status[1]);
+    for (int i = 0; i < 3 && spec.attached && !spec.terminal; i++)
+        (void)close(s->files.stdio[i]);
     int rc = record_reserve();
     if (rc == 0) rc = marker_make("started", s);
     if (rc != 0) {
@@ -353,19 +396,15 @@ static void board_open(struct shim *s) {
     if (spec.terminal && spec.runtime) switchboard_terminal(&s->board, terminal_receive(s->console_fd));
     s->board.launch = shim_nested_launch;
     s->board.ctx = &s->nested;
-    s->board.listener = switchboard_listen(SWITCHBOARD_SOCKET, SOCK_SEQPACKET);
+    if (spec.attached)
+        s->board.command = s->child;
+    else
+        s->board.listener = switchboard_listen(SWITCHBOARD_SOCKET, SOCK_SEQPACKET);
 }
 
-/* After a preparation the marker is renewed, because health checks and time limits count from the command's start. */
 static void up_tell(struct shim *s) {
     if (!s->ended) board_open(s);
-    if (spec.prepare && marker_make("started.tmp", s) == 0)
-        (void)CRASH_POINT("started", rename("started.tmp", "started"));
-    /* This is for an agent that comes later. A link takes no inode. */
-    if (CRASH_POINT("up", link("lock", "up")) != 0) (void)mknod("up", S_IFREG | 0600, 0);
-    ssize_t told = write(SHIM_FD_NOTICE, "up\n", 3);
-    (void)told; /* the agent may be gone */
-    (void)close(SHIM_FD_NOTICE);
+    if (!spec.attached) up_notify(s);
 }
 
 /* End of file without a byte means that exec closed the pipe: the command runs. */
@@ -514,7 +553,9 @@ static void child_wait(struct shim *s) {
                                                     {.fd = unheard < 0 ? s->status_fd : -1, .events = POLLIN},
                                                     {.fd = s->oom_fd, .events = POLLIN},
                                                     {.fd = s->lease.timer_fd, .events = POLLIN}};
-        (void)poll(fds, 4 + switchboard_polls(&s->board, fds + 4), sooner(unheard, wait_ms(s)));
+        bool serves =
+            !spec.attached || (!s->runtime && s->status_fd < 0); /* An early client waits until there is a command. */
+        (void)poll(fds, 4 + (serves ? switchboard_polls(&s->board, fds + 4) : 0), sooner(unheard, wait_ms(s)));
         (void)lease_enforce(s);
         output_trim_look(&s->output, clock_mono_ms());
         memory_rank_look(&s->rank, &s->group, clock_mono_ms());
@@ -522,7 +563,8 @@ static void child_wait(struct shim *s) {
         if (fds[2].revents && cgroup_oom_take(&s->group)) task_signal(s, SIGKILL);
         if (fds[0].revents) signals_take(s);
         if (orphans_due(s)) stop_orphans(&stop, s->image_init.pid ? s->image_init.pid : getpid());
-        switchboard_serve(&s->board, fds + 4);
+        if (serves) switchboard_serve(&s->board, fds + 4);
+        if (s->board.abandoned) task_signal(s, SIGKILL);
     }
 }
 
@@ -626,7 +668,7 @@ int shim_main(int argc, char **argv) {
     child_wait(&s);
     rest_end(&s);
     if (s.image_init.pid) output_pipes_drain(s.image_init.pipes);
-    switchboard_drain(&s.board, 0);
+    switchboard_drain(&s.board, spec.attached ? CLIENT_DRAIN_MS : 0);
     output_trim_look(&s.output, UINT64_MAX); /* what it wrote last */
     end_note(&s);
     s.record.lapsed = s.lapsed && s.record.kind != EXIT_STATUS;    /* or it had exited by itself a moment before */

@@ -50,6 +50,19 @@ void switchboard_terminal(struct switchboard *b, int master) {
     b->attachable = b->terminal = true;
 }
 
+bool switchboard_pipes(struct switchboard *b, int ret[3]) {
+    int *const ours[] = {&b->input, &b->outputs[0], &b->outputs[1]};
+    for (int i = 0; i < 3; i++) {
+        int ends[2];
+        if (pipe2(ends, O_CLOEXEC) != 0) return false;
+        ret[i] = ends[i != STDIN_FILENO];
+        *ours[i] = ends[i == STDIN_FILENO];
+        (void)fcntl(*ours[i], F_SETFL, O_NONBLOCK);
+    }
+    b->attachable = true;
+    return true;
+}
+
 void switchboard_line_add(struct switchboard *b, int fd, uint8_t type) {
     if (fd >= 0) b->lines[b->line_n++] = (struct switchboard_line){.fd = fd, .request = type};
 }
@@ -146,6 +159,7 @@ static void input_take(struct switchboard *b, struct switchboard_line *line) {
     } else if (n <= 0 || *typed != FRAME_STDIN) {
         line_end(b, line);
     } else if (n == 1 && !b->terminal) {
+        (void)shutdown(b->input, SHUT_WR); /* It may be a socket, which stays open for the output. */
         fd_close(&b->input);
     } else if (b->input >= 0) {
         if (n == 1) typed[n++] = CEOF;
@@ -189,7 +203,8 @@ static void request_take(struct switchboard *b, struct switchboard_line *line) {
         switchboard_answer(line->fd, 200, "");
     } else if ((type == FRAME_WAIT || type == FRAME_INPUT || type == FRAME_OUTPUT) &&
                lasting_admit(b, line->fd, type)) {
-        line->request = type;
+        line->request = type == FRAME_OUTPUT && b->unclaimed ? FRAME_SESSION : type;
+        b->unclaimed &= type != FRAME_OUTPUT;
         if (type == FRAME_OUTPUT && b->unseen_len && frame_send(line->fd, FRAME_STDOUT, unseen, b->unseen_len))
             b->unseen_len = 0;
         return;

@@ -46,6 +46,7 @@ struct switchboard { /* A descriptor of -1 means none. A process has at most one
     int input, outputs[2];     /* the other ends of the command's stdin, stdout and stderr; they do not block */
     struct output_log logs[2]; /* to which the output is appended */
     bool attachable, terminal;
+    bool unclaimed; /* the next FRAME_OUTPUT counts as FRAME_SESSION */
     bool abandoned; /* the connection of FRAME_SESSION has ended */
     pid_t command;  /* gets the signals of FRAME_KILL; 0: nobody */
     /* Serves FRAME_LAUNCH and FRAME_SESSION, and may be NULL. The connection is closed in this process afterwards. */
@@ -63,6 +64,8 @@ void switchboard_init(struct switchboard *b);
 int switchboard_listen(const char *path, int type);
 /* Takes over the master side of the command's terminal. */
 void switchboard_terminal(struct switchboard *b, int master);
+/* Makes the command's stdin, stdout and stderr, and returns its ends of them. Returns false with errno. */
+bool switchboard_pipes(struct switchboard *b, int ret[3]);
 /* Takes over a connection whose request was answered. There must be room for it. */
 void switchboard_line_add(struct switchboard *b, int fd, uint8_t type);
 void switchboard_answer(int fd, uint16_t status, const char *text);

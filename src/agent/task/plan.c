@@ -364,6 +364,7 @@ int plan_make(const Mesos__V1__TaskInfo *task, const struct launch_key *key, con
         ret->groups[ret->group_n++] = host->groups[i];
     container_plan(task->command, &request, host, arena, ret);
     terminal_plan(task->container, ret);
+    ret->attached = task_is_attached(task);
     rc = own_limits_plan(task, request.pids, host, ret, refusal);
     reservation_plan(task, resources, host, ret);
     return rc;

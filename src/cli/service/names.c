@@ -191,7 +191,7 @@ static int meant_command_name(struct service_client *c, const ServiceRow *s, con
         (void)buf_printf(&rest, words[i][strcspn(words[i], " \t$;&|<>*\"")] ? " '%s'" : " %s", words[i]);
     bool fits = rest.len && !rest.failed;
     (void)err_set(&c->err, ERR_INVALID,
-                  "%.60s is a service: conclave task exec %s.1 --%.*s runs that in its container. For a program of "
+                  "%.60s is a service: conclave stack run %s%.*s runs that in a new container of it. For a program of "
                   "that name, put -- before it",
                   first, s->name, fits ? (int)rest.len : 8, fits ? (const char *)rest.data : " COMMAND");
     buf_done(&rest);

@@ -265,7 +265,7 @@ static int orphans_treat(struct up *u) {
     int rc = services_of_source(&u->client, p->source, &all);
     for (size_t i = 0; rc == 0 && i < all->n_services && count < COMPOSE_FILE_SERVICES; i++) {
         const ServiceRow *s = all->services[i];
-        if (!s->stack || stack_has_key(&p->stack, s->stack_service)) continue;
+        if (!s->stack || s->one_off_of || stack_has_key(&p->stack, s->stack_service)) continue;
         if (u->remove_orphans && stack_roles_sure(&u->client, p->source))
             return err_wrap(&u->client.err, "nothing was changed");
         if (u->remove_orphans)

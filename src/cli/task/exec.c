@@ -1,29 +1,31 @@
 /* SPDX-License-Identifier: Apache-2.0
  * conclave task exec runs a command inside a task, and task attach joins the task's own terminal. */
+#include "cli/task/exec.h"
+
 #include <string.h>
 #include <unistd.h>
 
 #include "cli/task/commands.h"
-#include "cli/task/exec_session.h"
 #include "cli/service/names.h"
 #include "conclave/admin.pb-c.h"
 
 #define LEADER_MS 3000
 
 /* The session goes through the leader, unless the user has named a single master. */
-static int enter(const struct options *o, const Conclave__Admin__Task *task, struct exec_wish wish, struct err *err) {
+int exec_enter(const struct options *o, const char *task, const char *framework, struct exec_wish wish,
+               int (*session)(const struct exec_wish *wish, struct err *err), struct err *err) {
     char leader[HOST_PORT_MAX];
     struct buf path;
     if (o->master_count > 1 && client_leader(o, LEADER_MS, leader, err)) return err->code;
     buf_init(&path, 4096);
     (void)buf_append_str(&path, "/conclave/v1/exec?task=");
-    url_component(task->id, &path);
+    url_component(task, &path);
     (void)buf_append_str(&path, "&framework=");
-    url_component(task->framework, &path);
+    url_component(framework, &path);
     (void)buf_append_byte(&path, '\0');
     wish.master = o->master_count > 1 ? leader : o->masters[0];
     wish.path = (const char *)path.data;
-    int rc = path.failed ? err_set(err, ERR_INVALID, "the id is too long") : exec_session_run(&wish, err);
+    int rc = path.failed ? err_set(err, ERR_INVALID, "the id is too long") : session(&wish, err);
     buf_done(&path);
     return rc;
 }
@@ -35,7 +37,8 @@ static int find_and_enter(const struct options *o, struct task_name *name, const
     ProtobufCMessage *task = NULL;
     arena_init(&arena, CLIENT_ANSWER_MAX);
     int rc = task_name_lookup(o, name, framework, &arena, &task, &err);
-    if (rc == 0) rc = enter(o, (const Conclave__Admin__Task *)task, wish, &err);
+    const Conclave__Admin__Task *row = (const Conclave__Admin__Task *)task;
+    if (rc == 0) rc = exec_enter(o, row->id, row->framework, wish, exec_session_run, &err);
     arena_done(&arena);
     return rc < 0 ? fail(&err) : rc;
 }

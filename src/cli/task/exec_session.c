@@ -32,6 +32,7 @@ enum { OUTPUT, INPUT, CONTROL, CALLS };
 struct session {
     const struct exec_wish *wish;
     struct exec_route route;
+    char id[33]; /* of the nested container, or "" */
     struct exec_call calls[CALLS];
     struct recordio_decoder decoder;
     int signal_fd;
@@ -42,6 +43,11 @@ struct session {
     bool detaching;
     int left_by; /* the signal for which the session is given up; 0: none */
 };
+
+/* Whether the session only visits a task's own terminal, and the task lives on without it. */
+static bool is_visit(const struct exec_wish *wish) {
+    return !wish->argv && !wish->port && !wish->owns_task;
+}
 
 static void size_write(struct message_writer *w) {
     struct winsize size;
@@ -81,6 +87,15 @@ static void launch_write(struct message_writer *w, const struct exec_wish *wish)
     size_write(w);
 }
 
+static void connection_write(struct message_writer *w, uint16_t port) {
+    field_open(w, "container");
+    field_enum(w, "type", "MESOS");
+    field_open(w, "network_infos");
+    field_open(w, "port_mappings");
+    field_number(w, "host_port", 0);
+    field_number(w, "container_port", port);
+}
+
 /* ---- output ---- */
 
 static bool bytes_print(int fd, const uint8_t *data, size_t len) {
@@ -117,7 +132,7 @@ static bool on_output(void *ctx, const uint8_t *data, size_t len) {
     struct recordio_record record;
     int rc;
     if (!s->begun && s->wish->terminal && !s->wish->no_stdin) {
-        if (!s->wish->argv && isatty(STDIN_FILENO)) fprintf(stderr, "conclave: note: Ctrl-P Ctrl-Q detaches\n");
+        if (is_visit(s->wish) && isatty(STDIN_FILENO)) fprintf(stderr, "conclave: note: Ctrl-P Ctrl-Q detaches\n");
         console_raw();
     }
     s->begun = true;
@@ -151,9 +166,9 @@ static void stdin_pass(struct session *s) {
     uint8_t bytes[1 + INPUT_BYTES] = {CTRL_P};
     ssize_t n = s->wish->no_stdin ? 0 : read(STDIN_FILENO, bytes + s->escaped, INPUT_BYTES);
     if (n < 0 && errno == EAGAIN) return;
-    size_t len = n <= 0 ? 0 : s->wish->argv ? (size_t)n : escape_take(s, bytes, (size_t)n + s->escaped);
+    size_t len = n <= 0 ? 0 : !is_visit(s->wish) ? (size_t)n : escape_take(s, bytes, (size_t)n + s->escaped);
     s->input_ended = n <= 0;
-    if (!len && !s->wish->argv) return;
+    if (!len && is_visit(s->wish)) return;
     field_bytes(input_begin(s, "DATA", "data", "STDIN"), "data", bytes, len);
     exec_call_send(&s->calls[INPUT]);
 }
@@ -178,7 +193,7 @@ static void signals_pass(struct session *s) {
     for (uint8_t sig; read(s->signal_fd, &sig, 1) == 1;) {
         if (sig == SIGWINCH) {
             s->resized = s->wish->terminal && !s->wish->no_stdin;
-        } else if (s->wish->terminal || !s->begun) {
+        } else if (s->wish->terminal || s->wish->port || !s->begun) {
             s->left_by = sig;
         } else {
             field_number(exec_call_begin(&s->calls[CONTROL], "KILL_CONTAINER"), "signal", sig);
@@ -228,19 +243,20 @@ static int ask(struct session *s, const char *type, struct err *err) {
     return call->status == 200 ? 0 : exec_call_error(call, err);
 }
 
-static int status_read(const struct buf *answer, struct arena *arena, struct err *err) {
+static int status_read(const struct session *s, struct arena *arena, struct err *err) {
+    const struct buf *answer = &s->calls[CONTROL].answer;
     ProtobufCMessage *message;
     int rc = answer->len
                  ? json_parse(&mesos__v1__agent__response__descriptor, answer->data, answer->len, arena, &message, err)
                  : ERR_PARSE;
     Mesos__V1__Agent__Response__WaitContainer *end =
         rc ? NULL : ((Mesos__V1__Agent__Response *)message)->wait_container;
+    if (end && end->message) text_plain(end->message);
+    if (end && end->message && !end->has_exit_status && s->wish->owns_task)
+        return err_set(err, ERR_INVALID, "%s", end->message);
     if (!end || !end->has_exit_status)
         return err_set(err, ERR_IO, "the command has ended, but its exit status is not known");
-    if (end->message) {
-        text_plain(end->message);
-        fprintf(stderr, "conclave: note: %s\n", end->message);
-    }
+    if (end->message) fprintf(stderr, "conclave: note: %s\n", end->message);
     return WIFEXITED(end->exit_status) ? WEXITSTATUS(end->exit_status) : 128 + WTERMSIG(end->exit_status);
 }
 
@@ -249,36 +265,59 @@ static int status_fetch(struct session *s, struct err *err) {
     s->input_ended = true;
     if (ask(s, "WAIT_CONTAINER", err)) return err->code;
     arena_init(&arena, RECORD_BYTES_MAX);
-    int rc = status_read(&s->calls[CONTROL].answer, &arena, err);
+    int rc = status_read(s, &arena, err);
     arena_done(&arena);
     if (s->wish->argv) (void)ask(s, "REMOVE_CONTAINER", &(struct err){0});
     return rc;
 }
 
-int exec_session_run(const struct exec_wish *wish, struct err *err) {
-    char id[33] = "";
+static void session_init(struct session *s, const struct exec_wish *wish, bool nested) {
     uint8_t random[16];
-    struct session s = {.wish = wish, .signal_fd = console_signals_catch(), .heard_ms = clock_mono_ms()};
+    *s = (struct session){.wish = wish, .signal_fd = -1, .heard_ms = clock_mono_ms()};
     random_bytes(random, sizeof random);
-    if (wish->argv) hex16_text(random, id);
-    s.route = (struct exec_route){curl_multi_init(), curl_slist_append(NULL, "Content-Type: application/x-protobuf"),
-                                  wish->master, wish->path, id};
-    CHECK(s.route.multi && s.route.headers);
-    s.resized = !wish->argv && !wish->no_stdin && console_size(&(struct winsize){0});
+    if (nested) hex16_text(random, s->id);
+    s->route = (struct exec_route){curl_multi_init(), curl_slist_append(NULL, "Content-Type: application/x-protobuf"),
+                                   wish->master, wish->path, s->id};
+    CHECK(s->route.multi && s->route.headers);
     for (int i = 0; i < CALLS; i++)
-        s.calls[i] = (struct exec_call){.route = &s.route, .stream = i == OUTPUT ? on_output : NULL, .ctx = &s};
-    recordio_decoder_init(&s.decoder, RECORD_BYTES_MAX);
+        s->calls[i] = (struct exec_call){.route = &s->route, .stream = i == OUTPUT ? on_output : NULL, .ctx = s};
+    recordio_decoder_init(&s->decoder, RECORD_BYTES_MAX);
+}
+
+static void session_done(struct session *s) {
+    for (int i = 0; i < CALLS; i++)
+        exec_call_done(&s->calls[i]);
+    recordio_decoder_done(&s->decoder);
+    curl_multi_cleanup(s->route.multi);
+    curl_slist_free_all(s->route.headers);
+}
+
+int exec_session_run(const struct exec_wish *wish, struct err *err) {
+    struct session s;
+    bool nested = wish->argv || wish->port;
+    session_init(&s, wish, nested);
+    s.signal_fd = console_signals_catch();
+    s.resized = !nested && wish->terminal && !wish->no_stdin && console_size(&(struct winsize){0});
     struct message_writer *w =
-        exec_call_begin(&s.calls[OUTPUT], wish->argv ? "LAUNCH_NESTED_CONTAINER_SESSION" : "ATTACH_CONTAINER_OUTPUT");
+        exec_call_begin(&s.calls[OUTPUT], nested ? "LAUNCH_NESTED_CONTAINER_SESSION" : "ATTACH_CONTAINER_OUTPUT");
     if (wish->argv) launch_write(w, wish);
+    if (wish->port) connection_write(w, wish->port);
     exec_call_send(&s.calls[OUTPUT]);
     int rc = converse(&s, err);
     console_restore();
-    if (rc == 0 && !s.detaching) rc = s.left_by ? 128 + s.left_by : status_fetch(&s, err);
-    for (int i = 0; i < CALLS; i++)
-        exec_call_done(&s.calls[i]);
-    recordio_decoder_done(&s.decoder);
-    curl_multi_cleanup(s.route.multi);
-    curl_slist_free_all(s.route.headers);
+    if (rc && wish->port && s.calls[OUTPUT].status == 400) /* It misses the command. */
+        rc = err_set(err, rc, "the agent of that task is too old to forward a port: upgrade it");
+    if (rc == 0 && !s.detaching && !wish->port) rc = s.left_by ? 128 + s.left_by : status_fetch(&s, err);
+    session_done(&s);
+    return rc;
+}
+
+/* Master and agent check the rights before they find that the container is unknown. */
+int exec_session_probe(const struct exec_wish *wish, struct err *err) {
+    struct session s;
+    session_init(&s, wish, true);
+    int rc = ask(&s, "WAIT_CONTAINER", err);
+    if (s.calls[CONTROL].status == 404) rc = 0;
+    session_done(&s);
     return rc;
 }

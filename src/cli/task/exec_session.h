@@ -12,9 +12,13 @@ struct exec_wish {
     char **argv;                 /* the command to start, ended by NULL; NULL: attach to the task's own terminal */
     const struct flag_list *env; /* NAME=VALUE each */
     bool terminal, no_stdin;
+    bool owns_task; /* without `argv`: the task is attached (LABEL_ATTACHED), and counts as the command */
+    uint16_t port;  /* instead of a command: stdin and stdout are a connection to this port of the task */
 };
 
 /* Returns the command's exit status as a shell would, 0 after detaching, or an error. */
 int exec_session_run(const struct exec_wish *wish, struct err *err);
+/* Returns 0 if the caller may enter the task. It starts nothing. */
+int exec_session_probe(const struct exec_wish *wish, struct err *err);
 
 #endif

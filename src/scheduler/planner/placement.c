@@ -97,6 +97,7 @@ static const char *ability_missing(const Conclave__Services__Spec *spec, bool pi
     const char *signal = spec->stop_signal, *scope = spec->stop_scope;
     if (spec->n_storage && !(agent->capabilities & CAPABILITY_MOUNTS_STORAGE)) return "mount shared storage";
     if (spec->exclusive && !(agent->capabilities & CAPABILITY_HOLDS_LEASES)) return "run an exclusive copy";
+    if (spec->one_off && !(agent->capabilities & CAPABILITY_AWAITS_CLIENTS)) return "run a one-off command";
     if (!(agent->capabilities & (CAPABILITY_REPLICATES | CAPABILITY_SHARES_KERNEL)) && asks_for_replication(spec))
         return "replicate a volume";
     if (image_is_pushed(spec->image) && !(agent->capabilities & CAPABILITY_KEEPS_IMAGES)) return "run a pushed image";

@@ -12,6 +12,7 @@
 #include "base/number.h"
 #include "services/spec/spec_app.h"
 #include "services/spec/spec_networks.h"
+#include "services/spec/spec_one_off.h"
 #include "services/spec/spec_order.h"
 #include "services/spec/spec_paths.h"
 #include "services/spec/spec_replicas.h"
@@ -531,6 +532,7 @@ int spec_read(const Conclave__Services__Spec *spec, struct policy *ret, struct e
     volume_names_read(&r, spec, "x-caches", spec->caches, spec->n_caches);
     stack_keys_check(&r, spec);
     if (r.rc == 0) r.rc = spec_order_check(spec, err);
+    if (r.rc == 0) r.rc = spec_one_off_check(spec, err);
     if (r.rc == 0) r.rc = spec_paths_check(spec, err);
     if (r.rc == 0) r.rc = spec_storage_check(spec, err);
     if (r.rc == 0) mounts_read(spec, &policy);

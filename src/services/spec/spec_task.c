@@ -246,6 +246,7 @@ static Mesos__V1__Labels *labels_of(struct arena *arena, const struct task_recip
         label_add(arena, ret, LABEL_EARLY_INTERVAL, number_text(arena, START_CHECK_MS));
     also_labels_add(arena, ret, spec, ports);
     if (spec->confined) label_add(arena, ret, LABEL_CONFINED, (char *)"true");
+    if (spec->one_off) label_add(arena, ret, LABEL_ATTACHED, (char *)"true");
     if (spec->stack) stack_labels_add(arena, ret, recipe);
     return ret->n_labels ? ret : NULL;
 }
@@ -397,10 +398,21 @@ static Mesos__V1__ContainerInfo__DockerInfo *docker_of(struct arena *arena, cons
     return ret;
 }
 
+static Mesos__V1__TTYInfo *terminal_of(struct arena *arena, const Conclave__Services__OneOff *one_off) {
+    if (!one_off || !one_off->has_rows) return NULL;
+    Mesos__V1__TTYInfo *ret = MESOS(ttyinfo);
+    ret->window_size = MESOS(ttyinfo__window_size);
+    ret->window_size->rows = one_off->rows;
+    ret->window_size->columns = one_off->columns;
+    return ret;
+}
+
 static Mesos__V1__ContainerInfo *container_of(struct arena *arena, const Conclave__Services__Spec *spec,
                                               const struct copy_ports *ports) {
-    if (!spec->image && !spec->n_volumes && !spec_secret(spec, 0) && !spec_network(spec)) return NULL;
+    Mesos__V1__TTYInfo *terminal = terminal_of(arena, spec->one_off);
+    if (!spec->image && !spec->n_volumes && !spec_secret(spec, 0) && !spec_network(spec) && !terminal) return NULL;
     Mesos__V1__ContainerInfo *ret = MESOS(container_info);
+    ret->tty_info = terminal;
     ret->type = spec->image ? MESOS__V1__CONTAINER_INFO__TYPE__DOCKER : MESOS__V1__CONTAINER_INFO__TYPE__MESOS;
     if (spec->image) ret->docker = docker_of(arena, spec);
     ret->n_network_infos = spec_network(spec) != NULL;

@@ -12,6 +12,7 @@
 #include "scheduler/api/confinement.h"
 #include "scheduler/api/services/host_ports.h"
 #include "scheduler/api/services/label_rights.h"
+#include "scheduler/api/services/one_off.h"
 #include "scheduler/api/services/port_claims.h"
 #include "scheduler/api/services/put_links.h"
 #include "scheduler/api/services/storage_rights.h"
@@ -202,6 +203,20 @@ static void exclusive_note(const Conclave__Services__Spec *spec, struct volume_n
                                   : ", and an update stops the old copy first");
 }
 
+static void submit(const struct call *call, struct change *c, const struct command *command) {
+    Conclave__Log__ServicePut *put = command->message->service_put;
+    if (c->dry_run) {
+        if (!put || puts_would_pass(call, &put, 1, NULL)) changed_reply(c, false);
+        return;
+    }
+    struct change *kept = malloc(sizeof *kept);
+    if (kept) *kept = *c;
+    int rc = kept ? leader_propose(call->lead, call->principal, command, on_applied, kept) : ERR_NOMEM;
+    if (rc == 0) return;
+    free(kept);
+    call_reply_not_proposed(call, rc);
+}
+
 static void propose(const struct call *call, struct change *c, const struct command *command) {
     Conclave__Log__ServicePut *put = command->message->service_put;
     struct err err;
@@ -227,16 +242,7 @@ static void propose(const struct call *call, struct change *c, const struct comm
     if (put) confinement_note(call->lead->state, put, &c->notes);
     if (put) label_notes_add(call->lead->state, put, &c->notes);
     if (put) constraints_note(call->lead->state, put->spec, &c->notes);
-    if (c->dry_run) {
-        if (!put || puts_would_pass(call, &put, 1, NULL)) changed_reply(c, false);
-        return;
-    }
-    struct change *kept = malloc(sizeof *kept);
-    if (kept) *kept = *c;
-    int rc = kept ? leader_propose(call->lead, call->principal, command, on_applied, kept) : ERR_NOMEM;
-    if (rc == 0) return;
-    free(kept);
-    call_reply_not_proposed(call, rc);
+    submit(call, c, command);
 }
 
 static int defaults_settle(const struct state *state, const char *name, Conclave__Services__Spec *spec,
@@ -279,6 +285,20 @@ static void put(const struct call *call, struct change *c) {
                         .role = *role ? role : (char *)s.role));
     }
     arena_done(&arena);
+}
+
+/* The notes of a put are about a service that stays, so a one-off job has its own. */
+static void one_off_serve(const struct call *call, struct change *c) {
+    Conclave__Log__ServicePut job;
+    const struct command *command = COMMAND_OF(service_put, &job);
+    struct err err = {0};
+    if (one_off_put_make(call, c->name, &job, &c->notes, &err) || rights_check(call, job.name, command, &err)) {
+        call_reply_text(call, err.code == ERR_EXISTS ? 409 : err_http_status(err.code), err.text);
+        return;
+    }
+    (void)snprintf(c->name, sizeof c->name, "%s", job.name);
+    root_right_note(call, c->name, command->message);
+    submit(call, c, command);
 }
 
 static int body_read(const struct call *call, const char *verb, Conclave__Catalog__Change *ret, struct err *err) {
@@ -370,6 +390,8 @@ void service_change_serve(struct call *call, const char *name, const char *verb)
                         "dry_run=1 and if_revision=N");
     else if (!*verb && !strcmp(method, "PUT"))
         put(call, &c);
+    else if (!strcmp(verb, "one-off") && !strcmp(method, "POST"))
+        one_off_serve(call, &c);
     else if (!strcmp(method, *verb ? "POST" : "DELETE"))
         verb_serve(call, &c, verb);
     else

@@ -107,6 +107,8 @@ static void version_add(struct apply *a, struct service *service, struct version
     version->pins = can_pin(a->state, version->parsed);
     if (version->pins && !pull && before && text_equal(before->parsed->image, version->parsed->image))
         text_set(&version->digest, before->digest);
+    if (version->pins && version->parsed->one_off && version->parsed->one_off->digest)
+        text_set(&version->digest, version->parsed->one_off->digest);
     version_paths_inherit(version, before);
     version_join(a->state, version);
     version_want(a, service, version, SERVICE_UPDATING);

@@ -85,6 +85,7 @@ static void stack_write(struct json_writer *w, const struct state *state, const 
     const struct policy *policy = &version->policy;
     member_string(w, "stack", version->parsed->stack);
     member_string(w, "stack_service", version->parsed->stack_service);
+    if (version->parsed->one_off) member_string(w, "one_off_of", version->parsed->one_off->service);
     if (version->parsed->global) member_bool(w, "global", true);
     member_array(w, "volumes");
     for (uint32_t i = 0; i < policy->mount_count; i++)

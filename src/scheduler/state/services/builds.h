@@ -19,6 +19,7 @@
 #define CAPABILITY_ANY_STOP_SIGNAL 16
 #define CAPABILITY_CONFINES        1024
 #define CAPABILITY_RUNS_STACKS     64
+#define CAPABILITY_AWAITS_CLIENTS  8388608
 
 static inline bool state_pins_images(const struct state *state) {
     return state_config(state)->level >= 2;

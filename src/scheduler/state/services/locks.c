@@ -47,7 +47,10 @@ bool task_may_renew(const struct state *state, const struct task *task) {
 
 void slot_lock_name(const struct state *state, const struct slot *slot, char ret[LOCK_NAME_BYTES]) {
     const struct service *service = state_service(state, slot->service);
-    (void)snprintf(ret, LOCK_NAME_BYTES, "%s.%" PRIu64, service->name, service->job ? 1 : slot->index);
+    const Conclave__Services__Spec *spec = state_version(state, slot->version)->parsed;
+    const Conclave__Services__OneOff *one_off = spec->exclusive ? spec->one_off : NULL;
+    (void)snprintf(ret, LOCK_NAME_BYTES, "%s.%" PRIu64, one_off ? one_off->service : service->name,
+                   service->job ? 1 : slot->index);
 }
 
 const struct lock *slot_lock(const struct state *state, const struct slot *slot) {

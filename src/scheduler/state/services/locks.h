@@ -9,7 +9,8 @@
  *
  * Nothing else frees a lock. It outlives the records of its task, its slot, its service and its agent.
  *
- * The lock of a slot is named SERVICE.INDEX, and all runs of a job share SERVICE.1. */
+ * The lock of a slot is named SERVICE.INDEX, and all runs of a job share SERVICE.1. An exclusive one-off job takes
+ * that of its service. */
 #ifndef CONCLAVE_SCHEDULER_STATE_SERVICES_LOCKS_H
 #define CONCLAVE_SCHEDULER_STATE_SERVICES_LOCKS_H
 

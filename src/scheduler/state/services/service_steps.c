@@ -442,6 +442,13 @@ const char *slot_growth_refusal(const struct state *state) {
     return slots_growth_refusal(state, 1);
 }
 
+/* Returns how long after its last progress a job that runs once is removed, or UINT64_MAX. */
+static uint64_t job_kept_ms(const struct state *state, const struct service *job) {
+    const struct slot *run = service_slot_last(job);
+    if (!state_version(state, job->version)->parsed->one_off) return JOB_ONCE_KEPT_MS;
+    return job->open == 0 ? ONE_OFF_KEPT_MS : run && !run->task ? ONE_OFF_WAIT_MS : UINT64_MAX;
+}
+
 enum step service_step(const struct state *state, const struct service *service, uint64_t cluster_ms) {
     if (service_spare_slot(state, service)) return STEP_shrink;
     if (service->removed) return service->slot_count == 0 ? STEP_forget : STEP_none;
@@ -449,7 +456,8 @@ enum step service_step(const struct state *state, const struct service *service,
     if (version_held(wanted) && !service->stopped && order_wait(state, wanted).state == ORDER_MET) return STEP_clear;
     if (service->job) {
         bool once = !wanted->parsed->schedule->cron && !spec_is_awaited(wanted->parsed) && !spec_is_off(wanted->parsed);
-        bool over = once && service->open == 0 && cluster_ms >= time_add(service->progress_ms, JOB_ONCE_KEPT_MS);
+        bool idle = service->open == 0 || wanted->parsed->one_off;
+        bool over = once && idle && cluster_ms >= time_add(service->progress_ms, job_kept_ms(state, service));
         return over ? STEP_expire : STEP_none;
     }
     bool grows = !service->stopped && service->slot_count < service->count && !slot_growth_refusal(state);
@@ -501,6 +509,6 @@ uint64_t slot_next_ms(const struct state *state, const struct slot *slot, uint64
 uint64_t service_next_ms(const struct state *state, const struct service *service, uint64_t cluster_ms) {
     uint64_t next = sooner(UINT64_MAX, service->calm_ms, cluster_ms);
     if (!service->job && !service->progress_ms) return next;
-    uint64_t pause_ms = service->job ? JOB_ONCE_KEPT_MS : service_rollout(state, service)->delay_ms;
+    uint64_t pause_ms = service->job ? job_kept_ms(state, service) : service_rollout(state, service)->delay_ms;
     return sooner(next, time_add(service->progress_ms, pause_ms), cluster_ms);
 }

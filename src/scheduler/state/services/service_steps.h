@@ -19,6 +19,8 @@
 #include "scheduler/state/services/services.h"
 
 #define SERVICE_STEP_SLOTS 200      /* the most slots that one command changes, makes or drops */
+#define ONE_OFF_KEPT_MS    10000    /* a one-off job is removed this long after its end, unless its client does that */
+#define ONE_OFF_WAIT_MS    300000   /* and after this long if it has found no machine */
 #define JOB_ONCE_KEPT_MS   86400000 /* a job without a cron entry is removed this long after its end */
 
 /* X(name): the log has these names, so that `conclave log show` explains itself. */

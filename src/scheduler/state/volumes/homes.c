@@ -7,11 +7,13 @@
 
 #include "scheduler/state/constraints.h"
 #include "scheduler/state/drain.h"
+#include "scheduler/state/networks.h"
 #include "scheduler/state/services/service_steps.h"
 #include "scheduler/state/volumes/host_paths.h"
 #include "scheduler/state/volumes/replicas.h"
 #include "scheduler/state/volumes/ties.h"
 #include "scheduler/state/volumes/written_files.h"
+#include "services/spec/spec_one_off.h"
 
 /* ---- where ---- */
 
@@ -268,6 +270,24 @@ bool slot_writes_alone(const struct state *state, const struct slot *slot) {
            !service_rollout(state, state_service(state, slot->service))->overlaps;
 }
 
+static bool write_one_volume(const struct policy *a, const struct policy *b) {
+    for (uint32_t i = 0; i < a->mount_count; i++) {
+        const struct spec_mount *other = a->mounts[i].writes ? policy_mount(b, a->mounts[i].name) : NULL;
+        if (other && other->writes) return true;
+    }
+    return false;
+}
+
+/* A one-off job writes alone, unless it was told otherwise. That holds whichever of the two comes first. */
+static bool is_rival(const struct state *state, const struct version *own, const struct task *task) {
+    const Conclave__Services__OneOff *mine = own->parsed->one_off;
+    const struct version *other = mine || strstr(task->id, ONE_OFF_INFIX) ? copy_version(state, task) : NULL;
+    const Conclave__Services__OneOff *theirs = other ? other->parsed->one_off : NULL;
+    if (!other || (!mine && !theirs) || (mine && mine->shares_volumes) || (theirs && theirs->shares_volumes))
+        return false;
+    return !strcmp(role_of(state, own), role_of(state, other)) && write_one_volume(&own->policy, &other->policy);
+}
+
 /* A lost task may have left its slot, or outlived its service. Its id still tells whose it was. */
 const struct task *slot_earlier_writer(const struct state *state, const struct slot *slot, const struct agent *agent) {
     const struct service *service = state_service(state, slot->service);
@@ -277,7 +297,9 @@ const struct task *slot_earlier_writer(const struct state *state, const struct s
         (size_t)(service->job ? snprintf(prefix, sizeof prefix, "%s.", service->name)
                               : snprintf(prefix, sizeof prefix, "%s.%" PRIu64 ".", service->name, slot->index));
     for (const struct task *task = agent_task_first(agent); task; task = agent_task_after(agent, task)) {
-        if (strncmp(task->id, prefix, len) != 0 || task_state_terminal(task->latest_state)) continue;
+        if (task_state_terminal(task->latest_state)) continue;
+        if (is_rival(state, state_version(state, slot->version), task)) return task;
+        if (strncmp(task->id, prefix, len) != 0) continue;
         if (task->framework != service->framework && !task_lost_by_master(task)) continue;
         if (task->number != slot->old_task || slot_writes_alone(state, slot)) return task;
     }

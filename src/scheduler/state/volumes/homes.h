@@ -70,7 +70,8 @@ const struct volume *volume_arriving_at(const struct state *state, const char *r
                                         const struct agent *agent);
 /* Says why the volumes of the version keep its copies from this agent, wherever their home is. */
 struct obstacle volumes_obstacle(const struct state *state, const struct version *version, const struct agent *agent);
-/* Returns an earlier task of the slot that may still write on the agent, also one that counts as lost; or NULL. */
+/* Returns an earlier task of the slot that may still write on the agent, also one that counts as lost; or NULL.
+ * Between a one-off job and any other writer of its volumes, it returns the other one's task. */
 const struct task *slot_earlier_writer(const struct state *state, const struct slot *slot, const struct agent *agent);
 /* Whether the slot's next copy may start on the agent, by all of the above. */
 bool slot_may_start_at(const struct state *state, const struct slot *slot, const struct agent *agent);

@@ -256,20 +256,25 @@ void claims_transfer(struct state *state, const struct volume *from, const struc
         claim_turn(state, claim, to->number, claim->slot);
 }
 
+static void claim_drop(struct state *state, uint64_t number) {
+    struct claim *claim = tally_forget(state, RECORD_CLAIM, number);
+    claim_leave(state, claim);
+    claim_done(claim);
+    slab_drop(&state->claims, number);
+}
+
 void claims_drop(struct state *state, const struct volume *volume) {
-    while (volume->claim_count > 0) {
-        uint64_t number = volume_claim_after(volume, NULL)->number;
-        struct claim *claim = tally_forget(state, RECORD_CLAIM, number);
-        claim_leave(state, claim);
-        claim_done(claim);
-        slab_drop(&state->claims, number);
-    }
+    while (volume->claim_count > 0)
+        claim_drop(state, volume_claim_after(volume, NULL)->number);
 }
 
 void claims_release(struct state *state, struct slot *slot) {
     while (!queue_empty(&slot->claims)) {
         const struct claim *claim = QUEUE_ENTRY(slot->claims.next, struct claim, of_slot);
-        claim_turn(state, claim, claim->volume, 0);
+        if (state_version(state, slot->version)->parsed->one_off && !claim->tally.touched)
+            claim_drop(state, claim->number);
+        else
+            claim_turn(state, claim, claim->volume, 0);
     }
 }
 

@@ -36,7 +36,7 @@ void claim_set(struct state *state, const struct volume *volume, const struct se
 void claims_transfer(struct state *state, const struct volume *from, const struct volume *to);
 /* Drops the volume's claims, which this command has not changed. */
 void claims_drop(struct state *state, const struct volume *volume);
-/* The slot goes, and its claims become dormant. */
+/* The slot goes, and its claims become dormant. Those of a one-off job go too, because its name never returns. */
 void claims_release(struct state *state, struct slot *slot);
 
 /* Lets a drain try again to move the agent's volumes. */

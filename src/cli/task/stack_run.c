@@ -1,0 +1,201 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave stack run has the leader make a one-off job of a service, attaches to its task, and removes the job.
+ *
+ * The task starts its command only when this process has attached, and ends with the session. The leader removes a job
+ * that has ended. So nothing stays if this process is killed. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/exit_status.h"
+#include "base/rng.h"
+#include "cli/service/client.h"
+#include "cli/task/commands.h"
+#include "cli/task/console.h"
+#include "cli/task/exec.h"
+#include "cli/term/interrupt.h"
+#include "cli/term/plain.h"
+#include "services/spec/spec_one_off.h"
+#include "wire/json.h"
+
+#define POLL_MS         100
+#define EXPLAIN_MS      2000 /* without a start, until it says why */
+#define REMOVAL_MS      15000
+#define EXIT_CANNOT_RUN 127
+
+struct stack_run {
+    struct service_client c;
+    Conclave__Catalog__OneOff asked;
+    struct exec_wish wish;
+    char job[SERVICE_NAME_MAX + 1];
+    char said[512];
+};
+
+static int job_make(struct stack_run *r, const char *service) {
+    char path[sizeof SERVICES_PATH "//one-off" + SERVICE_NAME_MAX];
+    ProtobufCMessage *message = NULL;
+    struct buf body;
+    bool unsure = false;
+    (void)snprintf(path, sizeof path, SERVICES_PATH "/%s/one-off", service);
+    buf_init(&body, CLIENT_ANSWER_MAX);
+    int rc = json_print(&r->asked.base, 0, &body) || buf_append_byte(&body, '\0')
+                 ? err_set(&r->c.err, ERR_INVALID, "the command or a variable is not UTF-8")
+                 : service_post(&r->c, &(struct request){.method = "POST", .path = path, .body = (char *)body.data},
+                                &conclave__catalog__changed__descriptor, &message, &unsure);
+    buf_done(&body);
+    const Conclave__Catalog__Changed *changed = (const Conclave__Catalog__Changed *)message;
+    for (size_t i = 0; rc == 0 && i < changed->n_notes; i++)
+        fprintf(stderr, "conclave: note: %s\n", changed->notes[i]);
+    if (rc == ERR_NOT_FOUND) return err_wrap(&r->c.err, "the masters may be too old for this command");
+    if (rc == 0 || unsure) one_off_name(service, r->asked.id, r->job);
+    return unsure && rc == ERR_EXISTS ? 0 : rc; /* an earlier attempt has made it */
+}
+
+static void wait_explain(struct stack_run *r, const ServiceView *view) {
+    const char *progress = view->n_copies ? view->copies[0]->progress : NULL;
+    char why[sizeof r->said];
+    (void)snprintf(why, sizeof why, "%s", progress ? progress : view->services[0]->reason);
+    text_plain(why);
+    if (!*why || !strcmp(why, r->said)) return;
+    fprintf(stderr, "conclave: still waiting: %s\n", why);
+    memcpy(r->said, why, sizeof why);
+}
+
+/* Returns ERR_BUSY while the task has not started. Otherwise the session has taken place, or never will. */
+static int job_enter(struct stack_run *r, const ServiceView *view) {
+    const ServiceRow *job = view ? view->services[0] : NULL;
+    if (!job || job->stopped)
+        return err_set(&r->c.err, ERR_CLOSED, "%s was removed, or has found no machine in five minutes", r->job);
+    const CopyRow *run = view->n_copies ? view->copies[0] : NULL;
+    if (run && run->task && run->state && !strcmp(run->state, "TASK_RUNNING"))
+        return exec_enter(&r->c.o, run->task, job->framework, r->wish, exec_session_run, &r->c.err);
+    if (strcmp(job->status, "failed") && strcmp(job->status, "finished") && strcmp(job->status, "cancelled"))
+        return ERR_BUSY;
+    text_plain(job->reason);
+    return err_set(&r->c.err, ERR_CLOSED, "the command did not start: %s", job->reason);
+}
+
+static int job_follow(struct stack_run *r) {
+    uint64_t explain_ms = clock_mono_ms() + EXPLAIN_MS;
+    int rc = ERR_BUSY;
+    while (rc == ERR_BUSY && !interrupted()) {
+        struct arena arena;
+        ServiceView *view = NULL;
+        arena_init(&arena, CLIENT_ANSWER_MAX);
+        rc = service_look(&r->c, r->job, &arena, &view);
+        if (rc == 0) rc = job_enter(r, view);
+        if (rc == ERR_BUSY && view && clock_mono_ms() >= explain_ms) wait_explain(r, view);
+        arena_done(&arena);
+        if (rc == ERR_BUSY) interrupt_sleep_ms(POLL_MS);
+    }
+    return rc == ERR_BUSY ? EXIT_INTERRUPTED : rc;
+}
+
+/* It waits until the job is gone, so that the next command does not find a writer of its volumes. */
+static void job_remove(struct stack_run *r) {
+    char path[sizeof SERVICES_PATH "/" + SERVICE_NAME_MAX];
+    ProtobufCMessage *message;
+    bool unsure;
+    (void)snprintf(path, sizeof path, SERVICES_PATH "/%s", r->job);
+    bool there = service_post(&r->c, &(struct request){.method = "DELETE", .path = path},
+                              &conclave__catalog__changed__descriptor, &message, &unsure) == 0;
+    for (uint64_t until_ms = clock_mono_ms() + REMOVAL_MS; there && clock_mono_ms() < until_ms;) {
+        ServiceView *view = NULL;
+        there = service_look(&r->c, r->job, &r->c.arena, &view) == 0 && view;
+        if (there) (void)usleep(POLL_MS * 1000);
+    }
+}
+
+static int run(struct stack_run *r, const char *service) {
+    ServiceView *view = NULL;
+    int rc = service_need(&r->c, service, &view);
+    interrupt_catch();
+    if (rc == 0) rc = job_make(r, view->services[0]->name);
+    bool made = rc == 0;
+    if (made) rc = job_follow(r);
+    if (rc < 0) (void)fail(&r->c.err);
+    if (*r->job) job_remove(r);
+    return rc >= 0 ? rc : made && rc == ERR_INVALID ? EXIT_CANNOT_RUN : EXIT_NO_STATUS;
+}
+
+static char *joined(struct arena *arena, const char *name, const char *value) {
+    size_t size = strlen(name) + strlen(value) + sizeof "=";
+    char *ret = arena_alloc(arena, size);
+    CHECK(ret);
+    (void)snprintf(ret, size, "%s=%s", name, value);
+    return ret;
+}
+
+/* A name alone passes the caller's variable on, if there is one. */
+static void variables_fill(struct stack_run *r, const struct flag_list *given) {
+    Conclave__Catalog__OneOff *a = &r->asked;
+    const char *term = getenv("TERM");
+    a->environment = arena_alloc(&r->c.arena, (given->count + 1) * sizeof *a->environment);
+    CHECK(a->environment);
+    if (r->wish.terminal) a->environment[a->n_environment++] = joined(&r->c.arena, "TERM", term ? term : "xterm");
+    for (size_t i = 0; i < given->count; i++) {
+        const char *item = given->items[i], *value = getenv(item);
+        if (strchr(item, '='))
+            a->environment[a->n_environment++] = (char *)item;
+        else if (value)
+            a->environment[a->n_environment++] = joined(&r->c.arena, item, value);
+    }
+}
+
+/* One word with blanks is a line for the shell, as for task exec. An entrypoint of the caller gets it as it is. */
+static void command_fill(Conclave__Catalog__OneOff *a, char **words, size_t count, char *shell[3]) {
+    bool is_line = count == 1 && !a->n_entrypoint && strpbrk(*words, " \t\n");
+    if (is_line) shell[2] = *words;
+    a->command = is_line ? shell : words;
+    a->n_command = is_line ? 3 : count;
+}
+
+int stack_run_main(int argc, char **argv) {
+    struct stack_run r = {.asked = CONCLAVE__CATALOG__ONE_OFF__INIT, .wish.owns_task = true};
+    Conclave__Catalog__OneOff *a = &r.asked;
+    struct flag_list env = {0};
+    const char *entrypoint = NULL, *user = NULL, *directory = NULL;
+    char id[ONE_OFF_ID_DIGITS + 1], *shell[3] = {(char[]){"sh"}, (char[]){"-c"}, NULL};
+    bool no_terminal = false, writes = false, beside = false, usual = false;
+    const struct flag table[] = {
+        OPTION_FLAGS(r.c.o),
+        STACK_FLAG(r.c, "project-name,p"),
+        STACK_ROLE_FLAG(r.c),
+        {"env,e", FLAG_LIST, &env, 0, 0, false, "NAME=VALUE", "set a variable on top of the service's"},
+        {"entrypoint", FLAG_STRING, &entrypoint, 1, 4096, false, "PROGRAM",
+         "instead of the entrypoint and the command"},
+        {"user,u", FLAG_STRING, &user, 1, 255, false, "USER", "instead of the service's user"},
+        {"workdir,w", FLAG_STRING, &directory, 1, 4095, false, "DIR", "where the command begins"},
+        {"write", FLAG_BOOL, &writes, 0, 0, false, "", "also write the volumes that a running copy writes"},
+        {"beside-exclusive", FLAG_BOOL, &beside, 0, 0, false, "", "run although an exclusive copy does"},
+        {"tty,t", FLAG_BOOL, &r.wish.terminal, 0, 0, false, "", "use a terminal; default: if stdin and stdout are one"},
+        {"no-tty,T", FLAG_BOOL, &no_terminal, 0, 0, false, "", "use no terminal"},
+        {"no-stdin,n", FLAG_BOOL, &r.wish.no_stdin, 0, 0, false, "", "give the command an empty input"},
+        {"interactive,i", FLAG_BOOL, &usual, 0, 0, false, "", "pass stdin on, which is the default"},
+        {"rm", FLAG_BOOL, &usual, 0, 0, false, "", "remove the container at its end, which is always done"},
+        {"no-deps", FLAG_BOOL, &usual, 0, 0, false, "", "start no other service, which is never done"},
+        {"detach,d", FLAG_ABSENT, .help = "the command ends with its client; conclave job run makes one that does not"},
+        {"service-ports", FLAG_ABSENT, .help = "it has no public ports; conclave forward reaches one of its ports"},
+        {0}};
+    struct winsize size;
+    uint32_t random;
+    int rest, code;
+    if (service_client_begin(&r.c, table, argc, argv, &rest, &code)) return code;
+    random_bytes(&random, sizeof random);
+    (void)snprintf(a->id = id, sizeof id, "%08x", random);
+    r.wish.terminal =
+        !no_terminal && (r.wish.terminal || (!r.wish.no_stdin && isatty(STDIN_FILENO) && isatty(STDOUT_FILENO)));
+    (void)console_size(&size);
+    a->has_rows = a->has_columns = r.wish.terminal;
+    a->rows = size.ws_row, a->columns = size.ws_col;
+    a->entrypoint = (char **)&entrypoint, a->n_entrypoint = entrypoint != NULL;
+    a->user = (char *)user, a->working_dir = (char *)directory;
+    a->has_write = a->write = writes;
+    a->has_beside_exclusive = a->beside_exclusive = beside;
+    variables_fill(&r, &env);
+    command_fill(a, argv + rest + 1, (size_t)(argc - rest - 1), shell);
+    return service_client_end(&r.c, run(&r, argv[rest]));
+}
