@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""conclave stack run and conclave forward, on one stack. tests/unit/test_one_off_jobs.c has the rules that take time."""
+"""conclave stack run and conclave forward, on one stack. tests/unit/test_one_off_jobs.c has the slow rules."""
 
-import concurrent.futures
 import contextlib
 import json
 import os
@@ -10,6 +9,7 @@ import re
 import signal
 import socket
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from apart import enter, needs_root
@@ -64,7 +64,8 @@ def site():
 
 
 def run(*words, status: int = 0, data: bytes = b"") -> tuple:
-    done = subprocess.run([BINARY, "stack", "run", *words], input=data, capture_output=True, timeout=3 * PATIENCE, check=False)
+    command = [BINARY, "stack", "run", *words]
+    done = subprocess.run(command, input=data, capture_output=True, timeout=3 * PATIENCE, check=False)
     assert done.returncode == status, done.stderr
     return done.stdout, done.stderr.decode()
 
@@ -177,7 +178,7 @@ def port_of(line: str) -> int:
 
 
 def exchange(port: int, data: bytes) -> bytes:
-    with socket.create_connection(("127.0.0.1", port), 3 * PATIENCE) as peer, concurrent.futures.ThreadPoolExecutor() as pool:
+    with socket.create_connection(("127.0.0.1", port), 3 * PATIENCE) as peer, ThreadPoolExecutor() as pool:
         answer = pool.submit(lambda: peer.makefile("rb").read())
         peer.sendall(data)
         peer.shutdown(socket.SHUT_WR)
@@ -202,7 +203,7 @@ def test_forward_reaches_an_inner_port_also_after_a_restart(site):
 
 def test_forward_carries_every_byte_of_more_connections_than_it_has_sessions(site):
     data = [os.urandom(200_000) for _ in range(20)]
-    with client("forward", "plain.1", "0:7007") as (_, line), concurrent.futures.ThreadPoolExecutor(len(data)) as pool:
+    with client("forward", "plain.1", "0:7007") as (_, line), ThreadPoolExecutor(len(data)) as pool:
         assert list(pool.map(lambda one: exchange(port_of(line), one) == one + b"bye", data)) == [True] * len(data)
 
 

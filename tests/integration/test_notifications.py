@@ -55,7 +55,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def do_POST(self):
         status = self.server.status
-        self.server.posts.append((status, json.loads(self.rfile.read(int(self.headers["Content-Length"]))), self.headers))
+        body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        self.server.posts.append((status, body, self.headers))
         if status:
             self.answer(status)
         else:
@@ -111,7 +112,8 @@ def test_a_heartbeat_is_called_at_once(hook, lonely, broken):
 
 
 def test_a_wrong_url_is_refused_without_being_repeated(site):
-    for url in f"file:///{HUSH}", f"{HUSH}.example", f"https://a/{HUSH} b", f"https:///{HUSH}", "https://a/" + HUSH * 300:
+    long = "https://a/" + HUSH * 300
+    for url in f"file:///{HUSH}", f"{HUSH}.example", f"https://a/{HUSH} b", f"https:///{HUSH}", long:
         said = site.conclave("config", "set", "webhook_url", url, status=64).stderr
         assert "https://" in said and HUSH not in said
         body = json.dumps({"text": url})
@@ -189,7 +191,8 @@ def test_the_urls_are_shown_nowhere(site, tmp_path):
 
 
 def test_the_heartbeat_comes_each_minute_and_only_with_a_quorum(hook, lonely, broken):
-    beats = wait_until("the second heartbeat", 2 * PATIENCE, lambda: (all_ := hook.beats_of("lonely"))[1:] and all_, 0.1)
+    wait_until("the second heartbeat", 2 * PATIENCE, lambda: hook.beats_of("lonely")[1:], 0.1)
+    beats = hook.beats_of("lonely")
     assert len(beats) <= 2 + (time.monotonic() - beats[0]) // 60
     assert len(hook.beats_of("broken")) == 1  # whose minute had begun earlier
     next(master for master in broken.masters if not master.alive()).start()

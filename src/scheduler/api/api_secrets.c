@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * /conclave/v1/secrets: GET lists secrets and configs, PUT sets one, and DELETE removes one (secrets.proto).
- * /conclave/v1/config/webhook_url and heartbeat_url: PUT and DELETE do the same for these two secrets of the cluster. */
+ * /conclave/v1/config/webhook_url and heartbeat_url: PUT and DELETE do the same for the cluster's two URLs. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -79,7 +79,7 @@ int spec_one_off_check(const Spec *spec, struct err *err) {
     const Conclave__Services__OneOff *o = spec->one_off;
     const Conclave__Services__Schedule *s = spec->schedule;
     if (!o) return 0;
-    if (!s || s->cron || s->awaited || s->off || service_name_check(o->service, NULL) ||
+    if (!s || s->cron || s->awaited || s->off || strlen(o->service) > SERVICE_NAME_MAX ||
         (o->digest && !image_digest_valid(o->digest)))
         return err_set(err, ERR_INVALID, "a one-off job runs once, with the image of a service");
     return 0;
