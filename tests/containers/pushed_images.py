@@ -96,13 +96,12 @@ class Site:
             tasks.kill(info["name"])
 
 
-@contextlib.contextmanager
-def site_of(name: str, masters: int, agents: int):
-    enter(name)
+def builder_set_up(driver: str = "vfs") -> None:
+    """From now on this process and its children build with Buildah, in a store below WHERE."""
     (WHERE / "tmp").mkdir()
-    storage = f'[storage]\ndriver = "vfs"\ngraphroot = "{WHERE}/graph"\nrunroot = "{WHERE}/graph-run"\n'
+    storage = f'[storage]\ndriver = "{driver}"\ngraphroot = "{WHERE}/graph"\nrunroot = "{WHERE}/graph-run"\n'
     (WHERE / "storage.conf").write_text(storage)
-    (WHERE / "bin").mkdir()
+    (WHERE / "bin").mkdir(exist_ok=True)
     (WHERE / "bin/podman").symlink_to("/bin/false")  # It would come before Buildah.
     os.environ.pop("DOCKER_CONTEXT", None)
     os.environ.update(
@@ -113,6 +112,12 @@ def site_of(name: str, masters: int, agents: int):
         CONTAINERS_STORAGE_CONF=str(WHERE / "storage.conf"),
         BUILDAH_ISOLATION="chroot",
     )
+
+
+@contextlib.contextmanager
+def site_of(name: str, masters: int, agents: int):
+    enter(name)
+    builder_set_up()
     cluster = SecuredCluster(WHERE / "c", masters=masters, agents=agents)
     for agent in cluster.agents:
         agent.arguments += ["--image-store-mb", str(STORE_MB)]

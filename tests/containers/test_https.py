@@ -1,123 +1,40 @@
 # SPDX-License-Identifier: Apache-2.0
-"""docs/HTTPS.md is typed as it stands, with examples/proxy, the real Traefik, and Pebble in the place of Let's Encrypt.
-
-These hosts share one kernel, so the volume of the certificates is a plain one here."""
+"""docs/HTTPS.md and docs/DEPLOY-FROM-CI.md are typed as they stand, with examples/proxy and the real Traefik."""
 
 import json
-import os
-import pathlib
 import re
-import shutil
 import signal
-import socket
-import ssl
-import subprocess
-import sys
 
 import pytest
-from apart import enter, needs_root
-from cluster import BINARY, TOP, request, wait_until
-from images import tool
-from proxy_rig import program
-from rig import PATIENCE, WHERE
-from secured import SecuredCluster
-from stack_hosts import OUTSIDE, SERVE, Hosts
-
-sys.path.insert(0, str(TOP / "tests/manual"))
-from guide import User, text_of
+from apart import needs_root
+from cluster import request, wait_until
+from https_rig import names_point, pebble, pebble_log, proxy_file, secured_hosts, visit
+from pushed_images import base_layer, builder_set_up
+from rig import PATIENCE
+from stack_hosts import OUTSIDE, SERVE
+from typist import replaced, typist
 
 pytestmark = needs_root
 NAME = "masters.conclave.internal"
-SHOP, LATE = "shop.example.com", "late.example.com"
-PEBBLE = {"listenAddress": f"{OUTSIDE}:14000", "managementListenAddress": f"{OUTSIDE}:15000", "httpPort": 80}
-
-
-def replaced(text: str, *pairs: tuple[str, str]) -> str:
-    for old, new in pairs:
-        assert text.count(old) == 1, old
-        text = text.replace(old, new)
-    return text
-
-
-def proxy_file(image: str) -> str:
-    """The example with BusyBox as its image, into which Traefik, the C library and its loader are mounted."""
-    libraries = re.findall(r"(/\S+) \(0x", tool("ldd", "/bin/sh"))
-    for library in libraries:
-        shutil.copy(library, WHERE / "host")
-    mounts = [f"{WHERE}/host/{os.path.basename(path)}:{path}:ro" for path in (*libraries, "/bin/traefik", "/acme.pem")]
-    acme = f"TRAEFIK_CERTIFICATESRESOLVERS_LE_ACME_CASERVER: https://{OUTSIDE}:14000/dir"
-    return replaced(
-        (TOP / "examples/proxy/compose.yaml").read_text(),
-        ("traefik:v3.7", image),
-        ("    environment:\n", f"    environment:\n      {acme}\n      LEGO_CA_CERTIFICATES: /acme.pem\n"),
-        ("[certificates:/acme]", json.dumps(["certificates:/acme", *mounts])),
-        ("{x-replicated: true, x-size: 128M}", "{}"),
-    )
+SHOP, LATE, BLOG = "shop.example.com", "late.example.com", "blog.example.com"
+DOCKERFILE = """
+FROM scratch
+ADD root.tar /
+COPY index.html /www/
+CMD ["httpd", "-f", "-p", "0.0.0.0:8000", "-h", "/www"]
+"""
 
 
 @pytest.fixture(scope="module")
 def hosts():
-    with program().open("rb") as binary:
-        enter("test_https")
-        (WHERE / "host").mkdir()
-        with (WHERE / "host/traefik").open("wb") as copy:
-            shutil.copyfileobj(binary, copy)
-    (WHERE / "host/traefik").chmod(0o755)
-    with Hosts(masters=3, agents=2, flags=("--host-paths", str(WHERE)), kind=SecuredCluster) as made:
+    with secured_hosts("test_https", agents=2) as made, pebble():
+        names_point({SHOP: made.agents[0].host, BLOG: made.agents[0].host, LATE: OUTSIDE})
         yield made
-        print(made.cli("logs", "proxy-traefik", status=None).stdout)
 
 
 @pytest.fixture(scope="module")
-def pebble(hosts):
-    """It finds the sites by /etc/hosts, where SHOP is at first."""
-    files = {"certificate": str(WHERE / "host/acme.pem"), "privateKey": str(WHERE / "acme.key")}
-    subject = "-subj", "/CN=pebble", "-addext", f"subjectAltName=IP:{OUTSIDE}"
-    made = "-out", files["certificate"], "-keyout", files["privateKey"]
-    tool("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", *subject, *made)
-    (WHERE / "pebble.json").write_text(json.dumps({"pebble": PEBBLE | files}))
-    (WHERE / "hosts").write_text(f"{hosts.agents[0].host} {SHOP}\n{OUTSIDE} {LATE}\n")
-    tool("mount", "--bind", WHERE / "hosts", "/etc/hosts")
-    variables = {"PEBBLE_VA_NOSLEEP": "1", "PEBBLE_WFE_NONCEREJECT": "0"}
-    with (WHERE / "pebble.log").open("wb") as log:
-        process = subprocess.Popen(["/usr/bin/pebble", "-config", WHERE / "pebble.json"], env=variables, stdout=log)
-    yield process
-    process.kill()
-    process.wait()
-    print(pebble_log())
-
-
-def pebble_log() -> str:
-    return (WHERE / "pebble.log").read_text()
-
-
-def pebble_trust() -> ssl.SSLContext:
-    context = ssl.create_default_context(cafile=WHERE / "host/acme.pem")
-    with context.wrap_socket(socket.create_connection((OUTSIDE, 15000), PATIENCE), server_hostname=OUTSIDE) as sock:
-        sock.sendall(b"GET /roots/0 HTTP/1.0\r\n\r\n")
-        return ssl.create_default_context(cadata=sock.makefile().read().partition("\n\n")[2])
-
-
-def visit(host: str, name: str) -> tuple[str, str]:
-    """Waits for a page with a certificate of Pebble's for that name. Returns the serial number and the page."""
-
-    def once() -> tuple[str, str] | None:
-        with pebble_trust().wrap_socket(socket.create_connection((host, 443), PATIENCE), server_hostname=name) as sock:
-            serial = sock.getpeercert()["serialNumber"]
-            sock.sendall(f"GET /cgi-bin/who HTTP/1.0\r\nHost: {name}\r\n\r\n".encode())
-            page = sock.makefile().read()
-        return (serial, page) if " 200 " in page else None
-
-    return wait_until(f"https://{name}/ at {host}", 2 * PATIENCE, once, 0.3)
-
-
-@pytest.fixture(scope="module")
-def user(hosts, pebble):
-    cluster = hosts.cluster
-    (WHERE / "bin").mkdir()
-    (WHERE / "bin/conclave").symlink_to(pathlib.Path(BINARY).resolve())
-    login = {"CONCLAVE_MASTERS": cluster.http, "CONCLAVE_CA": cluster.ca, "CONCLAVE_TOKEN": cluster.admin}
-    made = User(text_of("HTTPS.md"), WHERE / "home", {"PATH": f"{WHERE}/bin:/usr/bin", "CONCLAVE_RUN_DIR": "", **login})
+def user(hosts):
+    made = typist("HTTPS.md", "home", hosts.cluster)
     made.write("examples/proxy/compose.yaml", proxy_file(hosts.image))
     site = replaced(made.block(SHOP + "`"), ("acme/shop:7", f"{hosts.image}\n    command: {SERVE}"))
     made.write("compose.yaml", site)
@@ -129,7 +46,7 @@ def user(hosts, pebble):
 
 def test_a_site_gets_its_certificate_and_answers_on_every_machine(hosts, user):
     for agent in hosts.agents:
-        assert "shop-web.1" in visit(agent.host, SHOP)[1]
+        assert "shop-web.1" in visit(agent.host, SHOP, "/cgi-bin/who")[1]
     status, headers, _ = request(f"{hosts.agents[1].host}:80", "GET", "/cart", headers={"Host": SHOP}, timeout=PATIENCE)
     assert (status, headers["Location"]) == (301, f"https://{SHOP}/cart")
     user.run("conclave stack show shop", f"^web is at https://{SHOP}/$")
@@ -140,7 +57,7 @@ def test_a_site_gets_its_certificate_and_answers_on_every_machine(hosts, user):
 def test_the_proxy_hears_of_a_new_site_after_its_master_was_lost(hosts, user):
     """A frozen master says no goodbye, as after a power cut. The site's name leads nowhere yet."""
     cluster = hosts.cluster
-    visit(hosts.agents[0].host, SHOP)
+    visit(hosts.agents[0].host, SHOP, "/large")
     (address,) = re.findall(r"Address: ([\d.]+)$", hosts.inside("proxy-traefik", f"nslookup -type=a {NAME}"), re.M)
     (lost,) = (master for master in cluster.masters if str(master.host) == address)
     lost.kill(signal.SIGSTOP)
@@ -154,13 +71,13 @@ def test_the_proxy_hears_of_a_new_site_after_its_master_was_lost(hosts, user):
 
 def test_a_restart_orders_what_is_missing_and_nothing_else(hosts, user):
     host = hosts.agents[0].host
-    serial, _ = visit(host, SHOP)
+    serial, _ = visit(host, SHOP, "/large")
     user.until("conclave up -p late late/compose.yaml", "1 of 1")
     user.until("conclave logs proxy-traefik", f"Unable to obtain ACME certificate.*{LATE}")
-    (WHERE / "hosts").write_text(f"{host} {SHOP} {LATE}\n")
+    names_point(dict.fromkeys((SHOP, LATE, BLOG), host))
     user.type("restart proxy-traefik", "1 of 1")
-    assert "late-web.1" in visit(host, LATE)[1]
-    assert visit(host, SHOP)[0] == serial
+    assert "late-web.1" in visit(host, LATE, "/cgi-bin/who")[1]
+    assert visit(host, SHOP, "/large")[0] == serial
     assert pebble_log().count("Issued certificate serial") == 2
     assert not user.left
 
@@ -173,3 +90,25 @@ def test_the_plan_says_when_an_update_takes_a_service_down(user):
     site = (user.home / "compose.yaml").read_text()
     user.write("compose.yaml", site + "    environment: {V: 2}\n")
     assert "will be down" not in user.run("conclave up -p shop --plan", "shop-web: update")
+
+
+def test_a_pipeline_releases_with_a_confined_token(hosts, user):
+    builder_set_up()
+    ci, host = typist("DEPLOY-FROM-CI.md", "ci", hosts.cluster), hosts.agents[0].host
+    (ci.home / "root.tar").write_bytes(base_layer())
+    for name, text in ("Dockerfile", DOCKERFILE), ("index.html", "one"), ("compose.yaml", ci.block("build: .")):
+        ci.write(name, text)
+    ci.write("password", "not in the repository")
+    ci.type("user add")
+    ci.type("secret set")
+    ci.run("export CONCLAVE_TOKEN=$(cat token)")
+    ci.type("--plan", "blog-web: create")
+    ci.type("up --role", "2 of 2 copies are up", f"at https://{BLOG}/")
+    assert visit(host, BLOG, "/")[1] == "one"
+    ci.write("Dockerfile", DOCKERFILE + 'CMD ["false"]\n')
+    ci.run("conclave up --role blog", "roll", status=1)
+    assert visit(host, BLOG, "/")[1] == "one"
+    ci.write("compose.yaml", ci.block("build: .").replace(BLOG, SHOP))
+    ci.run("conclave up --role blog --plan", SHOP, status=1)
+    ci.run(f"export CONCLAVE_TOKEN={hosts.cluster.admin}")
+    ci.finish()

@@ -50,6 +50,7 @@ class User:
 
     def __init__(self, text: str, home: pathlib.Path, variables: dict[str, str]):
         self.text, self.home = text, home
+        self.patience = PATIENCE  # for one command
         self.variables = {**variables, "HOME": str(home)}
         self.left = collections.deque(commands_of(text))
         self.stands_for: dict[str, str] = {}  # words such as TASK, which differ from cluster to cluster
@@ -78,7 +79,7 @@ class User:
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
-            timeout=PATIENCE,
+            timeout=self.patience,
             check=False,
         )
         print(f"$ {line}\n{done.stdout}", end="")

@@ -33,7 +33,7 @@ VARIABLES = {
     "CONCLAVE_RUN_DIR": str(WHERE / "run"),
     "CONCLAVE_ELECTION_MS": "3000",
 }
-TYPED_ELSEWHERE = {"HTTPS.md": "test_https"}
+TYPED_ELSEWHERE = {"HTTPS.md": "test_https", "DEPLOY-FROM-CI.md": "test_https", "BACKUPS.md": "test_backups"}
 GUIDES: dict[str, tuple] = {}  # by page: its text, and the function that types it
 
 
@@ -337,7 +337,7 @@ def test_the_commands_of_a_guide_work_as_they_stand(page):
 def test_no_guide_has_commands_that_nobody_types():
     of_operators, typed = Manual().text, GUIDES.keys() | TYPED_ELSEWHERE.keys()
     for page, test in TYPED_ELSEWHERE.items():
-        assert f'text_of("{page}")' in (TOP / f"tests/containers/{test}.py").read_text()
+        assert f'typist("{page}"' in (TOP / f"tests/containers/{test}.py").read_text()
     others = {path.name: path.read_text() for path in (TOP / "docs").glob("*.md") if path.name not in typed}
     blocks = [(page, block) for page, text in others.items() for block in command_blocks(text)]
     assert blocks

@@ -47,8 +47,9 @@ umask 022
 umoci init --layout "$layout"
 
 begin
-take /usr/sbin/gosu /usr/lib/postgresql/15/bin/{initdb,pg_dump,pg_isready,postgres,psql} /usr/share/postgresql/15 \
-    /usr/lib/postgresql/15/lib/{dict_snowball,plpgsql}.so /usr/share/zoneinfo/{Etc,GMT,UTC} /usr/lib/locale/C.utf8
+take /usr/sbin/gosu /usr/lib/postgresql/15/bin/{initdb,pg_dump,pg_isready,pg_restore,postgres,psql} \
+    /usr/share/postgresql/15 /usr/lib/postgresql/15/lib/{dict_snowball,plpgsql}.so \
+    /usr/share/zoneinfo/{Etc,GMT,UTC} /usr/lib/locale/C.utf8
 mkdir -p "$files/var/lib/postgresql/data"
 install "$here/postgres.sh" "$files/entrypoint"
 finish postgres entrypoint=/entrypoint cmd=postgres stopsignal=SIGINT env=TZ=UTC env=LANG=C.UTF-8 \
