@@ -42,6 +42,7 @@ cat <<'TEXT'
                               real_names: nginx and a cluster of etcd use the names that Docker gives them;
                               shop [PART...]: examples/shop takes orders on three hosts under faults (--help);
                               tenant_nginx: a user who may only run images runs nginx;
+                              wagtail_site: Wagtail goes from a Dockerfile to HTTPS, and gets a release;
                               traefik: Traefik serves two stacks by their host names, over HTTPS;
                               tunnel: the throughput of a virtual address beside plain VXLAN;
                               encrypted_tunnel: the same with encryption, beside plain wireguard-go
