@@ -23,13 +23,7 @@ static void *memory(const struct call *call, size_t size) {
     return ret;
 }
 
-static int asked_read(const struct call *call, Asked **ret, struct err *err) {
-    const struct http_request *r = call->request;
-    ProtobufCMessage *message;
-    if (r->body_len > BODY_BYTES_MAX) return err_set(err, ERR_LIMIT, "The command and its variables are over 24 KiB");
-    if (json_parse_exact(&conclave__catalog__one_off__descriptor, r->body, r->body_len, call->arena, &message, err))
-        return err->code = ERR_INVALID;
-    Asked *a = *ret = (Asked *)message;
+static int asked_check(const Asked *a, struct err *err) {
     if (strlen(a->id) != ONE_OFF_ID_DIGITS || strspn(a->id, "0123456789abcdef") != ONE_OFF_ID_DIGITS)
         return err_set(err, ERR_INVALID, "id: must be %d hexadecimal digits in lower case", ONE_OFF_ID_DIGITS);
     if (a->n_environment > SPEC_LIST_MAX)
@@ -37,6 +31,20 @@ static int asked_read(const struct call *call, Asked **ret, struct err *err) {
     for (size_t i = 0; i < a->n_environment; i++)
         if (!strchr(a->environment[i], '=')) return err_set(err, ERR_INVALID, "environment: each is NAME=VALUE");
     return 0;
+}
+
+/* Returns NULL for a body that is wrong. */
+static const Asked *asked_read(const struct call *call, struct err *err) {
+    const struct http_request *r = call->request;
+    ProtobufCMessage *message = NULL;
+    if (r->body_len > BODY_BYTES_MAX)
+        (void)err_set(err, ERR_LIMIT, "The command and its variables are over 24 KiB");
+    else if (json_parse_exact(&conclave__catalog__one_off__descriptor, r->body, r->body_len, call->arena, &message,
+                              err))
+        err->code = ERR_INVALID;
+    else if (asked_check((const Asked *)message, err) == 0)
+        return (const Asked *)message;
+    return NULL;
 }
 
 /* Whether a copy or a run is there, or may start at any moment. */
@@ -142,10 +150,10 @@ int one_off_put_make(const struct call *call, const char *service, Conclave__Log
     const struct state *state = call->lead->state;
     const struct service *own = state_service_by_name(state, service);
     struct policy policy;
-    Asked *a;
     if (!own || own->removed)
         return err_set(err, ERR_NOT_FOUND, "There is no service or job '%s': conclave ps lists them", service);
-    if (service_check(call, own, err) || asked_read(call, &a, err)) return err->code;
+    const Asked *a = service_check(call, own, err) ? NULL : asked_read(call, err);
+    if (!a) return err->code;
     Spec *spec = app_spec_copy(state_version(state, own->version)->parsed, call->arena);
     CHECK(spec);
     if (exclusive_settle(own, a, spec, err)) return err->code;
