@@ -63,6 +63,9 @@ def site():
         made.registry.close()
 
 
+SH = "sh", "-c"
+
+
 def run(*words, status: int = 0, data: bytes = b"") -> tuple:
     command = [BINARY, "stack", "run", *words]
     done = subprocess.run(command, input=data, capture_output=True, timeout=3 * PATIENCE, check=False)
@@ -95,8 +98,9 @@ def test_the_command_has_the_entrypoint_variables_secrets_and_network_of_its_ser
 
 def test_every_byte_passes_with_and_without_an_image(site):
     data = os.urandom(1 << 20)
+    assert "echo one word" in run("plain", "echo one word", status=127)[1]
     assert run("--entrypoint", "cat", "web", data=data)[0] == data
-    assert run("plain", "cat; echo $A", data=data)[0] == data + b"3\n"
+    assert run("plain", *SH, "cat; echo $A", data=data)[0] == data + b"3\n"
 
 
 def test_a_command_that_cannot_start_says_why(site):
@@ -119,14 +123,14 @@ def test_a_terminal_has_its_size_and_its_keys(site, service):
 
 
 def test_a_signal_is_passed_on(site):
-    with client("stack", "run", "db", "trap 'exit 9' TERM; echo up; while :; do sleep 1; done") as (process, _):
+    with client("stack", "run", "db", *SH, "trap 'exit 9' TERM; echo up; while :; do sleep 1; done") as (process, _):
         process.terminate()
         assert process.wait(PATIENCE) == 9
 
 
 def test_it_runs_the_build_of_its_service_and_gets_none_of_its_clients(site):
     site.registry.push("box", "newer")
-    with client("stack", "run", "db", "cat /build; httpd -p 8000 -h /etc; cat") as (process, build):
+    with client("stack", "run", "db", *SH, "cat /build; httpd -p 8000 -h /etc; cat") as (process, build):
         assert build == "box\n"
         assert site.inside("web", "for i in 1 2 3 4 5 6; do wget -qO- db:8000/row; done") == ["row"] * 6
         assert "not in the file" not in site.up("--remove-orphans") and len(jobs(site)) == 1
@@ -135,11 +139,11 @@ def test_it_runs_the_build_of_its_service_and_gets_none_of_its_clients(site):
 
 
 def test_a_volume_has_one_writer_unless_the_flag_says_otherwise(site):
-    out, err = run("db", "cat /data/row; touch /data/more", status=1)
+    out, err = run("db", *SH, "cat /data/row; touch /data/more", status=1)
     assert out == b"row\n" and "Read-only" in err and "shop_rows is read-only, because shop-db writes it" in err
     run("--write", "db", "touch", "/data/more")
     site.typed("stop", "db")
-    with client("stack", "run", "db", "rm /data/more && echo up; cat") as (process, _):
+    with client("stack", "run", "db", *SH, "rm /data/more && echo up; cat") as (process, _):
         site.typed("scale", "db", "1", "-d")
         site.until("db", lambda view: re.search("shop-db-run-.* has still to end", view["services"][0]["reason"]))
         process.stdin.close()
@@ -150,9 +154,9 @@ def test_a_volume_has_one_writer_unless_the_flag_says_otherwise(site):
 
 def test_it_runs_beside_an_exclusive_copy_only_on_purpose(site):
     assert "--beside-exclusive" in run("mailer", "true", status=125)[1]
-    assert run("--beside-exclusive", "mailer", "echo -$CONCLAVE_FENCE-")[0] == b"--\n"
+    assert run("--beside-exclusive", "mailer", *SH, "echo -$CONCLAVE_FENCE-")[0] == b"--\n"
     site.typed("stop", "mailer")
-    assert re.fullmatch(rb"\d+\n", run("mailer", "echo $CONCLAVE_FENCE")[0])
+    assert re.fullmatch(rb"\d+\n", run("mailer", *SH, "echo $CONCLAVE_FENCE")[0])
 
 
 def sleeps(seconds: str) -> bool:
@@ -165,7 +169,7 @@ def test_nothing_stays_of_a_client_that_is_killed_or_never_comes(site):
     path, headers = "/conclave/v1/services/plain/one-off", {"Content-Type": "application/json"}
     assert request(site.cluster.masters[0].host, "POST", path, body, headers)[0] == 200
     site.until("plain-run-0000abcd", lambda view: view["services"][0]["running"])
-    with client("stack", "run", "db", "sleep 60123 & echo up; wait"):
+    with client("stack", "run", "db", *SH, "sleep 60123 & echo up; wait"):
         wait_until("the command runs", PATIENCE, lambda: sleeps("60123"))
     wait_until("the command ends", PATIENCE, lambda: not sleeps("60123"))
     wait_until("its job is removed", PATIENCE, lambda: not [one for one in jobs(site) if "db" in one], 0.2)
@@ -210,6 +214,7 @@ def test_forward_carries_every_byte_of_more_connections_than_it_has_sessions(sit
 def test_forward_says_what_is_wrong(site):
     for ports in "0", "http", "70000", "1:2:3", ":80":
         assert "LOCAL:PORT" in site.typed("forward", "db", ports, status=64)
+    assert "PORT is missing" in site.typed("forward", "db", status=64)
     assert "no such copy" in site.typed("forward", "db.9", "0:8000", status=1)
     with client("forward", "db", "0:9") as (process, line):
         assert exchange(port_of(line), b"") == b""

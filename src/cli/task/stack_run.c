@@ -145,20 +145,12 @@ static void variables_fill(struct stack_run *r, const struct flag_list *given) {
     }
 }
 
-/* One word with blanks is a line for the shell, as for task exec. An entrypoint of the caller gets it as it is. */
-static void command_fill(Conclave__Catalog__OneOff *a, char **words, size_t count, char *shell[3]) {
-    bool is_line = count == 1 && !a->n_entrypoint && strpbrk(*words, " \t\n");
-    if (is_line) shell[2] = *words;
-    a->command = is_line ? shell : words;
-    a->n_command = is_line ? 3 : count;
-}
-
 int stack_run_main(int argc, char **argv) {
     struct stack_run r = {.asked = CONCLAVE__CATALOG__ONE_OFF__INIT, .wish.owns_task = true};
     Conclave__Catalog__OneOff *a = &r.asked;
     struct flag_list env = {0};
     const char *entrypoint = NULL, *user = NULL, *directory = NULL;
-    char id[ONE_OFF_ID_DIGITS + 1], *shell[3] = {(char[]){"sh"}, (char[]){"-c"}, NULL};
+    char id[ONE_OFF_ID_DIGITS + 1];
     bool no_terminal = false, writes = false, beside = false, usual = false;
     const struct flag table[] = {
         OPTION_FLAGS(r.c.o),
@@ -196,6 +188,6 @@ int stack_run_main(int argc, char **argv) {
     a->has_write = a->write = writes;
     a->has_beside_exclusive = a->beside_exclusive = beside;
     variables_fill(&r, &env);
-    command_fill(a, argv + rest + 1, (size_t)(argc - rest - 1), shell);
+    a->command = argv + rest + 1, a->n_command = (size_t)(argc - rest - 1);
     return service_client_end(&r.c, run(&r, argv[rest]));
 }

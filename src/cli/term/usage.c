@@ -67,11 +67,17 @@ int verb_command_at(const struct verb *c) {
     return command ? before : -1;
 }
 
+/* Only a part of [LOCAL:]PORT may be left out. */
+static bool is_optional(const char *operand, int len) {
+    const char *close = memchr(operand, ']', (size_t)len);
+    return *operand == '[' && !(close && isupper((unsigned char)close[1]));
+}
+
 static int operands_check(int count, char **operands, struct err *err) {
     const char *text = operands_text();
     int len, most = 0;
     for (const char *at; (at = operand_at(text, most, &len)) && len; most++)
-        if (most >= count && *at != '[') return err_set(err, ERR_INVALID, "%.*s is missing", len, at);
+        if (most >= count && !is_optional(at, len)) return err_set(err, ERR_INVALID, "%.*s is missing", len, at);
     if (count <= most || strstr(text, "...")) return 0;
     return err_set(err, ERR_INVALID, "'%.60s' is one argument too many%s", operands[most],
                    running->surplus ? running->surplus : "");
