@@ -113,9 +113,10 @@ def test_the_first_of_ten_crashes_is_read_with_its_times(site, crashes):
     assert site.logs("loop-app.1.1", "-t") == [f"loop-app.1.1 | {utc(row['wall_ms'])} {row['text']}" for row in rows]
 
 
-def test_all_shows_every_attempt_in_order_and_nothing_else_does(site, crashes):
+def test_all_shows_every_attempt_in_order_and_so_does_a_span_of_time(site, crashes):
     wanted = [text for n in range(1, 12) for text in (f"begins loop-app.1.{n}", "crashes")][:-1]
     assert site.texts("loop-app", "--all") == wanted
+    assert site.texts("loop-app", "--since", "1h") == wanted
     assert site.texts("loop-app") == wanted[-1:]
     assert site.texts("loop-app", "--previous") == wanted[-3:-1]
     assert "has the output of loop-app.1.12" in site.logs("loop-app.1.12", status=ERROR)[0]

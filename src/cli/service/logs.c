@@ -318,6 +318,7 @@ int logs_main(int argc, char **argv) {
     int rest, code;
     if (service_client_begin(&c, table, argc, argv, &rest, &code)) return code;
     wish.form = c.o.output != OUTPUT_TABLE ? LOG_FORM_JSON : timestamps ? LOG_FORM_TIMED_TEXT : LOG_FORM_TEXT;
+    l.all |= (since || until) && !l.previous; /* A span of time is about whatever ran in it. */
     int rc = span_read(since, until, &wish, &c.err);
     if (rc == 0) rc = service_names_find(&c, argv + rest, argc - rest, &names);
     if (wish.follow) interrupt_catch();
