@@ -341,9 +341,9 @@ def files_compare(readers: Readers, cluster: Cluster, root: pathlib.Path, paths:
         plain = any("is read as a plain file" in line for line in said)
         if is_beyond_reading(whole):
             tally["beyond"] += 1
-            lines = said if plain else mistakes
-            named = any(re.search(r"line \d+: (build|volumes.*docker\.sock)", line) for line in lines)
-            found = [] if named else ["it needs a build or docker.sock, and is not refused for that"]
+            lines = said
+            named = any(re.search(r"build: |builds nothing|last build|line \d+: volumes.*docker\.sock", line) for line in lines)
+            found = [] if named else ["it needs a build or docker.sock, and nothing says so"]
         else:
             tally["taken" if plan else "refused"] += 1
             tally["plain"] += bool(plan and plain)

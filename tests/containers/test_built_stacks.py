@@ -152,6 +152,12 @@ def test_a_change_of_one_line_sends_little_and_fails_no_request_and_lost_images_
     assert list((WHERE / "tmp").glob("conclave-*")) == []
 
 
+def test_a_plan_names_what_a_build_would_lack(site):
+    for build, said in (".", "has no Dockerfile"), ("./none", "the directory"), ("{dockerfile: Dockerfil}", "Dockerfil:"):
+        file = project("lacking", {"compose.yaml": f"services: {{web: {{build: {build}}}}}"})
+        assert said in up(site, file, "--plan", status=1)
+
+
 def test_the_keys_of_a_build(site):
     file = project("keys", {"compose.yaml": KEYS, "inner/Other": OTHER, "beside/file": "beside", "token": "12345"})
     up(site, file, TAKEN="taken")

@@ -140,6 +140,9 @@ def test_a_file_with_builds_is_a_stack(running, go):
         "services:\n  web: {build: ., container_name: w, depends_on: [db]}\n  db: {build: db, networks: [n]}\n"
         "networks: {n: }\n"
     )
+    os.mkdir("db")
+    for path in "Dockerfile", "db/Dockerfile":
+        pathlib.Path(path).write_text("FROM scratch\n")
     plan = running.typed("up", "--plan")
     assert "is read as the stack built" in plan and "images.conclave/built-db" in plan
 

@@ -167,6 +167,27 @@ static int build_in(const struct builder *b, const struct stack_build *build, co
                    architecture);
 }
 
+static bool has_usual_file(const char *context) {
+    static const char *const usual[] = {"Dockerfile", "dockerfile", "Containerfile"};
+    char path[PATH_MAX];
+    for (size_t i = 0; i < sizeof usual / sizeof *usual; i++)
+        if (snprintf(path, sizeof path, "%s/%s", context, usual[i]) < PATH_MAX && access(path, F_OK) == 0) return true;
+    return false;
+}
+
+int builder_files_check(const struct stack_build *build, struct err *err) {
+    if (*build->context != '/') return 0; /* a URL */
+    if (access(build->context, X_OK) != 0)
+        return err_sys(err, errno, "build: opening the directory %.150s", build->context);
+    if (build->dockerfile_inline) return 0;
+    if (build->dockerfile)
+        return access(build->dockerfile, R_OK) == 0 ? 0
+                                                    : err_sys(err, errno, "build: reading %.150s", build->dockerfile);
+    if (has_usual_file(build->context)) return 0;
+    return err_set(err, ERR_NOT_FOUND, "build: %.150s has no Dockerfile; name one with the key dockerfile",
+                   build->context);
+}
+
 int builder_build(const struct builder *b, const struct stack_build *build, const char *architecture,
                   struct local_image *to, struct err *err) {
     struct scratch s = {0};

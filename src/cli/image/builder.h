@@ -14,6 +14,8 @@ struct builder;
 /* Finds the first builder that works, or with `image` the first that has that image. `wanted` names one, or is NULL. */
 int builder_find(const char *wanted, const char *image, const struct builder **ret, struct err *err);
 const char *builder_name(const struct builder *builder);
+/* Fails if the build's directory or its Dockerfile is missing. It needs no builder. */
+int builder_files_check(const struct stack_build *build, struct err *err);
 /* Both add a build to `to`. */
 int builder_build(const struct builder *builder, const struct stack_build *build, const char *architecture,
                   struct local_image *to, struct err *err);

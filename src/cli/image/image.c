@@ -200,7 +200,9 @@ static int word_remove(struct options *o, const char *role, const char *word, st
         first = all->images[i];
     }
     if (rc) return rc;
-    if (!first) return err_set(err, ERR_NOT_FOUND, "there is no image %.150s: conclave image ls lists them", word);
+    if (!first)
+        return err_set(err, ERR_NOT_FOUND, "there is no image %.150s%s: conclave image ls lists them", word,
+                       strchr(word, ':') ? "" : " with the tag latest");
     for (size_t i = 0; i < all->n_images && (rc == 0 || rc == ERR_EXISTS); i++) {
         struct err own = {0};
         if (!is_meant(all->images[i], word) || one_remove(o, all->images[i], arena, &own) == 0) continue;

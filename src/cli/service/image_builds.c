@@ -122,6 +122,8 @@ int image_builds_run(struct service_client *c, const struct image_builds *how, s
     CHECK(all);
     for (size_t i = 0; i < count; i++) {
         struct built b = {.service = services[i], .build = build_of(services[i])};
+        if (b.build && b.build->wanted && builder_files_check(b.build, &c->err))
+            return err_wrap(&c->err, "%s", services[i]->name);
         int rc = b.build ? running_find(c, &b) : 0;
         if (rc) return rc;
         if (b.build && b.build->wanted && !how->plan_only)

@@ -119,7 +119,9 @@ static const struct {
      "a volume's name is shared with all other files; in a stack (-p NAME) it begins with the stack's"},
     {"volumes", writes_host_path,
      "a copy may move away from the host path that it writes; in a stack (-p NAME) a single copy stays with it"},
-    {"volumes", mounts_docker, "no Docker daemon behind docker.sock knows the copies; a stack (-p NAME) refuses it"},
+    {"volumes", mounts_docker,
+     "no Docker daemon behind docker.sock knows the copies; a stack (-p NAME) refuses it, and Traefik needs none "
+     "(docs/HTTPS.md)"},
     {"healthcheck", has_own_timings,
      "interval and timeout are 5s and start_period is 10s by default; a stack (-p NAME) has Docker's 30s, 30s and 0s"},
     {"user", has_user_of_agents, "this is a user of the agents; in a stack (-p NAME) it is the image's"},
