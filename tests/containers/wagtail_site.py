@@ -146,6 +146,7 @@ def bytes_sent() -> int:
 
 def test_a_confined_user_releases_one_line_and_no_request_fails(hosts, user):
     token = hosts.cluster.user("ci", "run cms in images")
+    up = f"CONCLAVE_TOKEN={token} conclave up cms/compose.yaml --role cms"
     page = user.home / "cms" / PAGE
     page.write_text(replaced(page.read_text(), ("{% block content %}", "{% block content %}<p>Second release</p>")))
     chain = "chain out { type filter hook output priority 0; tcp dport 5050 counter name sent; }"
@@ -163,12 +164,15 @@ def test_a_confined_user_releases_one_line_and_no_request_fails(hosts, user):
     client = threading.Thread(target=ask)
     client.start()
     try:
-        user.run(f"(CONCLAVE_TOKEN={token} conclave up cms/compose.yaml --role cms)", "cms-web: update")
+        user.run(f"({up} --detach)", "cms-web: update")
+        released = bytes_sent()  # What `up` sends while it waits grows with the time, and not with the image.
+        user.run(f"({up})", "cms-web: unchanged", r"2 of 2 copies are up \(version 2\)")
     finally:
         done.set()
         client.join()
-    print(f"sent {bytes_sent()} bytes to the masters; {len(answers)} requests succeeded, and {len(failures)} failed")
-    assert bytes_sent() < 1_000_000 and failures == []
+    print(f"sent {released} bytes to the masters for the release, and {bytes_sent() - released} while waiting for it")
+    print(f"{len(answers)} requests succeeded, and {len(failures)} failed")
+    assert released < 1_000_000 and failures == []
     assert (answers[0], answers[-1]) == (False, True)
 
 
