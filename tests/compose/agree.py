@@ -341,8 +341,7 @@ def files_compare(readers: Readers, cluster: Cluster, root: pathlib.Path, paths:
         plain = any("is read as a plain file" in line for line in said)
         if is_beyond_reading(whole):
             tally["beyond"] += 1
-            lines = said
-            named = any(re.search(r"build: |builds nothing|last build|line \d+: volumes.*docker\.sock", line) for line in lines)
+            named = any(re.search(r"build: |builds nothing|line \d+: volumes.*docker\.sock", line) for line in said)
             found = [] if named else ["it needs a build or docker.sock, and nothing says so"]
         else:
             tally["taken" if plan else "refused"] += 1

@@ -153,7 +153,7 @@ def test_a_change_of_one_line_sends_little_and_fails_no_request_and_lost_images_
 
 
 def test_a_plan_names_what_a_build_would_lack(site):
-    for build, said in (".", "has no Dockerfile"), ("./none", "the directory"), ("{dockerfile: Dockerfil}", "Dockerfil:"):
+    for build, said in (".", "has no Dockerfile"), ("./none", "the directory"), ("{dockerfile: Other}", "Other:"):
         file = project("lacking", {"compose.yaml": f"services: {{web: {{build: {build}}}}}"})
         assert said in up(site, file, "--plan", status=1)
 

@@ -98,7 +98,7 @@ def test_a_pipeline_releases_with_a_confined_token(hosts, user):
     (ci.home / "root.tar").write_bytes(base_layer())
     for name, text in ("Dockerfile", DOCKERFILE), ("index.html", "one"), ("compose.yaml", ci.block("build: .")):
         ci.write(name, text)
-    ci.write("password.txt", "not in the repository")
+    ci.write("password", "not in the repository")
     ci.type("user add")
     ci.type("secret set")
     ci.run("export CONCLAVE_TOKEN=$(cat token)")
