@@ -34,6 +34,8 @@ class LongReads:
     def __init__(self, cluster: Cluster):
         self.cluster = cluster
         program = sys.argv[1] if sys.argv[1:] else str(TOP / "build" / "dev" / "tests" / "bench" / "register_load")
+        # For a moment a new leader welcomes nobody. Once it has committed a change, it does.
+        wait_until("a change", 20, lambda: request(cluster.leading().host, "PUT", "/conclave/v1/config", "{}", {"Content-Type": "application/json"})[0] == 200)
         run = subprocess.run([program, cluster.leading().host, str(LINK), "1", str(AGENTS)], capture_output=True, text=True, check=True)
         check(json.loads(run.stdout)["welcome"] == AGENTS, f"agents were refused: {run.stdout}")
 
