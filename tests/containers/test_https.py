@@ -103,12 +103,12 @@ def test_a_pipeline_releases_with_a_confined_token(hosts, user):
     ci.type("secret set")
     ci.run("export CONCLAVE_TOKEN=$(cat token)")
     ci.type("--plan", "blog-web: create")
-    ci.type("up --role", "2 of 2 copies are up", f"at https://{BLOG}/")
+    ci.type("--role blog", "2 of 2 copies are up", f"at https://{BLOG}/")
     assert visit(host, BLOG, "/")[1] == "one"
     ci.write("Dockerfile", DOCKERFILE + 'CMD ["false"]\n')
-    ci.run("conclave up --role blog", "roll", status=1)
+    ci.run("conclave up -p blog --role blog", "roll", status=1)
     assert visit(host, BLOG, "/")[1] == "one"
     ci.write("compose.yaml", ci.block("build: .").replace(BLOG, SHOP))
-    ci.run("conclave up --role blog --plan", SHOP, status=1)
+    ci.run("conclave up -p blog --role blog --plan", SHOP, status=1)
     ci.run(f"export CONCLAVE_TOKEN={hosts.cluster.admin}")
     ci.finish()

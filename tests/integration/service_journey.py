@@ -330,6 +330,8 @@ def the_file_of_the_manual_is_compose_and_runs() -> None:
     schema = ("/usr/bin/python3 -c 'import json, jsonschema, yaml; jsonschema.validate(yaml.safe_load(open(\"shop.yaml\")), "
               f"json.load(open(\"{spec}\")))'")
     (WHERE / "password.txt").write_text("of the example in SECRETS.md")
+    (WHERE / "Dockerfile").write_text("FROM scratch\n")
+    typed("conclave secret set blog-password password.txt")
     for text in examples:
         (WHERE / "shop.yaml").write_text(text)
         typed(f"{schema} && conclave up shop.yaml --plan")
