@@ -92,6 +92,7 @@ def test_all_rows_and_files_are_restored_into_a_new_cluster(hosts, user):
     assert saved[0].startswith(f"{ROWS}|") and "./a/photo 33 644" in saved[1]
     user.type("logs site-backup -f", r"snapshot \w+ saved")
     user.until("conclave job history site-backup", "finished")
+    user.type("job history", "finished")
 
     cluster_replace(hosts, user)
     user.type("restic snapshots", "^1 snapshots")
