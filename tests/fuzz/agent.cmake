@@ -1,6 +1,7 @@
 conclave_fuzzer(fuzz_agent_files SOURCES fuzz_agent_files.c LIBS conclave_agent_store)
 conclave_fuzzer(fuzz_task_container SOURCES fuzz_task_container.c LIBS conclave_wire)
 conclave_fuzzer(fuzz_nested SOURCES fuzz_nested.c LIBS conclave_agent_api)
+conclave_fuzzer(fuzz_output_times SOURCES fuzz_output_times.c LIBS conclave_agent_api)
 conclave_fuzzer(fuzz_volume_files SOURCES fuzz_volume_files.c LIBS conclave_volume_disk conclave_wire)
 conclave_fuzzer(fuzz_replica_files SOURCES fuzz_replica_files.c LIBS conclave_replica_common)
 conclave_fuzzer(fuzz_runtime_exec SOURCES fuzz_runtime_exec.c LIBS conclave_agent_shim)
