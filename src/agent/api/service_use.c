@@ -144,7 +144,8 @@ static void round_end(struct service_use *u) {
     uint64_t passed_ms = u->now.mono_ms > u->before.mono_ms ? u->now.mono_ms - u->before.mono_ms : 1;
     for (size_t i = 0; i < u->count; i++)
         u->services[i]->memory_bytes = 0;
-    for (struct sample *s = u->now.samples; s < u->now.samples + u->now.count; s++) {
+    for (size_t i = 0; i < u->now.count; i++) {
+        struct sample *s = &u->now.samples[i];
         double gained_s = cpu_gained(&u->before, s);
         struct point *p = &s->of->points[u->step % POINTS];
         if (!s->measured) continue;

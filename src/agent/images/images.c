@@ -30,7 +30,7 @@ struct survey_job {
 static int survey_work(struct disk_job *job) {
     struct survey_job *s = (struct survey_job *)job;
     struct shelf_list *kept = &s->survey.kept;
-    qsort(kept->items, kept->count, sizeof *kept->items, shelf_image_order);
+    if (kept->count) qsort(kept->items, kept->count, sizeof *kept->items, shelf_image_order);
     return shelf_survey(&s->owner->shelf, &s->survey, &s->whole, &job->err);
 }
 

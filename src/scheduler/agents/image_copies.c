@@ -45,7 +45,7 @@ static struct agent_link *reporter(struct agents *a, uint32_t agent) {
 
 static const struct held_image *held_find(const struct agent_link *l, uint64_t key) {
     const struct held_image wanted = {.key = key};
-    return l ? bsearch(&wanted, l->images.held, l->images.count, sizeof wanted, held_order) : NULL;
+    return l && l->images.count ? bsearch(&wanted, l->images.held, l->images.count, sizeof wanted, held_order) : NULL;
 }
 
 void agents_images_take(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len,
