@@ -16,14 +16,14 @@ OF_BUILDERS = "TMPDIR", "DOCKER_HOST", "CONTAINERS_STORAGE_CONF", "BUILDAH_ISOLA
 
 
 def typist(page: str, home: str, cluster: SecuredCluster) -> User:
-    """It is logged in as the administrator."""
+    """It is logged in as the administrator. Its home has that secret, and so ends with the namespaces."""
     if not (WHERE / "bin/conclave").exists():
         (WHERE / "bin").mkdir(exist_ok=True)
         (WHERE / "bin/conclave").symlink_to(pathlib.Path(BINARY).resolve())
     variables = {name: os.environ[name] for name in OF_BUILDERS if name in os.environ}
     variables |= {"CONCLAVE_MASTERS": cluster.http, "CONCLAVE_CA": cluster.ca, "CONCLAVE_TOKEN": cluster.admin}
     variables |= {"PATH": f"{WHERE}/bin:/usr/sbin:/usr/bin", "CONCLAVE_RUN_DIR": ""}
-    user = User(text_of(page), WHERE / home, variables)
+    user = User(text_of(page), pathlib.Path("/run") / home, variables)
     user.patience = 600  # Builds take their time on a crowded machine.
     return user
 
