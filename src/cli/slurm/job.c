@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/number.h"
 #include "cli/slurm/directives.h"
+#include "cli/slurm/export.h"
 #include "cli/slurm/values.h"
 #include "services/body/batch_array.h"
 #include "scheduler/state/batches/terms.h"
@@ -240,32 +241,6 @@ static void host_flags(struct job *j, enum sbatch_option option, const char *rel
 
 /* ---- what the script finds ---- */
 
-static void variable_pass(const struct job *j, const char *name) {
-    const char *value = j->caller->variable(name);
-    if (value) flag(j, "--env=%s=%s", name, value);
-}
-
-/* Slurm passes all variables on. Here they would stay in the log, with every token among them. */
-static void export_flags(struct job *j) {
-    static const char *const usual[] = {"PATH",       "HOME",        "LANG",         "LD_LIBRARY_PATH",
-                                        "PYTHONPATH", "VIRTUAL_ENV", "CONDA_PREFIX", "MODULEPATH"};
-    char *rest = list_of(j, SBATCH_EXPORT);
-    bool all = !rest || strcasecmp(rest, "ALL") == 0 || strncasecmp(rest, "ALL,", 4) == 0;
-    bool at_home = !j->caller->given.image && !j->caller->given.user;
-    for (size_t i = 0; all && at_home && i < sizeof usual / sizeof *usual; i++)
-        variable_pass(j, usual[i]);
-    for (const char *item; (item = strsep(&rest, ","));) {
-        if (strcasecmp(item, "ALL") == 0)
-            note(j, SBATCH_EXPORT, "ALL means only HOME, LANG and search paths here; -e NAME passes another variable");
-        else if (*item == '=')
-            refuse(j, SBATCH_EXPORT, "a variable has no name");
-        else if (strchr(item, '='))
-            flag(j, "--env=%s", item);
-        else if (strcasecmp(item, "NONE") != 0 && strcasecmp(item, "NIL") != 0)
-            variable_pass(j, item);
-    }
-}
-
 /* A directory that was asked for must exist. The caller's own need not, so the wrapper enters that one. */
 static void file_flags(struct job *j, bool array) {
     const char *here = j->caller->directory, *dir = j->of[SBATCH_CHDIR].value, *mode = j->of[SBATCH_OPEN_MODE].value;
@@ -300,7 +275,7 @@ int slurm_job_flags(const char *text, const struct slurm_caller *caller, struct 
     j.rc = directives_read(text, &j.arena, j.of, notes, err);
     if (j.rc == 0) {
         name_flags(&j);
-        export_flags(&j);
+        j.rc = slurm_export_flags(&j.of[SBATCH_EXPORT], text, caller, flags, notes, err);
         resources_flags(&j);
         order_flags(&j);
         host_flags(&j, SBATCH_NODELIST, "==", 1,
