@@ -44,6 +44,7 @@ struct made make_batch_end(const struct state *state, const struct task *task, u
     told.has_exit_status = code >= 0, told.exit_status = (uint32_t)code;
     told.has_signal = code < 0, told.signal = (uint32_t)-code;
     told.has_run_ms = told.has_peak_bytes = told.has_output = true;
+    told.has_requeue = told.requeue = code == MAKE_REQUEUE;
     told.run_ms = 10, told.peak_bytes = 2u << 20;
     told.output = (ProtobufCBinaryData){strlen("last words"), (uint8_t *)"last words"};
     id.value = task->id;
@@ -124,7 +125,9 @@ static struct made random_fate(struct draw *draw, const struct state *state, con
         number = bits_next(&batch->tasks, number);
     if (below(draw, 6) == 0) return MAKE(task_evict, .n_tasks = 1, .tasks = &number);
     uint32_t end = ends[below(draw, 8)];
-    return make_batch_end(state, state_task(state, number), end, (int)below(draw, 4) - 1, -1);
+    int code = (int)below(draw, 4) - 1;
+    bool requeues = code == 2 && state_config(state)->level >= 3;
+    return make_batch_end(state, state_task(state, number), end, requeues ? MAKE_REQUEUE : code, -1);
 }
 
 struct made batch_random(struct draw *draw, const struct state *state) {

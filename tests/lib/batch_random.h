@@ -12,7 +12,9 @@ struct make_start {
 };
 struct made make_batch_launch(const struct batch *batch, const struct make_start *starts, size_t count);
 
-/* The last report of a task that ran for 10 ms in 2 MiB. `code` is an exit status, or a negative signal. */
+/* The last report of a task that ran for 10 ms in 2 MiB. `code` is an exit status, or a negative signal. With
+ * MAKE_REQUEUE the task asks to run again. */
+#define MAKE_REQUEUE 143
 struct made make_batch_end(const struct state *state, const struct task *task, uint32_t end, int code, int reason);
 
 struct made batch_random(struct draw *draw, const struct state *state);

@@ -286,6 +286,33 @@ static void an_eviction_a_drain_and_a_lost_machine_are_no_failures(void **unused
     assert_int_equal(batch_note_after(w.state, b, NULL)->attempt, 3);
 }
 
+static void a_task_that_asks_for_it_waits_again_unless_it_was_killed(void **unused) {
+    (void)unused;
+    const struct batch *b = put(SPEC);
+    run(b, 0, MAKE_REQUEUE);
+    assert_true(batch_waiting(b) == 1 && b->failures == 0 && b->evictions == 1);
+    assert_true(start(b, 0));
+    const struct task *task = batch_task_at(w.state, b, 0);
+    const char *framework = state_framework(w.state, task->framework)->id;
+    assert_int_equal(world_apply(&w, make_kill_of(framework, task->id, -1)), OUTCOME_OK);
+    end(b, 0, TASK_KILLED, MAKE_REQUEUE);
+    assert_true(b->failed == 1 && b->evictions == 1);
+}
+
+static void below_level_3_it_fails_as_in_the_releases(void **unused) {
+    Conclave__Log__Config seed = CONCLAVE__LOG__CONFIG__INIT;
+    (void)unused;
+    seed.has_level = 1;
+    seed.level = 2;
+    world_close(&w);
+    world_open(&w);
+    assert_int_equal(world_apply(&w, make_leader_seeded(1, WORLD_CLUSTER, &seed)), OUTCOME_OK);
+    assert_int_equal(world_agent(&w, 1), 1);
+    const struct batch *b = put(SPEC);
+    run(b, 0, MAKE_REQUEUE);
+    assert_true(b->failed == 1 && b->evictions == 0);
+}
+
 /* Starts place 0 on agent 1, which then becomes unreachable. */
 static const struct task *start_and_cut_off(const struct batch *b) {
     assert_true(start(b, 0));
@@ -532,6 +559,8 @@ int main(void) {
         TEST(holds_bounds_and_limits_bind_a_launch),
         TEST(a_failure_keeps_its_cause_and_output_until_a_retry),
         TEST(an_eviction_a_drain_and_a_lost_machine_are_no_failures),
+        TEST(a_task_that_asks_for_it_waits_again_unless_it_was_killed),
+        TEST(below_level_3_it_fails_as_in_the_releases),
         TEST(an_attempt_returns_with_its_machine),
         TEST(an_attempt_is_lost_when_another_begins),
         TEST(an_attempt_does_not_return_to_a_batch_that_is_full_or_cancelled),

@@ -11,6 +11,7 @@
 #include "wire/protobuf.h"
 
 #define OUTPUT_BYTES ((size_t)CONCLAVE__BATCHES__TASK_END__LIMIT__OUTPUT_BYTES)
+#define REQUEUE_FILE ".requeue"
 
 static size_t least(size_t a, size_t b) {
     return a < b ? a : b;
@@ -48,6 +49,14 @@ static size_t output_read(int work_fd, const struct instance *task, uint8_t ret[
     return of_out + of_errors;
 }
 
+static bool asks_requeue(int work_fd, const struct instance *task) {
+    char sandbox[TASK_PATH_MAX], path[TASK_PATH_MAX + sizeof "/" REQUEUE_FILE];
+    struct stat st;
+    task_dir_sandbox(task->path, task->key.task_id, sandbox);
+    (void)snprintf(path, sizeof path, "%s/" REQUEUE_FILE, sandbox);
+    return fstatat(work_fd, path, &st, AT_SYMLINK_NOFOLLOW) == 0;
+}
+
 int task_end_print(int work_fd, const struct instance *task, bool succeeded, struct buf *ret) {
     Conclave__Batches__TaskEnd end = CONCLAVE__BATCHES__TASK_END__INIT;
     struct exit_record record;
@@ -62,5 +71,7 @@ int task_end_print(int work_fd, const struct instance *task, bool succeeded, str
     }
     if (!succeeded) end.output = (ProtobufCBinaryData){.data = output, .len = output_read(work_fd, task, output)};
     end.has_output = end.output.len > 0;
+    end.has_requeue = end.requeue =
+        !succeeded && (end.has_exit_status || end.has_signal) && asks_requeue(work_fd, task);
     return protobuf_print(&end.base, ret);
 }

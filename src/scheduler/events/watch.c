@@ -162,7 +162,11 @@ static void task_events(struct event_watch *w, const struct state *state, const 
         tell_task(w, state, task, task->state == TASK_STAGING ? EVENT_task_launched : EVENT_task_refused);
         return;
     }
-    if (task->state != before.state) tell_task(w, state, task, type_of_state(task->state));
+    const bool requeued = task->state == TASK_FAILED && task->evicted && !before.kill_wanted;
+    if (requeued && task->state != before.state)
+        tell_task_with(w, state, task, EVENT_task_killed, "it has asked to be requeued");
+    else if (task->state != before.state)
+        tell_task(w, state, task, type_of_state(task->state));
     if (task_state_terminal(task->state)) return;
     if (task->has_healthy && (!before.has_healthy || task->healthy != before.healthy))
         tell_task(w, state, task, task->healthy ? EVENT_task_healthy : EVENT_task_unhealthy);

@@ -77,7 +77,7 @@ static void batch_follow(struct batch_queue *q, const struct batch *batch) {
 }
 
 static void task_follow(struct batch_queue *q, const struct task *task, struct task_before before) {
-    if (!task_state_terminal(task->state) || task->state == before.state || before.kill_wanted) return;
+    if (!task_state_terminal(task->state) || task->state == before.state || before.kill_wanted || task->evicted) return;
     const struct batch *batch = batch_of_task(q->view.state, task);
     struct entry *e = batch ? slab_get(&q->entries, batch->number) : NULL;
     if (e) blame_note(q, e, task->agent, task->state != TASK_FINISHED);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * A place follows its attempt. Only what the task itself has done counts as a failure: one that was evicted, cancelled
- * or lost waits again (invariant eviction_is_no_failure). */
+ * or lost waits again (invariant eviction_is_no_failure). One that asks to be requeued has evicted itself. */
 #include <string.h>
 
 #include "mesos/v1/mesos.pb-c.h"
@@ -10,6 +10,7 @@
 /* From so many attempts without a result on, one that its own agent loses is a failure. It may be the cause. */
 #define FRUITLESS_MAX 32
 #define NOTE_TEXT_MAX 400
+#define REQUEUE_LEVEL 3
 #define REASON(name)  MESOS__V1__TASK_STATUS__REASON__REASON_##name
 
 _Static_assert(BATCH_GANG_MAX <= STATE_SWEEP_TASKS, "one command stops a whole gang");
@@ -18,19 +19,21 @@ _Static_assert(BATCH_GANG_MAX <= STATE_SWEEP_TASKS, "one command stops a whole g
 
 enum { STATUS_DATA = 3, STATUS_MESSAGE = 4, STATUS_REASON = 10 };                 /* fields of mesos.v1.TaskStatus */
 enum { END_EXIT_STATUS = 1, END_SIGNAL, END_RUN_MS, END_PEAK_BYTES, END_OUTPUT }; /* of conclave.batches.TaskEnd */
+enum { END_REQUEUE = 16 };
 
 struct fields { /* of a message, by number; borrowed */
-    struct record_value of[STATUS_REASON + 1];
+    struct record_value of[END_REQUEUE + 1];
     uint32_t present; /* bits */
 };
 
-/* Decoding a whole status would cost more than all else that an end does. It stops at what is malformed. */
-static struct fields fields_of(const uint8_t *data, size_t len) {
+/* Decoding a whole status would cost more than all else that an end does. It stops at what is malformed, and at a
+ * number above `last`. */
+static struct fields fields_of(const uint8_t *data, size_t len, uint32_t last) {
     struct fields ret = {0};
     for (struct canonical c = {.p = data, .end = len ? data + len : data}; c.p != c.end;) {
         uint64_t key = canonical_varint(&c), type = key & 7;
         uint64_t value = type == 1 ? 8 : type == 5 ? 4 : canonical_varint(&c), size = type == 0 ? 0 : value;
-        if (c.bad || key >> 3 > STATUS_REASON || size > (size_t)(c.end - c.p)) break;
+        if (c.bad || key >> 3 > last || size > (size_t)(c.end - c.p)) break;
         ret.of[key >> 3] = (struct record_value){type == 0 ? value : 0, c.p, (size_t)size};
         ret.present |= 1u << (key >> 3);
         c.p += size;
@@ -156,6 +159,12 @@ static bool is_lost(const struct task *task) {
            task->state == TASK_UNREACHABLE;
 }
 
+static bool asks_requeue(const struct ending *e) {
+    const struct task *task = e->task;
+    return e->end.of[END_REQUEUE].number && !task->evicted &&
+           (task->state == TASK_FAILED || task->state == TASK_KILLED);
+}
+
 static bool is_at_fault(const struct ending *e, struct batch_cell cell) {
     const struct task *task = e->task;
     /* Members fail when their peers go. That is worth keeping only if the gang has failed anyway. */
@@ -206,11 +215,18 @@ static void gang_settle(struct state *state, struct batch *batch) {
     }
 }
 
-static void attempt_end(struct apply *a, struct batch *batch, struct task *task, uint32_t place, struct bytes status) {
-    struct ending e = {
-        .a = a, .batch = batch, .task = task, .place = place, .status = fields_of(status.data, status.len)};
+static void attempt_end(struct apply *a, struct batch *batch, struct task *task, uint32_t place, struct bytes status,
+                        bool was_killed) {
+    const uint32_t last = a->state->config.level >= REQUEUE_LEVEL ? END_REQUEUE : STATUS_REASON;
+    struct ending e = {.a = a, .batch = batch, .task = task, .place = place};
     struct batch_cell cell = batch_cell(batch, place);
-    e.end = fields_of(e.status.of[STATUS_DATA].data, e.status.of[STATUS_DATA].len);
+    e.status = fields_of(status.data, status.len, STATUS_REASON);
+    e.end = fields_of(e.status.of[STATUS_DATA].data, e.status.of[STATUS_DATA].len, last);
+    /* Scripts also ask when they get their stop signal. That must not undo the kill of an operator. */
+    if (asks_requeue(&e) && !was_killed) {
+        task->evicted = true;
+        batch->evictions++;
+    }
     batch_task_leave(batch, task);
     if (task->state == TASK_FINISHED) {
         cell.state = PLACE_SUCCEEDED;
@@ -222,7 +238,7 @@ static void attempt_end(struct apply *a, struct batch *batch, struct task *task,
     if (batch->breaking && batch->running == 0) gang_settle(a->state, batch);
 }
 
-static void task_follow(struct apply *a, struct task *task) {
+static void task_follow(struct apply *a, struct task *task, struct task_before before) {
     /* A status comes only with a report, whose own bytes outlast all that happens here. */
     const struct bytes status = a->state->told.task == task ? a->state->told.status : (struct bytes){0};
     if (task->unacked) apply_acknowledge(a, task);
@@ -231,7 +247,7 @@ static void task_follow(struct apply *a, struct task *task) {
     const struct batch_attempt of = batch_attempt_of(a->state, task);
     struct batch *batch = batch_change(a->state, of.batch->number);
     if (task_state_terminal(task->state) || away)
-        attempt_end(a, batch, task, of.place, status);
+        attempt_end(a, batch, task, of.place, status, before.kill_wanted);
     else
         (void)bits_drop(&batch->alive, task->number);
 }
@@ -241,7 +257,7 @@ void batches_follow(struct apply *a) {
     if (state->batch_last == 0) return;
     for (size_t i = 0; i < state->touched_count; i++)
         if (state->touched[i].kind == RECORD_TASK && ((const struct task *)state->touched[i].record)->in_batch)
-            task_follow(a, state->touched[i].record);
+            task_follow(a, state->touched[i].record, state->touched[i].before.task);
     for (size_t i = 0; i < state->touched_count; i++) {
         struct batch *batch = state->touched[i].kind == RECORD_BATCH ? state->touched[i].record : NULL;
         if (!batch || batch_has_ended(batch) == (batch->ended_wall_ms != 0)) continue;
