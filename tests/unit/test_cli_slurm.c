@@ -88,6 +88,12 @@ static void values_mean_what_they_mean_to_slurm(void **unused) {
         {"-a 0-15:4", "TASK_MAX=12|"},
         {"-a 9,3", "TASK_MIN=3|"},
         {"-a 1-2", "OUTPUT=slurm-%A_%a.out|"},
+        {"-t 2 --signal=B:USR1@50", "SIGNAL=B:10|--env=SLURM_WRAP_SIGNAL_AFTER=70|"},
+        {"-t 2 --signal=SIGTERM", "SIGNAL=15|--env=SLURM_WRAP_SIGNAL_AFTER=60|"},
+        {"-t 1 --signal=RB:2@90", "SIGNAL=B:2|--env=SLURM_WRAP_SIGNAL_AFTER=10|"},
+        {"-p a,b", "JOB_PARTITION=a|"},
+        {"", "!NTASKS"},
+        {"", "!CPUS_PER_TASK"},
         {"--nice", "|--priority=-100|"},
         {"--nice=-5", "|--priority=5|"},
         {"-d afterok:1:2,aftercorr:3,afterany:4", "|--after=1|--after=2|--after-index=3|--after-ended=4|"},
@@ -117,6 +123,32 @@ static void what_is_left_out_is_named_with_its_line(void **unused) {
         {"-x n[1-17]", "|2: --exclude"},
         {"-w a,b", "!hostname"},
         {"--requeue -N1", "!2: "},
+        {"--signal=USR1", "2: --signal=USR1: it is never sent"},
+    };
+    EACH_GIVES(rows);
+}
+
+static void what_a_script_asks_of_slurm_in_vain_is_named(void **unused) {
+    (void)unused;
+    static const char *const rows[][2] = {
+        {"-n4\nsrun ./a", "3: srun starts separate copies"},
+        {"-N2\nx=$(time srun a)", "3: srun starts separate copies"},
+        {"\nsrun -n $N a", "3: srun starts separate copies"},
+        {"-n4\n./steps.sh", "2: srun starts separate copies"},
+        {"-n4\nsrun -ln1 a", "!separate"},
+        {"-n4\nmpiexec a # srun a", "!separate"},
+        {"\nsrun -J 'a b' \\\n --cpu-b=x a --mem 1", "4: srun's --cpu-bind has no meaning here, and is left out"},
+        {"\nsrun -J $(a b) -r 0 --hint x a --mem 1", "NAMED=,relative,hint|"},
+        {"\nRUN=\"srun --mpi=pmix\"", "3: srun's --mpi"},
+        {"\nsrun -o --mem a", "!srun's"},
+        {"\nsrun --multi-prog a", "3: srun's --multi-prog has no meaning here, so this step and its job will fail"},
+        {"\nsrun --new=1 a", "3: srun has no option --new here"},
+        {"-n4\nsrun --ntasks-per-node 1 a", "3: srun's --ntasks-per-node yields"},
+        {"\n/usr/bin/srun a", "3: /usr/bin/srun is not Conclave's"},
+        {"\na && scontrol update x", "3: within a script, scontrol has only"},
+        {"\ntrap 'scontrol requeue $A' USR1; b=$(scontrol -o show job 1)", "!3: "},
+        {"\nif a; then sbatch $0; fi", "3: a script has no credentials"},
+        {"\necho use sbatch", "!3: "},
     };
     EACH_GIVES(rows);
 }
@@ -142,6 +174,8 @@ static void a_wrong_value_is_refused_with_its_line(void **unused) {
                                         "-d afterok:1?afterok:2",
                                         "-d afterok",
                                         "-G many",
+                                        "--signal=B:",
+                                        "--signal=USR1@1m",
                                         "--open-mode=x"};
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
         gives(wrong[i], (struct slurm_given){0}, "error 2: ");
@@ -154,6 +188,7 @@ static void the_command_line_also_changes_what_follows_from_a_line(void **unused
     gives("-c 8", (struct slurm_given){.resources = true}, "!--cpus");
     gives("-a 1-9", (struct slurm_given){.array = "4-5"}, "TASK_MAX=5|");
     gives("-a 1-9", (struct slurm_given){.lines = true}, "!--array");
+    gives("-t 9 --signal=1@5", (struct slurm_given){.time = "1m30s"}, "SIGNAL_AFTER=85|");
     gives("-J a", (struct slurm_given){.name = "b"}, "JOB_NAME=b|");
     gives("-d singleton", (struct slurm_given){.after = true}, "!--after");
     gives("-N 2 -n 8", (struct slurm_given){.gang = 2}, "|--cpus=4|");
@@ -165,6 +200,7 @@ int main(void) {
         cmocka_unit_test(options_are_found_in_every_spelling),
         cmocka_unit_test(values_mean_what_they_mean_to_slurm),
         cmocka_unit_test(what_is_left_out_is_named_with_its_line),
+        cmocka_unit_test(what_a_script_asks_of_slurm_in_vain_is_named),
         cmocka_unit_test(a_wrong_value_is_refused_with_its_line),
         cmocka_unit_test(the_command_line_also_changes_what_follows_from_a_line),
     };

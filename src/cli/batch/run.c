@@ -89,6 +89,7 @@ static bool script_read(struct run *r, int argc, char **argv, int *ret_exit) {
     const struct slurm_given given = {.name = r->batch.name,
                                       .array = r->array,
                                       .processors = resources_asked_processors(&f->resources),
+                                      .time = r->time,
                                       .gang = r->gang,
                                       .lines = r->lines_path,
                                       .memory = resources_asked_memory(&f->resources),

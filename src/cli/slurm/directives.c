@@ -10,13 +10,15 @@
 #define MARK_LEN (sizeof MARK - 1)
 #define BLANKS   " \t\r\f\v"
 
-/* Those behind SBATCH_OPTIONS have no meaning here. They are listed for their letters, or to say what to do. */
+/* Those behind SBATCH_OPTIONS have no meaning here. They are listed for their letters, or to say what to do.
+ * One before it with an advice is heard only in part. */
 static const struct row {
     const char *name;
     char letter;
     bool alone; /* the next word is not its value */
     const char *advice;
 } rows[] = {
+    [SBATCH_ACCOUNT] = {"--account", 'A', .advice = "--role says whose share it uses"},
     [SBATCH_ARRAY] = {"--array", .letter = 'a'},
     [SBATCH_CHDIR] = {"--chdir", .letter = 'D'},
     [SBATCH_CPUS_PER_GPU] = {.name = "--cpus-per-gpu"},
@@ -38,14 +40,17 @@ static const struct row {
     [SBATCH_NICE] = {"--nice", .alone = true},
     [SBATCH_NODELIST] = {"--nodelist", .letter = 'w'},
     [SBATCH_NODES] = {"--nodes", .letter = 'N'},
+    [SBATCH_NO_REQUEUE] = {"--no-requeue", .alone = true, .advice = "a task that is evicted or lost always runs again"},
     [SBATCH_NTASKS] = {"--ntasks", .letter = 'n'},
     [SBATCH_NTASKS_PER_NODE] = {.name = "--ntasks-per-node"},
     [SBATCH_OPEN_MODE] = {.name = "--open-mode"},
     [SBATCH_OUTPUT] = {"--output", .letter = 'o'},
+    [SBATCH_PARTITION] = {"--partition", 'p', .advice = "there is one pool, in which --constraint chooses machines"},
+    [SBATCH_QOS] = {"--qos", 'q', .advice = "--priority orders the batches of a role"},
     [SBATCH_REQUEUE] = {"--requeue", .alone = true},
+    [SBATCH_SIGNAL] = {.name = "--signal"},
     [SBATCH_TIME] = {"--time", .letter = 't'},
     [SBATCH_WAIT] = {"--wait", 'W', .alone = true},
-    {"--account", 'A', .advice = "--role says whose share it uses"},
     {"--begin", 'b', .advice = "it starts as soon as resources are free, unless you give --hold"},
     {"--constraint", 'C', .advice = "conclave's --constraint chooses machines by their attributes"},
     {"--container", .advice = "--image runs it in an image"},
@@ -54,10 +59,6 @@ static const struct row {
     {"--licenses", 'L', .advice = "--resources asks for whatever agents declare"},
     {"--mail-type", .advice = "no mail is sent"},
     {"--mail-user", .advice = "no mail is sent"},
-    {"--no-requeue", .alone = true, .advice = "a task that is evicted or lost always runs again"},
-    {"--partition", 'p', .advice = "there is one pool, in which --constraint chooses machines"},
-    {"--qos", 'q', .advice = "--priority orders the batches of a role"},
-    {"--signal", .advice = "a task gets SIGTERM at its time limit"},
 };
 #define ROW_COUNT (sizeof rows / sizeof *rows)
 
@@ -141,7 +142,7 @@ static int option_read(struct reader *r, const char *word, struct err *err) {
         (void)buf_printf(r->notes, "%u: %s has no meaning here; %s\n", r->line, row->name, row->advice);
     else if (!row->alone && (!value || !*value))
         return err_set(err, ERR_INVALID, "%u: %s needs a value", r->line, row->name);
-    else
+    if (row && row < rows + SBATCH_OPTIONS)
         r->found[row - rows] = (struct directive){row->name, value ? value : "", r->line};
     return 0;
 }

@@ -9,6 +9,7 @@
 
 /* The options that have a meaning here. */
 enum sbatch_option {
+    SBATCH_ACCOUNT,
     SBATCH_ARRAY,
     SBATCH_CHDIR,
     SBATCH_CPUS_PER_GPU,
@@ -30,11 +31,15 @@ enum sbatch_option {
     SBATCH_NICE,
     SBATCH_NODELIST,
     SBATCH_NODES,
+    SBATCH_NO_REQUEUE,
     SBATCH_NTASKS,
     SBATCH_NTASKS_PER_NODE,
     SBATCH_OPEN_MODE,
     SBATCH_OUTPUT,
+    SBATCH_PARTITION,
+    SBATCH_QOS,
     SBATCH_REQUEUE,
+    SBATCH_SIGNAL,
     SBATCH_TIME,
     SBATCH_WAIT,
     SBATCH_OPTIONS

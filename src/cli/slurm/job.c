@@ -6,14 +6,19 @@
 
 #include "base/check.h"
 #include "base/number.h"
+#include "cli/slurm/calls.h"
 #include "cli/slurm/directives.h"
 #include "cli/slurm/export.h"
 #include "cli/slurm/values.h"
 #include "services/body/batch_array.h"
+#include "services/body/duration.h"
 #include "scheduler/state/batches/terms.h"
+#include "wire/container_values.h"
 
 #define ARENA_BYTES      (16u << 20)
 #define USUAL_MB_PER_CPU 1024
+#define USUAL_WARNING_S  60
+#define START_S          10 /* A signal does not come before a program could set its handler. */
 
 struct job {
     struct directive of[SBATCH_OPTIONS];
@@ -21,7 +26,9 @@ struct job {
     struct arena arena;
     struct buf *flags, *notes;
     struct err *err;
-    int rc; /* of the first error */
+    struct slurm_spread spread;
+    uint64_t limit_s; /* 0: none */
+    int rc;           /* of the first error */
 };
 
 /* Of the nodes that the script asks for, and of their tasks, so many fall to one task of the batch. */
@@ -83,11 +90,18 @@ static struct shape shape_of(struct job *j) {
     const uint64_t tasks = count_of(j, SBATCH_NTASKS, (gang ? gang : nodes) * each);
     if (nodes > 1 && !gang)
         note(j, SBATCH_NODES,
-             "one machine must have capacity for all of it; --gang N runs the whole script N times instead");
+             "one machine must have capacity for all of it, and is the only node that the script sees; --gang N runs "
+             "the whole script N times instead");
     number_export(j, "JOB_NUM_NODES", members);
     number_export(j, "NNODES", members);
-    number_export(j, "NTASKS", tasks);
-    number_export(j, "NPROCS", tasks);
+    number_export(j, "WRAP_NODES", gang ? gang : nodes);
+    const struct directive *counts = &j->of[j->of[SBATCH_NTASKS].value ? SBATCH_NTASKS : SBATCH_NTASKS_PER_NODE];
+    j->spread = (struct slurm_spread){gang ? gang : nodes, tasks, counts->value != NULL,
+                                      counts->value ? counts->line : j->of[SBATCH_NODES].line};
+    if (counts->value || gang) {
+        number_export(j, "NTASKS", tasks);
+        number_export(j, "NPROCS", tasks);
+    }
     number_export(j, "TASKS_PER_NODE", share(tasks, members));
     if (j->of[SBATCH_NTASKS_PER_NODE].value) number_export(j, "NTASKS_PER_NODE", share(tasks, members));
     return (struct shape){members, gang ? 1 : nodes, share(tasks, members)};
@@ -114,10 +128,13 @@ static uint64_t gpus_in(struct job *j, enum sbatch_option option) {
 }
 
 static uint64_t gpus_of(struct job *j, struct shape shape) {
+    const uint64_t of_task = gpus_in(j, SBATCH_GPUS_PER_TASK);
     const uint64_t asked[] = {gpus_in(j, SBATCH_GRES) * shape.nodes, gpus_in(j, SBATCH_GPUS_PER_NODE) * shape.nodes,
-                              gpus_in(j, SBATCH_GPUS_PER_TASK) * shape.tasks,
-                              share(gpus_in(j, SBATCH_GPUS), shape.members)};
+                              of_task * shape.tasks, share(gpus_in(j, SBATCH_GPUS), shape.members)};
     uint64_t most = 0;
+    if (of_task) number_export(j, "GPUS_PER_TASK", of_task);
+    if (j->of[SBATCH_GPUS].value) flag(j, "--env=SLURM_GPUS=%s", j->of[SBATCH_GPUS].value);
+    if (j->of[SBATCH_GPUS_PER_NODE].value) flag(j, "--env=SLURM_GPUS_PER_NODE=%s", j->of[SBATCH_GPUS_PER_NODE].value);
     for (size_t i = 0; i < sizeof asked / sizeof *asked; i++)
         if (asked[i] > most) most = asked[i];
     return most;
@@ -130,7 +147,8 @@ static uint64_t cpus_of(struct job *j, struct shape shape, uint64_t devices) {
     if (!processors) processors = count_of(j, SBATCH_CPUS_PER_TASK, 1) * shape.tasks;
     if (given && (!number_parse(given, strcspn(given, "."), SLURM_COUNT_MAX, &processors) || !processors))
         processors = 1;
-    number_export(j, "CPUS_PER_TASK", share(processors, shape.tasks));
+    if (given || j->of[SBATCH_CPUS_PER_TASK].value || j->of[SBATCH_CPUS_PER_GPU].value)
+        number_export(j, "CPUS_PER_TASK", share(processors, shape.tasks));
     number_export(j, "CPUS_ON_NODE", processors);
     number_export(j, "JOB_CPUS_PER_NODE", processors);
     return processors;
@@ -219,6 +237,7 @@ static void order_flags(struct job *j) {
     if (time && (!slurm_minutes(time, &minutes) || minutes > BATCH_TIME_MAX_MS / 60000))
         refuse(j, SBATCH_TIME, "give MINUTES, HOURS:MINUTES:SECONDS or DAYS-HOURS:MINUTES, up to 365 days");
     if (minutes) flag(j, "--time=%" PRIu64 "m", minutes);
+    j->limit_s = minutes * 60;
     if (j->of[SBATCH_HOLD].value) flag(j, "--hold");
     if (!j->caller->given.after) dependency_flags(j);
     if (!nice) return;
@@ -257,9 +276,50 @@ static void file_flags(struct job *j, bool array) {
     if (j->of[SBATCH_ERROR].value) flag(j, "--env=SLURM_WRAP_ERROR=%s", j->of[SBATCH_ERROR].value);
     if (j->of[SBATCH_INPUT].value) flag(j, "--env=SLURM_WRAP_INPUT=%s", j->of[SBATCH_INPUT].value);
     if (mode && strcasecmp(mode, "append") == 0)
-        flag(j, "--env=SLURM_WRAP_APPEND=1");
+        flag(j, "--env=SLURM_OPEN_MODE=a");
     else if (mode && strcasecmp(mode, "truncate") != 0)
         refuse(j, SBATCH_OPEN_MODE, "give append or truncate");
+}
+
+/* The value is [{R|B}:]SIGNAL[@SECONDS]. R is about reservations, which a job never meets here. */
+static void signal_flags(struct job *j) {
+    char *rest = list_of(j, SBATCH_SIGNAL), *name = strsep(&rest, "@");
+    uint64_t before = USUAL_WARNING_S;
+    if (!name) return;
+    const size_t marks = strspn(name, "BRbr"), skipped = marks && name[marks] == ':' ? marks + 1 : 0;
+    const bool to_script = memchr(name, 'B', skipped) || memchr(name, 'b', skipped);
+    const int signal = signal_number(name + skipped);
+    if (!signal || (rest && !number_parse(rest, strlen(rest), UINT16_MAX, &before))) {
+        refuse(j, SBATCH_SIGNAL, "give a signal, and the seconds before the time limit up to 65535, as in B:USR1@60");
+    } else if (!j->limit_s) {
+        note(j, SBATCH_SIGNAL, "it is never sent, because the script has no time limit; --time gives one");
+    } else {
+        const uint64_t least = j->limit_s / 2 < START_S ? j->limit_s / 2 : START_S;
+        flag(j, "--env=SLURM_WRAP_SIGNAL=%s%d", to_script ? "B:" : "", signal);
+        number_export(j, "WRAP_SIGNAL_AFTER", j->limit_s > before + least ? j->limit_s - before : least);
+    }
+}
+
+/* For the wrapper, srun and scontrol. */
+static void step_flags(struct job *j, const char *text) {
+    const char *time = j->caller->given.time;
+    uint64_t ms;
+    if (time && (duration_parse(time, &ms) || compose_time_read(time, &ms))) j->limit_s = share(ms, 1000);
+    if (j->limit_s) number_export(j, "WRAP_LIMIT", j->limit_s);
+    if (j->of[SBATCH_NO_REQUEUE].value) number_export(j, "WRAP_NO_REQUEUE", 1);
+    signal_flags(j);
+    (void)buf_printf(j->flags, "--env=SLURM_WRAP_NAMED=");
+    slurm_calls_note(text, j->spread, j->flags, j->notes);
+    (void)buf_append_byte(j->flags, '\0');
+}
+
+/* They choose nothing here, but scripts build paths and commands from them. */
+static void label_flags(const struct job *j) {
+    const char *partition = j->of[SBATCH_PARTITION].value ? j->of[SBATCH_PARTITION].value : "conclave";
+    flag(j, "--env=SLURM_JOB_PARTITION=%.*s", (int)strcspn(partition, ","), partition);
+    if (j->of[SBATCH_ACCOUNT].value) flag(j, "--env=SLURM_JOB_ACCOUNT=%s", j->of[SBATCH_ACCOUNT].value);
+    if (j->of[SBATCH_QOS].value) flag(j, "--env=SLURM_JOB_QOS=%s", j->of[SBATCH_QOS].value);
+    flag(j, "--env=SLURM_CLUSTER_NAME=conclave");
 }
 
 static void name_flags(const struct job *j) {
@@ -283,6 +343,8 @@ int slurm_job_flags(const char *text, const struct slurm_caller *caller, struct 
         host_flags(&j, SBATCH_EXCLUDE, "!=", SPEC_CONSTRAINTS_MAX,
                    "only up to 16 names have a meaning here; --constraint chooses machines");
         file_flags(&j, array_flags(&j));
+        label_flags(&j);
+        step_flags(&j, text);
     }
     arena_done(&j.arena);
     return j.rc;

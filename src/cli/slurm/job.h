@@ -10,7 +10,7 @@
 
 /* What the command line says, as far as other flags or Slurm's variables depend on it. NULL and 0: nothing. */
 struct slurm_given {
-    const char *name, *array, *processors;
+    const char *name, *array, *processors, *time;
     uint64_t gang;
     bool lines, memory, resources, after, workdir, image, user;
 };

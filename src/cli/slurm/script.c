@@ -10,11 +10,15 @@
 #include "base/check.h"
 #include "base/saved_text.h"
 #include "cli/slurm/directives.h"
+#include "cli/slurm/packed.h"
+#include "cli/slurm/srun_options.h"
 #include "cli/term/plain.h"
 #include "wire/utf8.h"
 
 #define HEAD_BYTES (1u << 17) /* of a file, in which #SBATCH is looked for */
 #define TEXT_BYTES (1u << 20)
+#define PLAIN_MAX  22000 /* bytes of all flags and words; the rest of SPEC_PACKED_MAX is for what the masters add */
+#define PACKED_MAX 23500 /* bytes of the wrapper, behind which hardly a variable would fit */
 
 #define SHELL_TEXT(name, file)                                                                                         \
     __asm__(".pushsection .rodata\n.global " #name "\n" #name ":\n.incbin \"" SLURM_DIR "/" file                       \
@@ -22,6 +26,8 @@
     extern const char name[]
 SHELL_TEXT(slurm_wrapper_text, "wrapper.sh");
 SHELL_TEXT(slurm_srun_text, "srun.sh");
+SHELL_TEXT(slurm_scontrol_text, "scontrol.sh");
+SHELL_TEXT(slurm_common_text, "common.sh");
 
 /* False: it is no script for Slurm, and so a command as any other. */
 static bool script_read(const char *path, struct buf *ret) {
@@ -54,14 +60,63 @@ static int script_check(const char *text, struct err *err) {
 }
 
 /* Comments and indentation would be sent with every task. */
-static void shell_add(struct buf *flags, const char *variable, const char *text) {
-    (void)buf_printf(flags, "--env=%s=", variable);
+static void shell_add(struct buf *to, const char *text) {
     while (*(text += strspn(text, " \n"))) {
         int len = (int)strcspn(text, "\n");
-        if (*text != '#') (void)buf_printf(flags, "%.*s\n", len, text);
+        if (*text != '#') (void)buf_printf(to, "%.*s\n", len, text);
         text += len;
     }
-    (void)buf_append_byte(flags, '\0');
+}
+
+/* Moves the value into an assignment of the shell. */
+static void assignment_add(struct buf *to, const char *name, struct buf *value) {
+    (void)buf_printf(to, "%s='", name);
+    for (size_t i = 0; i < value->len; i++)
+        (void)(value->data[i] == '\'' ? buf_printf(to, "'\\''") : buf_append_byte(to, value->data[i]));
+    (void)buf_printf(to, "'\n");
+    buf_clear(value);
+}
+
+/* Makes the one text that the task gets. It writes the script, srun and scontrol. */
+static int wrapper_make(const char *script, bool pack_srun, struct buf *ret, struct err *err) {
+    struct buf part;
+    int rc = 0;
+    buf_clear(ret);
+    buf_init(&part, TEXT_BYTES);
+    (void)buf_printf(&part, "%s", script + strspn(script, " \t\n")); /* #! must be first */
+    assignment_add(ret, "_script", &part);
+    shell_add(&part, slurm_common_text);
+    assignment_add(ret, "_common", &part);
+    (void)buf_printf(&part, "_options=\"");
+    srun_options_print(&part);
+    (void)buf_printf(&part, "\"\n");
+    shell_add(&part, slurm_srun_text);
+    if (pack_srun)
+        rc = slurm_shell_pack(&part, "echo 'srun needs base64 and gzip' | tee -a \"$_own/refused\" >&2", err);
+    assignment_add(ret, "_srun", &part);
+    shell_add(&part, slurm_scontrol_text);
+    assignment_add(ret, "_scontrol", &part);
+    shell_add(ret, slurm_wrapper_text);
+    CHECK(!ret->failed && !part.failed);
+    buf_done(&part);
+    return rc;
+}
+
+/* Only srun is packed if that is enough, so that a script without it runs in an image without gzip. `others` are the
+ * bytes of the command line. */
+static int wrapper_add(struct buf *flags, const char *script, size_t others, struct err *err) {
+    struct buf text;
+    buf_init(&text, TEXT_BYTES);
+    int rc = wrapper_make(script, true, &text, err);
+    if (rc == 0 && others + flags->len + text.len > PLAIN_MAX) {
+        (void)wrapper_make(script, false, &text, err);
+        rc = slurm_shell_pack(&text, "echo 'conclave: a script of this size needs base64 and gzip' >&2", err);
+    }
+    if (rc == 0 && text.len > PACKED_MAX)
+        rc = err_set(err, ERR_INVALID, "the script is too large even when compressed: move its data to a file");
+    (void)buf_printf(flags, "--env=SLURM_WRAP=%.*s%c", (int)text.len, (const char *)text.data, '\0');
+    buf_done(&text);
+    return rc;
 }
 
 static void notes_print(const char *path, const struct buf *notes) {
@@ -75,8 +130,8 @@ static void notes_print(const char *path, const struct buf *notes) {
     }
 }
 
-static int flags_make(const char *path, const char *text, const struct slurm_given *given, struct buf *flags,
-                      struct err *err) {
+static int flags_make(const char *path, const char *text, const struct slurm_given *given, size_t others,
+                      struct buf *flags, struct err *err) {
     char directory[PATH_MAX], host[HOST_NAME_MAX + 1] = "";
     const char *slash = strrchr(path, '/');
     const struct slurm_caller caller = {slash ? slash + 1 : path, directory, *given, getenv};
@@ -92,9 +147,9 @@ static int flags_make(const char *path, const char *text, const struct slurm_giv
     if (wrong) return err_set(err, ERR_INVALID, "%.60s:%s", caller.file, why.text);
     (void)gethostname(host, sizeof host - 1);
     (void)buf_printf(flags, "--env=SLURM_SUBMIT_HOST=%s%c--set=x-stop-scope=all%c", host, '\0', '\0');
-    (void)buf_printf(flags, "--env=SLURM_WRAP_SCRIPT=%s%c", text + strspn(text, " \t\n"), '\0'); /* #! must be first */
-    shell_add(flags, "SLURM_WRAP", slurm_wrapper_text);
-    shell_add(flags, "SLURM_WRAP_SRUN", slurm_srun_text);
+    (void)buf_printf(flags, "--env=SLURM_WRAP_COMMAND=%s%s%s%c", *path == '/' ? "" : directory, *path == '/' ? "" : "/",
+                     path, '\0');
+    if (wrapper_add(flags, text, others, err)) return ERR_INVALID;
     return flags->failed ? err_set(err, ERR_INVALID, "%.60s: its variables are too large: export fewer", caller.file)
                          : 0;
 }
@@ -121,6 +176,13 @@ static void line_replace(struct slurm_command *line, int first, const struct buf
     *line = (struct slurm_command){argc, argv};
 }
 
+static size_t line_bytes(const struct slurm_command *line) {
+    size_t sum = 0;
+    for (int i = 0; i < line->argc; i++)
+        sum += strlen(line->argv[i]) + 1;
+    return sum;
+}
+
 bool slurm_is_script(const char *path) {
     struct buf text;
     buf_init(&text, TEXT_BYTES);
@@ -136,7 +198,7 @@ int slurm_command_rewrite(struct slurm_command *line, int first, const struct sl
     buf_init(&text, TEXT_BYTES);
     buf_init(&flags, TEXT_BYTES);
     if (first < line->argc && script_read(line->argv[first], &text)) {
-        rc = flags_make(line->argv[first], (const char *)text.data, given, &flags, err);
+        rc = flags_make(line->argv[first], (const char *)text.data, given, line_bytes(line), &flags, err);
         if (rc == 0) line_replace(line, first, &flags, arena);
     }
     buf_done(&text);

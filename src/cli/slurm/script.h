@@ -4,8 +4,9 @@
  *
  *   directives.c  finds the options in the #SBATCH lines, and values.c reads their values
  *   job.c         turns them into flags and variables
- *   script.c      reads the file, and adds it and the two shell scripts as variables
- *   wrapper.sh    is the task's command, and srun.sh is the script's srun */
+ *   calls.c       names what the script asks of Slurm's programs in vain, by the table in srun_options.c
+ *   script.c      reads the file, and adds it and the shell scripts as a variable, which packed.c makes smaller
+ *   wrapper.sh    is the task's command, and srun.sh and scontrol.sh are the script's; all three use common.sh */
 #ifndef CONCLAVE_CLI_SLURM_SCRIPT_H
 #define CONCLAVE_CLI_SLURM_SCRIPT_H
 

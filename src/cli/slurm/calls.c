@@ -1,0 +1,174 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/slurm/calls.h"
+
+#include <inttypes.h>
+
+#include "base/number.h"
+#include "cli/slurm/srun_options.h"
+
+#define BLANKS     " \t\r"
+#define OPERATORS  "\n;&|()`"
+#define WORD_BYTES 64         /* No name is longer. */
+#define UNKNOWN    UINT32_MAX /* a count that a variable gives */
+#define RANKS_TEXT                                                                                                     \
+    "srun starts separate copies, and connects no ranks of MPI, so each would be rank 0 of 1; mpiexec in its place "   \
+    "connects them (mpiexec -launcher fork for MPICH)"
+
+struct scan {
+    const char *at;
+    unsigned line;
+    char word[WORD_BYTES];
+    struct slurm_spread job;
+    bool has_srun, has_mpiexec, ranks_noted, noted[SRUN_OPTIONS_MAX];
+    struct buf *named, *notes;
+};
+
+/* `list` has a blank before and behind each word. */
+static bool is_among(const char *word, const char *list) {
+    size_t len = strlen(word);
+    for (const char *at = list; len && (at = strstr(at + 1, word));)
+        if (at[-1] == ' ' && at[len] == ' ') return true;
+    return false;
+}
+
+static void blanks_skip(struct scan *s) {
+    for (s->at += strspn(s->at, BLANKS); strncmp(s->at, "\\\n", 2) == 0; s->at += 2 + strspn(s->at + 2, BLANKS))
+        s->line++;
+    if (*s->at == '#') s->at += strcspn(s->at, "\n");
+}
+
+/* Reads the next word of this command, without its quotes. Unless `whole`, blanks end a word within quotes too, which
+ * finds the commands in `sh -c "..."` and in variables. */
+static bool word_next(struct scan *s, bool whole) {
+    size_t len = 0;
+    unsigned depth = 0; /* within $( ) */
+    char quote = 0;
+    blanks_skip(s);
+    const char *begin = s->at;
+    for (; *s->at && *s->at != '\n' && strncmp(s->at, "\\\n", 2) != 0; s->at++) {
+        const char c = *s->at;
+        if (whole && c == '(' && (depth || (s->at > begin && s->at[-1] == '$')))
+            depth++;
+        else if (depth && c == ')')
+            depth--;
+        else if (!depth && !(quote && whole) && strchr(BLANKS OPERATORS, c))
+            break;
+        if (quote ? c == quote : c == '"' || c == '\'')
+            quote = quote ? 0 : c;
+        else if (len < WORD_BYTES - 1)
+            s->word[len++] = c;
+    }
+    s->word[len] = '\0';
+    return s->at > begin;
+}
+
+/* ---- srun ---- */
+
+struct step {
+    uint64_t tasks, nodes, each; /* 0: not given */
+};
+
+static void option_note(struct scan *s, const struct srun_option *option) {
+    if (option->fate == SRUN_HONOURED || s->noted[option - srun_options]) return;
+    s->noted[option - srun_options] = true;
+    if (option->fate == SRUN_LEFT_OUT) (void)buf_printf(s->named, ",%s", option->name);
+    (void)buf_printf(s->notes, "%u: srun's --%s has no meaning here, %s\n", s->line, option->name,
+                     option->fate == SRUN_LEFT_OUT ? "and is left out" : "so this step and its job will fail");
+}
+
+/* `value` is what the option's own word has of it, or NULL. */
+static void option_take(struct scan *s, const struct srun_option *option, const char *value, struct step *step) {
+    option_note(s, option);
+    if (!value && option->value == SRUN_VALUE && word_next(s, true)) value = s->word;
+    uint64_t count = UNKNOWN;
+    if (value) (void)number_parse(value, strlen(value), UNKNOWN, &count);
+    if (option->letter == 'n') step->tasks = count;
+    if (option->letter == 'N') step->nodes = count;
+    if (strstr(option->name, "tasks-per-node")) step->each = count;
+}
+
+/* Returns false if srun has no such option. */
+static bool options_take(struct scan *s, struct step *step) {
+    if (s->word[1] == '-') {
+        const char *name = s->word + 2, *end = name + strcspn(name, "=");
+        const struct srun_option *option = srun_option_by_name(name, (size_t)(end - name));
+        if (option) option_take(s, option, *end ? end + 1 : NULL, step);
+        return option;
+    }
+    for (const char *at = s->word + 1; *at; at++) {
+        const struct srun_option *option = srun_option_by_letter(*at);
+        if (!option) return false;
+        option_take(s, option, at[1] ? at + 1 : NULL, step);
+        if (option->value != SRUN_NO_VALUE) break;
+    }
+    return true;
+}
+
+static void srun_read(struct scan *s) {
+    const unsigned line = s->line;
+    struct step step = {.nodes = s->job.nodes};
+    s->has_srun = true;
+    while (word_next(s, true) && s->word[0] == '-' && strcmp(s->word, "--") != 0) {
+        if (options_take(s, &step)) continue;
+        (void)buf_printf(s->notes, "%u: srun has no option %.*s here, so this step and its job will fail\n", s->line,
+                         (int)strcspn(s->word, "="), s->word);
+        break;
+    }
+    const uint64_t spread = step.nodes * (step.each ? step.each : 1);
+    if (!step.tasks && s->job.counted && step.each && spread < UNKNOWN && spread != s->job.tasks)
+        (void)buf_printf(s->notes,
+                         "%u: srun's --ntasks-per-node yields to the job's %" PRIu64 " tasks, as in Slurm 22.05; "
+                         "-n gives another number\n",
+                         line, s->job.tasks);
+    if (s->ranks_noted || (step.tasks ? step.tasks : s->job.counted ? s->job.tasks : spread) <= 1) return;
+    s->ranks_noted = true;
+    (void)buf_printf(s->notes, "%u: " RANKS_TEXT "\n", line);
+}
+
+/* ---- other programs ---- */
+
+static void scontrol_read(struct scan *s) {
+    while (word_next(s, true) && s->word[0] == '-') {
+    }
+    if (strcmp(s->word, "requeue") == 0) return;
+    if (strcmp(s->word, "show") == 0 && word_next(s, true)) {
+        s->word[strcspn(s->word, "=")] = '\0';
+        if (is_among(s->word, " hostname hostnames job jobid jobs ")) return;
+    }
+    (void)buf_printf(s->notes, "%u: within a script, scontrol has only requeue, show job and show hostnames\n",
+                     s->line);
+}
+
+/* `first`: the word stands where a command begins. */
+static void word_judge(struct scan *s, bool first) {
+    const char *equals = strrchr(s->word, '='), *path = equals ? equals + 1 : s->word;
+    const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
+    if (*path == '/' && is_among(name, " srun scontrol "))
+        (void)buf_printf(s->notes, "%u: %s is not Conclave's; write %s without a directory\n", s->line, path, name);
+    else if (strcmp(path, "srun") == 0)
+        srun_read(s);
+    else if (is_among(name, " mpiexec mpirun "))
+        s->has_mpiexec = true;
+    else if (first && strcmp(s->word, "scontrol") == 0)
+        scontrol_read(s);
+    else if (first && !equals && is_among(name, " sbatch squeue sacct scancel "))
+        (void)buf_printf(s->notes, "%u: a script has no credentials of Conclave, which %s needs\n", s->line, name);
+    else if (first && !equals && is_among(name, " sacctmgr salloc sattach sbcast seff sgather sinfo sstat "))
+        (void)buf_printf(s->notes, "%u: there is no %s here\n", s->line, name);
+}
+
+void slurm_calls_note(const char *text, struct slurm_spread job, struct buf *named, struct buf *notes) {
+    struct scan s = {.at = text, .line = 1, .job = job, .named = named, .notes = notes};
+    for (bool first = true; *s.at;) {
+        if (word_next(&s, false)) {
+            const bool leads = is_among(s.word, " ! { do elif else eval exec if then time trap until while ");
+            word_judge(&s, first);
+            first = leads;
+        } else if (*s.at) {
+            s.line += *s.at++ == '\n';
+            first = true;
+        }
+    }
+    /* A file that the script runs may call srun. */
+    if (job.tasks > 1 && !s.has_srun && !s.has_mpiexec) (void)buf_printf(notes, "%u: " RANKS_TEXT "\n", job.line);
+}
