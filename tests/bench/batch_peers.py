@@ -81,12 +81,12 @@ def hyperqueue(where: pathlib.Path, tasks: int) -> Iterator[Runner]:
             client.kill()
 
 
-def slurm_settings(home: str, tasks: int) -> str:
+def slurm_settings(home: str, more: dict[str, object]) -> str:
     host = socket.gethostname().split(".")[0]
     settings = {
         "ClusterName": "peer",
         "SlurmctldHost": f"{host}(127.0.0.1)",
-        "AuthInfo": f"socket={home}/socket",
+        "AuthInfo": f"socket={home}/socket,cred_expire=10",
         "StateSaveLocation": home,
         "SlurmctldPidFile": f"{home}/controller.pid",
         "SlurmdPidFile": f"{home}/%n.pid",
@@ -95,23 +95,44 @@ def slurm_settings(home: str, tasks: int) -> str:
         "ProctrackType": "proctrack/linuxproc",
         "SelectType": "select/cons_tres",
         "SelectTypeParameters": "CR_CPU",
-        "SchedulerParameters": f"batch_sched_delay=0,sched_min_interval=0,default_queue_depth={tasks}",
-        "MaxArraySize": tasks + 1,
-        "MaxJobCount": 2 * tasks + 10,
         "SlurmctldDebug": "error",
         "SlurmdDebug": "error",
     }
-    lines = [f"{key}={value}" for key, value in settings.items()]
+    lines = [f"{key}={value}" for key, value in (settings | more).items()] + ["NodeName=DEFAULT RealMemory=100000"]
     for i, slots in enumerate(SHARES):
         lines.append(f"NodeName=n{i} NodeHostname={host} NodeAddr=127.0.0.1 Port={6820 + i} CPUs={slots}")
     return "\n".join([*lines, "PartitionName=all Nodes=ALL Default=YES", ""])
 
 
 @contextlib.contextmanager
-def slurm(where: pathlib.Path, tasks: int) -> Iterator[Runner]:
+def slurm_cluster(where: pathlib.Path, settings: dict[str, object]) -> Iterator[dict[str, str]]:
+    """Yields the environment for its commands. The caller must be in a network namespace of its own."""
     members = Members(str(where), "s")
     home = pathlib.Path(members.dir)
     env = {"PATH": "/usr/sbin:/usr/bin", "SLURM_CONF": f"{home}/slurm.conf"}
+    # Slurm resolves no address in a network that has only 127.0.0.1.
+    output("ip", "address", "replace", "192.0.2.1/32", "dev", "lo")
+    with contextlib.closing(members):
+        (home / "slurm.conf").write_text(slurm_settings(members.dir, settings))
+        output("mungekey", "--create", f"--keyfile={home}/key-file", env=env)
+        files = [f"--{name}={home}/{name}" for name in ("socket", "key-file", "pid-file", "seed-file")]
+        members.spawn("munged", ["munged", "--foreground", "--force", "--num-threads=10", *files], env)
+        wait_until("munged", 60, (home / "socket").exists)
+        members.spawn("controller", ["slurmctld", "-D"], env)
+        for i in range(len(SHARES)):
+            members.spawn(f"n{i}", ["slurmd", "-D", "-N", f"n{i}"], env)
+        states, idle = ("sinfo", "-hN", "--partition=all", "--format=%T"), ["idle"] * len(SHARES)
+        wait_until("Slurm's nodes", 60, lambda: output(*states, env=env).split() == idle, 0.2)
+        yield env
+
+
+@contextlib.contextmanager
+def slurm(where: pathlib.Path, tasks: int) -> Iterator[Runner]:
+    settings = {
+        "SchedulerParameters": f"batch_sched_delay=0,sched_min_interval=0,default_queue_depth={tasks}",
+        "MaxArraySize": tasks + 1,
+        "MaxJobCount": 2 * tasks + 10,
+    }
 
     def completed() -> int:
         return int(re.findall(r"Jobs completed: *(\d+)", output("sdiag", env=env))[0])
@@ -121,17 +142,5 @@ def slurm(where: pathlib.Path, tasks: int) -> Iterator[Runner]:
         wait_until("Slurm's jobs", PATIENCE, lambda: completed() >= tasks, 0.2)
         return output("squeue", "-hr", "--states=COMPLETED,COMPLETING", "--format=%i", env=env).count("\n")
 
-    # Slurm resolves no address in a network that has only 127.0.0.1. This is the bench's own namespace.
-    output("ip", "address", "replace", "192.0.2.1/32", "dev", "lo")
-    with contextlib.closing(members):
-        (home / "slurm.conf").write_text(slurm_settings(members.dir, tasks))
-        output("mungekey", "--create", f"--keyfile={home}/key-file", env=env)
-        files = [f"--{name}={home}/{name}" for name in ("socket", "key-file", "pid-file", "seed-file")]
-        members.spawn("munged", ["munged", "--foreground", "--force", "--num-threads=10", *files], env)
-        wait_until("munged", 60, (home / "socket").exists)
-        members.spawn("controller", ["slurmctld", "-D"], env)
-        for i in range(len(SHARES)):
-            members.spawn(f"n{i}", ["slurmd", "-D", "-N", f"n{i}"], env)
-        idle = ["idle"] * len(SHARES)
-        wait_until("Slurm's nodes", 60, lambda: output("sinfo", "-hN", "--format=%T", env=env).split() == idle, 0.2)
+    with slurm_cluster(where, settings) as env:
         yield run_all

@@ -47,6 +47,7 @@ cat <<'TEXT'
                               tunnel: the throughput of a virtual address beside plain VXLAN;
                               encrypted_tunnel: the same with encryption, beside plain wireguard-go
   ./dev compose WHAT          files DIRECTORY, or variables [CASES]: the plans of stacks beside what Docker Compose reads
+  ./dev slurm [SCRIPT...]     scripts under Debian's Slurm and under Conclave: their files and exit statuses; needs root
   ./dev bench NAME [--json]   commit and failover beside etcd; snapshot, catchup, soak, page, volume, logs; on this machine's disk
   ./dev bench nomad           start, memory and failover beside Nomad; headline: the README's five figures, in about six minutes
   ./dev scale NAME...         real masters with emulated agents and frameworks: fairness, placement, cost, 50,000 agents (--help)
