@@ -43,13 +43,20 @@ def test_a_note_says_that_srun_connects_no_ranks(cluster):
     assert "mpiexec" in notes
 
 
-def test_the_options_of_srun_are_honoured_or_named(cluster):
+def test_exported_functions_reach_a_step(cluster):
+    run(cluster, "#!/bin/bash\n#SBATCH -o out\nsay() { echo said; }\nexport -f say\nsrun bash -c say\n")
+    assert lines("out") == ["said"]
+
+
+@pytest.mark.parametrize("shell", ["/bin/bash -p", "/bin/sh"])
+def test_the_options_of_srun_are_honoured_or_named(cluster, shell):
+    """srun runs under /bin/sh where there is no bash."""
     script = """#!/bin/bash -e
 #SBATCH --ntasks=2 -o out --partition=short --account=lab
 export count=5
-say() { echo "$1"; }
-export -f say
-srun --output=rank-%t -e errors bash -c 'say $SLURM_PROCID; say $count >&2'
+sed -i "1c#!$READER" "$(command -v srun)"
+
+srun --output=rank-%t -e errors sh -c 'echo $SLURM_PROCID; echo $count >&2'
 srun --job-name step --ntasks-per-node 2 printenv SLURM_JOB_NAME
 srun --chdir=/usr -uln1 pwd
 srun -n1 -r 0 --cpu-bind none echo $SLURM_JOB_PARTITION $SLURM_JOB_ACCOUNT ${TMPDIR:?} >/dev/null
@@ -58,7 +65,7 @@ hidden="--mem 1"
 srun -n1 $hidden echo $SLURM_JOB_PARTITION $SLURM_JOB_ACCOUNT
 srun -K sh -c '[ $SLURM_PROCID = 0 ] || exit 3; sleep 1000' 2>/dev/null || echo together
 """
-    notes = run(cluster, script)
+    notes = run(cluster, script, f"--env=READER={shell}")
     assert "job.sh:9: srun's --relative has no meaning" in notes
     assert "job.sh:9: srun's --cpu-bind has no meaning" in notes
     assert (lines("rank-0"), lines("rank-1"), lines("errors")) == (["0"], ["1"], ["5", "5"])

@@ -123,6 +123,8 @@ static void what_is_left_out_is_named_with_its_line(void **unused) {
         {"-x n[1-17]", "|2: --exclude"},
         {"-w a,b", "!hostname"},
         {"--requeue -N1", "!2: "},
+        {"-o /tmp/out", "2: --output=/tmp/out: each task has a /tmp of its own"},
+        {"-o /tmpfs/out", "!of its own"},
         {"--signal=USR1", "2: --signal=USR1: it is never sent"},
     };
     EACH_GIVES(rows);

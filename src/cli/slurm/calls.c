@@ -71,8 +71,8 @@ struct step {
 static void option_note(struct scan *s, const struct srun_option *option) {
     if (option->fate == SRUN_HONOURED || s->noted[option - srun_options]) return;
     s->noted[option - srun_options] = true;
-    if (option->fate == SRUN_LEFT_OUT) (void)buf_printf(s->named, ",%s", option->name);
-    (void)buf_printf(s->notes, "%u: srun's --%s has no meaning here, %s\n", s->line, option->name,
+    if (option->fate == SRUN_LEFT_OUT) (void)buf_printf(s->named, ",%s", option->name + 2);
+    (void)buf_printf(s->notes, "%u: srun's %s has no meaning here, %s\n", s->line, option->name,
                      option->fate == SRUN_LEFT_OUT ? "and is left out" : "so this step and its job will fail");
 }
 
@@ -90,7 +90,7 @@ static void option_take(struct scan *s, const struct srun_option *option, const 
 /* Returns false if srun has no such option. */
 static bool options_take(struct scan *s, struct step *step) {
     if (s->word[1] == '-') {
-        const char *name = s->word + 2, *end = name + strcspn(name, "=");
+        const char *name = s->word, *end = name + strcspn(name, "=");
         const struct srun_option *option = srun_option_by_name(name, (size_t)(end - name));
         if (option) option_take(s, option, *end ? end + 1 : NULL, step);
         return option;

@@ -19,6 +19,7 @@
 #define USUAL_MB_PER_CPU 1024
 #define USUAL_WARNING_S  60
 #define START_S          10 /* A signal does not come before a program could set its handler. */
+#define OWN_TMP          "each task has a /tmp of its own, unless its agent has --shared-tmp"
 
 struct job {
     struct directive of[SBATCH_OPTIONS];
@@ -260,8 +261,14 @@ static void host_flags(struct job *j, enum sbatch_option option, const char *rel
 
 /* ---- what the script finds ---- */
 
+static bool is_temporary(const char *path) {
+    if (strncmp(path, "/var", 4) == 0) path += 4;
+    return strncmp(path, "/tmp", 4) == 0 && (path[4] == '/' || !path[4]);
+}
+
 /* A directory that was asked for must exist. The caller's own need not, so the wrapper enters that one. */
 static void file_flags(struct job *j, bool array) {
+    static const enum sbatch_option paths[] = {SBATCH_CHDIR, SBATCH_INPUT, SBATCH_OUTPUT, SBATCH_ERROR};
     const char *here = j->caller->directory, *dir = j->of[SBATCH_CHDIR].value, *mode = j->of[SBATCH_OPEN_MODE].value;
     const char *output = j->of[SBATCH_OUTPUT].value, *usual = array ? "slurm-%A_%a.out" : "slurm-%j.out";
     flag(j, "--env=SLURM_SUBMIT_DIR=%s", here);
@@ -271,6 +278,10 @@ static void file_flags(struct job *j, bool array) {
         flag(j, "--workdir=%s/%s", here, dir);
     else if (!j->caller->given.workdir)
         flag(j, "--env=SLURM_WRAP_DIR=%s", here);
+    if (!dir && !j->caller->given.workdir && is_temporary(here))
+        (void)buf_printf(j->notes, "1: the script will not find the files of %.60s: " OWN_TMP "\n", here);
+    for (size_t i = 0; i < sizeof paths / sizeof *paths; i++)
+        if (j->of[paths[i]].value && is_temporary(j->of[paths[i]].value)) note(j, paths[i], OWN_TMP);
     /* A file in a container would end with it. */
     if (output || !j->caller->given.image) flag(j, "--env=SLURM_WRAP_OUTPUT=%s", output ? output : usual);
     if (j->of[SBATCH_ERROR].value) flag(j, "--env=SLURM_WRAP_ERROR=%s", j->of[SBATCH_ERROR].value);

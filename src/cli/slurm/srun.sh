@@ -247,10 +247,12 @@ lines_label() {
 copy_attend() {
     trap '' HUP INT QUIT TERM USR1 USR2 ALRM
     export SLURM_PROCID="$_task" SLURM_LOCALID=$((_task - _first))
-    if [ "$_gpus" ] && [ "$CUDA_VISIBLE_DEVICES" ]; then
-        _from=$((SLURM_LOCALID * _gpus % ${SLURM_GPUS_ON_NODE:-1}))
-        CUDA_VISIBLE_DEVICES=$(echo "$CUDA_VISIBLE_DEVICES," | cut -d, -f$((_from + 1))-$((_from + _gpus)))
-        CUDA_VISIBLE_DEVICES=${CUDA_VISIBLE_DEVICES%,}
+    if [ "$_gpus" ] && [ "$SLURM_GPUS_ON_NODE" ]; then
+        # A container that sees only its own cards counts them from 0.
+        _cards=${CUDA_VISIBLE_DEVICES:-$(seq -s, 0 $((SLURM_GPUS_ON_NODE - 1)))}
+        _from=$((SLURM_LOCALID * _gpus % SLURM_GPUS_ON_NODE))
+        _cards=$(echo "$_cards," | cut -d, -f$((_from + 1))-$((_from + _gpus)))
+        export CUDA_VISIBLE_DEVICES="${_cards%,}"
     fi
     exec <&7 7<&-
     place "$_input" "$_task"

@@ -16,8 +16,8 @@ enum srun_fate {
 };
 
 struct srun_option {
-    const char *name;
-    char letter; /* or 0 */
+    const char *name; /* with its two dashes */
+    char letter;      /* or 0 */
     enum srun_value value;
     enum srun_fate fate;
 };

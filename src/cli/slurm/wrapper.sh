@@ -24,8 +24,8 @@ if [ "$SLURM_ARRAY_TASK_MIN" ]; then
     export SLURM_ARRAY_TASK_COUNT="$CONCLAVE_COUNT" SLURM_ARRAY_TASK_MAX="${SLURM_ARRAY_TASK_MAX:-$CONCLAVE_COUNT}"
 fi
 [ "$CONCLAVE_ATTEMPT" -le 1 ] || export SLURM_RESTART_COUNT=$((CONCLAVE_ATTEMPT - 1))
-[ -z "$CUDA_VISIBLE_DEVICES" ] || export SLURM_JOB_GPUS="$CUDA_VISIBLE_DEVICES" \
-    SLURM_GPUS_ON_NODE=$(($(echo "$CUDA_VISIBLE_DEVICES" | tr , " " | wc -w)))
+_cards=${CUDA_VISIBLE_DEVICES:-$CONCLAVE_GPUS}
+[ -z "$_cards" ] || export SLURM_JOB_GPUS="$_cards" SLURM_GPUS_ON_NODE=$(($(echo "$_cards" | tr , " " | wc -w)))
 _hosts=$_host
 [ -z "$CONCLAVE_PEERS" ] || _hosts=$(echo "$CONCLAVE_PEERS" | sed -E 's/:[0-9]+(,|$)/\1/g')
 while read -r _key _number _rest; do
