@@ -80,7 +80,7 @@ static uint32_t draw_agent(struct draw *draw, const struct state *state) {
     return found;
 }
 
-static struct made random_put(struct draw *draw, const struct batch *other) {
+static struct made random_put(struct draw *draw, const struct state *state, const struct batch *other) {
     Conclave__Services__Spec spec = CONCLAVE__SERVICES__SPEC__INIT;
     Conclave__Batches__Terms terms = CONCLAVE__BATCHES__TERMS__INIT;
     Conclave__Batches__Indices range = CONCLAVE__BATCHES__INDICES__INIT, *ranges[] = {&range};
@@ -100,7 +100,9 @@ static struct made random_put(struct draw *draw, const struct batch *other) {
     terms.after = afters, terms.n_after = other && below(draw, 2);
     after.batch = other ? other->number : 0;
     after.condition = (Conclave__Batches__After__Condition)(1 + below(draw, 3));
+    uint8_t sealed[60] = {1};
     return MAKE(batch_put, .terms = &terms, .role = (char *)(below(draw, 4) ? "*" : "a/b"), .name = (char *)"work",
+                .has_environment = state_config(state)->level >= 3 && kind % 2, .environment = {sizeof sealed, sealed},
                 .key = (char *)(below(draw, 4) ? "" : "key"), .owner = (char *)"somebody",
                 .has_held = below(draw, 8) == 0, .held = true, .has_root_right = true, .root_right = true);
 }
@@ -135,7 +137,10 @@ struct made batch_random(struct draw *draw, const struct state *state) {
     uint32_t kind = state_leader(state)->index ? below(draw, 64) : UINT32_MAX;
     if (kind >= 48) return command_random(draw, state);
     const struct batch *batch = draw_batch(draw, state);
-    if (!batch || (kind < 2 && state_batch_count(state) < 6)) return random_put(draw, batch);
+    if (!batch || (kind < 2 && state_batch_count(state) < 6)) return random_put(draw, state, batch);
+    if (kind == 47 && state_config(state)->level >= 3)
+        return MAKE(batch_change, .batch = batch->number, .what = (char *)"cancel", .n_indices = 2,
+                    .indices = (uint32_t[]){1, 1 + below(draw, 5)});
     if (kind < 8) return MAKE(batch_change, .batch = batch->number, .what = (char *)changes[below(draw, 8)]);
     if (kind < 14) return MAKE(batch_sweep, .batch = batch->number);
     if (kind < 16 || batch_phase(batch) == BATCH_RECEIVING)

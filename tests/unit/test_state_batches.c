@@ -548,6 +548,56 @@ static void a_replica_that_goes_on_from_snapshots_decides_the_same(void **unused
     assert_true(phases == (2ul << BATCH_CANCELLED) - 2 && broken_gangs > 0);
 }
 
+/* ---- single tasks and environments ---- */
+
+#define CANCEL(b, ...)                                                                                                 \
+    DO(batch_change, .batch = (b)->number, .what = (char *)"cancel", .indices = (uint32_t[]){__VA_ARGS__},             \
+       .n_indices = sizeof(uint32_t[]){__VA_ARGS__} / sizeof(uint32_t))
+
+static void a_cancelled_task_stays_so_until_a_retry(void **unused) {
+    (void)unused;
+    const struct batch *b = put(ARRAY(5) ",'retries':3");
+    assert_true(start(b, 0) && start(b, 1) && start(b, 2));
+    assert_int_equal(CANCEL(b, 1, 6), OUTCOME_REFUSED);
+    assert_int_equal(CANCEL(b, 1, 2, 3, 4), OUTCOME_OK);
+    assert_int_equal(CANCEL(b, 1, 4), OUTCOME_NO_CHANGE);
+    assert_true(batch_task_at(w.state, b, 0)->kill_wanted);
+    assert_false(start(b, 3));
+    reload(&w);
+    b = state_batch(w.state, 1);
+    end(b, 0, TASK_KILLED, -1);
+    end(b, 1, TASK_GONE, -1);
+    end(b, 2, TASK_FINISHED, 0);
+    run(b, 4, 0);
+    for (uint32_t place = 0; place < 5; place++)
+        assert_int_equal(batch_cell(b, place).cause, place == 2 || place == 4 ? CAUSE_NONE : CAUSE_CANCELLED);
+    assert_int_equal(batch_phase(b), BATCH_FAILED);
+    assert_int_equal(b->failures, 0);
+    assert_int_equal(change(b, "retry"), OUTCOME_OK);
+    assert_int_equal(batch_waiting(b), 3);
+    assert_int_equal(CANCEL(put(GANG), 0), OUTCOME_REFUSED);
+}
+
+static void an_environment_goes_with_the_success_or_the_removal_of_its_batch(void **unused) {
+    (void)unused;
+    static uint8_t sealed[300000];
+    Conclave__Batches__Terms *terms = put(SPEC)->parsed;
+    assert_int_equal(DO(batch_put, .terms = terms, .has_environment = true, .environment = {sizeof sealed, sealed}),
+                     OUTCOME_REFUSED);
+    for (uint64_t number = 2; number <= 3; number++) {
+        assert_int_equal(DO(batch_put, .terms = terms, .has_environment = true, .environment = {100000, sealed}),
+                         OUTCOME_OK);
+        const struct batch *b = state_batch(w.state, number);
+        run(b, 0, 1);
+        assert_int_equal(b->environment.len, 100000);
+        assert_true(state_bytes() > 100000);
+        assert_int_equal(change(b, number == 2 ? "retry" : "remove"), OUTCOME_OK);
+        if (number == 2) run(b, 0, 0);
+        assert_int_equal(b->environment.len, 0);
+        assert_true(state_bytes() < 100000);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, finish)
 
 int main(void) {
@@ -576,6 +626,8 @@ int main(void) {
         TEST(a_retry_does_not_pass_over_a_failed_batch_that_was_removed),
         TEST(a_task_gets_nothing_of_the_one_sent_before),
         TEST(a_task_waits_for_its_own_index),
+        TEST(a_cancelled_task_stays_so_until_a_retry),
+        TEST(an_environment_goes_with_the_success_or_the_removal_of_its_batch),
         TEST(a_gang_starts_whole_or_not_at_all),
         TEST(a_gang_ends_and_runs_again_as_one),
         cmocka_unit_test(a_replica_that_goes_on_from_snapshots_decides_the_same),

@@ -6,13 +6,16 @@
 
 #include "base/owner.h"
 #include "consensus/log/disk_file.h"
+#include "scheduler/state/batches/environment.h"
 
 #define NAMED_MAX 50
 
 void secret_key_remind(const struct state *state) {
-    if (state_secret_count(state))
-        fprintf(stderr, "conclave: note: the backup has secrets, but not their key; keep a copy of " DISK_KEY_FILE
-                        " from a master's data directory in another place, for snapshot restore --secret-key\n");
+    if (state_secret_count(state) || state_environment_count(state))
+        fprintf(stderr,
+                "conclave: note: the backup has %s, but not their key; keep a copy of " DISK_KEY_FILE
+                " from a master's data directory in another place, for snapshot restore --secret-key\n",
+                state_secret_count(state) ? "secrets" : "environments of batches");
 }
 
 int secret_key_place(const char *data_dir, struct keys *keys, struct err *err) {
@@ -29,8 +32,20 @@ int secret_key_place(const char *data_dir, struct keys *keys, struct err *err) {
     return rc;
 }
 
+static void environments_warn(const struct state *state, const struct keys *keys) {
+    unsigned lost = 0;
+    for (const struct batch *b = NULL; (b = state_batch_next(state, b ? b->number : 0));)
+        lost += !batch_has_ended(b) && batch_environment_lost(b, keys);
+    if (lost)
+        fprintf(stderr,
+                "conclave: warning: without the key of their environments, %u batches start no task: append the saved "
+                "key to " DISK_KEY_FILE " in one master's data directory, or submit them anew\n",
+                lost);
+}
+
 void secret_key_warn(const struct state *state, const struct keys *keys) {
     unsigned lost = 0;
+    environments_warn(state, keys);
     for (const struct secret *s = NULL; (s = state_secret_next(state, s ? s->number : 0));) {
         if (!secret_is_newest(s) || keys_find(keys, s->key_id) || lost++ >= NAMED_MAX) continue;
         fprintf(stderr, "%s%s", lost == 1 ? "conclave: warning: without their key, these secrets are lost: " : ", ",

@@ -4,8 +4,9 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "wire/secrets/environment.h"
 #include "wire/secrets/task_secrets.h"
-#include "scheduler/state/batches/batches.h"
+#include "scheduler/state/batches/environment.h"
 #include "wire/executor_info.h"
 #include "wire/protobuf.h"
 #include "wire/utf8.h"
@@ -50,7 +51,7 @@ static Conclave__Secrets__Item *item_add(const struct packing *p, const struct t
     secrets->bytes += secret ? secret_bytes(secret) : 0;
     if (!secret) {
         (void)err_set(&secrets->failure, ERR_NOT_FOUND, "The secret %.100s was removed", named->name);
-    } else if (m->n_items == ITEMS_MAX || secrets->bytes > SECRETS_OF_TASK_BYTES) {
+    } else if (m->n_items - secrets->inherited == ITEMS_MAX || secrets->bytes > SECRETS_OF_TASK_BYTES) {
         (void)err_set(&secrets->failure, ERR_LIMIT, "A task has at most %d secrets, of 1,500 KB together", ITEMS_MAX);
     } else {
         if (!m->items) m->items = memory(secrets, ITEMS_MAX * sizeof *m->items);
@@ -80,6 +81,48 @@ static void spec_items_add(const struct packing *p, const Conclave__Services__Sp
     if (spec->pull_secret) (void)item_add(p, &(struct task_secret){ITEM_USE(PULL), "", spec->pull_secret}, 0);
 }
 
+/* The names that only some tasks have from the masters or their agent. */
+static bool is_assigned(const Conclave__Batches__Terms *terms, const char *name) {
+    if (terms->spec->n_port_names && !strncmp(name, "PORT", 4))
+        return !name[4 + strspn(name + 4, "0123456789")] || !strcmp(name, "PORTS");
+    return terms->gang && (!strcmp(name, "RANK") || !strcmp(name, "WORLD_SIZE") || !strcmp(name, "MASTER_ADDR") ||
+                           !strcmp(name, "MASTER_PORT"));
+}
+
+static bool is_inherited(const Conclave__Batches__Terms *terms, const char *name) {
+    for (size_t i = 0; i < terms->spec->n_environment; i++)
+        if (!strcmp(terms->spec->environment[i]->key, name)) return false;
+    return !environment_is_personal(name) && !is_assigned(terms, name);
+}
+
+/* An agent lets each variable replace earlier ones, and those of the task. So these stand before the secrets, and
+ * leave out what the task has by itself. */
+static void environment_add(const struct packing *p, const struct batch *batch) {
+    struct secret_payload *secrets = p->secrets;
+    Conclave__Secrets__Parcel *m = &secrets->message;
+    struct secret sealed;
+    if (!batch_environment(p->state, batch, &sealed)) return;
+    size_t len = secret_bytes(&sealed);
+    char *text = memory(secrets, len);
+    if (keys_open(p->keys, &sealed, (uint8_t *)text) || environment_fault((uint8_t *)text, len)) {
+        (void)err_set(&secrets->failure, ERR_CORRUPT, "The leader cannot open the batch's environment: submit it anew");
+        return;
+    }
+    m->items = memory(secrets, (ENVIRONMENT_VARIABLES_MAX + ITEMS_MAX) * sizeof *m->items);
+    for (char *name = text, *end; name < text + len; name = end + 1) {
+        char *value = strchr(name, '=');
+        *value++ = '\0';
+        end = value + strlen(value);
+        if (!is_inherited(batch->parsed, name)) continue;
+        Conclave__Secrets__Item *item = m->items[m->n_items++] = memory(secrets, sizeof *item);
+        conclave__secrets__item__init(item);
+        item->use = ITEM_USE(VARIABLE);
+        item->target = name;
+        item->value = (ProtobufCBinaryData){(size_t)(end - value), (uint8_t *)value};
+    }
+    secrets->inherited = m->n_items;
+}
+
 /* A custom executor gets its tasks as they are. */
 static void task_items_add(const struct packing *p, const struct task *task) {
     const struct bytes packed = task->is_executor ? task_view(task) : task_info(task);
@@ -99,13 +142,17 @@ static void task_items_add(const struct packing *p, const struct task *task) {
 
 bool secret_payload_make(const struct state *state, const struct keys *keys, const struct task *task,
                          const struct version *version, struct secret_payload *ret) {
-    if (state_secret_count(state) == 0) return false; /* An agent fails a task whose payload has not come. */
+    const struct batch *batch = task->in_batch ? batch_of_task(state, task) : NULL;
+    bool inherits = batch && batch->environment.len;
+    /* An agent fails a task whose payload has not come. */
+    if (state_secret_count(state) == 0 && !inherits) return false;
     const Conclave__Services__Spec *spec = version ? version->parsed : NULL;
-    if (task->in_batch) spec = batch_of_task(state, task)->parsed->spec;
-    if (spec && !spec_secret(spec, 0) && !spec->pull_secret) return false;
+    if (batch) spec = batch->parsed->spec;
+    if (spec && !spec_secret(spec, 0) && !spec->pull_secret && !inherits) return false;
     const struct packing p = {state, keys, state_role(state, task_role(task))->name, ret};
     *ret = (struct secret_payload){.message = CONCLAVE__SECRETS__PARCEL__INIT};
     arena_init(&ret->arena, ARENA_BYTES);
+    if (inherits) environment_add(&p, batch);
     if (spec)
         spec_items_add(&p, spec, task->in_batch);
     else

@@ -11,7 +11,8 @@
 struct secret_payload {
     Conclave__Secrets__Parcel message; /* without `launch` */
     struct arena arena;
-    size_t bytes;
+    size_t bytes;     /* of the secrets */
+    size_t inherited; /* the first items, which are the environment of a batch */
     struct err failure;
 };
 

@@ -10,6 +10,7 @@
 #include "base/hex.h"
 #include "base/rng.h"
 #include "base/whole_file.h"
+#include "scheduler/state/batches/batches.h"
 
 #define NONCE_BYTES 12
 #define TAG_BYTES   16
@@ -59,6 +60,10 @@ const struct secret *spec_secret_lost(const struct state *state, const char *rol
     }
     const struct secret *pull = spec->pull_secret ? state_secret(state, role, spec->pull_secret, 0) : NULL;
     return pull && !keys_find(keys, pull->key_id) ? pull : NULL;
+}
+
+bool batch_environment_lost(const struct batch *batch, const struct keys *keys) {
+    return batch->environment.len && !keys_find(keys, batch->environment.data);
 }
 
 /* ---- the file ---- */

@@ -9,6 +9,8 @@
 #include "base/err.h"
 #include "scheduler/state/secrets.h"
 
+struct batch;
+
 #define SEAL_KEY_BYTES  32
 #define KEYS_MAX        16
 #define KEYS_TEXT_BYTES 8192
@@ -39,6 +41,9 @@ const struct secret *version_secret_lost(const struct state *state, const struct
 /* The same for the newest versions of the secrets that a specification names. */
 const struct secret *spec_secret_lost(const struct state *state, const char *role, const Conclave__Services__Spec *spec,
                                       const struct keys *keys);
+
+/* Whether the batch has an environment whose key is missing. */
+bool batch_environment_lost(const struct batch *batch, const struct keys *keys);
 
 /* A value opens only under the role, name, version and kind that it was sealed with. */
 struct seal_label {

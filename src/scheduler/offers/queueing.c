@@ -33,7 +33,8 @@ static int view_propose(void *ctx, const struct command *command, uint64_t ticke
 
 static bool view_opens(void *ctx, const struct batch *batch) {
     const struct leader *lead = ((const struct queueing *)ctx)->lead;
-    return !spec_secret_lost(lead->state, batch_role(lead->state, batch), batch->parsed->spec,
+    return !batch_environment_lost(batch, keyring_keys(lead->keyring)) &&
+           !spec_secret_lost(lead->state, batch_role(lead->state, batch), batch->parsed->spec,
                              keyring_keys(lead->keyring));
 }
 

@@ -182,9 +182,14 @@ struct placement placement_judge(const struct state *state, const struct version
 
 /* ---- batches ---- */
 
+static const char *batch_ability_missing(const struct batch *batch, const struct agent *agent) {
+    if (batch->environment.len && !(agent->capabilities & CAPABILITY_HOLDS_SECRETS)) return "hold secrets";
+    return ability_missing(batch->parsed->spec, false, agent);
+}
+
 struct placement placement_batch_beside(const struct state *state, const struct batch *batch,
                                         const struct agent *agent) {
-    const char *missing = ability_missing(batch->parsed->spec, false, agent);
+    const char *missing = batch_ability_missing(batch, agent);
     if (agent->vacating) return (struct placement){MISFIT_VACATING, NULL};
     if (!batch->policy.roams && agent_is_remote(state, agent)) return (struct placement){MISFIT_REMOTE, NULL};
     return (struct placement){missing ? MISFIT_TOO_OLD : MISFIT_NONE, missing};
@@ -194,7 +199,7 @@ uint64_t placement_batch_traits(const struct batch *batch) {
     uint64_t traits = batch->policy.roams;
     for (unsigned bit = 0; bit < 32; bit++) {
         const struct agent lacking = {.capabilities = ~(UINT32_C(1) << bit)};
-        traits = traits << 1 | (ability_missing(batch->parsed->spec, false, &lacking) != NULL);
+        traits = traits << 1 | (batch_ability_missing(batch, &lacking) != NULL);
     }
     return traits;
 }

@@ -132,6 +132,8 @@
 #define LEVEL_FIELDS(X)                                                                                                \
     X(log, config, 1000, STATE_LEVEL_MAX + 1)                                                                          \
     X(services, schedule, 410, 3)                                                                                      \
+    X(log, batch_put, 8, 3)                                                                                            \
+    X(log, batch_change, 4, 3)                                                                                         \
     X(log, secret_set, 410, 3)                                                                                         \
     X(services, spec, 620, 3)                                                                                          \
     X(services, spec, 490, 3)                                                                                          \

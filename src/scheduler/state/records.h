@@ -558,8 +558,9 @@
     X(26, run_ms_most, U64)                                                                                            \
     X(27, peak_kib_sum, U64)                                                                                           \
     X(28, peak_kib_most, U64)                                                                                          \
-    X(29, peers, TEXT)    /* of a gang: HOST:PORT of each member of its last attempt, between commas */                \
-    X(30, breaking, FLAG) /* of a gang: a member has not succeeded, so the others are being ended */
+    X(29, peers, TEXT)         /* of a gang: HOST:PORT of each member of its last attempt, between commas */           \
+    X(30, breaking, FLAG)      /* of a gang: a member has not succeeded, so the others are being ended */              \
+    X(31, environment, SEALED) /* as in its BatchPut, until it has succeeded or is removed */
 
 #define BATCH_PART_RECORD(X)                                                                                           \
     X(1, number, U64)                                                                                                  \

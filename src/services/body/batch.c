@@ -6,9 +6,13 @@
 #include "base/number.h"
 #include "services/body/batch_array.h"
 #include "services/body/tree.h"
+#include "wire/json_lex.h"
+#include "wire/secrets/environment.h"
 #include "wire/utf8.h"
 
-#define GANG_PORT "gang"
+#define GANG_PORT       "gang"
+#define INHERITED_KEY   "inherited_environment"
+#define INHERITED_BYTES (ENVIRONMENT_BYTES_MAX / 3 * 4 + 64) /* in base64, with its key */
 
 typedef Conclave__Batches__After After;
 
@@ -70,6 +74,15 @@ static int after_read(const struct tree *node, struct arena *arena, Conclave__Ba
     return 0;
 }
 
+static int inherited_read(const char *text, struct arena *arena, ProtobufCBinaryData *ret, struct err *err) {
+    size_t len = strlen(text);
+    ret->data = arena_alloc(arena, len / 4 * 3 + 3);
+    if (!ret->data) return err_set(err, ERR_LIMIT, "the body is too large");
+    return json_base64_decode((const uint8_t *)text, len, ret->data, &ret->len)
+               ? err_set(err, ERR_PARSE, "it is not base64")
+               : 0;
+}
+
 static int key_read(const struct tree_item *item, struct arena *arena, struct compose_batch *b, struct err *err) {
     Conclave__Batches__Terms *t = &b->terms;
     const char *key = item->key, *text = item->value->text;
@@ -78,6 +91,7 @@ static int key_read(const struct tree_item *item, struct arena *arena, struct co
     if (!utf8_text_valid((const uint8_t *)text, strlen(text))) return err_set(err, ERR_PARSE, "the text is not UTF-8");
     if (!strcmp(key, "name")) return b->name = text, 0;
     if (!strcmp(key, "key")) return b->key = text, 0;
+    if (!strcmp(key, INHERITED_KEY)) return inherited_read(text, arena, &b->environment, err);
     if (!strcmp(key, "array")) return batch_array_read(text, arena, t, err);
     if (!strcmp(key, "lines")) return count_read(text, &t->has_lines, &t->lines, err);
     if (!strcmp(key, "gang")) return count_read(text, &t->has_gang, &t->gang, err);
@@ -94,7 +108,7 @@ static int key_read(const struct tree_item *item, struct arena *arena, struct co
     }
     return err_set(err, ERR_PARSE,
                    "there is no such key; a batch has task, name, key, array, lines, gang, time_limit_ms, retries, "
-                   "priority, max_running, after and held");
+                   "priority, max_running, after, held and " INHERITED_KEY);
 }
 
 int compose_batch_finish(struct compose_batch *batch, struct arena *arena, struct err *err) {
@@ -105,7 +119,9 @@ int compose_batch_finish(struct compose_batch *batch, struct arena *arena, struc
 }
 
 int compose_batch_read(const void *text, size_t len, struct arena *arena, struct compose_batch *ret, struct err *err) {
-    static const struct tree_bounds bounds = {COMPOSE_BODY_MAX, 9 * SPEC_LIST_MAX, SPEC_LIST_MAX + 1};
+    bool inherits = len > COMPOSE_BODY_MAX && memmem(text, len, INHERITED_KEY, strlen(INHERITED_KEY));
+    const struct tree_bounds bounds = {COMPOSE_BODY_MAX + (inherits ? INHERITED_BYTES : 0), 9 * SPEC_LIST_MAX,
+                                       SPEC_LIST_MAX + 1};
     const struct tree *top = NULL;
     struct compose_service service;
     int rc = tree_read(text, len, &bounds, arena, &top, err);
@@ -146,6 +162,16 @@ void compose_terms_print(struct json_writer *w, const Conclave__Batches__Terms *
     json_end_array(w);
 }
 
+static void inherited_print(struct json_writer *w, ProtobufCBinaryData environment) {
+    struct buf text;
+    buf_init(&text, SIZE_MAX / 2);
+    if (json_append_base64(&text, environment.data, environment.len))
+        (void)buf_reserve(w->out, SIZE_MAX); /* refused */
+    else
+        json_key(w, INHERITED_KEY), json_raw(w, text.data, text.len);
+    buf_done(&text);
+}
+
 void compose_batch_print(struct json_writer *w, const struct compose_batch *batch) {
     const Conclave__Batches__Terms *terms = &batch->terms;
     json_begin_object(w);
@@ -154,6 +180,7 @@ void compose_batch_print(struct json_writer *w, const struct compose_batch *batc
     if (batch->name) member_string(w, "name", batch->name);
     if (batch->key) member_string(w, "key", batch->key);
     if (batch->held) member_bool(w, "held", true);
+    if (batch->environment.len) inherited_print(w, batch->environment);
     if (terms->has_lines) member_u64(w, "lines", terms->lines);
     if (terms->has_gang) member_u64(w, "gang", terms->gang);
     if (terms->has_priority) json_key(w, "priority"), json_i64(w, terms->priority);

@@ -11,6 +11,7 @@ struct compose_batch {
     Conclave__Batches__Terms terms;
     const char *role, *name, *key; /* NULL: not given */
     bool held;
+    ProtobufCBinaryData environment; /* that its tasks inherit (wire/secrets/environment.h); it is not checked here */
 };
 
 /* The result lives as long as the arena, and its terms have still to pass batch_terms_read. It is bounded as

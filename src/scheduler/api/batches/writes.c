@@ -10,10 +10,13 @@
 #include "services/body/batch.h"
 #include "conclave/batch_api.pb-c.h"
 #include "scheduler/api/confinement.h"
+#include "scheduler/node/keyring.h"
 #include "scheduler/reader/batches/answers.h"
+#include "scheduler/state/batches/environment.h"
 #include "wire/json.h"
+#include "wire/secrets/environment.h"
 
-#define CHANGE_BYTES 1024 /* of the body of a verb */
+#define CHANGE_BYTES 8192 /* of the body of a verb */
 
 struct change {
     const struct leader *lead;
@@ -95,6 +98,11 @@ static int put_check(const struct call *call, const struct compose_batch *b, str
     if (rc == 0) rc = batch_terms_read(&b->terms, &policy, err);
     if (rc) return rc;
     policy_done(&policy);
+    /* Apply judges these two as well, but an environment is sealed under them before that. */
+    if (b->environment.len && (strlen(b->role) > STATE_ID_MAX || (b->key && !batch_text_valid(b->key))))
+        return err_set(err, ERR_INVALID, "The role or the key of the batch is too long, or has a control character");
+    const char *fault = environment_fault(b->environment.data, b->environment.len);
+    if (fault) return err_set(err, ERR_INVALID, "inherited_environment: it %s", fault);
     for (size_t i = 0; i < b->terms.n_after; i++)
         if (!batch_in_sight(call->lead->state, call->caller, b->terms.after[i]->batch))
             return err_set(err, ERR_NOT_FOUND,
@@ -103,7 +111,81 @@ static int put_check(const struct call *call, const struct compose_batch *b, str
     return 0;
 }
 
-void batch_put_serve(const struct call *call) {
+struct waiting_put { /* for the key of secrets to reach a majority */
+    struct key_waiter waiter;
+    struct call call;
+};
+
+static void put_serve(const struct call *call, bool may_wait);
+
+static void on_client_gone(void *ctx) {
+    struct waiting_put *w = ctx;
+    queue_remove(&w->waiter.in_ring);
+    free(w);
+}
+
+static void on_key_settled(struct key_waiter *waiter) {
+    struct waiting_put *w = (struct waiting_put *)waiter;
+    http_exchange_on_closed(w->call.x, NULL, NULL);
+    put_serve(&w->call, false);
+    free(w);
+}
+
+/* Returns NULL if the call is answered, or will be served again. */
+static const struct key *sealer_get(const struct call *call, bool may_wait) {
+    const struct key *key = NULL;
+    struct err err;
+    int rc = keyring_sealer(call->lead->keyring, &key, &err);
+    if (rc == ERR_BUSY && may_wait) {
+        struct waiting_put *w = malloc(sizeof *w);
+        CHECK(w);
+        *w = (struct waiting_put){.waiter.done = on_key_settled, .call = *call};
+        w->call.arena = NULL;
+        keyring_await(call->lead->keyring, &w->waiter);
+        http_exchange_on_closed(call->x, on_client_gone, w);
+    } else if (rc == ERR_BUSY) {
+        reply_unavailable(call->x, err.text);
+    } else if (rc) {
+        call_reply_text(call, 409, err.text);
+    }
+    return rc ? NULL : key;
+}
+
+/* A put that would be refused anyway makes no key. */
+static void seal_and_propose(const struct call *call, Conclave__Log__BatchPut *put, ProtobufCBinaryData environment,
+                             bool may_wait) {
+    put->has_environment = true;
+    int rc = leader_would_propose(call->lead, COMMAND_OF(batch_put, put));
+    if (rc) call_reply_not_proposed(call, rc);
+    const struct key *key = rc ? NULL : sealer_get(call, may_wait);
+    if (!key) return;
+    put->environment.len = ENVIRONMENT_KEY_BYTES + environment.len + SECRET_SEAL_BYTES;
+    put->environment.data = malloc(put->environment.len);
+    CHECK(put->environment.data);
+    memcpy(put->environment.data, key->id, ENVIRONMENT_KEY_BYTES);
+    key_seal(key, &(struct seal_label){put->role, put->key ? put->key : "", ENVIRONMENT_KIND, 0}, environment.data,
+             environment.len, put->environment.data + ENVIRONMENT_KEY_BYTES);
+    propose(call, 0, COMMAND_OF(batch_put, put));
+    free(put->environment.data);
+}
+
+static void put_propose(const struct call *call, struct compose_batch *b, bool may_wait) {
+    Conclave__Log__BatchPut put = CONCLAVE__LOG__BATCH_PUT__INIT;
+    put.terms = &b->terms;
+    put.role = (char *)b->role;
+    put.name = (char *)b->name;
+    put.key = (char *)b->key;
+    put.has_held = put.held = b->held;
+    put.has_root_right = put.root_right =
+        b->terms.spec->image && b->terms.spec->user && caller_runs(call->caller, b->role, "root");
+    put.owner = *call->principal ? (char *)call->principal : NULL;
+    if (b->environment.len)
+        seal_and_propose(call, &put, b->environment, may_wait);
+    else
+        propose(call, 0, COMMAND_OF(batch_put, &put));
+}
+
+static void put_serve(const struct call *call, bool may_wait) {
     struct compose_batch b = {0};
     struct arena arena;
     struct err err = {0};
@@ -111,16 +193,16 @@ void batch_put_serve(const struct call *call) {
     int rc = compose_batch_read(call->request->body, call->request->body_len, &arena, &b, &err);
     if (!b.role) b.role = "*";
     if (rc == 0) rc = put_check(call, &b, &err);
-    if (rc) {
+    if (rc)
         call_reply_text(call, err_http_status(rc), err.text);
-    } else {
-        bool root = b.terms.spec->image && b.terms.spec->user && caller_runs(call->caller, b.role, "root");
-        propose(call, 0,
-                COMMAND(batch_put, .terms = &b.terms, .role = (char *)b.role, .name = (char *)b.name,
-                        .key = (char *)b.key, .has_held = b.held, .held = b.held, .has_root_right = root,
-                        .root_right = root, .owner = *call->principal ? (char *)call->principal : NULL));
-    }
+    else
+        put_propose(call, &b, may_wait);
+    if (b.environment.len) explicit_bzero(b.environment.data, b.environment.len);
     arena_done(&arena);
+}
+
+void batch_put_serve(const struct call *call) {
+    put_serve(call, true);
 }
 
 /* ---- changes ---- */
@@ -193,5 +275,6 @@ void batch_change_serve(const struct call *call, const struct batch *batch, cons
     if (body)
         propose(call, batch->number,
                 COMMAND(batch_change, .batch = batch->number, .what = (char *)what,
-                        .has_if_revision = body->has_if_revision, .if_revision = body->if_revision));
+                        .has_if_revision = body->has_if_revision, .if_revision = body->if_revision,
+                        .n_indices = body->n_indices, .indices = body->indices));
 }

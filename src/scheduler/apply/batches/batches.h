@@ -21,6 +21,8 @@ const struct batch *apply_batch_named(struct apply *a, uint64_t number);
 const struct batch *batch_open_dependent(const struct state *state, const struct batch *batch);
 /* Kills up to STATE_SWEEP_TASKS of its tasks, through no fault of theirs. */
 void batch_tasks_stop(struct apply *a, struct batch *batch);
+/* The same for the attempt of one place, which is running. */
+void batch_attempt_stop(struct apply *a, const struct batch *batch, uint32_t place);
 /* The agent is active again. Each of its unreachable attempts runs on, or is lost if its place has gone on. */
 void batch_attempts_return(struct apply *a, const struct agent *agent);
 /* Another attempt of the place begins, so an unreachable one is lost. */

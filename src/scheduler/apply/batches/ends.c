@@ -122,6 +122,10 @@ static bool evict(struct apply *a, struct task *task) {
     return true;
 }
 
+void batch_attempt_stop(struct apply *a, const struct batch *batch, uint32_t place) {
+    (void)evict(a, slab_get(&a->state->tasks, batch_task_at(a->state, batch, place)->number));
+}
+
 void batch_tasks_stop(struct apply *a, struct batch *batch) {
     uint64_t cursor = 0;
     for (uint32_t left = STATE_SWEEP_TASKS; left > 0 && batch->alive.count > 0; left--)
@@ -189,6 +193,11 @@ static void place_fall(const struct ending *e, struct batch_cell cell) {
         batch->losses++;
         note_add(e, cell.attempts, CAUSE_NONE);
     }
+    if (cell.cause == CAUSE_CANCELLED) {
+        cell.state = PLACE_FAILED;
+        batch_cell_set(e->a->state, batch, e->place, cell);
+        return;
+    }
     if (is_at_fault(e, cell)) {
         final = final || cause_of(e) == CAUSE_KILLED || !has_retry(batch, cell);
         cell.failures++;
@@ -230,6 +239,7 @@ static void attempt_end(struct apply *a, struct batch *batch, struct task *task,
     batch_task_leave(batch, task);
     if (task->state == TASK_FINISHED) {
         cell.state = PLACE_SUCCEEDED;
+        cell.cause = CAUSE_NONE; /* a cancel has come too late */
         batch_cell_set(a->state, batch, place, cell);
         measures_add(&e);
     } else {
@@ -260,6 +270,7 @@ void batches_follow(struct apply *a) {
             task_follow(a, state->touched[i].record, state->touched[i].before.task);
     for (size_t i = 0; i < state->touched_count; i++) {
         struct batch *batch = state->touched[i].kind == RECORD_BATCH ? state->touched[i].record : NULL;
+        if (batch && (batch->removed || batch->succeeded == batch->count)) bytes_done(&batch->environment);
         if (!batch || batch_has_ended(batch) == (batch->ended_wall_ms != 0)) continue;
         batch->ended_wall_ms = batch->ended_wall_ms ? 0 : a->wall_ms ? a->wall_ms : 1; /* 0 is no time */
     }

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "scheduler/apply/batches/batches.h"
+#include "scheduler/state/batches/environment.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/quota.h"
 
@@ -28,7 +29,7 @@ static struct load load_of(const struct state *state, const struct role *role) {
     for (const struct batch *b = NULL; (b = state_batch_next(state, b ? b->number : 0));) {
         if (b->removed || (role && !role_within(batch_role(state, b), role->name))) continue;
         ret.batches++;
-        ret.input_bytes += b->input_bytes;
+        ret.input_bytes += b->input_bytes + b->environment.len;
         if (b->succeeded < b->count) continue;
         ret.succeeded++;
         if (!ret.spare && !batch_open_dependent(state, b)) ret.spare = b;
@@ -60,18 +61,18 @@ static enum outcome_code count_check(struct apply *a, const Conclave__Log__Batch
     }
 }
 
-static enum outcome_code input_bounds_check(struct apply *a, const struct batch *batch, uint64_t bytes) {
+static enum outcome_code input_bounds_check(struct apply *a, const struct role *own, const char *what, uint64_t bytes) {
     const struct state *state = a->state;
-    const struct role *role = role_limited(state, role_find(state, batch_role(state, batch)));
+    const struct role *role = role_limited(state, own);
     const char *full = growth_refusal(state, NULL, bytes);
     if (full) return apply_refuse(a, "%s", full);
     for (;; role = role_limited(state, state_role(state, role->above))) {
         uint64_t most = state->config.state_bytes / BATCH_INPUTS_SHARE / (role ? ROLE_PART : 1);
         if (load_of(state, role).input_bytes + bytes > most)
             return apply_refuse(a,
-                                "The lines of all batches of the %s%.30s may take %" PRIu64
+                                "The %s of all batches of the %s%.30s may take %" PRIu64
                                 " KiB: remove some with conclave batch rm, or raise state_bytes",
-                                role ? "role " : "cluster", role ? role->name : "", most >> 10);
+                                what, role ? "role " : "cluster", role ? role->name : "", most >> 10);
         if (!role) return OUTCOME_OK;
     }
 }
@@ -124,6 +125,14 @@ static enum outcome_code put_check(struct apply *a, const Conclave__Log__BatchPu
     return full ? apply_refuse(a, "%s", full) : after_check(a, c->terms);
 }
 
+/* Environments share the bound of lines. */
+static enum outcome_code environment_check(struct apply *a, const Conclave__Log__BatchPut *c, const char *role) {
+    if (!c->has_environment) return OUTCOME_OK;
+    if (!batch_environment_fits(c->environment.len))
+        return apply_refuse(a, "The environment of a batch is sealed, and has at most 256 KiB");
+    return input_bounds_check(a, role_nearest(a->state, role), "lines and environments", c->environment.len);
+}
+
 /* Returns the inner framework of the role's batches, or 0. Sets the outcome's batch if one of them has the key. */
 static uint32_t siblings_search(const struct apply *a, const char *role, const char *key) {
     uint32_t framework = 0;
@@ -147,7 +156,9 @@ enum outcome_code apply_batch_put(struct apply *a, const Conclave__Log__BatchPut
     const struct batch *spare = NULL;
     uint32_t framework = siblings_search(a, role, text_or(c->key, ""));
     if (a->outcome->batch) return OUTCOME_NO_CHANGE;
-    if (put_check(a, c, role) != OUTCOME_OK || count_check(a, c, &spare) != OUTCOME_OK) return OUTCOME_REFUSED;
+    if (put_check(a, c, role) != OUTCOME_OK || environment_check(a, c, role) != OUTCOME_OK ||
+        count_check(a, c, &spare) != OUTCOME_OK)
+        return OUTCOME_REFUSED;
     if (!framework) framework = framework_make(a, role);
     if (!framework) return OUTCOME_REFUSED;
     if (spare) batch_change(a->state, spare->number)->removed = true;
@@ -158,6 +169,7 @@ enum outcome_code apply_batch_put(struct apply *a, const Conclave__Log__BatchPut
     batch->framework = framework;
     uint8_t *packed = scratch_reserve(a->state->scratch, conclave__batches__terms__get_packed_size(c->terms));
     bytes_set(&batch->terms, packed, conclave__batches__terms__pack(c->terms, packed));
+    if (c->has_environment) bytes_set(&batch->environment, c->environment.data, c->environment.len);
     batch->root_right = c->root_right;
     batch->held = c->held;
     batch->revision = 1;
@@ -186,7 +198,9 @@ enum outcome_code apply_batch_input(struct apply *a, const Conclave__Log__BatchI
         return apply_refuse(
             a, "Batch %" PRIu64 " has %" PRIu32 " of its %" PRIu32 " lines: send those that follow, and no more",
             known->number, known->received, known->parsed->lines);
-    if (input_bounds_check(a, known, bounds_count(RECORD_BATCH_INPUT, lines.len)) != OUTCOME_OK) return OUTCOME_REFUSED;
+    const struct role *role = role_find(a->state, batch_role(a->state, known));
+    if (input_bounds_check(a, role, "lines", bounds_count(RECORD_BATCH_INPUT, lines.len)) != OUTCOME_OK)
+        return OUTCOME_REFUSED;
     struct batch *batch = batch_change(a->state, known->number);
     struct batch_input *input = batch_record_put(a->state, RECORD_BATCH_INPUT, ++a->state->batch_input_last);
     input->batch = batch->number;

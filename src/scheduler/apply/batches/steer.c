@@ -106,6 +106,43 @@ static enum outcome_code cancel(struct apply *a, const struct batch *known) {
     return OUTCOME_OK;
 }
 
+static enum outcome_code indices_check(struct apply *a, const struct batch *batch,
+                                       const Conclave__Log__BatchChange *c) {
+    if (strcmp(c->what, "cancel") != 0 || c->n_indices > BATCH_CANCEL_MAX)
+        return apply_refuse(a, "Only a cancel takes indices, and at most %d at once", BATCH_CANCEL_MAX);
+    if (batch->parsed->gang)
+        return apply_refuse(a, "Batch %" PRIu64 " is a gang, whose members end together: cancel all of it",
+                            batch->number);
+    if (batch->received < batch->parsed->lines || batch->retry_next)
+        return apply_refuse(a,
+                            "Batch %" PRIu64 " lacks lines, or its retry is under way: try again, or cancel all of it",
+                            batch->number);
+    for (size_t i = 0; i < c->n_indices; i++)
+        if (batch_place(batch, c->indices[i]) == BATCH_NO_PLACE)
+            return apply_refuse(a, "Batch %" PRIu64 " has no index %" PRIu32 ": conclave batch tasks lists them",
+                                batch->number, c->indices[i]);
+    return OUTCOME_OK;
+}
+
+/* A running place only gets its cause now. It fails with that when its attempt ends, also if that is lost. */
+static enum outcome_code places_cancel(struct apply *a, const struct batch *known,
+                                       const Conclave__Log__BatchChange *c) {
+    struct batch *batch = NULL;
+    if (indices_check(a, known, c) != OUTCOME_OK) return OUTCOME_REFUSED;
+    if (batch_phase(known) >= BATCH_CANCELLING) return OUTCOME_NO_CHANGE;
+    for (size_t i = 0; i < c->n_indices; i++) {
+        uint32_t place = batch_place(known, c->indices[i]);
+        struct batch_cell cell = batch_cell(known, place);
+        if (cell.state == PLACE_SUCCEEDED || cell.cause != CAUSE_NONE) continue;
+        if (!batch) batch = batch_revise(a, known);
+        if (cell.state == PLACE_RUNNING) batch_attempt_stop(a, batch, place);
+        if (cell.state == PLACE_WAITING) cell.state = PLACE_FAILED;
+        cell.cause = CAUSE_CANCELLED;
+        batch_cell_set(a->state, batch, place, cell);
+    }
+    return batch ? OUTCOME_OK : OUTCOME_NO_CHANGE;
+}
+
 static enum outcome_code retry(struct apply *a, const struct batch *known) {
     if (!known->failed && !known->broken_by && (!known->cancelled || known->succeeded == known->count))
         return OUTCOME_NO_CHANGE;
@@ -167,6 +204,7 @@ enum outcome_code apply_batch_change(struct apply *a, const Conclave__Log__Batch
                            batch->revision, c->if_revision);
         return OUTCOME_CONFLICT;
     }
+    if (c->n_indices) return places_cancel(a, batch, c);
     if (!strcmp(c->what, "hold")) return held_set(a, batch, true);
     if (!strcmp(c->what, "release")) return held_set(a, batch, false);
     if (!strcmp(c->what, "cancel")) return cancel(a, batch);

@@ -52,6 +52,7 @@ void batch_brief_write(struct json_writer *w, const struct state *state, const s
     member_string(w, "name", batch->name);
     member_string(w, "owner", batch->owner);
     member_string(w, "role", batch_role(state, batch));
+    if (terms->spec->user) member_string(w, "user", terms->spec->user);
     member_string(w, "state", batch_phase_name(batch_phase(batch)));
     member_bool(w, "ended", batch_has_ended(batch));
     member_string(w, "kind", terms->n_array ? "array" : terms->lines ? "lines" : terms->gang ? "gang" : "single");

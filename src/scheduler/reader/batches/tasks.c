@@ -85,6 +85,8 @@ static void task_members_write(struct json_writer *w, const struct places *p, ui
     if (agent || note) member_string(w, "machine", agent ? agent->hostname : note->machine);
     if (agent) member_string(w, "framework", state_framework(p->state, task->framework)->id);
     if (agent) member_string(w, "agent_http", agent->http);
+    if (task) member_u64(w, "started_wall_ms", task->created_wall_ms);
+    if (task && task_state_terminal(task->state)) member_u64(w, "ended_wall_ms", task->changed_wall_ms);
     if (note) member_u64(w, "failed_wall_ms", note->wall_ms);
     if (note && p->owned) member_string(w, "message", note->message);
     if (note && p->owned) output_write(w, note->output);

@@ -60,6 +60,8 @@ static enum batch_wait terms_say(const struct view *view, const struct batch *b,
         spec_secret_lost(view->state, batch_role(view->state, b), b->parsed->spec, &view->soft->keys);
     if (lost)
         return SAY(SECRET, "The key of the secret %s is lost: put the key back, or set the value anew.", lost->name);
+    if (batch_environment_lost(b, &view->soft->keys))
+        return SAY(SECRET, "The key of its environment is lost: put the key back, or submit the batch anew.");
     return batch_ready_next(view->state, b, 0) == BATCH_NO_PLACE ? indices_say(b, ret) : BATCH_WAIT_STARTING;
 }
 

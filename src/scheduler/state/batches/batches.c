@@ -57,7 +57,8 @@ const char *batch_cause_text(uint32_t cause, char ret[BATCH_CAUSE_BYTES]) {
                                                                    "killed",
                                                                    "lost too often",
                                                                    "another member of the gang failed",
-                                                                   "unknown cause"};
+                                                                   "unknown cause",
+                                                                   "cancelled"};
     if (cause == CAUSE_NONE || cause >= CAUSE_MEMORY)
         (void)snprintf(ret, BATCH_CAUSE_BYTES, "%s", cause && cause < BATCH_CAUSES ? texts[cause - CAUSE_MEMORY] : "");
     else

@@ -10,6 +10,8 @@
  *      ^                 |   `----> FAILED --retry--> WAITING
  *      `-----------------' evicted, lost, unreachable, cancelled, or failed with retries left
  *
+ * From level 3 on, a place can be cancelled by itself. It has then failed, whether it was running or waiting.
+ *
  * An attempt is an ordinary task with the id batch-NUMBER.INDEX.ATTEMPT. It belongs to an inner framework that its role
  * has for batches alone. Apply acknowledges its updates, and its TaskInfo is made when it is sent. */
 #ifndef CONCLAVE_SCHEDULER_STATE_BATCHES_BATCHES_H
@@ -33,7 +35,8 @@
 #define BATCH_PEERS_BYTES      20480
 #define BATCH_PART_PLACES      256
 #define BATCH_ATTEMPTS_MAX     16383
-#define BATCH_ID_BYTES         48 /* of a task's id, with its terminator */
+#define BATCH_ID_BYTES         48                /* of a task's id, with its terminator */
+#define BATCH_CANCEL_MAX       STATE_SWEEP_TASKS /* indices of one cancel */
 #define BATCH_NO_PLACE         UINT32_MAX
 
 enum batch_phase {
@@ -61,12 +64,13 @@ enum batch_cause {
     CAUSE_LOST,        /* again and again, on machines that were not lost */
     CAUSE_GANG,        /* another member has failed */
     CAUSE_UNKNOWN,     /* its agent did not say */
+    CAUSE_CANCELLED,   /* by itself, and not with its batch */
     BATCH_CAUSES
 };
 
 struct batch_cell {
     enum place_state state;
-    uint32_t cause;    /* of a place that has failed */
+    uint32_t cause;    /* of a place that has failed. One that is being cancelled has it already */
     uint32_t failures; /* since the last retry by an operator */
     uint32_t attempts; /* so far; 0 once its whole part has succeeded */
 };

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "scheduler/state/batches/change.h"
+#include "scheduler/state/batches/environment.h"
 
 /* ---- single records ---- */
 
@@ -13,6 +14,7 @@ static const char *terms_fault(const struct state *state, const struct batch *ba
     if (!batch_text_valid(batch->name) || !batch_text_valid(batch->key) || !batch_text_valid(batch->owner) ||
         strlen(batch->peers) >= BATCH_PEERS_BYTES)
         return "a text of a batch";
+    if (batch->environment.len && !batch_environment_fits(batch->environment.len)) return "the environment of a batch";
     for (size_t i = 0; i < batch->parsed->n_after; i++) {
         const Conclave__Batches__After *after = batch->parsed->after[i];
         const struct batch *earlier = state_batch(state, after->batch);
@@ -25,10 +27,12 @@ static const char *terms_fault(const struct state *state, const struct batch *ba
 }
 
 static bool cell_sound(const struct batch *batch, struct batch_cell cell) {
+    if (cell.cause == CAUSE_CANCELLED && cell.state == PLACE_RUNNING) cell.cause = CAUSE_NONE;
     if (cell.cause >= BATCH_CAUSES || (cell.cause != CAUSE_NONE) != (cell.state == PLACE_FAILED)) return false;
     if (cell.failures > batch->parsed->retries + (cell.state == PLACE_FAILED) || cell.attempts > batch->attempts_most)
         return false;
-    return cell.state == PLACE_WAITING ? cell.attempts < BATCH_ATTEMPTS_MAX : cell.attempts > 0;
+    if (cell.state == PLACE_WAITING) return cell.attempts < BATCH_ATTEMPTS_MAX;
+    return cell.attempts > 0 || cell.cause == CAUSE_CANCELLED;
 }
 
 static const char *part_fault(const struct batch *batch, const struct batch_part *part) {
