@@ -25,6 +25,7 @@
 #include "cli/secret/commands.h"
 #include "cli/service/commands.h"
 #include "cli/setup/commands.h"
+#include "cli/slurm_commands/commands.h"
 #include "cli/task/commands.h"
 #include "cli/term/usage.h"
 #include "cli/volume/commands.h"
@@ -159,7 +160,8 @@ static const struct verb commands[] = {
     {"batch", "release", batch_release_main, "BATCH [BATCH...]", .help = "let a batch that is held go on",
      .about = A_BATCH, .like = "batch-resume"},
     {"batch", "cancel", batch_cancel_main, "BATCH [BATCH...]", .help = "end the tasks of a batch, and start no others",
-     .about = A_BATCH, .like = "scancel qdel batch-stop batch-kill"},
+     .about = A_BATCH "\n17_4 is only the task of batch 17 with the index 4, and 17_4-9,12 are seven of its tasks.",
+     .like = "scancel qdel batch-stop batch-kill"},
     {"batch", "retry", batch_retry_main, "BATCH [BATCH...]", .help = "run the tasks that have failed or were left out",
      .about = A_BATCH},
     {"batch", "rm", batch_rm_main, "BATCH [BATCH...]", .help = "forget a batch that has ended", .about = A_BATCH},
@@ -570,6 +572,7 @@ static bool is_one_of(const char *word, const char *a, const char *b, const char
 
 int command_main(int argc, char **argv) {
     if (argc > 0 && mesos_program_is(argv[0])) return output_end(mesos_program_main(argc, argv));
+    if (argc > 0 && slurm_program_is(argv[0])) return output_end(slurm_program_main(argc, argv));
     const char *noun = argc > 1 ? argv[1] : "", *word = argc > 2 ? argv[2] : NULL;
     if (is_one_of(noun, "--version", "-v", "version")) {
         printf("conclave %s\n", conclave_version);

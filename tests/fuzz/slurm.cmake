@@ -1,1 +1,2 @@
 conclave_fuzzer(fuzz_sbatch SOURCES fuzz_sbatch.c LIBS conclave_cli_slurm)
+conclave_fuzzer(fuzz_slurm_commands SOURCES fuzz_slurm_commands.c LIBS conclave_cli_slurm_commands)

@@ -1,2 +1,4 @@
 conclave_pytest(test_sbatch test_sbatch.py 900)
 conclave_pytest(test_sbatch_steps test_sbatch_steps.py 900)
+conclave_pytest(test_slurm_commands test_slurm_commands.py 900)
+conclave_pytest(test_slurm_environment test_slurm_environment.py 900)

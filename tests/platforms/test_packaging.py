@@ -38,6 +38,13 @@ def test_the_names_of_mesos_are_links_outside_of_the_path(unpacked: pathlib.Path
         assert f"lib/conclave/mesos/{name}" in listed and not (unpacked / "bin" / name).exists()
 
 
+def test_the_commands_of_slurm_are_links_outside_of_the_path(unpacked: pathlib.Path) -> None:
+    listed = (unpacked / "lib/conclave/files").read_text().split()
+    for name in "sbatch", "squeue", "sacct", "scancel", "scontrol", "srun":
+        assert (unpacked / "lib/conclave/slurm" / name).resolve() == unpacked.resolve() / "bin/conclave"
+        assert f"lib/conclave/slurm/{name}" in listed and not (unpacked / "bin" / name).exists()
+
+
 def test_the_notices_name_all_that_is_linked_in_or_bundled(unpacked: pathlib.Path) -> None:
     notices = (unpacked / "share/doc/conclave/NOTICES").read_text()
     headings = "\n".join(re.findall(r"^======== (.*)", notices, re.M)).lower()

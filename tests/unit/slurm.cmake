@@ -1,1 +1,2 @@
 conclave_test(test_cli_slurm SOURCES test_cli_slurm.c LIBS conclave_cli_slurm)
+conclave_test(test_cli_slurm_export SOURCES test_cli_slurm_export.c LIBS conclave_cli_slurm)

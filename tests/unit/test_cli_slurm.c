@@ -101,7 +101,8 @@ static void values_mean_what_they_mean_to_slurm(void **unused) {
         {"-x a,n[09-10]", " != a|"},
         {"-x n[09-10]", " != n09|--constraint=node.hostname != n10|"},
         {"", "|--env=PATH=mine|"},
-        {"--export=ALL", "!TOKEN"},
+        {"--export=ALL", "!=mine"},
+        {"--export=ALL", "|--export=ALL|"},
         {"--export=NONE", "!PATH"},
         {"--export=TOKEN,UNSET,A=b", "|--env=TOKEN=mine|--env=A=b|"},
     };

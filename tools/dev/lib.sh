@@ -71,6 +71,7 @@ build_preset() (
 build_program() {
     build_preset "$1" || return 1
     ln -sfn "$1/conclave" build/conclave
+    ln -sfn "$1/slurm" build/slurm
 }
 
 # build_release: the program that packages, campaigns and benches take.

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/number.h"
+#include "cli/batch/cancel.h"
 #include "cli/batch/commands.h"
 #include "cli/batch/show.h"
 #include "wire/json_write.h"
@@ -82,8 +83,36 @@ int batch_release_main(int argc, char **argv) {
     return batches_main(argc, argv, active_change, "release");
 }
 
+static int tasks_cancel(struct batch_client *c, const Batch *batch, const void *indices) {
+    const BatchChanged *answer = batch_indices_cancel(c, batch->number, indices);
+    if (!answer) return c->err.code;
+    if (c->o.output != OUTPUT_TABLE) return print_row(&answer->base), 0;
+    if (!answer->changed && !c->unsure)
+        fprintf(stderr, "conclave: note: batch %" PRIu64 " had nothing to cancel among these tasks\n", batch->number);
+    if (answer->batch) batch_summary_print(answer->batch);
+    return 0;
+}
+
+/* A word such as 17_4 is one task, as in Slurm, unless a batch has that name. */
+static int word_cancel(struct batch_client *c, char *word) {
+    size_t digits = strspn(word, "0123456789");
+    if (digits == 0 || word[digits] != '_' || batch_find(c, word) || c->err.code != ERR_NOT_FOUND)
+        return batches_each(c, &word, 1, active_change, "cancel");
+    word[digits] = '\0';
+    return batches_each(c, &word, 1, tasks_cancel, word + digits + 1);
+}
+
 int batch_cancel_main(int argc, char **argv) {
-    return batches_main(argc, argv, active_change, "cancel");
+    struct batch_client c = {0};
+    const struct flag table[] = {OPTION_FLAGS(c.o), {0}};
+    int rest, code, first = 0;
+    if (batch_client_begin(&c, table, argc, argv, &rest, &code)) return code;
+    for (int i = rest; i < argc; i++) {
+        int status = word_cancel(&c, argv[i]);
+        if (status == EXIT_NO_QUORUM || status == EXIT_INTERRUPTED) return status;
+        if (!first) first = status;
+    }
+    return first;
 }
 
 struct named {

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * conclave batch run. All that can be checked here is checked before the masters hear of the batch. */
+#include "cli/batch/run.h"
+
 #include <inttypes.h>
 
 #include "base/check.h"
@@ -7,6 +9,7 @@
 #include "base/number.h"
 #include "base/rng.h"
 #include "cli/batch/commands.h"
+#include "cli/batch/environment.h"
 #include "cli/batch/lines.h"
 #include "cli/batch/usage_checks.h"
 #include "cli/batch/wait.h"
@@ -28,7 +31,7 @@ struct run {
     struct service_flags flags;
     struct batch_waiting waiting;
     bool detach, script;
-    const char *array, *lines_path, *time, *priority;
+    const char *array, *lines_path, *time, *priority, *export, *script_text;
     uint64_t gang, retries, max_running;
     struct flag_list secrets, after[AFTER(SAME_INDEX) + 1]; /* the second by their condition */
     /* what is made of these */
@@ -37,6 +40,7 @@ struct run {
     struct batch_typed typed;
     struct lines lines;
     char key[33], input_hash[17];
+    uint64_t number; /* of the batch, once it is made */
 };
 
 /* *r must be all zeros. False: help or an error was printed. */
@@ -66,6 +70,8 @@ static bool run_read(struct run *r, int argc, char **argv, int *ret_exit) {
          "the same command with the same key makes no second batch"},
         {"secret", FLAG_LIST, &r->secrets, 1, 0, false, "NAME[:TO]",
          "a secret as a file; TO is its path, or a variable for its value"},
+        {"export", FLAG_STRING, &r->export, 1, 0, false, "LIST",
+         "pass variables sealed: ALL for your whole environment, NAME or NAME=VALUE"},
         {"timeout", FLAG_ABSENT, .help = "--time limits each task, and conclave batch wait has --timeout"},
         {"jobs,j", FLAG_ABSENT, .help = "--max-running N bounds the tasks that run at once"},
         {"wrap", FLAG_ABSENT, .help = "leave it out, because a single word is a line for the shell"},
@@ -83,7 +89,8 @@ static bool run_read(struct run *r, int argc, char **argv, int *ret_exit) {
 }
 
 /* If the command is a script for Slurm, this reads the command line again, behind the flags that the script has. */
-static bool script_read(struct run *r, int argc, char **argv, int *ret_exit) {
+static bool script_read(struct run *r, const struct slurm_submission *submission, bool unsealed, int argc, char **argv,
+                        int *ret_exit) {
     static struct arena words; /* they live as long as those of main */
     const struct service_flags *f = &r->flags;
     const struct slurm_given given = {.name = r->batch.name,
@@ -98,14 +105,19 @@ static bool script_read(struct run *r, int argc, char **argv, int *ret_exit) {
                                                r->after[AFTER(SAME_INDEX)].count,
                                       .workdir = service_flags_last(f, "workdir,w"),
                                       .image = service_flags_last(f, "image"),
-                                      .user = service_flags_last(f, "user,u")};
-    struct slurm_command line = {argc, argv};
+                                      .user = service_flags_last(f, "user,u"),
+                                      .export = r->export,
+                                      .functions = environment_has_functions(),
+                                      .unsealed = unsealed,
+                                      .submission = submission};
+    struct slurm_command line = {.argc = argc, .argv = argv};
     arena_init(&words, SCRIPT_WORDS_BYTES);
     int rc = slurm_command_rewrite(&line, argc - (int)f->word_count, &given, &words, &r->client.err);
     if (rc == 0 && line.argv == argv) return true;
     *ret_exit = batch_client_end(&r->client, rc);
     memset(r, 0, sizeof *r);
     r->script = rc == 0 && run_read(r, line.argc, line.argv, ret_exit);
+    r->script_text = line.text;
     return r->script;
 }
 
@@ -178,6 +190,8 @@ static int terms_make(struct run *r, struct arena *arena, struct err *err) {
     if (r->array && batch_array_read(r->array, arena, terms, err)) return err_wrap(err, "--array");
     if (compose_batch_finish(&r->batch, arena, err) || batch_terms_read(terms, &policy, err)) return ERR_INVALID;
     policy_done(&policy);
+    if (r->export && environment_export(&r->batch, r->export, arena, err)) return ERR_INVALID;
+    if (r->script_text) environment_unmet_report(&r->batch, r->script_text, r->export);
     if (r->array && !r->array[strspn(r->array, "0123456789")] && terms->array[0]->first > 1)
         fprintf(stderr, "conclave: note: this is one task with the index %s; --array 1-%s makes that many\n", r->array,
                 r->array);
@@ -308,13 +322,14 @@ static void misfit_report(struct batch_client *c, uint64_t number) {
     fprintf(stderr, "conclave: note: batch %" PRIu64 " waits: %s\n", number, why->reason);
 }
 
-static int run_submit(struct run *r) {
+/* With `silent` it prints no number. */
+static int run_submit(struct run *r, bool silent) {
     struct batch_client *c = &r->client;
     role_new_report(&c->o, r->batch.role, true);
     interrupt_catch();
     const BatchChanged *made = put_send(r);
     if (!made) return c->err.code;
-    const uint64_t number = made->number;
+    const uint64_t number = r->number = made->number;
     bool own = made->changed || r->batch.key == r->key;
     if (!own) fprintf(stderr, "conclave: note: batch %" PRIu64 " has this key, so no other is made\n", number);
     if (!r->waiting.quiet) usage_input_report(&r->typed);
@@ -322,9 +337,9 @@ static int run_submit(struct run *r) {
     buf_done(&r->lines.text);
     if (!made) return upload_abandon(c, number, own);
     if (r->detach) {
-        if (c->o.output != OUTPUT_TABLE && made->batch)
+        if (!silent && c->o.output != OUTPUT_TABLE && made->batch)
             print_row(&made->batch->base);
-        else
+        else if (!silent)
             printf("%" PRIu64 "\n", number);
         if (!r->waiting.quiet) misfit_report(c, number);
         return 0;
@@ -339,13 +354,43 @@ static int run_submit(struct run *r) {
     return rc == EXIT_INTERRUPTED ? run_cancel(c, number) : rc;
 }
 
-int batch_run_main(int argc, char **argv) {
+/* The first is the answer of a cluster below feature level 3, and the others are those of an earlier release. */
+static bool cannot_seal(const struct run *r) {
+    const char *why = r->client.err.text;
+    return r->batch.environment.len && !r->number &&
+           (strstr(why, "BatchPut.environment needs") || strstr(why, "inherited_environment: there is no such key"));
+}
+
+/* A script whose own line says --export=ALL still runs in a cluster that cannot seal, with a note. */
+static int run_whole(int argc, char **argv, const struct slurm_submission *submission, uint64_t *ret_number) {
     static struct run r;
     struct batch_client *c = &r.client;
     int rc;
-    if (!run_read(&r, argc, argv, &rc) || !script_read(&r, argc, argv, &rc)) return rc;
-    rc = terms_make(&r, &c->arena, &c->err) ? usage_error(&c->err) : terms_complete(&r);
-    if (rc == 0) rc = run_submit(&r);
-    buf_done(&r.lines.text);
-    return batch_client_end(c, rc);
+    for (bool unsealed = false;; unsealed = true) {
+        memset(&r, 0, sizeof r);
+        if (!run_read(&r, argc, argv, &rc)) return rc;
+        bool insists = r.export || submission;
+        if (!script_read(&r, submission, unsealed, argc, argv, &rc)) return rc;
+        rc = terms_make(&r, &c->arena, &c->err) ? usage_error(&c->err) : terms_complete(&r);
+        if (rc == 0) rc = run_submit(&r, submission);
+        buf_done(&r.lines.text);
+        *ret_number = r.number;
+        if (rc >= 0 || !cannot_seal(&r)) return batch_client_end(c, rc);
+        if (insists)
+            return batch_client_end(c, err_set(&c->err, ERR_LEVEL,
+                                               "passing an environment needs feature level 3: see conclave upgrade "
+                                               "check, or give --export=NONE"));
+        (void)batch_client_end(c, 0);
+    }
+}
+
+int batch_run_main(int argc, char **argv) {
+    uint64_t number;
+    return run_whole(argc, argv, NULL, &number);
+}
+
+int batch_script_submit(int argc, char **argv, const struct slurm_submission *submission, uint64_t *ret_number) {
+    static const struct verb run = {"batch", "run", batch_run_main, .operands = "[COMMAND [ARG...]]", .help = ""};
+    usage_begin(&run);
+    return run_whole(argc, argv, submission, ret_number);
 }

@@ -156,11 +156,11 @@ void service_flags_add(struct service_flags *flags, unsigned uses, struct flag t
     size_t n = 0;
     while (table[n].name)
         n++;
-    CHECK(n + ROW_COUNT + sizeof common / sizeof *common <= FLAGS_MAX);
-    for (size_t i = 0; i < ROW_COUNT; i++)
+    for (size_t i = 0; i < ROW_COUNT && n < FLAGS_MAX; i++)
         if (rows[i].uses & uses)
             table[n++] = (struct flag){rows[i].flag,    FLAG_LIST, &flags->values[i], 0,
                                        SPEC_PACKED_MAX, false,     rows[i].value,     rows[i].help};
+    CHECK(n + sizeof common / sizeof *common <= FLAGS_MAX);
     memcpy(table + n, common, sizeof common);
 }
 

@@ -45,6 +45,7 @@ static const struct row {
     [SBATCH_NTASKS_PER_NODE] = {.name = "--ntasks-per-node"},
     [SBATCH_OPEN_MODE] = {.name = "--open-mode"},
     [SBATCH_OUTPUT] = {"--output", .letter = 'o'},
+    [SBATCH_PARSABLE] = {"--parsable", .alone = true},
     [SBATCH_PARTITION] = {"--partition", 'p', .advice = "there is one pool, in which --constraint chooses machines"},
     [SBATCH_QOS] = {"--qos", 'q', .advice = "--priority orders the batches of a role"},
     [SBATCH_REQUEUE] = {"--requeue", .alone = true},

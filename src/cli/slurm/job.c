@@ -9,6 +9,7 @@
 #include "cli/slurm/calls.h"
 #include "cli/slurm/directives.h"
 #include "cli/slurm/export.h"
+#include "cli/slurm/submission.h"
 #include "cli/slurm/values.h"
 #include "services/body/batch_array.h"
 #include "services/body/duration.h"
@@ -344,9 +345,10 @@ int slurm_job_flags(const char *text, const struct slurm_caller *caller, struct 
     struct job j = {.caller = caller, .flags = flags, .notes = notes, .err = err};
     arena_init(&j.arena, ARENA_BYTES);
     j.rc = directives_read(text, &j.arena, j.of, notes, err);
+    if (j.rc == 0) j.rc = submission_overlay(caller->given.submission, &j.arena, j.of, notes, err);
     if (j.rc == 0) {
         name_flags(&j);
-        j.rc = slurm_export_flags(&j.of[SBATCH_EXPORT], text, caller, flags, notes, err);
+        j.rc = slurm_export_flags(&j.of[SBATCH_EXPORT], caller, flags, notes, err);
         resources_flags(&j);
         order_flags(&j);
         host_flags(&j, SBATCH_NODELIST, "==", 1,

@@ -8,11 +8,21 @@
 
 #define SLURM_SCRIPT_MAX 16384 /* bytes; the rest of SPEC_PACKED_MAX is for the wrapper, variables and arguments */
 
+/* What the command sbatch has besides: a script that need be no file, and options that win over its lines. */
+struct slurm_submission {
+    const char *text;
+    const char *options; /* as #SBATCH lines */
+};
+
 /* What the command line says, as far as other flags or Slurm's variables depend on it. NULL and 0: nothing. */
 struct slurm_given {
     const char *name, *array, *processors, *time;
     uint64_t gang;
     bool lines, memory, resources, after, workdir, image, user;
+    const char *export;                        /* the value of that flag */
+    bool functions;                            /* the caller exports some that only bash passes on */
+    bool unsealed;                             /* the cluster is too old to seal an environment */
+    const struct slurm_submission *submission; /* NULL: the command is conclave batch run */
 };
 
 struct slurm_caller {

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/saved_text.h"
 #include "cli/slurm/directives.h"
+#include "cli/slurm/export.h"
 #include "cli/slurm/packed.h"
 #include "cli/slurm/srun_options.h"
 #include "cli/term/plain.h"
@@ -125,7 +126,10 @@ static void notes_print(const char *path, const struct buf *notes) {
         if (!end) return;
         *end = '\0';
         text_plain(note);
-        fprintf(stderr, "conclave: note: %s:%s\n", path, note);
+        if (*note == '0') /* an option on the command line of sbatch */
+            fprintf(stderr, "conclave: note:%s\n", note + 2);
+        else
+            fprintf(stderr, "conclave: note: %s:%s\n", path, note);
         at += (size_t)(end - note) + 1;
     }
 }
@@ -144,6 +148,7 @@ static int flags_make(const char *path, const char *text, const struct slurm_giv
     bool wrong = script_check(text, &why) || slurm_job_flags(text, &caller, flags, &notes, &why);
     if (!wrong) notes_print(path, &notes);
     buf_done(&notes);
+    if (wrong && *why.text == '0') return err_set(err, ERR_INVALID, "%s", why.text + 3);
     if (wrong) return err_set(err, ERR_INVALID, "%.60s:%s", caller.file, why.text);
     (void)gethostname(host, sizeof host - 1);
     (void)buf_printf(flags, "--env=SLURM_SUBMIT_HOST=%s%c--set=x-stop-scope=all%c", host, '\0', '\0');
@@ -155,8 +160,10 @@ static int flags_make(const char *path, const char *text, const struct slurm_giv
 }
 
 /* The script's path stays as $0 of the shell, so that lists show it. */
-static void line_replace(struct slurm_command *line, int first, const struct buf *flags, struct arena *arena) {
-    static const char *const shell[] = {"/bin/sh", "-c", "eval \"$SLURM_WRAP\""};
+static void line_replace(struct slurm_command *line, int first, const struct buf *flags, bool bash,
+                         struct arena *arena) {
+    /* With -p, bash passes functions on without defining them, and does not read the file that BASH_ENV names. */
+    const char *const shell[] = {bash ? "/bin/bash" : "/bin/sh", bash ? "-pc" : "-c", "eval \"$SLURM_WRAP\""};
     size_t most = (size_t)line->argc + sizeof shell / sizeof *shell + 1;
     for (size_t at = 0; at < flags->len; at++)
         most += flags->data[at] == '\0';
@@ -173,7 +180,7 @@ static void line_replace(struct slurm_command *line, int first, const struct buf
         argv[argc++] = line->argv[i];
     }
     argv[argc] = NULL;
-    *line = (struct slurm_command){argc, argv};
+    *line = (struct slurm_command){.argc = argc, .argv = argv};
 }
 
 static size_t line_bytes(const struct slurm_command *line) {
@@ -197,9 +204,11 @@ int slurm_command_rewrite(struct slurm_command *line, int first, const struct sl
     int rc = 0;
     buf_init(&text, TEXT_BYTES);
     buf_init(&flags, TEXT_BYTES);
-    if (first < line->argc && script_read(line->argv[first], &text)) {
+    if (given->submission) (void)buf_append(&text, given->submission->text, strlen(given->submission->text) + 1);
+    if (first < line->argc && (given->submission || script_read(line->argv[first], &text))) {
         rc = flags_make(line->argv[first], (const char *)text.data, given, line_bytes(line), &flags, err);
-        if (rc == 0) line_replace(line, first, &flags, arena);
+        if (rc == 0) line_replace(line, first, &flags, slurm_export_needs_bash(given, &flags), arena);
+        if (rc == 0) line->text = arena_strndup(arena, (const char *)text.data, text.len - 1);
     }
     buf_done(&text);
     buf_done(&flags);

@@ -4,6 +4,8 @@
  *
  *   directives.c  finds the options in the #SBATCH lines, and values.c reads their values
  *   job.c         turns them into flags and variables
+ *   export.c      chooses the submitter's variables, and unmet.c finds those that the script will miss
+ *   submission.c  adds the options on the command line of sbatch
  *   calls.c       names what the script asks of Slurm's programs in vain, by the table in srun_options.c
  *   script.c      reads the file, and adds it and the shell scripts as a variable, which packed.c makes smaller
  *   wrapper.sh    is the task's command, and srun.sh and scontrol.sh are the script's; all three use common.sh */
@@ -16,6 +18,7 @@
 struct slurm_command {
     int argc;
     char **argv;
+    const char *text; /* of the script, once the line is replaced */
 };
 
 /* Whether it is a file with #SBATCH lines. */

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Finds the variables and shell functions that a script uses and will not get. Pure.
+ *
+ * It does not parse the shell's language. It stays silent where the script may provide a name itself. */
+#ifndef CONCLAVE_CLI_SLURM_UNMET_H
+#define CONCLAVE_CLI_SLURM_UNMET_H
+
+#include "base/buf.h"
+
+#define UNMET_NAMED_MAX 12
+
+struct unmet_sources {
+    char *(*variable)(const char *name);             /* the submitter's, as getenv */
+    bool (*gets)(const void *ctx, const char *name); /* whether the task will have it */
+    const void *ctx;
+    bool image; /* it may have any variable or command */
+};
+
+/* Appends up to UNMET_NAMED_MAX of them in their order, as in "$SCRATCH, module". */
+void slurm_unmet_find(const char *script, const struct unmet_sources *sources, struct buf *ret);
+
+#endif

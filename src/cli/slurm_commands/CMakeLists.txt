@@ -1,0 +1,1 @@
+conclave_directory(conclave_cli_slurm_commands LIBS conclave_cli_batch)

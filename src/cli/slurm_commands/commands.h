@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The directory cli/slurm_commands has Slurm's commands, for tools that call them (docs/reference/SLURM-COMMANDS.md).
+ * The program becomes one of them when it is started under that name. They are clients of the batches' API.
+ *
+ *   program.c   finds the command, and has what all share
+ *   submit.c    sbatch, and srun outside a job
+ *   jobs.c      finds the jobs that a command asks for, and fields.c writes what is known of one
+ *   squeue.c, sacct.c, scancel.c, scontrol.c */
+#ifndef CONCLAVE_CLI_SLURM_COMMANDS_COMMANDS_H
+#define CONCLAVE_CLI_SLURM_COMMANDS_COMMANDS_H
+
+#include <stdbool.h>
+
+bool slurm_program_is(const char *path);
+int slurm_program_main(int argc, char **argv);
+
+#endif

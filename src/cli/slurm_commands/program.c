@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/slurm_commands/program.h"
+
+#include <limits.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/version.h"
+#include "cli/slurm_commands/commands.h"
+#include "cli/term/plain.h"
+
+#define LETTERS_BYTES 200
+
+static const struct program {
+    const char *name;
+    int (*run)(int argc, char **argv);
+    const char *usage;
+} programs[] = {
+    {"sbatch", sbatch_main, "[OPTION...] [SCRIPT [ARG...]]"},
+    {"srun", srun_main, "[OPTION...] COMMAND [ARG...]"},
+    {"squeue", squeue_main, "[-ahlr] [--me] [-j JOBS] [-n NAMES] [-t STATES] [-u USERS] [-o FORMAT | -O FIELDS]"},
+    {"sacct", sacct_main, "[-abnpPX] [-j JOBS] [--name NAMES] [-s STATES] [-u USERS] [-S TIME] [-E TIME] [-o FIELDS]"},
+    {"scancel", scancel_main, "[--me] [-n NAME] [-t STATE] [-u USER] [JOB[_INDICES]...]"},
+    {"scontrol", scontrol_main, "[-o] show job|hostnames|config [WORD] | hold|release|requeue JOB,... | ping"},
+};
+
+static const struct program *running;
+
+static const struct program *program_of(const char *path) {
+    const char *slash = strrchr(path, '/');
+    for (size_t i = 0; i < sizeof programs / sizeof *programs; i++)
+        if (!strcmp(slash ? slash + 1 : path, programs[i].name)) return &programs[i];
+    return NULL;
+}
+
+bool slurm_program_is(const char *path) {
+    return program_of(path) != NULL;
+}
+
+/* Tools compare the second word of the version with Slurm's releases. */
+int slurm_program_main(int argc, char **argv) {
+    const char *first = argc > 1 ? argv[1] : "";
+    running = program_of(argv[0]);
+    bool h_helps = running->run != squeue_main;
+    if (!strcmp(first, "--version") || !strcmp(first, "-V")) return puts("slurm " SLURM_RELEASE), 0;
+    if (strcmp(first, "--help") && strcmp(first, "--usage") && (!h_helps || strcmp(first, "-h")))
+        return running->run(argc, argv);
+    printf("usage: %s %s\n\nThis is Conclave %s in the place of Slurm's %s. Its manual has the options, in "
+           "reference/SLURM-COMMANDS.md.\n",
+           running->name, running->usage, conclave_version, running->name);
+    return 0;
+}
+
+int slurm_fail(const char *fmt, ...) {
+    char text[600];
+    va_list ap;
+    va_start(ap, fmt);
+    (void)vsnprintf(text, sizeof text, fmt, ap);
+    va_end(ap);
+    text_plain(text);
+    (void)fflush(stdout);
+    fprintf(stderr, "%s: error: %s\n", running->name, text);
+    return 1;
+}
+
+int slurm_option_next(int argc, char **argv, const struct option *table, bool in_order, const struct option **ret_row) {
+    char letters[LETTERS_BYTES], *at = stpcpy(letters, in_order ? "+:" : ":");
+    int nth = -1;
+    for (const struct option *row = table; row->name; row++) {
+        if (row->val >= OPTION_LONG) continue;
+        *at++ = (char)row->val;
+        at = stpcpy(at, row->has_arg == required_argument ? ":" : row->has_arg == optional_argument ? "::" : "");
+    }
+    opterr = 0;
+    int found = getopt_long(argc, argv, letters, table, &nth);
+    if (found == ':' || found == '?') {
+        const char *word = argv[optind - 1], letter[] = {'-', (char)optopt, '\0'};
+        if (optopt > 0 && optopt < OPTION_LONG && strncmp(word, "--", 2) != 0) word = letter;
+        (void)slurm_fail("the option %.*s %s", (int)strcspn(word, "="), word,
+                         found == ':' ? "needs a value"
+                                      : "is not known to Conclave in this form, so nothing was done; see --help");
+        return OPTION_REFUSED;
+    }
+    while (found != -1 && (nth < 0 || table[nth].val != found))
+        nth++;
+    if (ret_row && found != -1) *ret_row = &table[nth];
+    return found;
+}
+
+int slurm_clusters_check(const char *list) {
+    if (!strcmp(list, "all") || !strcmp(list, SLURM_CLUSTER)) return 0;
+    return slurm_fail("there is no cluster '%.60s', only " SLURM_CLUSTER "; CONCLAVE_MASTERS chooses another", list);
+}
+
+int slurm_client_begin(struct batch_client *c) {
+    *c = (struct batch_client){0};
+    arena_init(&c->arena, CLIENT_ANSWER_MAX);
+    return options_masters_read(&c->o, &c->err) ? slurm_fail("%s", c->err.text) : 0;
+}
+
+/* A script can put this directory before the job's own in its PATH. */
+void slurm_job_program_exec(const char *name, char **argv) {
+    const char *sandbox = getenv("MESOS_SANDBOX");
+    char path[PATH_MAX];
+    if (!sandbox || !getenv("SLURM_JOB_ID")) return;
+    (void)snprintf(path, sizeof path, "%s/.slurm/%s", sandbox, name);
+    (void)execv(path, argv);
+}
