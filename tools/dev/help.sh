@@ -37,6 +37,7 @@ cat <<'TEXT'
   ./dev frameworks NAME       spark, singularity, cassandra, hadoop, flink or toil: a job through two killed leaders (--help);
                               snakemake, mpi: the same with 200 batches, and with a gang on three hosts;
                               pool: Spark, Hadoop, Cassandra and a web service at once, in three roles
+  ./dev submitters [ARG...]   submitit, Snakemake, dask-jobqueue, Parsl and simple_slurm submit through sbatch; needs root
   ./dev containers NAME       crash_matrix (resumable); figures: the start of images and the cost of hostile tasks;
                               applications: nginx, PostgreSQL, Redis and Celery are updated and stopped under load;
                               real_names: nginx and a cluster of etcd use the names that Docker gives them;
