@@ -269,7 +269,8 @@ def test_what_a_task_will_miss_is_remarked_and_nothing_else(u, tmp_path, monkeyp
         assert "fit.py is a file here" in notes(*words, stdin="fit.py\n")
         assert notes("-w", tmp_path, *words, stdin="fit.py\n" if words is reads else "") == ""
     assert "is kept; the first is at index 2" in notes(*reads, stdin="a\nb \nc \n")
-    assert notes("job.sh") == "conclave: note: commands take the name 12 for the number of another batch\n"
+    named = notes("-w", tmp_path, "job.sh")
+    assert named == "conclave: note: commands take the name 12 for the number of another batch\n"
     assert notes("cd /shared; ./fit.py ${CONCLAVE_LINE:-a} $CONCLAVE_LINES") == ""
     assert notes("-e", "CONCLAVE_LINE=a", "echo $CONCLAVE_LINE") == ""
 

@@ -33,7 +33,7 @@ time_read() {
 option_take() {
     case $_name in
     chdir) _dir=$1 ;;
-    cpus-per-task) number_check "$1" && export SLURM_CPUS_PER_TASK="$1" ;;
+    cpus-per-task) number_check "$1" && export SLURM_CPUS_PER_TASK="$1" && _sized=1 ;;
     error) _error=$1 ;;
     exact | exclusive) _queues=1 ;;
     export) _export=$1 ;;
@@ -168,6 +168,7 @@ fi
 export SLURM_STEP_ID="$_step" SLURM_STEPID="$_step" SLURM_STEP_NUM_TASKS="$_count" SLURM_STEP_TASKS_PER_NODE="$_share"
 export SLURM_STEP_NUM_NODES="$SLURM_NNODES" SLURM_STEP_NODELIST="$SLURM_JOB_NODELIST"
 [ "$_preserves" ] || export SLURM_NTASKS="$_count" SLURM_NPROCS="$_count" SLURM_TASKS_PER_NODE="$_share"
+[ -z "$_sized$_queues" ] || export SLURM_CPUS_ON_NODE=$((_share * ${SLURM_CPUS_PER_TASK:-1}))
 SLURM_GTIDS=$(IFS=' ' && set -- $_ranks && IFS=, && echo "$*")
 export SLURM_GTIDS
 

@@ -6,3 +6,4 @@ eval "$show"
 echo "$SLURM_CPUS_ON_NODE"
 srun sh -c "$show" >step
 srun -n2 -c3 sh -c "$show" >smaller
+srun -n1 -c4 printenv SLURM_CPUS_ON_NODE >processors
