@@ -370,7 +370,7 @@ def test_a_batch_that_is_named_in_a_wrong_way_gets_the_right_one(u):
     assert "no service or job other" in u.cli("stop", "other", status=1).stderr
     assert "conclave batch ls" in u.cli("ps").stderr
     assert "put spaces" in u.batch("cancel", f"{number},{number}", status=1).stderr
-    assert "takes an index" in u.batch("cancel", f"{number}_1", status=1).stderr
+    assert "takes an index" in u.batch("hold", f"{number}_1", status=1).stderr
 
 
 def test_a_secret_lists_the_batches_that_still_need_it(u):

@@ -105,7 +105,7 @@ Batch *batch_find(struct batch_client *c, const char *text) {
     const char *advice = "conclave batch ls lists them";
     if (strchr(text, ',')) advice = "put spaces between several";
     if (digits && text[digits] == '_')
-        advice = "only cancel takes this form, and logs an index: conclave batch logs BATCH INDEX";
+        advice = "only cancel has this form; logs takes an index: conclave batch logs BATCH INDEX";
     (void)err_set(&c->err, ERR_NOT_FOUND, "there is no batch '%.128s'; %s", text, advice);
     return NULL;
 }
