@@ -34,13 +34,17 @@ static int utf16_convert(struct buf *text, bool big, struct err *err) {
     return made.failed ? err_set(err, ERR_LIMIT, "it has more than %zu bytes as UTF-8", made.max) : 0;
 }
 
+/* Without a mark, UTF-16 shows by the NUL in its first character, which is ASCII in all our formats. */
+enum saved_encoding saved_text_encoding(const struct buf *text) {
+    if (begins_with(text, "\xFE\xFF", 2) || (text->len >= 2 && !text->data[0])) return SAVED_UTF16_BIG;
+    return begins_with(text, "\xFF\xFE", 2) || (text->len >= 2 && !text->data[1]) ? SAVED_UTF16_LITTLE : SAVED_UTF8;
+}
+
 int saved_text_clean(struct buf *text, struct err *err) {
     if (begins_with(text, "\xFF\xFE\0\0", 4) || begins_with(text, "\0\0\xFE\xFF", 4))
         return err_set(err, ERR_PARSE, "it is saved as UTF-32; save it as UTF-8");
-    /* Without a mark, UTF-16 shows by the NUL in its first character, which is ASCII in all our formats. */
-    bool big = begins_with(text, "\xFE\xFF", 2) || (text->len >= 2 && !text->data[0]);
-    bool little = begins_with(text, "\xFF\xFE", 2) || (text->len >= 2 && !text->data[1]);
-    int rc = big || little ? utf16_convert(text, big, err) : 0;
+    const enum saved_encoding encoding = saved_text_encoding(text);
+    int rc = encoding == SAVED_UTF8 ? 0 : utf16_convert(text, encoding == SAVED_UTF16_BIG, err);
     if (rc || text->len == 0) return rc;
     if (memchr(text->data, '\0', text->len)) return err_set(err, ERR_PARSE, "it has a NUL, so it is not UTF-8 text");
     bool has_feeds = memchr(text->data, '\n', text->len) != NULL;

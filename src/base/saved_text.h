@@ -7,6 +7,10 @@
 #include "base/buf.h"
 #include "base/err.h"
 
+enum saved_encoding { SAVED_UTF8, SAVED_UTF16_BIG, SAVED_UTF16_LITTLE };
+/* Tells by the first two bytes. */
+enum saved_encoding saved_text_encoding(const struct buf *text);
+
 /* Converts UTF-16, drops a byte order mark, and turns CRLF into LF. A bare CR ends a line only in a text without LF.
  * ERR_PARSE names another encoding, or a NUL. ERR_LIMIT: the result does not fit the buffer. */
 int saved_text_clean(struct buf *text, struct err *err);

@@ -60,7 +60,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     arena_init(&arena, COMPOSE_FILE_ARENA);
     body_check(data, size, &arena);
     buf_init(&lines.text, LINES_BYTES_MAX);
-    if (!buf_append(&lines.text, data, size) && !lines_clean(&lines, NULL)) parts_check(&lines, &arena);
+    CHECK(buf_append(&lines.text, data, size) == 0);
+    int refused = lines_watch(&(struct lines_watch){0}, &lines.text, NULL);
+    if (!lines_clean(&lines, NULL)) {
+        CHECK(!refused);
+        parts_check(&lines, &arena);
+    }
     buf_done(&lines.text);
     arena_done(&arena);
     return 0;

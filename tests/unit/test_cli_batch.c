@@ -83,6 +83,34 @@ static void a_line_that_no_task_can_get_is_named(void **unused) {
     assert_non_null(strstr(CLEANED("\n\n"), "no line"));
 }
 
+/* Returns the error, or "". The input has `count` times `unit` between its front and its end. */
+static const char *watched(struct bytes front, struct bytes unit, size_t count, struct bytes end) {
+    static struct err err;
+    struct buf text;
+    buf_init(&text, LINES_BYTES_MAX);
+    (void)buf_append(&text, front.data, front.len);
+    while (count-- > 0)
+        (void)buf_append(&text, unit.data, unit.len);
+    (void)buf_append(&text, end.data, end.len);
+    int rc = lines_watch(&(struct lines_watch){0}, &text, &err);
+    buf_done(&text);
+    return rc ? err.text : "";
+}
+#define B(literal) ((struct bytes){(uint8_t *)(literal), sizeof(literal) - 1})
+
+static void input_is_refused_while_it_is_read_but_only_if_it_must_be(void **unused) {
+    (void)unused;
+    assert_string_equal(watched(B("\xEF\xBB\xBF"), B("x"), BATCH_LINE_MAX, B("\r\nmore")), "");
+    assert_non_null(strstr(watched(B("a\n\n"), B("x"), BATCH_LINE_MAX + 1, B("\nmore")), "line 3 has more"));
+    assert_string_equal(watched(B("\xFF\xFE"), B("x\0"), BATCH_LINE_MAX, B("\n\0x\0x\0")), "");
+    assert_non_null(strstr(watched(B("\xFF\xFE"), B("\xE9\0"), BATCH_LINE_MAX / 2 + 1, B("\n\0x\0")), "line 1 has"));
+    assert_string_equal(watched(B("x"), B("x\r"), BATCH_LINE_MAX, B("more")), "");
+    assert_string_equal(watched(B(" "), B(" "), BATCH_LINE_MAX, B("\nmore")), "");
+    assert_non_null(strstr(watched(B("."), B("/x\0"), BATCH_LINE_MAX, B("more")), "-print0"));
+    struct buf text = {.data = (uint8_t *)"y\ny\ny\n", .len = 6};
+    assert_int_equal(lines_watch(&(struct lines_watch){.filled = BATCH_TASKS_MAX}, &text, NULL), ERR_LIMIT);
+}
+
 static void the_rate_follows_the_last_half_minute(void **unused) {
     struct progress progress = {0};
     Conclave__BatchApi__Batch batch = {.running = 4};
@@ -123,6 +151,7 @@ int main(void) {
         cmocka_unit_test(indices_are_sorted_and_joined_or_refused),
         cmocka_unit_test(lines_are_read_as_any_editor_saves_them),
         cmocka_unit_test(a_line_that_no_task_can_get_is_named),
+        cmocka_unit_test(input_is_refused_while_it_is_read_but_only_if_it_must_be),
         cmocka_unit_test(the_rate_follows_the_last_half_minute),
         cmocka_unit_test(long_tasks_have_a_rate_between_their_waves),
         cmocka_unit_test(the_progress_never_wraps),

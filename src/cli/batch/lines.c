@@ -2,6 +2,7 @@
 #include "cli/batch/lines.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -13,7 +14,9 @@
 #include "wire/utf8.h"
 
 /* A part takes another line while it has less than this. JSON makes at most six bytes of one. */
-#define PART_BYTES (BATCH_INPUT_MAX - 6 * BATCH_LINE_MAX - 16)
+#define PART_BYTES  (BATCH_INPUT_MAX - 6 * BATCH_LINE_MAX - 16)
+#define NUL_ADVICE  "it has NULs in place of line feeds; leave out -print0 or -z"
+#define LONG_ADVICE "put its data into a file, and list that"
 
 static size_t line_len(const struct buf *text, size_t at) {
     return (size_t)((const uint8_t *)memchr(text->data + at, '\n', text->len - at) - text->data) - at;
@@ -31,11 +34,14 @@ static bool is_nul_separated(const struct buf *text) {
            !memchr(text->data, '\n', text->len);
 }
 
+static int too_many_refuse(struct err *err) {
+    return err_set(err, ERR_LIMIT, "it has more than %d lines; divide it among several batches", BATCH_TASKS_MAX);
+}
+
 int lines_clean(struct lines *lines, struct err *err) {
     struct buf *text = &lines->text;
     size_t kept = 0, len;
-    if (is_nul_separated(text))
-        return err_set(err, ERR_PARSE, "it has NULs in place of line feeds; leave out -print0 or -z");
+    if (is_nul_separated(text)) return err_set(err, ERR_PARSE, NUL_ADVICE);
     int rc = saved_text_clean(text, err);
     if (rc) return rc;
     if (buf_append_byte(text, '\n')) return err_set(err, ERR_LIMIT, "it is too large; divide it among several batches");
@@ -45,14 +51,11 @@ int lines_clean(struct lines *lines, struct err *err) {
         len = line_len(text, at);
         if (is_blank(line)) continue;
         if (len > BATCH_LINE_MAX)
-            return err_set(err, ERR_LIMIT,
-                           "line %zu has %zu bytes, and may have %d; put its data into a file, and list that", number,
-                           len, BATCH_LINE_MAX);
+            return err_set(err, ERR_LIMIT, "line %zu has %zu bytes, and may have %d; " LONG_ADVICE, number, len,
+                           BATCH_LINE_MAX);
         if (!utf8_text_valid(line, len))
             return err_set(err, ERR_PARSE, "line %zu is not UTF-8; convert the input with iconv", number);
-        if (lines->count == BATCH_TASKS_MAX)
-            return err_set(err, ERR_LIMIT, "it has more than %d lines; divide it among several batches",
-                           BATCH_TASKS_MAX);
+        if (lines->count == BATCH_TASKS_MAX) return too_many_refuse(err);
         memmove(text->data + kept, line, len + 1);
         kept += len + 1;
         lines->blank = (uint32_t)number - ++lines->count;
@@ -61,19 +64,66 @@ int lines_clean(struct lines *lines, struct err *err) {
     return lines->count ? 0 : err_set(err, ERR_PARSE, "it has no line, so there is nothing to run");
 }
 
+/* ---- while it is being read ---- */
+
+/* Returns the next byte, or unit of UTF-16, and in *ret_bytes how many it adds to its line as UTF-8. */
+static unsigned unit_take(struct lines_watch *w, const struct buf *text, size_t *ret_bytes) {
+    const enum saved_encoding encoding = saved_text_encoding(text);
+    const uint8_t *at = text->data + w->seen;
+    unsigned unit = encoding == SAVED_UTF8        ? *at
+                    : encoding == SAVED_UTF16_BIG ? at[0] << 8 | at[1]
+                                                  : at[1] << 8 | at[0];
+    bool mark =
+        encoding == SAVED_UTF8 ? w->seen < 3 && !memcmp(text->data, "\xEF\xBB\xBF", 3) : !w->seen && unit == 0xFEFF;
+    *ret_bytes = mark ? 0 : encoding == SAVED_UTF8 || unit < 0x80 ? 1 : unit < 0x800 || unit >> 11 == 0x1B ? 2 : 3;
+    w->seen += encoding == SAVED_UTF8 ? 1 : 2;
+    return unit;
+}
+
+/* A CR never counts for the length, and ends a line until an LF has come. So no line is taken for longer than it is. */
+int lines_watch(struct lines_watch *w, const struct buf *text, struct err *err) {
+    while (w->seen + 3 <= text->len) {
+        size_t bytes;
+        unsigned unit = unit_take(w, text, &bytes);
+        w->feeds += unit == '\n';
+        w->filled += unit == '\n' && w->has_text;
+        w->returns += unit == '\r';
+        if (unit == '\n' || (unit == '\r' && !w->feeds))
+            w->len = 0, w->has_text = false;
+        else if (unit != '\r')
+            w->len += bytes, w->has_text |= bytes && unit != ' ' && unit != '\t';
+        if (w->filled > BATCH_TASKS_MAX) return too_many_refuse(err);
+        if (w->has_text && w->len > BATCH_LINE_MAX)
+            return err_set(err, ERR_LIMIT, "line %zu has more than %d bytes; %s",
+                           (w->feeds ? w->feeds : w->returns) + 1, BATCH_LINE_MAX,
+                           is_nul_separated(text) ? NUL_ADVICE : LONG_ADVICE);
+    }
+    return 0;
+}
+
+static int text_read(int fd, struct buf *ret, struct err *err) {
+    struct lines_watch watch = {0};
+    char piece[1 << 16];
+    int rc = 0;
+    for (ssize_t len; rc == 0 && (len = read(fd, piece, sizeof piece)) != 0;) {
+        if (len < 0 && errno == EINTR) continue;
+        if (len < 0) return err_sys(err, errno, "it cannot be read");
+        if (buf_append(ret, piece, (size_t)len))
+            return err_set(err, ERR_LIMIT, "it has more than 1 GiB; divide it among several batches");
+        rc = lines_watch(&watch, ret, err);
+    }
+    return rc;
+}
+
 int lines_read(const char *path, struct lines *ret, struct err *err) {
     bool piped = !strcmp(path, "-");
-    char piece[1 << 16];
     buf_init(&ret->text, LINES_BYTES_MAX);
-    FILE *file = piped ? stdin : fopen(path, "rbe");
-    if (!file) return err_sys(err, errno, "--lines: cannot open %.150s", path);
-    if (isatty(fileno(file))) fputs("conclave: type a line for each task, and then Ctrl-D\n", stderr);
-    while (!feof(file) && !ferror(file) && !ret->text.failed)
-        (void)buf_append(&ret->text, piece, fread(piece, 1, sizeof piece, file));
-    int rc = ferror(file)       ? err_sys(err, errno, "it cannot be read")
-             : ret->text.failed ? err_set(err, ERR_LIMIT, "it has more than 1 GiB; divide it among several batches")
-                                : lines_clean(ret, err);
-    if (!piped) (void)fclose(file);
+    int fd = piped ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) return err_sys(err, errno, "--lines: cannot open %.150s", path);
+    if (isatty(fd)) fputs("conclave: type a line for each task, and then Ctrl-D\n", stderr);
+    int rc = text_read(fd, &ret->text, err);
+    if (rc == 0) rc = lines_clean(ret, err);
+    if (!piped) (void)close(fd);
     return rc ? err_wrap(err, "%.100s", piped ? "standard input" : path) : 0;
 }
 

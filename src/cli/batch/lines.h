@@ -19,6 +19,16 @@ int lines_read(const char *path, struct lines *ret, struct err *err);
 /* Takes `text` as any editor may have saved it. ERR_PARSE or ERR_LIMIT with the number of the line. */
 int lines_clean(struct lines *lines, struct err *err);
 
+struct lines_watch { /* all zeros at first */
+    size_t seen, feeds, returns;
+    size_t filled; /* lines that are not blank */
+    size_t len;    /* of the last line so far */
+    bool has_text;
+};
+/* Looks at what has been added to a text that is still being read, and may never end. ERR_LIMIT at the first line that
+ * is too long, or one too many. It refuses nothing that lines_clean would take. */
+int lines_watch(struct lines_watch *w, const struct buf *text, struct err *err);
+
 struct lines_cursor {
     size_t offset;
     uint32_t line;
