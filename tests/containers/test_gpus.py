@@ -98,9 +98,18 @@ def test_an_image_gets_its_cards_and_the_driver(start, image, runtime):
     named = docker(image, f"device={DRIVER}/dev/nvidia2:/dev/nvidia2")
     assert tasks.output(f"{look('')}; ls /dev/nvidia* /usr/local/nvidia; true", named) == "[] [] /dev/nvidia2"
     assert tasks.output(f"{look('')}; ls /dev | grep nvidia; nvidia-smi", docker(image, "user=app"), gpus=2) == (
-        "[2,3] [0,1] nvidia1 nvidia11 nvidia-uvm nvidia1 nvidia11 nvidiactl "
+        "[2,3] [unset] nvidia1 nvidia11 nvidia-uvm nvidia1 nvidia11 nvidiactl "
         "libcuda.so.550 libcuda.so.550 libnvidia-ml.so.1"
     )
+
+
+def test_an_image_that_sees_only_its_cards_has_the_variables_of_docker(start, image):
+    tasks = start(*FLAGS)
+    both = 'echo "${CUDA_VISIBLE_DEVICES-unset}" "${NVIDIA_VISIBLE_DEVICES-unset}"'
+    assert tasks.output(both, docker(image), gpus=2) == f"unset {UUIDS[0]},{UUIDS[2]}"
+    own = {"variables": [{"name": "CUDA_VISIBLE_DEVICES", "value": "1"}]}
+    assert tasks.output({"value": both, "environment": own}, docker(image), gpus=2).startswith("1 ")
+    assert tasks.output(both, docker(image, privileged=True), gpus=1) == f"{UUIDS[0]} unset"
 
 
 def test_a_service_gets_cards(start):

@@ -63,16 +63,16 @@ static void item_add(char *list, size_t size, const char *item) {
 
 /* A UUID means the same card however CUDA counts, so numbers are the second choice. */
 void gpus_describe(const struct gpu_list *g, uint64_t given, bool alone, struct gpu_variables *ret) {
-    bool by_uuid = true;
+    ret->by_uuid = true;
     ret->indices[0] = ret->visible[0] = '\0';
     for (unsigned i = 0; i < g->count; i++)
-        if (given & gpu_bit(&g->cards[i]) && !*g->cards[i].uuid) by_uuid = false;
+        if (given & gpu_bit(&g->cards[i]) && !*g->cards[i].uuid) ret->by_uuid = false;
     for (unsigned i = 0, place = 0; i < g->count; i++) {
         char number[12];
         if (!(given & gpu_bit(&g->cards[i]))) continue;
         (void)snprintf(number, sizeof number, "%u", i);
         item_add(ret->indices, sizeof ret->indices, number);
         if (alone) (void)snprintf(number, sizeof number, "%u", place++);
-        item_add(ret->visible, sizeof ret->visible, by_uuid ? g->cards[i].uuid : number);
+        item_add(ret->visible, sizeof ret->visible, ret->by_uuid ? g->cards[i].uuid : number);
     }
 }

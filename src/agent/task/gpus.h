@@ -41,6 +41,7 @@ bool gpus_choose(const struct gpu_list *g, uint64_t held, uint64_t wanted, uint6
 struct gpu_variables {
     char indices[GPUS_MAX * sizeof "63"];   /* CONCLAVE_GPUS */
     char visible[GPUS_MAX * GPU_UUID_TEXT]; /* CUDA_VISIBLE_DEVICES */
+    bool by_uuid;                           /* that has UUIDs, and not numbers */
 };
 /* `alone`: the task can open no other card. CUDA then counts the given ones from 0. */
 void gpus_describe(const struct gpu_list *g, uint64_t given, bool alone, struct gpu_variables *ret);

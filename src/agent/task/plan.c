@@ -169,9 +169,13 @@ static bool executor_set(const Mesos__V1__TaskInfo *task, const struct plan_host
     return ok;
 }
 
-/* These prevail over the task's own, which cannot know its cards. */
-static bool gpus_set(const struct gpu_variables *cards, struct arena *arena, struct spec_command *ret) {
-    return env_set(ret, arena, "CUDA_VISIBLE_DEVICES", cards->visible) &&
+/* These prevail over the task's own, which cannot know its cards. An image that has only its own cards in /dev needs
+ * no CUDA_VISIBLE_DEVICES, and Docker gives it none: CUDA counts them from 0, and some programs cannot read UUIDs. */
+static bool gpus_set(const struct gpu_variables *cards, const struct container_request *request, struct arena *arena,
+                     struct spec_command *ret) {
+    bool as_docker = request->image && !request->privileged && *cards->indices;
+    return (as_docker ? env_set(ret, arena, "NVIDIA_VISIBLE_DEVICES", cards->by_uuid ? cards->visible : cards->indices)
+                      : env_set(ret, arena, "CUDA_VISIBLE_DEVICES", cards->visible)) &&
            env_set(ret, arena, "CUDA_DEVICE_ORDER", "PCI_BUS_ID") &&
            env_set(ret, arena, "CONCLAVE_GPUS", cards->indices);
 }
@@ -349,7 +353,7 @@ int plan_make(const Mesos__V1__TaskInfo *task, const struct launch_key *key, con
     (void)container_request_read(task->container, &request, NULL);
     if (rc == 0 && !request.image) rc = command_plan(task->command, &ret->command, refusal);
     if (rc == 0) rc = env_plan(task, key, host, arena, &ret->command, refusal);
-    if (rc == 0 && host->cards && !gpus_set(host->cards, arena, &ret->command)) rc = env_full(refusal);
+    if (rc == 0 && host->cards && !gpus_set(host->cards, &request, arena, &ret->command)) rc = env_full(refusal);
     if (rc == 0 && host->leased && !fence_set(key, arena, &ret->command)) rc = env_full(refusal);
     if (rc == 0) rc = check_plan(task, arena, ret, refusal);
     if (rc == 0) rc = info_check_plan(task, arena, ret, refusal);
