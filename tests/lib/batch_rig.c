@@ -65,6 +65,9 @@ static void task_begin(struct batch_rig *b, const struct task *task) {
     struct task_end *end = slab_put(&b->ends, task->number);
     *end = (struct task_end){ms ? b->rig.now_ms + ms + rng_below(&b->players.rng, ms) : UINT64_MAX, TASK_FINISHED};
     if (batch && (!strcmp(command, "exit") || task->agent == b->broken)) *end = (struct task_end){0, TASK_FAILED};
+    if (batch && b->failing_percent && rng_below(&b->players.rng, 100) < b->failing_percent)
+        *end = (struct task_end){0, TASK_FAILED};
+    if (batch && b->announces && end->due_ms) rig_report(&b->rig, task, TASK_RUNNING);
 }
 
 static void task_finish(struct batch_rig *b, const struct task *task, uint32_t state) {

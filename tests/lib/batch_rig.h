@@ -21,7 +21,9 @@
 struct batch_rig {
     struct rig rig;
     struct players players;
-    uint32_t broken; /* an agent on which every task fails at once; 0: none */
+    uint32_t broken;          /* an agent on which every task fails at once; 0: none */
+    uint32_t failing_percent; /* of the tasks of batches, which fail at once wherever they run */
+    bool announces;           /* those that do not fail at once report that they run */
     /* private */
     struct slab_table ends; /* of tasks, by number */
     uint64_t last_task;

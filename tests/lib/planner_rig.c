@@ -202,7 +202,7 @@ void rig_tick(struct rig *rig) {
     make_time(rig->now_ms, now.wall_s * 1000);
     pool_time(rig->pool, rig->now_ms);
     planner_time(rig->planner, &now);
-    batch_queue_time(rig->queue, rig->now_ms);
+    batch_queue_time(rig->queue, rig->now_ms, now.wall_s * 1000);
     links_follow(rig);
     for (size_t at = 0; at < rig->orders.len; at += sizeof(uint64_t))
         order_obey(rig, state_task(rig->w.state, load_u64(rig->orders.data + at)));

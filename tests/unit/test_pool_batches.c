@@ -180,7 +180,7 @@ static void a_broken_machine_does_not_eat_the_array(void **unused) {
     b.broken = 1;
     const struct batch *batch = batch_rig_put(&b, "*", RUNS(20000, 1) TIMES(1000));
     batch_rig_run(&b, 60 * SECOND);
-    assert_in_range(batch->failed, 5, 12);
+    assert_in_range(batch->failed, 3, 2 + 3);
     assert_int_equal(batch_queue_excluded(b.rig.queue, batch->number, 0), 1);
     const struct batch *other = batch_rig_put(&b, "*", RUNS(20000, 1));
     batch_rig_await(&b, other, RIG_TICK_MS);
@@ -193,13 +193,47 @@ static void a_mended_machine_is_used_again_before_any_task_has_succeeded(void **
     (void)unused;
     batch_rig_open(&b, 2, 4);
     b.broken = 1;
+    b.announces = true;
     const struct batch *batch = batch_rig_put(&b, "*", RUNS(ever, 1) TIMES(100));
     batch_rig_run(&b, SECOND);
     b.broken = 0;
-    batch_rig_run(&b, 10 * SECOND);
+    batch_rig_run(&b, 7 * SECOND);
     assert_int_equal(batch_rig_tasks_on(&b, batch, 1), 1);
-    batch_rig_run(&b, 60 * SECOND);
+    batch_rig_run(&b, 10 * SECOND);
     assert_int_equal(batch_rig_tasks_on(&b, batch, 1), 4);
+}
+
+static void a_broken_machine_gets_three_trials_and_more_only_when_the_owner_says(void **unused) {
+    uint32_t failures = 0;
+    (void)unused;
+    batch_rig_open(&b, 3, 4);
+    b.broken = 2;
+    const struct batch *batch = batch_rig_put(&b, "*", RUNS(20000, 1) TIMES(100));
+    batch_rig_run(&b, 160 * SECOND);
+    assert_int_equal(batch->failed, 4 + 3);
+    batch_rig_change(&b, batch, "hold");
+    batch_rig_change(&b, batch, "release");
+    while (!batch_has_ended(batch))
+        batch_rig_run(&b, 10 * SECOND);
+    assert_int_equal(batch->failed, 4 + 3 + 3);
+    assert_int_equal(batch_queue_count(b.rig.queue), 0);
+    assert_int_equal(batch_queue_failing(b.rig.queue, batch->number, 0, &failures), 2);
+    assert_int_equal(failures, batch->failed);
+    assert_int_equal(batch_queue_failing(b.rig.queue, batch->number, 2, &failures), 0);
+}
+
+static void tasks_that_fail_by_their_own_fault_cost_no_machine(void **unused) {
+    (void)unused;
+    for (uint32_t percent = 10; percent < 100; percent += 40) {
+        batch_rig_open(&b, 8, 1);
+        b.failing_percent = percent;
+        const struct batch *batch = batch_rig_put(&b, "*", RUNS(500, 1) TIMES(1000));
+        uint64_t begun_ms = b.rig.now_ms, least_ms = 1000 / 8 * (RIG_TICK_MS + 775 * (100 - percent) / 100);
+        while (!batch_has_ended(batch) && b.rig.now_ms < begun_ms + 2 * least_ms)
+            batch_rig_run(&b, SECOND);
+        assert_in_range(b.rig.now_ms - begun_ms, least_ms / 2, least_ms * 5 / 4);
+        if (percent < 90) batch_rig_close(&b);
+    }
 }
 
 static void a_batch_that_fails_everywhere_is_not_slowed(void **unused) {
@@ -245,6 +279,8 @@ int main(void) {
         cmocka_unit_test_teardown(refused_launches_are_repeated_ever_more_slowly, end),
         cmocka_unit_test_teardown(a_broken_machine_does_not_eat_the_array, end),
         cmocka_unit_test_teardown(a_mended_machine_is_used_again_before_any_task_has_succeeded, end),
+        cmocka_unit_test_teardown(a_broken_machine_gets_three_trials_and_more_only_when_the_owner_says, end),
+        cmocka_unit_test_teardown(tasks_that_fail_by_their_own_fault_cost_no_machine, end),
         cmocka_unit_test_teardown(a_batch_that_fails_everywhere_is_not_slowed, end),
         cmocka_unit_test_teardown(thousands_of_waiting_batches_add_no_work, end),
     };

@@ -64,6 +64,10 @@ static void example_print(const BatchTask *task) {
 }
 
 void batch_failures_print(const Batch *batch) {
+    for (size_t i = 0; i < batch->n_failing_machines; i++)
+        say("The machine %s may be broken: %" PRIu32 " tasks in a row failed there at once, while others worked "
+            "elsewhere. Fix it and restart its agent, or drain it.",
+            batch->failing_machines[i]->machine, batch->failing_machines[i]->failures);
     for (size_t i = 0; i < batch->n_failures; i++) {
         const Conclave__BatchApi__Failure *f = batch->failures[i];
         printf("\n%" PRIu32 " failed, %s: %s %s", f->count, f->cause, f->count == 1 ? "index" : "indices", f->indices);

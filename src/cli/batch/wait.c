@@ -75,7 +75,7 @@ static void progress_show(struct display *d, const Batch *batch, uint64_t now_ms
 
 static int end_print(struct batch_client *c, const Batch *brief) {
     bool table = c->o.output == OUTPUT_TABLE;
-    const Batch *whole = brief->failed || !table ? batch_get(c, brief->number, false) : NULL;
+    const Batch *whole = brief->failed || brief->attempts->failed || !table ? batch_get(c, brief->number, false) : NULL;
     const Batch *batch = whole && whole->revision == brief->revision ? whole : brief;
     if (table) {
         batch_summary_print(batch);

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/clock.h"
 #include "scheduler/node/keyring.h"
 #include "scheduler/state/batches/batches.h"
 
@@ -45,7 +46,7 @@ void queueing_init(struct queueing *q, struct leader *lead, struct agents *agent
 }
 
 void queueing_tick(struct queueing *q) {
-    if (q->lead->current) batch_queue_time(q->queue, leader_cluster_ms(q->lead));
+    if (q->lead->current) batch_queue_time(q->queue, leader_cluster_ms(q->lead), clock_wall_ms());
 }
 
 bool queueing_busy(const struct queueing *q) {

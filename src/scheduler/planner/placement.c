@@ -187,10 +187,18 @@ static const char *batch_ability_missing(const struct batch *batch, const struct
     return ability_missing(batch->parsed->spec, false, agent);
 }
 
-struct placement placement_batch_beside(const struct state *state, const struct batch *batch,
-                                        const struct agent *agent) {
+/* Nobody knows how long a task without a time limit takes, so it stays away from when the copies of services leave. */
+static enum misfit maintenance_misfit(uint64_t limit_ms, const struct agent *agent, uint64_t wall_ms) {
+    if (!limit_ms) return agent->vacating ? MISFIT_VACATING : MISFIT_NONE;
+    return agent->scheduled && time_add(wall_ms, limit_ms) > window_wall_ms(agent->start_ns) ? MISFIT_WINDOW
+                                                                                             : MISFIT_NONE;
+}
+
+struct placement placement_batch_beside(const struct state *state, const struct batch *batch, const struct agent *agent,
+                                        uint64_t wall_ms) {
     const char *missing = batch_ability_missing(batch, agent);
-    if (agent->vacating) return (struct placement){MISFIT_VACATING, NULL};
+    const enum misfit maintenance = maintenance_misfit(batch->parsed->time_limit_ms, agent, wall_ms);
+    if (maintenance != MISFIT_NONE) return (struct placement){maintenance, NULL};
     if (!batch->policy.roams && agent_is_remote(state, agent)) return (struct placement){MISFIT_REMOTE, NULL};
     return (struct placement){missing ? MISFIT_TOO_OLD : MISFIT_NONE, missing};
 }
@@ -226,7 +234,7 @@ static struct placement batch_capacity_judge(const struct state *state, const st
 }
 
 struct placement placement_of_batch(const struct state *state, const struct batch *batch, const struct agent *agent,
-                                    bool ready) {
+                                    bool ready, uint64_t wall_ms) {
     const char *what;
     if (agent->down) return (struct placement){MISFIT_DOWN, NULL};
     if (agent->status != AGENT_ACTIVE) return (struct placement){MISFIT_UNREACHABLE, NULL};
@@ -234,7 +242,7 @@ struct placement placement_of_batch(const struct state *state, const struct batc
     if ((what = resources_need_short(&batch->policy.need, &agent->total)))
         return (struct placement){MISFIT_TOO_SMALL, what};
     if (agent_drains(agent)) return (struct placement){MISFIT_DRAINED, NULL};
-    struct placement why = placement_batch_beside(state, batch, agent);
+    struct placement why = placement_batch_beside(state, batch, agent, wall_ms);
     if (why.misfit == MISFIT_NONE) why = batch_capacity_judge(state, batch, agent);
     return why.misfit == MISFIT_NONE && !ready ? (struct placement){MISFIT_NOT_READY, NULL} : why;
 }

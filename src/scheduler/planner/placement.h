@@ -28,7 +28,8 @@ enum misfit {
     MISFIT_GROUP,       /* the other copies keep it away (groups.h); `what` is the rule. Only readers say this */
     MISFIT_SHUT_DOWN,   /* how readers explain MISFIT_UNREACHABLE and MISFIT_NOT_READY, if that is the cause */
     MISFIT_DOWN,        /* for maintenance */
-    MISFIT_VACATING,    /* its maintenance is near, which bars only batches */
+    MISFIT_VACATING,    /* its maintenance is near, which bars only batches without a time limit */
+    MISFIT_WINDOW,      /* its maintenance begins before the time limit of a batch's task would end */
     MISFIT_REMOTE,      /* it lies in another region than the masters, and the service asks for none */
     MISFIT_DRAINING,    /* how readers call MISFIT_DRAINED while tasks still run there */
     MISFIT_NO_DRBD,     /* how readers call MISFIT_TOO_OLD if the agent lacks only DRBD; `what` is the same */
@@ -65,12 +66,13 @@ bool placement_states_size(const struct policy *policy);
 uint64_t placement_constraints_hash(const Conclave__Services__Spec *spec);
 
 struct batch;
-/* As placement_judge, for one task of a batch. */
+/* As placement_judge, for one task of a batch that would start at `wall_ms`. */
 struct placement placement_of_batch(const struct state *state, const struct batch *batch, const struct agent *agent,
-                                    bool ready);
-/* The part of it that judges maintenance, region and capabilities. It is the same for batches with equal traits. */
-struct placement placement_batch_beside(const struct state *state, const struct batch *batch,
-                                        const struct agent *agent);
+                                    bool ready, uint64_t wall_ms);
+/* The part of it that judges maintenance, region and capabilities. It is the same for batches with equal traits and
+ * time limits. A later time never makes a machine fit. */
+struct placement placement_batch_beside(const struct state *state, const struct batch *batch, const struct agent *agent,
+                                        uint64_t wall_ms);
 uint64_t placement_batch_traits(const struct batch *batch);
 
 /* Returns the slot's home, as sharing.h has it. Below feature level 2 the state has none, so this is the machine of the

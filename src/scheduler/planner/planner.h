@@ -11,7 +11,8 @@
  *   surplus.c      copies that were scaled away, and serve until the remaining ones do
  *   sequence.c     the order of a stack at a cold start, and when it ends
  *   slot_reservations.c        the room that a slot keeps between two copies
- *   suspects.c     machines on which work fails that succeeds elsewhere
+ *   suspicion.c    the rule for a machine on which work fails that succeeds elsewhere; batches have it too
+ *   suspects.c     such machines of each service and job
  *   zone_spread.c  counts the copies of each service by zone
  *   placement.c    says whether a copy fits a machine
  *   copy_launch.c  makes the ACCEPT

@@ -1,58 +1,64 @@
 /* SPDX-License-Identifier: Apache-2.0
- * A machine on which work fails at once is always the emptiest, and would get all of it. So each master notes where the
- * tasks of each service have failed like that. The runs of a job then pass the machine over, twice as many after each
- * failure. The copies of a service need no more than their slot's last ends for that (wants.c).
+ * Follows the tasks of each service for the rule of suspicion.h. Every master does, so a new leader knows the suspects.
  *
- * It is the machine's fault only if the same work succeeds elsewhere, and only then is it named. */
+ * The clock of a job counts its runs. A run passes a suspect over if any other machine takes it, and else goes there.
+ * The copies of a service need no more than their slot's last ends for that (wants.c), so here their suspects are only
+ * named. */
 #include "scheduler/planner/private.h"
+#include "scheduler/planner/suspicion.h"
 
-#define SUSPICIONS     4       /* machines for each service */
-#define AT_ONCE_MS     60000   /* a task that has run for longer did not fail at once */
-#define SETTLED_MS     10000   /* a copy that is ready for so long has succeeded */
-#define NAMED_FAILURES 2       /* in a row */
-#define NAMED_MS       3600000 /* after the last one */
-#define DOUBLINGS_MAX  6
+#define SUSPECTS   4       /* machines for each service */
+#define SETTLED_MS 10000   /* a copy that is ready for so long has succeeded */
+#define NAMED_MS   3600000 /* after the last failure */
 
-struct suspicion {
-    uint32_t agent, failures;
-    uint64_t registered;                       /* of the agent: one that was restarted may have been fixed */
-    uint64_t version, slot, index, cluster_ms; /* of the last failure */
-    bool elsewhere;                            /* a run has finished elsewhere since the first */
+static const suspicion_pauses pause_runs = {3, 5, 9}; /* from one run there to the next */
+
+struct suspected {
+    struct suspicion suspicion;
+    uint32_t agent;
+    uint64_t slot, cluster_ms; /* of the last failure */
+    bool elsewhere;            /* a run has finished elsewhere since the first */
 };
 
-struct suspicions {
-    struct suspicion items[SUSPICIONS];
+struct suspicions { /* of one version */
+    uint64_t version;
+    struct work_record work;
+    struct suspected items[SUSPECTS];
 };
 
 void suspects_init(struct planner *p) {
     slab_init(&p->suspicions, sizeof(struct suspicions));
 }
 
-static bool is_current(const struct state *state, const struct suspicion *s, uint64_t version) {
-    const struct agent *agent = state_agent(state, s->agent);
-    return agent && agent->registered == s->registered && s->version == version;
+static bool stands(const struct planner *p, const struct suspicions *all, const struct suspected *s, uint64_t version) {
+    return all->version == version && suspicion_stands(&s->suspicion, &all->work, state_agent(p->view.state, s->agent));
 }
 
 static void failure_note(struct planner *p, const struct slot *slot, const struct agent *agent) {
     struct suspicions *all = slab_get(&p->suspicions, slot->service);
     if (!all) all = slab_put(&p->suspicions, slot->service);
-    struct suspicion *s = all->items;
-    for (struct suspicion *at = all->items; at < all->items + SUSPICIONS && s->agent != agent->number; at++)
+    if (all->version != slot->version) *all = (struct suspicions){.version = slot->version};
+    struct suspected *s = all->items;
+    for (struct suspected *at = all->items; at < all->items + SUSPECTS && s->agent != agent->number; at++)
         if (at->agent == agent->number || at->cluster_ms < s->cluster_ms) s = at;
-    if (s->agent != agent->number || !is_current(p->view.state, s, slot->version))
-        *s = (struct suspicion){.agent = agent->number, .registered = agent->registered, .version = slot->version};
-    s->failures++;
+    if (s->agent != agent->number || s->suspicion.registered != agent->registered)
+        *s = (struct suspected){.agent = agent->number};
+    bool trial = s->elsewhere && s->slot != slot->number && stands(p, all, s, slot->version);
+    suspicion_raise(&s->suspicion, agent, trial, slot->index);
     s->slot = slot->number;
-    s->index = slot->index;
     s->cluster_ms = state_cluster_ms(p->view.state) + 1; /* never 0, which marks a free place */
 }
 
 static void success_note(struct planner *p, const struct slot *slot, uint32_t agent) {
     struct suspicions *all = slab_get(&p->suspicions, slot->service);
-    for (unsigned i = 0; all && i < SUSPICIONS; i++) {
-        all->items[i].elsewhere = true;
-        if (all->items[i].agent == agent) all->items[i] = (struct suspicion){0};
+    struct suspected *own = NULL;
+    if (!all) return;
+    for (struct suspected *s = all->items; s < all->items + SUSPECTS; s++) {
+        s->elsewhere = true;
+        if (s->agent == agent) own = s;
     }
+    suspicion_clear(own ? &own->suspicion : NULL, &all->work);
+    if (own) *own = (struct suspected){0};
 }
 
 void suspects_follow(struct planner *p, const struct touched_record *touched) {
@@ -70,20 +76,19 @@ void suspects_follow(struct planner *p, const struct touched_record *touched) {
     if (!slot || !agent || state_service(state, slot->service)->removed) return;
     if (task->state == TASK_FINISHED)
         success_note(p, slot, task->agent);
-    else if (task->changed_wall_ms < task->created_wall_ms + AT_ONCE_MS)
+    else if (task_failed_at_once(task))
         failure_note(p, slot, agent);
 }
 
-static bool keeps_away(const struct suspicion *s, uint64_t index) {
-    return index <= s->index + (1u << (s->failures < DOUBLINGS_MAX ? s->failures : DOUBLINGS_MAX));
+static bool keeps_away(const struct planner *p, const struct suspicions *all, const struct suspected *s,
+                       uint64_t version, uint64_t run) {
+    return stands(p, all, s, version) && run < suspicion_trial_due(&s->suspicion, pause_runs);
 }
 
 bool suspects_avoid(const struct planner *p, const struct slot *run, uint32_t agent) {
     const struct suspicions *all = slab_get(&p->suspicions, run->service);
-    for (unsigned i = 0; all && i < SUSPICIONS; i++) {
-        const struct suspicion *s = &all->items[i];
-        if (s->agent == agent && is_current(p->view.state, s, run->version)) return keeps_away(s, run->index);
-    }
+    for (unsigned i = 0; all && i < SUSPECTS; i++)
+        if (all->items[i].agent == agent) return keeps_away(p, all, &all->items[i], run->version, run->index);
     return false;
 }
 
@@ -94,25 +99,26 @@ size_t planner_avoided(const struct planner *p, struct avoided *ret, size_t max)
     for (uint64_t number = 0; count < max && (all = slab_next(&p->suspicions, number, &number)); number++) {
         const struct service *job = state_service(p->view.state, number);
         const struct slot *last = job && job->job ? service_slot_last(job) : NULL;
-        for (const struct suspicion *s = all->items; last && s < all->items + SUSPICIONS && count < max; s++)
-            if (s->elsewhere && is_current(p->view.state, s, job->version) && keeps_away(s, last->index + 1))
+        for (const struct suspected *s = all->items; last && s < all->items + SUSPECTS && count < max; s++)
+            if (s->elsewhere && keeps_away(p, all, s, job->version, last->index + 1))
                 ret[count++] = (struct avoided){number, s->agent};
     }
     return count;
 }
 
 /* The very slot must run elsewhere, because its siblings may do other work. */
-static bool copy_runs_elsewhere(const struct planner *p, const struct service *service, const struct suspicion *s) {
+static bool copy_runs_elsewhere(const struct planner *p, const struct service *service, const struct suspected *s) {
     const struct slot *slot = state_slot(p->view.state, s->slot);
-    return slot && slot->ready_ms && p->now.cluster_ms >= slot->ready_ms + SETTLED_MS && slot->version == s->version &&
-           service_copies_on(service, s->agent) == 0;
+    return slot && slot->ready_ms && p->now.cluster_ms >= slot->ready_ms + SETTLED_MS &&
+           slot->version == service->version && service_copies_on(service, s->agent) == 0;
 }
 
-static bool is_named(const struct planner *p, const struct service *service, const struct suspicion *s) {
-    if (s->failures < NAMED_FAILURES || p->now.cluster_ms >= s->cluster_ms + NAMED_MS ||
-        !is_current(p->view.state, s, service->version))
-        return false;
+static bool is_named(const struct planner *p, const struct service *service, const struct suspicions *all,
+                     const struct suspected *s) {
     const struct agent *agent = state_agent(p->view.state, s->agent);
+    if (all->version != service->version || !suspicion_is_strong(&s->suspicion, &all->work, agent) ||
+        p->now.cluster_ms >= s->cluster_ms + NAMED_MS)
+        return false;
     return agent->status == AGENT_ACTIVE && !agent->drained &&
            (service->job ? s->elsewhere : copy_runs_elsewhere(p, service, s));
 }
@@ -122,12 +128,12 @@ size_t planner_suspects(const struct planner *p, struct suspect *ret, size_t max
     size_t count = 0;
     for (uint64_t number = 0; count < max && (all = slab_next(&p->suspicions, number, &number)); number++) {
         const struct service *service = state_service(p->view.state, number);
-        for (const struct suspicion *s = all->items; service && s < all->items + SUSPICIONS && count < max; s++) {
+        for (const struct suspected *s = all->items; service && s < all->items + SUSPECTS && count < max; s++) {
             size_t known = 0;
             while (known < count && ret[known].agent->number != s->agent)
                 known++;
-            if (known == count && is_named(p, service, s))
-                ret[count++] = (struct suspect){state_agent(p->view.state, s->agent), service, s->failures};
+            if (known == count && is_named(p, service, all, s))
+                ret[count++] = (struct suspect){state_agent(p->view.state, s->agent), service, s->suspicion.failures};
         }
     }
     return count;

@@ -76,16 +76,15 @@ static uint64_t kind_rank(void *ctx, const struct agent *agent) {
     const struct batch_queue *q = kind->q;
     const struct entry *e = first_of(kind);
     const struct batch *batch = state_batch(q->view.state, e->number);
-    if (placement_batch_beside(q->view.state, batch, agent).misfit != MISFIT_NONE) return RANK_NEVER;
+    if (placement_batch_beside(q->view.state, batch, agent, q->wall_ms).misfit != MISFIT_NONE) return RANK_NEVER;
     if (!kind->key.own) return 0;
-    enum trust trust = blame_trust(e, agent);
+    enum trust trust = batch_suspects_trust(e, agent);
     uint64_t rank = trust == TRUST_FULL ? 0 : RANK_REDUCED;
-    if (kind->key.gang) return rank;
-    uint32_t most = trust == TRUST_PROBATION ? 1 : batch->policy.max_per_machine;
-    bool full = most && pool_batch_tasks(q->view.pool, e->number, agent->number) +
-                                pool_planned_tasks(q->view.pool, BATCH_TAG(e->number), agent->number, 0) >=
-                            most;
-    return full || trust == TRUST_EXCLUDED ? RANK_NEVER : rank;
+    uint32_t most = batch->policy.max_per_machine;
+    if (kind->key.gang || (!most && trust < TRUST_TRIAL)) return rank;
+    uint32_t planned = pool_planned_tasks(q->view.pool, BATCH_TAG(e->number), agent->number, 0);
+    bool full = most && pool_batch_tasks(q->view.pool, e->number, agent->number) + planned >= most;
+    return full || trust == TRUST_NONE || (trust == TRUST_TRIAL && planned > 0) ? RANK_NEVER : rank;
 }
 
 static bool kind_grant(void *ctx, const struct agent *agent, const struct resources *free_now) {
@@ -147,7 +146,7 @@ static void kind_join(struct batch_queue *q, struct entry *e, const struct batch
                                  .time_limit_ms = batch->parsed->time_limit_ms,
                                  .gang = batch->parsed->gang,
                                  .priority = batch->parsed->priority,
-                                 .own = batch->policy.max_per_machine || e->blamed.count ? e->number : 0,
+                                 .own = batch->policy.max_per_machine || entry_has_suspects(e) ? e->number : 0,
                                  .size = resources_size(&batch->policy.need.amounts)};
     e->kind = kind_at(map_get(&q->kinds, hash64_of(&key, sizeof key), is_like, &batch->policy.need, &key));
     if (!e->kind) e->kind = kind_new(q, &key, batch);
@@ -167,7 +166,7 @@ void kind_leave(struct batch_queue *q, struct entry *e) {
 }
 
 void kind_follow(struct batch_queue *q, struct entry *e, const struct batch *batch, uint32_t wanted) {
-    if (e->kind && !e->kind->key.own && e->blamed.count > 0) kind_leave(q, e);
+    if (e->kind && !e->kind->key.own && entry_has_suspects(e)) kind_leave(q, e);
     if (wanted == e->wanted) return;
     if (!e->kind) kind_join(q, e, batch);
     bool begins = e->kind->wanted == 0;

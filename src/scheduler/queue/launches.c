@@ -110,7 +110,6 @@ int launch_propose(struct batch_queue *q, struct proposal *launch) {
     return rc;
 }
 
-/* A refusal may lie with the machine, so it counts as a failure there. */
 bool launch_settle(struct batch_queue *q, struct entry *e, const struct proposal *launch,
                    const struct outcome *outcome) {
     const struct batch *batch = state_batch(q->view.state, e->number);
@@ -121,10 +120,13 @@ bool launch_settle(struct batch_queue *q, struct entry *e, const struct proposal
         if (start->allocates) pool_return(q->view.pool, pool_offer(q->view.pool, start->offer));
         (void)bits_drop(&e->granted, (uint64_t)start->place + 1);
         any |= launched;
-        if (launched) continue;
+        if (launched) {
+            batch_suspects_launched(q, e, start->agent, outcome->tasks[i].task);
+            continue;
+        }
         e->cursor = 0;
         if (judged && start->allocates && batch && batch_startable(q->view.state, batch))
-            blame_note(q, e, start->agent, true);
+            batch_suspects_refused(q, e, start->agent);
     }
     return any;
 }

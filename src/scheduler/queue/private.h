@@ -27,14 +27,9 @@ struct entry { /* A batch that has not ended, or for which something is due. */
     uint32_t refusals;   /* commands in a row that did nothing */
     uint64_t backoff_ms; /* nothing is proposed for it before then */
     struct ranked reminder;
-    struct bits followers; /* batches that wait for single indices of it */
-    uint32_t succeeded;    /* when those were last marked as due */
-
-    /* blame.c */
-    struct ranking blamed;
-    bool works_elsewhere;
-    uint32_t good_agent; /* of its last success */
-    uint64_t good_ms, review_ms;
+    struct bits followers;           /* batches that wait for single indices of it */
+    uint32_t succeeded;              /* when those were last marked as due */
+    struct batch_suspects *suspects; /* NULL until one of its tasks has ended */
 };
 
 struct start {
@@ -57,7 +52,7 @@ struct proposal { /* A command that is being gathered, or is in the log. */
 struct batch_queue {
     struct batch_queue_view view;
     bool leads;
-    uint64_t now_ms;
+    uint64_t now_ms, wall_ms;
     bool loading; /* the batches behind `loaded` have not been visited in this term */
     uint64_t loaded, audited;
     struct slab_table entries; /* by number */
@@ -74,7 +69,11 @@ struct batch_queue {
     struct bits victims;     /* tasks whose TaskEvict has to be proposed */
     uint64_t evict_ms;       /* but not before then */
     uint64_t back_ms;        /* when the first machine came back from the last outage; 0: none has */
-    uint32_t blames;
+
+    /* suspects.c */
+    struct slab_table suspects; /* by batch */
+    struct bits ended_suspects; /* those batches that have no entry */
+    uint32_t suspect_count;
 };
 
 /* kinds.c */
@@ -100,12 +99,22 @@ bool launch_settle(struct batch_queue *q, struct entry *e, const struct proposal
 /* Notes whether a command for the batch has done something. If not, the next one waits, longer each time. */
 void entry_answered(struct batch_queue *q, struct entry *e, bool effective);
 
-/* blame.c */
-void blame_note(struct batch_queue *q, struct entry *e, uint32_t agent, bool failed);
-/* Returns whether a machine that was excluded may take tasks again. */
-bool blame_review(const struct batch_queue *q, struct entry *e, const struct batch *batch);
-enum trust { TRUST_FULL, TRUST_REDUCED, TRUST_PROBATION /* one task at a time */, TRUST_EXCLUDED };
-enum trust blame_trust(const struct entry *e, const struct agent *agent);
-void blame_forget(struct batch_queue *q, struct entry *e);
+/* suspects.c */
+void batch_suspects_init(struct batch_queue *q);
+void batch_suspects_forget(struct batch_queue *q); /* there is no entry */
+void batch_suspects_attach(struct batch_queue *q, struct entry *e);
+void batch_suspects_detach(struct batch_queue *q, const struct entry *e);
+bool entry_has_suspects(const struct entry *e);
+/* The task's state has changed. `killed`: somebody wanted it to end, so its end says nothing about its machine. */
+void batch_suspects_follow(struct batch_queue *q, struct entry *e, const struct task *task, bool killed);
+void batch_suspects_launched(const struct batch_queue *q, const struct entry *e, uint32_t agent, uint64_t task);
+/* Apply has refused a start. That may lie with the machine, which is then tried last. */
+void batch_suspects_refused(struct batch_queue *q, struct entry *e, uint32_t agent);
+/* Returns whether a machine that took no task may take one now. */
+bool batch_suspects_review(struct batch_queue *q, struct entry *e, const struct batch *batch);
+/* Returns when the next review is due, or 0. */
+uint64_t batch_suspects_review_ms(const struct entry *e);
+enum trust { TRUST_FULL, TRUST_REDUCED /* it is tried last */, TRUST_TRIAL /* and gets one task */, TRUST_NONE };
+enum trust batch_suspects_trust(const struct entry *e, const struct agent *agent);
 
 #endif

@@ -19,14 +19,16 @@
 
 static struct entry *entry_make(struct batch_queue *q, uint64_t number) {
     struct entry *e = slab_get(&q->entries, number);
-    if (!e) e = slab_put(&q->entries, number);
+    if (e) return e;
+    e = slab_put(&q->entries, number);
     e->number = number;
+    batch_suspects_attach(q, e);
     return e;
 }
 
 static void entry_drop(struct batch_queue *q, struct entry *e) {
     kind_leave(q, e);
-    blame_forget(q, e);
+    batch_suspects_detach(q, e);
     ranking_remove(&q->reminders, &e->reminder);
     bits_clear(&e->granted);
     bits_clear(&e->followers);
@@ -38,6 +40,7 @@ struct batch_queue *batch_queue_new(const struct batch_queue_view *view) {
     CHECK(q);
     q->view = *view;
     slab_init(&q->entries, sizeof(struct entry));
+    batch_suspects_init(q);
     queue_init(&q->gathered);
     return q;
 }
@@ -48,6 +51,7 @@ void batch_queue_lead(struct batch_queue *q, bool leads) {
         proposal_free(q, RANKED_ENTRY(first, struct proposal, by_ticket));
     for (uint64_t number = 0; (e = slab_next(&q->entries, number, &number));)
         entry_drop(q, e);
+    batch_suspects_forget(q);
     bits_clear(&q->due);
     bits_clear(&q->unswept);
     bits_clear(&q->victims);
@@ -60,6 +64,7 @@ void batch_queue_free(struct batch_queue *q) {
     if (!q) return;
     batch_queue_lead(q, false);
     slab_done(&q->entries);
+    slab_done(&q->suspects);
     map_done(&q->kinds);
     free(q);
 }
@@ -77,10 +82,10 @@ static void batch_follow(struct batch_queue *q, const struct batch *batch) {
 }
 
 static void task_follow(struct batch_queue *q, const struct task *task, struct task_before before) {
-    if (!task_state_terminal(task->state) || task->state == before.state || before.kill_wanted || task->evicted) return;
+    if (task->state == before.state || (task->state != TASK_RUNNING && !task_state_terminal(task->state))) return;
     const struct batch *batch = batch_of_task(q->view.state, task);
     struct entry *e = batch ? slab_get(&q->entries, batch->number) : NULL;
-    if (e) blame_note(q, e, task->agent, task->state != TASK_FINISHED);
+    if (e) batch_suspects_follow(q, e, task, before.kill_wanted || task->evicted);
 }
 
 static void agent_follow(struct batch_queue *q, const struct agent *agent) {
@@ -102,8 +107,9 @@ void batch_queue_follow(struct batch_queue *q) {
     }
 }
 
-void batch_queue_time(struct batch_queue *q, uint64_t cluster_ms) {
+void batch_queue_time(struct batch_queue *q, uint64_t cluster_ms, uint64_t wall_ms) {
     q->now_ms = cluster_ms;
+    q->wall_ms = wall_ms;
 }
 
 /* ---- visits ---- */
@@ -135,7 +141,7 @@ static void indices_follow(struct batch_queue *q, struct entry *e, const struct 
 static void reminder_set(struct batch_queue *q, struct entry *e, const struct batch *batch) {
     uint64_t due_ms = e->backoff_ms > q->now_ms               ? e->backoff_ms
                       : batch_phase(batch) == BATCH_RECEIVING ? q->now_ms + POLL_MS
-                      : e->blamed.count > 0 && e->wanted > 0  ? e->review_ms
+                      : e->wanted > 0                         ? batch_suspects_review_ms(e)
                                                               : 0;
     if (due_ms)
         ranking_put(&q->reminders, &e->reminder, due_ms);
@@ -172,7 +178,7 @@ static void visit(struct batch_queue *q, uint64_t number) {
         wanted = 0;
     }
     kind_follow(q, e, batch, wanted);
-    if (e->blamed.count > 0 && blame_review(q, e, batch)) kind_retry(e);
+    if (batch_suspects_review(q, e, batch)) kind_retry(e);
     reminder_set(q, e, batch);
 }
 

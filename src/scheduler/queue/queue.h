@@ -5,7 +5,7 @@
  *   queue.c     follows the state, and visits each batch that has changed
  *   kinds.c     batches that the pool cannot tell apart share one demand
  *   launches.c  gathers grants into BatchLaunch commands
- *   blame.c     keeps a batch from a machine on which only it fails */
+ *   suspects.c  follows the tasks of each batch for the rule of planner/suspicion.h */
 #ifndef CONCLAVE_SCHEDULER_QUEUE_QUEUE_H
 #define CONCLAVE_SCHEDULER_QUEUE_QUEUE_H
 
@@ -35,7 +35,7 @@ void batch_queue_lead(struct batch_queue *q, bool leads);
 
 /* Call it after each state_apply. */
 void batch_queue_follow(struct batch_queue *q);
-void batch_queue_time(struct batch_queue *q, uint64_t cluster_ms);
+void batch_queue_time(struct batch_queue *q, uint64_t cluster_ms, uint64_t wall_ms);
 bool batch_queue_busy(const struct batch_queue *q);
 /* Does one piece of work. Call it before pool_run. */
 void batch_queue_run(struct batch_queue *q);
@@ -51,6 +51,9 @@ uint64_t batch_queue_grants(const struct batch_queue *q);
 uint64_t batch_queue_count(const struct batch_queue *q);
 /* Walks the agents that get no tasks of the batch, or one at a time, because these fail there. 0 begins and ends. */
 uint32_t batch_queue_excluded(const struct batch_queue *q, uint64_t batch, uint32_t after);
+/* Walks likewise the agents to name, because its tasks fail there and work elsewhere, with the number of failures in a
+ * row. They are still known when the batch has ended. */
+uint32_t batch_queue_failing(const struct batch_queue *q, uint64_t batch, uint32_t after, uint32_t *ret_failures);
 /* 0, or ERR_CORRUPT if something is due for a batch and the queue does not know. For tests and the simulator. */
 int batch_queue_check(const struct batch_queue *q, struct err *err);
 

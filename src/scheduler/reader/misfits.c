@@ -22,6 +22,8 @@ static const struct {
     [MISFIT_TOO_SMALL] = {"too-small", "does not have enough ", "do not have enough "},
     [MISFIT_DRAINED] = {"drained", "is drained", "are drained"},
     [MISFIT_VACATING] = {"maintenance", "is vacating for maintenance", "are vacating for maintenance"},
+    [MISFIT_WINDOW] = {"maintenance", "has maintenance within the time limit",
+                       "have maintenance within the time limit"},
     [MISFIT_DRAINING] = {"drained", "is draining", "are draining"},
     [MISFIT_PER_MACHINE] = {"per-machine", "has as many copies as one machine may have",
                             "have as many copies as one machine may have"},
@@ -124,7 +126,8 @@ struct placement misfit_of(const struct view *view, const struct version *versio
 
 struct placement misfit_of_batch(const struct view *view, const struct batch *batch, const struct agent *agent) {
     const struct soft_agent *soft = soft_agent(view->soft, agent->number);
-    struct placement why = placement_of_batch(view->state, batch, agent, !view->soft->current || soft->offerable);
+    struct placement why =
+        placement_of_batch(view->state, batch, agent, !view->soft->current || soft->offerable, view->soft->wall_ms);
     if (why.misfit == MISFIT_NONE && soft->machine_reserved_for && soft->machine_reserved_for != batch->framework)
         why.misfit = MISFIT_HELD;
     if (why.misfit == MISFIT_NONE && soft->slots_reserved_for)

@@ -28,6 +28,7 @@ static bool caller_same(const struct caller *a, const struct caller *b) {
 }
 
 static bool batch_same(const struct batch_question *a, const struct batch_question *b) {
+    if (memcmp(a->failing, b->failing, sizeof a->failing) != 0) return false;
     return a->number == b->number && a->place == b->place && a->state == b->state && a->brief == b->brief &&
            a->shunned == b->shunned && a->shunned_agent == b->shunned_agent && !strcmp(a->name, b->name);
 }

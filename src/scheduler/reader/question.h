@@ -59,11 +59,16 @@ enum question_form {
 enum question_order { ORDER_USUAL, ORDER_NAME, ORDER_CPUS, ORDER_MEM, ORDER_NEWEST };
 enum question_sort { SORT_ALL, SORT_SERVICES, SORT_JOBS };
 
+#define FAILING_MACHINES_MAX 8
+
 struct batch_question {
     uint64_t number;
     uint32_t place; /* of the task, or of the first one of a page */
     unsigned state; /* 0: all. Of batches: enum batches_asked. Of tasks: 1 + enum place_state, or TASKS_KEPT */
     uint32_t shunned, shunned_agent; /* for why: how many machines the leader keeps the batch from, and one of them */
+    struct {
+        uint32_t agent, failures;
+    } failing[FAILING_MACHINES_MAX]; /* the machines that the leader blames; agent 0 is the end */
     bool brief;
     char name[STATE_ID_MAX + 1]; /* "": all */
 };

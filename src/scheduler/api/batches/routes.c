@@ -53,6 +53,15 @@ static void shunned_count(const struct call *call, struct batch_question *q) {
         q->shunned_agent = agent;
 }
 
+static void failing_find(const struct call *call, struct batch_question *q) {
+    const struct batch_queue *queue = offers_queue(call->parts->offers);
+    for (uint32_t i = 0, agent = 0, failures = 0;
+         i < FAILING_MACHINES_MAX && (agent = batch_queue_failing(queue, q->number, agent, &failures)); i++) {
+        q->failing[i].agent = agent;
+        q->failing[i].failures = failures;
+    }
+}
+
 static void read_serve(struct call *call, const struct batch *batch, const char *verb) {
     struct question q = {.batch.number = batch->number};
     uint64_t brief = 0;
@@ -60,6 +69,7 @@ static void read_serve(struct call *call, const struct batch *batch, const char 
         q.kind = QUESTION_BATCH;
         if (!call_query_u64(call, "brief", &brief)) return;
         q.batch.brief = brief != 0;
+        if (!brief) failing_find(call, &q.batch);
     } else if (!strcmp(verb, "why")) {
         q.kind = QUESTION_BATCH_WHY;
         shunned_count(call, &q.batch);

@@ -110,6 +110,20 @@ static void terms_write(struct json_writer *w, const struct view *view, const st
     member_message(w, "spec", &spec.base);
 }
 
+static void failing_write(struct json_writer *w, const struct state *state, const struct batch_question *q) {
+    if (!q->failing[0].agent) return;
+    member_array(w, "failing_machines");
+    for (size_t i = 0; i < FAILING_MACHINES_MAX; i++) {
+        const struct agent *agent = state_agent(state, q->failing[i].agent);
+        if (!agent) continue;
+        json_begin_object(w);
+        member_string(w, "machine", agent->hostname);
+        member_u64(w, "failures", q->failing[i].failures);
+        json_end_object(w);
+    }
+    json_end_array(w);
+}
+
 void batch_write(struct json_writer *w, const struct question *q, const struct view *view) {
     const struct batch *batch = batch_in_sight(view->state, view->caller, q->batch.number);
     if (!batch) return;
@@ -119,4 +133,5 @@ void batch_write(struct json_writer *w, const struct question *q, const struct v
     if (*batch->peers) member_string(w, "peers", batch->peers);
     batch_failures_write(w, view, batch);
     batch_losses_write(w, view, batch);
+    failing_write(w, view->state, &q->batch);
 }

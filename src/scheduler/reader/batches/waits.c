@@ -212,7 +212,7 @@ static enum batch_wait avoiding_say(const struct agent *agent, uint32_t machines
     buf_clear(ret);
     (void)buf_printf(ret, "Its tasks keep failing on %.64s", agent->hostname);
     if (machines > 1) (void)buf_printf(ret, " and on %" PRIu32 " more", machines - 1);
-    return SAY(AVOIDING, " while they work elsewhere, so one is tried there only now and then.");
+    return SAY(AVOIDING, " while they work elsewhere, so at most three more are tried there.");
 }
 
 void batch_why_write(struct json_writer *w, const struct question *q, const struct view *view) {
