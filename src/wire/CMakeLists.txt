@@ -2,7 +2,7 @@ conclave_library(conclave_pattern SOURCES pattern.c LIBS conclave_base PkgConfig
 
 # These stand alone: the pure core links them without the other codecs.
 conclave_library(conclave_resources
-  SOURCES canonical.c canonical_message.c names.c nested_call.c networks.c rights.c resources/sets.c resources/bytes.c resources/lists.c resources/need.c
+  SOURCES apps/names.c canonical.c canonical_message.c names.c nested_call.c networks.c rights.c resources/sets.c resources/bytes.c resources/lists.c resources/need.c
           resources/ports.c resources/put.c resources/text.c resources/use.c resources/terms.c resources/reserved.c
           resources/conversion.c task_state.c
   LIBS conclave_base conclave_proto)

@@ -60,6 +60,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct arena arena;
     arena_init(&arena, COMPOSE_FILE_ARENA);
     app_try(data, size, &arena);
+    (void)app_file_is(data, size);
     (void)app_file_read(data, size, &(struct app_file_host){NULL, on_report}, &arena, &file);
     const char *text = arena_strndup(&arena, (const char *)data, size);
     if (text) (void)selector_judge(text, NULL, 0), (void)placement_rule_read(text, &rule, NULL);

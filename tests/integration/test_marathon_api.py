@@ -236,14 +236,52 @@ def test_nobody_reaches_its_sandbox_below_a_closed_directory_and_nothing_else_th
     assert closed.stat().st_mode & 0o777 == 0o700
 
 
-def test_a_kill_with_scale_says_when_another_task_ends_too(m):
-    call(m, "POST", "/v2/apps", {"id": "web", "instances": 3, **SLEEPER}, 201)
-    for pick, noted in (max, False), (min, True):
+def test_a_kill_with_scale_ends_just_that_task(c, m):
+    def living() -> list:
         deployed(m)
-        tasks = call(m, "GET", "/v2/apps/web/tasks")["tasks"]
-        victim = pick(task["id"] for task in tasks if task["state"] == "TASK_RUNNING")
-        status, headers, _ = ask(m, "DELETE", f"/v2/apps/web/tasks/{victim}?scale=true")
-        assert (status, "Conclave-Notes" in headers) == (200, noted)
+        return sorted(task["id"] for task in call(m, "GET", "/v2/apps/web/tasks")["tasks"])
+
+    call(m, "POST", "/v2/apps", {"id": "web", "instances": 5, **SLEEPER}, 201)
+    one, two, three, four, five = living()
+    call(m, "POST", "/v2/tasks/delete?scale=true", {"ids": [one, four]})
+    assert living() == [two, three, five]
+    call(m, "DELETE", f"/v2/apps/web/tasks/{two}?scale=true")
+    assert living() == [three, five]
+    assert call(m, "GET", "/v2/apps/web")["app"]["instances"] == 2
+    cli(c, "scale", "web", "4")
+    after = living()
+    assert [task.split(".")[1] for task in after] == list("1235") and after[2:] == [three, five]
+    tasks = call(m, "GET", "/v2/apps/web/tasks")["tasks"]
+    host = next(task["host"] for task in tasks if task["id"] == three)
+    call(m, "DELETE", f"/v2/apps/web/tasks?scale=true&host={host}")
+    assert living() == sorted(task["id"] for task in tasks if task["host"] != host)
+
+
+def test_info_tasks_and_the_queue_have_the_fields_that_tools_read(c, m):
+    volumes = [{"containerPath": "data", "mode": "RW", "persistent": {"size": 10}}]
+    plain = {"id": "/shop/web", "cmd": "echo $MESOS_FRAMEWORK_ID end; exec sleep 900", **SMALL}
+    call(m, "POST", "/v2/apps", plain, 201)
+    call(m, "POST", "/v2/apps", {"id": "/shop/db", "container": {"type": "MESOS", "volumes": volumes}, **SLEEPER}, 201)
+    deployed(m)
+    (web,), (db,) = (call(m, "GET", f"/v2/apps/shop/{name}/tasks")["tasks"] for name in ("web", "db"))
+    info = call(m, "GET", "/v2/info")
+    assert output(m, web["id"], "end").split()[0] == info["frameworkId"]
+    assert info["marathon_config"]["mesos_leader_ui_url"] == f"http://{c.leading().host}:5050/"
+    (volume,) = db["localVolumes"]
+    assert (web["localVolumes"], volume["runSpecId"], volume["containerPath"]) == ([], "/shop/db", "data")
+    assert volume["persistenceId"] == f"shop_db#data#{volume['uuid']}"
+    call(m, "POST", "/v2/apps", {**SLEEPER, "id": "large", "cpus": 1000}, 201)
+    (queued,) = call(m, "GET", "/v2/queue?embed=lastUnusedOffers")["queue"]
+    assert queued["lastUnusedOffers"] == []
+    assert queued["processedOffersSummary"]["rejectSummaryLastOffers"][0]["reason"] == "UnfulfilledRole"
+    assert "lastUnusedOffers" not in call(m, "GET", "/v2/queue")["queue"][0]
+
+
+def test_a_trailing_comma_is_named_with_its_place(c, tmp_path):
+    (tmp_path / "app.json").write_text('{"id": "/shop/web",\n "cmd": "sleep 100",\n}\n')
+    for words in ("up",), ("import", "marathon"):
+        said = cli(c, *words, str(tmp_path / "app.json"), status=1)
+        assert "line 2, column 20: JSON allows no comma after the last item" in said and "give its JSON" not in said
 
 
 def test_a_list_of_tasks_kills_those_that_it_names_and_that_live(m):

@@ -42,6 +42,24 @@ static struct made random_edit(char *name, uint32_t number) {
     return MAKE(service_put_all, .n_edits = 1, .edits = edits);
 }
 
+/* As Marathon's kill with scale: one copy fewer, and that of any slot. */
+static struct made random_surplus(struct draw *draw, const struct state *state, const struct service *service) {
+    Conclave__Log__ServicePut put = CONCLAVE__LOG__SERVICE_PUT__INIT, *puts[] = {&put};
+    Conclave__Log__ServiceEdit edit = CONCLAVE__LOG__SERVICE_EDIT__INIT, *edits[] = {&edit};
+    const struct slot *slot = service_slot_after(service, NULL);
+    for (uint32_t skip = below(draw, service->slot_count); skip > 0; skip--)
+        slot = service_slot_after(service, slot);
+    uint64_t slots[] = {slot->number, slot->number + below(draw, 3)};
+    put.name = edit.name = service->name;
+    put.spec = (Conclave__Services__Spec *)state_version(state, service->version)->parsed;
+    put.has_count = true;
+    put.count = service->count - 1;
+    edit.what = CONCLAVE__LOG__SERVICE_EDIT__WHAT__CHOOSE_SURPLUS;
+    edit.slots = slots;
+    edit.n_slots = 2;
+    return MAKE(service_put_all, .n_puts = 1, .puts = puts, .n_edits = 1, .edits = edits);
+}
+
 static struct made random_put(struct draw *draw, char *name, uint32_t level) {
     bool newest = level >= 2;
     static const char *const conditions[] = {NULL, NULL, NULL, "on-failure", "none"};
@@ -102,6 +120,8 @@ static struct made random_wish(struct draw *draw, const struct state *state, cha
         return MAKE(service_put, .name = name, .spec = (Conclave__Services__Spec *)version->parsed,
                     .has_if_revision = true);
     if (kind == 5 && *name == 'w' && state_config(state)->level >= 2) return random_edit(name, number);
+    if (kind == 8 && service && service->count > 1 && service->slot_count > 1 && state_config(state)->level >= 3)
+        return random_surplus(draw, state, service);
     if (kind == 0) return MAKE(service_remove, .name = name);
     if (kind == 1) return MAKE(service_stop, .name = name);
     if (kind < 4) return MAKE(service_restart, .name = name, .has_if_revision = number == 1, .if_revision = 1);

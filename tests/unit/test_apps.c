@@ -384,6 +384,45 @@ static void an_app_is_made_anew_while_it_is_being_removed(void **unused) {
     }
 }
 
+/* Returns the indices of the slots by position, with a dash for one that has no copy. */
+static const char *slot_order(void) {
+    static char text[16];
+    size_t len = 0;
+    for (const struct slot *slot = NULL; (slot = service_slot_after(web(), slot));)
+        text[len++] = (char)(slot->task ? '0' + slot->index : '-');
+    text[len] = '\0';
+    return text;
+}
+
+static void scale_choosing(uint32_t count, const struct slot *slot) {
+    Conclave__Log__ServiceEdit one = CONCLAVE__LOG__SERVICE_EDIT__INIT, *edits[] = {&one};
+    uint64_t number = slot ? slot->number : 0;
+    one.name = (char *)"web";
+    one.what = EDIT(CHOOSE_SURPLUS);
+    one.slots = &number;
+    one.n_slots = 1;
+    assert_int_equal(RIG_DO(&rig, service_scale, .name = one.name, .count = count), OUTCOME_OK);
+    assert_int_equal(RIG_DO(&rig, service_put_all, .n_edits = 1, .edits = edits),
+                     slot ? OUTCOME_OK : OUTCOME_NO_CHANGE);
+    settle();
+}
+
+static void a_chosen_slot_ends_in_place_of_the_last_and_its_index_is_used_again(void **unused) {
+    (void)unused;
+    deploy("v1", 4, "");
+    settle();
+    uint64_t last = service_slot_last(web())->task;
+    scale_choosing(3, service_slot_after(web(), NULL));
+    assert_string_equal(slot_order(), "423");
+    assert_int_equal(first_copy()->number, last);
+    scale_choosing(5, NULL);
+    assert_string_equal(slot_order(), "42315");
+    scale_choosing(2, NULL);
+    deploy("v2", 2, "");
+    settle();
+    assert_string_equal(slot_order(), "42");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void) {
@@ -400,6 +439,7 @@ int main(void) {
         TEST(an_unreachable_copy_is_replaced_when_its_strategy_says),
         TEST(a_wish_is_pending_once_and_can_be_taken_back),
         TEST(an_app_is_made_anew_while_it_is_being_removed),
+        TEST(a_chosen_slot_ends_in_place_of_the_last_and_its_index_is_used_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -61,7 +61,11 @@ static int ask(const char *text, int type, unsigned size) {
     const struct dns_query query = query_of(text, type, size);
     struct domain_name name;
     domain_name_read(&query, &name);
-    domain_reply(&query, !*name.service ? NULL : !strcmp(name.service, "web") ? &web : &none, 3, &rng, &reply);
+    domain_reply(&query,
+                 !*name.service                                                           ? NULL
+                 : !strcmp(name.service, "web") || !strncmp(name.service, "web-shop.", 9) ? &web
+                                                                                          : &none,
+                 3, &rng, &reply);
     assert_int_equal(ns_initparse(reply.data, (int)reply.len, &parsed), 0);
     assert_int_equal(ns_msg_id(parsed), query.id);
     return ns_msg_getflag(parsed, ns_f_rcode) == ns_r_nxdomain ? -1 : ns_msg_count(parsed, ns_s_an);
@@ -217,12 +221,35 @@ static void the_hosts_servers_are_the_first_three_but_our_own(void **state) {
     assert_string_equal(found.hosts[0], "127.0.0.1");
 }
 
+static void an_app_has_the_names_of_mesos_dns(void **state) {
+    static const char *const outside[] = {"marathon.mesos",        "leader.mesos",
+                                          "_tcp.marathon.mesos",   "web._tcp.marathon.mesos",
+                                          "_._tcp.marathon.mesos", "x.marathon.l4lb.thisdcos.directory",
+                                          "xmarathon.mesos"};
+    char label[APP_LABEL_BYTES], id[80];
+    (void)state;
+    service(2, 2, 4);
+    assert_int_equal(ask("web-shop.marathon.mesos", ns_t_a, 0), 2);
+    assert_int_equal(ask("Web.Shop.marathon.autoip.dcos.thisdcos.directory", ns_t_a, 0), 2);
+    assert_int_equal(ask("_web-shop._tcp.marathon.mesos", ns_t_srv, 0), 4);
+    assert_int_equal(ns_msg_count(parsed, ns_s_ar), 2);
+    assert_int_equal(ask("_http._web.shop._tcp.marathon.mesos", ns_t_srv, 0), 2);
+    assert_int_equal(ask("web-shop.marathon.slave.mesos", ns_t_aaaa, 0), 0);
+    assert_string_equal(first(ns_s_ns)->name, "marathon.slave.mesos");
+    for (size_t i = 0; i < sizeof outside / sizeof *outside; i++)
+        assert_false(app_name_read(outside[i], &(struct app_name){0}));
+    assert_string_equal(app_label("/a/b.c/d-e", label), "d-e-b-c-a");
+    (void)snprintf(id, sizeof id, "/xyz/%062d", 0); /* the cut would leave a dash at the end */
+    assert_string_equal(app_label(id, label) + 60, "00x");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_machine_is_named_once_in_random_order),
         cmocka_unit_test(ports_lead_to_targets_that_resolve),
         cmocka_unit_test(a_name_without_records_differs_from_no_name),
         cmocka_unit_test(what_does_not_fit_is_truncated),
+        cmocka_unit_test(an_app_has_the_names_of_mesos_dns),
         cmocka_unit_test(hostile_queries_get_an_error_or_nothing),
         cmocka_unit_test(a_response_must_repeat_id_and_question),
         cmocka_unit_test(tasks_ask_only_the_agent_and_its_relay),

@@ -396,6 +396,53 @@ static void selectors_choose_as_in_marathon(void **unused) {
                 fail_msg("%s", texts[wanted][i]);
 }
 
+static void the_mistakes_of_json_are_named_with_their_places(void **unused) {
+    static const char *const cases[][2] = {
+        {"{'id':'a',\n 'args':['x',\n]}", "line 2, column 13: JSON allows no comma after"},
+        {"{'id':'a'\n 'cmd':'x'}", "line 1, column 10: a comma is missing"},
+        {"{'id':'a',,'cmd':'x'}", "column 11: this comma follows no item"},
+        {"{'id':'a'},", "column 11: a comma follows the whole value"},
+        {"{'id':'a'}\n{'id':'b'}", "line 2, column 1: more follows"},
+        {"// mine\n{'id':'a'}", "line 1, column 1: JSON has no comments"},
+        {"{'id':'\xC3\xA9' # mine\n}", "column 11: JSON has no comments"},
+        {"{id:'a'}", "column 2: the name of a field needs double quotes"},
+        {"{'id':\xE2\x80\x9Cx}", "column 7: JSON has only straight double quotes"},
+        {"{'id':'a','tty':True}", "column 17: a text needs double quotes, and true"},
+        {"{'id':'a','cmd':'x\ny'}", "column 19: a string does not end on its line"},
+        {"{'id':'a','cmd':'\\d'}", "column 18: JSON has no such escape"},
+        {"[{'id':'a'}", "column 12: the text ends too early"}};
+    (void)unused;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        const char *text = quoted(cases[i][0]);
+        report = (struct report){0};
+        assert_null(value_read(text, strlen(text), APP_TEXT_MAX, &report));
+        if (!strstr(report.faults.items[0].text, cases[i][1])) fail_msg("%s: %s", text, report.faults.items[0].text);
+        assert_true(app_file_is(text, strlen(text)));
+    }
+    const char *compose = "{services: {web: {labels: {id: x}}},";
+    assert_false(app_file_is(compose, strlen(compose)));
+}
+
+static void names_of_peers_that_do_not_resolve_are_noted(void **unused) {
+    static const char *const cases[][2] = {
+        {"'env':{'DB':'pg://u@Db.Marathon.L4LB.thisdcos.directory:5432/x'}",
+         "db.marathon.l4lb.thisdcos.directory does not"},
+        {"'env':{'ZK':'zk://master.mesos:2181'}", "use masters.conclave.internal"},
+        {"'env':{'K':'b-0.kafka.autoip.dcos.thisdcos.directory'}", "only the names of apps do"},
+        {"'env':{'A':'${APP}.marathon.mesos. db.marathon.mesos'}", "only on agents that have --dns"},
+        {"'fetch':[{'uri':'http://files.marathon.mesos/a'}]", "the agent asks its host's resolver"},
+        {"'portDefinitions':[{'labels':{'VIP_0':'1.2.3.4:80'}}]", "so 1.2.3.4 does not lead here. Use b-a.marathon"},
+        {"'env':{'A':'org.apache.mesos /etc/x.mesos mesos'}", NULL}};
+    char text[256];
+    (void)unused;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        (void)snprintf(text, sizeof text, "{'id':'/a/b','cmd':'x',%s}", cases[i][0]);
+        (void)service_of(text);
+        assert_int_equal(report.notes.count, cases[i][1] != NULL);
+        if (cases[i][1] && !strstr(report.notes.items[0].text, cases[i][1])) fail_msg("%s", report.notes.items[0].text);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void) {
@@ -412,6 +459,8 @@ int main(void) {
         TEST(a_group_replaces_only_the_lists_that_it_has),
         TEST(an_app_waits_for_all_apps_of_the_groups_that_it_depends_on),
         TEST(selectors_choose_as_in_marathon),
+        TEST(the_mistakes_of_json_are_named_with_their_places),
+        TEST(names_of_peers_that_do_not_resolve_are_noted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

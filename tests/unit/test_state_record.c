@@ -176,7 +176,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     slot->spent_ms = slot->move_for = service->turn = service->calm_ms = 1;
     slot->unhealthy = slot->recovering = slot->rested = service->cycles = true;
     slot->checked = slot->old_checked = true;
-    slot->lost_task = slot->lost_version = 1;
+    slot->lost_task = slot->lost_version = slot->position = 1;
     agent->silent = w.state->config.agent_timeout_chosen = true;
     struct volume *volume = (struct volume *)(uintptr_t)state_volume_next(w.state, 0);
     text_set(&volume->failure, "The target is full");

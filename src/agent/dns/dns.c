@@ -32,7 +32,9 @@ static void answer(struct dns *dns, struct dns_request *request, const Conclave_
     dns_request_reply(request, reply.data, reply.len);
 }
 
-static void answer_from(struct dns *dns, struct dns_request *request, const struct cache_result *found) {
+/* A Marathon of its own may run beside the cluster's apps, with its Mesos-DNS among the host's servers. So the name of
+ * an app that is not here is passed on. */
+static void answer_from(struct dns *dns, struct dns_request *request, bool of_app, const struct cache_result *found) {
     Conclave__Link__Endpoints *endpoints = NULL;
     if (found->verdict != CACHE_FAIL)
         endpoints = conclave__link__endpoints__unpack(NULL, found->packed.len, found->packed.data);
@@ -41,9 +43,15 @@ static void answer_from(struct dns *dns, struct dns_request *request, const stru
         dns_request_fail(request, DNS_SERVFAIL);
         return;
     }
-    dns->stats.fresh += found->verdict == CACHE_FRESH;
-    dns->stats.stale += found->verdict == CACHE_STALE;
-    answer(dns, request, endpoints, found->ttl_s, found->verdict == CACHE_STALE);
+    if (of_app && !endpoints->exists && request->local) {
+        queue_remove(&request->on_list);
+        dns->stats.forwarded++;
+        dns_forward(&dns->forwarder, request);
+    } else {
+        dns->stats.fresh += found->verdict == CACHE_FRESH;
+        dns->stats.stale += found->verdict == CACHE_STALE;
+        answer(dns, request, endpoints, found->ttl_s, found->verdict == CACHE_STALE);
+    }
     conclave__link__endpoints__free_unpacked(endpoints, NULL);
 }
 
@@ -56,7 +64,7 @@ static bool service_try(struct dns *dns, struct dns_request *request, bool may_w
     lookup.asked_ms = clock_mono_ms();
     uint64_t waited_ms = may_wait ? lookup.asked_ms - request->begun_ms : CACHE_GIVE_UP_MS;
     const struct cache_result found = dns_cache_get(&dns->cache, name.service, waited_ms, lookup.asked_ms);
-    if (found.verdict != CACHE_WAIT) answer_from(dns, request, &found);
+    if (found.verdict != CACHE_WAIT) answer_from(dns, request, name.app_zone != NULL, &found);
     if (found.ask) dns->options.ask(dns->options.ctx, &lookup);
     return found.verdict != CACHE_WAIT;
 }

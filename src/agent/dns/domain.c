@@ -64,8 +64,16 @@ static enum domain_kind labels_read(char *text, struct domain_name *ret) {
 
 void domain_name_read(const struct dns_query *query, struct domain_name *ret) {
     char text[sizeof query->text];
+    struct app_name app;
     memcpy(text, query->text, sizeof text);
     *ret = (struct domain_name){0};
+    if (app_name_read(text, &app)) {
+        *ret = (struct domain_name){
+            .kind = app.of_ports ? DOMAIN_PORT : DOMAIN_SERVICE, .app_zone = app.zone, .udp = app.udp};
+        memcpy(ret->port, app.port, sizeof ret->port);
+        app_name_lookup(&app, ret->service);
+        return;
+    }
     ret->kind = labels_read(text, ret);
     if (ret->kind != DOMAIN_SERVICE && ret->kind != DOMAIN_PORT) ret->service[0] = '\0';
 }
@@ -78,7 +86,7 @@ static size_t target_write(ProtobufCBinaryData address, const char *service, uin
         unsigned part = v4 ? address.data[i] : dns_load16(address.data + i);
         len += (size_t)snprintf(text + len, sizeof text - len, v4 ? "%s%u" : "%s%x", i ? "-" : "", part);
     }
-    (void)snprintf(text + len, sizeof text - len, ".%s." DOMAIN_NAME, service);
+    (void)snprintf(text + len, sizeof text - len, ".%.*s." DOMAIN_NAME, (int)strcspn(service, "."), service);
     return dns_name_write(text, ret);
 }
 
@@ -96,11 +104,13 @@ static bool wanted(const struct answer *a, enum dns_type type) {
     return a->reply->query->type == type || a->reply->query->type == DNS_ANY;
 }
 
-/* Returns 0 if the copy has no such port. */
-static uint32_t port_of(const Conclave__Link__Endpoint *copy, const struct domain_name *name) {
-    for (size_t i = 0; i < copy->n_named_ports; i++) {
-        const Conclave__Link__Endpoint__Port *port = copy->named_ports[i];
-        if ((bool)port->udp == name->udp && (!*name->port || !strcmp(port->name, name->port))) return port->number;
+/* Returns the next port of the copy that the name means, from *at on, or 0. */
+static uint32_t port_next(const Conclave__Link__Endpoint *copy, const struct domain_name *name, size_t *at) {
+    while (*at < copy->n_named_ports) {
+        const Conclave__Link__Endpoint__Port *port = copy->named_ports[(*at)++];
+        if ((bool)port->udp != name->udp || (*name->port && strcmp(port->name, name->port) != 0)) continue;
+        if (!name->app_zone) *at = copy->n_named_ports;
+        return port->number;
     }
     return 0;
 }
@@ -110,7 +120,7 @@ static void copies_take(struct answer *a, const Conclave__Link__Endpoints *endpo
     for (size_t i = 0; i < endpoints->n_copies && i < COPIES_MAX; i++) {
         const Conclave__Link__Endpoint *copy = endpoints->copies[i];
         if (copy->address.len != 4 && copy->address.len != 16) continue;
-        if (a->name.kind == DOMAIN_PORT && !port_of(copy, &a->name)) continue;
+        if (a->name.kind == DOMAIN_PORT && !port_next(copy, &a->name, &(size_t){0})) continue;
         size_t at = rng_below(rng, a->count + 1);
         a->copies[a->count++] = a->copies[at];
         a->copies[at] = copy;
@@ -140,11 +150,15 @@ static void ports_add(const struct answer *a) {
     size_t data_at[COPIES_MAX] = {0};
     for (size_t i = 0; i < a->count; i++) {
         uint8_t data[SRV_HEAD_BYTES + DNS_NAME_MAX] = {0, 0, 0, 1}; /* priority 0, weight 1 */
-        uint8_t *target = dns_store16(data + 4, port_of(a->copies[i], &a->name));
-        size_t len = SRV_HEAD_BYTES + target_write(a->copies[i]->address, a->name.service, target);
-        data_at[i] =
-            dns_reply_add(a->reply, DNS_ANSWER, (struct dns_record){DNS_HEADER_BYTES, DNS_SRV, a->ttl_s, data, len});
-        if (!data_at[i]) return;
+        size_t len = SRV_HEAD_BYTES + target_write(a->copies[i]->address, a->name.service, data + SRV_HEAD_BYTES),
+               at = 0;
+        for (uint32_t port; (port = port_next(a->copies[i], &a->name, &at));) {
+            (void)dns_store16(data + 4, port);
+            size_t added = dns_reply_add(a->reply, DNS_ANSWER,
+                                         (struct dns_record){DNS_HEADER_BYTES, DNS_SRV, a->ttl_s, data, len});
+            if (!added) return;
+            if (!data_at[i]) data_at[i] = added;
+        }
     }
     for (size_t i = 0; i < a->count; i++)
         if (first_of_machine(a, i)) address_add(a, DNS_ADDITIONAL, data_at[i] + SRV_HEAD_BYTES, a->copies[i]->address);
@@ -154,8 +168,8 @@ static void ports_add(const struct answer *a) {
 static void soa_add(const struct answer *a, enum dns_section section) {
     static const uint16_t numbers[] = {1, 3600, 600, 7200,
                                        NEGATIVE_TTL_S}; /* serial, refresh, retry, expire, minimum */
-    uint8_t data[64];
-    size_t apex_len = dns_name_write(DOMAIN_NAME, data);
+    uint8_t data[DNS_NAME_MAX];
+    size_t apex_len = dns_name_write(a->name.app_zone ? a->name.app_zone : DOMAIN_NAME, data);
     uint8_t *at = data + apex_len + dns_name_write("nobody.invalid", data + apex_len);
     for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
         at = dns_store16(dns_store16(at, 0), numbers[i]);

@@ -276,7 +276,8 @@ static bool mounts_are_in_use(struct project *p) {
 }
 
 static bool has_apps(const struct project *p) {
-    return p->path && p->files.count <= 1 && !p->client->stack && app_file_is(p->text.data, p->text.len);
+    return p->path && p->files.count <= 1 && !p->client->stack && !tree_find(p->top, "services") &&
+           app_file_is(p->text.data, p->text.len);
 }
 
 int project_read(struct project *p, struct stack_texts services) {

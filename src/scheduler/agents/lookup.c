@@ -5,7 +5,11 @@
 
 #include "base/clock.h"
 #include "scheduler/agents/private.h"
+#include "scheduler/state/services/app_labels.h"
 #include "scheduler/state/silence.h"
+#include "services/spec/spec_container.h"
+#include "wire/app_names.h"
+#include "wire/container_request.h"
 #include "wire/protobuf.h"
 #include "wire/resources_mesos.h"
 
@@ -34,9 +38,28 @@ static size_t machine_address(const struct agents *a, uint32_t number, uint8_t r
     return len == 0 && l && l->link ? address_bytes(agents_link_peer(l)->host, ret) : len;
 }
 
+/* Returns 0 if the agent has not reported one. */
+static size_t container_address(const struct state *state, const struct task *task, struct arena *arena,
+                                uint8_t ret[16]) {
+    const struct bytes sent = task_status(state, task);
+    ProtobufCMessage *status;
+    if (!sent.len || protobuf_parse(&mesos__v1__task_status__descriptor, sent.data, sent.len, 0, arena, &status, NULL))
+        return 0;
+    const Mesos__V1__ContainerStatus *container = ((const Mesos__V1__TaskStatus *)status)->container_status;
+    const Mesos__V1__NetworkInfo *network = container && container->n_network_infos ? *container->network_infos : NULL;
+    const char *text = network && network->n_ip_addresses ? network->ip_addresses[0]->ip_address : NULL;
+    return text ? address_bytes(text, ret) : 0;
+}
+
+/* An address on the bridge is of no use on other machines. */
+static bool means_container(enum app_address wanted, const Conclave__Services__Spec *spec) {
+    const char *network = wanted == APP_ADDRESS_MACHINE ? NULL : spec_network(spec);
+    return network && (wanted == APP_ADDRESS_CONTAINER || strcmp(network, NETWORK_BRIDGE) != 0);
+}
+
 /* Returns NULL if its address is not known, or without memory. */
 static Conclave__Link__Endpoint *endpoint_of(const struct agents *a, const struct slot *slot, const struct task *task,
-                                             struct arena *arena) {
+                                             enum app_address wanted, struct arena *arena) {
     uint64_t version = task->number == slot->old_task ? slot->old_version : slot->version;
     const Conclave__Services__Spec *spec = state_version(a->lead->state, version)->parsed;
     uint16_t numbers[SPEC_PORTS_MAX];
@@ -55,7 +78,10 @@ static Conclave__Link__Endpoint *endpoint_of(const struct agents *a, const struc
         if (!port->name) return NULL;
     }
     conclave__link__endpoint__init(&copy->endpoint);
-    copy->endpoint.address = (ProtobufCBinaryData){machine_address(a, task->agent, copy->address), copy->address};
+    copy->endpoint.address.data = copy->address;
+    copy->endpoint.address.len = means_container(wanted, spec)
+                                     ? container_address(a->lead->state, task, arena, copy->address)
+                                     : machine_address(a, task->agent, copy->address);
     copy->endpoint.named_ports = copy->list;
     copy->endpoint.n_named_ports = count;
     return copy->endpoint.address.len ? &copy->endpoint : NULL;
@@ -71,7 +97,7 @@ static const struct task *copy_named(const struct state *state, const struct ser
 
 /* Goes on where the last answer was full, so that all copies of a large service get clients.
  * False: there are healthy copies, and none can be named. The agent's old answer is then better than an empty one. */
-static bool copies_find(struct agents *a, const struct service *service, struct arena *arena,
+static bool copies_find(struct agents *a, const struct service *service, enum app_address wanted, struct arena *arena,
                         Conclave__Link__Endpoints *ret) {
     uint64_t *cursor = &a->lookup_cursors[service->number % AGENTS_LOOKUP_CURSORS];
     const struct slot *slot = state_slot(a->lead->state, *cursor);
@@ -82,7 +108,7 @@ static bool copies_find(struct agents *a, const struct service *service, struct 
         slot = service_slot_after(service, slot);
         const struct task *task = slot ? copy_named(a->lead->state, service, slot) : NULL;
         if (!task) continue;
-        Conclave__Link__Endpoint *endpoint = endpoint_of(a, slot, task, arena);
+        Conclave__Link__Endpoint *endpoint = endpoint_of(a, slot, task, wanted, arena);
         if (endpoint) ret->copies[ret->n_copies++] = endpoint;
         if (++healthy == COPIES_MAX) *cursor = slot->number;
     }
@@ -104,9 +130,12 @@ void agents_lookup_take(struct agents *a, struct agent_link *l, const uint8_t *p
     }
     answer.lookup = (Conclave__Link__Lookup *)message;
     answer.copies = copies;
-    const struct service *service = state_service_by_name(a->lead->state, answer.lookup->service);
+    struct app_name app = {.address = APP_ADDRESS_MACHINE};
+    const struct service *service = app_name_read(answer.lookup->service, &app)
+                                        ? state_app_by_label(a->lead->state, app.label)
+                                        : state_service_by_name(a->lead->state, answer.lookup->service);
     answer.exists = service != NULL;
-    if (!service || copies_find(a, service, arena, &answer))
+    if (!service || copies_find(a, service, app.address, arena, &answer))
         (void)agents_send(a, l->link, LINK_BULK, FRAME(ENDPOINTS), &answer.base);
     if (a->lookups_paid_us < now_us) a->lookups_paid_us = now_us;
     a->lookups_paid_us += SHARE * (clock_cpu_us() - begun_us);

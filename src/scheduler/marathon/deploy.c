@@ -161,6 +161,16 @@ void deploy_edit(struct deploy *d, const struct service *service, Conclave__Log_
     p->edit.if_revision = service->revision;
 }
 
+void deploy_surplus(struct deploy *d, const struct service *service, const struct bits *slots) {
+    deploy_edit(d, service, EDIT(CHOOSE_SURPLUS));
+    if (deploy_is_refused(d)) return;
+    Conclave__Log__ServiceEdit *edit = &d->planned[d->count - 1].edit;
+    edit->slots = arena_alloc(d->call->arena, slots->count * sizeof *edit->slots);
+    CHECK(edit->slots);
+    for (uint64_t number = 0; (number = bits_next(slots, number));)
+        edit->slots[edit->n_slots++] = number;
+}
+
 void deploy_restart(struct deploy *d, const struct service *service) {
     if (may_change(d, service, false)) d->restarted = service;
 }

@@ -4,6 +4,7 @@
 #ifndef CONCLAVE_SCHEDULER_MARATHON_DEPLOY_H
 #define CONCLAVE_SCHEDULER_MARATHON_DEPLOY_H
 
+#include "base/bits.h"
 #include "services/marathon/group.h"
 #include "scheduler/marathon/request.h"
 
@@ -61,6 +62,8 @@ void deploy_definition(struct deploy *d, const struct service *known, struct giv
 /* The app gets that version and count. */
 void deploy_desired(struct deploy *d, const struct service *service, struct desired_state desired);
 void deploy_scale(struct deploy *d, const struct service *service, uint32_t count);
+/* After deploy_scale: these slots end, and not the last ones. */
+void deploy_surplus(struct deploy *d, const struct service *service, const struct bits *slots);
 void deploy_edit(struct deploy *d, const struct service *service, Conclave__Log__ServiceEdit__What what);
 /* It must be the only change. */
 void deploy_restart(struct deploy *d, const struct service *service);

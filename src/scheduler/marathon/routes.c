@@ -9,6 +9,7 @@
 #include "scheduler/reader/services/deployments.h"
 
 #define MARATHON_VERSION "1.11.0" /* whose API this is; clients choose their dialect by it */
+#define INFO_SERVICES    1000     /* that are passed over in the search for an app */
 #define INFO_BYTES       (64u << 10)
 
 /* ---- deployments and the queue ---- */
@@ -54,7 +55,10 @@ static void queue_serve(struct call *call, char *path) {
     char id[APP_ID_BYTES];
     struct deploy d;
     if (!*path && method_is(call, "GET")) {
-        apps_answer(call, NULL, &(struct app_question){.answer = APPS_QUEUE});
+        struct app_question q = {.answer = APPS_QUEUE};
+        for (const char *at = call->request->query; query_next(&at, "embed", id, sizeof id);)
+            if (!strcmp(id, "lastUnusedOffers")) q.embed = EMBED_UNUSED_OFFERS;
+        apps_answer(call, NULL, &q);
     } else if (!method_is(call, "DELETE") || !path_cut(path, "delay")) {
         reply_method_refused(call);
     } else if (id_take(call, path, id)) {
@@ -108,21 +112,35 @@ static void leader_serve(struct call *call, char *path) {
         reply_error(call->x, 409, "%s", err.text);
 }
 
+/* The tasks of each role have a framework of their own, and Marathon has only one. So this is that of the oldest app
+ * that the caller sees. Clients may ask before there is any, and then get the cluster's name. */
+static const char *framework_id(const struct call *call) {
+    const struct state *state = call->lead->state;
+    const struct service *first = app_after(state, call->caller, "/", NULL), *app = first;
+    for (unsigned n = 0; app && !app_spec(state, app)->app; n++)
+        app = n < INFO_SERVICES ? app_after(state, call->caller, "/", app) : NULL;
+    return first ? state_framework(state, (app ? app : first)->framework)->id : state_cluster_name(state);
+}
+
 /* The fields of ZooKeeper, and the two about lost tasks, are there because Marathon's schema requires them. */
 static void info_serve(struct call *call, char *path) {
     const struct master_config *config = call->lead->config;
     json_t *info =
         json_pack("{sssssb}", "name", "marathon", "version", MARATHON_VERSION, "elected", call->lead->current);
     unsigned port = config->marathon_listen.port ? config->marathon_listen.port : config->http_listen.port;
+    const char *leader = leader_address(call->lead);
     (void)path;
     value_set(info, "buildref", value_format("conclave %s", conclave_version));
-    value_set(info, "leader", value_text(leader_address(call->lead)));
-    value_set(info, "frameworkId", value_text(state_cluster_name(call->lead->state)));
+    value_set(info, "leader", value_text(leader));
+    value_set(info, "frameworkId", value_text(framework_id(call)));
     value_set(info, "marathon_config",
               json_pack("{s[s]sssbsosssisisisi}", "features", "secrets", "framework_name", "marathon", "ha", true,
                         "hostname", value_text(config->hostname), "mesos_bridge_name", "mesos-bridge", "local_port_min",
                         10000, "local_port_max", 20000, "task_lost_expunge_initial_delay", 0,
                         "task_lost_expunge_interval", 0));
+    if (leader)
+        value_set(info, "marathon_config.mesos_leader_ui_url",
+                  value_format("http%s://%s/", call->parts->tls ? "s" : "", leader));
     value_set(info, "zookeeper_config",
               json_pack("{sssisisisi}", "zk", "", "zk_connection_timeout", 0, "zk_max_versions", DESIRED_STATES_MAX,
                         "zk_session_timeout", 0, "zk_timeout", 0));

@@ -5,6 +5,7 @@
 
 #include "scheduler/marathon/submission.h"
 #include "scheduler/reader/services/app_tasks.h"
+#include "scheduler/state/services/positions.h"
 
 struct victims {
     const char *host; /* NULL: any */
@@ -45,27 +46,36 @@ static void kills_begin(struct deploy *d, enum deploy_answer answer) {
         deploy_refuse(d, 400, "You cannot use scale and wipe at the same time.");
 }
 
+/* Lowers the count by one for each of the slots, and has just these end. */
+static void slots_end(struct deploy *d, const struct service *service, const struct bits *slots) {
+    const struct state *state = d->call->lead->state;
+    uint32_t count = app_desired(state, service).count - (uint32_t)slots->count;
+    bool last = true; /* they are the ones that a lower count ends anyway */
+    for (uint64_t number = 0; (number = bits_next(slots, number));)
+        last &= slot_position(state_slot(state, number)) > count;
+    deploy_scale(d, service, count);
+    if (!last && state_config(state)->level >= POSITIONS_LEVEL)
+        deploy_surplus(d, service, slots);
+    else if (!last)
+        report_note(&d->report, "scale",
+                    "below feature level 3, %s keeps its lowest slots, so a killed task is replaced and another ends",
+                    service->name);
+}
+
 /* Returns how many it kills. A task that is ending anyway does not lower the count. */
 static uint32_t kills_add(struct deploy *d, const struct service *service, const char *host, json_t *ids) {
     const struct state *state = d->call->lead->state;
     struct victims which = {host, ids, json_object_iter(ids)};
-    uint32_t found = 0, count = app_desired(state, service).count;
-    uint64_t lowest = UINT64_MAX; /* of their slots */
-    for (struct app_task t = {0}; !deploy_is_refused(d) && victim_next(state, service, &which, &t);) {
+    struct bits slots = {0};
+    uint32_t found = 0;
+    for (struct app_task t = {0}; !deploy_is_refused(d) && victim_next(state, service, &which, &t); found++) {
         deploy_kill(d, service, t.at.task);
-        found++;
-        const struct slot *slot = state_slot_of_task(state, t.at.task->number);
-        if (slot && slot->index < lowest) lowest = slot->index;
-        if (count > 0 && t.state != TASK_KILLING) count--;
+        if (t.state != TASK_KILLING && slot_wanted(service, t.slot)) (void)bits_add(&slots, t.slot->number);
     }
     if (found && query_flag(d->call, "wipe", false) && state_version(state, service->version)->policy.writes)
         deploy_refuse(d, 422, "wipe is not supported: scale the app down, and delete its data with conclave volume rm");
-    if (found && d->answer == ANSWER_DEPLOYMENT) {
-        deploy_scale(d, service, count);
-        if (lowest <= count)
-            report_note(&d->report, "scale", "%s keeps its lowest slots, so a killed task is replaced and another ends",
-                        service->name);
-    }
+    if (found && d->answer == ANSWER_DEPLOYMENT) slots_end(d, service, &slots);
+    bits_clear(&slots);
     return found;
 }
 

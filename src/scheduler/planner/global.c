@@ -56,14 +56,14 @@ static void slot_count(struct planner *p, struct census_pass *pass, const struct
                        const struct slot *slot) {
     const struct state *state = p->view.state;
     const struct home home = placement_home(state, slot);
-    if (slot->task || slot->old_task || home.kind != HOME_ANY) pass->last_held = slot->index;
-    if (slot->task || slot->old_task || slot->index > service->count) return;
+    if (slot->task || slot->old_task || home.kind != HOME_ANY) pass->last_held = slot_position(slot);
+    if (slot->task || slot->old_task || slot_position(slot) > service->count) return;
     bool spare = home.kind == HOME_ANY ? slot_is_spare(state, slot) : !lacks_copy(state, service, home.agent);
     if (spare && home.kind == HOME_ANY) (void)bits_add(&pass->spare, slot->number);
     if (spare) return;
     if (home.kind == HOME_ANY && !slot->replace_ms && pass->taken >= pass->lacking) return;
     pass->taken++;
-    pass->last_held = slot->index;
+    pass->last_held = slot_position(slot);
     (void)bits_add(&pass->allowed, slot->number);
 }
 
@@ -73,7 +73,7 @@ static uint32_t pass_end(struct planner *p, struct census *census, const struct 
     for (uint64_t number = 0; pass->taken < pass->lacking && (number = bits_next(&pass->spare, number));
          pass->taken++) {
         const struct slot *slot = state_slot(p->view.state, number);
-        if (slot && slot->index > pass->last_held) pass->last_held = slot->index;
+        if (slot && slot_position(slot) > pass->last_held) pass->last_held = slot_position(slot);
         (void)bits_add(&pass->allowed, number);
     }
     uint64_t count = pass->taken < pass->lacking ? service->slot_count + pass->lacking - pass->taken : pass->last_held;

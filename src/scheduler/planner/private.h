@@ -34,7 +34,7 @@ struct slot_note {
 struct surplus { /* of one revision of a service; all zeros before the first check */
     uint64_t since_ms;
     uint64_t next_ms;  /* of the next pass over the slots */
-    uint64_t limit;    /* copies with a higher index may go; 0: none may yet */
+    uint64_t limit;    /* copies with a higher position may go; 0: none may yet */
     uint64_t released; /* and so may that of this slot, to free resources */
     bool over;         /* all may go */
     bool starving;     /* the last pass has found a reason to free resources */
@@ -60,7 +60,7 @@ struct census {          /* of one revision of a global service */
         uint64_t slot;  /* likewise; 0 while it looks at the machines */
         uint64_t items;
         uint64_t lacking, taken; /* machines without a copy, and those of them that have a slot */
-        uint64_t last_held;      /* the highest index that is needed */
+        uint64_t last_held;      /* the highest position that is needed */
         struct bits allowed, spare;
     } pass;
 };

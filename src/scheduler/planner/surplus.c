@@ -18,9 +18,9 @@ static bool has_surplus(const struct service *service) {
 bool surplus_holds(const struct state *state, const struct service_note *note, const struct slot *slot) {
     const struct service *service = state_service(state, slot->service);
     const struct surplus *s = &note->surplus;
-    if (!has_surplus(service) || slot->index <= service->count || !slot_endpoint(state, slot)) return false;
+    if (!has_surplus(service) || slot_position(slot) <= service->count || !slot_endpoint(state, slot)) return false;
     if (slot->replace_ms && service->phase != SERVICE_STEADY) return false; /* the remaining slots need its turn */
-    return !s->over && (!s->limit || slot->index <= s->limit) && slot->number != s->released;
+    return !s->over && (!s->limit || slot_position(slot) <= s->limit) && slot->number != s->released;
 }
 
 /* Returns the slot's copy if it is known to serve. */
@@ -61,7 +61,7 @@ static void surplus_count(struct planner *p, struct service_note *note, const st
         pass->leaving |= any && p->view.linked(p->view.ctx, any->agent);
     } else if (copy && !pass->limit) {
         pass->serving++;
-        if (++pass->kept == pass->lacking + SPARE_COPIES) pass->limit = slot->index;
+        if (++pass->kept == pass->lacking + SPARE_COPIES) pass->limit = slot_position(slot);
         if (stands_in_way(p, copy, state_slot(state, pass->starved))) pass->in_its_way = slot->number;
     }
 }
@@ -92,11 +92,11 @@ uint64_t surplus_judge(struct planner *p, struct service_note *note, const struc
     if (!slot) s->pass = (struct surplus_pass){0};
     for (unsigned n = 0; n < PASS_SLOTS; n++, p->work--) {
         slot = service_slot_after(service, slot);
-        if (!slot || (slot->index > service->count && s->pass.lacking == 0)) {
+        if (!slot || (slot_position(slot) > service->count && s->pass.lacking == 0)) {
             pass_end(p, note, service);
             return s->over ? UINT64_MAX : s->next_ms;
         }
-        if (slot->index > service->count)
+        if (slot_position(slot) > service->count)
             surplus_count(p, note, slot);
         else
             remaining_count(p, note, service, slot, parked);

@@ -131,6 +131,7 @@
  * skipping them. */
 #define LEVEL_FIELDS(X)                                                                                                \
     X(log, config, 1000, STATE_LEVEL_MAX + 1)                                                                          \
+    X(log, service_edit, 24, 3)                                                                                        \
     X(services, schedule, 410, 3)                                                                                      \
     X(log, batch_put, 8, 3)                                                                                            \
     X(log, batch_change, 4, 3)                                                                                         \

@@ -394,7 +394,8 @@
     X(330, checked, FLAG)     /* its copy has passed its readiness check */                                            \
     X(331, old_checked, FLAG)                                                                                          \
     X(400, lost_task, U64) /* the unreachable copy that `task` replaces, while it is listed: silence.h */              \
-    X(401, lost_version, U64)
+    X(401, lost_version, U64)                                                                                          \
+    X(422, position, U64) /* among the slots of its service, if that is not `index`: positions.h */
 
 /* services/locks.h explains it. */
 #define LOCK_RECORD(X)                                                                                                 \

@@ -89,6 +89,7 @@ struct state {
     /* derived */
     struct map revoked_agents; /* by certificate, which several may share */
     struct map agent_ids, agent_uuids, framework_ids, role_names, task_ids, service_names, slot_tasks, principal_names;
+    struct map app_labels;    /* services/app_labels.h */
     struct map service_roles; /* by the role's name: its inner framework, and how many services that has */
     struct map volume_places, volume_families, volume_homes, claim_keys;  /* volumes.c */
     struct map block_bases, lease_addresses, lease_tasks, lease_services; /* networks.c */

@@ -234,6 +234,7 @@ bool app_to_service(json_t *definition, const struct compose_service *stored, st
     if (*ret_same) {
         fits = fits && (ret->spec = app_spec_copy(stored->spec, arena));
     } else if (fits) {
+        app_peer_names_note(definition, report);
         json_auto_t *body = app_body(definition, report);
         json_auto_t *merged = old ? body_merged(stored, old, body, report) : json_incref(body);
         if (report->faults.count > faults || !body_read(merged, arena, &ret->spec, report)) return false;

@@ -53,6 +53,8 @@ bool app_is_resident(json_t *definition);
 /* Returns the keys of a plain file. What cannot be carried over is a fault or a note. */
 json_t *app_body(json_t *definition, struct report *report);
 void app_container_add(json_t *definition, json_t *body, struct report *report);
+/* Notes the names of Mesos-DNS and DC/OS that it has, and its virtual addresses. */
+void app_peer_names_note(json_t *definition, struct report *report);
 /* Returns the definition that the specification implies, without `app.written`. */
 json_t *app_implied(const struct compose_service *service);
 

@@ -1,11 +1,35 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "services/marathon/file.h"
 
+#include <string.h>
+
 #include "services/marathon/group.h"
+
+/* Returns where the text first has the word as a key, in any quotes or none; or `len`. */
+static size_t key_find(const char *text, size_t len, const char *word) {
+    const char *end = text + len;
+    for (const char *at = text; (at = memmem(at, (size_t)(end - at), word, strlen(word))); at++) {
+        const char *after = at + strlen(word);
+        while (after < end && *after && strchr("\"' \t", *after))
+            after++;
+        if (at > text && strchr("\"'{, \t\n", at[-1]) && after < end && *after == ':') return (size_t)(at - text);
+    }
+    return len;
+}
+
+/* Whether a text that is no JSON was meant as such. Compose's YAML may begin with a brace too, but has services. */
+static bool is_meant(const char *text, size_t len) {
+    size_t at = 0;
+    for (bool comment = false; at < len && (comment || strchr(" \t\r\n#/", text[at])); at++)
+        comment = text[at] != '\n' && (comment || text[at] == '#' || text[at] == '/');
+    if (at == len || (text[at] != '{' && text[at] != '[')) return false;
+    return key_find(text, len, "id") < key_find(text, len, "services");
+}
 
 bool app_file_is(const void *text, size_t len) {
     struct report unread = {0};
     json_auto_t *top = value_read(text, len, APP_FILE_MAX, &unread);
+    if (unread.malformed) return is_meant(text, len);
     return json_is_array(top) ||
            (!value_at(top, "services") && (value_at(top, "id") || value_at(top, "app") || group_is_meant(top)));
 }

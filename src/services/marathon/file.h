@@ -15,7 +15,7 @@ struct app_file_host {
     void (*on_report)(void *ctx, const char *id, const struct report *report);
 };
 
-/* Whether the text is such JSON, and not a Compose file. */
+/* Whether the text is such JSON, or is meant to be, and not a Compose file. */
 bool app_file_is(const void *text, size_t len);
 /* Returns how many times it has reported faults. The services live in the arena. */
 size_t app_file_read(const void *text, size_t len, const struct app_file_host *host, struct arena *arena,

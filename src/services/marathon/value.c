@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "services/marathon/json_fault.h"
 #include "wire/json_lex.h"
 
 #define KEY_BYTES 64
@@ -18,12 +19,17 @@ json_t *value_read(const void *text, size_t len, size_t most, struct report *rep
         report_fault(report, "", "The definition has %zu bytes, and may have %zu", len, most);
         return NULL;
     }
-    const char *wrong = len ? json_skip(&lex, VALUE_DEPTH_MAX) : "there is no body"; /* Jansson would go deep */
+    if (len == 0) {
+        report->malformed = true;
+        report_fault(report, "", "there is no body");
+        return NULL;
+    }
+    const char *wrong = json_skip(&lex, VALUE_DEPTH_MAX); /* Jansson would go deep */
+    if (!wrong && json_peek(&lex) >= 0) wrong = JSON_FAULT_MORE;
     json_t *ret = wrong ? NULL : json_loadb(text, len, JSON_DECODE_ANY, &error);
     if (ret) return ret;
-    report->malformed = true;
-    report_fault(report, "", "%s, at byte %zu", wrong ? wrong : error.text,
-                 wrong ? (size_t)(lex.p - (const uint8_t *)text) : (size_t)error.position);
+    json_fault_report(text, len, wrong ? (size_t)(lex.p - (const uint8_t *)text) : (size_t)error.position,
+                      wrong ? wrong : error.text, report);
     return NULL;
 }
 

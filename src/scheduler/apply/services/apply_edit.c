@@ -4,6 +4,7 @@
 #include "scheduler/apply/apply_role.h"
 #include "scheduler/apply/services/apply_services.h"
 #include "scheduler/state/services/desired.h"
+#include "scheduler/state/services/positions.h"
 
 #define EDIT(name) CONCLAVE__LOG__SERVICE_EDIT__WHAT__##name
 
@@ -29,6 +30,8 @@ static enum outcome_code edit_judge(struct apply *a, const Conclave__Log__Servic
         return OUTCOME_CONFLICT;
     }
     if (service->job) return apply_refuse(a, "%s is a job, and not a service", service->name);
+    if (edit->n_slots > SURPLUS_CHOSEN_MAX)
+        return apply_refuse(a, "An edit names at most %d slots", SURPLUS_CHOSEN_MAX);
     if (edit->what != EDIT(REVERT)) return OUTCOME_OK;
     const struct version *target = desired_before(a->state, service, &count);
     const char *role = service_role(a->state, service);
@@ -63,6 +66,13 @@ static bool revert(struct apply *a, const struct service *service) {
     return apply_service_scale(a, &scale) == OUTCOME_OK || changed;
 }
 
+/* The new revision makes the planner look at all slots again, in their new order. */
+static bool surplus_choose(struct apply *a, const struct service *service, const Conclave__Log__ServiceEdit *edit) {
+    if (!slots_make_surplus(a->state, service, edit->slots, edit->n_slots)) return false;
+    (void)service_revise(a, service->number);
+    return true;
+}
+
 static bool edit_apply(struct apply *a, const Conclave__Log__ServiceEdit *edit) {
     const struct service *service = state_service_by_name(a->state, edit->name);
     Conclave__Log__ServiceRemove removal = CONCLAVE__LOG__SERVICE_REMOVE__INIT;
@@ -70,6 +80,7 @@ static bool edit_apply(struct apply *a, const Conclave__Log__ServiceEdit *edit) 
     if (edit->what == EDIT(REMOVE)) return apply_service_remove(a, &removal) == OUTCOME_OK;
     if (edit->what == EDIT(REVERT)) return revert(a, service);
     if (edit->what == EDIT(HURRY)) return slots_hurry(a->state, service);
+    if (edit->what == EDIT(CHOOSE_SURPLUS)) return surplus_choose(a, service, edit);
     if (edit->what != EDIT(SETTLE) || !service->pending) return false;
     service_change(a->state, service->number)->pending = false;
     return true;

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "scheduler/apply/services/apply_services.h"
+#include "scheduler/state/services/positions.h"
 #include "scheduler/state/services/slot_phase.h"
 
 static uint64_t now_of(const struct apply *a) {
@@ -179,15 +180,18 @@ static bool slot_step_apply(struct apply *a, const struct service *service, cons
 /* ---- a service ---- */
 
 static void service_grow(struct state *state, const struct service *service) {
+    struct free_indices indices;
+    free_indices_find(service, &indices);
     for (unsigned n = 0; n < SERVICE_STEP_SLOTS && service->slot_count < service->count && !slot_growth_refusal(state);
          n++) {
         struct slot *slot = slot_put(state, ++state->slot_last);
         slot->service = service->number;
-        slot->index = service->slot_count + 1;
+        slot_append(service, slot, &indices);
         slot->attempt = service->attempt_floor;
         slot->version = service->proven ? service->version : service->previous;
         slot_join(state, slot);
     }
+    bits_clear(&indices.taken);
 }
 
 static void service_shrink(struct state *state, const struct service *service) {

@@ -33,7 +33,7 @@ static void paths_claim(struct apply *a, const struct slot *slot, const struct t
     const struct service *service = state_service(a->state, slot->service);
     const struct agent *agent = state_agent(a->state, task->agent);
     const char *role = service_role(a->state, service);
-    if (claim_index(service, slot) > 1 && slot->index > service->count) return; /* a copy that is about to end */
+    if (!service->job && slot_position(slot) > 1 && slot_position(slot) > service->count) return; /* about to end */
     for (uint32_t i = 0; agent && i < policy->mount_count; i++) {
         const char *path = policy->mounts[i].name;
         if (!is_host_path(path) || !policy->mounts[i].writes) continue;

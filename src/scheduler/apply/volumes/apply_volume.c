@@ -221,7 +221,7 @@ static const struct service *wanted_by(const struct state *state, const struct v
     for (const struct claim *claim = NULL; (claim = volume_claim_after(volume, claim));) {
         const struct slot *slot = state_slot(state, claim->slot);
         const struct service *s = slot ? state_service(state, slot->service) : NULL;
-        if (!s || s->stopped || (!s->job && slot->index > s->count)) continue;
+        if (!s || s->stopped || (!s->job && slot_position(slot) > s->count)) continue;
         if (policy_mount(&state_version(state, s->version)->policy, volume->name) &&
             (!oldest || s->number < oldest->number))
             oldest = s;

@@ -31,7 +31,8 @@ enum app_embed {
     EMBED_GROUPS = 1 << 7,
     EMBED_PODS = 1 << 8,
     ONLY_RUNNING = 1 << 9, /* these two choose tasks; with neither, all are listed */
-    ONLY_STAGING = 1 << 10
+    ONLY_STAGING = 1 << 10,
+    EMBED_UNUSED_OFFERS = 1 << 11 /* of the queue */
 };
 
 struct app_question { /* It has no padding, and is compared as bytes. An empty text asks for nothing. */

@@ -120,8 +120,27 @@ static void versions_write(struct json_writer *w, const struct question *q, cons
 
 /* ---- the queue ---- */
 
+/* Marathon lists each of its reasons, also if no offer was declined for it. */
+static void declines_write(struct json_writer *w, const char *key) {
+    static const char *const reasons[] = {
+        "UnfulfilledRole",        "UnfulfilledConstraint", "NoCorrespondingReservationFound",
+        "AgentMaintenance",       "InsufficientCpus",      "InsufficientMemory",
+        "InsufficientDisk",       "InsufficientGpus",      "InsufficientPorts",
+        "DeclinedScarceResources"};
+    member_array(w, key);
+    for (size_t i = 0; i < sizeof reasons / sizeof *reasons; i++) {
+        json_begin_object(w);
+        member_string(w, "reason", reasons[i]);
+        member_u64(w, "declined", 0);
+        member_u64(w, "processed", 0);
+        json_end_object(w);
+    }
+    json_end_array(w);
+}
+
 /* The planner gets no offers, so there are none to count. */
-static void queued_write(struct json_writer *w, const struct view *view, const struct service *service) {
+static void queued_write(struct json_writer *w, const struct view *view, const struct service *service,
+                         uint32_t embed) {
     uint64_t count = service->count > service->slot_count ? service->count - service->slot_count : 0, due_ms = 0;
     for (const struct slot *slot = NULL; (slot = service_slot_after(service, slot));) {
         if (slot->task || slot->result != SLOT_OPEN || !slot_wanted(service, slot)) continue;
@@ -139,7 +158,10 @@ static void queued_write(struct json_writer *w, const struct view *view, const s
     member_object(w, "processedOffersSummary");
     member_u64(w, "processedOffersCount", 0);
     member_u64(w, "unusedOffersCount", 0);
+    declines_write(w, "rejectSummaryLastOffers");
+    declines_write(w, "rejectSummaryLaunchAttempt");
     json_end_object(w);
+    if (embed & EMBED_UNUSED_OFFERS) member_array(w, "lastUnusedOffers"), json_end_array(w);
     json_key(w, "app");
     app_write(w, view, service, app_desired(view->state, service), 0);
     json_end_object(w);
@@ -232,7 +254,7 @@ static void members_write(struct json_writer *w, const struct question *q, const
     } else if (q->apps.answer == APPS_QUEUE) {
         member_array(w, "queue");
         for (; s && view_goes_on(view, w); s = asked_after(q, view->state, s))
-            queued_write(w, view, s);
+            queued_write(w, view, s, q->apps.embed);
         json_end_array(w);
     } else if (q->apps.answer == APPS_ALL || q->apps.answer == APPS_BELOW) {
         json_key(w, q->apps.answer == APPS_ALL ? "apps" : "*");

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/hex.h"
 #include "scheduler/frameworks/events.h"
 #include "scheduler/reader/services/diagnosis.h"
 
@@ -103,6 +104,34 @@ static void check_result_write(struct json_writer *w, const struct state *state,
     arena_done(&arena);
 }
 
+/* The volume shop-db_data of the service shop-db is the app's persistent volume "data". Its uuid is that of its home,
+ * because a machine has one volume of a name. */
+static void local_volumes_write(struct json_writer *w, const struct state *state, const struct app_task *t) {
+    const struct policy *policy = &t->at.version->policy;
+    const char *service = t->service->name;
+    char id[APP_ID_BYTES], safe[APP_ID_BYTES], hex[33], uuid[40], whole[3 * APP_ID_BYTES];
+    size_t len = strlen(service);
+    (void)snprintf(safe, sizeof safe, "%s", app_id(state, t->service, id) + 1);
+    for (char *at = safe; (at = strchr(at, '/'));)
+        *at = '_';
+    hex16_text(t->at.agent->uuid, hex);
+    (void)snprintf(uuid, sizeof uuid, "%.8s-%.4s-%.4s-%.4s-%.12s", hex, hex + 8, hex + 12, hex + 16, hex + 20);
+    member_array(w, "localVolumes");
+    for (size_t i = 0; i < policy->mount_count; i++) {
+        const char *name = policy->mounts[i].name;
+        if (*name == '/') continue;
+        if (!strncmp(name, service, len) && name[len] == '_' && name[len + 1]) name += len + 1;
+        (void)snprintf(whole, sizeof whole, "%s#%.255s#%s", safe, name, uuid);
+        json_begin_object(w);
+        member_string(w, "runSpecId", id);
+        member_string(w, "containerPath", name);
+        member_string(w, "uuid", uuid);
+        member_string(w, "persistenceId", whole);
+        json_end_object(w);
+    }
+    json_end_array(w);
+}
+
 void app_task_write(struct json_writer *w, const struct state *state, const struct app_task *t) {
     const struct task *task = t->at.task;
     const Conclave__Services__App *app = t->at.version->parsed->app;
@@ -121,6 +150,7 @@ void app_task_write(struct json_writer *w, const struct state *state, const stru
     for (size_t i = 0; app && i < app->n_port_list; i++)
         if (app->port_list[i]->service_port) json_u64(w, app->port_list[i]->service_port);
     json_end_array(w);
+    local_volumes_write(w, state, t);
     if (*t->at.agent->zone) member_string(w, "region", t->at.agent->region);
     if (*t->at.agent->zone) member_string(w, "zone", t->at.agent->zone);
     member_array(w, "healthCheckResults");

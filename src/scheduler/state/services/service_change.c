@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "scheduler/state/services/app_labels.h"
 #include "scheduler/state/silence.h"
 #include "scheduler/state/volumes/volume_change.h"
 #include "scheduler/state/volumes/host_paths.h"
@@ -46,6 +47,7 @@ void slot_counts_add(struct slot_counts *counts, const struct slot *slot, int by
     if (slot->ready_ms && !slot->stop_ms) counts->serving += by;
     if (slot->unhealthy || slot->recovering) counts->ailing += by;
     if (slot->move_for) counts->moving += by;
+    if (slot->position) counts->displaced += by;
     if (stalled) *(slot->move_for ? &counts->stalled_moves : &counts->stalled) += by;
 }
 
@@ -163,6 +165,7 @@ void version_join(struct state *state, struct version *version) {
     queue_push(&service->versions, &version->in_service);
     service->version_count++;
     secrets_count(state, version, 1);
+    app_labels_count(state, version, 1);
 }
 
 void slot_join(struct state *state, struct slot *slot) {
@@ -259,6 +262,7 @@ void version_drop(struct state *state, uint64_t number) {
     CHECK(version->slots == 0 && version->old_slots == 0);
     service->version_count--;
     secrets_count(state, version, -1);
+    app_labels_count(state, version, -1);
     queue_remove(&version->in_service);
     version_done(version);
     slab_drop(&state->versions, number);
@@ -287,6 +291,7 @@ void services_done(struct state *state) {
     slab_done(&state->versions);
     slab_done(&state->services);
     map_done(&state->service_names);
+    map_done(&state->app_labels);
     map_done(&state->service_roles);
     map_done(&state->slot_tasks);
 }

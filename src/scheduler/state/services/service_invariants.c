@@ -2,6 +2,7 @@
  * What the records of services must be. A snapshot is held to it when it is loaded, and state_check asks too. */
 #include <string.h>
 
+#include "scheduler/state/services/positions.h"
 #include "scheduler/state/services/order.h"
 #include "scheduler/state/services/service_change.h"
 #include "services/spec/service_history.h"
@@ -74,8 +75,7 @@ static const char *tasks_fault(const struct state *state, const struct service *
 /* `before` is the slot of the same service before it, or NULL. */
 static const char *slot_fault(const struct state *state, const struct service *service, const struct slot *slot,
                               const struct slot *before) {
-    uint64_t least = before ? before->index + 1 : 1;
-    if (service->job ? slot->index < least : slot->index != least) return "the index of a slot";
+    if (service->job && slot->index <= (before ? before->index : 0)) return "the index of a slot";
     bool replaces = phase_replaces(slot_phase(slot));
     if (service->job ? !slot_label_valid(slot->label) || replaces : *slot->label) return "the kind of a slot";
     if (!version_belongs(state, slot->version, service->number)) return "the version of a slot";
@@ -122,6 +122,10 @@ const char *services_link(struct state *state) {
     }
     for (uint64_t number = 0; !fault && (record = slab_next(&state->slots, number, &number)); number++)
         fault = slot_link(state, record);
+    for (uint64_t number = 0; !fault && (record = slab_next(&state->services, number, &number)); number++) {
+        slots_arrange(record);
+        fault = positions_fault(record);
+    }
     return fault;
 }
 
@@ -187,6 +191,7 @@ const char *services_fault(const struct state *state) {
         const char *fault = service_fault(state, service);
         if (!fault) fault = versions_fault(state, service);
         if (!fault) fault = slots_fault(state, service);
+        if (!fault) fault = positions_fault(service);
         if (fault) return fault;
         if (state_service_by_name(state, service->name) != service) return "a service is not found under its name";
     }

@@ -420,7 +420,7 @@ enum step slot_step(const struct state *state, const struct slot *slot, uint64_t
 const struct slot *service_spare_slot(const struct state *state, const struct service *service) {
     const struct slot *last = service_slot_last(service);
     if (!last) return NULL;
-    if (service->removed || (!service->job && last->index > service->count))
+    if (service->removed || (!service->job && slot_position(last) > service->count))
         return last->task || last->old_task ? NULL : last;
     if (!service->job || service->slot_count - service->open <= state_version(state, service->version)->policy.keep)
         return NULL;

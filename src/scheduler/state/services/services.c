@@ -165,7 +165,7 @@ bool service_in_outage(const struct service *service) {
 }
 
 bool slot_wanted(const struct service *service, const struct slot *slot) {
-    return !service->stopped && (service->job ? !slot->cancelled : slot->index <= service->count);
+    return !service->stopped && (service->job ? !slot->cancelled : slot_position(slot) <= service->count);
 }
 
 bool service_ends_in_order(const struct state *state, const struct service *service) {

@@ -61,7 +61,7 @@ struct service_before { /* a service as the last command that changed it found i
 struct service {
     SERVICE_RECORD(RECORD_FIELD_MEMBER)
     /* derived */
-    struct queue slots, versions; /* oldest first */
+    struct queue slots, versions; /* by position, and oldest first */
     uint32_t slot_count, version_count;
     uint32_t replacing; /* slots whose copy is being replaced */
     uint32_t open;      /* slots without a result */
@@ -70,6 +70,7 @@ struct service {
         uint32_t serving;                /* of `ready`: those that are not leaving */
         uint32_t moving;                 /* of `replacing`: with `move_for` */
         uint32_t stalled, stalled_moves; /* of the others, and of those: a new copy has failed, and none is ready */
+        uint32_t displaced;              /* with a `position` */
     } counts;
     struct service_before before;
     /* private */
@@ -108,7 +109,12 @@ const struct slot *state_slot_of_task(const struct state *state, uint64_t task);
 uint64_t state_service_count(const struct state *state);
 uint64_t state_slot_count(const struct state *state);
 
-/* These walk from the oldest to the newest. NULL begins, and NULL is the end. */
+/* A service that scales down ends the slots of the highest positions (positions.h). */
+static inline uint64_t slot_position(const struct slot *slot) {
+    return slot->position ? slot->position : slot->index;
+}
+
+/* These walk from the first position, or from the oldest version. NULL begins, and NULL is the end. */
 const struct slot *service_slot_after(const struct service *service, const struct slot *slot);
 const struct version *service_version_after(const struct service *service, const struct version *version);
 /* These walk the other way. */

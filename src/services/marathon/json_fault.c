@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "services/marathon/json_fault.h"
+
+#include <ctype.h>
+#include <string.h>
+
+static bool is_among(char c, const char *set) {
+    return c && strchr(set, c);
+}
+
+static bool begins_with(const char *text, size_t len, const char *front) {
+    return len >= strlen(front) && !memcmp(text, front, strlen(front));
+}
+
+/* Returns the place of the last byte before `at` that is no white space, or `at`. */
+static size_t token_before(const char *text, size_t at) {
+    for (size_t i = at; i-- > 0;)
+        if (!is_among(text[i], " \t\r\n")) return i;
+    return at;
+}
+
+/* It may move *at to the mistake, which a parser notices only at the next token. */
+static const char *mistake_of(const char *text, size_t len, size_t *at, const char *wrong) {
+    if (*at >= len) return "the text ends too early: a quote, a bracket or a brace is not closed";
+    const char *here = text + *at;
+    size_t before = token_before(text, *at), left = len - *at;
+    if (strstr(wrong, "control character") && is_among(*here, "\r\n"))
+        return "a string does not end on its line: close it with \", or write the line break as \\n";
+    if (strstr(wrong, "escape")) return "JSON has no such escape: write a backslash as \\\\";
+    if (strncmp(wrong, "expected", 8) != 0 && strcmp(wrong, "unknown word") != 0) return wrong;
+    if (*here == '#' || begins_with(here, left, "//") || begins_with(here, left, "/*"))
+        return "JSON has no comments: remove this one";
+    if (*here == '\'' || begins_with(here, left, "\xE2\x80")) return "JSON has only straight double quotes: write \"";
+    if (!strcmp(wrong, JSON_FAULT_MORE))
+        return *here == ',' ? "a comma follows the whole value: remove it, or put several apps into a list"
+                            : "more follows the whole value: check the braces, or put several apps into a list";
+    if (text[before] == ',' && is_among(*here, "}]")) {
+        *at = before;
+        return "JSON allows no comma after the last item: remove the trailing comma";
+    }
+    if (*here == ',' && is_among(text[before], ",[{")) return "this comma follows no item: remove it";
+    if (!strncmp(wrong, "expected ','", 12) && is_among(*here, "\"{[") && before + 1 < *at) {
+        *at = before + 1;
+        return "a comma is missing between two items";
+    }
+    if (!isalpha((unsigned char)*here) || !strncmp(wrong, "expected '", 10)) return wrong;
+    return strstr(wrong, "field name") ? "the name of a field needs double quotes"
+                                       : "a text needs double quotes, and true, false and null are in lower case";
+}
+
+void json_fault_report(const char *text, size_t len, size_t at, const char *wrong, struct report *report) {
+    size_t line = 1, column = 1;
+    const char *mistake = mistake_of(text, len, &at, wrong);
+    for (size_t i = 0; i < at && i < len; i++) {
+        line += text[i] == '\n';
+        column = text[i] == '\n' ? 1 : column + ((text[i] & 0xC0) != 0x80);
+    }
+    report->malformed = true;
+    report_fault(report, "", "line %zu, column %zu: %s", line, column, mistake);
+}
