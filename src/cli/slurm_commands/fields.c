@@ -157,6 +157,64 @@ static void directory_put(const struct out *o) {
     text_put(o, spec && spec->working_dir ? spec->working_dir : job_variable(o->job, "SLURM_SUBMIT_DIR"), "(null)", "");
 }
 
+static void time_put(const struct out *o, enum job_field field) {
+    struct job *job = o->job;
+    const Batch *batch = job->batch;
+    switch (field) {
+    case JOB_SUBMITTED:
+        moment_put(o, batch->created_wall_ms);
+        break;
+    case JOB_STARTED:
+        moment_put(o, started_wall_ms(job));
+        break;
+    case JOB_ENDED:
+        moment_put(o, ended_wall_ms(job));
+        break;
+    case JOB_ELAPSED:
+        duration_put(o, elapsed_s(job));
+        break;
+    case JOB_ELAPSED_RAW:
+        number_put(o, elapsed_s(job));
+        break;
+    case JOB_TIME_LIMIT:
+    case JOB_TIME_LIMIT_RAW:
+    case JOB_TIME_LEFT:
+        limit_put(o, field);
+        break;
+    default: /* JOB_UNMEASURED */
+        break;
+    }
+}
+
+static void amount_put(const struct out *o, enum job_field field) {
+    struct job *job = o->job;
+    const Batch *batch = job->batch;
+    switch (field) {
+    case JOB_NODES:
+        number_put(o, nodes_of(job));
+        break;
+    case JOB_CPUS:
+        number_put(o, amount_of(job, AXIS_PROCESSORS) * nodes_of(job));
+        break;
+    case JOB_TASKS:
+        text_put(o, job_variable(job, "SLURM_NTASKS"), "1", "1");
+        break;
+    case JOB_MEMORY:
+        memory_put(o);
+        break;
+    case JOB_GPUS:
+        gpus_put(o);
+        break;
+    case JOB_PEAK_MEMORY:
+        if (batch->usage && !job->indices)
+            (void)buf_printf(o->text, "%" PRIu64 "K", batch->usage->highest_peak_bytes >> 10);
+        break;
+    default:
+        time_put(o, field);
+        break;
+    }
+}
+
 static void field_put(const struct out *o, enum job_field field) {
     struct job *job = o->job;
     const Batch *batch = job->batch;
@@ -192,25 +250,6 @@ static void field_put(const struct out *o, enum job_field field) {
     case JOB_NODE_LIST:
         node_list_put(o);
         break;
-    case JOB_NODES:
-        number_put(o, nodes_of(job));
-        break;
-    case JOB_CPUS:
-        number_put(o, amount_of(job, AXIS_PROCESSORS) * nodes_of(job));
-        break;
-    case JOB_TASKS:
-        text_put(o, job_variable(job, "SLURM_NTASKS"), "1", "1");
-        break;
-    case JOB_MEMORY:
-        memory_put(o);
-        break;
-    case JOB_GPUS:
-        gpus_put(o);
-        break;
-    case JOB_PEAK_MEMORY:
-        if (batch->usage && !job->indices)
-            (void)buf_printf(o->text, "%" PRIu64 "K", batch->usage->highest_peak_bytes >> 10);
-        break;
     case JOB_PARTITION:
         text_put(o, job_variable(job, "SLURM_JOB_PARTITION"), SLURM_CLUSTER, SLURM_CLUSTER);
         break;
@@ -232,27 +271,8 @@ static void field_put(const struct out *o, enum job_field field) {
     case JOB_DIRECTORY:
         directory_put(o);
         break;
-    case JOB_SUBMITTED:
-        moment_put(o, batch->created_wall_ms);
-        break;
-    case JOB_STARTED:
-        moment_put(o, started_wall_ms(job));
-        break;
-    case JOB_ENDED:
-        moment_put(o, ended_wall_ms(job));
-        break;
-    case JOB_ELAPSED:
-        duration_put(o, elapsed_s(job));
-        break;
-    case JOB_ELAPSED_RAW:
-        number_put(o, elapsed_s(job));
-        break;
-    case JOB_TIME_LIMIT:
-    case JOB_TIME_LIMIT_RAW:
-    case JOB_TIME_LEFT:
-        limit_put(o, field);
-        break;
-    case JOB_UNMEASURED:
+    default:
+        amount_put(o, field);
         break;
     }
 }
