@@ -27,7 +27,7 @@ expand() {
         *) _file=$_file%$_width _rest=.$_rest ;;
         esac
         [ ${#_width} -le 2 ] || _width=10
-        case $_number in [0-9]*) _number=$(printf "%0${_width}d" "$_number") ;; esac
+        case $_width:$_number in ?*:[0-9]*) _number=$(printf "%0${_width}d" "$_number") ;; esac
         case $_rest in J*) [ "$2" = batch ] || _number=$_number.$2 ;; esac
         _file=$_file$_number _rest=${_rest#?}
     done

@@ -112,7 +112,8 @@ _first=$((SLURM_NODEID * _share))
 [ $((_first + _share)) -le "$_count" ] || _share=$((_count - _first))
 [ "$_share" -gt 0 ] || exit 0
 _ranks=$_first _task=$_first
-while [ $((_task += 1)) -lt $((_first + _share)) ]; do _ranks="$_ranks $_task"; done
+export SLURM_GTIDS="$_first"
+while [ $((_task += 1)) -lt $((_first + _share)) ]; do _ranks="$_ranks $_task" SLURM_GTIDS=$SLURM_GTIDS,$_task; done
 
 # Steps start side by side, so a number belongs to the one that makes its file.
 read -r _step 2>/dev/null <"$_own/step"
@@ -169,8 +170,6 @@ export SLURM_STEP_ID="$_step" SLURM_STEPID="$_step" SLURM_STEP_NUM_TASKS="$_coun
 export SLURM_STEP_NUM_NODES="$SLURM_NNODES" SLURM_STEP_NODELIST="$SLURM_JOB_NODELIST"
 [ "$_preserves" ] || export SLURM_NTASKS="$_count" SLURM_NPROCS="$_count" SLURM_TASKS_PER_NODE="$_share"
 [ -z "$_sized$_queues" ] || export SLURM_CPUS_ON_NODE=$((_share * ${SLURM_CPUS_PER_TASK:-1}))
-SLURM_GTIDS=$(IFS=' ' && set -- $_ranks && IFS=, && echo "$*")
-export SLURM_GTIDS
 
 # With ALL, a variable that the caller has keeps its value.
 variables_choose() {
@@ -210,12 +209,18 @@ command_become() {
     unset IFS
     [ "$_export" = ALL ] || variables_choose
     unset IFS
-    # Behind &, a shell ignores SIGINT and SIGQUIT for good. Only a newer env can undo that.
     case $_program in *=*) _env='' ;; esac
     PATH=$_path
     exec ${_env:+"$_env" --default-signal} "$_program" "$@"
 }
-_env=$(command -v env) && "$_env" --default-signal true 2>/dev/null || _env=''
+
+# Behind &, a shell ignores SIGINT and SIGQUIT. bash can undo that for its own children, and a newer env for any.
+while read -r _name _mask && [ "$_name" != SigIgn: ]; do :; done </proc/self/status
+_env=/usr/bin/env
+case ${BASH_VERSION:+bash}:$_mask in
+bash:*[014589cd]) _env='' ;;
+*) $_env --default-signal true 2>/dev/null || _env='' ;;
+esac
 
 # Runs one copy, and notes its status. A shell would say on its stderr which signal has ended it.
 copy_run() {
@@ -268,7 +273,10 @@ copy_attend() {
 }
 
 # This process keeps the step's time limit. It also tells whether a signal has come to the whole job or only to srun.
-{ sleep $((_seconds ? _seconds : 999999999)) && step_stop; } </dev/null >/dev/null 2>&1 &
+{
+    [ "$_seconds" != 0 ] || exec sleep 999999999
+    sleep "$_seconds" && step_stop
+} </dev/null >/dev/null 2>&1 &
 _timer=$! _attendants=''
 signal_pass() {
     sleep 0.2
@@ -292,6 +300,6 @@ for _task in $_ranks; do
     _worst=$((_status > _worst ? _status : _worst))
 done
 exec 2>/dev/null
-signal KILL $_timer
+if [ "$_seconds" = 0 ]; then kill -KILL $_timer; else signal KILL $_timer; fi
 rm -f "$_live".*
 exit $_worst

@@ -71,7 +71,8 @@ case $_script in *srun* | *scontrol*) _calls=1 ;; esac
 case "$_first " in
 '#!'*[/\ ]bash\ * | '#!'*[/\ ]sh\ * | '#!'*[/\ ]dash\ * | '#!'*[/\ ]ksh\ *)
     case $_first in *sh\ -*l*) _before='PATH=${0%/*}:$PATH; ' ;; esac
-    if [ "$_calls" ] && grep -E '^([^#]*[ ;])?PATH=|/etc/profile($|[^.])' "$1" | grep -Eqv '\$\{?PATH'; then
+    case $_calls$_script in 1*PATH=* | 1*profile*) _suspect=$_calls ;; *) _suspect='' ;; esac
+    if [ "$_suspect" ] && grep -E '^([^#]*[ ;])?PATH=|/etc/profile($|[^.])' "$1" | grep -Eqv '\$\{?PATH'; then
         _before=$_before'[ -z "$BASH" ] || shopt -s expand_aliases
 alias srun="\"${0%/*}/srun\"" scontrol="\"${0%/*}/scontrol\""; '
     fi
@@ -80,18 +81,20 @@ alias srun="\"${0%/*}/srun\"" scontrol="\"${0%/*}/scontrol\""; '
 '#!'*) _calls='' ;;
 *) set -- /bin/sh "$@" ;;
 esac
-if [ "$_calls" ]; then
-    set -- "$(command -v env)" 'BASH_FUNC_command_not_found_handle%%=() { case $1 in srun | scontrol)
+if [ "$_calls" ] && [ -x /bin/bash ]; then
+    set -- /usr/bin/env 'BASH_FUNC_command_not_found_handle%%=() { case $1 in srun | scontrol)
 exec "$MESOS_SANDBOX/.slurm/$1" "${@:2}" ;; esac
 echo "${BASH_SOURCE[1]:-$0}: line ${BASH_LINENO[0]}: $1: command not found" >&2; return 127; }' "$@"
 fi
 
-if [ "$SLURM_WRAP_SIGNAL" ]; then
-    sleep "$SLURM_WRAP_SIGNAL_AFTER" && case $SLURM_WRAP_SIGNAL in
-    B:*) kill -"${SLURM_WRAP_SIGNAL#B:}" $(cat "$_own/pid") ;;
-    *) signal "$SLURM_WRAP_SIGNAL" $(copies) ;;
-    esac &
-fi >/dev/null 2>&1
+# If the signal is due almost at once, its time counts from the first step, which a busy machine may start late.
+case $SLURM_WRAP_SIGNAL in
+B:*) sleep "$SLURM_WRAP_SIGNAL_AFTER" && kill -"${SLURM_WRAP_SIGNAL#B:}" $(cat "$_own/pid") & ;;
+?*) {
+    until [ "$SLURM_WRAP_SIGNAL_AFTER" -gt 10 ] || [ -e "$_own/step" ]; do sleep 1 || exit; done
+    sleep "$SLURM_WRAP_SIGNAL_AFTER" && signal "$SLURM_WRAP_SIGNAL" $(copies)
+} & ;;
+esac >/dev/null 2>&1
 
 # A stop signal reaches all processes. This one stays, because all others would be killed at its end.
 _stopped=''
