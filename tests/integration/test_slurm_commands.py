@@ -105,3 +105,8 @@ def test_srun_outside_a_job_shows_its_output_and_has_its_status(site):
     done = site.run("""srun -n 2 --mem 50 sh -c 'echo "$0 $SLURM_PROCID $MINE"; exit 3' "a'b" """, status=3, MINE="x")
     assert sorted(done.stdout.splitlines()) == ["a'b 0 x", "a'b 1 x"]
     assert site.out("scontrol show hostnames 'n[08-10]'").split() == ["n08", "n09", "n10"]
+
+
+def test_srun_works_without_the_variables_that_snakemake_removes(site):
+    site.run("""sbatch -W -o bare --wrap 'env -i PATH="$PATH" SLURM_JOB_ID=$SLURM_JOB_ID srun -n1 echo ran'""")
+    assert (site.home / "bare").read_text() == "ran\n"

@@ -74,6 +74,7 @@ option_find() {
     esac
 }
 
+read -r _shape <"$_own/shape" && eval "$_shape"
 _count=$SLURM_NTASKS _nodes=$SLURM_WRAP_NODES _append=$SLURM_OPEN_MODE _label=$SLURM_LABELIO _seconds=0 _export=ALL
 _together=${SLURM_KILL_BAD_EXIT:-0} _gpus=$SLURM_GPUS_PER_TASK _input=all _letters=''
 [ -z "$SRUN_CPUS_PER_TASK" ] || export SLURM_CPUS_PER_TASK="$SRUN_CPUS_PER_TASK"

@@ -34,6 +34,9 @@ done </proc/self/status
 export SLURM_JOB_ID="$_id" SLURM_JOBID="$_id" SLURM_JOB_USER="$USER" SLURMD_NODENAME="$_host"
 export SLURM_JOB_NODELIST="$_hosts" SLURM_NODELIST="$_hosts" SLURM_NODEID="$_rank" SLURM_LOCALID=0
 export SLURM_PROCID=$((_rank * SLURM_TASKS_PER_NODE)) SLURM_GTIDS=$((_rank * SLURM_TASKS_PER_NODE))
+# Slurm's srun asks its controller for these, so tools such as Snakemake start it without them.
+echo "export SLURM_NNODES=$SLURM_NNODES SLURM_NODEID=$_rank SLURM_WRAP_NODES=$SLURM_WRAP_NODES" \
+    "SLURM_JOB_CPUS_PER_NODE=$SLURM_JOB_CPUS_PER_NODE" >"$_own/shape"
 [ -d "$TMPDIR" ] || { [ "$TMPDIR" ] && mkdir -p "$TMPDIR" 2>/dev/null; } || export TMPDIR=/tmp
 
 # Sets $_file to a file for output. It is empty if the output is better left where `batch logs` finds it.
