@@ -115,8 +115,7 @@ static int column_add(struct job_format *format, struct job_column column, struc
 }
 
 static int unknown(const char *what, size_t len, struct err *err) {
-    return err_set(err, ERR_INVALID,
-                   "Invalid field requested: \"%.*s\"; SLURM-COMMANDS.md lists those that Conclave has",
+    return err_set(err, ERR_INVALID, "Invalid field requested: \"%.*s\"; the manual lists those that Conclave has",
                    (int)(len < 60 ? len : 60), what);
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Batches as Slurm's jobs. A batch of one task, or a gang, is one job. In any other each task is a job, with the id
- * BATCH_INDEX. The tasks that have not started are one row together, as in 17_[4-99]. */
+ * Batches as Slurm's jobs. A batch of one task, or a gang, is one job. In any other each task is a job, with an id
+ * such as 17_4. The tasks that have not started are one row together, as in 17_[4-99]. */
 #ifndef CONCLAVE_CLI_SLURM_COMMANDS_JOBS_H
 #define CONCLAVE_CLI_SLURM_COMMANDS_JOBS_H
 

@@ -2,7 +2,7 @@
  * The environment that a submitter passes to the tasks of a batch. Pure.
  *
  * It has the form of /proc/PID/environ: entries NAME=VALUE, each with a terminator. Values are any other bytes, and
- * names need not be identifiers, because bash exports a function as BASH_FUNC_NAME%%. */
+ * names need not be identifiers, because bash ends that of an exported function with %%. */
 #ifndef CONCLAVE_WIRE_SECRETS_ENVIRONMENT_H
 #define CONCLAVE_WIRE_SECRETS_ENVIRONMENT_H
 
