@@ -55,9 +55,20 @@ static size_t on_header(char *data, size_t size, size_t n, void *ctx) {
     return size * n;
 }
 
+/* A command that polls would otherwise shake hands for each look. A change never uses these connections: curl repeats a
+ * request whose old connection breaks, and that could make the change twice. */
+static CURLSH *kept_connections(void) {
+    static CURLSH *share;
+    if (share) return share;
+    share = curl_share_init();
+    CHECK(share && curl_share_setopt(share, CURLSHOPT_SHARE, CURL_LOCK_DATA_CONNECT) == CURLSHE_OK);
+    return share;
+}
+
 static CURL *easy_new(const char *host_port, const struct request *r, struct answer *a,
                       struct curl_slist **ret_headers) {
     CURL *easy = connection_open(host_port, r->path, r->anonymous);
+    if (r->keep_alive) curl_easy_setopt(easy, CURLOPT_SHARE, kept_connections());
     if (r->unverified) {
         curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, 0L);
         curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, 0L);

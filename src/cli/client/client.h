@@ -46,6 +46,7 @@ struct request {
     bool unverified;              /* by HTTPS, from a server whose certificate cannot be checked yet (ca_fetch.h) */
     bool anonymous;               /* by plain HTTP without credentials, to see whether an agent answers at all */
     bool follow;                  /* follow up to 5 redirects */
+    bool keep_alive;              /* only for reads: it may use the connection of an earlier such request */
     const struct body_sink *sink; /* for client_request and client_ask, or NULL; the time limit is that for silence */
     /* Only for reads, or NULL. While no answer begins, these masters are asked who leads, and client_leader_first
      * reorders them. The request is given up if another master leads. They must not be the options of client_ask. */

@@ -110,8 +110,11 @@ static int ask(struct service_client *c, struct request request, struct answer *
 
 int service_get(struct service_client *c, const char *path, const ProtobufCMessageDescriptor *type, struct arena *arena,
                 ProtobufCMessage **ret) {
-    const struct request request = {
-        .method = "GET", .path = path, .headers = {"Conclave-Read: linearizable"}, .watched = &c->o};
+    const struct request request = {.method = "GET",
+                                    .path = path,
+                                    .headers = {"Conclave-Read: linearizable"},
+                                    .keep_alive = true,
+                                    .watched = &c->o};
     struct answer answer;
     bool unsure = false;
     int rc = ask(c, request, &answer, &unsure);
