@@ -22,16 +22,21 @@ bool duration_parse(const char *text, uint64_t *ret_ms) {
         const char *name;
         uint64_t ms;
     } units[] = {{"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {"d", 86400000}};
-    size_t digits = strspn(text, "0123456789");
-    uint64_t count;
-    if (!number_parse(text, digits, UINT64_MAX, &count)) return false;
-    for (size_t i = 0; i < sizeof units / sizeof *units; i++) {
-        if (strcmp(text + digits, units[i].name) != 0 && (count || text[digits])) continue;
-        if (count > UINT64_MAX / units[i].ms) return false;
-        *ret_ms = count * units[i].ms;
-        return true;
+    const size_t unit_count = sizeof units / sizeof *units;
+    uint64_t sum = 0;
+    bool bare_zero = *text && !text[strspn(text, "0")];
+    while (!bare_zero) {
+        size_t digits = strspn(text, "0123456789"), i = 0;
+        uint64_t count;
+        while (i < unit_count && strncmp(text + digits, units[i].name, strlen(units[i].name)) != 0)
+            i++;
+        if (i == unit_count || !number_parse(text, digits, (UINT64_MAX - sum) / units[i].ms, &count)) return false;
+        sum += count * units[i].ms;
+        text += digits + strlen(units[i].name);
+        if (!*text) break;
     }
-    return false;
+    *ret_ms = sum;
+    return true;
 }
 
 size_t number_print(uint64_t number, char *ret) {

@@ -16,7 +16,7 @@ bool number_parse(const char *text, size_t len, uint64_t max, uint64_t *ret);
 /* Writes the digits without a NUL, and returns how many they are. It is for paths where printf costs too much. */
 size_t number_print(uint64_t number, char *ret);
 
-/* Reads a duration: a whole number and one of ms, s, m, h, d, as in "90s" or "10m". A unit is required, except of 0.
+/* Reads a duration: whole numbers, each with one of ms, s, m, h, d, as in "90s" or "1h30m". Only 0 needs no unit.
  * Returns false, and leaves *ret_ms alone, for any other text and for one that does not fit. */
 bool duration_parse(const char *text, uint64_t *ret_ms);
 

@@ -258,10 +258,14 @@ static void a_duration_has_a_unit(void **state) {
                  {"2h", 7200000}, {"7d", 604800000}, {"0s", 0},      {"18446744073709551615ms", UINT64_MAX}};
     static const char *const wrong[] = {"", "s", "10", "10 m", "-1s", "1.5h", "10min", "10M", "18446744073709551615s"};
     uint64_t ms = 7;
+    assert_false(duration_parse("1h30", &ms) || duration_parse("1hm", &ms));
+    assert_false(duration_parse("18446744073709551615ms1ms", &ms));
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
         if (duration_parse(wrong[i], &ms) || ms != 7) fail_msg("'%s'", wrong[i]);
     for (size_t i = 0; i < sizeof right / sizeof *right; i++)
         if (!duration_parse(right[i].text, &ms) || ms != right[i].ms) fail_msg("'%s'", right[i].text);
+    assert_true(duration_parse("1h30m5ms", &ms));
+    assert_int_equal(ms, 5400005);
     const struct flag table[] = {{"within", FLAG_TIME, &ms, 1000, 60000, false, "DURATION", "how long"}, {0}};
     struct err err;
     int rest = 0;
