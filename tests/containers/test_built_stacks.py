@@ -158,6 +158,24 @@ def test_a_plan_names_what_a_build_would_lack(site):
         assert said in up(site, file, "--plan", status=1)
 
 
+def test_a_plan_says_that_a_new_build_would_take_a_service_down(site):
+    text = "services: {db: {build: ., volumes: [rows:/rows]}}\nvolumes: {rows: }"
+    file = project("single", {"compose.yaml": text, "Dockerfile": 'FROM localhost/base\nCMD ["sleep", "900"]'})
+    up(site, file)
+    assert "single-db will be down if its build is new" in up(site, file, "--plan")
+    assert "will be down" not in up(site, file)
+    site.cli("down", "-f", file, "--role", "shop")
+
+
+def test_an_interrupted_builder_leaves_no_file(site):
+    """Docker writes its archive under another name first."""
+    script = '#!/bin/sh\n[ "$1" = version ] || { touch "${5%/*}/.docker_temp"; kill -INT $PPID; exit 1; }\n'
+    file = project("cut", {"compose.yaml": "services: {web: {build: .}}", "Dockerfile": "", "bin/docker": script})
+    (file.parent / "bin/docker").chmod(0o755)
+    up(site, file, "--builder", "docker", status=130, PATH=f"{file.parent}/bin:/usr/bin")
+    assert list((WHERE / "tmp").glob("conclave-*")) == []
+
+
 def test_the_keys_of_a_build(site):
     file = project("keys", {"compose.yaml": KEYS, "inner/Other": OTHER, "beside/file": "beside", "token": "12345"})
     up(site, file, TAKEN="taken")

@@ -10,6 +10,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "agent/common/tree.h"
 #include "base/check.h"
 #include "base/text_file.h"
 #include "cli/term/program.h"
@@ -76,11 +77,9 @@ static int scratch_open(struct scratch *s, struct err *err) {
     return 0;
 }
 
+/* A builder that was interrupted may have left files of its own there. */
 static void scratch_close(const struct scratch *s) {
-    (void)unlink(s->archive);
-    (void)unlink(s->id);
-    (void)unlink(s->dockerfile);
-    (void)rmdir(s->directory);
+    (void)tree_remove(AT_FDCWD, s->directory, NULL);
 }
 
 /* Docker's form of archive has uncompressed layers, whose digests do not depend on a compressor. */

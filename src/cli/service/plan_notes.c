@@ -27,14 +27,16 @@ static bool makes_version(const struct service_change *change) {
     return differs || change->pull;
 }
 
-void plan_downtime_note(const struct service_change *change) {
+void plan_downtime_note(const struct service_change *change, bool unbuilt) {
     const ServiceRow *old = change->before ? change->before->services[0] : NULL;
     const struct compose_service *service = change->put;
     struct policy policy;
     struct err err;
-    if (!old || old->job || !old->ready || !makes_version(change) || spec_read(service->spec, &policy, &err)) return;
+    if (!old || old->job || !old->ready) return;
+    const char *when = makes_version(change) ? "during the update" : unbuilt ? "if its build is new" : NULL;
+    if (!when || spec_read(service->spec, &policy, &err)) return;
     uint32_t count = service->has_count && !old->global && service->count < old->count ? service->count : old->count;
     const char *cause = count ? downtime_cause(&policy, count) : NULL;
-    if (cause) fprintf(stderr, "conclave: note: %s will be down during the update: %s\n", service->name, cause);
+    if (cause) fprintf(stderr, "conclave: note: %s will be down %s: %s\n", service->name, when, cause);
     policy_done(&policy);
 }

@@ -7,7 +7,8 @@
 #include "services/proxy/urls.h"
 
 void plan_urls_find(const struct compose_service *service, struct proxy_urls *ret);
-/* Prints a note if the change replaces the copies of a service that is up, and leaves it without any meanwhile. */
-void plan_downtime_note(const struct service_change *change);
+/* Prints a note if the change replaces the copies of a service that is up, and leaves it without any meanwhile.
+ * `unbuilt` says that its image may change, although the change does not show that. */
+void plan_downtime_note(const struct service_change *change, bool unbuilt);
 
 #endif

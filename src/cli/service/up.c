@@ -155,7 +155,7 @@ static int service_plan(struct up *u, size_t i) {
         for (size_t k = 0; k < urls.count; k++)
             service_say(c, "  at %s", urls.items[k]);
     }
-    if (rc == 0) plan_downtime_note(&u->changes[i]);
+    if (rc == 0) plan_downtime_note(&u->changes[i], u->plan_only && service->build && service->build->wanted);
     buf_done(&changes);
     return rc;
 }
