@@ -565,6 +565,9 @@ func (t *test) finish(ctx context.Context) error {
 	for _, f := range t.frameworks {
 		f.StopLaunching()
 	}
+	if err := t.releaseBrake(ctx); err != nil {
+		return err
+	}
 	t.each(func(f *workload.Framework) {
 		if _, long := f.Policy.(*workload.Long); !long {
 			f.Drain(ctx, drainLimit)
