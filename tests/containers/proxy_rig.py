@@ -1,15 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """A master with users, and the real Traefik that asks it. There is no agent: all virtual addresses belong to the test's
-own network namespace, where one server answers with the address at which it was reached.
-
-Traefik is fetched from conda-forge with micromamba, unless CONCLAVE_TRAEFIK names the program."""
+own network namespace, where one server answers with the address at which it was reached."""
 
 import contextlib
 import http.server
 import json
-import os
 import pathlib
-import shutil
 import subprocess
 import threading
 
@@ -17,29 +13,14 @@ from cluster import request, wait_until
 from images import tool
 from rig import PATIENCE
 from secured import SecuredCluster, basic
+from traefik_program import program
 
-VERSION = "3.7.1"
 SERVICES = "/conclave/v1/services"
 WEB, API = "127.0.0.1:8081", "127.0.0.1:8088"
 ROUTER, SERVICE, MIDDLEWARE = (f"traefik.http.{kind}." for kind in ("routers", "services", "middlewares"))
 USERS = "ann:{SHA}5en6G6MezRroT3XKqkdPOmY/BfQ="  # Her password is "secret".
 ANN = {"Authorization": basic("ann", "secret")}
 FILE = "http: {middlewares: {stamp: {headers: {customResponseHeaders: {X-Stamp: file}}}}}"
-
-
-def program() -> pathlib.Path:
-    """The pinned Traefik is fetched once, and kept below ~/.cache."""
-    prefix = pathlib.Path.home() / ".cache" / "conclave" / f"traefik-{VERSION}"
-    path = pathlib.Path(os.environ.get("CONCLAVE_TRAEFIK") or prefix / "bin" / "traefik")
-    if not path.exists():
-        assert shutil.which("micromamba"), "micromamba is not on PATH: install it, or set CONCLAVE_TRAEFIK"
-        channel = "--override-channels", "--channel", "conda-forge"
-        create = ["micromamba", "create", "-qy", "-p", prefix, *channel, f"traefik=={VERSION}"]
-        for last in False, False, True:     # A download fails now and then.
-            shutil.rmtree(prefix, ignore_errors=True)
-            if subprocess.run(create, check=last).returncode == 0:
-                break
-    return path
 
 
 class Backend(http.server.BaseHTTPRequestHandler):

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the tests of pushed images share: a cluster with users, archives that are made by hand, and Buildah with a store
-of its own. The network has no way out, and Docker's client is pointed at a socket that nobody serves."""
+"""What the tests of pushed images share: a cluster with users, and archives that are made by hand. The network has no
+way out."""
 
 import contextlib
 import hashlib
@@ -10,6 +10,7 @@ import pathlib
 import tarfile
 
 from apart import enter
+from buildah_store import builder_set_up
 from cluster import wait_until
 from framework import Framework
 from images import BUSYBOX, entry, link, tar, tool
@@ -96,28 +97,10 @@ class Site:
             tasks.kill(info["name"])
 
 
-def builder_set_up(driver: str = "vfs") -> None:
-    """From now on this process and its children build with Buildah, in a store below WHERE."""
-    (WHERE / "tmp").mkdir()
-    storage = f'[storage]\ndriver = "{driver}"\ngraphroot = "{WHERE}/graph"\nrunroot = "{WHERE}/graph-run"\n'
-    (WHERE / "storage.conf").write_text(storage)
-    (WHERE / "bin").mkdir(exist_ok=True)
-    (WHERE / "bin/podman").symlink_to("/bin/false")  # It would come before Buildah.
-    os.environ.pop("DOCKER_CONTEXT", None)
-    os.environ.update(
-        PATH=f"{WHERE}/bin:{os.environ['PATH']}",
-        no_proxy="*",
-        TMPDIR=str(WHERE / "tmp"),
-        DOCKER_HOST=f"unix://{WHERE}/no-engine.sock",
-        CONTAINERS_STORAGE_CONF=str(WHERE / "storage.conf"),
-        BUILDAH_ISOLATION="chroot",
-    )
-
-
 @contextlib.contextmanager
 def site_of(name: str, masters: int, agents: int):
     enter(name)
-    builder_set_up()
+    builder_set_up(WHERE)
     cluster = SecuredCluster(WHERE / "c", masters=masters, agents=agents)
     for agent in cluster.agents:
         agent.arguments += ["--image-store-mb", str(STORE_MB)]

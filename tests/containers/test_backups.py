@@ -9,7 +9,7 @@ import pytest
 from apart import enter, needs_root
 from cluster import TOP
 from images import tool
-from pushed_images import builder_set_up
+from buildah_store import builder_set_up
 from rig import PATIENCE, WHERE
 from secured import SecuredCluster
 from shop_hosts import images
@@ -31,7 +31,7 @@ def postgres():
 @pytest.fixture(scope="module")
 def hosts(postgres):
     enter("test_backups")
-    builder_set_up()
+    builder_set_up(WHERE)
     with Hosts(agents=2, flags=("--host-paths", f"{WHERE},{postgres.split(':')[1]}"), kind=SecuredCluster) as made:
         serve = ["rclone", "--config=", "serve", "restic", "--addr", f"{OUTSIDE}:8000", WHERE / "repository"]
         with subprocess.Popen(serve) as server:

@@ -7,10 +7,11 @@ import signal
 
 import pytest
 from apart import needs_root
+from buildah_store import builder_set_up
 from cluster import request, wait_until
-from https_rig import names_point, pebble, pebble_log, proxy_file, secured_hosts, visit
-from pushed_images import base_layer, builder_set_up
-from rig import PATIENCE
+from https_rig import PEBBLE, proxy_file, secured_hosts
+from pushed_images import base_layer
+from rig import PATIENCE, WHERE
 from stack_hosts import OUTSIDE, SERVE
 from typist import replaced, typist
 
@@ -27,8 +28,8 @@ CMD ["httpd", "-f", "-p", "0.0.0.0:8000", "-h", "/www"]
 
 @pytest.fixture(scope="module")
 def hosts():
-    with secured_hosts("test_https", agents=2) as made, pebble():
-        names_point({SHOP: made.agents[0].host, BLOG: made.agents[0].host, LATE: OUTSIDE})
+    with secured_hosts("test_https", agents=2) as made, PEBBLE:
+        PEBBLE.names_point({SHOP: made.agents[0].host, BLOG: made.agents[0].host, LATE: OUTSIDE})
         yield made
 
 
@@ -46,7 +47,7 @@ def user(hosts):
 
 def test_a_site_gets_its_certificate_and_answers_on_every_machine(hosts, user):
     for agent in hosts.agents:
-        assert "shop-web.1" in visit(agent.host, SHOP, "/cgi-bin/who")[1]
+        assert "shop-web.1" in PEBBLE.visit(agent.host, SHOP, "/cgi-bin/who")[1]
     status, headers, _ = request(f"{hosts.agents[1].host}:80", "GET", "/cart", headers={"Host": SHOP}, timeout=PATIENCE)
     assert (status, headers["Location"]) == (301, f"https://{SHOP}/cart")
     user.run("conclave stack show shop", f"^web is at https://{SHOP}/$")
@@ -57,28 +58,28 @@ def test_a_site_gets_its_certificate_and_answers_on_every_machine(hosts, user):
 def test_the_proxy_hears_of_a_new_site_after_its_master_was_lost(hosts, user):
     """A frozen master says no goodbye, as after a power cut. The site's name leads nowhere yet."""
     cluster = hosts.cluster
-    visit(hosts.agents[0].host, SHOP, "/large")
+    PEBBLE.visit(hosts.agents[0].host, SHOP, "/large")
     (address,) = re.findall(r"Address: ([\d.]+)$", hosts.inside("proxy-traefik", f"nslookup -type=a {NAME}"), re.M)
     (lost,) = (master for master in cluster.masters if str(master.host) == address)
     lost.kill(signal.SIGSTOP)
     try:
         others = ",".join(str(master.host) for master in cluster.masters if master is not lost)
         user.until(f"(CONCLAVE_MASTERS={others} conclave up -p late late/compose.yaml)", "1 of 1")
-        wait_until("an order for the new site", 2 * PATIENCE, lambda: f"{LATE}:80/.well-known" in pebble_log(), 0.3)
+        wait_until("an order for the new site", 2 * PATIENCE, lambda: f"{LATE}:80/.well-known" in PEBBLE.log(), 0.3)
     finally:
         lost.kill(signal.SIGCONT)
 
 
 def test_a_restart_orders_what_is_missing_and_nothing_else(hosts, user):
     host = hosts.agents[0].host
-    serial, _ = visit(host, SHOP, "/large")
+    serial, _ = PEBBLE.visit(host, SHOP, "/large")
     user.until("conclave up -p late late/compose.yaml", "1 of 1")
     user.until("conclave logs proxy-traefik", f"Unable to obtain ACME certificate.*{LATE}")
-    names_point(dict.fromkeys((SHOP, LATE, BLOG), host))
+    PEBBLE.names_point(dict.fromkeys((SHOP, LATE, BLOG), host))
     user.type("restart proxy-traefik", "1 of 1")
-    assert "late-web.1" in visit(host, LATE, "/cgi-bin/who")[1]
-    assert visit(host, SHOP, "/large")[0] == serial
-    assert pebble_log().count("Issued certificate serial") == 2
+    assert "late-web.1" in PEBBLE.visit(host, LATE, "/cgi-bin/who")[1]
+    assert PEBBLE.visit(host, SHOP, "/large")[0] == serial
+    assert PEBBLE.issued() == 2
     assert not user.left
 
 
@@ -93,7 +94,7 @@ def test_the_plan_says_when_an_update_takes_a_service_down(user):
 
 
 def test_a_pipeline_releases_with_a_confined_token(hosts, user):
-    builder_set_up()
+    builder_set_up(WHERE)
     ci, host = typist("DEPLOY-FROM-CI.md", "ci", hosts.cluster), hosts.agents[0].host
     (ci.home / "root.tar").write_bytes(base_layer())
     for name, text in ("Dockerfile", DOCKERFILE), ("index.html", "one"), ("compose.yaml", ci.block("build: .")):
@@ -104,10 +105,10 @@ def test_a_pipeline_releases_with_a_confined_token(hosts, user):
     ci.run("export CONCLAVE_TOKEN=$(cat token)")
     ci.type("--plan", "blog-web: create")
     ci.type("--role blog", "2 of 2 copies are up", f"at https://{BLOG}/")
-    assert visit(host, BLOG, "/")[1] == "one"
+    assert PEBBLE.visit(host, BLOG, "/")[1] == "one"
     ci.write("Dockerfile", DOCKERFILE + 'CMD ["false"]\n')
     ci.run("conclave up -p blog --role blog", "roll", status=1)
-    assert visit(host, BLOG, "/")[1] == "one"
+    assert PEBBLE.visit(host, BLOG, "/")[1] == "one"
     ci.write("compose.yaml", ci.block("build: .").replace(BLOG, SHOP))
     ci.run("conclave up -p blog --role blog --plan", SHOP, status=1)
     ci.run(f"export CONCLAVE_TOKEN={hosts.cluster.admin}")

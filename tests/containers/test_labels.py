@@ -11,7 +11,8 @@ import pytest
 import releases
 from apart import enter, needs_root
 from cluster import request
-from proxy_rig import ANN, MIDDLEWARE, ROUTER, SERVICE, SERVICES, USERS, WEB, Proxied, backends, body_of, program
+from proxy_rig import ANN, MIDDLEWARE, ROUTER, SERVICE, SERVICES, USERS, WEB, Proxied, backends, body_of
+from traefik_program import program
 from rig import WHERE
 
 pytestmark = needs_root

@@ -1,9 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Real Traefik serves two stacks by their host names, over HTTPS, with certificates of their own. It runs in a stack
-of its own, and asks masters that have TLS and users. The arguments are pytest's.
-
-Traefik is fetched from conda-forge with micromamba, unless CONCLAVE_TRAEFIK names the program."""
+of its own, and asks masters that have TLS and users. The arguments are pytest's."""
 
 import functools
 import json
@@ -19,7 +17,7 @@ from apart import enter
 from cluster import wait_until
 from enclosed import enclose
 from images import tool
-from proxy_rig import program
+from traefik_program import program
 from secured import SecuredCluster, basic
 from stack_hosts import Hosts
 

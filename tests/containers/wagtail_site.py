@@ -13,11 +13,11 @@ import pytest
 from rig import WHERE
 
 from application_images import UNNEEDED, tool
+from buildah_store import builder_set_up
 from enclosed import enclose
-from https_rig import get, names_point, pebble, pebble_trust, proxy_file, secured_hosts, visit
-from proxy_rig import program
-from pushed_images import builder_set_up
+from https_rig import PEBBLE, proxy_file, secured_hosts
 from shop_hosts import images
+from traefik_program import program
 from typist import replaced, typist
 
 SITE = "cms.example.com"
@@ -109,9 +109,9 @@ def project_make(where: pathlib.Path, postgres: str) -> None:
 @pytest.fixture(scope="module")
 def hosts():
     root = download()
-    with secured_hosts("wagtail_site", agents=3) as made, pebble():
-        names_point({SITE: made.agents[0].host})
-        builder_set_up("overlay")
+    with secured_hosts("wagtail_site", agents=3) as made, PEBBLE:
+        PEBBLE.names_point({SITE: made.agents[0].host})
+        builder_set_up(WHERE, "overlay")
         python_image_make(root)
         yield made
 
@@ -136,8 +136,8 @@ def test_four_commands_lead_to_https(hosts, user):
     user.run("conclave up examples/proxy/compose.yaml")
     user.run("conclave up cms/compose.yaml --role cms", f"at https://{SITE}/", "2 of 2 copies are up")
     for agent in hosts.agents:
-        assert "Welcome to your new Wagtail site" in visit(agent.host, SITE, "/")[1]
-        assert "Sign in" in visit(agent.host, SITE, "/admin/login/")[1]
+        assert "Welcome to your new Wagtail site" in PEBBLE.visit(agent.host, SITE, "/")[1]
+        assert "Sign in" in PEBBLE.visit(agent.host, SITE, "/admin/login/")[1]
 
 
 def bytes_sent() -> int:
@@ -157,22 +157,20 @@ def test_a_confined_user_releases_one_line_and_no_request_fails(hosts, user):
         while not done.wait(0.05):
             try:
                 host = hosts.agents[len(answers) % 3].host
-                answers.append("Second release" in get(pebble_trust(), (host, 443), SITE, "/")[1])
+                answers.append("Second release" in PEBBLE.get(host, SITE, "/")[1])
             except Exception as error:  # noqa: BLE001
                 failures.append(repr(error))
 
     client = threading.Thread(target=ask)
     client.start()
     try:
-        user.run(f"({up} --detach)", "cms-web: update")
-        released = bytes_sent()  # What `up` sends while it waits grows with the time, and not with the image.
-        user.run(f"({up})", "cms-web: unchanged", r"2 of 2 copies are up \(version 2\)")
+        user.run(f"({up})", "cms-web: update", r"2 of 2 copies are up \(version 2\)")
     finally:
         done.set()
         client.join()
-    print(f"sent {released} bytes to the masters for the release, and {bytes_sent() - released} while waiting for it")
+    print(f"sent {bytes_sent()} bytes to the masters")
     print(f"{len(answers)} requests succeeded, and {len(failures)} failed")
-    assert released < 1_000_000 and failures == []
+    assert bytes_sent() < 1_000_000 and failures == []
     assert (answers[0], answers[-1]) == (False, True)
 
 

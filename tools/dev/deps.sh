@@ -38,7 +38,7 @@ packages_of() {
     mpi) echo mpich libmpich-dev ;;
     submitters) echo python3-pytest python3-venv iproute2 util-linux ;;
     shop) echo python3-pytest curl ;;
-    wagtail_site) echo python3-pytest openssl pebble buildah ;;
+    https_site | wagtail_site) echo python3-pytest openssl pebble buildah ;;
     traefik) echo python3-pytest openssl ;;
     tunnel) echo python3-pytest iperf3 wireguard-go wireguard-tools ;;
     jepsen) echo ca-certificates iproute2 nftables procps util-linux mount e2fsprogs xfsprogs strace ;;

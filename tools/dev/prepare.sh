@@ -34,7 +34,7 @@ kernels)
 firewalls) [ "$(id -u)" != 0 ] || of_containers 'import host_firewalls; host_firewalls.root_make()' ;;
 shop-images) [ "$(id -u)" != 0 ] || bash tools/dev/shop.sh --images >/dev/null ;;
 traefik) # Without micromamba only the tests with Traefik fail, and they say what to install.
-    ! command -v micromamba >/dev/null || of_containers 'import proxy_rig; proxy_rig.program()' ;;
+    ! command -v micromamba >/dev/null || of_containers 'import traefik_program as t; t.program()' ;;
 hosts) bash tools/dev/hosts.sh --short --prepare ;;
 
 # Builds.

@@ -23,7 +23,7 @@ LARGE = {
     "kernels": re.compile(r"^from uml\b", re.M),
     "firewalls": re.compile(r"\broot_make\("),
     "shop-images": re.compile(r"^from shop_hosts import", re.M),
-    "traefik": re.compile(r"^from proxy_rig import", re.M),
+    "traefik": re.compile(r"^from traefik_program import", re.M),
 }
 AREAS_WITH_DOWNLOADS = {"lint", "integration", "asan-clusters", "hosts"}
 RELEASE_USED = re.compile(r'\breleases\.program\((?:"(\w+)")?')

@@ -11,6 +11,7 @@ import sys
 import tempfile
 from xml.etree import ElementTree
 
+import traefik_program
 from rig import saved
 from rig.cache import LOGS, TOP, forget_unused
 from rig.guest import Guest
@@ -116,6 +117,14 @@ def package_of(preset: str | None) -> pathlib.Path:
     return build / "conclave.deb"
 
 
+def download(scenarios: set[str]) -> None:
+    if scenarios & {"encryption", "https_site", "replicated", "shop"}:
+        shop_images()
+    if "https_site" in scenarios:
+        subprocess.run([TOP / "dev", "deps", "containers", "https_site"], stdout=sys.stderr, check=True)
+        traefik_program.program()
+
+
 def main() -> int:
     options = parse_arguments()
     forget_unused("installed", 3600)
@@ -124,9 +133,8 @@ def main() -> int:
     if options.prepare:
         return 0
     options.package = options.package or package_of(options.preset)
-    with_shop = {"encryption", "replicated", "shop"} & set(options.scenarios or SCENARIOS)
-    if with_shop and not (options.short or options.shell):
-        shop_images()
+    if not (options.short or options.shell):
+        download(set(options.scenarios or SCENARIOS))
     LOGS.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(prefix="conclave-hosts-") as name:
         work = pathlib.Path(name)

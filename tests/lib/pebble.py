@@ -1,0 +1,82 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Debian's Pebble in the place of Let's Encrypt. The caller has a network and mounts of its own."""
+
+import contextlib
+import functools
+import http.client
+import json
+import pathlib
+import socket
+import ssl
+import subprocess
+
+from cluster import wait_until
+from images import tool
+
+PATIENCE = 120
+ACME_PORT, MANAGEMENT_PORT = 14000, 15000
+
+
+def _get(trust: ssl.SSLContext, address: tuple[str, int], name: str, path: str) -> tuple[str, str]:
+    with contextlib.closing(http.client.HTTPConnection(name)) as connection:
+        connection.sock = trust.wrap_socket(socket.create_connection(address, PATIENCE), server_hostname=name)
+        serial = connection.sock.getpeercert()["serialNumber"]
+        connection.request("GET", path)
+        answer = connection.getresponse()
+        if answer.status != 200:
+            raise ConnectionError(f"https://{name}{path} answered {answer.status}")
+        return serial, answer.read().decode()
+
+
+class Pebble:
+    """It serves at `directory` with `certificate`, which it has signed itself."""
+
+    def __init__(self, where: pathlib.Path, address: str):
+        self.where, self.address, self.directory = where, address, f"https://{address}:{ACME_PORT}/dir"
+        self.certificate, self.key = where / "acme.pem", where / "acme.key"
+
+    def __enter__(self) -> "Pebble":
+        subject = "-subj", "/CN=pebble", "-addext", f"subjectAltName=IP:{self.address}"
+        key = "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", self.key
+        tool("openssl", "req", "-x509", *key, *subject, "-out", self.certificate)
+        settings = {
+            "listenAddress": f"{self.address}:{ACME_PORT}",
+            "managementListenAddress": f"{self.address}:{MANAGEMENT_PORT}",
+            "httpPort": 80,
+            "certificate": str(self.certificate),
+            "privateKey": str(self.key),
+        }
+        (self.where / "pebble.json").write_text(json.dumps({"pebble": settings}))
+        self.names_point({})
+        tool("mount", "--bind", self.where / "hosts", "/etc/hosts")
+        variables = {"PEBBLE_VA_NOSLEEP": "1", "PEBBLE_WFE_NONCEREJECT": "0"}
+        with (self.where / "pebble.log").open("wb") as log:
+            words = "/usr/bin/pebble", "-config", self.where / "pebble.json"
+            self._process = subprocess.Popen(words, env=variables, stdout=log)
+        own = ssl.create_default_context(cafile=self.certificate)
+        ask = functools.partial(_get, own, (self.address, MANAGEMENT_PORT), self.address, "/roots/0")
+        self._trust = ssl.create_default_context(cadata=wait_until("Pebble", PATIENCE, ask, 0.2)[1])
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._process.kill()
+        self._process.wait()
+        print(self.log())
+
+    def names_point(self, addresses: dict[str, str]) -> None:
+        """Pebble finds the sites by /etc/hosts."""
+        (self.where / "hosts").write_text("".join(f"{address} {name}\n" for name, address in addresses.items()))
+
+    def log(self) -> str:
+        return (self.where / "pebble.log").read_text()
+
+    def issued(self) -> int:
+        return self.log().count("Issued certificate serial")
+
+    def get(self, host: str, name: str, path: str) -> tuple[str, str]:
+        """Returns the serial number of a certificate of Pebble's for that name, and the page."""
+        return _get(self._trust, (host, 443), name, path)
+
+    def visit(self, host: str, name: str, path: str, patience: float = 2 * PATIENCE) -> tuple[str, str]:
+        """Waits until `get` succeeds."""
+        return wait_until(f"https://{name}{path} at {host}", patience, lambda: self.get(host, name, path), 0.3)
