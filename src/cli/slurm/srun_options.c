@@ -178,5 +178,5 @@ const struct srun_option *srun_option_by_letter(char letter) {
 
 void srun_options_print(struct buf *ret) {
     for (const struct srun_option *row = srun_options; row->name; row++)
-        (void)buf_printf(ret, "%s,%.1s,%c%c ", row->name + 2, &row->letter, row->value, row->fate);
+        (void)buf_printf(ret, "%s,%s,%c%c ", row->name + 2, (const char[]){row->letter, '\0'}, row->value, row->fate);
 }
