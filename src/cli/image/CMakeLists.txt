@@ -1,1 +1,1 @@
-conclave_directory(conclave_cli_image LIBS conclave_cli_client PkgConfig::OPENSSL PkgConfig::LZ4)
+conclave_directory(conclave_cli_image LIBS conclave_cli_client conclave_agent_common PkgConfig::OPENSSL PkgConfig::LZ4)
