@@ -2,7 +2,7 @@
  * The directory cli/slurm_commands has Slurm's commands, for tools that call them (docs/reference/SLURM-COMMANDS.md).
  * The program becomes one of them when it is started under that name. They are clients of the batches' API.
  *
- *   program.c   finds the command, and has what all share
+ *   commands.c  finds the command, and program.c has what all share
  *   submit.c    sbatch, and srun outside a job
  *   jobs.c      finds the jobs that a command asks for, and fields.c writes what is known of one
  *   squeue.c, sacct.c, scancel.c, scontrol.c */

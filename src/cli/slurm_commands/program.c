@@ -5,50 +5,14 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/version.h"
-#include "cli/slurm_commands/commands.h"
 #include "cli/term/plain.h"
 
 #define LETTERS_BYTES 200
 
-static const struct program {
-    const char *name;
-    int (*run)(int argc, char **argv);
-    const char *usage;
-} programs[] = {
-    {"sbatch", sbatch_main, "[OPTION...] [SCRIPT [ARG...]]"},
-    {"srun", srun_main, "[OPTION...] COMMAND [ARG...]"},
-    {"squeue", squeue_main, "[-ahlr] [--me] [-j JOBS] [-n NAMES] [-t STATES] [-u USERS] [-o FORMAT | -O FIELDS]"},
-    {"sacct", sacct_main, "[-abnpPX] [-j JOBS] [--name NAMES] [-s STATES] [-u USERS] [-S TIME] [-E TIME] [-o FIELDS]"},
-    {"scancel", scancel_main, "[--me] [-n NAME] [-t STATE] [-u USER] [JOB[_INDICES]...]"},
-    {"scontrol", scontrol_main, "[-o] show job|hostnames|config [WORD] | hold|release|requeue JOB,... | ping"},
-};
+static const char *own_name = "conclave";
 
-static const struct program *running;
-
-static const struct program *program_of(const char *path) {
-    const char *slash = strrchr(path, '/');
-    for (size_t i = 0; i < sizeof programs / sizeof *programs; i++)
-        if (!strcmp(slash ? slash + 1 : path, programs[i].name)) return &programs[i];
-    return NULL;
-}
-
-bool slurm_program_is(const char *path) {
-    return program_of(path) != NULL;
-}
-
-/* Tools compare the second word of the version with Slurm's releases. */
-int slurm_program_main(int argc, char **argv) {
-    const char *first = argc > 1 ? argv[1] : "";
-    running = program_of(argv[0]);
-    bool h_helps = running->run != squeue_main;
-    if (!strcmp(first, "--version") || !strcmp(first, "-V")) return puts("slurm " SLURM_RELEASE), 0;
-    if (strcmp(first, "--help") && strcmp(first, "--usage") && (!h_helps || strcmp(first, "-h")))
-        return running->run(argc, argv);
-    printf("usage: %s %s\n\nThis is Conclave %s in the place of Slurm's %s. Its manual has the options, in "
-           "reference/SLURM-COMMANDS.md.\n",
-           running->name, running->usage, conclave_version, running->name);
-    return 0;
+void slurm_name_set(const char *name) {
+    own_name = name;
 }
 
 int slurm_fail(const char *fmt, ...) {
@@ -59,7 +23,7 @@ int slurm_fail(const char *fmt, ...) {
     va_end(ap);
     text_plain(text);
     (void)fflush(stdout);
-    fprintf(stderr, "%s: error: %s\n", running->name, text);
+    fprintf(stderr, "%s: error: %s\n", own_name, text);
     return 1;
 }
 

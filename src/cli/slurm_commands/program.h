@@ -19,6 +19,8 @@ int sacct_main(int argc, char **argv);
 int scancel_main(int argc, char **argv);
 int scontrol_main(int argc, char **argv);
 
+/* Errors begin with this name, which is not copied. */
+void slurm_name_set(const char *name);
 /* Prints "squeue: error: ...", and returns 1. */
 int slurm_fail(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 /* As getopt_long, with the letters of the table. With `in_order`, the first operand ends the options. An option that
