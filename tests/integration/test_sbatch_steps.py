@@ -2,6 +2,7 @@
 """What a script for Slurm finds while it runs: srun, scontrol and signals. `./dev slurm` compares more with Slurm."""
 
 import json
+import os
 import pathlib
 import random
 
@@ -97,6 +98,26 @@ def test_a_step_that_srun_cannot_run_fails_its_job(cluster, here, option):
     assert "on" in lines("out")
 
 
+def test_a_requeue_of_more_than_its_own_task_fails_the_job(cluster):
+    run(cluster, "#!/bin/sh\n#SBATCH -a 1 -o out\nscontrol requeue $SLURM_ARRAY_JOB_ID\nexit 0\n", status=1)
+    assert "only the script's own job" in lines("out")[0]
+
+
+def test_a_script_has_the_umask_of_its_submitter(cluster, here):
+    before = os.umask(0o077)
+    try:
+        run(cluster, "#!/bin/sh\n#SBATCH -o out\nsrun touch private\n")
+    finally:
+        os.umask(before)
+    assert [(here / name).stat().st_mode & 0o777 for name in ("out", "private")] == [0o600, 0o600]
+
+
+def test_notes_name_a_mistyped_mark_and_a_variable_in_a_path(cluster):
+    notes = run(cluster, "#!/bin/sh\n#SBACTH -a 1-3\n##SBATCH -a 1-3\n# SBATCH -a 1-3\n#SBATCH -o $HOME.out\n")
+    assert [line.split()[2] for line in notes.splitlines() if "did you mean #SBATCH" in line] == ["job.sh:2:"]
+    assert "$ are not expanded" in notes
+
+
 @pytest.mark.parametrize(("signal", "heard"), [("B:USR1", "script"), ("SIGINT", "step")])
 def test_the_signal_comes_before_the_time_limit(cluster, signal, heard):
     script = f"""#!/bin/bash
@@ -113,7 +134,7 @@ def test_a_requeued_task_keeps_its_id_and_has_not_failed(cluster):
     script = """#!/bin/bash
 #SBATCH -a 7 -o /dev/null
 echo "$SLURM_JOB_ID ${SLURM_RESTART_COUNT:-0}" >>starts
-scontrol requeue 1_1 && exit 9
+scontrol show job 1_1 && exit 9
 case $SLURM_RESTART_COUNT in
 '') scontrol requeue $SLURM_JOB_ID; exit 0 ;;
 1) srun sh -c 'trap "sleep 1; echo saved >state; exit" TERM

@@ -39,6 +39,19 @@ def test_batch_run_names_what_a_script_will_not_get(site):
     assert "$SCRATCH" not in site.run("conclave batch run -d --hold -e SCRATCH uses.sh", SCRATCH="/s").stderr
 
 
+def test_a_note_says_that_functions_do_not_reach_sh(site):
+    said = site.run(". /usr/share/lmod/lmod/init/bash && sbatch --hold --wrap 'module load python'").stderr
+    assert "uses module, which it will not get" in said
+    assert "#!/bin/bash" in said
+
+
+@pytest.mark.parametrize("script", ["#!/bin/bash\n#SBATCH -H\n. ./setup.sh\n", "#!/usr/bin/python3\n#SBATCH -H\n"])
+def test_batch_run_warns_of_a_script_whose_needs_it_cannot_see(site, script):
+    (site.home / "hidden").write_text(script)
+    assert "gets only search paths" in site.run("conclave batch run -d hidden").stderr
+    assert "gets only" not in site.run("conclave batch run -d --export=ALL hidden").stderr
+
+
 def test_the_job_keeps_its_own_variables_and_gets_no_credential(site):
     (site.home / "env.py").write_text(
         "#!/usr/bin/python3\nimport json, os\njson.dump(dict(os.environ), open('got', 'w'))\n"

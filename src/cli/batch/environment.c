@@ -66,12 +66,15 @@ void environment_unmet_report(const struct compose_batch *batch, const char *scr
     bool all = list && !strncasecmp(list, "ALL", 3) && (!list[3] || list[3] == ',');
     struct buf names;
     buf_init(&names, NOTES_BYTES);
-    slurm_unmet_find(script, &sources, &names);
+    bool seen_whole = slurm_unmet_find(script, &sources, &names);
     if (names.len && buf_append_byte(&names, '\0') == 0) {
         text_plain((char *)names.data);
         fprintf(stderr, "conclave: note: the script uses %s, which it will not get; %s\n", (const char *)names.data,
-                all ? "export what it needs before you submit it"
+                all ? "export what it needs before you submit it; functions reach only a script with #!/bin/bash"
                     : "--export=ALL passes your environment with its shell functions");
+    } else if (!seen_whole && !list && !sources.image) {
+        fputs("conclave: note: the script gets only search paths of your environment; --export=ALL passes all of it\n",
+              stderr);
     }
     buf_done(&names);
 }

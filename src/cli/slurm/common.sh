@@ -5,6 +5,12 @@
 _path=$PATH PATH=/usr/bin:/bin:$PATH
 _rank=${CONCLAVE_RANK:-0}
 
+# Most scripts go on after a command that fails. Their job must not succeed if Slurm might have carried that one out.
+refuse() {
+    echo "${0##*/} $1" >>"$_own/refused"
+    fail "$1"
+}
+
 # expand PATTERN STEP TASK sets $_file to the name that the pattern stands for.
 expand() {
     _file='' _rest=$1

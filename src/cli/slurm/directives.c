@@ -154,6 +154,14 @@ static int line_read(struct reader *r, struct err *err) {
     return r->open_quote ? err_set(err, ERR_INVALID, "%u: a quote is not closed", r->line) : 0;
 }
 
+/* Whether the line has options behind a mark with a typo. "##SBATCH" and "# SBATCH" are turned off on purpose. */
+static bool is_mistyped(const char *line) {
+    size_t len = strcspn(line, BLANKS);
+    if (*line != '#' || line[len + strspn(line + len, BLANKS)] != '-' || memmem(line, len, MARK + 1, MARK_LEN - 1))
+        return false;
+    return nearest_distance(line, len, MARK, MARK_LEN) == 1 || (len == MARK_LEN && !strncasecmp(line, MARK, len));
+}
+
 bool directives_present(const char *text, size_t len) {
     return len >= MARK_LEN && (memcmp(text, MARK, MARK_LEN) == 0 || memmem(text, len, "\n" MARK, MARK_LEN + 1));
 }
@@ -169,6 +177,8 @@ int directives_read(const char *text, struct arena *arena, struct directive ret[
         const char *first = line + strspn(line, BLANKS);
         r.line++;
         if (*first && *first != '#') in_head = false;
+        if (in_head && is_mistyped(first))
+            (void)buf_printf(notes, "%u: this line is a comment; did you mean " MARK "?\n", r.line);
         if (strncmp(first, MARK, MARK_LEN) != 0) continue;
         r.at = line + MARK_LEN;
         if (!in_head || first != line)

@@ -281,8 +281,12 @@ static void file_flags(struct job *j, bool array) {
         flag(j, "--env=SLURM_WRAP_DIR=%s", here);
     if (!dir && !j->caller->given.workdir && is_temporary(here))
         (void)buf_printf(j->notes, "1: the script will not find the files of %.60s: " OWN_TMP "\n", here);
-    for (size_t i = 0; i < sizeof paths / sizeof *paths; i++)
-        if (j->of[paths[i]].value && is_temporary(j->of[paths[i]].value)) note(j, paths[i], OWN_TMP);
+    for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
+        const char *path = j->of[paths[i]].value;
+        if (path && is_temporary(path)) note(j, paths[i], OWN_TMP);
+        if (path && (*path == '~' || strchr(path, '$')))
+            note(j, paths[i], "as in Slurm, ~ and $ are not expanded here, and become part of the name");
+    }
     /* A file in a container would end with it. */
     if (output || !j->caller->given.image) flag(j, "--env=SLURM_WRAP_OUTPUT=%s", output ? output : usual);
     if (j->of[SBATCH_ERROR].value) flag(j, "--env=SLURM_WRAP_ERROR=%s", j->of[SBATCH_ERROR].value);

@@ -6,10 +6,11 @@ fail() {
     exit 1
 }
 
+# own_job_check JOB OTHERWISE
 own_job_check() {
     case ${1#*=} in
     "$SLURM_JOB_ID" | "${SLURM_ARRAY_JOB_ID:-none}_$SLURM_ARRAY_TASK_ID") ;;
-    *) fail "a script can name only its own job, which is $SLURM_JOB_ID" ;;
+    *) $2 "can name only the script's own job, which is $SLURM_JOB_ID" ;;
     esac
 }
 
@@ -69,9 +70,9 @@ for _word; do
     case $_word in -o | --oneliner) _between=' ' ;; -*) ;; *) set -- "$@" "$_word" ;; esac
 done
 case $1:$2 in
-requeue:?*) own_job_check "$2" && requeue ;;
+requeue:?*) own_job_check "$2" refuse && requeue ;;
 show:hostname | show:hostnames) names_print "${3-$SLURM_JOB_NODELIST}" ;;
-show:job | show:jobs | show:jobid) own_job_check "${3-$SLURM_JOB_ID}" && job_print ;;
-show:job=* | show:jobid=*) own_job_check "$2" && job_print ;;
+show:job | show:jobs | show:jobid) own_job_check "${3-$SLURM_JOB_ID}" fail && job_print ;;
+show:job=* | show:jobid=*) own_job_check "$2" fail && job_print ;;
 *) fail "within a script there are only requeue JOB, show job JOB and show hostnames [LIST]" ;;
 esac

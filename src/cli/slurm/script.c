@@ -150,6 +150,9 @@ static int flags_make(const char *path, const char *text, const struct slurm_giv
     buf_done(&notes);
     if (wrong && *why.text == '0') return err_set(err, ERR_INVALID, "%s", why.text + 3);
     if (wrong) return err_set(err, ERR_INVALID, "%.60s:%s", caller.file, why.text);
+    const mode_t mask = umask(0);
+    (void)umask(mask);
+    (void)buf_printf(flags, "--env=SLURM_UMASK=%04o%c", (unsigned)mask, '\0');
     (void)gethostname(host, sizeof host - 1);
     (void)buf_printf(flags, "--env=SLURM_SUBMIT_HOST=%s%c--set=x-stop-scope=all%c", host, '\0', '\0');
     (void)buf_printf(flags, "--env=SLURM_WRAP_COMMAND=%s%s%s%c", *path == '/' ? "" : directory, *path == '/' ? "" : "/",

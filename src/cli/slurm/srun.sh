@@ -7,12 +7,6 @@ fail() {
     exit "${2:-255}"
 }
 
-# Most scripts go on after a step that fails. Their job must not succeed if Slurm might have run that step.
-refuse() {
-    echo "srun $1" >>"$_own/refused"
-    fail "$1"
-}
-
 number_check() {
     case $1 in '' | 0* | *[!0-9]* | ??????*) fail "Invalid numeric value \"$1\" for --$_name" ;; esac
 }

@@ -10,7 +10,9 @@
 struct search {
     const char *script;
     const struct unmet_sources *sources;
-    bool loads; /* it has read other files by now, which may define anything */
+    bool loads;   /* it has read other files by now, which may define anything */
+    bool reads;   /* it has a command that runs the lines of another file */
+    bool is_bash; /* no other shell takes functions from its environment */
     unsigned count;
     char named[UNMET_NAMED_MAX][NAME_BYTES + 1];
 };
@@ -78,7 +80,9 @@ static void command_judge(struct search *s, const char *at) {
     (void)snprintf(function, sizeof function, "BASH_FUNC_%s%%%%", name);
     bool is_module = is_among(name, "module ml");
     bool lacks = (is_module && !from->image) || from->variable(function);
-    if (lacks && !s->loads && !from->gets(from->ctx, function) && !is_assigned(s, name, at)) name_add(s, "", name);
+    bool gets = s->is_bash && from->gets(from->ctx, function);
+    if (lacks && !s->loads && !gets && !is_assigned(s, name, at)) name_add(s, "", name);
+    s->reads |= is_among(name, "source .");
     s->loads |= is_module || is_among(name, "source . eval conda");
 }
 
@@ -86,13 +90,14 @@ static bool has_word(const char *line, const char *word) {
     return memmem(line, strcspn(line, "\n"), word, strlen(word)) != NULL;
 }
 
-void slurm_unmet_find(const char *script, const struct unmet_sources *sources, struct buf *ret) {
+bool slurm_unmet_find(const char *script, const struct unmet_sources *sources, struct buf *ret) {
     struct search s = {.script = script, .sources = sources};
     bool chooses = !strncmp(script, "#!", 2), begins = true;
     char quote = 0;
-    if (chooses && !has_word(script, "sh")) return;
+    if (chooses && !has_word(script, "sh")) return false;
+    s.is_bash = chooses && has_word(script, "bash");
     s.loads = (chooses && (has_word(script, " -l") || has_word(script, "--login"))) ||
-              sources->gets(sources->ctx, "BASH_ENV");
+              (s.is_bash && sources->gets(sources->ctx, "BASH_ENV"));
     for (const char *at = script; *at; at++) {
         if (!quote && *at == '#' && (at == script || strchr(" \t\n", at[-1]))) {
             at += strcspn(at, "\n") - 1;
@@ -107,4 +112,5 @@ void slurm_unmet_find(const char *script, const struct unmet_sources *sources, s
     }
     for (unsigned i = 0; i < s.count; i++)
         (void)buf_printf(ret, "%s%s", i ? ", " : "", s.named[i]);
+    return !s.reads;
 }

@@ -15,6 +15,7 @@ mkdir -p "$_own/live" && printf %s "$_script" >"$_own/slurm_script" &&
     program_write srun "$_srun" && program_write scontrol "$_scontrol" &&
     chmod +x "$_own/slurm_script" "$_own/srun" "$_own/scontrol" || exit
 
+umask "$SLURM_UMASK"
 read -r _host </proc/sys/kernel/hostname
 _host=${_host%%.*} _id=$CONCLAVE_BATCH
 if [ "$SLURM_ARRAY_TASK_MIN" ]; then
@@ -124,7 +125,7 @@ fi
 [ -z "$_stopped" ] || outlast $(copies)
 [ "$_status" = 0 ] || [ ! -f "$SLURM_WRAP_ERROR" ] || tail -c 1500 "$SLURM_WRAP_ERROR" >&2
 if [ "$_status" = 0 ] && [ -e "$_own/refused" ]; then
-    echo "conclave: the script has ended with 0, but not all its steps have run:" >&2
+    echo "conclave: the script has ended with 0, but not all its commands have run:" >&2
     head -n 5 "$_own/refused" >&2
     exit 1
 fi
