@@ -71,6 +71,7 @@ void batch_suspects_init(struct batch_queue *q) {
 void batch_suspects_forget(struct batch_queue *q) {
     for (uint64_t number = 0; slab_next(&q->suspects, number, &number);)
         suspects_drop(q, number);
+    bits_clear(&q->ended_suspects);
 }
 
 void batch_suspects_attach(struct batch_queue *q, struct entry *e) {
