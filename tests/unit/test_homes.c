@@ -456,6 +456,24 @@ static void a_later_copy_in_the_place_of_a_volume_counts_once_it_is_chosen(void 
     assert_true(data_on(home)->generation == 77 && data_on(home)->holders == 1);
 }
 
+static void a_choice_is_for_the_copy_that_is_left_after_the_first_was_scaled_away(void **unused) {
+    (void)unused;
+    put(DB, 2, V1);
+    uint32_t home = runs_on(DB, 2);
+    uint64_t first = slot_of(DB, 1)->number;
+    Conclave__Log__ServiceEdit edit = CONCLAVE__LOG__SERVICE_EDIT__INIT, *edits[] = {&edit};
+    edit.name = DB, edit.what = CONCLAVE__LOG__SERVICE_EDIT__WHAT__CHOOSE_SURPLUS;
+    edit.slots = &first, edit.n_slots = 1;
+    assert_int_equal(rig_put(&rig, DB, 1, V1), OUTCOME_OK);
+    assert_int_equal(RIG_DO(&rig, service_put_all, .n_edits = 1, .edits = edits), OUTCOME_OK);
+    rig_run(&rig, 20000);
+    assert_int_equal(slot_of(DB, 1)->index, 2);
+    (void)RIG_DO(&rig, volume_choose, .volume = data_on(home)->number);
+    const struct claim *dormant = state_claim(rig.w.state, "*", "data", DB, 1);
+    assert_true(!dormant || !dormant->slot);
+    assert_int_equal(state_claim(rig.w.state, "*", "data", DB, 2)->volume, data_on(home)->number);
+}
+
 static void a_failed_move_leaves_the_old_home_in_use(void **unused) {
     (void)unused;
     uint32_t from = db_start(), to = other_than(from);
@@ -708,6 +726,7 @@ int main(void) {
         TEST(a_stray_copy_is_not_chosen_over_a_later_one),
         TEST(a_copy_that_vanishes_before_its_companion_arrives_ends_the_move),
         TEST(a_later_copy_in_the_place_of_a_volume_counts_once_it_is_chosen),
+        TEST(a_choice_is_for_the_copy_that_is_left_after_the_first_was_scaled_away),
         TEST(a_failed_move_leaves_the_old_home_in_use),
         TEST(a_failed_move_starts_the_copy_on_its_drained_machine),
         TEST(a_move_to_a_machine_with_readers_stops_nothing),

@@ -107,7 +107,9 @@ static bool spec_belongs(const struct topic *t, const struct state *state, const
 static bool service_mounts(const struct topic *t, const struct state *state, const struct service *s) {
     for (const struct version *v = NULL; (v = service_version_after(s, v));)
         if ((v->number == s->version || v->slots || v->old_slots) && policy_mount(&v->policy, t->name)) return true;
-    const struct claim *claim = state_claim(state, service_role(state, s), t->name, s->name, 1);
+    const struct slot *first = s->job ? NULL : service_slot_after(s, NULL);
+    const struct claim *claim =
+        first ? state_claim(state, service_role(state, s), t->name, s->name, first->index) : NULL;
     return claim && claim->slot;
 }
 

@@ -179,7 +179,8 @@ static enum outcome_code choice_check(struct apply *a, const struct volume *volu
 
 static void service_choose(struct apply *a, const struct service *service, const struct volume *volume) {
     const struct slot *slot = service->job ? service_slot_last(service) : service_slot_after(service, NULL);
-    claim_set(a->state, volume, service, service->job ? 0 : 1, slot ? slot->number : 0);
+    uint64_t index = slot ? claim_index(service, slot) : service->job ? 0 : 1;
+    claim_set(a->state, volume, service, index, slot ? slot->number : 0);
 }
 
 /* Dormant claims would lead their services back to a directory that was not chosen. */
