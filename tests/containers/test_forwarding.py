@@ -80,7 +80,8 @@ def is_routed(server: socket.socket) -> bool:
 
 
 def settings(hosts: Hosts) -> set:
-    return set(hosts.on(hosts.agents[0], "sh", "-c", "cat /proc/sys/net/ipv4/conf/*/forwarding").split())
+    """An interface may go while they are read."""
+    return set(hosts.on(hosts.agents[0], "sh", "-c", "cat /proc/sys/net/ipv4/conf/*/forwarding || true").split())
 
 
 def answer(host: str, port: int = 80) -> list:
