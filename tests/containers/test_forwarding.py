@@ -80,8 +80,7 @@ def is_routed(server: socket.socket) -> bool:
 
 
 def settings(hosts: Hosts) -> set:
-    """An interface may go while they are read."""
-    return set(hosts.on(hosts.agents[0], "sh", "-c", "cat /proc/sys/net/ipv4/conf/*/forwarding || true").split())
+    return set(hosts.on(hosts.agents[0], "sh", "-c", "cat /proc/sys/net/ipv4/conf/*/forwarding").split())
 
 
 def answer(host: str, port: int = 80) -> list:
@@ -89,7 +88,10 @@ def answer(host: str, port: int = 80) -> list:
 
 
 def is_clean(hosts: Hosts) -> bool:
-    return settings(hosts) == {"0"} and not kernel_inventory(lambda *words: hosts.on(hosts.agents[0], *words))
+    try:
+        return settings(hosts) == {"0"} and not kernel_inventory(lambda *words: hosts.on(hosts.agents[0], *words))
+    except subprocess.CalledProcessError:  # An interface has gone while it was read, so the caller looks again.
+        return False
 
 
 def test_a_host_forwards_only_the_packets_of_stacks_and_none_afterwards(hosts, server):
