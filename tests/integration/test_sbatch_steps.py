@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a script for Slurm finds while it runs: srun, scontrol and signals. `./dev slurm` compares more with Slurm."""
 
+import base64
 import json
 import os
 import pathlib
@@ -166,4 +167,12 @@ def test_a_large_script_arrives_whole(cluster, here):
     steps = "".join(f": 'sample' {draw.getrandbits(48):012x} $HOME\n" for _ in range(540))
     script = f'#!/bin/sh\n#SBATCH -o out\n{steps}srun cp "$0" copy\n'
     run(cluster, script)
+    assert (here / "copy").read_text() == script
+
+
+@pytest.mark.parametrize(("last", "status"), [("true", 0), ("$STEP true; true", 1)])
+def test_a_script_of_16_kib_that_does_not_compress_runs_without_srun(cluster, here, last, status):
+    data = base64.encodebytes(random.Random(1).randbytes(11_900)).decode()
+    script = f'#!/bin/sh\n#SBATCH -o out\n: "{data}"\ncp "$0" copy\n{last}\n'
+    run(cluster, script, "--env=STEP=srun", status=status)
     assert (here / "copy").read_text() == script

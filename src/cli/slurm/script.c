@@ -78,8 +78,10 @@ static void assignment_add(struct buf *to, const char *name, struct buf *value) 
     buf_clear(value);
 }
 
+enum srun_form { WITH_PACKED_SRUN, WITH_PLAIN_SRUN, WITHOUT_SRUN };
+
 /* Makes the one text that the task gets. It writes the script, srun and scontrol. */
-static int wrapper_make(const char *script, bool pack_srun, struct buf *ret, struct err *err) {
+static int wrapper_make(const char *script, enum srun_form form, struct buf *ret, struct err *err) {
     struct buf part;
     int rc = 0;
     buf_clear(ret);
@@ -88,11 +90,16 @@ static int wrapper_make(const char *script, bool pack_srun, struct buf *ret, str
     assignment_add(ret, "_script", &part);
     shell_add(&part, slurm_common_text);
     assignment_add(ret, "_common", &part);
-    (void)buf_printf(&part, "_options=\"");
-    srun_options_print(&part);
-    (void)buf_printf(&part, "\"\n");
-    shell_add(&part, slurm_srun_text);
-    if (pack_srun)
+    if (form == WITHOUT_SRUN) {
+        shell_add(&part, "fail() { echo \"srun: error: $1\" >&2; exit 255; }\n"
+                         "refuse 'is left out of a script of this size: move its data to a file'\n");
+    } else {
+        (void)buf_printf(&part, "_options=\"");
+        srun_options_print(&part);
+        (void)buf_printf(&part, "\"\n");
+        shell_add(&part, slurm_srun_text);
+    }
+    if (form == WITH_PACKED_SRUN)
         rc = slurm_shell_pack(&part, "echo 'srun needs base64 and gzip' | tee -a \"$_own/refused\" >&2", err);
     assignment_add(ret, "_srun", &part);
     shell_add(&part, slurm_scontrol_text);
@@ -103,16 +110,20 @@ static int wrapper_make(const char *script, bool pack_srun, struct buf *ret, str
     return rc;
 }
 
+static int whole_pack(const char *script, enum srun_form form, struct buf *ret, struct err *err) {
+    (void)wrapper_make(script, form, ret, err);
+    return slurm_shell_pack(ret, "echo 'conclave: a script of this size needs base64 and gzip' >&2", err);
+}
+
 /* Only srun is packed if that is enough, so that a script without it runs in an image without gzip. `others` are the
  * bytes of the command line. */
 static int wrapper_add(struct buf *flags, const char *script, size_t others, struct err *err) {
     struct buf text;
     buf_init(&text, TEXT_BYTES);
-    int rc = wrapper_make(script, true, &text, err);
-    if (rc == 0 && others + flags->len + text.len > PLAIN_MAX) {
-        (void)wrapper_make(script, false, &text, err);
-        rc = slurm_shell_pack(&text, "echo 'conclave: a script of this size needs base64 and gzip' >&2", err);
-    }
+    int rc = wrapper_make(script, WITH_PACKED_SRUN, &text, err);
+    if (rc == 0 && others + flags->len + text.len > PLAIN_MAX) rc = whole_pack(script, WITH_PLAIN_SRUN, &text, err);
+    if (rc == 0 && others + flags->len + text.len > PACKED_MAX && !strstr(script, "srun "))
+        rc = whole_pack(script, WITHOUT_SRUN, &text, err);
     if (rc == 0 && text.len > PACKED_MAX)
         rc = err_set(err, ERR_INVALID, "the script is too large even when compressed: move its data to a file");
     (void)buf_printf(flags, "--env=SLURM_WRAP=%.*s%c", (int)text.len, (const char *)text.data, '\0');
