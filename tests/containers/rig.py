@@ -40,6 +40,10 @@ def network_inventory() -> list:
     return rules + leases + tool("ip", "-o", "link", "show", "type", "veth").splitlines()
 
 
+def gpus_of(holders: list) -> float:
+    return sum(one["scalar"]["value"] for holder in holders for one in holder["resources"] if one["name"] == "gpus")
+
+
 class Tasks:
     """The base of a class of claims."""
 
@@ -68,6 +72,8 @@ class Tasks:
 
     def launch_all(self, infos: list) -> list:
         offers = self.all_offers()
+        while gpus_of(offers) < gpus_of(infos):     # What an ended task has freed may come in a later offer.
+            offers.append(self.framework.offer(PATIENCE))
         equal(self.framework.accept(offers, *({**info, "agent_id": offers[0]["agent_id"]} for info in infos)), 202)
         return [info["name"] for info in infos]
 
