@@ -170,9 +170,9 @@ def test_a_large_script_arrives_whole(cluster, here):
     assert (here / "copy").read_text() == script
 
 
-@pytest.mark.parametrize(("last", "status"), [("true", 0), ("$STEP true; true", 1)])
-def test_a_script_of_16_kib_that_does_not_compress_runs_without_srun(cluster, here, last, status):
+def test_a_script_of_16_kib_that_does_not_compress_runs_with_a_small_srun(cluster, here):
     data = base64.encodebytes(random.Random(1).randbytes(11_900)).decode()
-    script = f'#!/bin/sh\n#SBATCH -o out\n: "{data}"\ncp "$0" copy\n{last}\n'
-    run(cluster, script, "--env=STEP=srun", status=status)
+    script = f'#!/bin/sh\n#SBATCH -o out\n: "{data}"\ncp "$0" copy\nsrun -n 2 --label echo step\n'
+    assert "honours only -n" in run(cluster, script)
+    assert lines("out") == ["srun: --label is left out, because the script is large", "step", "step"]
     assert (here / "copy").read_text() == script

@@ -27,6 +27,7 @@
     extern const char name[]
 SHELL_TEXT(slurm_wrapper_text, "wrapper.sh");
 SHELL_TEXT(slurm_srun_text, "srun.sh");
+SHELL_TEXT(slurm_small_srun_text, "srun_small.sh");
 SHELL_TEXT(slurm_scontrol_text, "scontrol.sh");
 SHELL_TEXT(slurm_common_text, "common.sh");
 
@@ -78,7 +79,7 @@ static void assignment_add(struct buf *to, const char *name, struct buf *value) 
     buf_clear(value);
 }
 
-enum srun_form { WITH_PACKED_SRUN, WITH_PLAIN_SRUN, WITHOUT_SRUN };
+enum srun_form { WITH_PACKED_SRUN, WITH_PLAIN_SRUN, WITH_SMALL_SRUN };
 
 /* Makes the one text that the task gets. It writes the script, srun and scontrol. */
 static int wrapper_make(const char *script, enum srun_form form, struct buf *ret, struct err *err) {
@@ -90,9 +91,8 @@ static int wrapper_make(const char *script, enum srun_form form, struct buf *ret
     assignment_add(ret, "_script", &part);
     shell_add(&part, slurm_common_text);
     assignment_add(ret, "_common", &part);
-    if (form == WITHOUT_SRUN) {
-        shell_add(&part, "fail() { echo \"srun: error: $1\" >&2; exit 255; }\n"
-                         "refuse 'is left out of a script of this size: move its data to a file'\n");
+    if (form == WITH_SMALL_SRUN) {
+        shell_add(&part, slurm_small_srun_text);
     } else {
         (void)buf_printf(&part, "_options=\"");
         srun_options_print(&part);
@@ -122,8 +122,11 @@ static int wrapper_add(struct buf *flags, const char *script, size_t others, str
     buf_init(&text, TEXT_BYTES);
     int rc = wrapper_make(script, WITH_PACKED_SRUN, &text, err);
     if (rc == 0 && others + flags->len + text.len > PLAIN_MAX) rc = whole_pack(script, WITH_PLAIN_SRUN, &text, err);
-    if (rc == 0 && others + flags->len + text.len > PACKED_MAX && !strstr(script, "srun "))
-        rc = whole_pack(script, WITHOUT_SRUN, &text, err);
+    if (rc == 0 && others + flags->len + text.len > PACKED_MAX) {
+        rc = whole_pack(script, WITH_SMALL_SRUN, &text, err);
+        if (strstr(script, "srun "))
+            fprintf(stderr, "conclave: note: in a script of this size srun honours only -n: move its data to a file\n");
+    }
     if (rc == 0 && text.len > PACKED_MAX)
         rc = err_set(err, ERR_INVALID, "the script is too large even when compressed: move its data to a file");
     (void)buf_printf(flags, "--env=SLURM_WRAP=%.*s%c", (int)text.len, (const char *)text.data, '\0');
