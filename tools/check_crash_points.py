@@ -20,6 +20,7 @@ NOT_DURABLE = {
     "network/firewall/injector.c": "write",                 # a packet
     "network/role_marks.c": "pwrite",                       # a file in memory
     "network/wireguard/userspace.c": "write execve",        # wireguard-go keeps nothing, and the next agent starts one
+    "prepare/layer_apply.c": "pwrite ftruncate",            # inside a directory that counts only once it is renamed
     "shim/output_trim.c": "pwrite ftruncate fallocate",     # the task's own output, which recovery does not read
     "shim/output_times.c": "pwrite ftruncate",              # likewise
     "shim/path_exec.c": "execv",                            # the whole search is one point, at its caller

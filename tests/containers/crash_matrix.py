@@ -260,8 +260,11 @@ class Matrix:
         missed = scenario == "executor" and victim and (told, starts) == (["TASK_LOST"], 0)     # Its LAUNCH died with the agent.
         if victim in ("", "agent") and not missed:      # Otherwise the death of an agent costs no task.
             equal(told[-1], {"kill": "TASK_KILLED", "recovery": "TASK_LOST"}.get(scenario, "TASK_FINISHED"))
-        for image in self.agent.dir.glob("cache/images/[0-9a-f]*"):
-            equal((image / "rootfs/name").read_text(), "box", "an image in the store is whole")
+        for layer in self.agent.dir.glob("cache/images/l*[0-9a-f]/rootfs"):
+            last, text = ("etc/group", "extra:x:77:app\n") if (layer / "bin").exists() else ("name", "box")
+            check((layer / last).read_text().endswith(text), "a layer in the store is whole")
+        for image in self.agent.dir.glob("cache/images/i*"):
+            equal([(image.parent / key).is_dir() for key in (image / "stack").read_text().split()], [True, True], "an image's layers")
 
     def cases(self, scenario: str) -> list:
         for _ in range(1 + (scenario == "network")):    # The first task makes the bridge's rule.

@@ -24,6 +24,12 @@ def denied(*lines: str) -> str:
     return "; ".join(f"if ({line}) >/dev/null; then echo '{line}'; fi" for line in lines)
 
 
+def before_unpacking(tools: pathlib.Path, line: str) -> None:
+    """Puts a skopeo there that runs the line when it is asked for a configuration, which a pull does as its turn begins."""
+    (tools / "skopeo").write_text(f'#!/bin/sh\nif test "$1 $2" = "inspect --config"; then {line}; fi\nexec {shutil.which("skopeo")} "$@"\n')
+    (tools / "skopeo").chmod(0o755)
+
+
 class ImageTasks(Tasks):
     def __init__(self, cluster):
         super().__init__(cluster)
@@ -78,7 +84,7 @@ class ImageTasks(Tasks):
         wait_until("its trap", PATIENCE, lambda: self.file(task))
         for name in "ab":
             self.output("true", docker(self.registry.push(name, entry("zeros", bytes(5 << 20)))))
-        equal(sorted(path.read_text() for path in self.agent.dir.glob("cache/images/[0-9a-f]*/rootfs/name")), ["b", "held"])
+        equal(sorted(path.read_text() for path in self.agent.dir.glob("cache/images/l*/rootfs/name")), ["b", "held"])
         self.kill(task)
         equal(self.file(task), "ready\nheld")
         self.fails("--image-store-mb", "true", docker(self.registry.push("bomb", entry("zeros", bytes(13 << 20)))))
@@ -179,8 +185,7 @@ class ImageTasks(Tasks):
     def two_images_at_most_are_unpacked_at_a_time(self):
         tools, ledger = WHERE / "slow-tools", WHERE / "unpacking"
         tools.mkdir()
-        (tools / "umoci").write_text(f'#!/bin/sh\necho 1 >>{ledger}\nsleep 1\n{shutil.which("umoci")} "$@" && echo -1 >>{ledger}\n')
-        (tools / "umoci").chmod(0o755)
+        before_unpacking(tools, f"echo 1 >>{ledger}; sleep 1; echo -1 >>{ledger}")
         images = [self.registry.push(f"many{n}", entry("number", b"%d" % n)) for n in range(4)]
         self.restart_agent(before=("env", f"PATH={tools}:{os.environ['PATH']}"))
         ends = self.ends(self.launch_all([self.info("true", docker(image)) for image in images]))
@@ -191,15 +196,17 @@ class ImageTasks(Tasks):
     def a_shared_layer_that_is_evicted_during_a_pull_is_not_fetched_again(self):
         tools = WHERE / "evicting-tools"
         tools.mkdir()
-        (tools / "umoci").write_text(f'#!/bin/sh\nrm ../*/layers/*\nexec {shutil.which("umoci")} "$@"\n')
-        (tools / "umoci").chmod(0o755)
+        before_unpacking(tools, "rm ../*/layers/*")
+        self.output("true", docker(self.image))
+        for base in list(self.agent.dir.glob("cache/images/l*/rootfs/bin/busybox")):     # Its blob stays, but under another key.
+            base.parents[2].rename(base.parents[2].with_name("0" * 64))
         image = self.registry.push("borrower")
         self.restart_agent(before=("env", f"PATH={tools}:{os.environ['PATH']}"))
         equal((self.output("cat /name", docker(image)), self.registry.pulls("borrower")), ("borrower", 0))
 
     def an_agent_without_the_tools_says_what_to_install(self):
         self.restart_agent(before=("env", "PATH=/nowhere"))
-        self.fails("apt install crun skopeo umoci", "true", docker(self.image))
+        self.fails("apt install crun skopeo ca-certificates", "true", docker(self.image))
         equal(self.output("echo plain"), "plain")
 
 

@@ -68,7 +68,7 @@ def test_pruning_removes_the_images_that_are_neither_used_nor_excluded(tasks, re
         return request(f"{tasks.agent.host}:5051", "POST", "/api/v1", json.dumps(call), timeout=PATIENCE)[0]
 
     def stored() -> list:
-        return sorted(path.read_text().strip() for path in tasks.agent.dir.glob("cache/images/[0-9a-f]*/rootfs/build"))
+        return sorted(path.read_text().strip() for path in tasks.agent.dir.glob("cache/images/l*/rootfs/build"))
 
     for name in "idle", "kept", "used":
         registry.push(name, name)
@@ -93,10 +93,10 @@ def test_an_index_and_its_image_are_each_asked_for_once(tasks, registry):
 
 
 def test_a_kept_layer_that_is_damaged_is_downloaded_again(tasks, registry):
-    for name in "ab":
-        registry.push(name, name)
+    registry.push("a", "a")
+    registry.push_layers("b", [tar(entry("build", b"b")), base_layer()])  # Above another layer it is unpacked anew.
     assert build_of(tasks, f"{registry.address}/a") == "a"
-    (kept,) = tasks.agent.dir.glob(f"cache/images/[0-9a-f]*/layers/{BASE[7:]}")
+    (kept,) = tasks.agent.dir.glob(f"cache/images/l*/layers/{BASE[7:]}")
     kept.write_bytes(kept.read_bytes()[:-999] + bytes(999))
     assert (build_of(tasks, f"{registry.address}/b"), registry.count(BASE)) == ("b", 2)
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
- * What the preparer reads of an image. The first line is its manifest and its configuration, and the rest is both
- * its /etc/passwd and its /etc/group. No image gains a capability, lifts no_new_privs, or gets the user number that
- * means "stay root". */
+ * What the preparer reads of an image. The first line is its manifest and its configuration, and the rest is its
+ * /etc/passwd, its /etc/group, the list of its layers and the name of an entry in one. No image gains a capability,
+ * lifts no_new_privs, or gets the user number that means "stay root". */
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,8 +10,10 @@
 #include <unistd.h>
 
 #include "agent/prepare/image_manifest.h"
+#include "agent/prepare/image_stack.h"
 #include "agent/prepare/image_user.h"
 #include "agent/prepare/oci_process.h"
+#include "agent/prepare/paths.h"
 #include "wire/arena.h"
 #include "base/check.h"
 #include "wire/container_values.h"
@@ -44,9 +46,16 @@ char *text_of(const char *fmt, ...) {
     return copy;
 }
 
+bool cache_use(const struct cache *c, const char *key) {
+    (void)c, (void)key;
+    return false;
+}
+
 static void root_remove(void) {
     (void)unlinkat(root_fd, "etc", 0);
     (void)unlinkat(root_fd, "group", 0);
+    (void)unlinkat(root_fd, "i", 0);
+    (void)unlinkat(root_fd, STACK_FILE, 0);
     (void)unlinkat(root_fd, "passwd", 0);
     (void)rmdir(root);
 }
@@ -56,7 +65,7 @@ static void root_make(void) {
     CHECK(root_fd >= 0);
     table_fd = openat(root_fd, "passwd", O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     bool made = table_fd >= 0 && symlinkat("/", root_fd, "etc") == 0 && symlinkat("passwd", root_fd, "group") == 0;
-    CHECK(made);
+    CHECK(made && symlinkat(".", root_fd, "i") == 0 && symlinkat("passwd", root_fd, STACK_FILE) == 0);
     (void)atexit(root_remove);
 }
 
@@ -88,11 +97,27 @@ static void manifest_check(const json_t *manifest) {
         CHECK(!strchr(descriptor_path(json_array_get(layers, i)), '.'));
 }
 
+/* The name of a layer's entry has one form, and no part of that leads upwards. */
+static void name_check(const char *name) {
+    char once[PATH_MAX], twice[PATH_MAX];
+    if (!path_normalise(name, once)) return;
+    CHECK(*once == '/' && !strstr(text_of("%s/", once), "/../") && !strstr(once, "//"));
+    CHECK(path_normalise(once, twice) && !strcmp(once, twice));
+}
+
+static void stack_check(void) {
+    struct stack stack;
+    if (stack_load(root_fd, "./i", &stack, NULL) != 0) return;
+    CHECK(stack.count > 0);
+    for (size_t i = 0; i < stack.count; i++)
+        CHECK(!strncmp(stack.layers[i], "./l", 3) && !strpbrk(stack.layers[i] + 2, "./"));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     const uint8_t *table = size ? memchr(data, '\n', size) : NULL;
     if (!table) return 0;
     if (root_fd < 0) root_make();
-    size_t len = size - (size_t)(table - data);
+    size_t len = size - (size_t)(++table - data);
     bool written = pwrite(table_fd, table, len, 0) == (ssize_t)len && ftruncate(table_fd, (off_t)len) == 0;
     CHECK(written);
     arena_init(&arena, 256u << 20);
@@ -100,6 +125,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     const json_t *first = json_loadb((const char *)data, size - len, 0, NULL);
     manifest_check(first);
     image_check(first);
+    name_check(text_of("%.*s", (int)len, (const char *)table));
+    stack_check();
     arena_done(&arena);
     return 0;
 }

@@ -1,3 +1,4 @@
 # Pulls, downloads, and the builds of a tag.
 conclave_pytest(test_pulls ../containers/test_pulls.py 900)
+conclave_pytest(test_layers ../containers/test_layers.py 900)
 conclave_pytest(test_builds ../containers/test_builds.py 900)

@@ -111,6 +111,9 @@ class FakeRegistry:
     def push(self, name: str, build: str, *entries, packing: str = "gzip", docker: bool = False, **config) -> dict:
         """Makes NAME:latest an image of two layers whose file /build has that text. Returns its descriptor."""
         tars = [base_layer(), tar(entry("build", f"{build}\n".encode()), *entries)]
+        return self.push_layers(name, tars, packing, docker, **config)
+
+    def push_layers(self, name: str, tars: list, packing: str = "gzip", docker: bool = False, **config) -> dict:
         rootfs = {"type": "layers", "diff_ids": [digest_of(one) for one in tars]}
         whole = json.dumps({"os": "linux", "architecture": ARCHITECTURE, "config": config, "rootfs": rootfs}).encode()
         layer_type = f"{DOCKER}.image.rootfs.diff.tar.gzip" if docker else f"{OCI}.layer.v1.tar+{packing}".rstrip("+")

@@ -35,6 +35,7 @@ packages_of() {
     containers) echo crun runc skopeo umoci containernetworking-plugins iptables nftables iproute2 docker-registry busybox-static zstd buildah ;;
     stacks) echo crun skopeo umoci nftables iproute2 ;;
     applications) echo python3-pytest ca-certificates ;;
+    first_pull) echo python3-pytest podman ;;
     mpi) echo mpich libmpich-dev ;;
     submitters) echo python3-pytest python3-venv iproute2 util-linux ;;
     shop) echo python3-pytest curl ;;

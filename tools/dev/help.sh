@@ -39,6 +39,7 @@ cat <<'TEXT'
                               pool: Spark, Hadoop, Cassandra and a web service at once, in three roles
   ./dev submitters [ARG...]   submitit, Snakemake, dask-jobqueue, Parsl and simple_slurm submit through sbatch; needs root
   ./dev containers NAME       crash_matrix (resumable); figures: the start of images and the cost of hostile tasks;
+                              first_pull: a pull beside Podman's, and a build with one more layer;
                               applications: nginx, PostgreSQL, Redis and Celery are updated and stopped under load;
                               real_names: nginx and a cluster of etcd use the names that Docker gives them;
                               shop [PART...]: examples/shop takes orders on three hosts under faults (--help);

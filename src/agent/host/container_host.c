@@ -82,7 +82,7 @@ int container_host_check(const struct container_options *o, const struct contain
     const char *runtime = *o->runtime ? o->runtime : "crun";
     bool found =
         container_tool_find(runtime, ret_runtime) || (!*o->runtime && container_tool_find("runc", ret_runtime));
-    if (found && container_tool_find("skopeo", tool) && container_tool_find("umoci", tool)) return 0;
-    return err_set(err, ERR_NOT_FOUND,
-                   "This agent lacks the tools for images: apt install %s skopeo umoci ca-certificates", runtime);
+    if (found && container_tool_find("skopeo", tool)) return 0;
+    return err_set(err, ERR_NOT_FOUND, "This agent lacks the tools for images: apt install %s skopeo ca-certificates",
+                   runtime);
 }

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "agent/prepare/gpu_files.h"
+#include "agent/prepare/image_stack.h"
 #include "agent/prepare/oci_process.h"
 #include "agent/prepare/paths.h"
 #include "agent/prepare/seccomp.h"
@@ -33,21 +34,22 @@ static void mount_add(json_t *list, const char *type, const char *source, const 
                                                 "options", words(options)));
 }
 
-static int directory_make(int dir_fd, const char *name, mode_t mode) {
-    return mkdirat(dir_fd, name, mode) == 0 ? path_open(dir_fd, name, O_PATH, 0) : -1;
+static const char *bundle_path(const struct job *job) {
+    return text_of("%s/" RUNTIME_BUNDLE, job->order->directory);
 }
 
-/* Layers are named by descriptors, because paths may hold commas. With "volatile" the unmount syncs nothing. */
-static int root_mount(const struct job *job, const char *image, struct err *err) {
-    int layer = directory_make(AT_FDCWD, text_of("%s/../" TASK_LAYER, job->order->sandbox), 0700);
-    int upper = layer < 0 ? -1 : directory_make(layer, "upper", 0755);
-    int work = upper < 0 ? -1 : directory_make(layer, "work", 0700);
-    int lower = work < 0 ? -1 : path_open(AT_FDCWD, text_of("%s/rootfs", image), O_PATH, 0);
-    if (lower < 0 || mkdir("rootfs", 0755) != 0) return err_sys(err, errno, "making its writable layer");
-    const char *options = text_of(
-        "lowerdir=/proc/self/fd/%d,upperdir=/proc/self/fd/%d,workdir=/proc/self/fd/%d,volatile", lower, upper, work);
-    if (mount("overlay", "rootfs", "overlay", MS_NODEV, options) == 0) return 0;
-    return err_sys(err, errno, "the agent's --work-dir must be on a file system that overlayfs can use, such as ext4");
+int bundle_root_mount(const struct job *job, const char *image, const char **ret_root, struct err *err) {
+    const char *bundle = bundle_path(job), *layer = text_of("%s/../" TASK_LAYER, job->order->sandbox);
+    const char *upper = text_of("%s/upper", layer), *work = text_of("%s/work", layer);
+    struct stack stack;
+    *ret_root = text_of("%s/rootfs", bundle);
+    if (mkdir(bundle, 0700) != 0 || mount("bundle", bundle, "tmpfs", MS_NOSUID | MS_NODEV, "mode=0700,size=64m") != 0 ||
+        mkdir(*ret_root, 0755) != 0)
+        return err_sys(err, errno, "making its bundle");
+    if (mkdir(layer, 0700) != 0 || mkdir(upper, 0755) != 0 || mkdir(work, 0700) != 0)
+        return err_sys(err, errno, "making its writable layer");
+    int rc = stack_load(AT_FDCWD, image, &stack, err);
+    return rc ? rc : stack_mount(&stack, upper, work, *ret_root, err);
 }
 
 static json_t *system_mounts(const struct job *job) {
@@ -164,18 +166,14 @@ static int sandbox_close(const char *sandbox, struct err *err) {
     return err_sys(err, errno, "closing its sandbox to the users of the host");
 }
 
-int bundle_make(const struct job *job, const char *image, json_t *process, const json_t *writable,
-                const struct mounts *mounts, struct err *err) {
-    const char *bundle = text_of("%s/" RUNTIME_BUNDLE, job->order->directory);
+int bundle_make(const struct job *job, json_t *process, const json_t *writable, const struct mounts *mounts,
+                struct err *err) {
     json_t *list = system_mounts(job);
-    if (mkdir(bundle, 0700) != 0 || mount("bundle", bundle, "tmpfs", MS_NOSUID | MS_NODEV, "mode=0700,size=64m") != 0 ||
-        chdir(bundle) != 0)
-        return err_sys(err, errno, "making its bundle");
+    if (chdir(bundle_path(job)) != 0) return err_sys(err, errno, "entering its bundle");
     groups_add(job, list);
     gpu_files_list(job, &(struct gpu_files){gpu_file_add, list});
     int rc = sandbox_close(job->order->sandbox, err);
     if (rc == 0) rc = sandbox_close(job->order->parent_sandbox, err);
-    if (rc == 0) rc = root_mount(job, image, err);
     if (rc == 0 && job->request.read_only) rc = writable_add(job, writable, list, err);
     if (rc == 0) rc = volumes_add(job, mounts, list, err);
     for (size_t i = 0; rc == 0 && i < job->order->n_checks; i++)

@@ -11,8 +11,10 @@
 
 #include "agent/prepare/volumes.h"
 
-/* `image` is the path of an entry of the image store. `writable` lists directories that a read-only root spares. */
-int bundle_make(const struct job *job, const char *image, json_t *process, const json_t *writable,
-                const struct mounts *mounts, struct err *err);
+/* Begins the bundle with the container's root, whose path is returned. `image` is the path of an entry of the store. */
+int bundle_root_mount(const struct job *job, const char *image, const char **ret_root, struct err *err);
+/* Adds the rest. `writable` lists directories that a read-only root spares. */
+int bundle_make(const struct job *job, json_t *process, const json_t *writable, const struct mounts *mounts,
+                struct err *err);
 
 #endif

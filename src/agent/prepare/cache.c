@@ -91,18 +91,16 @@ uint64_t cache_measure(const struct cache *c, const char *path) {
     return bytes;
 }
 
-int cache_size_save(const struct cache *c, const char *path, struct err *err) {
+int cache_size_save(const struct cache *c, const char *path, bool sync, struct err *err) {
     const char *size = text_of("%" PRIu64 "\n", cache_measure(c, path));
     int fd = openat(c->dir_fd, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0) return err_sys(err, errno, "opening the new entry of the cache");
-    int rc = file_replace(fd, "size", size, strlen(size), true, err);
+    int rc = file_replace(fd, "size", size, strlen(size), sync, err);
     (void)close(fd);
     return rc;
 }
 
 int cache_commit(const struct cache *c, const char *path, const char *key, struct err *err) {
-    int rc = cache_size_save(c, path, err);
-    if (rc) return rc;
     if (!lock(c->locks_fd, key, F_RDLCK, F_OFD_SETLKW)) return err_sys(err, errno, "locking the cache");
     if (CRASH_POINT("cache entry", renameat(c->dir_fd, path, c->dir_fd, key)) == 0 || errno == ENOTEMPTY ||
         errno == EEXIST)

@@ -28,7 +28,8 @@ bool cache_use(const struct cache *c, const char *key);
 
 /* Waits until nobody else makes this key, and creates the empty directory KEY.tmp. */
 int cache_begin(const struct cache *c, const char *key, struct err *err);
-/* Renames the directory `path`, whose content is on disk, to the entry `key`, and uses it. An existing entry wins. */
+/* Renames the directory `path`, whose content and size are on disk, to the entry `key`, and uses it. An existing entry
+ * wins. */
 int cache_commit(const struct cache *c, const char *path, const char *key, struct err *err);
 /* Between cache_begin and cache_end: waits until nobody uses the entry, and removes it. */
 int cache_drop(const struct cache *c, const char *key, struct err *err);
@@ -40,8 +41,8 @@ int cache_turn_take(const struct cache *c, unsigned turns, unsigned *ret_turn, s
 void cache_turn_end(const struct cache *c, unsigned turn);
 
 uint64_t cache_measure(const struct cache *c, const char *path);
-/* Notes the size of an entry that has grown. */
-int cache_size_save(const struct cache *c, const char *path, struct err *err);
+/* Notes the size of an entry that is new or has grown. Without `sync` the caller brings that to the disk. */
+int cache_size_save(const struct cache *c, const char *path, bool sync, struct err *err);
 /* Removes what dead makers have left, and the least recently used entries above the bound that nobody uses. */
 void cache_trim(const struct cache *c);
 /* Removes the least recently used entries of all these caches that nobody uses, until those had so many bytes. Returns

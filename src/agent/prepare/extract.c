@@ -14,10 +14,14 @@
 #define SAFE                                                                                                           \
     (ARCHIVE_EXTRACT_SECURE_SYMLINKS | ARCHIVE_EXTRACT_SECURE_NODOTDOT | ARCHIVE_EXTRACT_SECURE_NOABSOLUTEPATHS)
 
-static struct archive *reader_new(void) {
+void extract_memory_bound(void) {
 #ifndef CONCLAVE_SANITIZED /* A sanitizer maps terabytes. */
     (void)setrlimit(RLIMIT_DATA, &(struct rlimit){MEMORY_MAX, MEMORY_MAX});
 #endif
+}
+
+static struct archive *reader_new(void) {
+    extract_memory_bound();
     return archive_read_new();
 }
 

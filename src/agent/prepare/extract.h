@@ -13,5 +13,7 @@ int extract(int fd, const char *single, struct budget *budget, struct err *err);
 int extract_test(int fd, struct budget *budget, struct err *err);
 /* Only undoes gzip, bzip2, xz or zstd. */
 int extract_stream(int from, int to, struct err *err);
+/* Limits the memory of this process, which is about to read an archive. The functions above do that themselves. */
+void extract_memory_bound(void);
 
 #endif

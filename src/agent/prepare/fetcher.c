@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The fetcher's program: `conclave-fetch UID GID` brings a command's URIs into its sandbox. Only this program loads
- * libarchive, so it also decompresses images for the preparer (fetcher_program.h).
+ * libarchive, so it also unpacks images for the preparer (fetcher_program.h).
  *
  * Its first process keeps the cache and reads no foreign byte. Each download and each unpacking runs in a child, as
  * the task's user, which gets one open file of the cache and no way to the rest. */
@@ -24,13 +24,12 @@
 #include "agent/prepare/download.h"
 #include "agent/prepare/extract.h"
 #include "agent/prepare/fetcher_program.h"
+#include "agent/prepare/layer_unpack.h"
 #include "agent/prepare/paths.h"
 #include "agent/prepare/tool.h"
 #include "agent/common/preparer.h"
 #include "agent/shim/shim.h"
 #include "base/clock.h"
-
-#define NOBODY 65534
 
 struct shared { /* with the children */
     struct budget budget;
@@ -122,7 +121,8 @@ static int child_run(struct fetcher *f, int (*run)(void *, struct err *), int in
     *f->shared = (struct shared){.budget = before};
     (void)progress_tell(f, err);
     int rc = tool_run(
-        &(struct tool){ARGV("the fetcher"), run, progress_tell, f, input, output, .seconds = TOOL_SECONDS_LONG}, err);
+        &(struct tool){ARGV("the fetcher"), run, progress_tell, f, f, input, output, .seconds = TOOL_SECONDS_LONG},
+        err);
     const struct failure said = f->shared->failure;
     if (rc) f->shared->budget = before;
     if (ret_failure && (said.kind == FAILURE_LASTING || said.kind == FAILURE_PASSING)) *ret_failure = said;
@@ -142,6 +142,7 @@ static int entry_attempt(void *ctx, struct failure *ret_failure, struct err *err
     f->shared->budget = before; /* Only what reaches the sandbox stays counted. */
     if (rc == 0 && CRASH_POINT("cached file", fdatasync(fd)) != 0) rc = err_sys(err, errno, "writing to the cache");
     (void)close(fd);
+    if (rc == 0) rc = cache_size_save(&f->cache, text_of("%s.tmp", f->key), true, err);
     return rc ? rc : cache_commit(&f->cache, text_of("%s.tmp", f->key), f->key, err);
 }
 
@@ -227,13 +228,8 @@ static int fetch_all(struct fetcher *f, struct err *err) {
     return rc;
 }
 
-static _Noreturn void decompress(void) {
-    struct err err = {0};
-    (void)close_range(STDERR_FILENO + 1, ~0U, 0);
-    int rc = geteuid() == 0 && (setgroups(0, NULL) != 0 || setgid(NOBODY) != 0 || setuid(NOBODY) != 0)
-                 ? err_sys(&err, errno, "giving up the rights of root")
-                 : extract_stream(STDIN_FILENO, STDOUT_FILENO, &err);
-    if (rc) (void)dprintf(STDERR_FILENO, "%s\n", err.text);
+static _Noreturn void layer_exit(int rc, const struct err *err) {
+    if (rc && *err->text) (void)dprintf(STDERR_FILENO, "%s\n", err->text);
     _exit(rc ? 1 : 0);
 }
 
@@ -241,7 +237,8 @@ int main(int argc, char **argv) {
     static struct fetcher f;
     struct err err = {0};
     (void)prctl(PR_SET_NAME, FETCHER_NAME);
-    if (argc == 2 && !strcmp(argv[1], FETCHER_DECOMPRESS)) decompress();
+    if (argc == 2 && !strcmp(argv[1], FETCHER_DECOMPRESS)) layer_exit(layer_decompress(&err), &err);
+    if (argc == 3 && !strcmp(argv[1], FETCHER_UNPACK)) layer_exit(layer_unpack(argv[2], &err), &err);
     if (argc != 3) return 64;
     (void)setlocale(LC_CTYPE, "C.UTF-8"); /* for names in archives */
     int rc = job_open(&f.job, &err);

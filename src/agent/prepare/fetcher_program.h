@@ -7,6 +7,7 @@
 
 #define FETCHER_NAME       "conclave-fetch"
 #define FETCHER_DECOMPRESS "decompress" /* as its only argument: it decompresses its stdin to its stdout */
+#define FETCHER_UNPACK     "unpack" /* before a digest: it applies the layer on its stdin to its working directory */
 
 /* Replaces this process by the fetcher, or returns an error. */
 int fetcher_exec(const char *const *argv, struct err *err);

@@ -33,7 +33,7 @@ static int origin_open(struct pull *p, const char **ret, struct err *err) {
     *ret = text_of("%.*s" ORIGIN "%s", (int)(path - image), image, path + strcspn(path, ":"));
     (void)unlink(ORIGIN);
     if (has_transport(p, "docker-archive:") && stat(p->path, &st) == 0 && S_ISREG(st.st_mode) &&
-        pull_packing(p->path) != PACKING_NONE)
+        pull_is_compressed(p->path))
         return pull_decompress(p, p->path, ORIGIN, err);
     return symlink(p->path, ORIGIN) == 0 ? 0 : err_sys(err, errno, "linking to it");
 }

@@ -1,191 +1,237 @@
 /* SPDX-License-Identifier: Apache-2.0
- * An entry keeps the layers that came from a registry, as they came, in a directory of its own. So a layer stays as
- * long as an image has it, and entries that share one hold links to one file. */
+ * Unpacks the layers that the store lacks (image_stack.h). Each is applied to an overlay of those below it, so a link
+ * or a parent directory of a lower layer means what it would in one tree. Its key therefore follows from all of them.
+ *
+ * The new entries are made in the pull's directory, synced together, and then renamed into the store. */
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
-#include <glob.h>
+#include <sched.h>
 #include <sha2.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "agent/common/crash_point.h"
+#include "agent/common/sealed.h"
 #include "agent/common/tree.h"
-#include "agent/prepare/image_store.h"
+#include "agent/prepare/fetcher_program.h"
 #include "agent/prepare/image_pull.h"
+#include "agent/prepare/image_stack.h"
+#include "agent/prepare/image_store.h"
 #include "agent/prepare/tool.h"
 
-#define ANY_ENTRY     "../[0-9a-f]*" /* the names of images begin with another letter */
-#define BLOBS         PULL_LAYOUT "/" OCI_BLOBS
+#define NEW           "new" /* the directory of the new entries */
 #define UNPACKERS_MAX 2
 
-static const char *blob_of(const json_t *descriptor) {
-    return text_of(PULL_LAYOUT "/%s", descriptor_path(descriptor));
+struct plan {
+    size_t count;
+    struct layer {
+        const char *key;
+        json_t *blobs; /* their descriptors: one, but the last place of a full stack takes all the rest */
+        bool is_new;
+    } layers[STACK_LAYERS_MAX];
+    struct stack ready; /* those that have been found or made so far */
+};
+
+static const char *digest_of(const json_t *descriptor) {
+    return json_string_value(json_object_get(descriptor, "digest"));
 }
 
-/* ---- kept layers ---- */
-
-/* Returns the directory of an entry that has them. */
-static const char *kept_in(const struct pull *p, const char *entry) {
-    return text_of("%s/layers%s", entry, p->job->order->image_scope ? pull_key(p, "layers") : "");
-}
-
-int layers_offer(const struct pull *p, struct err *err) {
-    const char *const directories[] = {PULL_LAYOUT, PULL_LAYOUT "/blobs", BLOBS};
-    glob_t kept = {0};
-    for (size_t i = 0; i < sizeof directories / sizeof *directories; i++)
-        if (mkdir(directories[i], 0700) != 0 && errno != EEXIST) return err_sys(err, errno, "making its directory");
-    (void)glob(text_of("%s/*", kept_in(p, ANY_ENTRY)), GLOB_NOSORT, NULL, &kept);
-    for (size_t i = 0; i < kept.gl_pathc; i++) {
-        const char *link = text_of(BLOBS "/%s", basename(kept.gl_pathv[i]));
-        if (symlink(text_of("../../../%s", kept.gl_pathv[i]), link) != 0 && errno != EEXIST) break;
+/* An image without layers gets an empty one. The store gives a layer only to an image that has brought its blob. */
+static int plan_make(const struct pull *p, const json_t *blobs, struct plan *ret, struct err *err) {
+    const char *key = pull_key(p, "layer");
+    *ret = (struct plan){.count = 1, .layers[0] = {text_of("%c%s", STACK_OF_LAYER, key + 1), json_array(), false}};
+    for (size_t i = 0; i < json_array_size(blobs); i++) {
+        json_t *blob = json_array_get(blobs, i);
+        if (access(pull_blob_of(blob), F_OK) != 0) return err_sys(err, errno, "opening its layer %s", digest_of(blob));
+        if (i > 0 && ret->count < STACK_LAYERS_MAX) ret->layers[ret->count++].blobs = json_array();
+        struct layer *top = &ret->layers[ret->count - 1];
+        key = pull_key(p, text_of("layer %s %s", key, digest_of(blob)));
+        top->key = text_of("%c%s", STACK_OF_LAYER, key + 1);
+        if (json_array_append(top->blobs, blob) != 0) return err_set(err, ERR_NOMEM, "no memory");
     }
-    globfree(&kept);
     return 0;
 }
 
-/* Returns whether the directory of kept layers is new. A layer that cannot be kept is only downloaded again. */
-static bool layers_keep(const struct pull *p, const json_t *layers, const char *entry) {
-    if (!p->repository || mkdir(kept_in(p, entry), 0700) != 0) return false;
-    for (size_t i = 0; i < json_array_size(layers); i++) {
-        const char *blob = blob_of(json_array_get(layers, i));
-        const char *kept = text_of("%s/%s", kept_in(p, entry), basename(blob));
-        if (linkat(AT_FDCWD, blob, AT_FDCWD, kept, AT_SYMLINK_FOLLOW) != 0 && errno != EEXIST) break;
+/* ---- one layer ---- */
+
+struct unpacker {
+    const struct stack *below;
+    const char *root, *digest;
+};
+
+/* The mount is in a namespace of its own, and so ends with this process. */
+static int unpacker_start(void *ctx, struct err *err) {
+    const struct unpacker *u = ctx;
+    if (u->below->count > 0) {
+        if (unshare(CLONE_NEWNS) != 0 || mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) != 0)
+            return err_sys(err, errno, "making a mount namespace");
+        int rc = stack_mount(u->below, u->root, "work", u->root, err);
+        if (rc) return rc;
     }
+    if (chdir(u->root) != 0) return err_sys(err, errno, "entering its directory");
+    return fetcher_exec(ARGV(FETCHER_NAME, FETCHER_UNPACK, u->digest), err);
+}
+
+static int blob_unpack(struct pull *p, const struct stack *below, const char *root, const json_t *blob,
+                       struct err *err) {
+    struct unpacker u = {below, root, digest_of(blob)};
+    int rc = tree_remove(AT_FDCWD, "work", err); /* overlayfs does not take that of a volatile mount again */
+    int input = rc ? -1 : open(pull_blob_of(blob), O_RDONLY | O_CLOEXEC);
+    if (rc == 0 && (input < 0 || mkdir("work", 0700) != 0)) rc = err_sys(err, errno, "opening its layer %s", u.digest);
+    const struct tool tool = {.argv = ARGV("the unpacker"), .run = unpacker_start, .ctx = &u, .input = input};
+    if (rc == 0) rc = pull_tool(p, "Unpacking", "/dev/null", tool, err);
+    if (input >= 0) (void)close(input);
+    return rc && rc != ERR_LIMIT ? err_wrap(err, "its layer %.19s", u.digest) : rc;
+}
+
+static int layer_make(struct pull *p, const struct plan *plan, const struct layer *layer, struct err *err) {
+    const char *entry = text_of(NEW "/%s", layer->key), *root = text_of("%s/" STACK_ROOT, entry);
+    int rc = mkdir(entry, 0700) == 0 && mkdir(root, 0755) == 0 ? 0 : err_sys(err, errno, "making its directory");
+    for (size_t i = 0; rc == 0 && i < json_array_size(layer->blobs); i++)
+        rc = blob_unpack(p, &plan->ready, root, json_array_get(layer->blobs, i), err);
+    if (rc == 0) (void)blobs_keep(p, layer->blobs, entry);
+    return rc;
+}
+
+/* ---- all layers ---- */
+
+/* Uses the next layer if the store has it. It may have come from a file, and so lack its blob. */
+static bool layer_find(const struct pull *p, struct plan *plan) {
+    const struct layer *layer = &plan->layers[plan->ready.count];
+    const char *entry = text_of("../%s", layer->key);
+    if (!cache_use(&p->cache, layer->key)) return false;
+    if (blobs_keep(p, layer->blobs, entry)) (void)cache_size_save(&p->cache, layer->key, true, NULL);
+    plan->ready.layers[plan->ready.count++] = entry;
     return true;
 }
 
-/* Turns the links of layers_offer that this image needs into hard ones, because another pull may evict their entries.
- * The others stay symbolic, so that they do not count as the size of this pull. */
-static void layers_hold(const json_t *layers) {
-    for (size_t i = 0; i < json_array_size(layers); i++) {
-        const char *blob = blob_of(json_array_get(layers, i));
-        if (linkat(AT_FDCWD, blob, AT_FDCWD, "held", AT_SYMLINK_FOLLOW) != 0) continue;
-        (void)CRASH_POINT("image blob", rename("held", blob));
-        (void)unlink("held"); /* rename leaves it if the blob was no link */
+/* Finds the lowest layers, and waits for other pulls that are making them. If one is missing, *ret_key is its key, and
+ * others wait for this pull until cache_end. */
+static int layers_await(const struct pull *p, struct plan *plan, const char **ret_key, struct err *err) {
+    while (plan->ready.count < plan->count) {
+        const char *key = plan->layers[plan->ready.count].key;
+        if (layer_find(p, plan)) continue;
+        int rc = cache_begin(&p->cache, key, err);
+        if (rc || !layer_find(p, plan)) {
+            *ret_key = key;
+            return rc;
+        }
+        cache_end(&p->cache, key);
     }
+    return 0;
 }
 
-/* Forgets the layers that came from the store, and have been damaged or evicted. Returns whether there were any. */
-static bool layers_repair(const struct pull *p, const json_t *layers) {
-    bool any = false;
-    for (size_t i = 0; i < json_array_size(layers); i++) {
-        const char *blob = blob_of(json_array_get(layers, i));
-        char digest[IMAGE_DIGEST_TEXT];
-        struct stat st;
-        glob_t kept = {0};
-        if (lstat(blob, &st) != 0 || (!S_ISLNK(st.st_mode) && !p->repository) ||
-            (pull_digest_of(blob, digest, NULL) == 0 && !strcmp(DIGEST_HEX(digest), basename(blob))))
-            continue;
-        (void)glob(text_of("%s/%s", kept_in(p, ANY_ENTRY), basename(blob)), GLOB_NOSORT, NULL, &kept);
-        for (size_t k = 0; k < kept.gl_pathc; k++)
-            (void)unlink(kept.gl_pathv[k]);
-        globfree(&kept);
-        any |= unlink(blob) == 0;
-    }
-    return any;
-}
-
-/* ---- unpacking ---- */
-
-/* Moves a file into the layout. */
-static int blob_add(const char *file, char ret_digest[IMAGE_DIGEST_TEXT], struct err *err) {
-    int rc = pull_digest_of(file, ret_digest, err);
-    if (rc || CRASH_POINT("image blob", rename(file, text_of(BLOBS "/%s", DIGEST_HEX(ret_digest)))) == 0) return rc;
-    return err_sys(err, errno, "writing it");
-}
-
-/* umoci goes by a layer's media type, and knows only gzip. Docker goes by the content, and knows zstd, xz and bzip2. */
-static int layer_describe(struct pull *p, const json_t *layer, json_t *list, struct err *err) {
-    const char *blob = blob_of(layer), *digest = json_string_value(json_object_get(layer, "digest"));
-    enum packing packing = pull_packing(blob);
-    char plain[IMAGE_DIGEST_TEXT];
-    struct stat st;
-    if (packing == PACKING_OTHER) {
-        int rc = pull_decompress(p, blob, "plain", err);
-        if (rc == 0) rc = blob_add("plain", plain, err);
+static int layers_make(struct pull *p, struct plan *plan, struct err *err) {
+    while (plan->ready.count < plan->count) {
+        struct layer *layer = &plan->layers[plan->ready.count];
+        if (layer_find(p, plan)) continue;
+        int rc = layer_make(p, plan, layer, err);
         if (rc) return rc;
-        digest = plain;
-        blob = text_of(BLOBS "/%s", DIGEST_HEX(plain));
+        layer->is_new = true;
+        plan->ready.layers[plan->ready.count++] = text_of(NEW "/%s", layer->key);
     }
-    if (stat(blob, &st) != 0) return err_sys(err, errno, "opening its layer %s", digest);
-    const char *type = packing == PACKING_GZIP ? OCI_TYPE("layer.v1.tar+gzip") : OCI_TYPE("layer.v1.tar");
-    return json_array_append_new(
-               list, json_pack("{ss ss sI}", "mediaType", type, "digest", digest, "size", (json_int_t)st.st_size))
-               ? err_set(err, ERR_NOMEM, "no memory")
-               : 0;
+    return 0;
 }
 
-/* Gives the layout a manifest of the same image that umoci can read. */
-static int manifest_rewrite(struct pull *p, const json_t *manifest, struct err *err) {
-    const json_t *layers = json_object_get(manifest, "layers"), *config = json_object_get(manifest, "config");
-    json_t *list = json_array();
+/* ---- the image ---- */
+
+/* skopeo gives the keys of a configuration their usual spelling. It reads one only under a manifest of OCI. */
+static int config_save(struct pull *p, const json_t *config, const char *entry, struct err *err) {
     char digest[IMAGE_DIGEST_TEXT];
-    for (size_t i = 0; i < json_array_size(layers); i++) {
-        int rc = layer_describe(p, json_array_get(layers, i), list, err);
-        if (rc) return rc;
-    }
-    const json_t *own = json_pack("{si s{ss sO sI} so}", "schemaVersion", 2, "config", "mediaType",
-                                  OCI_TYPE("config.v1+json"), "digest", json_object_get(config, "digest"), "size",
-                                  json_integer_value(json_object_get(config, "size")), "layers", list);
+    const json_t *own =
+        json_pack("{si s{ss ss sI} s[]}", "schemaVersion", 2, "config", "mediaType", OCI_TYPE("config.v1+json"),
+                  "digest", digest_of(config), "size", json_integer_value(json_object_get(config, "size")), "layers");
     if (!own || json_dump_file(own, "own", JSON_COMPACT) != 0) return err_sys(err, errno, "writing its manifest");
-    int rc = blob_add("own", digest, err);
-    return rc ? rc : pull_layout_tag(PULL_LAYOUT, digest, OCI_TYPE("manifest.v1+json"), err);
+    int rc = pull_digest_of("own", digest, err);
+    if (rc == 0 && CRASH_POINT("image blob", rename("own", text_of(PULL_BLOBS "/%s", DIGEST_HEX(digest)))) != 0)
+        rc = err_sys(err, errno, "writing its manifest");
+    if (rc == 0) rc = pull_layout_tag(PULL_LAYOUT, digest, OCI_TYPE("manifest.v1+json"), err);
+    return rc ? rc
+              : pull_step(p, "Unpacking", text_of("%s/config.json", entry),
+                          ARGV("skopeo", "inspect", "--config", PULL_SOURCE), err);
 }
 
-/* A device node would open the host's device. Mounting with nodev is not enough, because crun remounts the root. */
-static int device_remove(const char *path, const struct stat *st, int kind, struct FTW *at) {
-    (void)at;
-    if (kind == FTW_NS || kind == FTW_DNR) return -1;
-    return S_ISCHR(st->st_mode) || S_ISBLK(st->st_mode) ? unlink(path) : 0;
+static int stack_save(const struct plan *plan, const char *entry, struct err *err) {
+    const char *text = "";
+    for (size_t i = 0; i < plan->count; i++)
+        text = text_of("%s%s\n", text, plan->layers[i].key);
+    int fd = open(entry, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) return err_sys(err, errno, "opening its directory");
+    int rc = file_replace(fd, STACK_FILE, text, strlen(text), false, err);
+    (void)close(fd);
+    return rc;
 }
 
-/* Returns whether it is kept. If not, the source is asked for it when a task needs it. */
-static bool original_keep(const json_t *manifest) {
-    return link(blob_of(json_object_get(manifest, "config")), "entry/" IMAGE_ORIGINAL) == 0;
+/* Without the layout, each blob counts fully in the entry that keeps it. The image comes last, after its layers. */
+static int entries_commit(struct pull *p, const struct plan *plan, struct err *err) {
+    const char *keys[STACK_LAYERS_MAX + 1];
+    size_t count = 0;
+    for (size_t i = 0; i < plan->count; i++)
+        if (plan->layers[i].is_new) keys[count++] = plan->layers[i].key;
+    keys[count++] = p->entry;
+    int rc = tree_remove(AT_FDCWD, PULL_LAYOUT, err);
+    if (rc == 0) rc = pull_size_check(p, err);
+    for (size_t i = 0; rc == 0 && i < count; i++)
+        rc = cache_size_save(&p->cache, text_of("%s/" NEW "/%s", p->tmp, keys[i]), false, err);
+    if (rc == 0 && CRASH_POINT("image files", syncfs(p->cache.dir_fd)) != 0)
+        rc = err_sys(err, errno, "writing it to disk");
+    for (size_t i = 0; rc == 0 && i < count; i++)
+        rc = cache_commit(&p->cache, text_of("%s/" NEW "/%s", p->tmp, keys[i]), keys[i], err);
+    if (rc == 0) (void)stack_use(&p->cache, p->entry); /* for the order of their last uses */
+    return rc;
 }
 
-static int entry_make(struct pull *p, const json_t *manifest, bool converted, struct err *err) {
-    int rc = tree_remove(AT_FDCWD, "entry", err);
-    if (rc == 0 && mkdir("entry", 0700) != 0) rc = err_sys(err, errno, "making its directory");
-    if (rc == 0) rc = manifest_rewrite(p, manifest, err);
-    if (rc == 0)
-        rc = pull_step(p, "Unpacking", "entry/config.json", ARGV("skopeo", "inspect", "--config", PULL_SOURCE), err);
-    if (rc == 0)
-        rc = pull_step(p, "Unpacking", "/dev/null",
-                       ARGV("umoci", "--log=error", "raw", "unpack", "--image", PULL_IMAGE, "entry/rootfs"), err);
-    if (rc == 0 && nftw("entry", device_remove, 32, FTW_PHYS) != 0) rc = err_sys(err, errno, "removing its devices");
-    if (rc) return rc;
-    (void)layers_keep(p, json_object_get(manifest, "layers"), "entry");
-    if (!converted) (void)original_keep(manifest);
-    if (CRASH_POINT("image files", syncfs(p->cache.dir_fd)) != 0) return err_sys(err, errno, "writing it to disk");
-    return cache_commit(&p->cache, text_of("%s/entry", p->tmp), p->entry, err);
+/* An original configuration that is not kept is asked of the source when a task needs it. */
+static int entries_make(struct pull *p, const json_t *config, bool converted, struct plan *plan, struct err *err) {
+    const char *entry = text_of(NEW "/%s", p->entry);
+    int rc = tree_remove(AT_FDCWD, NEW, err);
+    if (rc == 0 && (mkdir(NEW, 0700) != 0 || mkdir(entry, 0700) != 0)) rc = err_sys(err, errno, "making its directory");
+    if (rc == 0) rc = config_save(p, config, entry, err);
+    if (rc == 0 && !converted && link(pull_blob_of(config), text_of("%s/" IMAGE_ORIGINAL, entry)) != 0 &&
+        errno == ENOSPC)
+        rc = err_sys(err, errno, "saving its configuration");
+    if (rc == 0) rc = stack_save(plan, entry, err);
+    if (rc == 0) rc = layers_make(p, plan, err);
+    return rc ? rc : entries_commit(p, plan, err);
 }
 
-/* Unpacking takes a processor and syncs the file system, which delays a master on the same host. Downloads do not wait
- * for turns, because one slow registry would then hold up all others. */
+/* Unpacking takes processors and syncs the file system, which delays a master on the same host. Downloads do not wait
+ * for turns, because one slow registry would then hold up all others. Who has a turn waits for no layer. */
+static int image_make(struct pull *p, const json_t *manifest, bool converted, struct err *err) {
+    const char *missing = NULL;
+    struct plan plan;
+    unsigned turn;
+    job_progress(p->job, text_of("Waiting to unpack the image %s after other images", p->job->request.image));
+    int rc = plan_make(p, json_object_get(manifest, "layers"), &plan, err);
+    if (rc == 0) rc = layers_await(p, &plan, &missing, err);
+    if (rc == 0 && (rc = cache_turn_take(&p->cache, UNPACKERS_MAX, &turn, err)) == 0) {
+        rc = entries_make(p, json_object_get(manifest, "config"), converted, &plan, err);
+        cache_turn_end(&p->cache, turn);
+    }
+    if (missing) cache_end(&p->cache, missing);
+    return rc;
+}
+
 int layers_unpack(struct pull *p, const char *digest, struct err *err) {
     json_t *manifest = NULL;
-    unsigned turn;
-    int rc = pull_manifest_load(text_of(BLOBS "/%s", DIGEST_HEX(digest)), &manifest, err);
+    char hex[IMAGE_DIGEST_DIGITS + 1];
+    int rc = pull_manifest_load(text_of(PULL_BLOBS "/%s", DIGEST_HEX(digest)), &manifest, err);
     if (rc) return rc;
     if (!manifest_is_image(manifest))
         return err_set(err, ERR_PARSE, "its manifest is not that of an image of at most %d layers",
                        MANIFEST_LAYERS_MAX);
-    const json_t *layers = json_object_get(manifest, "layers");
-    memcpy(p->entry, DIGEST_HEX(digest), sizeof p->entry);
+    const json_t *blobs = json_object_get(manifest, "layers");
     const char *scoped = p->job->order->image_scope ? pull_key(p, digest) : NULL;
-    if (scoped) (void)SHA256Data((const uint8_t *)scoped, strlen(scoped), p->entry);
-    if (cache_use(&p->cache, p->entry))
-        return layers_keep(p, layers, text_of("../%s", p->entry)) ? cache_size_save(&p->cache, p->entry, err) : 0;
-    if (p->repository) layers_hold(layers);
-    job_progress(p->job, text_of("Waiting to unpack the image %s after other images", p->job->request.image));
-    rc = cache_turn_take(&p->cache, UNPACKERS_MAX, &turn, err);
-    if (rc) return rc;
-    rc = entry_make(p, manifest, strcmp(digest, p->pin ? p->pin : p->digest) != 0, err);
-    p->repaired = rc && rc != ERR_LIMIT && layers_repair(p, layers);
-    cache_turn_end(&p->cache, turn);
+    p->entry = text_of("%s", scoped ? SHA256Data((const uint8_t *)scoped, strlen(scoped), hex) : DIGEST_HEX(digest));
+    if (cache_use(&p->cache, p->entry)) /* without a stack */
+        return blobs_keep(p, blobs, text_of("../%s", p->entry)) ? cache_size_save(&p->cache, p->entry, true, err) : 0;
+    p->entry = text_of("%c%s", STACK_OF_IMAGE, p->entry);
+    if (stack_use(&p->cache, p->entry)) return 0;
+    if (p->repository) blobs_hold(blobs);
+    rc = image_make(p, manifest, strcmp(digest, p->pin ? p->pin : p->digest) != 0, err);
+    p->repaired = rc && rc != ERR_LIMIT && blobs_repair(p, blobs);
     return rc;
 }

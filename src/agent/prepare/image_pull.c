@@ -14,36 +14,46 @@
 #include "agent/common/preparer.h"
 #include "agent/common/sealed.h"
 #include "agent/prepare/fetcher_program.h"
+#include "agent/prepare/image_stack.h"
 #include "agent/prepare/image_store.h"
-#include "agent/prepare/tool.h"
+#include "base/clock.h"
 #include "base/text_file.h"
 
 #define STALL_SECONDS 300
+#define MEASURE_PART  20 /* Measuring takes at most one such part of the time, however many files there are. */
 
 /* ---- tools ---- */
 
-static int on_tick(void *ctx, struct err *err) {
-    struct pull *p = ctx;
-    uint64_t bytes = cache_measure(&p->cache, p->tmp);
-    p->stalled = bytes == p->bytes ? p->stalled + 1 : 0;
+int pull_size_check(struct pull *p, struct err *err) {
+    uint64_t begun_ms = clock_mono_ms(), bytes = cache_measure(&p->cache, p->tmp), now_ms = clock_mono_ms();
+    if (bytes != p->bytes) p->grown_ms = now_ms;
     p->bytes = bytes;
-    job_progress(p->job,
-                 text_of("%s the image %.150s: %.1f MB", p->doing, p->job->request.image, (double)bytes / MEGABYTE));
-    if (bytes > p->cache.bytes_max)
-        return err_set(err, ERR_LIMIT, "it needs more than the %.0f MB of the agent's --image-store-mb",
-                       (double)p->cache.bytes_max / MEGABYTE);
-    if (!disk_reserve_await(PREPARER_FD_CACHE, p->cache.dir_fd)) return err_set(err, ERR_LIMIT, DISK_NEARLY_FULL);
-    return p->stalled < STALL_SECONDS ? 0 : err_set(err, ERR_TIMEOUT, "nothing arrived for %d s", STALL_SECONDS);
+    p->measure_ms = now_ms + (now_ms - begun_ms) * MEASURE_PART;
+    if (bytes <= p->cache.bytes_max) return 0;
+    return err_set(err, ERR_LIMIT, "it needs more than the %.0f MB of the agent's --image-store-mb",
+                   (double)p->cache.bytes_max / MEGABYTE);
 }
 
-static int step_run(struct pull *p, const char *doing, const char *output, struct tool tool, struct err *err) {
+static int on_tick(void *ctx, struct err *err) {
+    struct pull *p = ctx;
+    bool due = clock_mono_ms() >= p->measure_ms;
+    int rc = due ? pull_size_check(p, err) : 0;
+    if (rc) return rc;
+    job_progress(p->job,
+                 text_of("%s the image %.150s: %.1f MB", p->doing, p->job->request.image, (double)p->bytes / MEGABYTE));
+    if (due && clock_mono_ms() >= p->grown_ms + STALL_SECONDS * UINT64_C(1000))
+        return err_set(err, ERR_TIMEOUT, "nothing arrived for %d s", STALL_SECONDS);
+    return disk_reserve_await(PREPARER_FD_CACHE, p->cache.dir_fd) ? 0 : err_set(err, ERR_LIMIT, DISK_NEARLY_FULL);
+}
+
+int pull_tool(struct pull *p, const char *doing, const char *output, struct tool tool, struct err *err) {
     tool.output = open(output, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (tool.output < 0) return err_sys(err, errno, "creating %s", output);
     tool.tick = on_tick;
-    tool.ctx = p;
+    tool.tick_ctx = p;
     tool.seconds = TOOL_SECONDS_LONG;
     p->doing = doing;
-    p->stalled = 0;
+    p->grown_ms = clock_mono_ms();
     job_progress(p->job, text_of("%s the image %s", doing, p->job->request.image));
     int rc = tool_run(&tool, err);
     (void)close(tool.output);
@@ -51,7 +61,7 @@ static int step_run(struct pull *p, const char *doing, const char *output, struc
 }
 
 int pull_step(struct pull *p, const char *doing, const char *output, const char *const *argv, struct err *err) {
-    return step_run(p, doing, output, (struct tool){.argv = argv}, err);
+    return pull_tool(p, doing, output, (struct tool){.argv = argv}, err);
 }
 
 /* As in Docker, a registry on this host needs no TLS. */
@@ -114,14 +124,14 @@ int pull_original_get(struct pull *p, const char *source, struct err *err) {
     return rc;
 }
 
-enum packing pull_packing(const char *file) {
+bool pull_is_compressed(const char *file) {
     char head[16] = "";
     (void)text_file_read(AT_FDCWD, file, head, sizeof head);
-    if (!memcmp(head, "\x1f\x8b\x08", 3)) return PACKING_GZIP;
+    bool gzip = !memcmp(head, "\x1f\x8b\x08", 3);
     bool zstd =
         !memcmp(head, "\x28\xb5\x2f\xfd", 4) || ((*head & 0xf0) == 0x50 && !memcmp(head + 1, "\x2a\x4d\x18", 3));
     bool bzip2 = !memcmp(head, "BZh", 3) && !memcmp(head + 4, "1AY&SY", 6);
-    return zstd || bzip2 || !memcmp(head, "\3757zXZ", 6) ? PACKING_OTHER : PACKING_NONE;
+    return gzip || zstd || bzip2 || !memcmp(head, "\3757zXZ", 6);
 }
 
 static int decompressor_start(void *ctx, struct err *err) {
@@ -132,13 +142,17 @@ static int decompressor_start(void *ctx, struct err *err) {
 int pull_decompress(struct pull *p, const char *from, const char *to, struct err *err) {
     int input = open(from, O_RDONLY | O_CLOEXEC);
     if (input < 0) return err_sys(err, errno, "opening %s", from);
-    int rc = step_run(p, "Decompressing", to,
-                      (struct tool){.argv = ARGV("the decompressor"), .run = decompressor_start, .input = input}, err);
+    int rc = pull_tool(p, "Decompressing", to,
+                       (struct tool){.argv = ARGV("the decompressor"), .run = decompressor_start, .input = input}, err);
     (void)close(input);
     return rc;
 }
 
 /* ---- files ---- */
+
+const char *pull_blob_of(const json_t *descriptor) {
+    return text_of(PULL_LAYOUT "/%s", descriptor_path(descriptor));
+}
 
 int pull_manifest_load(const char *file, json_t **ret, struct err *err) {
     struct buf text;
@@ -168,18 +182,17 @@ int pull_layout_tag(const char *layout, const char *digest, const char *type, st
 
 /* A name is a link to ENTRY, or to the empty file ENTRY/DIGEST. The preparer of e321a4b reads only as far as ENTRY. */
 bool pull_name_use(struct pull *p, const char *key, uint64_t since_ms) {
-    char target[sizeof p->entry + IMAGE_DIGEST_TEXT] = "";
-    const char *digest = target + sizeof p->entry;
+    char target[2 * IMAGE_DIGEST_TEXT] = "", *digest = target;
     struct stat st;
     if (fstatat(p->cache.dir_fd, key, &st, AT_SYMLINK_NOFOLLOW) != 0 ||
         (uint64_t)st.st_mtim.tv_sec * 1000 + (uint64_t)st.st_mtim.tv_nsec / 1000000 < since_ms ||
         readlinkat(p->cache.dir_fd, key, target, sizeof target - 1) < IMAGE_DIGEST_DIGITS)
         return false;
-    bool known = image_digest_valid(digest);
+    const char *entry = strsep(&digest, "/");
+    bool known = digest && image_digest_valid(digest);
     if (since_ms && p->job->request.force_pull && !known) return false;
-    target[IMAGE_DIGEST_DIGITS] = '\0';
-    if (!cache_use(&p->cache, target)) return false;
-    memcpy(p->entry, target, sizeof p->entry);
+    if (!stack_use(&p->cache, entry)) return false;
+    p->entry = text_of("%s", entry);
     if (known) memcpy(p->digest, digest, sizeof p->digest);
     return true;
 }

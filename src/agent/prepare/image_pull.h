@@ -4,7 +4,8 @@
  *   image_store.c      names, locks, attempts
  *   image_registry.c   gets an image from a registry     image_disk.c   gets one from the agent's disk
  *   image_pushed.c     gets one that the cluster keeps
- *   image_layers.c     makes an entry of the store from it, and keeps its layers for later pulls
+ *   image_layers.c     makes entries of the store from it
+ *   image_blobs.c      keeps its downloaded layers for later pulls
  *   image_pull.c       runs the tools
  *
  * The working directory is the pull's own, KEY.tmp in the store. The image arrives there as the OCI layout PULL_LAYOUT.
@@ -15,9 +16,11 @@
 #include "agent/prepare/attempts.h"
 #include "agent/prepare/cache.h"
 #include "agent/prepare/image_manifest.h"
+#include "agent/prepare/tool.h"
 #include "wire/container_values.h"
 
 #define PULL_LAYOUT "layout"
+#define PULL_BLOBS  PULL_LAYOUT "/" OCI_BLOBS
 #define PULL_IMAGE  "layout:image"     /* with its tag */
 #define PULL_SOURCE "oci:layout:image" /* as skopeo names that */
 
@@ -32,13 +35,13 @@ struct pull {
     const char *pin;        /* the digest that it must have, or NULL */
     const char *key, *tmp;  /* of what is wanted */
 
-    char digest[IMAGE_DIGEST_TEXT];      /* that the name has at its source, which may be an index's; "": not known */
-    char entry[IMAGE_DIGEST_DIGITS + 1]; /* its key in the store: the digest of the manifest that has really arrived */
-    bool repaired;                       /* the attempt has failed for a reason that is now gone */
+    char digest[IMAGE_DIGEST_TEXT]; /* that the name has at its source, which may be an index's; "": not known */
+    const char *entry;              /* its key in the store, after the digest of the manifest that has really arrived */
+    bool repaired;                  /* the attempt has failed for a reason that is now gone */
 
     const char *doing;
-    uint64_t bytes;
-    unsigned stalled;
+    uint64_t bytes;                /* in its directory */
+    uint64_t grown_ms, measure_ms; /* monotonic: when that has last changed, and when it is measured next */
 };
 
 /* ---- image_registry.c, image_disk.c and image_pushed.c: each uses an entry, and sets `entry` ---- */
@@ -49,14 +52,25 @@ int disk_pull(struct pull *p, struct err *err);
 int pushed_pull(struct pull *p, struct err *err);
 
 /* ---- image_layers.c ---- */
-/* Puts links to the layers of all images of the scope into the layout, so that skopeo does not download them. */
-int layers_offer(const struct pull *p, struct err *err);
 /* Uses the entry of the layout's manifest with this digest, and makes it if there is none. */
 int layers_unpack(struct pull *p, const char *digest, struct err *err);
+
+/* ---- image_blobs.c: `layers` is an array of descriptors ---- */
+/* Puts links to the layers of all images of the scope into the layout, so that skopeo does not download them. */
+int blobs_offer(const struct pull *p, struct err *err);
+/* Turns the links that this image needs into hard ones, because another pull may evict their entries. */
+void blobs_hold(const json_t *layers);
+/* Has the entry at this path keep them. Returns whether it kept none before. */
+bool blobs_keep(const struct pull *p, const json_t *layers, const char *entry);
+/* Forgets those that came from the store, and have been damaged or evicted. Returns whether there were any. */
+bool blobs_repair(const struct pull *p, const json_t *layers);
 
 /* ---- image_pull.c ---- */
 /* Runs a tool within the store's limits. Its stdout goes into the file `output`. */
 int pull_step(struct pull *p, const char *doing, const char *output, const char *const *argv, struct err *err);
+int pull_tool(struct pull *p, const char *doing, const char *output, struct tool tool, struct err *err);
+/* Measures the pull's directory now. ERR_LIMIT: it has more than the store may hold. */
+int pull_size_check(struct pull *p, struct err *err);
 /* Copies an image into the layout, and returns the digest of its manifest there. With `as_it_is`, nothing is converted,
  * and of an index only the index is copied. So the digest is the one that the source has. */
 int pull_copy(struct pull *p, const char *source, bool as_it_is, char ret[IMAGE_DIGEST_TEXT], struct err *err);
@@ -68,17 +82,18 @@ int pull_inspect(struct pull *p, const char *source, json_t **ret, char ret_dige
 bool pull_lacks_original(const struct pull *p);
 int pull_original_get(struct pull *p, const char *source, struct err *err);
 
-enum packing { PACKING_NONE, PACKING_GZIP, PACKING_OTHER };
-/* Tells by its first bytes how a file is compressed. */
-enum packing pull_packing(const char *file);
+/* Tells by its first bytes whether a file is compressed. */
+bool pull_is_compressed(const char *file);
 int pull_decompress(struct pull *p, const char *from, const char *to, struct err *err);
 
+/* Returns the path of a blob in the layout. */
+const char *pull_blob_of(const json_t *descriptor);
 int pull_manifest_load(const char *file, json_t **ret, struct err *err);
 int pull_digest_of(const char *file, char ret[IMAGE_DIGEST_TEXT], struct err *err);
 /* Makes the blob with this digest the only image of a layout, under the tag of PULL_IMAGE. */
 int pull_layout_tag(const char *layout, const char *digest, const char *type, struct err *err);
 
-/* Uses the entry that the name `key` leads to, and sets `entry` and `digest`. With `since_ms`, the name must have been
+/* Uses the image that the name `key` leads to, and sets `entry` and `digest`. With `since_ms`, the name must have been
  * confirmed at that wall time or later. */
 bool pull_name_use(struct pull *p, const char *key, uint64_t since_ms);
 /* Makes the name lead to `entry`, and remember `digest`. */

@@ -19,7 +19,6 @@
 #define LOOK_MS     50
 #define ASK_LOOKS   40   /* between two writes of the question */
 #define STALL_LOOKS 6000 /* with the same answer: five minutes */
-#define BLOBS       PULL_LAYOUT "/" OCI_BLOBS
 
 /* ---- asking the agent ---- */
 
@@ -79,7 +78,7 @@ static int blob_check(const struct pull *p, const char *digest, struct err *err)
 
 /* A hard link holds a layer while it waits for its turn. The cache may lie on another file system, though. */
 static int layer_link(const struct pull *p, const char *digest, struct err *err) {
-    const char *kept = kept_path(p, "blobs", digest), *own = text_of(BLOBS "/%s", DIGEST_HEX(digest));
+    const char *kept = kept_path(p, "blobs", digest), *own = text_of(PULL_BLOBS "/%s", DIGEST_HEX(digest));
     (void)unlink(own);
     if (link(kept, own) == 0 || (errno == EXDEV && symlink(kept, own) == 0)) return 0;
     return err_sys(err, errno, "opening its layer %.19s", digest);
@@ -87,7 +86,7 @@ static int layer_link(const struct pull *p, const char *digest, struct err *err)
 
 /* Manifests and the configuration are small, and are checked before they are believed. */
 static int document_copy(const struct pull *p, const char *digest, json_t **ret, struct err *err) {
-    const char *own = text_of(BLOBS "/%s", DIGEST_HEX(digest));
+    const char *own = text_of(PULL_BLOBS "/%s", DIGEST_HEX(digest));
     struct buf text;
     buf_init(&text, MANIFEST_BYTES_MAX);
     int rc = blob_check(p, digest, err);
@@ -104,7 +103,7 @@ static const char *digest_of(const json_t *descriptor) {
 
 /* Fills the layout with the image for this processor. ERR_NOT_FOUND: the agent lacks some of it. */
 static int layout_fill(const struct pull *p, const char **ret_digest, json_t **ret_manifest, struct err *err) {
-    const char *const directories[] = {PULL_LAYOUT, PULL_LAYOUT "/blobs", BLOBS};
+    const char *const directories[] = {PULL_LAYOUT, PULL_LAYOUT "/blobs", PULL_BLOBS};
     const char *digest = p->digest;
     json_t *manifest = NULL, *config = NULL;
     for (size_t i = 0; i < sizeof directories / sizeof *directories; i++)
@@ -135,7 +134,7 @@ static int layout_fill(const struct pull *p, const char **ret_digest, json_t **r
     return rc;
 }
 
-/* umoci checks the layers as it unpacks them, so they are read again only if that has failed. */
+/* The layers are checked as they are unpacked, so they are read again only if that has failed. */
 static int unpack(struct pull *p, const char *digest, const json_t *manifest, struct err *err) {
     const json_t *layers = json_object_get(manifest, "layers");
     const char *pin = p->pin;

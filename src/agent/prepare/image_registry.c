@@ -75,7 +75,7 @@ static int credentials_offer(const struct job *job, struct err *err) {
 
 int registry_pull(struct pull *p, struct err *err) {
     int rc = credentials_offer(p->job, err);
-    if (rc == 0) rc = layers_offer(p, err);
+    if (rc == 0) rc = blobs_offer(p, err);
     if (rc) return rc;
     rc = p->job->request.force_pull && !p->pin ? tag_look_up(p, err) : image_copy(p, p->source, err);
     return rc ? rc : pull_original_get(p, *p->digest ? text_of("%s@%s", p->repository, p->digest) : p->source, err);

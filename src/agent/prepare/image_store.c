@@ -143,12 +143,10 @@ int image_store_get(const struct job *job, const char **ret_path, struct err *er
 /* ---- pruning ---- */
 
 static void name_keep(const struct cache *cache, const char *image) {
-    char target[IMAGE_DIGEST_DIGITS + 1] = "";
     const char *source = text_of("docker://%s", image);
     const char *const keys[] = {cache_key(source), cache_key(text_of("scout %s", source))};
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
-        if (readlinkat(cache->dir_fd, keys[i], target, IMAGE_DIGEST_DIGITS) == IMAGE_DIGEST_DIGITS)
-            (void)cache_use(cache, target);
+        (void)pull_name_use(&(struct pull){.cache = *cache}, keys[i], 0);
 }
 
 static const char *without(const char *prefix, const char *text) {

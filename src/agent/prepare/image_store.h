@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Gets images with skopeo and unpacks them with umoci, into a cache whose keys are the digests of their manifests.
- * Tasks that want the same image wait for one pull. An entry holds `rootfs`, `config.json`, and the layers that
- * later pulls need not download again. image_pull.h describes the parts of a pull.
+ * Gets images with skopeo, into a cache whose keys follow from the digests of their manifests. Tasks that want the same
+ * image wait for one pull. The entry of an image holds `config.json`, and names those of its layers (image_stack.h).
+ * image_pull.h describes the parts of a pull.
  *
- * What was pulled with the credentials of a role lies in that role's scope (Order.image_scope). Names, entries and kept
+ * What was pulled with the credentials of a role lies in that role's scope (Order.image_scope). Names, images and
  * layers all have the scope in their keys. So no other role gets at it: not by its name or digest, and not by a
  * manifest of its own that names those layers. */
 #ifndef CONCLAVE_AGENT_PREPARE_IMAGE_STORE_H

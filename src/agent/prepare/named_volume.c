@@ -78,7 +78,7 @@ int named_volumes_lock(struct job *job, struct err *err) {
 
 int image_directory_open(const char *image, const char *target) {
     if (!image || *target != '/') return -1;
-    int root = path_open(AT_FDCWD, text_of("%s/rootfs", image), O_PATH | O_DIRECTORY, 0);
+    int root = path_open(AT_FDCWD, image, O_PATH | O_DIRECTORY, 0);
     int fd = path_open(root, target, O_RDONLY | O_DIRECTORY, RESOLVE_IN_ROOT);
     (void)close(root);
     return fd;

@@ -42,6 +42,25 @@ const char *path_of(int fd) {
     return text_of("%.*s", n > 0 ? (int)n : 0, path);
 }
 
+bool path_normalise(const char *path, char ret[PATH_MAX]) {
+    size_t end = 0;
+    for (size_t len; *(path += strspn(path, "/")); path += len) {
+        len = strcspn(path, "/");
+        if (len == 2 && !memcmp(path, "..", 2)) {
+            while (end > 0 && ret[--end] != '/') {
+            }
+        } else if (len > 1 || *path != '.') {
+            if (end + 1 + len >= PATH_MAX) return false;
+            ret[end++] = '/';
+            memcpy(ret + end, path, len);
+            end += len;
+        }
+    }
+    if (end == 0) ret[end++] = '/';
+    ret[end] = '\0';
+    return true;
+}
+
 bool path_within(const char *path, const char *directory) {
     size_t len = strcmp(directory, "/") ? strlen(directory) : 0;
     return *path && !strncmp(path, directory, len) && (path[len] == '/' || !path[len]);

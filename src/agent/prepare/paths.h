@@ -3,6 +3,7 @@
 #ifndef CONCLAVE_AGENT_PREPARE_PATHS_H
 #define CONCLAVE_AGENT_PREPARE_PATHS_H
 
+#include <limits.h>
 #include <stdint.h>
 
 #include "agent/prepare/job.h"
@@ -14,6 +15,9 @@ int path_open(int dir_fd, const char *path, int flags, uint64_t resolve);
 int path_make(int dir_fd, const char *path, bool file, const struct job_user *owner);
 /* Returns the absolute path that an open file really has, or "". */
 const char *path_of(int fd);
+/* Writes the path as it reads from the root, without ".", ".." and empty parts. It looks at no file. False: it is too
+ * long. */
+bool path_normalise(const char *path, char ret[PATH_MAX]);
 /* Tells whether `path` is `directory` or lies below it. */
 bool path_within(const char *path, const char *directory);
 /* Tells whether the task may use a path of the host that has no links. */

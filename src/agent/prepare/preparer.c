@@ -46,7 +46,7 @@
 struct preparer {
     struct job job;
     int task_view;     /* a mount namespace; -1: this process is in it, or nobody needs it */
-    const char *image; /* its entry in the store */
+    const char *image; /* the path of its files, joined from its layers */
     json_t *process;
     json_t *writable; /* the VOLUMEs of the image that have no mount */
     struct mounts mounts;
@@ -88,12 +88,11 @@ static int stop_signal_save(const struct job *job, const char *name, struct err 
 }
 
 /* Takes user, command and stop signal from the image, and gives the sandbox to that user. */
-static int image_read(struct preparer *p, struct err *err) {
+static int image_read(struct preparer *p, const char *entry_path, struct err *err) {
     struct job *job = &p->job;
     struct buf text;
     buf_init(&text, IMAGE_CONFIG_MAX);
-    int entry = path_open(AT_FDCWD, p->image, O_PATH, 0),
-        root = path_open(entry, "rootfs", O_PATH | O_DIRECTORY | O_NOFOLLOW, 0);
+    int entry = path_open(AT_FDCWD, entry_path, O_PATH, 0), root = path_open(AT_FDCWD, p->image, O_PATH, 0);
     int rc = root < 0 ? err_sys(err, errno, "opening its root") : file_load(entry, "config.json", &text, err);
     if (rc) return rc;
     const json_t *whole = json_loadb((char *)text.data, text.len, 0, NULL), *config = json_object_get(whole, "config");
@@ -110,11 +109,13 @@ static int image_read(struct preparer *p, struct err *err) {
 }
 
 static int image_get(struct preparer *p, struct err *err) {
+    const char *entry;
     p->job.step = text_of("pull the image %.150s", p->job.request.image);
-    int rc = image_store_get(&p->job, &p->image, err);
+    int rc = image_store_get(&p->job, &entry, err);
     if (rc) return rc;
     p->job.step = text_of("use the image %.150s", p->job.request.image);
-    return image_read(p, err);
+    rc = bundle_root_mount(&p->job, entry, &p->image, err);
+    return rc ? rc : image_read(p, entry, err);
 }
 
 static int fetcher_start(void *ctx, struct err *err) {
@@ -174,8 +175,7 @@ static int prepare(struct preparer *p, struct err *err) {
     if (rc == 0) rc = mounts_open(&p->job, p->image, &p->mounts, err);
     if (rc) return rc;
     p->job.step = "set up the container";
-    return p->image ? bundle_make(&p->job, p->image, p->process, p->writable, &p->mounts, err)
-                    : task_view_finish(p, err);
+    return p->image ? bundle_make(&p->job, p->process, p->writable, &p->mounts, err) : task_view_finish(p, err);
 }
 
 /* The order may be torn after a power cut. The next pull or download then tidies up instead. */

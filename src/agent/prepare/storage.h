@@ -8,7 +8,7 @@
 
 /* Returns NULL if the volume does not lie on shared storage. */
 const Conclave__Services__Storage *storage_of(const struct job *job, const struct container_volume *v);
-/* Returns a descriptor of its root, or an error. `image` is the entry of the image store, or NULL. */
+/* Returns a descriptor of its root, or an error. `image` is the path of the image's files, or NULL. */
 int storage_open(const struct job *job, const struct container_volume *v, const char *image, struct err *err);
 
 #endif

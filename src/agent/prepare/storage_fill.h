@@ -8,7 +8,7 @@
 
 #include "agent/prepare/job.h"
 
-/* `root` is that of the mount. `image` is the entry of the image store, or NULL. */
+/* `root` is that of the mount. `image` is the path of the image's files, or NULL. */
 int storage_fill(const struct job *job, const struct container_volume *v, const char *image, int root, struct err *err);
 
 #endif

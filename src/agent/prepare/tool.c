@@ -40,7 +40,7 @@ static int child_watch(const struct tool *tool, pid_t pid, struct err *err) {
         if (seconds >= (tool->seconds ? tool->seconds : TOOL_SECONDS))
             rc = err_set(err, ERR_TIMEOUT, "%s did not end within %u s", tool->argv[0], seconds);
         else if (tool->tick)
-            rc = tool->tick(tool->ctx, err);
+            rc = tool->tick(tool->tick_ctx, err);
     }
     (void)close(child.fd);
     return rc;

@@ -13,7 +13,7 @@ struct tool {
     const char *const *argv;                 /* argv[0] is looked up in PATH */
     int (*run)(void *ctx, struct err *err);  /* runs instead of a program; argv[0] still names it */
     int (*tick)(void *ctx, struct err *err); /* is called each second; an error kills the child; may be NULL */
-    void *ctx;
+    void *ctx, *tick_ctx;
     int input, output; /* 0: it inherits ours */
     unsigned seconds;  /* 0: TOOL_SECONDS */
     int *ret_status;   /* gets its exit status, if it exits; may be NULL */

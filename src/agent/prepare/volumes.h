@@ -16,8 +16,8 @@ struct mounts {
     } items[CONTAINER_LIST_MAX + 4]; /* and the files of /etc */
 };
 
-/* Adds the job's volumes, parents before what lies in them. The caller sees the host's files. `image` is the entry
- * of the image store, or NULL. */
+/* Adds the job's volumes, parents before what lies in them. The caller sees the host's files. `image` is the path
+ * of the image's files, or NULL. */
 int mounts_open(struct job *job, const char *image, struct mounts *mounts, struct err *err);
 /* Adds the open file or directory `source`, with the MOUNT_ATTR_ flags `attributes`. */
 int mounts_add(struct mounts *mounts, int source, const char *target, uint64_t attributes, struct err *err);

@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/prepare/image_stack.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <unistd.h>
+
+#include "agent/prepare/paths.h"
+#include "base/text_file.h"
+
+#define KEY_BYTES_MAX 64
+
+static bool key_is_valid(const char *key) {
+    return *key == STACK_OF_LAYER && key[1] && !key[1 + strspn(key + 1, "0123456789abcdef")];
+}
+
+int stack_load(int dir_fd, const char *image, struct stack *ret, struct err *err) {
+    char text[STACK_LAYERS_MAX * KEY_BYTES_MAX] = "", *rest = text;
+    const char *name = basename(image);
+    *ret = (struct stack){0};
+    if (*name != STACK_OF_IMAGE) {
+        ret->layers[ret->count++] = image;
+        return 0;
+    }
+    (void)text_file_read(dir_fd, text_of("%s/" STACK_FILE, image), text, sizeof text);
+    do {
+        const char *key = strsep(&rest, "\n");
+        if (!key_is_valid(key) || ret->count == STACK_LAYERS_MAX)
+            return err_set(err, ERR_CORRUPT, "the list of its layers is damaged: remove %.150s", image);
+        ret->layers[ret->count++] = text_of("%.*s%s", (int)(name - image), image, key);
+    } while (rest && *rest);
+    return 0;
+}
+
+/* The lowest layer is used last, so that it is evicted after all that need it. */
+bool stack_use(const struct cache *c, const char *image) {
+    struct stack stack;
+    if (!cache_use(c, image) || stack_load(c->dir_fd, image, &stack, NULL) != 0) return false;
+    while (stack.count > 0)
+        if (!cache_use(c, stack.layers[--stack.count])) return false;
+    return true;
+}
+
+/* Directories are named by descriptors, because paths may hold commas. With "volatile" the unmount syncs nothing. The
+ * other options keep `upper` whole in itself, whatever the kernel's defaults are, because it may become a layer. */
+int stack_mount(const struct stack *stack, const char *upper, const char *work, const char *target, struct err *err) {
+    int fds[STACK_LAYERS_MAX + 2];
+    size_t count = 0;
+    const char *options = "volatile,index=off,metacopy=off";
+    int rc = 0;
+    for (; rc == 0 && count < stack->count + 2; count++) {
+        static const char *const keys[] = {",upperdir=", ",workdir=", ",lowerdir=", ":"};
+        const char *path = count == 0   ? upper
+                           : count == 1 ? work
+                                        : text_of("%s/" STACK_ROOT, stack->layers[stack->count + 1 - count]);
+        fds[count] = path_open(AT_FDCWD, path, O_PATH | O_DIRECTORY | O_NOFOLLOW, 0);
+        if (fds[count] < 0) rc = err_sys(err, errno, "opening its layer %.150s", path);
+        options = text_of("%s%s/proc/self/fd/%d", options, keys[count < 3 ? count : 3], fds[count]);
+    }
+    if (rc == 0 && mount("overlay", target, "overlay", MS_NODEV, options) != 0)
+        rc =
+            err_sys(err, errno, "the agent's --work-dir must be on a file system that overlayfs can use, such as ext4");
+    while (count > 0)
+        (void)close(fds[--count]);
+    return rc;
+}
