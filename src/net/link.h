@@ -46,6 +46,7 @@
 struct link;
 struct link_body; /* net/link_body.h */
 struct link_server;
+struct tls_ticket; /* net/tls_ticket.h */
 
 #define LINK_BATCH 65536 /* bytes of bulk handed to the kernel at a time, when more than one frame waits */
 
@@ -88,6 +89,8 @@ struct link_options {
     const char *bind_host;      /* numeric local address of outgoing links, or NULL; borrowed until the call returns */
     struct tls *tls;            /* NULL: none; borrowed until the link is gone */
     struct tls_expect tls_peer; /* what the other side's certificate must say */
+    struct tls_ticket *ticket;  /* of an outgoing link that resumes TLS sessions, or NULL; borrowed as `tls` */
+    bool issues_tickets;        /* an accepted link lets the other side do that; false */
 };
 
 /* Fills in the defaults named above. */

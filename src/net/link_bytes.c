@@ -64,6 +64,8 @@ void link_tls_start(struct link *link) {
     struct err err = {0};
     link->tls = tls_conn_new(link->options.tls, link->server != NULL, &link->options.tls_peer);
     int rc = link->tls ? 0 : err_set(&err, ERR_NOMEM, "out of memory");
+    if (rc == 0 && link->options.issues_tickets) tls_conn_issue_tickets(link->tls);
+    if (rc == 0 && link->options.ticket) tls_conn_resume(link->tls, link->options.ticket);
     if (rc == 0 && !link->server) rc = tls_conn_start(link->tls, &link->tls_out, &err);
     if (rc)
         tls_failed(link, rc, &err);

@@ -15,9 +15,10 @@
 #include "base/err.h"
 #include "net/net.h"
 
-#define NET_PACE_READ_US  1000 /* a turn, for input and the application's work on it; one read is never cut short */
-#define NET_PACE_WRITE_US 500  /* each flush */
-#define NET_PACE_ACCEPTS  32   /* connections that a server takes in one turn */
+#define NET_PACE_READ_US    1000  /* a turn, for input and the application's work on it; one read is never cut short */
+#define NET_PACE_READ_BYTES 16384 /* of one read */
+#define NET_PACE_WRITE_US   500   /* each flush */
+#define NET_PACE_ACCEPTS    32    /* connections that a server takes in one turn */
 
 /* From now on the connections of HTTP servers are paced, and those of link servers with the option `paced`. Call it
  * before any server is opened. ERR_IO, ERR_NOMEM. */

@@ -69,7 +69,7 @@ void net_stream_ready(void *stream) {
     uint8_t *data = net_receive_buffer(s->net);
     uv_os_fd_t fd;
     CHECK(uv_fileno((uv_handle_t *)&s->tcp, &fd) == 0);
-    ssize_t n = recv(fd, data, NET_RECEIVE_BYTES, MSG_DONTWAIT);
+    ssize_t n = recv(fd, data, NET_PACE_READ_BYTES, MSG_DONTWAIT);
     if (n > 0)
         s->events->received(s, data, (size_t)n);
     else if (n == 0 || (errno != EAGAIN && errno != EINTR))

@@ -153,6 +153,15 @@ static int64_t wall_s_of(const ASN1_TIME *time) {
     return (int64_t)(clock_wall_ms() / 1000) + (int64_t)days * 86400 + seconds;
 }
 
+int64_t tls_chain_end(STACK_OF(X509) * chain) {
+    int64_t first = INT64_MAX;
+    for (int k = 0; k < sk_X509_num(chain); k++) {
+        int64_t ends = wall_s_of(X509_get0_notAfter(sk_X509_value(chain, k)));
+        if (ends < first) first = ends;
+    }
+    return first;
+}
+
 /* Checks our own chain as the other side will, for each side of a handshake that our role takes. */
 static int own_chain_check(SSL_CTX *context, enum tls_role role, const char *path, int64_t *ret_ends,
                            struct tls_early *ret_early, struct err *err) {
@@ -174,11 +183,7 @@ static int own_chain_check(SSL_CTX *context, enum tls_role role, const char *pat
                 *ret_early = (struct tls_early){wall_s_of(X509_get0_notBefore(X509_STORE_CTX_get_current_cert(check))),
                                                 X509_STORE_CTX_get_error_depth(check) == 0};
         }
-        STACK_OF(X509) *chain = rc == 0 ? X509_STORE_CTX_get0_chain(check) : NULL;
-        for (int k = 0; chain && k < sk_X509_num(chain); k++) {
-            int64_t ends = wall_s_of(X509_get0_notAfter(sk_X509_value(chain, k)));
-            if (*ret_ends == 0 || ends < *ret_ends) *ret_ends = ends;
-        }
+        if (rc == 0) *ret_ends = tls_chain_end(X509_STORE_CTX_get0_chain(check));
         X509_STORE_CTX_free(check);
     }
     ERR_clear_error();
@@ -224,14 +229,18 @@ static int load(struct tls *tls, struct err *err) {
     struct content *content = malloc(sizeof *content);
     SSL_CTX *context = content ? context_new() : NULL;
     struct tls_identity self = {0};
+    uint8_t cas[SHA256_DIGEST_LENGTH];
     int64_t ends = 0;
     int rc = context ? 0 : err_set(err, ERR_NOMEM, "out of memory");
     if (rc == 0) rc = file_read(&tls->ca, false, content, err);
     if (rc == 0) rc = load_ca(context, &tls->ca, content, err);
+    if (rc == 0) (void)SHA256(content->bytes, (size_t)content->len, cas);
     if (rc == 0) rc = file_read(&tls->cert, false, content, err);
     if (rc == 0) rc = load_cert(context, &tls->cert, content, err);
     if (rc == 0) rc = file_read(&tls->key, true, content, err);
     if (rc == 0) rc = load_key(context, &tls->key, &tls->cert, content, err);
+    if (rc == 0 && !tls_tickets_prepare(tls, context, content->bytes, (size_t)content->len, cas))
+        rc = err_set(err, ERR_NOMEM, "making the keys of session tickets: %s", tls_error_text());
     if (content) OPENSSL_cleanse(content, sizeof *content);
     free(content);
     if (rc == 0 && tls_certificate_identity(SSL_CTX_get0_certificate(context), &self, err))

@@ -15,8 +15,8 @@
  *
  * Certificates are read again when their files change. That is checked every TLS_POLL_MS, and at once after SIGHUP. New
  * connections use the new ones, and open ones go on. Files that cannot be used leave the old ones in place, and that is
- * logged. There is no revocation list: remove the member, or change the CA. There is no session resumption: a ticket of
- * one master means nothing to another, and agents usually come back to another.
+ * logged. There is no revocation list: remove the member, or change the CA. Only the links of agents resume
+ * sessions (tls_ticket.h).
  *
  * Not thread-safe; everything runs on the thread of the loop. */
 #ifndef CONCLAVE_NET_TLS_H
@@ -106,6 +106,7 @@ struct tls_stats {
     uint64_t reloads;       /* times that new files were taken */
     uint64_t reload_errors; /* times that they could not be */
     uint64_t handshakes;    /* that ended well */
+    uint64_t resumptions;   /* those of them that took a ticket */
     uint64_t handshake_errors;
 };
 void tls_stats(const struct tls *tls, struct tls_stats *ret);

@@ -22,7 +22,8 @@ struct tls_conn {
     struct tls_identity peer;
     bool accepted, ready, failed, any_role;
     size_t handshake_bytes;
-    const uint8_t *in; /* received, not yet read; valid inside tls_conn_in only */
+    struct tls_ticket *ticket; /* where the next one goes; NULL: none is awaited */
+    const uint8_t *in;         /* received, not yet read; valid inside tls_conn_in only */
     size_t in_len;
     struct buf *out;    /* of the call under way */
     struct err refusal; /* why the verify callback refused the other certificate */
@@ -90,6 +91,15 @@ static int identity_check(const struct tls_conn *c, const struct tls_identity *p
     return 0;
 }
 
+static int peer_take(struct tls_conn *c, X509 *certificate) {
+    struct tls_identity peer;
+    int rc = certificate ? tls_certificate_identity(certificate, &peer, &c->refusal)
+                         : err_set(&c->refusal, ERR_FORBIDDEN, "its session has no certificate");
+    if (rc == 0) rc = identity_check(c, &peer, &c->refusal);
+    if (rc == 0) c->peer = peer;
+    return rc;
+}
+
 int tls_conn_verify(int good, X509_STORE_CTX *store) {
     SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
     struct tls_conn *c = SSL_get_app_data(ssl);
@@ -98,14 +108,8 @@ int tls_conn_verify(int good, X509_STORE_CTX *store) {
                       X509_verify_cert_error_string(X509_STORE_CTX_get_error(store)));
         return 0;
     }
-    if (X509_STORE_CTX_get_error_depth(store) != 0) return 1;
-    struct tls_identity peer;
-    int rc = tls_certificate_identity(X509_STORE_CTX_get_current_cert(store), &peer, &c->refusal);
-    if (rc == 0) rc = identity_check(c, &peer, &c->refusal);
-    if (rc == 0) {
-        c->peer = peer;
+    if (X509_STORE_CTX_get_error_depth(store) != 0 || peer_take(c, X509_STORE_CTX_get_current_cert(store)) == 0)
         return 1;
-    }
     X509_STORE_CTX_set_error(store, X509_V_ERR_APPLICATION_VERIFICATION);
     return 0;
 }
@@ -142,6 +146,17 @@ struct tls_conn *tls_conn_accept_anybody(struct tls *tls) {
     c->any_role = true;
     SSL_set_verify(c->ssl, SSL_VERIFY_PEER, tls_conn_verify);
     return c;
+}
+
+void tls_conn_issue_tickets(struct tls_conn *c) {
+    CHECK(c->accepted && !c->any_role);
+    tls_tickets_issue(c->ssl);
+}
+
+void tls_conn_resume(struct tls_conn *c, struct tls_ticket *ticket) {
+    CHECK(!c->accepted);
+    c->ticket = ticket;
+    tls_ticket_show(ticket, c->tls, c->ssl);
 }
 
 void tls_conn_free(struct tls_conn *c) {
@@ -187,12 +202,13 @@ static int failure(struct tls_conn *c, struct err *err) {
 static int handshake(struct tls_conn *c, struct err *err) {
     ERR_clear_error();
     int rc = SSL_do_handshake(c->ssl);
-    if (rc == 1) {
-        c->ready = true;
-        c->tls->stats.handshakes++;
-        return 0;
-    }
-    return SSL_get_error(c->ssl, rc) == SSL_ERROR_WANT_READ ? 0 : failure(c, err);
+    if (rc != 1) return SSL_get_error(c->ssl, rc) == SSL_ERROR_WANT_READ ? 0 : failure(c, err);
+    bool resumed = SSL_session_reused(c->ssl); /* then OpenSSL has not called tls_conn_verify */
+    if (resumed && peer_take(c, SSL_get0_peer_certificate(c->ssl))) return failure(c, err);
+    c->ready = true;
+    c->tls->stats.handshakes++;
+    c->tls->stats.resumptions += resumed;
+    return 0;
 }
 
 int tls_conn_start(struct tls_conn *c, struct buf *out, struct err *err) {
@@ -234,6 +250,7 @@ int tls_conn_in(struct tls_conn *c, const uint8_t *data, size_t len, struct buf 
             rc = err_set(err, ERR_LIMIT, "TLS: a handshake of more than %u bytes", TLS_HANDSHAKE_BYTES);
     }
     if (rc == 0 && c->ready) rc = decrypt(c, plain, ctx, err);
+    if (rc == 0 && c->ready && c->ticket && tls_ticket_keep(c->ticket, c->tls, c->ssl)) c->ticket = NULL;
     if (rc == 0 && out->len > before && out->len > TLS_OUTPUT_BYTES)
         rc = err_set(err, ERR_LIMIT, "TLS: the other side makes us answer without reading");
     c->in = NULL;

@@ -12,6 +12,7 @@
 
 #include "base/buf.h"
 #include "net/tls.h"
+#include "net/tls_ticket.h"
 
 #define TLS_HANDSHAKE_BYTES (64u << 10)
 #define TLS_OUTPUT_BYTES    (64u << 10)
@@ -23,6 +24,11 @@ struct tls_conn *tls_conn_new(struct tls *tls, bool accepted, const struct tls_e
 /* Accepts a client of HTTPS. It may show no certificate, and is TLS_NOBODY then, or any one of this cluster. */
 struct tls_conn *tls_conn_accept_anybody(struct tls *tls);
 void tls_conn_free(struct tls_conn *c); /* NULL is allowed */
+
+/* These two come before the handshake. The first lets the other side of an accepted connection resume sessions. The
+ * second resumes one if it can, and else puts the new ticket there. That is borrowed while the connection has input. */
+void tls_conn_issue_tickets(struct tls_conn *c);
+void tls_conn_resume(struct tls_conn *c, struct tls_ticket *ticket);
 
 /* Output that waits to be sent is appended to the buffer by the functions below. The first bytes of the dialling side.
  * 0, ERR_NOMEM. */

@@ -7,6 +7,7 @@
 #include <sys/types.h>
 
 #include "net/tls.h"
+#include "net/tls_ticket.h"
 
 struct tls_file { /* one path, and what it was when it was read */
     char *path;
@@ -35,5 +36,19 @@ int tls_certificate_identity(X509 *certificate, struct tls_identity *ret, struct
 int tls_conn_verify(int good, X509_STORE_CTX *store);
 /* The newest error in OpenSSL's queue as text, which is emptied; "" if there was none. */
 const char *tls_error_text(void);
+/* Returns when the first of these certificates ends, in seconds of the wall clock. */
+int64_t tls_chain_end(STACK_OF(X509) * chain);
+
+/* ---- tls_ticket.c ---- */
+
+/* Gives a new context the keys of its tickets, from the text of the private key and the digest of that of the CAs. */
+bool tls_tickets_prepare(struct tls *tls, SSL_CTX *context, uint8_t *key, size_t key_len,
+                         uint8_t cas[SHA256_DIGEST_LENGTH]);
+/* An accepted connection gives a ticket, or takes one. */
+void tls_tickets_issue(SSL *ssl);
+/* Offers the ticket in the handshake, if it is still good. */
+void tls_ticket_show(const struct tls_ticket *ticket, const struct tls *tls, SSL *ssl);
+/* Keeps the ticket that has come after the handshake. Returns false while one may still come. */
+bool tls_ticket_keep(struct tls_ticket *ticket, const struct tls *tls, const SSL *ssl);
 
 #endif

@@ -227,6 +227,91 @@ static void two_masters_know_each_other_and_exchange_bytes(void **state) {
     tls_directory_close(&f);
 }
 
+/* Returns whether the session was resumed. The connection ends without a goodbye, as that of a killed process does. */
+static bool visit(struct tls *agent, struct tls *master, struct tls_ticket *ticket, bool issues) {
+    struct side client, server;
+    struct tls_stats before, after;
+    tls_stats(master, &before);
+    side_open(&client, agent, false, TLS_MASTER, 0);
+    side_open(&server, master, true, TLS_AGENT, 0);
+    if (issues) tls_conn_issue_tickets(server.conn);
+    tls_conn_resume(client.conn, ticket);
+    shake(&client, &server, SIZE_MAX / 2);
+    tls_stats(master, &after);
+    if (tls_conn_ready(server.conn)) {
+        assert_true(tls_conn_ready(client.conn));
+        assert_string_equal(tls_conn_peer(server.conn)->name, tls_self(agent)->name);
+        assert_int_equal(tls_conn_peer(client.conn)->node, tls_self(master)->node);
+    }
+    side_close(&client);
+    side_close(&server);
+    return after.resumptions > before.resumptions;
+}
+
+static void a_ticket_is_good_at_its_master_also_after_a_restart(void **state) {
+    (void)state;
+    struct tls_directory f;
+    struct tls_ticket ticket = {0};
+    struct tls_identity m1 = tls_who(TLS_MASTER, 1), m2 = tls_who(TLS_MASTER, 2), named = tls_who(TLS_AGENT, 0);
+    (void)strcpy(named.name, "web-1");
+    tls_directory_open(&f);
+    tls_directory_sign(&f, "m1", &m1, 0);
+    tls_directory_sign(&f, "m2", &m2, 0);
+    tls_directory_sign(&f, "agent", &named, 0);
+    struct tls *agent = tls_directory_load(&f, "agent", &named), *master = tls_directory_load(&f, "m1", &m1);
+    struct tls *restarted = tls_directory_load(&f, "m1", &m1), *other = tls_directory_load(&f, "m2", &m2);
+    assert_false(visit(agent, master, &ticket, true));
+    assert_true(visit(agent, master, &ticket, true));
+    assert_false(visit(agent, master, &ticket, false)); /* at another port */
+    assert_true(visit(agent, restarted, &ticket, true));
+    assert_false(visit(agent, other, &ticket, true));
+    assert_true(visit(agent, other, &ticket, true));
+    tls_ticket_done(&ticket);
+    tls_close(agent);
+    tls_close(master);
+    tls_close(restarted);
+    tls_close(other);
+    tls_directory_close(&f);
+}
+
+static void a_ticket_ends_with_what_it_stands_for(void **state) {
+    (void)state;
+    struct tls_directory f, second;
+    struct tls_ticket ticket = {0};
+    struct tls_stats stats;
+    struct tls_identity m1 = tls_who(TLS_MASTER, 1), who = tls_who(TLS_AGENT, 0);
+    char command[256];
+    tls_directory_open(&f);
+    tls_directory_open(&second);
+    tls_directory_sign(&f, "m1", &m1, 0);
+    tls_directory_sign(&f, "agent", &who, 0);
+    struct tls *agent = tls_directory_load(&f, "agent", &who), *master = tls_directory_load(&f, "m1", &m1);
+    assert_false(visit(agent, master, &ticket, true));
+    assert_true(visit(agent, master, &ticket, true));
+
+    (void)snprintf(command, sizeof command, "cat %s/ca.pem >>%s/ca.pem", second.dir, f.dir);
+    assert_int_equal(system(command), 0);
+    tls_poll(master, 0, true);
+    assert_false(visit(agent, master, &ticket, true)); /* The master has other CAs. */
+    assert_true(visit(agent, master, &ticket, true));
+
+    tls_directory_sign(&f, "agent", &who, 10 * 86400 - 4);
+    tls_poll(agent, 0, true);
+    assert_false(visit(agent, master, &ticket, true)); /* The agent has another certificate, */
+    assert_true(visit(agent, master, &ticket, true));
+    for (tls_stats(agent, &stats); stats.expires_s >= -1; tls_stats(agent, &stats))
+        (void)usleep(100000);
+    ticket.ends_wall_s = INT64_MAX; /* and would go on with it after its end. */
+    assert_false(visit(agent, master, &ticket, true));
+    tls_stats(master, &stats);
+    assert_int_equal(stats.handshake_errors, 1);
+    tls_ticket_done(&ticket);
+    tls_close(agent);
+    tls_close(master);
+    tls_directory_close(&f);
+    tls_directory_close(&second);
+}
+
 /* A client with `name` of `from`, which believes `from`'s CA, at a master of `f` that expects a role; and the texts. */
 struct stranger {
     const struct tls_directory *from;
@@ -500,6 +585,8 @@ int main(void) {
         cmocka_unit_test(files_that_do_not_fit_are_refused_by_name),
         cmocka_unit_test(making_does_not_replace_and_wants_a_ca),
         cmocka_unit_test(two_masters_know_each_other_and_exchange_bytes),
+        cmocka_unit_test(a_ticket_is_good_at_its_master_also_after_a_restart),
+        cmocka_unit_test(a_ticket_ends_with_what_it_stands_for),
         cmocka_unit_test(strangers_do_not_get_in_and_are_told),
         cmocka_unit_test(foreign_programs_do_not_get_in),
         cmocka_unit_test(garbage_ends_it_without_memory_or_patience),

@@ -299,6 +299,8 @@ static void metrics_tls(const struct metrics *m, const struct master_parts *part
         (double)t.reload_errors);
     put(m, "conclave_tls_handshakes_total", NULL, "counter", "that ended well", (double)t.handshakes);
     put(m, "conclave_tls_handshake_errors_total", NULL, "counter", "that did not", (double)t.handshake_errors);
+    put(m, "conclave_tls_resumptions_total", NULL, "counter", "handshakes that resumed an agent's earlier session",
+        (double)t.resumptions);
 }
 
 static void metrics_http(const struct metrics *m, const struct call *call) {
@@ -310,7 +312,7 @@ static void metrics_http(const struct metrics *m, const struct call *call) {
         (double)call->parts->tallies.requests_refused);
     put(m, "conclave_http_connections", NULL, "gauge", "open connections", h.connections);
     put(m, "conclave_http_streams_cut_total", NULL, "counter", "slow readers cut", (double)h.streams_cut);
-    put(m, "conclave_agent_links", NULL, "gauge", "open agents' links, warm ones too",
+    put(m, "conclave_agent_links", NULL, "gauge", "open agents' links, standby ones too",
         agents_links_count(call->parts->agents));
 }
 
