@@ -54,6 +54,10 @@ static void agent_see(struct search *s, const struct agent *agent) {
     fact_see(s, s->c.subject == CONSTRAINT_HOSTNAME, "node.", "hostname", agent->hostname);
     fact_see(s, s->c.subject == CONSTRAINT_ID, "node.", "id", agent->id);
     if (s->has_value || agent->info.len == 0) return;
+    /* For a host name or an id, only an attribute with that very value is of interest. Parsing costs far more. */
+    if (s->c.subject != CONSTRAINT_ATTRIBUTE &&
+        !memmem(agent->info.data, agent->info.len, s->c.value, strlen(s->c.value)))
+        return;
     arena_init(&arena, INFO_ARENA_BYTES);
     const Mesos__V1__AgentInfo *info =
         protobuf_load(&mesos__v1__agent_info__descriptor, agent->info.data, agent->info.len, &arena);
