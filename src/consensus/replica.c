@@ -17,7 +17,9 @@
 #include "consensus/replica_private.h"
 #include "net/net.h"
 
-#define APPLY_SLICE_US 2000u /* of applying, a turn */
+#define APPLY_SLICE_US 2000u /* of applying, a turn, */
+#define APPLY_LEAST_US 500u  /* and in a turn that is long already */
+#define TURN_US        4000u /* of CPU time, with which a turn should end */
 #define ENTRY_FRAMING  64u   /* bytes that an entry adds to a single command, at most */
 
 /* ---- the turn ---- */
@@ -58,8 +60,12 @@ static void report_role(struct replica *r) {
     app->role_changed(app->ctx, role, now.term, now.leader_id);
 }
 
+/* Timers and input come first in a turn, so applying gets what they have left of it. */
 static void apply(struct replica *r) {
-    applier_turn(&r->applier, APPLY_SLICE_US);
+    if (applier_idle(&r->applier)) return;
+    uint64_t spent = clock_cpu_us() - r->turn_cpu_us;
+    uint64_t left = spent < TURN_US - APPLY_LEAST_US ? TURN_US - spent : APPLY_LEAST_US;
+    applier_turn(&r->applier, left < APPLY_SLICE_US ? left : APPLY_SLICE_US);
     crash_mark_end();
 }
 
@@ -100,7 +106,6 @@ static void on_turn(uv_check_t *check) {
     CHECK_MAGIC(r, REPLICA_MAGIC);
     struct local *l = &r->local;
     if (l->closing) return;
-    measure_slice(r);
     static void (*const steps[])(struct replica * r) = {follow_members, report_role,    apply,        write_snapshot,
                                                         return_lost,    change_members, answer_reads, propose};
     for (size_t i = 0; i < sizeof steps / sizeof *steps && local_runs(l); i++)
@@ -113,6 +118,7 @@ static void on_turn(uv_check_t *check) {
     }
     if (applier_idle(&r->applier) && !proposals_lost(&r->proposals) && !snapshots_go_on(&r->snapshots)) local_sleep(l);
     net_flush(r->net); /* entries for the peers, and what the application has answered */
+    measure_slice(r);
 }
 
 /* ---- the calls ---- */

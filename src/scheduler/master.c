@@ -38,6 +38,7 @@
 
 #define MASTER_LINGER_MS 60 /* a leader that has handed over stays so long, to redirect its clients */
 #define PREPARE_SLICE_US 3000
+#define TICK_SLICE_US    500
 
 struct master {
     struct leader lead;
@@ -54,6 +55,9 @@ struct master {
     struct outcome outcome;         /* scratch of apply */
     struct effects effects;         /* scratch of apply */
     struct event_watch watch;       /* fills the ring of events */
+
+    size_t tick_step; /* the next one of the tick that began at `tick_ms`; 0: none is under way */
+    uint64_t tick_ms;
 
     bool stopping;
     uint64_t stop_ms; /* when the stop began, or its last step */
@@ -425,32 +429,71 @@ static void master_check_exposure(struct master *m) {
     master_fatal(m, EXIT_USAGE, EXPOSURE_REFUSAL);
 }
 
-void master_tick(struct master *m, uint64_t now_ms) {
-    struct master_parts *p = &m->parts;
+/* The steps of a tick. Each returns whether it is to be called once more. */
+
+static bool tick_leadership(struct master *m, uint64_t now_ms) {
     leader_tick(&m->lead, now_ms);
-    lag_note(&p->applied.lag, state_applied_index(m->lead.state), now_ms);
+    lag_note(&m->parts.applied.lag, state_applied_index(m->lead.state), now_ms);
     api_retry_held(m->api, now_ms);
-    agents_tick(p->agents, now_ms);
+    return false;
+}
+
+static bool tick_agents(struct master *m, uint64_t now_ms) {
+    return agents_tick_step(m->parts.agents, now_ms);
+}
+
+static bool tick_node(struct master *m, uint64_t now_ms) {
+    struct master_parts *p = &m->parts;
     master_keep_certificate(m, now_ms, false);
     master_keep_snapshot(m, now_ms);
     keyring_tick(m->lead.keyring, now_ms);
     archiver_tick(&p->archiver, now_ms);
     capacity_tick(&p->capacity, m->lead.state, CAPACITY_PIECE);
     freshness_tick(&p->freshness, &m->lead, now_ms);
+    return false;
+}
+
+static bool tick_api(struct master *m, uint64_t now_ms) {
     api_tick(m->api, now_ms);
     master_check_exposure(m);
-    if (m->stopping) master_stop_step(m, now_ms);
+    if (m->stopping) master_stop_step(m, clock_mono_ms());
+    return false;
+}
+
+static bool tick_scheduling(struct master *m, uint64_t now_ms) {
+    struct master_parts *p = &m->parts;
     planning_tick(p->planning, now_ms);
     pool_input_waits(m->pool, net_input_waits(p->net));
     offers_tick(p->offers, now_ms);
     notifier_tick(p->notifier, now_ms);
-    if (!m->lead.current) return;
-    sessions_tick(p->sessions, now_ms);
-    inverse_offers_tick(p->inverse_offers, now_ms);
+    return false;
+}
+
+static bool tick_streams(struct master *m, uint64_t now_ms) {
+    if (!m->lead.current) return false;
+    sessions_tick(m->parts.sessions, now_ms);
+    inverse_offers_tick(m->parts.inverse_offers, now_ms);
+    return false;
+}
+
+static bool tick_proposals(struct master *m, uint64_t now_ms) {
+    if (!m->lead.current) return false;
     region_seed_tick(&m->region_seed, &m->lead, now_ms);
     chosen_timeout_tick(&m->chosen_timeout, &m->lead, now_ms);
-    if (members_tick(p->members, now_ms)) agents_members_changed(p->agents);
+    if (members_tick(m->parts.members, now_ms)) agents_members_changed(m->parts.agents);
     frameworks_tick(&m->frameworks);
+    return false;
+}
+
+bool master_tick(struct master *m, uint64_t now_ms) {
+    static bool (*const steps[])(struct master *, uint64_t) = {tick_leadership, tick_agents,  tick_node,     tick_api,
+                                                               tick_scheduling, tick_streams, tick_proposals};
+    uint64_t until_us = clock_mono_us() + TICK_SLICE_US;
+    if (m->tick_step == 0) m->tick_ms = now_ms;
+    do {
+        if (!steps[m->tick_step](m, m->tick_ms)) m->tick_step = (m->tick_step + 1) % (sizeof steps / sizeof *steps);
+    } while (m->tick_step != 0 && clock_mono_us() < until_us);
+    return m->tick_step != 0;
 }
 
 void master_reload(struct master *m) {

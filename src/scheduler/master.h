@@ -34,7 +34,8 @@ struct master_process { /* what a master needs of its process */
 /* Opens a master on `loop`; `config` is borrowed. After an error the process must end, because some parts stay open. */
 int master_open(const struct master_config *config, const struct master_process *process, uv_loop_t *loop,
                 struct master **ret, struct err *err);
-void master_tick(struct master *m, uint64_t now_ms);
+/* Returns true if the tick is too long for one turn of the loop. It is then to be called again in the next. */
+bool master_tick(struct master *m, uint64_t now_ms);
 /* Reads the certificates again. With the CA's key, the master first makes itself a new one. */
 void master_reload(struct master *m);
 /* Writes the HTTP addresses of all masters, this one first: "HOST:PORT,...". */

@@ -20,6 +20,7 @@
 #include "net/tls_clock.h"
 #include "net/zookeeper_server.h"
 #include "scheduler/node/leader_node.h"
+#include "scheduler/node/turn.h"
 #include "scheduler/master.h"
 
 #define RUN_MAGIC       0x4d52554eu
@@ -28,7 +29,7 @@
 struct run {
     uint32_t magic;
     uv_loop_t loop;
-    uv_timer_t timer;
+    uv_timer_t timer, more; /* begin a tick, and go on with it */
     uv_signal_t term, interrupt, hangup;
     struct master *master;
     struct host_file *host_file;
@@ -78,10 +79,24 @@ static void zookeeper_update(struct run *run) {
     zk_server_tick(run->zookeeper, known ? &run->leader_node : NULL, clock_mono_ms());
 }
 
+static void on_tick_more(uv_timer_t *timer);
+
+/* A timer of 0 that its own callback starts would run before the loop polls. */
+static void tick_go_on(struct run *run) {
+    if (master_tick(run->master, clock_mono_ms()))
+        CHECK(uv_timer_start(&run->more, on_tick_more, 1, 0) == 0);
+    else
+        (void)uv_timer_stop(&run->more);
+}
+
+static void on_tick_more(uv_timer_t *timer) {
+    if (!turn_yields(timer, on_tick_more)) tick_go_on(timer->data);
+}
+
 static void on_tick(uv_timer_t *timer) {
     struct run *run = timer->data;
     CHECK_MAGIC(run, RUN_MAGIC);
-    master_tick(run->master, clock_mono_ms());
+    tick_go_on(run);
     host_file_update(run);
     zookeeper_update(run);
     notify_alive(&run->notify, clock_mono_ms());
@@ -127,8 +142,8 @@ static void run_begin(struct run *run) {
     signal_catch(run, &run->term, SIGTERM, on_stop);
     signal_catch(run, &run->interrupt, SIGINT, on_stop);
     signal_catch(run, &run->hangup, SIGHUP, on_hangup);
-    CHECK(uv_timer_init(&run->loop, &run->timer) == 0);
-    run->timer.data = run;
+    CHECK(uv_timer_init(&run->loop, &run->timer) == 0 && uv_timer_init(&run->loop, &run->more) == 0);
+    run->timer.data = run->more.data = run;
     CHECK(uv_timer_start(&run->timer, on_tick, MASTER_TICK_MS, MASTER_TICK_MS) == 0);
 }
 
@@ -144,6 +159,7 @@ static void run_end(struct run *run) {
     uv_close((uv_handle_t *)&run->interrupt, NULL);
     uv_close((uv_handle_t *)&run->hangup, NULL);
     uv_close((uv_handle_t *)&run->timer, NULL);
+    uv_close((uv_handle_t *)&run->more, NULL);
     master_close(run->master, on_closed, NULL);
     (void)uv_run(&run->loop, UV_RUN_DEFAULT);
     master_free(run->master);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/number.h"
 #include "wire/names.h"
 
 static const struct {
@@ -50,8 +51,12 @@ struct hash128 task_digest(const char *framework_id, const char *task_id, struct
     memcpy(text + len, task_id, task_len);
     len += task_len;
     text[len++] = '\0';
-    int tail = snprintf(text + len, sizeof text - len, "%" PRIu64 ".%" PRIu32 ".%" PRIu32 "%c%" PRIu32, launch.index,
-                        launch.n, launch.k, '\0', state);
-    CHECK(tail > 0 && (size_t)tail < sizeof text - len);
-    return hash128_of(text, len + (size_t)tail);
+    len += number_print(launch.index, text + len);
+    text[len++] = '.';
+    len += number_print(launch.n, text + len);
+    text[len++] = '.';
+    len += number_print(launch.k, text + len);
+    text[len++] = '\0';
+    len += number_print(state, text + len);
+    return hash128_of(text, len);
 }

@@ -216,6 +216,7 @@ static void on_accept(void *ctx, struct link *link) {
     static const struct link_callbacks callbacks = {.on_frame = on_frame, .on_close = on_close};
     struct fake_master *m = ctx;
     link_set_context(link, &callbacks, m);
+    m->accepts++;
     for (size_t i = 0; i < LINKS_MAX; i++)
         if (!m->links[i]) {
             m->links[i] = link;

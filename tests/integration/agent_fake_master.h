@@ -55,7 +55,7 @@ struct fake_master {
     struct link *links[LINKS_MAX];
     bool watch[LINKS_MAX];
     struct link *agent; /* the welcome one */
-    unsigned hellos, watch_hellos, welcomes, refusals, pongs, task_lists;
+    unsigned accepts, hellos, watch_hellos, welcomes, refusals, pongs, task_lists;
     size_t listed;      /* rows of the last complete task list */
     size_t busy;        /* of the last Hello */
     uint8_t digest[16]; /* of the last Hello */

@@ -128,7 +128,7 @@ static void a_new_leader_told_on_the_warm_link_is_taken_at_once(void **state) {
     (void)agent_end(agent, SIGKILL);
     agent = agent_start(NULL, masters, NULL);
     AWAIT(master.welcomes, 2);
-    AWAIT(other.watch_hellos, 1);
+    AWAIT(other.hellos, 1);
     master_launch(&master, "a", 1, "sleep 60");
     AWAIT(master_count(&master, TASK_RUNNING), 1);
     master.leads = false; /* paused: its link stays open and silent */
@@ -149,6 +149,45 @@ static void a_new_leader_told_on_the_warm_link_is_taken_at_once(void **state) {
     (void)agent_end(agent, SIGTERM);
     agent = 0;
     master_close(&other);
+}
+
+/* The first leader stays, and the last one is elected twice. Each new leader is named by another master. */
+static void changes_of_leader_need_no_new_connection(void **state) {
+    (void)state;
+    static struct fake_master third;
+    struct fake_master *const all[] = {&master, &other, &third}, *const leaders[] = {&other, &third, &master, &master};
+    char masters[96];
+    (void)agent_end(agent, SIGKILL);
+    master_open(&other, master.term);
+    master_open(&third, master.term);
+    other.leads = third.leads = false;
+    master.accepts = 0;
+    (void)snprintf(masters, sizeof masters, "127.0.0.1:%u,127.0.0.1:%u,127.0.0.1:%u", master.port, other.port,
+                   third.port);
+    agent = agent_start(NULL, masters, NULL);
+    AWAIT(master.welcomes, 2);
+    AWAIT(other.hellos, 1);
+    AWAIT(third.hellos, 1);
+    for (size_t turn = 0; turn < sizeof leaders / sizeof *leaders; turn++) {
+        struct fake_master *leader = leaders[turn];
+        unsigned welcomes = leader->welcomes;
+        for (size_t i = 0; i < 3; i++) {
+            all[i]->term++;
+            all[i]->leads = all[i] == leader;
+            (void)snprintf(all[i]->leader, sizeof all[i]->leader, "127.0.0.1:%u", leader->port);
+        }
+        master_tell_leader(leader == &third ? &master : &third);
+        AWAIT(leader->welcomes, welcomes + 1);
+    }
+    master_launch(&master, "a", 1, "true");
+    AWAIT(master_count(&master, TASK_FINISHED), 1);
+    assert_int_equal(master.accepts + other.accepts + third.accepts, 3);
+    master_cut(&third);
+    AWAIT(third.accepts, 2);
+    (void)agent_end(agent, SIGKILL);
+    agent = 0;
+    master_close(&other);
+    master_close(&third);
 }
 
 /* A leader that refuses was asked fifty times a second. The third wait is at least a second long. */
@@ -182,7 +221,7 @@ static void a_refused_agent_waits_between_tries_but_not_for_a_newer_leader(void 
     unsigned before = master.refusals;
     loop_for(900);
     assert_in_range(master.refusals - before, 0, 1);
-    AWAIT(master.watch_hellos + other.watch_hellos, 1); /* while it waits it may watch either */
+    AWAIT(other.hellos, 1);
     other.leads = true;
     other.term = master.term = 6;
     (void)snprintf(other.leader, sizeof other.leader, "127.0.0.1:%u", other.port);
@@ -224,7 +263,7 @@ static void a_new_leader_gets_its_hello_once_whoever_names_it_first(void **state
     (void)agent_end(agent, SIGKILL);
     agent = agent_start(NULL, masters, NULL);
     AWAIT(master.welcomes, 2);
-    AWAIT(other.watch_hellos, 1);
+    AWAIT(other.hellos, 1);
     unsigned hellos = master.hellos;
     master.leads = false;
     master.term = other.term = 6;
@@ -256,7 +295,7 @@ static void a_leader_that_dies_is_left_at_once_and_tasks_go_on(void **state) {
     master.term = 7;
     agent = agent_start(NULL, masters, NULL);
     AWAIT(master.welcomes, 2);
-    AWAIT(other.watch_hellos, 1);
+    AWAIT(other.hellos, 1);
     master_launch(&master, "a", 1, "sleep 60");
     AWAIT(master_count(&master, TASK_RUNNING), 1);
     other.leads = true;
@@ -342,6 +381,7 @@ int main(int argc, char **argv) {
         T(another_cluster_is_not_obeyed),
         T(a_master_that_its_leader_never_named_ends_no_agent),
         T(a_new_leader_told_on_the_warm_link_is_taken_at_once),
+        T(changes_of_leader_need_no_new_connection),
         T(a_lost_leader_that_is_in_no_list_is_found_again),
         T(a_refused_agent_waits_between_tries_but_not_for_a_newer_leader),
         T(a_master_that_becomes_leader_gets_another_hello_on_the_same_link),

@@ -33,6 +33,11 @@ struct link {
     uint64_t pinged_ms; /* in the test's time */
 };
 
+static void tick(struct agents *a, uint64_t now_ms) {
+    while (agents_tick_step(a, now_ms)) {
+    }
+}
+
 static struct {
     void (*on_accept)(void *ctx, struct link *link);
     void *ctx;
@@ -347,7 +352,7 @@ static void agents_that_wait_are_welcomed_in_parts(void **state) {
     assert_int_equal(fake.proposed, 0);
 
     for (unsigned ticks = 0; ticks < AGENTS / 500; ticks++) /* each looks at some of them */
-        agents_tick(b->agents, b->now_ms = clock_mono_ms() + EVERY_MS + TICK_MS);
+        tick(b->agents, b->now_ms = clock_mono_ms() + EVERY_MS + TICK_MS);
     all_are_sent(b, CONCLAVE__LINK__FRAME_TYPE__PING);
     agents_members_changed(b->agents);
     all_are_sent(b, CONCLAVE__LINK__FRAME_TYPE__LEADER);
@@ -364,11 +369,11 @@ static void a_new_leader_is_told_in_parts(void **state) {
 /* The master runs for so long, and nothing comes in. */
 static void ticks_for(struct bed *b, uint64_t ms, uint64_t tick_ms) {
     for (uint64_t end_ms = b->now_ms + ms; b->now_ms < end_ms;)
-        agents_tick(b->agents, b->now_ms += tick_ms);
+        tick(b->agents, b->now_ms += tick_ms);
 }
 
 static void term_begin(struct bed *b) {
-    agents_tick(b->agents, b->now_ms = clock_mono_ms());
+    tick(b->agents, b->now_ms = clock_mono_ms());
     leader_become_current(&b->lead);
     agents_current(b->agents);
 }
@@ -430,7 +435,7 @@ static struct span pass(struct bed *b, unsigned ms, const struct link *silent) {
     struct span span = {0};
     for (unsigned ticks = 0; ticks < ms / TICK_MS; ticks++) {
         unsigned pings = 0;
-        agents_tick(b->agents, b->now_ms += TICK_MS);
+        tick(b->agents, b->now_ms += TICK_MS);
         due_serve(b);
         for (struct link *link = b->links; link < b->links + AGENTS; link++) {
             if (link->answered == link->sent[CONCLAVE__LINK__FRAME_TYPE__PING]) continue;
@@ -549,7 +554,7 @@ static void awake_for(struct bed *b, unsigned seconds) {
     for (unsigned ticks = 0; ticks < seconds * 1000 / TICK_MS; ticks++) {
         fake.skipped_ms += TICK_MS;
         leader_tick(&b->lead, clock_mono_ms());
-        agents_tick(b->agents, clock_mono_ms());
+        tick(b->agents, clock_mono_ms());
         due_serve(b);
     }
 }

@@ -1,18 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The agent's two links: one to the leader, and one to another master, which says at once who leads when that changes.
- * This module finds the leader, sends the Hello, judges fences and answers pings. It starts over when the leader is
- * gone.
+ * The agent has one link to each master: main, and standby links on which the others say at once who leads. This module
+ * finds the leader, sends the Hello, judges fences and answers pings. It starts over when the leader is gone.
  *
  *   main:  IDLE -> DIALING -> ASKED -> WELCOME      the leader: orders count on this link only
  *                               \-> REDIRECTED       a follower, or a leader that is not current yet: it sends LEADER
- *   watch: the same with watch_only, never WELCOME
+ *   standby: its Hello has watch_only, and it is never WELCOME (standby.h)
  *
- * A LEADER frame of a newer term, on either link, moves main to the leader that it names. A leader that is lost, or
+ * To ask a master, the agent promotes the standby link to it with a whole Hello, and dials only if there is none. A
+ * main link that is left for another master stays as a standby. So a change of leader costs no handshake.
+ *
+ * A LEADER frame of a newer term, on any link, moves main to the leader that it names. A leader that is lost, or
  * silent for 5 pings, is left at once. Then masters are tried in turn, after 0, 20, 40 .. 500 ms with jitter. Each has
  * 1 s to answer, and after timeouts 2 s and 4 s. A refusal that is not permanent is waited out, 0.5 s at first, 30 s at
  * most, or until there is a newer leader. Tasks notice nothing of this.
  *
- * A follower that is asked again and again relays main to the leader. The watch link then tries the leader itself, and
+ * A follower that is asked again and again relays main to the leader. A standby link then tries the leader itself, and
  * main returns there when it answers.
  *
  * Thousands of agents that came at once would delay the election, and those that have something to report. So where the
@@ -69,7 +71,7 @@ struct master_link_stats {
 };
 
 int master_link_open(const struct master_link_options *options, struct master_link **ret, struct err *err);
-/* Closes both links; the memory is gone when `closed` fires. */
+/* Closes all links; the memory is gone when `closed` fires. */
 void master_link_close(struct master_link *m, void (*closed)(void *ctx), void *ctx);
 
 /* True while a leader has us. */

@@ -8,7 +8,9 @@
 
 void search_begin(struct search *s, uint64_t now_ms) {
     if (s->on) return;
-    *s = (struct search){.on = true, .since_ms = now_ms};
+    s->on = true;
+    s->since_ms = now_ms;
+    s->count = 0;
 }
 
 void search_end(struct search *s) {
@@ -17,7 +19,7 @@ void search_end(struct search *s) {
 
 static bool row_is(const struct search_row *row, const struct address *master, enum search_cause cause,
                    enum link_reason reason) {
-    return row->told_ms && row->cause == cause && row->reason == reason && row->master.port == master->port &&
+    return row->cause == cause && row->reason == reason && row->master.port == master->port &&
            strcmp(row->master.host, master->host) == 0;
 }
 
@@ -25,14 +27,13 @@ bool search_due(struct search *s, const struct address *master, enum search_caus
                 uint64_t now_ms) {
     struct search_row *row = s->rows;
     if (!s->on || now_ms < s->since_ms + SEARCH_QUIET_MS) return false;
-    for (size_t i = 0; i < SEARCH_ROWS; i++) {
-        if (row_is(&s->rows[i], master, cause, reason)) {
-            row = &s->rows[i];
-            break;
-        }
-        if (s->rows[i].told_ms < row->told_ms) row = &s->rows[i];
+    bool known = false;
+    for (size_t i = 0; i < s->count && !known; i++) {
+        known = row_is(&s->rows[i], master, cause, reason);
+        if (known || s->rows[i].told_ms < row->told_ms) row = &s->rows[i];
     }
-    if (row_is(row, master, cause, reason) && now_ms < row->told_ms + SEARCH_AGAIN_MS) return false;
+    if (known && now_ms < row->told_ms + SEARCH_AGAIN_MS) return false;
+    if (!known && s->count < SEARCH_ROWS) row = &s->rows[s->count++];
     *row = (struct search_row){.master = *master, .cause = cause, .reason = reason, .told_ms = now_ms};
     return true;
 }

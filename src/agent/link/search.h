@@ -26,11 +26,12 @@ enum search_cause {
 struct search {
     bool on;
     uint64_t since_ms; /* without a leader */
+    size_t count;      /* of rows in use */
     struct search_row {
         struct address master;
         enum search_cause cause;
         enum link_reason reason;
-        uint64_t told_ms; /* 0: a free row */
+        uint64_t told_ms;
     } rows[SEARCH_ROWS];
 };
 

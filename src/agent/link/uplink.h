@@ -2,7 +2,7 @@
  * The directory agent/link has all talk with the leader, and the uplink is its entrance. It owns the links to the
  * masters, and passes each frame on to the part that it is for:
  *
- *   master_link  finds the leader (search.h), and judges fences
+ *   master_link  finds the leader (search.h, standby.h), and judges fences
  *   hello        what the agent says about itself
  *   orders       launches, kills and acknowledgements for the engine, and the engine's updates
  *   names        the name server, which asks the leader for the endpoints of services

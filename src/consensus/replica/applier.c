@@ -10,6 +10,8 @@
 #include "consensus/log/crash_mark.h"
 #include "consensus/log/entry.h"
 
+#define ADMIT_STEP 16 /* commands between two looks at the clock */
+
 /* A committed entry: a step without `run`, which may take several turns. */
 struct entry_step {
     struct applier_step step;
@@ -74,13 +76,15 @@ void applier_add_tickets(struct applier *a, uint64_t index, struct proposal_batc
 }
 
 /* Nothing of an entry is applied by a program that cannot apply all of it. False: it has failed, or needs a turn. */
-static bool entry_admitted(struct applier *a, struct entry_step *entry) {
+static bool entry_admitted(struct applier *a, struct entry_step *entry, uint64_t until_us) {
     const struct replica_app *app = &a->local->app;
     struct entry_iter iter = entry->unadmitted;
     const uint8_t *command;
     size_t len;
-    for (; app->admit && entry_iter_next(&iter, &command, &len); entry->unadmitted = iter, entry->admitted++) {
+    for (uint32_t first = entry->admitted; app->admit && entry_iter_next(&iter, &command, &len);
+         entry->unadmitted = iter, entry->admitted++) {
         struct err err = {0};
+        if ((entry->admitted - first) % ADMIT_STEP == ADMIT_STEP - 1 && clock_mono_us() >= until_us) return false;
         crash_mark_begin(a->crash_mark, entry->step.index, entry->admitted); /* decoding may end the program as well */
         int rc = app->admit(app->ctx, command, len, &err);
         if (rc == 0) continue;
@@ -103,7 +107,7 @@ static bool entry_apply(struct applier *a, struct entry_step *entry, uint64_t un
         entry->unadmitted = entry->iter;
         entry->begun = true;
     }
-    if (!entry_admitted(a, entry)) return false;
+    if (!entry_admitted(a, entry, until_us)) return false;
     const uint8_t *command;
     size_t len;
     while (entry_iter_next(&entry->iter, &command, &len)) {

@@ -14,11 +14,14 @@
 #include "scheduler/agents/batch_task.h"
 #include "scheduler/agents/hello.h"
 #include "scheduler/node/shares.h"
+#include "scheduler/node/turn.h"
 #include "wire/arena.h"
 #include "wire/protobuf.h"
 #include "wire/report.h"
 
-#define AGENTS_TURN_WORK 200 /* links that are served in one turn of the loop */
+#define AGENTS_TURN_WORK  200  /* links that are served in one turn of the loop */
+#define CALLS_OPEN_MAX    1000 /* see calls_refill */
+#define CALLS_LOST_PER_MS 4
 
 void agents_forgotten(struct agents *a, uint32_t agent) {
     struct agent_link *l = agents_link_here(a, agent);
@@ -40,10 +43,8 @@ static void frame_hello(struct agents *a, struct agent_link *l, const uint8_t *p
                         struct arena *arena) {
     ProtobufCMessage *message = NULL;
     struct err err = {0};
-    if (l->state == LINK_REGISTERING || l->state == LINK_WELCOME) {
-        agents_refuse(a, l, "a second Hello on one link", false);
-        return;
-    }
+    /* A LEADER frame has crossed the first Hello, and the agent took it for the answer. One Welcome answers both. */
+    if (l->state == LINK_REGISTERING || l->state == LINK_WELCOME) return;
     if (agents_link_identity(l) && agents_link_identity(l)->role != TLS_AGENT) {
         agents_refuse(a, l, "its certificate is a master's: give an agent the certificate of an agent", false);
         return;
@@ -62,6 +63,8 @@ static void frame_hello(struct agents *a, struct agent_link *l, const uint8_t *p
         return;
     }
     l->watch_only = hello->watch_only;
+    a->calls_open -= l->called && a->calls_open > 0;
+    l->called = false;
     buf_clear(&l->hello);
     if (buf_append(&l->hello, payload, len)) {
         agents_refuse(a, l, "the Hello is too large", false);
@@ -72,7 +75,7 @@ static void frame_hello(struct agents *a, struct agent_link *l, const uint8_t *p
         agents_vouch_for(a, l, hello);
         if (agents_relay_begin(a, l, hello)) return;
     }
-    agents_hello_serve(a, l, false);
+    agents_hello_answer(a, l, hello, false);
 }
 
 struct report_waiting { /* somebody wants to know when this report is committed */
@@ -324,13 +327,29 @@ static void all_due(struct agents *a, enum due due) {
     if (!queue_empty(&a->unswept)) agents_turn_plan(a);
 }
 
+/* Whether the sweep under way calls agents to this new leader. */
+static bool sweep_calls(const struct agents *a) {
+    return a->lead->current && (a->sweep_due & DUE_LEADER);
+}
+
+/* Only so many calls may be unanswered. So reports and the calls of frameworks never stand behind thousands of Hellos.
+ * An agent may be dead or of an older release, so time makes up for missing answers. */
+static void calls_refill(struct agents *a) {
+    uint64_t now_ms = uv_now(a->turn.loop), forgotten = (now_ms - a->calls_ms) * CALLS_LOST_PER_MS;
+    a->calls_ms = now_ms;
+    a->calls_open -= forgotten < a->calls_open ? (unsigned)forgotten : a->calls_open;
+}
+
 /* Returns the link that is served next, or NULL. Those that are due something of their own go before the sweep. */
 static struct agent_link *due_take(struct agents *a) {
     if (queue_empty(&a->due) && !queue_empty(&a->unswept)) {
+        if (sweep_calls(a) && a->calls_open >= CALLS_OPEN_MAX) return NULL;
         struct agent_link *swept = QUEUE_ENTRY(a->unswept.next, struct agent_link, on_list);
         queue_remove(&swept->on_list);
         queue_push(&a->links, &swept->on_list);
         swept->due |= a->sweep_due;
+        swept->called = sweep_calls(a) && swept->state == LINK_STANDBY;
+        a->calls_open += swept->called;
         return swept;
     }
     if (queue_empty(&a->due)) return NULL;
@@ -368,6 +387,9 @@ static int work_of(const struct agents *a, const struct agent_link *l, bool had_
 static void on_turn(uv_timer_t *timer) {
     struct agents *a = timer->data;
     struct agent_link *l;
+    if (turn_yields(timer, on_turn)) return;
+    calls_refill(a);
+    a->masters.known = false;
     for (int work = AGENTS_TURN_WORK; work > 0 && (l = due_take(a));) {
         CHECK_MAGIC(l, AGENT_LINK_MAGIC);
         bool had_hello = l->state == LINK_WAITING;
@@ -375,6 +397,7 @@ static void on_turn(uv_timer_t *timer) {
         link_serve(a, l);
         work -= work_of(a, l, had_hello);
     }
+    a->masters.known = false;
     a->turn_planned = agents_networks_turn(a) || !queue_empty(&a->due) || !queue_empty(&a->unswept);
     if (a->turn_planned)
         CHECK(uv_timer_start(&a->turn, on_turn, 1, 0) == 0); /* 0 would be this turn of the loop again */
@@ -435,19 +458,37 @@ void agents_current(struct agents *a) {
     all_due(a, DUE_HELLO);
 }
 
-void agents_tick(struct agents *a, uint64_t now_ms) {
-    agents_listening_tick(a, now_ms);
-    agents_census_tick(a, now_ms);
-    agents_vouch_tick(a);
-    if (!a->lead->current) return;
-    agents_pings_tick(a, now_ms);
-    agents_absent_tick(a);
-    agents_leases_tick(a);
-    agents_replicas_tick(a);
-    agents_moves_watch(a, now_ms);
-    agents_images_tick(a, now_ms);
-    agents_image_expiry_tick(a, now_ms);
-    agents_networks_tick(a, now_ms);
+bool agents_tick_step(struct agents *a, uint64_t now_ms) {
+    if (!a->lead->current) a->tick_step = TICK_CENSUS;
+    switch (a->tick_step) {
+    case TICK_CENSUS:
+        agents_listening_tick(a, now_ms);
+        agents_census_tick(a, now_ms);
+        agents_vouch_tick(a);
+        if (!a->lead->current) return false;
+        break;
+    case TICK_PINGS:
+        if (agents_pings_tick(a, now_ms)) return true;
+        break;
+    case TICK_ABSENT:
+        agents_absent_tick(a);
+        break;
+    case TICK_VOLUMES:
+        agents_leases_tick(a);
+        agents_replicas_tick(a);
+        agents_moves_watch(a, now_ms);
+        break;
+    case TICK_IMAGES:
+        agents_images_tick(a, now_ms);
+        agents_image_expiry_tick(a, now_ms);
+        break;
+    case TICK_NETWORKS:
+        agents_networks_tick(a, now_ms);
+        a->tick_step = TICK_CENSUS;
+        return false;
+    }
+    a->tick_step++;
+    return true;
 }
 
 void agents_gone(struct agents *a, uint32_t agent) {
@@ -479,6 +520,7 @@ int agents_new(struct leader *lead, const struct agents_options *given, struct a
     queue_init(&a->links);
     queue_init(&a->due);
     queue_init(&a->unswept);
+    queue_init(&a->looking);
     queue_init(&a->networks.reviews);
     for (size_t i = 0; i < AGENTS_SLOTS; i++)
         queue_init(&a->wheel[i]);
@@ -493,6 +535,7 @@ int agents_new(struct leader *lead, const struct agents_options *given, struct a
     options.link.frame_bytes_max_new = 1u << 20; /* a Hello lists the busy tasks */
     options.link.tls = given->tls;
     options.link.tls_peer = (struct tls_expect){.role = TLS_AGENT, .or_master = true}; /* for relays */
+    options.link.issues_tickets = true;
     options.on_failed = on_failed;
     options.paced = true;
     int rc = link_server_open(given->net, given->listen, &options, on_accept, a, &a->server, err);

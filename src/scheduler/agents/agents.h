@@ -59,8 +59,9 @@ bool agents_volumes_unknown(struct agents *a);
 bool agents_keep_volumes(struct agents *a, const struct agent *agent);
 /* This master is current now: it serves the Hellos that waited. */
 void agents_current(struct agents *a);
-/* Pings agents, closes silent links, and marks agents that stay away. */
-void agents_tick(struct agents *a, uint64_t now_ms);
+/* Pings agents, closes silent links, and marks agents that stay away. Each call does a short step of one tick, and
+ * returns whether another follows. All of them get the same time. */
+bool agents_tick_step(struct agents *a, uint64_t now_ms);
 
 /* Takes a note of another master. Returns false if it is not about agents. */
 bool agents_note_take(struct agents *a, uint64_t master, const uint8_t *data, size_t len);

@@ -94,6 +94,7 @@ void agents_send_leader(struct agents *a, struct agent_link *l) {
     const char *address = NULL;
     leader.term = a->lead->term;
     if (leader_known(a->lead, NULL, &address)) leader.link = (char *)address;
+    leader.has_calls = leader.calls = a->lead->current;
     (void)agents_send(a, l->link, LINK_CONTROL, FRAME(LEADER), &leader.base);
 }
 

@@ -15,6 +15,7 @@
 #define PINGS_PER_S 2000  /* for all agents together, as long as agent_timeout_ms allows it */
 #define PING_MAX_MS 60000 /* that an agent accepts */
 #define STRIKES_MAX 4
+#define LOOKS_MAX   100 /* in one step; a look may take a system call */
 
 uint32_t agents_ping_ms(const struct agents *a) {
     struct state_counts counts;
@@ -62,23 +63,21 @@ static void look(struct agents *a, struct agent_link *l, uint64_t now_ms) {
     look_at(a, l, asks || p->unanswered ? now_ms + AGENTS_PING_MS : p->next_ms);
 }
 
-void agents_pings_tick(struct agents *a, uint64_t now_ms) {
+bool agents_pings_tick(struct agents *a, uint64_t now_ms) {
     uint64_t last = now_ms / AGENTS_SLOT_MS;
     if (a->wheel_slot + AGENTS_SLOTS < last) a->wheel_slot = last - AGENTS_SLOTS;
-    for (unsigned looks = 0; a->wheel_slot < last && looks < AGENTS_PIECE;) {
-        struct queue due;
-        queue_init(&due);
-        agents_list_join(&due, &a->wheel[++a->wheel_slot % AGENTS_SLOTS]);
-        for (; !queue_empty(&due); looks++) {
-            struct agent_link *l = QUEUE_ENTRY(due.next, struct agent_link, pings.on_wheel);
-            queue_remove(&l->pings.on_wheel);
-            if (agents_link_of(a, l->agent) != l) continue; /* it was welcome in an earlier term */
-            if (now_ms < l->pings.look_ms)
-                look_at(a, l, l->pings.look_ms);
-            else
-                look(a, l, now_ms);
-        }
+    while (a->wheel_slot < last)
+        agents_list_join(&a->looking, &a->wheel[++a->wheel_slot % AGENTS_SLOTS]);
+    for (unsigned looks = 0; !queue_empty(&a->looking) && looks < LOOKS_MAX; looks++) {
+        struct agent_link *l = QUEUE_ENTRY(a->looking.next, struct agent_link, pings.on_wheel);
+        queue_remove(&l->pings.on_wheel);
+        if (agents_link_of(a, l->agent) != l) continue; /* it was welcome in an earlier term */
+        if (now_ms < l->pings.look_ms)
+            look_at(a, l, l->pings.look_ms);
+        else
+            look(a, l, now_ms);
     }
+    return !queue_empty(&a->looking);
 }
 
 /* ---- what happens on a link ---- */

@@ -43,6 +43,7 @@
 #include "scheduler/agents/agents.h"
 #include "scheduler/agents/images.h"
 #include "scheduler/agents/lease_book.h"
+#include "scheduler/node/members.h"
 #include "wire/arena.h"
 
 #define AGENT_LINK_MAGIC      0x41474c4bu
@@ -64,6 +65,8 @@
 #define FRAME(name) CONCLAVE__LINK__FRAME_TYPE__##name
 
 enum link_state { LINK_NEW, LINK_WAITING, LINK_STANDBY, LINK_RELAYED, LINK_REGISTERING, LINK_WELCOME };
+
+enum tick_step { TICK_CENSUS, TICK_PINGS, TICK_ABSENT, TICK_VOLUMES, TICK_IMAGES, TICK_NETWORKS };
 
 /* What must be sent on a link. With many links that takes several turns of the loop (agents.c). */
 enum due {
@@ -176,6 +179,7 @@ struct agent_link {
     enum link_state state;
     unsigned uses; /* proposals that will come back to us */
     bool watch_only;
+    bool called;                /* by this leader, and its Hello has not come since */
     bool ephemeral;             /* of its Hello */
     bool has_zone;              /* likewise */
     bool confirming;            /* its LEASES_WANTED waits for a majority of masters */
@@ -263,6 +267,13 @@ struct agents_listening {
     bool starved;                       /* most of the last window did not */
 };
 
+struct agents_masters { /* of welcome.c: their addresses, as agents are told them */
+    bool known;
+    struct member_view views[REPLICA_MEMBERS_MAX];
+    char *links[REPLICA_MEMBERS_MAX], *https[REPLICA_MEMBERS_MAX];
+    size_t link_count, http_count;
+};
+
 struct ask { /* an agent's process that a follower has sent to the leader */
     uint64_t key, term, last_ms;
     uint32_t count;
@@ -279,6 +290,11 @@ struct agents {
     struct queue links, due; /* struct agent_link: all but `unswept`, and those that are due something */
     struct queue unswept;    /* links that have still to get `sweep_due`, which is for all */
     unsigned sweep_due;
+    unsigned calls_open; /* LEADER frames of the sweep that no Hello has answered, */
+    uint64_t calls_ms;   /* as of then */
+    struct agents_masters masters;
+    enum tick_step tick_step;
+    struct queue looking;                  /* links that have left the wheel, and are looked at next */
     struct queue wheel[AGENTS_SLOTS];      /* welcome links, by when pings.c looks at them */
     uint64_t wheel_slot;                   /* the last one that was served, counted from the clock's beginning */
     struct agents_census census, counting; /* the last complete one, and the one under way */
@@ -381,8 +397,8 @@ unsigned agents_image_task_note(struct agents *a, const struct task *task);
 uint32_t agents_ping_ms(const struct agents *a);
 /* The link is about to get its Welcome, which must name l->pings.known_ms. */
 void agents_pings_begin(struct agents *a, struct agent_link *l);
-/* Makes pings due, and closes silent links. */
-void agents_pings_tick(struct agents *a, uint64_t now_ms);
+/* Makes pings due, and closes silent links. Returns whether more is due than it has done. */
+bool agents_pings_tick(struct agents *a, uint64_t now_ms);
 /* Pings one agent now. */
 void agents_ping(struct agents *a, struct agent_link *l, uint64_t now_ms);
 void agents_pong_take(struct agents *a, struct agent_link *l, const Conclave__Link__Pong *pong);
@@ -441,6 +457,8 @@ bool agents_shutdown_follow(struct agents *a, const struct agent_link *l);
 /* Answers the Hello in l->hello as far as is possible now. `registered`: the log has just taken it over. Then a
  * difference to the record is apply's doing (sorted ports, for example), and no reason to register the agent again. */
 void agents_hello_serve(struct agents *a, struct agent_link *l, bool registered);
+/* The same for a caller that has parsed it. */
+void agents_hello_answer(struct agents *a, struct agent_link *l, const Conclave__Link__Hello *hello, bool registered);
 /* Sends the list of masters. */
 void agents_send_members(struct agents *a, struct agent_link *l);
 /* Sends the configuration's http_names and feature level, if the agent knows others. */

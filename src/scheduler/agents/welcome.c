@@ -10,7 +10,6 @@
 #include "base/log.h"
 #include "scheduler/agents/hello.h"
 #include "scheduler/agents/private.h"
-#include "scheduler/node/members.h"
 #include "scheduler/state/config.h"
 #include "scheduler/state/obligations.h"
 #include "scheduler/state/silence.h"
@@ -115,6 +114,17 @@ static uint64_t names_hash(const struct state *state) {
     return hash128_of(names, strlen(names)).lo + state_config(state)->level;
 }
 
+/* Thousands of agents are sent the same, so it is looked up once between two turns that serve links. */
+static struct agents_masters *masters_now(struct agents *a) {
+    struct agents_masters *m = &a->masters;
+    if (m->known) return m;
+    m->link_count = members_links(a->lead, m->views, m->links);
+    m->http_count = members_https(a->lead, m->views, m->https);
+    m->known = true;
+    agents_turn_plan(a);
+    return m;
+}
+
 /* The Welcome also says what an agent must know of the cluster besides its orders. */
 static void welcome_send(struct agents *a, struct agent_link *l, const struct agent *agent) {
     Conclave__Link__Fence fence = agents_fence(a->lead);
@@ -127,13 +137,12 @@ static void welcome_send(struct agents *a, struct agent_link *l, const struct ag
     welcome.has_level = config->level > 1;
     welcome.level = config->level;
     welcome.leader = l->origin ? (char *)a->lead->config->link_advertise : NULL;
-    struct member_view views[REPLICA_MEMBERS_MAX];
-    char *masters[REPLICA_MEMBERS_MAX], *https[REPLICA_MEMBERS_MAX];
+    struct agents_masters *masters = masters_now(a);
     char text[STATE_HTTP_NAMES_MAX], *names[CONFIG_HTTP_NAMES_MAX];
-    welcome.masters = masters;
-    welcome.n_masters = members_links(a->lead, views, masters);
-    welcome.http_masters = https;
-    welcome.n_http_masters = members_https(a->lead, views, https);
+    welcome.masters = masters->links;
+    welcome.n_masters = masters->link_count;
+    welcome.http_masters = masters->https;
+    welcome.n_http_masters = masters->http_count;
     memcpy(text, config->http_names, sizeof text);
     welcome.http_names = names;
     welcome.n_http_names = config_names_split(text, names);
@@ -166,15 +175,14 @@ void agents_send_names(struct agents *a, struct agent_link *l) {
 }
 
 void agents_send_members(struct agents *a, struct agent_link *l) {
-    struct member_view views[REPLICA_MEMBERS_MAX];
-    char *masters[REPLICA_MEMBERS_MAX], *https[REPLICA_MEMBERS_MAX];
+    struct agents_masters *masters = masters_now(a);
     Conclave__Link__Leader leader = CONCLAVE__LINK__LEADER__INIT;
     leader.term = a->lead->term;
     leader.link = (char *)a->lead->config->link_advertise;
-    leader.masters = masters;
-    leader.n_masters = members_links(a->lead, views, masters);
-    leader.http_masters = https;
-    leader.n_http_masters = members_https(a->lead, views, https);
+    leader.masters = masters->links;
+    leader.n_masters = masters->link_count;
+    leader.http_masters = masters->https;
+    leader.n_http_masters = masters->http_count;
     (void)agents_send(a, l->link, LINK_CONTROL, FRAME(LEADER), &leader.base);
 }
 
@@ -190,13 +198,19 @@ static void link_welcome(struct agents *a, struct agent_link *l, const Conclave_
     l->capabilities = hello->capabilities;
     l->volumes.reported = false;
     l->volumes.orders = 0;
+    buf_done(&l->list); /* This and the next are left if the link was welcome in an earlier term. */
+    free(l->images.held);
+    l->images = (struct link_images){0};
     agents_networks_reset(l);
     l->state = LINK_WELCOME;
     l->term = a->lead->term;
-    agents_here_set(a, l);
     agents_pings_begin(a, l);
-    log_event(LOG_INFO, "agent_here", "agent=%s tasks=%" PRIu32 " ms=%" PRIu64, agent->id, agent->task_count,
-              leader_current_for_ms(a->lead));
+    /* That thousands follow a new leader is no news. */
+    bool routine = l->pings.known_ms > AGENTS_PING_MS && !old && !agents_soft(a, l->agent)->away_since_ms &&
+                   agent->registered < state_leader(a->lead->state)->index;
+    agents_here_set(a, l);
+    log_event(routine ? LOG_DEBUG : LOG_INFO, "agent_here", "agent=%s tasks=%" PRIu32 " ms=%" PRIu64, agent->id,
+              agent->task_count, leader_current_for_ms(a->lead));
     if (l->origin) log_event(LOG_WARN, "agent_relayed", "agent=%s master=%" PRIu64, agent->id, l->origin->master);
     welcome_send(a, l, agent);
     l->merging = hello_needs_list(a, agent, hello);
@@ -261,25 +275,15 @@ static void hello_register(struct agents *a, struct agent_link *l, const Conclav
     l->state = LINK_REGISTERING;
 }
 
-void agents_hello_serve(struct agents *a, struct agent_link *l, bool registered) {
+void agents_hello_answer(struct agents *a, struct agent_link *l, const Conclave__Link__Hello *h, bool registered) {
     char certificate[TLS_URI_MAX];
-    struct arena arena;
-    ProtobufCMessage *message = NULL;
-    struct err err = {0};
-    if (l->state == LINK_REGISTERING) return;
     if (!a->lead->current || l->watch_only) {
         l->state = l->watch_only || a->lead->role != REPLICA_LEADER ? LINK_STANDBY : LINK_WAITING;
         l->term = a->lead->term;
         agents_send_leader(a, l);
+        if (l->state == LINK_STANDBY) buf_done(&l->hello);
         return;
     }
-    arena_init(&arena, AGENTS_ARENA_MAX);
-    if (protobuf_parse(&conclave__link__hello__descriptor, l->hello.data, l->hello.len, 0, &arena, &message, &err)) {
-        agents_refuse(a, l, err.text, false);
-        arena_done(&arena);
-        return;
-    }
-    const Conclave__Link__Hello *h = (const Conclave__Link__Hello *)message;
     const struct agent *agent = state_agent_by_uuid(a->lead->state, h->uuid.data);
     if (agent) l->agent = agent->number;
     l->process = h->process; /* 0: it sent none */
@@ -296,6 +300,17 @@ void agents_hello_serve(struct agents *a, struct agent_link *l, bool registered)
         hello_register(a, l, h);
     else
         link_welcome(a, l, h);
-    arena_done(&arena);
     if (l->state == LINK_WELCOME) buf_done(&l->hello);
+}
+
+void agents_hello_serve(struct agents *a, struct agent_link *l, bool registered) {
+    struct arena arena;
+    ProtobufCMessage *message = NULL;
+    struct err err = {0};
+    arena_init(&arena, AGENTS_ARENA_MAX);
+    if (protobuf_parse(&conclave__link__hello__descriptor, l->hello.data, l->hello.len, 0, &arena, &message, &err))
+        agents_refuse(a, l, err.text, false);
+    else
+        agents_hello_answer(a, l, (const Conclave__Link__Hello *)message, registered);
+    arena_done(&arena);
 }

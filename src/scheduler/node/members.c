@@ -57,7 +57,7 @@ static void address_guess(const char *peer, uint16_t port, char ret[REPLICA_ADDR
 }
 
 static void text_take(const char *text, char ret[REPLICA_ADDRESS_MAX]) {
-    (void)snprintf(ret, REPLICA_ADDRESS_MAX, "%s", text);
+    *(char *)mempcpy(ret, text, strnlen(text, REPLICA_ADDRESS_MAX - 1)) = '\0';
 }
 
 unsigned members_view(const struct leader *lead, const struct replica_status *status,

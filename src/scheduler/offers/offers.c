@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/slab.h"
+#include "scheduler/node/turn.h"
 #include "scheduler/offers/queueing.h"
 #include "scheduler/offers/rest.h"
 #include "scheduler/state/quota.h"
@@ -149,6 +150,7 @@ static bool yields(struct offers *o) {
 
 static void on_timer(uv_timer_t *timer) {
     struct offers *o = timer->data;
+    if (turn_yields(timer, on_timer)) return;
     if (yields(o)) {
         (void)uv_timer_start(timer, on_timer, 1, 0);
         return;

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "scheduler/agents/agent_condition.h"
 #include "scheduler/node/keyring.h"
+#include "scheduler/node/turn.h"
 #include "scheduler/offers/rest.h"
 #include "scheduler/planner/planner.h"
 
@@ -105,6 +106,7 @@ static void time_tell(struct planning *p) {
 
 static void on_timer(uv_timer_t *timer) {
     struct planning *p = timer->data;
+    if (turn_yields(timer, on_timer)) return;
     uint64_t begun_us = clock_mono_us();
     p->planned = false;
     time_tell(p);

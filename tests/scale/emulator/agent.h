@@ -23,6 +23,7 @@ struct agent {
     struct queue tasks;  /* struct task */
     struct host_use use; /* as if its tasks used all that they were given */
     uint64_t launches;
+    unsigned unacknowledged; /* of its tasks */
 };
 
 struct task {

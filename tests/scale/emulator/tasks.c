@@ -91,11 +91,12 @@ static void update_begin(struct task *t) {
     t->unacknowledged = true;
     t->sends = 0;
     task_counts.busy++;
+    t->agent->unacknowledged++;
     report(t);
 }
 
 void tasks_report_again(struct agent *a) {
-    for (struct queue *q = a->tasks.next; q != &a->tasks; q = q->next) {
+    for (struct queue *q = a->tasks.next; a->unacknowledged && q != &a->tasks; q = q->next) {
         struct task *t = QUEUE_ENTRY(q, struct task, on_agent);
         if (t->unacknowledged) report(t);
     }
@@ -221,6 +222,7 @@ static void ack_take(struct agent *a, const Conclave__Link__Ack *ack) {
     t->unacknowledged = false;
     t->again_ms = NEVER;
     task_counts.busy--;
+    a->unacknowledged--;
     plan(t);
     if (forget || t->told != TASK_RUNNING) {
         queue_remove(&t->on_agent);

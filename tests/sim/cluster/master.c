@@ -55,7 +55,8 @@ static void on_fatal(void *ctx, int exit_status) {
 }
 
 static void on_tick(uv_timer_t *timer) {
-    master_tick(((struct process *)timer->data)->master, clock_mono_ms());
+    while (master_tick(((struct process *)timer->data)->master, clock_mono_ms())) {
+    }
 }
 
 static void address_set(const struct host *h, uint16_t port, struct address *ret, char *text) {

@@ -300,6 +300,10 @@ void uv_update_time(uv_loop_t *loop) {
     (void)loop;
 }
 
+uint64_t uv_hrtime(void) {
+    return shim_now_us(shim_host) * 1000;
+}
+
 uint64_t uv_now(const uv_loop_t *loop) {
     return shim_now_us(host_of(loop)) / MS;
 }
