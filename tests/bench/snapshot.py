@@ -4,8 +4,10 @@
 Two clusters, one after the other, get the same load: `tasks` tasks, then reports at a fixed rate, each a transition of a
 task that has not been reported yet. The control takes no snapshots. Latency is counted from when a report was due. What
 the state thread did is told by the masters themselves: slice_cpu_us of a snapshot_taken line is the most CPU time that
-the thread used from one turn of its loop to the next while that snapshot was being taken.
+the thread used from one turn of its loop to the next while that snapshot was being taken. The bench is red if that is
+over 10 ms, or if a restart takes longer than that of --against in the same turns.
 """
+import contextlib
 import json
 import os
 import pathlib
@@ -23,6 +25,7 @@ from peer import MEMBERS
 TASKS, RATE, SECONDS = 1_000_000, 20_000, 30
 CONTROL_MB, SNAPSHOT_MB = 65536, 64
 CONNECTIONS, DEPTH = 10, 2000
+RESTARTS, TURN_MS = 6, 10
 LINE = re.compile(r"^(\S+) info (?:\S+ )?(snapshot_taken|snapshot_restored|snapshot_received|replica_open) (.*)$")
 
 
@@ -38,8 +41,8 @@ def events(log: pathlib.Path) -> list:
 
 
 class Measured(Conclave):
-    def __init__(self, where: str, snapshot_mb: int):
-        super().__init__(where, snapshot_mb=snapshot_mb)
+    def __init__(self, where: str, snapshot_mb: int, release: str = None):
+        super().__init__(where, release, snapshot_mb=snapshot_mb, name="release" if release else "conclave")
         self.flags = {}
 
     def log(self, index: int) -> pathlib.Path:
@@ -91,16 +94,46 @@ def spoil(directory: str) -> None:
                 file.write(b"spoilt" * 16)
 
 
-def restart_and_install(peer: Measured, printer, facts: dict) -> None:
+def followers(peer: Measured) -> list:
     leader = peer.leader()
-    index = next(number for number in range(MEMBERS) if number != leader)
+    return [number for number in range(MEMBERS) if number != leader]
+
+
+def restart_ms(peer: Measured, turn: int) -> float:
+    """The followers take turns, because their snapshots are of different ages."""
+    index = followers(peer)[turn % (MEMBERS - 1)]
     applied = peer.applied(index)
     peer.kill(index, signal.SIGKILL)
     peer.members.reap(str(index))
     begun = time.monotonic()
     peer.start(index)
-    printer.figure("restart_ms", "ms", [wait_applied(peer, index, applied, begun, 120)], **facts)
+    took = wait_applied(peer, index, applied, begun, 120)
     peer.settle()
+    return took
+
+
+def restarts(peer: Measured, options, printer, facts: dict) -> bool:
+    """Returns whether ours is no slower than that of --against, which gets the same load first."""
+    with contextlib.ExitStack() as stack:
+        peers = [peer]
+        if options.against:
+            peers.append(stack.enter_context(Measured(options.dir, options.snapshot_mb or SNAPSHOT_MB, options.against)))
+            talk("release: the same load")
+            peers[1].pressed(facts["tasks"], facts["rate"], facts["seconds"])
+            wait_for_quiet(peers[1].pids())
+        turns = [[restart_ms(one, turn) for one in peers] for turn in range(options.rounds or RESTARTS)]
+    ours, *theirs = zip(*turns)
+    if not theirs:
+        printer.figure("restart_ms", "ms", list(ours), **facts)
+        return True
+    ratio = statistics.median(ours) / statistics.median(theirs[0])
+    printer.figure("restart_ms", "ms", list(ours), ratio=ratio, **facts)
+    printer.figure("release_restart_ms", "ms", list(theirs[0]), **facts | {"peer": "release"})
+    return ratio <= 1
+
+
+def install(peer: Measured, printer, facts: dict) -> None:
+    index = followers(peer)[0]
     applied = peer.applied(peer.leader())
     peer.kill(index, signal.SIGKILL)
     peer.members.reap(str(index))
@@ -144,5 +177,6 @@ def run(options, printer) -> int:
             printer.figure("snapshot_ms", "ms", [numbers["us"] / 1e3 for *_, numbers in taken],
                            busy_ms=statistics.median(numbers["busy_us"] for *_, numbers in taken) / 1e3,
                            state_mb=round(max(numbers["bytes"] for *_, numbers in taken) / 2**20, 1), **facts)
-            restart_and_install(peer, printer, facts)
-    return 0
+            level = restarts(peer, options, printer, facts)
+            install(peer, printer, facts)
+    return 0 if level and max(numbers["slice_cpu_us"] for *_, numbers in taken) <= TURN_MS * 1000 else 1

@@ -21,7 +21,7 @@ EMULATOR = os.environ.get("CONCLAVE_EMULATOR") or str(TOP / "build" / "dev" / "t
 CPUS = 16
 MEMORY_MB = 64000
 MACHINE = f"cpus:{CPUS};mem:{MEMORY_MB};disk:100000;ports:[31000-32000]"
-LINKS_A_PROCESS = 5000  # an agent has two connections, and for a moment more
+LINKS_A_PROCESS = 5000  # an agent has a connection to each master, and for a moment more
 AT_ONCE = 500  # agents or frameworks that are started together
 
 
@@ -45,11 +45,11 @@ class Setup:
 class Emulator:
     """One process of tests/scale/emulator."""
 
-    def __init__(self, words: list, log: pathlib.Path):
+    def __init__(self, program: str, words: list, log: pathlib.Path):
         self._log = log
         with log.open("ab") as errors:
             self._process = subprocess.Popen(
-                [EMULATOR, *words], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors, text=True
+                [program, *words], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors, text=True
             )
         self.pid = self._process.pid
 
@@ -111,7 +111,9 @@ class Rig:
         certificates = self.cluster.certificates
         words = ["--masters", ",".join(master.host for master in self.cluster.masters)]
         words += ["--per-link", str(self.setup.per_link), "--seed", str(self.setup.seed * 100 + len(self.hosts))]
-        return Emulator(words + (certificates.agent() if certificates else []), self.where / "emulator.log")
+        words += certificates.agent() if certificates else []
+        own = pathlib.Path(self.setup.program).with_name("emulator")  # A release's has the agents of that release.
+        return Emulator(str(own) if own.is_file() else EMULATOR, words, self.where / "emulator.log")
 
     # ---- agents and frameworks ----
 

@@ -25,7 +25,7 @@ from cluster import SetUpFailed, Timeout
 from rig import CPUS, Failed, Rig, Setup
 from run_cli import BINARY
 
-SECOND_RELEASE = "e321a4b"
+LAST_RELEASE = releases.GUARDED[-1].commit
 INSIDE = "CONCLAVE_SCALE_INSIDE"
 SMALL = {one.__name__.replace("_", "-"): one for one in fairness.EXPERIMENTS + placement.EXPERIMENTS}
 SMALL |= {one.__name__.replace("_", "-"): one for one in lending.EXPERIMENTS}
@@ -56,7 +56,7 @@ def arguments() -> argparse.Namespace:
     add = parser.add_argument
     add("names", nargs="+", choices=[*SMALL, *LARGE, "small"], metavar="NAME")
     add("--program", metavar="PATH|COMMIT", help="measure this program or release instead of ours")
-    add("--against", metavar="PATH|COMMIT", default=SECOND_RELEASE, help=f"cost: the other program ({SECOND_RELEASE})")
+    add("--against", metavar="PATH|COMMIT", help=f"cost ({LAST_RELEASE}), huge, links: the program to compare with")
     add("--turns", type=int, default=3, help="cost, teams, reserved, batch: of each side (3)")
     for key, text in (
         ("agents", "machines"),
@@ -77,6 +77,7 @@ def arguments() -> argparse.Namespace:
     for key in "turns", "agents", "tasks", "frameworks", "rate", "seconds", "per_link", "jobs":
         if getattr(options, key) is not None and getattr(options, key) < 1:
             parser.error(f"--{key.replace('_', '-')} must be at least 1")
+    options.against = options.against or (LAST_RELEASE if "cost" in options.names else None)
     options.names = [name for given in options.names for name in (SMALL if given == "small" else [given])]
     for wanted in (size_of(name, options) for name in options.names if name in LARGE):
         if wanted.tasks % wanted.agents or not 1 <= wanted.tasks // wanted.agents <= 100:
@@ -112,8 +113,9 @@ def figures_of(name: str, options: argparse.Namespace):
             yield from SMALL[name](rig)
     else:
         turns = [options.turns]
-        more = {"cost": [options.against, *turns], "teams": turns, "reserved": turns, "batch": turns}.get(name, [])
-        yield from LARGE[name](setup, size_of(name, options), *more)
+        more = {"cost": [options.against, *turns], "teams": turns, "reserved": turns, "batch": turns}
+        more |= {"huge": [options.against], "links": [options.against]}
+        yield from LARGE[name](setup, size_of(name, options), *more.get(name, []))
 
 
 def out_of_time(*_) -> None:
@@ -148,7 +150,7 @@ def main() -> int:
         return run_inside(os.environ[INSIDE], options)
     words = sys.argv[1:]
     words += ["--program", releases.named(options.program)] if options.program else []
-    words += ["--against", releases.named(options.against)] if "cost" in options.names else []
+    words += ["--against", releases.named(options.against)] if options.against else []
     with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
         statuses = list(pool.map(lambda name: run_enclosed(name, words), [n for n in options.names if n in SMALL]))
     statuses += [run_enclosed(name, words) for name in options.names if name in LARGE]

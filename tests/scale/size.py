@@ -14,6 +14,7 @@ from rig import CPUS, MEMORY_MB, Failed, Rig, Setup, process_cpu_us, resident_mi
 from verdicts import Figure
 
 OVERVIEW = ("overview?limit=12", "machines?limit=12", "status")  # what the page's first screen reads
+DEARER_MAX = 1.1  # times what the other program costs
 
 
 @dataclasses.dataclass(frozen=True)
@@ -122,26 +123,38 @@ def _one_turn(setup: Setup, size: Size) -> dict:
         return costs | kill_leader(rig, size)
 
 
+def _beside(what: str, here: float, there: float, unit: str, most: float | None):
+    yield Figure(f"{what}, the other program", there, unit)
+    if most:
+        yield Figure(f"{what}, ours over theirs", here / there if there > 0 else math.inf, most=most)
+
+
+def _failover_beside(ours: dict, setup: Setup, size: Size):
+    """The program of `setup` gets a cluster of the same size, and loses its leader too."""
+    theirs = _one_turn(setup, dataclasses.replace(size, seconds=min(size.seconds, 30)))
+    yield from _beside("CPU at rest", ours["rest"] / 1e4, theirs["rest"] / 1e4, "% of a core", DEARER_MAX)
+    for key, what in ("first offer", "the first offer after the kill"), ("all back", "all agents are back after"):
+        yield from _beside(what, ours[key], theirs[key], "s", DEARER_MAX)
+
+
 def cost(setup: Setup, size: Size, against: str, turns: int):
     """10,000 agents, 100,000 tasks and 200 frameworks with one link an agent, in turns with another program."""
     ours, theirs = [], []
     for _ in range(turns):
         theirs.append(_one_turn(dataclasses.replace(setup, program=against), size))
         ours.append(_one_turn(setup, size))
-    for key, what, unit, scale, most, aim in (
-        ("rest", "CPU at rest", "% of a core", 1e-4, 1 / 2, None),
-        ("rest, all threads", "CPU at rest in all threads", "% of a core", 1e-4, None, None),
-        ("launch", "CPU for a launch", "us", 1, 2 / 3, 1 / 3),
-        ("launches a second", "launches a second", "", 1, None, None),
-        ("replace", "CPU for a replaced task", "us", 1, 1 / 8, 1 / 20),
-        ("first offer", "the first offer after a kill", "s", 1, 1 / 3, None),
-        ("all back", "all agents are back after", "s", 1, None, None),
+    for key, what, unit, scale, most in (
+        ("rest", "CPU at rest", "% of a core", 1e-4, DEARER_MAX),
+        ("rest, all threads", "CPU at rest in all threads", "% of a core", 1e-4, DEARER_MAX),
+        ("launch", "CPU for a launch", "us", 1, DEARER_MAX),
+        ("launches a second", "launches a second", "", 1, None),
+        ("replace", "CPU for a replaced task", "us", 1, DEARER_MAX),
+        ("first offer", "the first offer after a kill", "s", 1, DEARER_MAX),
+        ("all back", "all agents are back after", "s", 1, DEARER_MAX),
     ):
         here, there = (statistics.median(turn[key] for turn in one) * scale for one in (ours, theirs))
         yield Figure(what, here, unit)
-        yield Figure(f"{what}, the other program", there, unit)
-        if most:
-            yield Figure(f"{what}, ours over theirs", here / there if there > 0 else math.inf, most=most, aim=aim)
+        yield from _beside(what, here, there, unit, most)
     yield Figure("tasks that were lost", sum(turn["lost"] for turn in ours), most=0)
 
 
@@ -179,9 +192,9 @@ class Readers:
 def _turns(rig: Rig, when: str):
     """Of the leader, since its start."""
     metrics = rig.metrics(rig.leader())
-    long_turns = 1000 * metrics["conclave_loop_long_turns_total"] / metrics.get("conclave_loop_turns_total", math.nan)
-    yield Figure(f"turns over 10 ms, {when}", long_turns, "of 1,000", most=1)
-    yield Figure(f"the longest turn, {when}", 1000 * metrics["conclave_loop_cpu_max_seconds"], "ms", most=50)
+    yield Figure(f"turns, {when}", metrics.get("conclave_loop_turns_total", math.nan))
+    yield Figure(f"turns over 10 ms, {when}", metrics["conclave_loop_long_turns_total"])
+    yield Figure(f"the longest turn, {when}", 1000 * metrics["conclave_loop_cpu_max_seconds"], "ms", most=10)
 
 
 def _memory(rig: Rig) -> float:
@@ -191,10 +204,10 @@ def _memory(rig: Rig) -> float:
 def _failover_figures(failover: dict):
     yield Figure("tasks lost with a killed leader", failover["lost"], most=0)
     yield Figure("the first offer after the kill", failover["first offer"], "s", aim=1)
-    yield Figure("all agents are back after", failover["all back"], "s", aim=5)
+    yield Figure("all agents are back after", failover["all back"], "s", aim=3)
 
 
-def huge(setup: Setup, size: Size, readers: int = 10):
+def huge(setup: Setup, size: Size, against: str | None = None, readers: int = 10):
     """50,000 agents, 1,000,000 tasks and 2,000 frameworks, beside a tenth of all three."""
     brief = min(size.seconds, 30)
     with Rig(setup) as rig:
@@ -221,12 +234,15 @@ def huge(setup: Setup, size: Size, readers: int = 10):
         yield Figure("links of agents that were lost so far", rig.count()["links_lost"], most=0)
         yield from _turns(rig, "first leader")
         memory = _memory(rig)
-        yield from _failover_figures(kill_leader(rig, size))
+        costs |= kill_leader(rig, size)
+        yield from _failover_figures(costs)
         yield from _turns(rig, "after the election")
         yield Figure("the most memory that a master has had", max(memory, _memory(rig)), "MiB", most=2048, aim=1024)
+    if against:
+        yield from _failover_beside(costs, dataclasses.replace(setup, program=against), size)
 
 
-def links(setup: Setup, size: Size):
+def links(setup: Setup, size: Size, against: str | None = None):
     """14,000 agents, each with links of its own, and TLS."""
     with Rig(setup) as rig:
         costs = fill(rig, size)
@@ -235,9 +251,12 @@ def links(setup: Setup, size: Size):
         yield Figure("CPU for a launch", costs["launch"], "us")
         yield Figure("CPU for a replaced task", _replace(rig, size, size.seconds, costs["rest"]), "us")
         yield Figure("links of agents that were lost", rig.count()["links_lost"], most=0)
-        yield Figure("the most memory that a master has had", _memory(rig), "MiB")
-        yield from _failover_figures(kill_leader(rig, size))
+        yield Figure("the most memory that a master has had", _memory(rig), "MiB", most=2048)
+        costs |= kill_leader(rig, size)
+        yield from _failover_figures(costs)
         yield from _turns(rig, "after the election")
+    if against:
+        yield from _failover_beside(costs, dataclasses.replace(setup, program=against), size)
 
 
 def team_roles(size: Size) -> list:

@@ -2,7 +2,7 @@
 # tools/dev/release.sh COMMIT: prints the path of the program of a released commit (docs/internals/FORMATS.md lists them). The
 # first call builds it from this repository's history, which takes a minute or more; after that it is kept in
 # build/releases/COMMIT. With --optimised after COMMIT it is compiled as users got it, for figures, and
-# its own commit_load is kept beside it. With --guarded in place of COMMIT it does so for each release of
+# its own loads are kept beside it. With --guarded in place of COMMIT it does so for each release of
 # tests/releases/releases.tsv.
 set -euo pipefail
 CONCLAVE_TOP=${CONCLAVE_TOP:-$(cd -P "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)}
@@ -46,9 +46,11 @@ if [ ! -x "$kept/conclave" ]; then
     fi
     mv "$work/build/out/conclave" "$work/conclave"
     if [ $# -eq 2 ]; then
-        { cmake -DCONCLAVE_TESTS=ON "$work/build/out" && cmake --build "$work/build/out" --target commit_load --parallel "$jobs"; } \
-            >>"$kept/build.log" 2>&1 || die "building the load of $commit failed; see ${kept#"$CONCLAVE_TOP"/}/build.log"
-        mv "$work/build/out/tests/bench/commit_load" "$kept/commit_load"
+        loads=(tests/bench/commit_load)
+        [ ! -d "$work/tests/scale/emulator" ] || loads+=(tests/scale/emulator)
+        { cmake -DCONCLAVE_TESTS=ON "$work/build/out" && cmake --build "$work/build/out" --target "${loads[@]}" --parallel "$jobs"; } \
+            >>"$kept/build.log" 2>&1 || die "building the loads of $commit failed; see ${kept#"$CONCLAVE_TOP"/}/build.log"
+        (cd "$work/build/out" && mv "${loads[@]}" "$kept")
     fi
     mv "$work/conclave" "$kept/conclave"
 fi
