@@ -12,6 +12,7 @@ from enclosed import enclose  # noqa: E402
 from framework import Framework  # noqa: E402
 from images import private_run_directory  # noqa: E402
 from scene_level_2 import level_2_fill  # noqa: E402
+from scene_level_3 import level_3_fill  # noqa: E402
 from secured import SecuredCluster  # noqa: E402
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -72,6 +73,8 @@ def fill(cluster: SecuredCluster) -> Framework:
     services_start(cluster)
     if cluster.status()["level"] >= 2:
         level_2_fill(cluster)
+    if cluster.status()["level"] >= 3:
+        level_3_fill(cluster)
     return framework_start(cluster)
 
 

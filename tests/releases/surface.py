@@ -7,7 +7,7 @@
     surface.py --keep COMMIT    writes surface/COMMIT.txt, with the lines that the real release shows in each of three clusters
 
 A line is `KIND SUBJECT : FACT`, and a probe finds all facts of one subject. Some figures appear only after a while, so a probe that
-lacks a fact is repeated. New lines do not fail the test. Needs root."""
+lacks a fact is repeated. New lines do not fail the test, but a new command or route without a probe does. Needs root."""
 import json
 import os
 import re
@@ -18,10 +18,13 @@ import time
 from scene import HERE, ask, enclose_with_bridges, fill, finish, tasks  # it sets the path for the others
 
 import releases
+import surface_level_3
 from claims import check, need_root, run
 from cluster import BINARY, TOP, request, wait_until
 from scene_level_2 import stack_file
+from scene_level_3 import image_archive
 from secured import SecuredCluster, run_directory
+from surface_gaps import nothing_lacks_a_probe
 
 # Commands whose JSON is kept. Words in capitals stand for things of the scene.
 JSON_COMMANDS = """ps;ps web;inspect web;why huge;history web;job ls;job history nightly;status;doctor;upgrade check;events -n 1000
@@ -176,27 +179,48 @@ class Probes:
         self.cluster, self.commit, self.count = cluster, commit, 0
         self.words = {"DIR": cluster.masters[0].dir, "BACKUP": cluster.where / "backup", "EXPORT": cluster.where / "export", "CA": cluster.ca,
                       "KEYS": HERE / "every_key.yaml", "NOWHERE": f"{cluster.masters[0].host}:1", "EXIT7": "exit 7", "SLEEP": "sleep 60",
-                      "STACK": stack_file(cluster), "APP": cluster.where / "app.json"}
+                      "STACK": stack_file(cluster), "APP": cluster.where / "app.json", "IMAGE": image_archive(cluster)}
         self.words["APP"].write_text('{"id": "/other", "cmd": "true"}')
         self.found = set()      # all lines that the test has seen so far
+        self.ids = {}           # what words in capitals stand for in a route
         cluster.must("snapshot", "save", str(self.words["BACKUP"]))
         cluster.must("log", "export", str(self.words["EXPORT"]))
         self.all = {("command ", "flag "): help_lines, ("field ",): lambda: schema_lines(schemas_of(commit)), ("setting ",): self.settings,
                     ("variable ",): self.variables, ("metric ",): self.metrics}
-        for line in re.split("[;\n]", JSON_COMMANDS):
-            self.all[f"exit {line} :", f"json {line} :"] = lambda line=line: self.command(line, "-o", "json")
-        for line in re.split("[;\n]", EXIT_COMMANDS):
-            self.all[f"exit {line} :",] = lambda line=line: self.command(line)
-        for role, routes in ("master", MASTER_ROUTES), ("agent", AGENT_ROUTES):
-            for target in routes.split():
-                self.route_add(role, "GET", target)
-            for call in OPERATOR_CALLS[role].split():
+        self.commands_add(JSON_COMMANDS, EXIT_COMMANDS)
+        self.routes_add(MASTER_ROUTES, AGENT_ROUTES, MASTER_CHANGES)
+        for role, calls in OPERATOR_CALLS.items():
+            for call in calls.split():
                 self.route_add(role, "POST", "/api/v1", json.dumps({"type": f"GET_{call}", f"get_{call.lower()}": {}}), f" GET_{call}")
-        for line in MASTER_CHANGES.splitlines():
-            self.route_add("master", *line.split(" ", 2))
         self.route_add("agent", "POST", "/api/v1/executor", "{}")
         self.all["key compose ",] = self.compose_keys
-        self.all["key stack ",] = self.stack_keys
+        self.all["key stack ",] = lambda: self.stack_keys("stack", "every_key_level_2.yaml", "more")
+        if cluster.status()["level"] >= 3:
+            self.level_3_add()
+
+    def level_3_add(self) -> None:
+        level = surface_level_3
+        copy, = (task for task in tasks(self.cluster) if task["id"].startswith("yard-keeper."))
+        self.ids = {"KEEPER": copy["id"], "AGENT": copy["agent"], "FRAMEWORK": copy["framework"]}
+        self.commands_add(level.JSON_COMMANDS, level.EXIT_COMMANDS)
+        self.routes_add(level.MASTER_ROUTES, level.AGENT_ROUTES, level.MASTER_CHANGES)
+        for line in re.split("[;\n]", level.SLURM_COMMANDS):
+            self.all[f"exit {line} :",] = lambda line=line: {f"exit {line} : {level.slurm(self.cluster, line).returncode}"}
+        self.all["variable exclusive ", "variable slurm "] = lambda: level.variables(self.cluster)
+        self.all["key stack-3 ",] = lambda: self.stack_keys("stack-3", "every_key_level_3.yaml", "most")
+
+    def commands_add(self, with_json: str, without: str) -> None:
+        for line in re.split("[;\n]", with_json):
+            self.all[f"exit {line} :", f"json {line} :"] = lambda line=line: self.command(line, "-o", "json")
+        for line in re.split("[;\n]", without):
+            self.all[f"exit {line} :",] = lambda line=line: self.command(line)
+
+    def routes_add(self, of_master: str, of_agent: str, changes: str) -> None:
+        for role, routes in ("master", of_master), ("agent", of_agent):
+            for target in routes.split():
+                self.route_add(role, "GET", target)
+        for line in changes.splitlines():
+            self.route_add("master", *line.split(" ", 2))
 
     def command(self, line: str, *flags: str) -> set:
         self.count += 1
@@ -213,7 +237,8 @@ class Probes:
         subject = f"http {role} {method} {path}{call} :"
 
         def probe() -> set:
-            status, _, text = request(self.host(role), method, path, body, timeout=30)
+            filled = re.sub("[A-Z]+", lambda word: self.ids.get(word[0], word[0]), path)
+            status, _, text = request(self.host(role), method, filled, body, timeout=30)
             alias = path in ("/master/state.json", "/slave(1)/state") and self.commit      # one copy of its paths is enough
             return {f"{subject} {fact}" for fact in (f"status {status}", *(() if alias else json_paths(text.decode(errors="replace"))))}
         self.all[subject,] = probe
@@ -252,10 +277,10 @@ class Probes:
         names = re.findall(r"^  (\w+):$", self.words["KEYS"].read_text(), re.M)
         return {f"key compose : {path}" for name in names for path in paths(ask(self.cluster, "inspect", name))}
 
-    def stack_keys(self) -> set:
-        self.cluster.must("up", "-d", "-f", str(HERE / "every_key_level_2.yaml"))
-        names = re.findall(r"^  (\w+):$", (HERE / "every_key_level_2.yaml").read_text(), re.M)
-        return {f"key stack : {path}" for name in names for path in paths(ask(self.cluster, "inspect", f"more-{name}"))}
+    def stack_keys(self, subject: str, file: str, stack: str) -> set:
+        self.cluster.must("up", "-d", "-f", str(HERE / file))
+        names = re.findall(r"^  (\w+):$", (HERE / file).read_text(), re.M)
+        return {f"key {subject} : {path}" for name in names for path in paths(ask(self.cluster, "inspect", f"{stack}-{name}"))}
 
 
 def cluster_make() -> SecuredCluster:
@@ -270,7 +295,8 @@ def probes_make(cluster: SecuredCluster, commit: str = "") -> Probes:
     cluster.start()
     cluster.ready(60)
     cluster.framework = fill(cluster)
-    wait_until("all run", 60, lambda: len(tasks(cluster)) == 7, pause=0.1)
+    running = 8 if cluster.status()["level"] >= 3 else 7
+    wait_until("all run", 60, lambda: len(tasks(cluster)) == running, pause=0.1)
     return Probes(cluster, commit)
 
 
@@ -299,8 +325,12 @@ def keep(commit: str) -> None:
         + "".join(f"{line}\n" for line in lines if line not in implied))
 
 
+def kept_lines(file) -> set:
+    return {line for line in file.read_text().splitlines() if line and not line.startswith("#")}
+
+
 def nothing_is_gone(probes: Probes, file) -> None:
-    wanted = {line for line in file.read_text().splitlines() if line and not line.startswith("#")}
+    wanted = kept_lines(file)
     missing, end = wanted - probes.found, None
     while missing and (end is None or time.monotonic() < end):
         time.sleep(1 if end else 0)
@@ -311,6 +341,13 @@ def nothing_is_gone(probes: Probes, file) -> None:
         end = end or time.monotonic() + 30
     print(f"    {len(wanted) - len(missing)} of {len(wanted)} lines")
     check(not missing, f"{len(missing)} lines of {file.name} are gone:\n" + "\n".join(sorted(missing)[:100]))
+
+
+def all_that_is_new_has_a_probe(probes: Probes, file) -> None:
+    """Runs the probes of which the last release has no line, so that they are known to work before the next one needs them."""
+    released = kept_lines(file)
+    new = [probe for begins, probe in probes.all.items() if not any(line.startswith(begins) for line in released)]
+    nothing_lacks_a_probe(released, help_lines().union(*(probe() for probe in new)))
 
 
 def main() -> int:
@@ -326,7 +363,8 @@ def main() -> int:
     try:
         probes = probes_make(cluster)
         files = [HERE / "surface" / f"{release.commit}.txt" for release in releases.GUARDED]
-        status = run([(f"nothing_of_{file.stem}_is_gone", lambda file=file: nothing_is_gone(probes, file)) for file in files])
+        claims = [(f"nothing_of_{file.stem}_is_gone", lambda file=file: nothing_is_gone(probes, file)) for file in files]
+        status = run([*claims, ("all_that_is_new_has_a_probe", lambda: all_that_is_new_has_a_probe(probes, files[-1]))])
     finally:
         finish(cluster, status)
     return status
