@@ -211,9 +211,10 @@ void wire_deliver(struct cluster *c, unsigned to, struct wire_message *w) {
     struct host *h = &c->hosts[to];
     c->queued[w->from][to] -= w->size;
     if (h->up && !c->cut[w->from][to]) {
+        const struct wire_member *from = wire_member(h->peers, w->from + 1);
         if (w->type < 0)
             wire_greet(h, w);
-        else if (wire_member(h->peers, w->from + 1) != NULL)
+        else if (from != NULL && w->from_life != from->ended)
             hear(h, w);
     }
     free(w);

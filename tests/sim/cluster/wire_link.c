@@ -191,6 +191,11 @@ void peers_members_keep(struct peers *p, const uint64_t *ids, unsigned n) {
 
 /* ---- processes that die ---- */
 
+struct death {
+    uint64_t id;
+    unsigned life;
+};
+
 void wire_gone(struct host *h) {
     struct cluster *c = h->c;
     unsigned id = (unsigned)h->id - 1;
@@ -201,16 +206,18 @@ void wire_gone(struct host *h) {
         struct wire_member *m = wire_member(other->peers, h->id);
         if (m == NULL || machine || c->cut[i][id] || c->cut[id][i]) continue;
         wire_dial(other->peers, m, 1 * MS);
-        uint64_t *who = malloc(sizeof *who);
+        struct death *who = malloc(sizeof *who);
         CHECK(who != NULL);
-        *who = h->id;
+        *who = (struct death){h->id, h->life};
         uint64_t us = 3 * c->lasting.way_us[id][i] + rng_between(&c->rng, 500, 20 * MS); /* its end, and a dial */
         cluster_at(c, us, EVENT_DEAD, i, other->life, who);
     }
 }
 
 void wire_dead(struct host *h, void *data) {
-    uint64_t id = *(uint64_t *)data;
+    const struct death death = *(struct death *)data;
+    struct wire_member *m = wire_member(h->peers, death.id);
     free(data);
-    h->peers->config.on_dead(h->peers->config.ctx, id);
+    if (m != NULL) m->ended = death.life;
+    h->peers->config.on_dead(h->peers->config.ctx, death.id);
 }

@@ -9,6 +9,7 @@
 struct wire_member {
     uint64_t id;
     unsigned life;     /* of its process that has answered our hello; 0: none has */
+    unsigned ended;    /* the life of the last one whose death was reported, which no message of it can follow */
     bool dialling;     /* an EVENT_DIAL is on its way */
     unsigned attempts; /* since the last answer */
 };
