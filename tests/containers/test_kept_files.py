@@ -398,7 +398,7 @@ def test_pulls_drop_unused_images_but_no_volume_and_a_real_lack_raises_an_alarm(
 
     site.registry.push("huge", "1", entry("large", noise(70)), packing="")
     said = run_small(site, "--image", f"{site.registry.address}/huge", "true", status=127)
-    assert "nearly full" in said or "no space left" in said
+    assert "nearly full" in said or "no space left" in said.lower()
     wait_until("the alarm", PATIENCE, lambda: "AGENT_DISK_SHORT" in site.alarms(), 0.2)
     assert (site.volume("kept", "a3") / "rows").read_bytes() == noise(15)
     assert site.inside("stays", "cat /build") == ["1"]

@@ -15,6 +15,8 @@
 
 #define ROOM_ATTEMPTS_MAX 32
 
+static struct disk_room room_before; /* the current attempt */
+
 char *text_of(const char *fmt, ...) {
     va_list ap;
     char *text;
@@ -37,6 +39,7 @@ int job_open(struct job *ret, struct err *err) {
     ret->step = "read the container's order";
     ret->dir_fd = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (ret->dir_fd < 0) return err_sys(err, errno, "opening its directory");
+    room_before = disk_room_of(ret->dir_fd);
     buf_init(&file, ORDER_BYTES_MAX);
     int rc = file_load(ret->dir_fd, PREPARER_ORDER, &file, err);
     if (rc == 0) rc = sealed_check(file.data, file.len, ORDER_MAGIC, err);
@@ -65,12 +68,10 @@ _Noreturn void job_exit(const struct job *job, int rc, const struct err *err) {
 bool job_room_made(const struct job *job, int disk_fd, const struct err *err) {
     static unsigned attempts; /* Others may take the room each time. */
     static unsigned refusals;
-    static struct disk_room before; /* the last attempt, from the second on */
     if (!disk_room_lacked(err) || ++attempts > ROOM_ATTEMPTS_MAX) return false;
     job_progress(job, "Waiting for room on the agent's disk");
-    bool made = (attempts > 1 && disk_room_is_more(disk_room_of(disk_fd), before)) ||
-                disk_room_grow(PREPARER_FD_CACHE, disk_fd);
-    before = disk_room_of(disk_fd);
+    bool made = disk_room_is_more(disk_room_of(disk_fd), room_before) || disk_room_grow(PREPARER_FD_CACHE, disk_fd);
+    room_before = disk_room_of(disk_fd);
     return made || ++refusals == 1;
 }
 
