@@ -163,6 +163,18 @@ def test_an_image_whose_layer_was_evicted_is_pulled_again(tasks, registry):
     assert tasks.output("cat /build", docker(image)) == "1"
 
 
+def test_a_layer_that_has_lost_its_files_is_named_with_the_remedy(tasks, registry):
+    first, second = (pushed(registry, name, [entry("build", name.encode())]) for name in "ab")
+    assert tasks.output("cat /build", docker(first)) == "a"
+    [base] = [path for path in layers_of(tasks) if (path / "rootfs/bin").exists()]
+    tool("rm", "-r", base / "rootfs")
+    for image in first, second:
+        [end] = tasks.ends(tasks.launch_all([tasks.info("true", docker(image))]))
+        assert f"has lost its files: remove {base}" in end["message"]
+    tool("rm", "-r", base)
+    assert tasks.output("cat /build", docker(second)) == "b"
+
+
 @pytest.mark.parametrize(
     ("layer", "said"),
     [

@@ -3,6 +3,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
 #include <unistd.h>
@@ -43,6 +45,12 @@ bool stack_use(const struct cache *c, const char *image) {
     return true;
 }
 
+static int layer_damaged(const char *entry, struct err *err) {
+    char whole[PATH_MAX];
+    return err_set(err, ERR_CORRUPT, "a layer in the agent's store has lost its files: remove %.180s",
+                   realpath(entry, whole) ? whole : entry);
+}
+
 /* Directories are named by descriptors, because paths may hold commas. With "volatile" the unmount syncs nothing. The
  * other options keep `upper` whole in itself, whatever the kernel's defaults are, because it may become a layer. */
 int stack_mount(const struct stack *stack, const char *upper, const char *work, const char *target, struct err *err) {
@@ -52,11 +60,12 @@ int stack_mount(const struct stack *stack, const char *upper, const char *work, 
     int rc = 0;
     for (; rc == 0 && count < stack->count + 2; count++) {
         static const char *const keys[] = {",upperdir=", ",workdir=", ",lowerdir=", ":"};
-        const char *path = count == 0   ? upper
-                           : count == 1 ? work
-                                        : text_of("%s/" STACK_ROOT, stack->layers[stack->count + 1 - count]);
+        const char *entry = count < 2 ? NULL : stack->layers[stack->count + 1 - count];
+        const char *path = entry ? text_of("%s/" STACK_ROOT, entry) : count == 0 ? upper : work;
         fds[count] = path_open(AT_FDCWD, path, O_PATH | O_DIRECTORY | O_NOFOLLOW, 0);
-        if (fds[count] < 0) rc = err_sys(err, errno, "opening its layer %.150s", path);
+        if (fds[count] < 0)
+            rc = entry && errno == ENOENT ? layer_damaged(entry, err)
+                                          : err_sys(err, errno, "opening its layer %.150s", path);
         options = text_of("%s%s/proc/self/fd/%d", options, keys[count < 3 ? count : 3], fds[count]);
     }
     if (rc == 0 && mount("overlay", target, "overlay", MS_NODEV, options) != 0)
