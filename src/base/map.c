@@ -56,6 +56,7 @@ uint64_t map_get(const struct map *map, uint64_t hash, map_equal equal, const vo
 void map_prefetch(const struct map *map, uint64_t hash) {
     if (map->cap > 0) __builtin_prefetch(&map->entries[(uint32_t)hash & (map->cap - 1)], 1);
     if (map->old) __builtin_prefetch(&map->old[(uint32_t)hash & (map->old_cap - 1)], 1);
+    __asm__ volatile(""); /* Otherwise GCC finds at link time that this function has no effect, and drops its calls. */
 }
 
 static void insert(struct map_entry *entries, size_t cap, struct map_entry entry) {
