@@ -30,6 +30,9 @@ struct state_loader {
     bool headed;       /* so have globals, leader, configuration and masters */
     int failed;        /* what went wrong first */
     struct err *err;   /* of the call */
+
+    struct task **completed; /* as they came */
+    size_t completed_count, completed_room;
 };
 
 static int corrupt(struct state_loader *r, const char *what) {
@@ -113,6 +116,16 @@ static int role_take(struct state_loader *r, const uint8_t *data, size_t len) {
     return 0;
 }
 
+static void completed_note(struct state_loader *r, struct task *task) {
+    if (r->completed_count == r->completed_room) {
+        r->completed_room = 2 * r->completed_room + 64;
+        struct task **grown = realloc(r->completed, r->completed_room * sizeof *grown);
+        CHECK(grown);
+        r->completed = grown;
+    }
+    r->completed[r->completed_count++] = task;
+}
+
 static int task_take(struct state_loader *r, const uint8_t *data, size_t len) {
     uint64_t number = number_new(r, &r->state->tasks, r->state->task_next, data, len);
     if (!number) return ERR_CORRUPT;
@@ -127,6 +140,7 @@ static int task_take(struct state_loader *r, const uint8_t *data, size_t len) {
     task->units = (uint16_t)(bytes / BOUNDS_UNIT);
     r->state->hash = hash128_add(r->state->hash, task->hash);
     r->state->bytes += bytes;
+    if (task->completed) completed_note(r, task);
     return 0;
 }
 
@@ -187,7 +201,7 @@ static int audit_take(struct state_loader *r, const uint8_t *data, size_t len) {
 #define AHEAD 16 /* tasks whose index entries are prefetched together */
 
 struct named {
-    const struct task *task;
+    struct task *task;
     uint64_t hash;
 };
 
@@ -204,11 +218,61 @@ static int task_name(struct state_loader *r, const struct named *named) {
     return 0;
 }
 
-/* Builds the index of task ids. This comes last, when the number of tasks is known, so the index never has to grow. */
-static int tasks_name(struct state_loader *r) {
+/* The resources of the task before. Neighbours are mostly launched alike, and then share the bytes of theirs. */
+struct last_taken {
+    const uint8_t *shared; /* NULL: it had none, or some of its own */
+    struct resources resources;
+};
+
+static const struct resources *taken_by(const struct task *task, struct last_taken *last) {
+    static const struct resources nothing;
+    struct bytes shared, own;
+    if (!task->holds) return &nothing;
+    task_resources_bytes(task, &shared, &own);
+    if (own.len > 0 || shared.data != last->shared) {
+        resources_done(&last->resources);
+        last->resources = task_resources(task);
+        last->shared = own.len > 0 ? NULL : shared.data;
+    }
+    return &last->resources;
+}
+
+/* Counts one task in, if its agent and its framework allow it. */
+static int task_enter(struct state_loader *r, struct task *task, struct last_taken *last) {
+    const char *fault = task_place_fault(r->state, task);
+    if (fault) return corrupt(r, fault);
+    const struct resources *taken = taken_by(task, last);
+    if (task->holds && !(agent_counts(agent_get(r->state, task->agent), taken) &&
+                         framework_fits(framework_get(r->state, task->framework), taken) &&
+                         role_fits(r->state, task_role(task), taken)))
+        return corrupt(r, "more is used than can be");
+    task_join(r->state, task, taken);
+    return 0;
+}
+
+static int completed_compare(const void *a, const void *b) {
+    const struct task *x = *(struct task *const *)a, *y = *(struct task *const *)b;
+    uint64_t of_x = task_completed_seq(x), of_y = task_completed_seq(y);
+    return (of_x > of_y) - (of_x < of_y);
+}
+
+static int completed_enter(struct state_loader *r, struct last_taken *last) {
+    struct task **completed = r->completed;
+    int rc = 0;
+    if (completed) qsort(completed, r->completed_count, sizeof *completed, completed_compare);
+    for (size_t i = 0; completed && i < r->completed_count && rc == 0; i++) {
+        bool same = i > 0 && completed_compare(&completed[i], &completed[i - 1]) == 0;
+        rc = same ? corrupt(r, "two tasks in one place of the history") : task_enter(r, completed[i], last);
+    }
+    return rc;
+}
+
+/* Builds the index of task ids, and counts the live tasks in. The tasks are too many for the caches, so one walk does
+ * both. It comes last, when their number is known, so the index never has to grow. */
+static int tasks_walk(struct state_loader *r, struct last_taken *last) {
     struct named ahead[AHEAD];
     uint64_t number = 0;
-    const struct task *task = slab_next(&r->state->tasks, 0, &number);
+    struct task *task = slab_next(&r->state->tasks, 0, &number);
     map_reserve(&r->state->task_ids, slab_count(&r->state->tasks));
     while (task) {
         size_t n = 0;
@@ -219,50 +283,18 @@ static int tasks_name(struct state_loader *r) {
         }
         for (size_t i = 0; i < n; i++) {
             int rc = task_name(r, &ahead[i]);
+            if (rc == 0 && !ahead[i].task->completed) rc = task_enter(r, ahead[i].task, last);
             if (rc) return rc;
         }
     }
     return 0;
 }
 
-/* Counts one task in, if its agent and its framework allow it. */
-static int task_enter(struct state_loader *r, struct task *task) {
-    const char *fault = task_place_fault(r->state, task);
-    if (fault) return corrupt(r, fault);
-    struct resources taken = {0};
-    if (task->holds) taken = task_resources(task);
-    bool counts = !task->holds || (agent_counts(agent_get(r->state, task->agent), &taken) &&
-                                   framework_fits(framework_get(r->state, task->framework), &taken) &&
-                                   role_fits(r->state, task_role(task), &taken));
-    if (counts) task_join(r->state, task, &taken);
-    resources_done(&taken);
-    return counts ? 0 : corrupt(r, "more is used than can be");
-}
-
-static int completed_compare(const void *a, const void *b) {
-    const struct task *x = *(struct task *const *)a, *y = *(struct task *const *)b;
-    uint64_t of_x = task_completed_seq(x), of_y = task_completed_seq(y);
-    return (of_x > of_y) - (of_x < of_y);
-}
-
 static int tasks_enter(struct state_loader *r) {
-    size_t count = 0, total = slab_count(&r->state->tasks);
-    struct task **completed = malloc((total + 1) * sizeof *completed);
-    CHECK(completed);
-    uint64_t number = 0;
-    for (struct task *t = slab_next(&r->state->tasks, 0, &number); t;
-         t = slab_next(&r->state->tasks, number + 1, &number))
-        if (t->completed) completed[count++] = t;
-    qsort(completed, count, sizeof *completed, completed_compare);
-    int rc = 0;
-    for (size_t i = 0; i < count && rc == 0; i++) {
-        bool same = i > 0 && completed_compare(&completed[i], &completed[i - 1]) == 0;
-        rc = same ? corrupt(r, "two tasks in one place of the history") : task_enter(r, completed[i]);
-    }
-    free(completed);
-    for (struct task *t = slab_next(&r->state->tasks, 0, &number); t && rc == 0;
-         t = slab_next(&r->state->tasks, number + 1, &number))
-        if (!t->completed) rc = task_enter(r, t);
+    struct last_taken last = {0};
+    int rc = completed_enter(r, &last);
+    if (rc == 0) rc = tasks_walk(r, &last);
+    resources_done(&last.resources);
     for (const struct agent *a = state_agent_next(r->state, 0); a && rc == 0; a = state_agent_next(r->state, a->number))
         if (agent_use_fault(a)) rc = corrupt(r, agent_use_fault(a));
     return rc;
@@ -306,8 +338,7 @@ static int end_take(struct state_loader *r, const uint8_t *data, size_t len) {
     if (!fault) fault = operations_link(r->state);
     if (!fault) fault = batches_link(r->state);
     if (!fault) fault = images_fault(r->state);
-    rc = fault ? corrupt(r, fault) : tasks_name(r);
-    if (rc == 0) rc = tasks_enter(r);
+    rc = fault ? corrupt(r, fault) : tasks_enter(r);
     if (rc) return rc;
     for (const struct role *role = NULL; (role = state_role_next(r->state, role ? role->number : 0));)
         if (role->uses == 0) return corrupt(r, "a role that nobody uses");
@@ -499,6 +530,7 @@ void state_loader_free(struct state_loader *loader) {
     if (!loader) return;
     state_free(loader->state);
     buf_done(&loader->rest);
+    free(loader->completed);
     free(loader);
 }
 
