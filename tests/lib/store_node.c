@@ -102,7 +102,6 @@ static bool node_open(struct node *node) {
     struct store_config config = {.disk = sim_disk_face(node->disk),
                                   .node_id = NODE_ID,
                                   .segment_bytes = node->segment_bytes,
-                                  .load_trailing = node->load_trailing,
                                   .nonce_seed = sim_disk_steps(node->disk) * 2 + 1,
                                   .fatal = on_fatal,
                                   .data = node};

@@ -25,7 +25,7 @@ struct node_entry {
 struct node {
     struct sim_disk *disk; /* the test's */
     struct store *store;   /* NULL while it is down */
-    uint64_t segment_bytes, load_trailing;
+    uint64_t segment_bytes;
     bool loads; /* the store has loaders: states come bit by bit, installs as files (see node_snapshot) */
     uint64_t now_ms;
     bool fatal; /* the store gave up */

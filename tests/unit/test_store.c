@@ -582,22 +582,6 @@ static void an_empty_directory_is_pristine_and_a_formatted_one_is_not_formatted_
     sim_disk_free(disk);
 }
 
-static void load_returns_no_more_than_the_wanted_trailing(void **state) {
-    (void)state;
-    struct node node = fresh();
-    int status;
-    node_bootstrap(&node);
-    fill(&node, 2, 60, 200);
-    node_snapshot(&node, 50, 1, 5, 1, 100, &status);
-    node_settle(&node);
-    node_stop(&node);
-    node.load_trailing = 8;
-    assert_true(node_start(&node));
-    assert_int_equal(node.start, 43);
-    assert_int_equal(node.n, 18);
-    end(&node);
-}
-
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_empty_node_loads_as_empty),
@@ -626,7 +610,6 @@ int main(void) {
         cmocka_unit_test(another_cluster_or_node_is_refused),
         cmocka_unit_test(a_missing_identity_beside_data_is_refused),
         cmocka_unit_test(an_empty_directory_is_pristine_and_a_formatted_one_is_not_formatted_again),
-        cmocka_unit_test(load_returns_no_more_than_the_wanted_trailing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

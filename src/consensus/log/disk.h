@@ -80,6 +80,7 @@ struct disk_ops {
 
 struct disk {
     const struct disk_ops *ops;
+    bool concurrent; /* its jobs run on other threads, so any thread may read */
     /* As found when it was opened for writing. */
     bool copies; /* a write into an allocated file needs new room all the same (in_place.h) */
     char description[DISK_DESCRIPTION_BYTES]; /* for people: "/var/lib/conclave on sda1" */

@@ -465,6 +465,7 @@ static struct disk_file *disk_file_new(bool readonly) {
     struct disk_file *d = calloc(1, sizeof *d);
     CHECK(d);
     d->face.ops = &ops;
+    d->face.concurrent = true;
     d->magic = MAGIC;
     d->readonly = readonly;
     d->dir = d->lock = d->writer.fd = d->vote.fd = -1;

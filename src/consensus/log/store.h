@@ -49,7 +49,6 @@ struct store_config {
     uint8_t cluster_id[16];
     uint64_t node_id;
     uint64_t segment_bytes; /* of new segments, a multiple of 4096, at least 5 blocks; 0 = default */
-    uint64_t load_trailing; /* store_load returns at most so many entries up to the snapshot; 0 = all there are */
     uint64_t nonce_seed;    /* of segment nonces; 0: from the kernel. Simulations give one */
     struct store_loader_ops loader;
     unsigned seal_after_ms; /* idle time after which the last group is sealed; 0 = 20 */

@@ -2,6 +2,7 @@
  * Loading: vote, snapshot, log, and the checks between them. Any one of the three that is older than the others know it
  * to have been is refused. */
 #include <string.h>
+#include <uv.h>
 
 #include "base/check.h"
 #include "consensus/log/cross_check.h"
@@ -13,15 +14,16 @@
 
 /* Collects the entries of the log as they are walked. */
 struct loader {
-    struct store *s;
-    uint64_t floor; /* entries below are not wanted */
+    const struct store_config *config;
+    struct wal_scan scan;
+    int status; /* of the walk */
+    struct err err;
     uint64_t first; /* index of entries[0] */
     struct raft_entry *entries;
     size_t n, cap;
     void **batches;
     size_t n_batches, cap_batches;
     size_t used, room; /* of the last batch */
-    struct fault fault;
 };
 
 static void loader_done(struct loader *l) {
@@ -64,16 +66,15 @@ static int entry_load(void *ctx, uint64_t index, const struct wal_record *r, uin
     struct loader *l = ctx;
     (void)seq;
     (void)offset;
-    if (index < l->floor) return 0;
     if (l->n == 0) l->first = index;
     CHECK(index == l->first + l->n);
     if (l->n == l->cap) {
         void *grown = array_grow(l->entries, &l->cap, 1024, sizeof *l->entries);
-        if (!grown) return err_set(&l->s->err, ERR_NOMEM, "no memory to load the log");
+        if (!grown) return err_set(&l->err, ERR_NOMEM, "no memory to load the log");
         l->entries = grown;
     }
     uint8_t *p = batch_take(l, r->len);
-    if (!p) return err_set(&l->s->err, ERR_NOMEM, "no memory to load the log");
+    if (!p) return err_set(&l->err, ERR_NOMEM, "no memory to load the log");
     if (r->len) memcpy(p, r->data, r->len);
     l->entries[l->n++] = (struct raft_entry){.term = r->term,
                                              .type = (unsigned short)r->type,
@@ -213,13 +214,22 @@ static int vote_load(struct store *s) {
     return rc;
 }
 
-static int log_load(struct store *s, struct loader *l, struct wal_scan *scan, const struct raft_snapshot *snapshot) {
+static void log_read(void *loader) {
+    struct loader *l = loader;
     struct wal_visitor v = {.ctx = l, .entry = entry_load, .truncate = truncate_load, .reset = reset_load};
-    struct err of_snapshot = s->err;
-    int rc = wal_scan_run(s->config.disk, s->config.cluster_id, s->config.node_id, &v, scan, &s->err);
+    l->status = wal_scan_run(l->config->disk, l->config->cluster_id, l->config->node_id, &v, &l->scan, &l->err);
+}
+
+/* Neither needs the other until they are compared, so a thread reads the log while this one loads the snapshot. */
+static int files_read(struct store *s, struct loader *l, struct raft_snapshot **ret_snapshot) {
+    uv_thread_t thread;
+    bool aside = s->config.disk->concurrent && uv_thread_create(&thread, log_read, l) == 0;
+    int rc = newest_load(s, ret_snapshot);
+    if (aside) CHECK(uv_thread_join(&thread) == 0);
     if (rc != 0) return rc;
-    s->err = of_snapshot;
-    return files_agree(s, l, scan, snapshot);
+    if (!aside) log_read(l);
+    if (l->status != 0) s->err = l->err;
+    return l->status;
 }
 
 /* Opens the log for writing; if it does not go on after the snapshot (an install was cut short), empties it first. */
@@ -237,24 +247,19 @@ static int wal_begin(struct store *s, struct loader *l, struct wal_scan *scan, c
 }
 
 static int load(struct store *s, struct loader *l, struct raft_snapshot **ret_snapshot) {
-    struct wal_scan scan = {0};
     int rc = disk_remove(s->config.disk, SNAPSHOT_TEMP, &s->err);
     if (rc == 0) rc = disk_remove(s->config.disk, SNAPSHOT_ARRIVING, &s->err);
     if (rc == 0) rc = vote_load(s);
-    if (rc == 0) rc = newest_load(s, ret_snapshot);
-    if (rc != 0) return rc;
-    const struct raft_snapshot *snapshot = *ret_snapshot;
-    uint64_t trailing = s->config.load_trailing;
-    if (snapshot && trailing && snapshot->index > trailing) l->floor = snapshot->index - trailing + 1;
-    rc = log_load(s, l, &scan, snapshot);
-    if (rc == 0) rc = wal_begin(s, l, &scan, snapshot);
-    wal_scan_done(&scan);
+    if (rc == 0) rc = files_read(s, l, ret_snapshot);
+    if (rc == 0) rc = files_agree(s, l, &l->scan, *ret_snapshot);
+    if (rc == 0) rc = wal_begin(s, l, &l->scan, *ret_snapshot);
+    wal_scan_done(&l->scan);
     return rc;
 }
 
 int store_load(struct store *s, raft_term *ret_term, raft_id *ret_voted_for, struct raft_snapshot **ret_snapshot,
                raft_index *ret_start_index, struct raft_entry **ret_entries, size_t *ret_n_entries) {
-    struct loader l = {.s = s};
+    struct loader l = {.config = &s->config};
     struct raft_snapshot *snapshot = NULL;
     CHECK(!s->loaded && !s->closing);
     int rc = load(s, &l, &snapshot);
