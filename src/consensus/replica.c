@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "consensus/log/disk_file.h"
 #include "consensus/log/identity.h"
+#include "consensus/raft/heap.h"
 #include "consensus/replica_private.h"
 #include "net/net.h"
 
@@ -117,6 +118,7 @@ static void on_turn(uv_check_t *check) {
         return;
     }
     if (applier_idle(&r->applier) && !proposals_lost(&r->proposals) && !snapshots_go_on(&r->snapshots)) local_sleep(l);
+    if (core_heap_turn() > 0) local_wake(l);
     net_flush(r->net); /* entries for the peers, and what the application has answered */
     measure_slice(r);
 }
@@ -214,6 +216,7 @@ static void teardown_last(struct replica *r) {
     reads_fail(&r->reads, ERR_CLOSED);
     member_change_close(&r->change);
     if (r->local.guard) guard_free(r->local.guard);
+    core_heap_drain();
     crash_mark_close(r->crash_mark);
     if (r->disk) disk_close(r->disk);
     uv_handle_t *const handles[] = {(uv_handle_t *)&r->check, (uv_handle_t *)&r->local.wakeup,
@@ -417,6 +420,7 @@ static int open_core(struct replica *r, const struct replica_config *config, str
 static void init(struct replica *r, uv_loop_t *loop, const struct replica_config *config,
                  const struct replica_app *app) {
     struct local *l = &r->local;
+    core_heap_install();
     r->magic = REPLICA_MAGIC;
     r->loop = loop;
     rng_seed_system(&r->rng);
