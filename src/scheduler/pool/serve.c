@@ -230,9 +230,12 @@ static enum step tree_step(struct pool *pool, struct machine *m, struct serve_mo
     for (struct node *leaf = NULL;
          (leaf = prefilter.passes == PASS_ALL ? tree_next(pool, leaf) : tree_next_filtered(pool, leaf, &prefilter));) {
         struct client *client = client_of(leaf);
-        if (client && responsive_only && client->subscriber->responsiveness != RESPONSIVE) continue;
         /* A framework at its quota can take only its own reservations. */
-        if (leaf->at_quota && still_at_quota && !(m->reserved_roles & leaf->lineage)) continue;
+        if ((client && responsive_only && client->subscriber->responsiveness != RESPONSIVE) ||
+            (leaf->at_quota && still_at_quota && !(m->reserved_roles & leaf->lineage))) {
+            pool->work -= WORK_SKIP;
+            continue;
+        }
         bool preemptible =
             (pool->ledger.guarantees || pending_copies(&pool->demands) > 0) &&
             (client ? client_headroom_mode(pool, client) == HEADROOM_PREEMPTIBLE : leaf_is_batches(leaf));

@@ -9,6 +9,7 @@
 #include "base/check.h"
 
 #define WORK_VISIT       1   /* to visit one leaf, demand or machine */
+#define WORK_SKIP        2   /* to pass over one leaf of the tree, which is seldom in the cache */
 #define WORK_REFRESH     12  /* to derive one machine or node anew */
 #define WORK_CONSTRAINTS 40  /* to test one agent against constraints */
 #define WORK_OFFER       40  /* to make or rescind one offer */
