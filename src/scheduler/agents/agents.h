@@ -112,10 +112,12 @@ struct agents_leases { /* by this master, since its start */
 struct agents_leases agents_leases(const struct agents *a);
 
 struct agents_census {
-    uint32_t sharing_certificate; /* active agents; all other counts are 0 unless this master is current */
+    uint32_t shut_down;           /* their hosts shut down, or have and are not back */
+    uint32_t sharing_certificate; /* active agents; the counts below are 0 unless this master is current */
     uint32_t here, taking_tasks;  /* active ones; the second are neither drained nor full */
     uint32_t behind_the_ca;
     uint32_t overcommitted, first_overcommitted;
+    uint32_t cannot_encrypt, first_cannot_encrypt;
     uint32_t alarmed, first_alarmed[AGENTS_LISTED_MAX]; /* they report alarms of their own */
     bool unlisted_alarm;                                /* one of those beyond the first has more than warnings */
 };

@@ -21,6 +21,8 @@ static void count(struct agents *a, const struct agent *agent, struct agents_cen
     const struct agent_link *l = agents_link_of(a, agent->number);
     if (l && l->condition && l->condition->n) alarms_count(a, agent, l->condition, c);
     c->behind_the_ca += l && agents_certificate_behind(a, l);
+    c->shut_down += agent->shutdown_wall_ms && !agent_given_up(agent);
+    if (l && agents_cannot_encrypt(l) && c->cannot_encrypt++ == 0) c->first_cannot_encrypt = agent->number;
     if (agent->status != AGENT_ACTIVE) return;
     c->here += l != NULL;
     c->taking_tasks += l && !agent_drains(agent) && !(l->condition && l->condition->offers_nothing);

@@ -48,24 +48,23 @@ void agents_key_serve(struct agents *a, struct agent_link *l) {
     (void)agents_send(a, l->link, LINK_BULK, FRAME(NETWORK_KEY_ORDER), &order.base);
 }
 
-void agents_key_alarms(const struct agents *a, struct alarms *ret) {
+bool agents_cannot_encrypt(const struct agent_link *l) {
+    return !(l->capabilities & CAPABILITY_KNOWS_ENCRYPTION) || *l->networks.key.lack;
+}
+
+void agents_key_alarms(const struct agents *a, const struct agents_census *census, struct alarms *ret) {
     const struct state *state = a->lead->state;
-    const struct agent_link *first = NULL;
-    size_t count = 0;
     char host[64];
-    if (!state_config(state)->encryption) return;
-    for (const struct agent *agent = NULL; (agent = state_agent_next(state, agent ? agent->number : 0));) {
-        const struct agent_link *l = agents_link_here(a, agent->number);
-        if (!l || ((l->capabilities & CAPABILITY_KNOWS_ENCRYPTION) && !*l->networks.key.lack) || count++) continue;
-        first = l;
-        printable_copy(host, sizeof host, agent->hostname);
-    }
-    if (!first) return;
+    if (!state_config(state)->encryption || !census->cannot_encrypt) return;
+    const struct agent *agent = state_agent(state, census->first_cannot_encrypt);
+    const struct agent_link *first = agents_link_here(a, census->first_cannot_encrypt);
+    if (!agent || !first || !agents_cannot_encrypt(first)) return; /* The census is older. */
+    printable_copy(host, sizeof host, agent->hostname);
     bool old = !(first->capabilities & CAPABILITY_KNOWS_ENCRYPTION);
     alarms_add(ret, "NETWORK_CANNOT_ENCRYPT", 0,
                old ? "upgrade Conclave on that machine"
                    : "remove that cause; modprobe wireguard or apt install wireguard-go needs no restart of the agent",
                "%s%s no copies on networks and no public ports, because %s", host,
-               count > 1 ? " and others get" : " gets",
+               census->cannot_encrypt > 1 ? " and others get" : " gets",
                old ? "its agent is too old to encrypt" : first->networks.key.lack);
 }

@@ -268,12 +268,12 @@ static void overlap_alarm(const struct state *state, struct alarms *ret) {
     }
 }
 
-void agents_networks_alarms(const struct agents *a, struct alarms *ret) {
+void agents_networks_alarms(const struct agents *a, const struct agents_census *census, struct alarms *ret) {
     const char *oversized = a->networks.distributor ? distributor_oversized(a->networks.distributor) : NULL;
     if (oversized)
         alarms_add(ret, "NETWORK_TOO_LARGE", 0, "spread its services over several networks",
                    "the view of the network %.100s has more than 2 MB, so further machines cannot join it", oversized);
-    agents_key_alarms(a, ret);
+    agents_key_alarms(a, census, ret);
     if (!state_has_networks(a->lead->state)) return;
     overlap_alarm(a->lead->state, ret);
     const struct network_counts counts = state_network_counts(a->lead->state);

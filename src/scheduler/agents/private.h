@@ -508,7 +508,8 @@ void agents_networks_serve(struct agents *a, struct agent_link *l);
 /* These three are in network_keys.c. The second orders a new key if the agent's is of another generation. */
 void agents_key_take(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len, struct arena *arena);
 void agents_key_serve(struct agents *a, struct agent_link *l);
-void agents_key_alarms(const struct agents *a, struct alarms *ret);
+bool agents_cannot_encrypt(const struct agent_link *l);
+void agents_key_alarms(const struct agents *a, const struct agents_census *census, struct alarms *ret);
 /* Call it after each command. Returns true if that has published the cluster's first port, or asks for new keys. */
 bool agents_networks_follow(struct agents *a, const struct effects *effects);
 void agents_networks_tick(struct agents *a, uint64_t now_ms);
@@ -516,7 +517,7 @@ void agents_networks_tick(struct agents *a, uint64_t now_ms);
 bool agents_networks_turn(struct agents *a);
 /* Drops all views. A master that is current derives them anew. */
 void agents_networks_restart(struct agents *a, bool current);
-void agents_networks_alarms(const struct agents *a, struct alarms *ret);
+void agents_networks_alarms(const struct agents *a, const struct agents_census *census, struct alarms *ret);
 
 /* ---- leases.c ---- */
 

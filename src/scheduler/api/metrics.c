@@ -102,13 +102,6 @@ static void metrics_loop(void *ctx, const char *name, uint64_t value) {
             (double)value);
 }
 
-static uint32_t agents_shut_down(const struct state *state) {
-    uint32_t count = 0;
-    for (const struct agent *a = NULL; (a = state_agent_next(state, a ? a->number : 0));)
-        count += a->shutdown_wall_ms && !agent_given_up(a);
-    return count;
-}
-
 static void metrics_maintenance(const struct metrics *m, const struct state *state) {
     uint32_t waiting = 0, down = 0;
     for (const struct maintenance *machine = NULL; (machine = state_maintenance_after(state, machine));)
@@ -135,7 +128,7 @@ static void metrics_clients(const struct metrics *m, const struct master_parts *
     put(m, "conclave_leases_ended_total", NULL, "counter", "leases that this master has found to have run out",
         (double)agents_leases(parts->agents).ended);
     put(m, "conclave_agents_shut_down", NULL, "gauge", "agents whose hosts shut down, or have and are not back",
-        agents_shut_down(parts->lead->state));
+        agents_census(parts->agents)->shut_down);
     metrics_maintenance(m, parts->lead->state);
     put(m, "conclave_frameworks{status=\"connected\"}", NULL, "gauge", "frameworks by status", c->frameworks_connected);
     put(m, "conclave_frameworks{status=\"disconnected\"}", NULL, NULL, NULL, c->frameworks_disconnected);
