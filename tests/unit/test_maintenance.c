@@ -290,6 +290,26 @@ static void the_spread_outlasts_updates_and_new_leaders(void **unused) {
     assert_zones(2, 2, 2);
 }
 
+/* The agents are counted in several pieces. Only the last six have zones, and room for a copy. */
+static void a_new_leader_of_a_large_cluster_finds_its_zones(void **unused) {
+    const uint32_t small = 11000;
+    Conclave__Log__Config config = CONCLAVE__LOG__CONFIG__INIT;
+    (void)unused;
+    rig_close(&rig);
+    rig_open(&rig, small, (struct make_amount){.cpus = 1, .mem = 1});
+    config.region = (char *)"eu";
+    assert_int_equal(rig_apply(&rig, make_config(&config)), OUTCOME_OK);
+    for (uint8_t n = 1; n <= AGENTS; n++) {
+        assert_int_equal(rig_apply(&rig, make_agent_uuid((uint8_t[16]){[15] = n}, machine)), OUTCOME_OK);
+        agent_place(small + n, "eu", n <= 4 ? "a" : n == 5 ? "b" : "c");
+    }
+    planner_lead(rig.planner, false);
+    planner_lead(rig.planner, true);
+    put(6, SERVER(""));
+    assert_int_equal(on(small + 5), 2);
+    assert_int_equal(on(small + 6), 2);
+}
+
 static void scaling_down_keeps_a_copy_in_each_zone(void **unused) {
     (void)unused;
     zones_make("eu");
@@ -332,6 +352,7 @@ int main(void) {
         TEST(the_copy_of_a_global_service_stays_until_its_machine_goes_down),
         TEST(copies_spread_over_zones_and_then_over_machines),
         TEST(the_spread_outlasts_updates_and_new_leaders),
+        TEST(a_new_leader_of_a_large_cluster_finds_its_zones),
         TEST(scaling_down_keeps_a_copy_in_each_zone),
         TEST(a_remote_machine_takes_only_a_service_that_asks_for_it),
         TEST(a_global_service_does_not_wait_for_a_remote_machine),

@@ -296,7 +296,7 @@ void planner_run(struct planner *p) {
     reservations_run(p);
     p->work = PIECE_WORK;
     reminders_run(p);
-    zones_run(p);
+    if (!zones_run(p)) return;
     volumes_run(p);
     for (; p->work > 0 && p->due.count > 0 && p->under_way < PLANNER_UNDER_WAY_MAX; p->work -= WORK_SERVICE) {
         uint64_t number = bits_take(&p->due, &p->due_at);

@@ -136,6 +136,11 @@ struct planner {
     uint64_t zones_ms;             /* when they may next be counted */
     uint32_t zone_count;           /* of the agents that take copies */
     struct slab_table zoned_slots; /* uint64_t: the zone that a slot counts for */
+    struct zone_tally {
+        uint32_t last, agents; /* that were counted; 0: no count is under way */
+        bool any;              /* of them has a zone */
+        struct headcount zones;
+    } zone_tally;
 
     struct slab_table grouped_slots; /* struct grouped_copy[2]: what a slot's copy and its old one count for */
 
@@ -212,7 +217,8 @@ void reservations_run(struct planner *p);
 void zones_reset(struct planner *p); /* no service has a note */
 void zones_agent_changed(struct planner *p, const struct agent *agent);
 bool zones_due(const struct planner *p);
-void zones_run(struct planner *p);
+/* Returns false while it is not yet known whether agents have zones. No copy may be placed then. */
+bool zones_run(struct planner *p);
 /* The slot counts for the zone of this agent, or for none if that is NULL. */
 void zone_slot_set(struct planner *p, struct service_note *note, uint64_t slot, const struct agent *agent);
 /* The same with the agent of its newest copy. The slot may have been dropped. */

@@ -9,7 +9,8 @@
 #include "scheduler/state/domains.h"
 #include "scheduler/state/drain.h"
 
-#define RECOUNT_AGENTS_PER_MS 50 /* the pause between two counts of the zones grows with the cluster */
+#define RECOUNT_AGENTS_PER_MS 50   /* the pause between two counts of the zones grows with the cluster */
+#define PIECE_AGENTS          5000 /* that are counted in one turn, in about a millisecond */
 
 static uint64_t zone_key(const struct agent *agent) {
     return hash64_of(agent->zone, strlen(agent->zone)) + 3 * hash64_of(agent->region, strlen(agent->region));
@@ -18,36 +19,54 @@ static uint64_t zone_key(const struct agent *agent) {
 /* ---- the zones of the cluster ---- */
 
 void zones_agent_changed(struct planner *p, const struct agent *agent) {
+    struct zone_tally *t = &p->zone_tally;
     if (*agent->zone && !p->zoned) p->zones_ms = 0;
-    p->zones_stale |= p->zoned || *agent->zone;
+    p->zones_stale |= p->zoned || *agent->zone || t->last;
+    t->any |= *agent->zone && t->last;
 }
 
 bool zones_due(const struct planner *p) {
-    return p->zones_stale && p->now.mono_ms >= p->zones_ms;
+    return p->zone_tally.last || (p->zones_stale && p->now.mono_ms >= p->zones_ms);
 }
 
-void zones_run(struct planner *p) {
-    struct headcount zones = {0};
-    uint32_t agents = 0;
-    bool zoned = p->zoned;
-    if (!zones_due(p)) return;
-    for (const struct agent *a = NULL; !zoned && (a = state_agent_next(p->view.state, a ? a->number : 0));)
-        zoned = *a->zone != '\0';
-    for (const struct agent *a = NULL; zoned && (a = state_agent_next(p->view.state, a ? a->number : 0)); agents++)
-        if (a->status == AGENT_ACTIVE && !agent_drains(a) && !agent_is_remote(p->view.state, a))
-            headcount_add(&zones, zone_key(a));
-    p->zone_count = zones.count;
-    p->zones_stale = false;
-    p->zones_ms = p->now.mono_ms + agents / RECOUNT_AGENTS_PER_MS;
-    headcount_done(&zones);
+static void tally_clear(struct zone_tally *t) {
+    headcount_done(&t->zones);
+    *t = (struct zone_tally){0};
+}
+
+/* Returns true when all agents are counted. */
+static bool tally_go_on(struct zone_tally *t, const struct state *state) {
+    for (unsigned n = 0; n <= PIECE_AGENTS; n++, t->agents++) {
+        const struct agent *a = state_agent_next(state, t->last);
+        if (!a) return true;
+        t->last = a->number;
+        t->any |= *a->zone != '\0';
+        if (a->status == AGENT_ACTIVE && !agent_drains(a) && !agent_is_remote(state, a))
+            headcount_add(&t->zones, zone_key(a));
+    }
+    return false;
+}
+
+bool zones_run(struct planner *p) {
+    struct zone_tally *t = &p->zone_tally;
+    if (!zones_due(p)) return true;
+    if (!t->last) p->zones_stale = false;
+    if (!tally_go_on(t, p->view.state)) return p->zoned;
+    bool zoned = p->zoned || t->any;
+    p->zone_count = zoned ? t->zones.count : 0;
+    p->zones_stale &= zoned;
+    p->zones_ms = p->now.mono_ms + t->agents / RECOUNT_AGENTS_PER_MS;
+    tally_clear(t);
     struct service_note *note;
     for (uint64_t number = 0; zoned && !p->zoned && (note = slab_next(&p->services, number, &number)); number++)
         walk_begin(p, note);
     p->zoned = zoned;
+    return true;
 }
 
 void zones_reset(struct planner *p) {
     slab_done(&p->zoned_slots);
+    tally_clear(&p->zone_tally);
     p->zoned = false;
     p->zones_stale = p->leads;
     p->zones_ms = 0;
