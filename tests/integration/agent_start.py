@@ -77,9 +77,11 @@ def an_agent_without_a_leader_says_why(w: World) -> None:
     """Once for each cause, with the address and the way out."""
     host = w.leader.host
     nobody = host.rsplit(".", 1)[0] + ".99"
+    silent = socket.create_server((nobody, 0))
     cases = {f"{host}:5050": "it speaks HTTP, not the protocol of links: correct --masters: the agents' port is 5061",
              f"{host}:5060": "the agents' port is 5061",
              f"{nobody}:5061": "connection refused: start that master, or correct --masters",
+             f"{nobody}:{silent.getsockname()[1]}": "it does not answer: see whether that master is frozen",
              "no-such-host.invalid:5061": "correct --masters, or the network and its names"}
     agents = {address: w.agent(address) for address in cases}
     for address, text in cases.items():
@@ -89,6 +91,7 @@ def an_agent_without_a_leader_says_why(w: World) -> None:
     time.sleep(1)
     for address, agent in agents.items():
         check(agent.alive() and agent.log.read_text().count("no_leader") == 1, f"{address}: {agent.log.read_text()}")
+    silent.close()
 
 
 def a_directory_is_a_masters_or_an_agents(w: World) -> None:

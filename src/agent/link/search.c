@@ -65,7 +65,7 @@ void search_failed(struct search *s, const struct address *master, enum search_c
         next = err->code == ERR_INCOMPATIBLE ? "give masters and agents the same version" : closed_next(reason);
     } else if (cause == SEARCH_SILENT) {
         what = "it does not answer";
-        next = closed_next(LINK_PEER);
+        next = "see whether that master is frozen or overloaded; if it is none, correct --masters";
     }
     log_event(LOG_WARN, "no_leader", "master=%s seconds=%" PRIu64 " %s: %s", address_format(master, text),
               (now_ms - s->since_ms) / 1000, what, next);
