@@ -234,6 +234,8 @@ int store_snapshot_feed(struct store *s, struct buf *bytes, bool end) {
         empty.max = bytes->max;
         *bytes = empty;
     } else {
+        /* It gets all of its room while it is short, because to move megabytes later would make a long turn. */
+        (void)buf_reserve(&p->queue, store_snapshot_room(s) + bytes->len);
         (void)buf_append(&p->queue, bytes->data, bytes->len);
         CHECK(!p->queue.failed); /* a replica without memory cannot go on */
     }
