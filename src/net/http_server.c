@@ -16,6 +16,7 @@
 #include "net/handshake_gate.h"
 #include "net/http_conn.h"
 #include "net/http_overlap.h"
+#include "net/net_pace.h"
 #include "net/net_stream.h"
 #include "net/tls_conn.h"
 
@@ -412,6 +413,12 @@ static unsigned phase_limit_ms(const struct http_socket *sock) {
     return 0;
 }
 
+/* The client has sent more than an overloaded server has got to, so it is not the slow one. */
+static bool socket_waits_for_us(const struct http_socket *sock) {
+    if (sock->pending.len > 0 && http_conn_takes_input(&sock->conn)) return true;
+    return net_input_waits(sock->server->net) && net_stream_input_waits(&sock->stream);
+}
+
 static void socket_sweep(struct http_socket *sock, uint64_t now) {
     struct http_server *server = sock->server;
     if (sock->closing) return;
@@ -434,7 +441,7 @@ static void socket_sweep(struct http_socket *sock, uint64_t now) {
     if (limit == 0 || now - sock->phase_ms <= limit) return;
     if (sock->conn.phase == PHASE_LINGER)
         socket_close(sock);
-    else
+    else if (!socket_waits_for_us(sock))
         http_conn_timeout(&sock->conn);
 }
 

@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
 
 #include "base/check.h"
 #include "net/link_private.h"
@@ -419,11 +418,8 @@ size_t link_backlog(const struct link *link) {
 }
 
 bool link_input_waits(const struct link *link) {
-    uv_os_fd_t fd;
-    int bytes = 0;
     if (link->carrier) link = link->carrier;
-    return link->state == LINK_OPEN && link->stream.reading &&
-           !uv_fileno((const uv_handle_t *)&link->stream.tcp, &fd) && ioctl(fd, FIONREAD, &bytes) == 0 && bytes > 0;
+    return link->state == LINK_OPEN && net_stream_input_waits(&link->stream);
 }
 
 bool link_is_connecting(const struct link *link) {

@@ -7,6 +7,7 @@
 #include <netinet/tcp.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -217,4 +218,10 @@ uint32_t net_stream_user(const struct net_stream *s) {
     if (uv_fileno((const uv_handle_t *)&s->tcp, &fd) || getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len))
         return UINT32_MAX;
     return peer.uid;
+}
+
+bool net_stream_input_waits(const struct net_stream *s) {
+    uv_os_fd_t fd;
+    int bytes = 0;
+    return s->reading && !uv_fileno((const uv_handle_t *)&s->tcp, &fd) && ioctl(fd, FIONREAD, &bytes) == 0 && bytes > 0;
 }

@@ -63,6 +63,8 @@ struct net_stream {
 
 /* Makes the handle; 0 or an error of uv. After success net_stream_close is the only way out. */
 int net_stream_init(struct net_stream *s, struct net *net, const struct net_stream_events *events);
+/* Whether it is being read, and the kernel has bytes for it. */
+bool net_stream_input_waits(const struct net_stream *s);
 /* TCP_NODELAY, keepalive, TCP_NOTSENT_LOWAT, TCP_USER_TIMEOUT; failures do not matter. */
 void net_stream_tune(struct net_stream *s);
 /* Has the stream and its owner's task paced, if the net is. It must not be read yet. */

@@ -14,6 +14,7 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "net/http.h"
+#include "net/net_pace.h"
 #include "test_net_loop.h"
 
 #define HELD_MAX 1100
@@ -45,6 +46,7 @@ static void on_request(void *ctx, const struct http_request *r) {
         static const char big[8 << 20];
         http_reply(r->exchange, 200, NULL, 0, big, sizeof big);
     } else {
+        if (strcmp(r->path, "/slow") == 0) uv_sleep(10);
         http_reply(r->exchange, 200, NULL, 0, r->body, r->body_len);
     }
 }
@@ -218,6 +220,37 @@ static void slow_heads_and_bodies_are_answered_408(void **state) {
         buf_done(&in);
         rig_close(&rig);
     }
+}
+
+/* The answers take a second together, which is more than a head may. */
+static void a_server_that_is_behind_does_not_blame_its_clients(void **state) {
+    (void)state;
+    enum { CLIENTS = 100 };
+    struct address any = {.host = "127.0.0.1"};
+    struct http_limits limits = quick_limits();
+    struct rig rig = {0};
+    struct err err;
+    int fds[CLIENTS];
+    limits.head_timeout_ms = limits.idle_timeout_ms = 400;
+    test_loop_open(&rig.t);
+    assert_int_equal(net_pace(rig.t.net, &err), 0);
+    assert_int_equal(http_server_open(rig.t.net, &any, &limits, on_request, &rig, &rig.server, &err), 0);
+    for (int i = 0; i < CLIENTS; i++) {
+        send_text(&rig, fds[i] = client(&rig), i % 2 ? "GET /slow HTTP/1.1\r\n" : "");
+        (void)uv_run(&rig.t.loop, UV_RUN_NOWAIT);
+    }
+    for (int i = 0; i < CLIENTS; i++) {
+        const char *rest = i % 2 ? HOST "\r\n" : "GET /slow HTTP/1.1\r\n" HOST "\r\n";
+        assert_int_equal(send(fds[i], rest, strlen(rest), MSG_NOSIGNAL), strlen(rest));
+    }
+    for (int i = 0; i < CLIENTS; i++) {
+        struct buf in;
+        buf_init(&in, 10000);
+        assert_true(receive(&rig, fds[i], &in, "HTTP/1.1 200 ", 20000));
+        buf_done(&in);
+        (void)close(fds[i]);
+    }
+    rig_close(&rig);
 }
 
 static void a_trickle_does_not_extend_the_time_for_a_head(void **state) {
@@ -712,6 +745,7 @@ int main(void) {
         cmocka_unit_test(a_kept_connection_serves_many),
         cmocka_unit_test(late_answers_keep_the_order_of_pipelined_requests),
         cmocka_unit_test(slow_heads_and_bodies_are_answered_408),
+        cmocka_unit_test(a_server_that_is_behind_does_not_blame_its_clients),
         cmocka_unit_test(a_trickle_does_not_extend_the_time_for_a_head),
         cmocka_unit_test(idle_connections_are_closed_without_a_word),
         cmocka_unit_test(a_stream_outlives_the_idle_time_and_connection_close),
