@@ -100,7 +100,7 @@ static void on_connected(uv_connect_t *connect, int status) {
         return;
     }
     c->open = true;
-    net_stream_tune(&c->stream);
+    (void)uv_tcp_nodelay(&c->stream.tcp, 1); /* Like real frameworks, it waits for a leader that is far behind. */
     calls_flush(&c->flush);
 }
 
