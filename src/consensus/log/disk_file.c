@@ -11,7 +11,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/eventfd.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -55,9 +54,7 @@ struct disk_file {
     int dir, lock;
     char *path; /* of the directory, as given; NULL: readonly */
     uv_loop_t *loop;
-    /* Not a uv_async_t: before libuv 1.45, a loop that preempts the waker spins for it, up to a whole time slice. */
-    int wake_fd;
-    uv_poll_t wake;
+    uv_async_t wake;
     pthread_t thread;
     pthread_mutex_t mutex;
     pthread_cond_t cond;
@@ -153,19 +150,14 @@ static void *writer_main(void *data) {
         r->took_us = clock_mono_us() - from;
         (void)pthread_mutex_lock(&d->mutex);
         d->done = true;
-        (void)pthread_mutex_unlock(&d->mutex);
-        (void)eventfd_write(d->wake_fd, 1);
-        (void)pthread_mutex_lock(&d->mutex);
+        (void)uv_async_send(&d->wake);
     }
     (void)pthread_mutex_unlock(&d->mutex);
     return NULL;
 }
 
-static void woken(uv_poll_t *wake, int status, int events) {
+static void woken(uv_async_t *wake) {
     struct disk_file *d = wake->data;
-    eventfd_t count;
-    (void)status, (void)events;
-    (void)eventfd_read(d->wake_fd, &count);
     (void)pthread_mutex_lock(&d->mutex);
     bool done = d->done;
     d->done = false;
@@ -425,7 +417,6 @@ static int op_in_place(struct disk *face, struct err *err) {
 
 static void wake_closed(uv_handle_t *handle) {
     struct disk_file *d = handle->data;
-    (void)close(d->wake_fd);
     (void)pthread_mutex_destroy(&d->mutex);
     (void)pthread_cond_destroy(&d->cond);
     free(d->path);
@@ -531,16 +522,6 @@ static void describe(struct disk_file *d) {
                    slash ? slash + 1 : "");
 }
 
-static int wake_open(struct disk_file *d, uv_loop_t *loop, struct err *err) {
-    d->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    int rc = d->wake_fd < 0 ? uv_translate_sys_error(errno) : uv_poll_init(loop, &d->wake, d->wake_fd);
-    if (rc && d->wake_fd >= 0) (void)close(d->wake_fd);
-    if (rc) return err_set(err, ERR_IO, "making an eventfd for the log's writer: %s", uv_strerror(rc));
-    d->wake.data = d;
-    CHECK(uv_poll_start(&d->wake, UV_READABLE, woken) == 0);
-    return 0;
-}
-
 int disk_file_open(const char *path, uv_loop_t *loop, struct disk **ret, struct err *err) {
     if (mkdir(path, 0700) != 0 && errno != EEXIST) return fail(err, "create", path);
     struct disk_file *d = disk_file_new(false);
@@ -551,7 +532,7 @@ int disk_file_open(const char *path, uv_loop_t *loop, struct disk **ret, struct 
     if (rc == 0) rc = op_list(&d->face, temps_remove_one, d, err);
     if (rc == 0) d->face.copies = !in_place_arrange(d->dir, &renewed);
     if (renewed) rc = dir_sync(d, err); /* before anything is written into the new files */
-    if (rc == 0) rc = wake_open(d, loop, err);
+    if (rc == 0 && uv_async_init(loop, &d->wake, woken) != 0) rc = err_set(err, ERR_IO, "uv_async_init failed");
     if (rc != 0) {
         failed_open_free(d);
         return rc;
@@ -559,6 +540,7 @@ int disk_file_open(const char *path, uv_loop_t *loop, struct disk **ret, struct 
     describe(d);
     (void)vote_target(d);
     d->loop = loop;
+    d->wake.data = d;
     (void)pthread_mutex_init(&d->mutex, NULL);
     (void)pthread_cond_init(&d->cond, NULL);
     CHECK(pthread_create(&d->thread, NULL, writer_main, d) == 0);
