@@ -261,6 +261,7 @@ static void timer_closed_cb(uv_handle_t *handle) {
 
 void master_close(struct fake_master *m) {
     bool server = false, net = false;
+    if (!m->net) return;
     m->mute = false;
     uv_close((uv_handle_t *)&m->ping, timer_closed_cb);
     AWAIT(m->mute, 1);
@@ -268,6 +269,7 @@ void master_close(struct fake_master *m) {
     AWAIT(server, 1);
     net_close(m->net, closed_cb, &net);
     AWAIT(net, 1);
+    m->net = NULL;
 }
 
 void master_cut(struct fake_master *m) {

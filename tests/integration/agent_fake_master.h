@@ -70,6 +70,7 @@ struct fake_master {
 extern uv_loop_t test_loop;
 
 void master_open(struct fake_master *m, uint64_t term);
+/* Does nothing if it is not open. */
 void master_close(struct fake_master *m);
 /* Ends every link, as a dying process does. */
 void master_cut(struct fake_master *m);

@@ -12,7 +12,7 @@
 #include "agent_fake_master.h"
 #include "scheduler/state/obligations.h"
 
-static struct fake_master master, other;
+static struct fake_master master, other, third;
 static pid_t agent;
 
 static int setup(void **state) {
@@ -29,6 +29,8 @@ static int teardown(void **state) {
     if (agent > 0) (void)agent_end(agent, SIGTERM);
     agent = 0;
     master_close(&master);
+    master_close(&other);
+    master_close(&third);
     agent_work_remove();
     return 0;
 }
@@ -61,9 +63,6 @@ static void a_leader_with_a_lower_fence_is_not_obeyed(void **state) {
     master_launch(&other, "t0", 1, ledger_command());
     loop_for(200);
     assert_string_equal(agent_ledger(), "");
-    (void)agent_end(agent, SIGTERM);
-    agent = 0;
-    master_close(&other);
 }
 
 static void a_restored_cluster_hears_again_what_the_lost_one_acknowledged(void **state) {
@@ -87,9 +86,6 @@ static void another_cluster_is_not_obeyed(void **state) {
     AWAIT(other.welcomes, 2);
     AWAIT(agent_metric("other_cluster_refused_total"), 2);
     assert_int_equal(agent_metric("registered"), 0);
-    (void)agent_end(agent, SIGTERM);
-    agent = 0;
-    master_close(&other);
 }
 
 /* An old address in --masters may be another cluster's by now. */
@@ -115,7 +111,6 @@ static void a_master_that_its_leader_never_named_ends_no_agent(void **state) {
     master_cut(&master);
     assert_int_equal(agent_wait(agent), 4);
     agent = 0;
-    master_close(&other);
 }
 
 static void a_new_leader_told_on_the_warm_link_is_taken_at_once(void **state) {
@@ -146,15 +141,11 @@ static void a_new_leader_told_on_the_warm_link_is_taken_at_once(void **state) {
     assert_memory_equal(other.digest, &want, 16);
     master_kill(&other, "a", 1, 100);
     AWAIT(master_count(&other, TASK_KILLED), 1);
-    (void)agent_end(agent, SIGTERM);
-    agent = 0;
-    master_close(&other);
 }
 
 /* The first leader stays, and the last one is elected twice. Each new leader is named by another master. */
 static void changes_of_leader_need_no_new_connection(void **state) {
     (void)state;
-    static struct fake_master third;
     struct fake_master *const all[] = {&master, &other, &third}, *const leaders[] = {&other, &third, &master, &master};
     char masters[96];
     (void)agent_end(agent, SIGKILL);
@@ -171,6 +162,7 @@ static void changes_of_leader_need_no_new_connection(void **state) {
     for (size_t turn = 0; turn < sizeof leaders / sizeof *leaders; turn++) {
         struct fake_master *leader = leaders[turn];
         unsigned welcomes = leader->welcomes;
+        AWAIT(agent_metric("welcomes_total"), turn + 1); /* A Welcome that is overtaken costs its link. */
         for (size_t i = 0; i < 3; i++) {
             all[i]->term++;
             all[i]->leads = all[i] == leader;
@@ -184,13 +176,8 @@ static void changes_of_leader_need_no_new_connection(void **state) {
     assert_int_equal(master.accepts + other.accepts + third.accepts, 3);
     master_cut(&third);
     AWAIT(third.accepts, 2);
-    (void)agent_end(agent, SIGKILL);
-    agent = 0;
-    master_close(&other);
-    master_close(&third);
 }
 
-/* A leader that refuses was asked fifty times a second. The third wait is at least a second long. */
 /* The agent knows it by another master's word alone, and no newer term calls it back. */
 static void a_lost_leader_that_is_in_no_list_is_found_again(void **state) {
     (void)state;
@@ -202,11 +189,9 @@ static void a_lost_leader_that_is_in_no_list_is_found_again(void **state) {
     AWAIT(master.welcomes, 2);
     master_cut(&master);
     AWAIT(master.welcomes, 3);
-    (void)agent_end(agent, SIGTERM);
-    agent = 0;
-    master_close(&other);
 }
 
+/* The third wait is at least a second long. */
 static void a_refused_agent_waits_between_tries_but_not_for_a_newer_leader(void **state) {
     (void)state;
     char masters[128];
@@ -231,9 +216,6 @@ static void a_refused_agent_waits_between_tries_but_not_for_a_newer_leader(void 
     master_tell_leader(&master);
     AWAIT(other.welcomes, 1);
     assert_int_equal(master.refusals, before);
-    (void)agent_end(agent, SIGKILL);
-    agent = 0;
-    master_close(&other);
 }
 
 static void a_master_that_becomes_leader_gets_another_hello_on_the_same_link(void **state) {
@@ -279,9 +261,6 @@ static void a_new_leader_gets_its_hello_once_whoever_names_it_first(void **state
     master_tell_leader(&master);
     AWAIT(master.welcomes, 3);
     assert_int_equal(master.hellos, hellos + 1);
-    (void)agent_end(agent, SIGKILL);
-    agent = 0;
-    master_close(&other);
 }
 
 static void a_leader_that_dies_is_left_at_once_and_tasks_go_on(void **state) {
@@ -308,9 +287,6 @@ static void a_leader_that_dies_is_left_at_once_and_tasks_go_on(void **state) {
     assert_int_equal(kill((pid_t)master_report(&master, "a", TASK_RUNNING)->pid, 0), 0);
     master_kill(&other, "a", 1, 0);
     AWAIT(master_count(&other, TASK_KILLED), 1);
-    (void)agent_end(agent, SIGTERM);
-    agent = 0;
-    master_close(&other);
 }
 
 static void a_silent_leader_is_left_after_five_pings(void **state) {
