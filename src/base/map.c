@@ -4,12 +4,17 @@
 #include "base/map.h"
 
 #include <stdlib.h>
+#include <sys/mman.h>
 
 #include "base/check.h"
 
 #define GONE     UINT64_MAX
 #define CAP_MIN  16u
 #define MOVE_MIN 8u /* places of the old table moved at each change; so it is empty long before the new one is full */
+
+/* A table of so many places is mapped, and its pages arrive as they are used. calloc may clear a block from the heap
+ * instead, which for a million places takes up to 30 ms of page faults. */
+#define MAPPED_CAP_MIN 65536u
 
 /* An entry has 12 bytes, because there may be millions. Half of the hash is enough for 2^32 places, and tells nearly
  * all other keys apart. The value stands in two halves, so that an entry needs no alignment of 8 bytes. */
@@ -32,9 +37,23 @@ static bool is_free(const struct map_entry *entry) {
     return (entry->value[0] | entry->value[1]) == 0;
 }
 
+static struct map_entry *table_new(size_t cap) {
+    if (cap < MAPPED_CAP_MIN) return calloc(cap, sizeof(struct map_entry));
+    void *pages =
+        mmap(NULL, cap * sizeof(struct map_entry), PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    return pages == MAP_FAILED ? NULL : pages;
+}
+
+static void table_free(struct map_entry *entries, size_t cap) {
+    if (entries && cap >= MAPPED_CAP_MIN)
+        (void)munmap(entries, cap * sizeof *entries);
+    else
+        free(entries);
+}
+
 void map_done(struct map *map) {
-    free(map->entries);
-    free(map->old);
+    table_free(map->entries, map->cap);
+    table_free(map->old, map->old_cap);
     *map = (struct map){0};
 }
 
@@ -75,7 +94,7 @@ static void move_on(struct map *map, size_t places) {
             value_set(entry, GONE);
         }
         if (map->at < map->old_cap) continue;
-        free(map->old);
+        table_free(map->old, map->old_cap);
         map->old = NULL;
     }
 }
@@ -86,7 +105,7 @@ static void resize(struct map *map, size_t cap) {
     map->old_cap = map->cap;
     map->at = 0;
     CHECK(cap - 1 <= UINT32_MAX);
-    map->entries = calloc(cap, sizeof *map->entries);
+    map->entries = table_new(cap);
     CHECK(map->entries);
     map->cap = cap;
 }

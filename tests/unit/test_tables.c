@@ -4,6 +4,8 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
+#include <unistd.h>
 
 #include "base/blobs.h"
 #include "base/map.h"
@@ -174,6 +176,32 @@ static void a_random_set_of_blobs_is_as_its_model(void **unused) {
     blobs_done(&blobs);
 }
 
+static long page_faults(void) {
+    struct rusage usage;
+    assert_int_equal(getrusage(RUSAGE_SELF, &usage), 0);
+    return usage.ru_minflt;
+}
+
+static void a_large_map_grows_without_touching_its_new_table(void **unused) {
+    (void)unused;
+    /* Once glibc has freed a large block, it takes smaller ones from its heap. One of them leaves untouched pages. */
+    void *volatile block = malloc(30u << 20);
+    free(block);
+    block = malloc(20u << 20);
+    free(block);
+
+    struct map map = {0};
+    long before = page_faults();
+    map_reserve(&map, 700000);
+    assert_in_range(page_faults() - before, 0, map_memory(&map) / (size_t)getpagesize() / 4);
+    for (uint64_t value = 1; value <= 1000; value++)
+        map_put(&map, value * 4099, value);
+    for (uint64_t value = 1; value <= 1000; value++)
+        assert_true(map_drop(&map, value * 4099, value)); /* It shrinks until its table is on the heap again. */
+    assert_in_range(map_memory(&map), 0, 4096);
+    map_done(&map);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(numbers_far_apart_are_found_in_order),
@@ -181,6 +209,7 @@ int main(void) {
         cmocka_unit_test(a_reused_slot_is_zeroed),
         cmocka_unit_test(a_random_table_is_as_its_model),
         cmocka_unit_test(a_random_map_is_as_its_model_even_with_a_poor_hash),
+        cmocka_unit_test(a_large_map_grows_without_touching_its_new_table),
         cmocka_unit_test(a_random_set_of_blobs_is_as_its_model),
         cmocka_unit_test(a_changed_entry_answers_with_its_new_value),
     };

@@ -64,7 +64,7 @@ int soft_begin(struct soft *s, const struct soft_sources *from, unsigned parts) 
     s->parts = parts & (SOFT_AGENTS | SOFT_FRAMEWORKS);
     if (parts & SOFT_AGENTS) s->agent_room = counts.agents_active + counts.agents_unreachable + counts.agents_gone;
     if (parts & SOFT_FRAMEWORKS) s->framework_room = counts.frameworks_connected;
-    s->agents = calloc(s->agent_room + 1, sizeof *s->agents);
+    s->agents = malloc((s->agent_room + 1) * sizeof *s->agents); /* Clearing megabytes would make a long turn. */
     s->frameworks = calloc(s->framework_room + 1, sizeof *s->frameworks);
     if (s->agents && s->frameworks && (!(parts & SOFT_AGENTS) || avoided_copy(s, from->planning))) return 0;
     soft_done(s);
@@ -121,8 +121,7 @@ static bool agent_copy(struct soft *s, const struct soft_sources *from) {
     s->next_number = agent->number;
     if (!agents_here(from->agents, agent->number)) return true;
     struct soft_agent *copy = &s->agents[s->agent_count++];
-    copy->number = agent->number;
-    copy->here = true;
+    *copy = (struct soft_agent){.number = agent->number, .here = true};
     copy->offerable = agents_offerable(from->agents, agent->number);
     copy->containment = containment_place(s, agents_containment(from->agents, agent->number));
     copy->use = agents_use(from->agents, agent->number);
