@@ -2,7 +2,11 @@
  * The allocator of libraft spreads a burst of frees over turns. */
 #include "../lib/cmocka_all.h"
 
+#include <malloc.h>
 #include <raft.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <uv.h>
 
 #include "consensus/raft/heap.h"
@@ -35,6 +39,39 @@ static void a_burst_is_freed_over_many_turns(void **state) {
         assert_in_range(waiting - left, 1, 3 * CORE_HEAP_TURN_BLOCKS);
         waiting = left;
     }
+}
+
+/* How many freed blocks glibc has still to sort. The allocator of a sanitizer has none. */
+static size_t unsorted_blocks(void) {
+    static char text[1 << 16], buffer[BUFSIZ];
+    static FILE *report; /* It is opened once, because opening it would sort them. */
+    if (!report) {
+        report = fmemopen(text, sizeof text, "w");
+        assert_non_null(report);
+        assert_int_equal(setvbuf(report, buffer, _IOFBF, sizeof buffer), 0);
+    }
+    rewind(report);
+    assert_int_equal(malloc_info(0, report), 0);
+    assert_int_equal(fputc('\0', report), 0);
+    assert_int_equal(fflush(report), 0);
+    const char *row = strstr(text, "<unsorted ");
+    return row ? strtoull(strstr(row, "count=\"") + strlen("count=\""), NULL, 10) : 0;
+}
+
+static void no_turn_leaves_its_blocks_for_a_later_one_to_sort(void **state) {
+    (void)state;
+    static void *dropped[BURST], *kept[BURST]; /* The kept ones keep their neighbours from merging. */
+    for (size_t i = 0; i < BURST; i++) {
+        dropped[i] = raft_malloc(200);
+        kept[i] = malloc(200);
+    }
+    (void)unsorted_blocks();
+    for (size_t i = 0; i < BURST; i++)
+        raft_free(dropped[i]);
+    while (core_heap_turn() > 0)
+        assert_in_range(unsorted_blocks(), 0, CORE_HEAP_TURN_BLOCKS);
+    for (size_t i = 0; i < BURST; i++)
+        free(kept[i]);
 }
 
 static void the_backlog_is_bounded_under_a_steady_load(void **state) {
@@ -73,6 +110,7 @@ static void other_threads_free_at_once(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_burst_is_freed_over_many_turns, begin, end),
+        cmocka_unit_test_setup_teardown(no_turn_leaves_its_blocks_for_a_later_one_to_sort, begin, end),
         cmocka_unit_test_setup_teardown(the_backlog_is_bounded_under_a_steady_load, begin, end),
         cmocka_unit_test_setup_teardown(nothing_waits_after_a_drain, begin, end),
         cmocka_unit_test_setup_teardown(other_threads_free_at_once, begin, end),

@@ -8,7 +8,8 @@
 
 #include "base/check.h"
 
-#define BACKLOG_SHARE 64u /* A turn also frees this part of the backlog, so that no load can outgrow it. */
+#define BACKLOG_SHARE  64u /* A turn also frees this part of the backlog, so that no load can outgrow it. */
+#define UNCACHED_BYTES 50000u
 
 static _Thread_local struct {
     bool has_turns;
@@ -72,9 +73,18 @@ void core_heap_install(void) {
     uv_once(&once, install);
 }
 
+/* glibc lists freed blocks unsorted, and the first request that its caches cannot serve sorts 10,000 of them, which
+ * takes 8 ms. This is such a request, so each turn pays only for the blocks that it has freed. */
+static void freed_sort(void) {
+    void *volatile block = malloc(UNCACHED_BYTES);
+    free(block);
+}
+
 static void waiting_free(size_t most) {
+    if (here.count == 0) return;
     for (; most > 0 && here.count > 0; most--)
         free(here.waiting[--here.count]);
+    freed_sort();
     if (here.count > 0) return;
     free(here.waiting);
     here.waiting = NULL;
