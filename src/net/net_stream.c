@@ -13,11 +13,13 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/rng.h"
 #include "net/net_pace.h"
 #include "net/read_set.h"
 
 #define LISTEN_BACKLOG      4096
-#define KEEPALIVE_S         30
+#define KEEPALIVE_MIN_S     20
+#define KEEPALIVE_MAX_S     50
 #define UNACKED_MS          (60 * 1000) /* a host without power is noticed by then, also when little is sent to it */
 #define NOTSENT_LOWAT_BYTES (128 << 10) /* more than this unsent in the kernel only delays what is urgent */
 
@@ -28,12 +30,19 @@ int net_stream_init(struct net_stream *s, struct net *net, const struct net_stre
     return rc;
 }
 
+/* Links are made together after a restart. With equal idle times the kernel would probe thousands in one interrupt. */
+static unsigned keepalive_s(void) {
+    uint16_t draw;
+    random_bytes(&draw, sizeof draw);
+    return KEEPALIVE_MIN_S + draw % (KEEPALIVE_MAX_S - KEEPALIVE_MIN_S + 1u);
+}
+
 void net_stream_tune(struct net_stream *s) {
     uv_os_fd_t fd;
     int lowat = NOTSENT_LOWAT_BYTES;
     unsigned unacked = UNACKED_MS;
     (void)uv_tcp_nodelay(&s->tcp, 1);
-    (void)uv_tcp_keepalive(&s->tcp, 1, KEEPALIVE_S);
+    (void)uv_tcp_keepalive(&s->tcp, 1, keepalive_s());
     if (uv_fileno((uv_handle_t *)&s->tcp, &fd)) return;
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &lowat, sizeof lowat);
     (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &unacked, sizeof unacked);

@@ -2,6 +2,8 @@
  * What a master needs for many links: paced ones, and channels. Turns are counted, and not timed. */
 #include "../lib/cmocka_all.h"
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <string.h>
 
 #include "base/clock.h"
@@ -147,6 +149,34 @@ static void a_crowd_is_served_in_parts_and_holds_up_no_other_link(void **state) 
     assert_false(net_input_waits(rig.t.net));
 }
 
+#define SILENCE_MAX_S 60 /* after which the kernel gives a link up */
+
+static void idle_time_count(uv_handle_t *handle, void *counts) {
+    uv_os_fd_t fd;
+    int on = 0, idle_s = 0;
+    if (handle->type != UV_TCP || uv_fileno(handle, &fd) != 0) return;
+    assert_int_equal(getsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, &(socklen_t){sizeof on}), 0);
+    if (!on) return;
+    assert_int_equal(getsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle_s, &(socklen_t){sizeof idle_s}), 0);
+    assert_in_range(idle_s, 1, SILENCE_MAX_S - 1);
+    ((unsigned *)counts)[idle_s]++;
+}
+
+static void links_that_are_made_together_are_probed_apart(void **state) {
+    (void)state;
+    for (size_t i = 0; i < LINKS; i++)
+        (void)dial(rig.urgent, &rig.dialled[i]);
+    (void)reach(&rig.taken, LINKS);
+    (void)reach(&rig.opened, LINKS);
+    unsigned counts[SILENCE_MAX_S] = {0}, ends = 0;
+    uv_walk(&rig.t.loop, idle_time_count, counts);
+    for (size_t s = 0; s < SILENCE_MAX_S; s++) {
+        assert_in_range(counts[s], 0, LINKS / 2);
+        ends += counts[s];
+    }
+    assert_int_equal(ends, 2 * LINKS);
+}
+
 /* Opens three channels to the paced server. They are dialled[0..2], and accepted[1..3] behind their carrier. */
 static void channels_open(void) {
     struct link *carrier = dial(rig.paced, &rig.dialled[LINKS]);
@@ -210,6 +240,7 @@ static void a_channel_that_is_opened_again_is_no_carrier(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_crowd_is_served_in_parts_and_holds_up_no_other_link),
+        TEST(links_that_are_made_together_are_probed_apart),
         TEST(channels_are_links_of_their_own),
         TEST(channels_end_with_their_carrier),
         TEST(a_malformed_frame_ends_the_carrier),
