@@ -22,9 +22,10 @@
 #include "scheduler/state/shutdown.h"
 #include "scheduler/state/silence.h"
 
-#define LOOK_MS      250 /* between two looks at all agents: no time limit is shorter than a second */
-#define CHANGES_MAX  500 /* commands that one tick proposes */
-#define SEARCH_PINGS 6   /* within so many intervals, an agent without its leader has turned to a follower */
+#define LOOK_MS      250  /* between two looks at all agents: no time limit is shorter than a second */
+#define COPIES_MS    2000 /* between two looks at the copies of an agent that stays silent */
+#define CHANGES_MAX  500  /* commands that one tick proposes */
+#define SEARCH_PINGS 6    /* within so many intervals, an agent without its leader has turned to a follower */
 
 struct absence { /* its command is in the log */
     struct agents *a;
@@ -70,16 +71,22 @@ static bool has_vanished(const struct agents *a, const struct agent *agent, uint
            !agent_has_task_to_lose(agent);
 }
 
-/* Returns after how much silence the first of the agent's copies is replaced early, or UINT64_MAX. */
-static uint64_t early_ms(const struct agents *a, const struct agent *agent, uint64_t silent_ms) {
-    uint64_t least_ms = UINT64_MAX, ping_ms = agents_ping_ms(a);
+/* Returns after how much silence the first of the agent's copies is replaced early, or UINT64_MAX. The answer may be
+ * COPIES_MS old, because a million tasks may be on silent agents. */
+static uint64_t early_ms(struct agents *a, const struct agent *agent, uint64_t silent_ms) {
+    uint64_t now_ms = a->listening.now_ms, ping_ms = agents_ping_ms(a);
     if (!state_knows_silence(a->lead->state) || silent_ms < (ping_ms > AGENTS_PING_MS ? SEARCH_PINGS : 1) * ping_ms)
-        return least_ms;
+        return UINT64_MAX;
+    struct agent_soft *soft = agents_soft(a, agent->number);
+    bool in_this_silence = soft->copies_seen_ms > now_ms - silent_ms;
+    if (in_this_silence && now_ms < soft->copies_seen_ms + COPIES_MS) return soft->early_ms;
+    soft->copies_seen_ms = now_ms;
+    soft->early_ms = UINT64_MAX;
     for (const struct task *task = agent_task_first(agent); task; task = agent_task_after(agent, task)) {
         uint64_t ms = copy_early_ms(a->lead->state, task);
-        if (ms < least_ms) least_ms = ms;
+        if (ms < soft->early_ms) soft->early_ms = ms;
     }
-    return least_ms;
+    return soft->early_ms;
 }
 
 /* Of an active agent without a link. Returns whether it has proposed something. */
@@ -92,6 +99,7 @@ static bool silence_look(struct agents *a, const struct agent *agent, uint64_t s
     }
     uint64_t wait_ms = early_ms(a, agent, silent_ms);
     if (wait_ms >= timeout_ms || !agents_brake_passes(a, agent, wait_ms)) return false;
+    agents_soft(a, agent->number)->copies_seen_ms = 0; /* The copies that this marks wait no longer. */
     absence_propose(a, agent->number,
                     COMMAND(agent_silent, .agent = agent->number, .since = agent->since, .silent_ms = wait_ms));
     return true;

@@ -217,6 +217,8 @@ struct agent_soft {
     uint64_t refused_ms;     /* of the last refusal by this leader; 0: none */
     uint64_t voucher;        /* the follower that has heard it last, while there is an `indirect_ms` */
     uint64_t asked_ms;       /* when the process here was pinged because another one wants its place; 0: none does */
+    uint64_t copies_seen_ms; /* listening time at which absent.c has found `early_ms`; 0: it has not */
+    uint64_t early_ms;       /* the silence after which the first of its copies is replaced */
     struct host_use use;     /* while it is here */
     bool proposing;          /* one of the commands of absent.c is in the log */
 };
