@@ -140,6 +140,9 @@
  * skipping them. */
 #define LEVEL_FIELDS(X)                                                                                                \
     X(log, config, 1000, STATE_LEVEL_MAX + 1)                                                                          \
+    X(services, spec, 780, 4)                                                                                          \
+    X(services, restart, 780, 4)                                                                                       \
+    X(log, agent_silent, 780, 4)                                                                                       \
     X(services, one_off, 710, 4)                                                                                       \
     X(services, one_off, 711, 4)                                                                                       \
     X(services, one_off, 712, 4)                                                                                       \

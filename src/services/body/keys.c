@@ -107,6 +107,7 @@ static const struct compose_key restart[] = {
     {"max_attempts", KEY_NUMBER, .field = "max_attempts"},
     {"window", KEY_TIME, .field = "window_ms"},
     {"x-growth-percent", KEY_NUMBER, .field = "growth_percent"},
+    OF_STACK("x-implied", KEY_SWITCH, "implied"),
     {"x-max-delay", KEY_TIME, .field = "max_delay_ms"},
     {"x-unreachable-after", KEY_TIME, .field = "unreachable_after_ms"},
     {"x-unreachable-delay", KEY_TIME, .field = "unreachable_ms"},
@@ -166,6 +167,11 @@ static const struct compose_key secret_use[] = {
     {"x-writable", KEY_SWITCH, .field = "writable"},
     {"x-seed", KEY_SWITCH, .field = "seed"},
     {"x-variable", KEY_TEXT, .field = "variable"},
+    {0},
+};
+
+static const struct compose_key failover[] = {
+    {"volume-size", KEY_TEXT, .field = "volume_size"},
     {0},
 };
 
@@ -242,6 +248,7 @@ const struct compose_key compose_keys[] = {
     OF_STACK("sysctls", KEY_OPTIONS, "sysctl"),
     OF_STACK("ulimits", KEY_OPTIONS, "ulimit"),
     {"x-confined", KEY_SWITCH, .field = "confined"},
+    {"x-failover", KEY_MESSAGE, "failover", failover, .of_stack = true},
     {"x-exclusive", KEY_SWITCH, .field = "exclusive"},
     {"x-exclusive-lease", KEY_TIME, .field = "lease_ms"},
     {"x-all-networks", KEY_SWITCH, .field = "all_networks"},
