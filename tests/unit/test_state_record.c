@@ -120,7 +120,7 @@ static void version_fields_set(struct version *version) {
 
 static void volume_fields_set(struct volume *volume) {
     text_set(&volume->failure, "The target is full");
-    volume->copied = 1;
+    volume->copied = volume->failover_ms = 1;
     volume->arrived = volume->syncing = volume->waits = volume->unconfirmed = volume->initial_sync = true;
     volume->growth = volume->synced_percent = 1;
     volume->verify = volume->verified = volume->differing = volume->chosen = volume->restored = 1;
@@ -190,7 +190,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     assert_non_null(any);
     struct slot *slot = (struct slot *)(uintptr_t)any;
     struct service *service = (struct service *)(uintptr_t)state_service(w.state, slot->service);
-    slot->spent_ms = slot->move_for = service->turn = service->calm_ms = 1;
+    slot->spent_ms = slot->move_for = slot->room_for = service->turn = service->calm_ms = 1;
     slot->unhealthy = slot->recovering = slot->rested = service->cycles = service->restricts_sockets = true;
     slot->checked = slot->old_checked = true;
     slot->lost_task = slot->lost_version = slot->position = 1;

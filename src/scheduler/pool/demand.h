@@ -46,6 +46,7 @@ struct demand_terms {
     uint32_t hint;             /* an agent that every search considers, or 0 */
     uint64_t slot;             /* On that agent it may use the reservation of this slot. */
     bool pinned;               /* It goes to no other agent, and may use what is kept there for pinned slots. */
+    bool fails_over;           /* It may evict any preemptible task that no guarantee protects. */
     bool grows;                /* It needs more than its predecessor on the preferred agent had. */
     uint64_t service;          /* for pool_planned_tasks */
     struct batch_demand batch; /* if the framework is that of batches */

@@ -66,6 +66,7 @@ struct demand *demand_new(struct pool *pool, const struct demand_terms *terms, c
                          .batch = terms->batch,
                          .packed = terms->packed,
                          .pinned = terms->pinned,
+                         .fails_over = terms->fails_over,
                          .headroom_mode = !terms->preferred ? HEADROOM_NEW
                                           : terms->grows    ? HEADROOM_RESTART_LARGER
                                                             : HEADROOM_RESTART};

@@ -19,7 +19,7 @@ struct demand {
     struct machine *preferred; /* or NULL */
     uint32_t hint;
     uint64_t slot, service;
-    bool packed, pinned;
+    bool packed, pinned, fails_over;
     enum headroom_mode headroom_mode;
     struct batch_demand batch;
     struct pending_request request; /* has the count */

@@ -50,6 +50,8 @@ static bool may_preempt(struct pool *pool, const struct preemptor *w, const stru
     if (w->of_backfill && b->backfilled) return true;
     if (w->by_priority && b->batch && b->role == leaf->role) return b->priority < demand_of(w->request)->batch.priority;
     if (w->as_service && role_yields_to_service(pool, b->role, leaf)) return true;
+    if (w->as_service && demand_of(w->request)->fails_over)
+        return !ledger_protects(&pool->ledger, account_of(pool, b), leaf->account);
     if (!w->guarantee) return false;
     if (!b->batch && state_task(pool->view.state, b->task)->framework == leaf->framework) return false;
     const struct account *account = account_of(pool, b);

@@ -425,7 +425,8 @@
     X(331, old_checked, FLAG)                                                                                          \
     X(400, lost_task, U64) /* the unreachable copy that `task` replaces, while it is listed: silence.h */              \
     X(401, lost_version, U64)                                                                                          \
-    X(422, position, U64) /* among the slots of its service, if that is not `index`: positions.h */
+    X(422, position, U64) /* among the slots of its service, if that is not `index`: positions.h */                    \
+    X(810, room_for, U64) /* the slot for which its move makes room (displaced.h); 0: none */
 
 /* services/locks.h explains it. */
 #define LOCK_RECORD(X)                                                                                                 \
@@ -494,7 +495,8 @@
     X(665, repair, U64)           /* index of the last requested repair, and of the last one that has ended */         \
     X(666, repaired, U64)                                                                                              \
     X(667, repair_error, TEXT)                                                                                         \
-    X(677, initial_sync, FLAG) /* it became replicated at level 4 or later, and no secondary has been current yet */
+    X(677, initial_sync, FLAG) /* it became replicated at level 4 or later, and no secondary has been current yet */   \
+    X(810, failover_ms, U64)   /* of the last failover, or of a later CURRENT (failback.h); 0: no failback is open */
 
 #define CLAIM_RECORD(X)                                                                                                \
     X(1, number, U64)                                                                                                  \
