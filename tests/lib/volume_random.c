@@ -133,8 +133,10 @@ static struct made random_replica_step(struct draw *draw, const struct volume *v
                                                  : REPLICA_STEP(SWAP);
     if (below(draw, 16) == 0) return MAKE(volume_choose, .volume = v->number, .has_secondary = true, .secondary = true);
     if (below(draw, 3) == 0) what = 1 + below(draw, REPLICA_STEP(GROW));
+    bool fails_back = v->failover_ms && uuid_same(v->secondary, agent->uuid);
     return MAKE(replica_step, .volume = v->number, .epoch = v->epoch - (below(draw, 16) == 0),
-                .what = (Conclave__Log__ReplicaStep__What)what, .has_agent = true, .agent = agent->number);
+                .what = (Conclave__Log__ReplicaStep__What)what, .has_agent = what != REPLICA_STEP(SWAP) || fails_back,
+                .agent = agent->number);
 }
 
 static struct made random_inventory(struct draw *draw, const struct state *state, const struct agent *agent) {

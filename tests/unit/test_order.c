@@ -250,6 +250,20 @@ static void a_cold_start_believes_no_copy_whose_machine_is_not_heard(void **unus
     assert_non_null(copy_of("api"));
 }
 
+static void a_cold_start_awaits_a_report_only_for_a_copy_from_before_the_loss(void **unused) {
+    (void)unused;
+    chain_start();
+    rig_report(&rig, copy_of("api"), TASK_LOST);
+    rig_run(&rig, 1500);
+    assert_null(copy_of("api"));
+    rig_run(&rig, 5000);
+    chain_lose();
+    rig_run(&rig, 5000);
+    rig_health(&rig, copy_of("db"), true);
+    rig_run(&rig, 500);
+    assert_non_null(copy_of("api"));
+}
+
 static void a_cold_start_does_not_wait_for_a_stopped_service(void **unused) {
     (void)unused;
     chain_start();
@@ -328,6 +342,7 @@ int main(void) {
         TEST(a_cold_start_keeps_the_order_but_a_crash_does_not_wait),
         TEST(a_cold_start_waits_for_a_limited_time_and_then_keeps_the_rest_of_the_order),
         TEST(a_cold_start_believes_no_copy_whose_machine_is_not_heard),
+        TEST(a_cold_start_awaits_a_report_only_for_a_copy_from_before_the_loss),
         TEST(a_cold_start_does_not_wait_for_a_stopped_service),
         TEST(a_stack_ends_in_reverse_whoever_leads_and_no_copy_holds_it_up_for_ever),
         TEST(services_that_depend_on_each_other_end_all_the_same),

@@ -289,6 +289,27 @@ static void a_failover_and_a_stale_side_have_their_causes(void **unused) {
     assert_has(why(), "why the volume has not failed over\n!abandon");
 }
 
+static void a_copy_on_a_full_machine_says_what_it_waits_for(void **unused) {
+    (void)unused;
+    uint32_t second = healthy_start(DB(", x-replicated: 'rows:1G', deploy: {resources: {reservations: {cpus: 3}}}"));
+    uint32_t first = primary();
+    rig.full = after(second);
+    assert_int_equal(rig_put(&rig, "web", 1, "{'command':'run','resources':'cpus:2;mem:1'}"), OUTCOME_OK);
+    rig_run(&rig, 1000);
+    (void)STEP(SWAP, );
+    (void)STEP(ALONE, );
+    rig.silent = first;
+    rig_run(&rig, 3000);
+    assert_has(why(), "enough free cpus\nrows will fail back to %s after that machine is back", agent(first)->hostname);
+    rig.full = 0;
+    rig_run(&rig, 2000);
+    assert_has(why(), "web.1.\nwill stop to make room as soon as its replacement is ready\n!fail back");
+    (void)STEP(CURRENT, );
+    assert_has(STEP(SWAP, .has_agent = true, .agent = first, .why = (char *)"a cause"),
+               "volume_failing_back\nfrom %s to %s: a cause\n!volume_failed_over", agent(second)->hostname,
+               agent(first)->hostname);
+}
+
 static void a_move_changes_roles_and_is_no_failover(void **unused) {
     (void)unused;
     uint32_t third = after(healthy_start(REPLICATED));
@@ -471,6 +492,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_new_volume_is_told_until_its_secondary_is_current),
         TEST(a_failover_and_a_stale_side_have_their_causes),
+        TEST(a_copy_on_a_full_machine_says_what_it_waits_for),
         TEST(a_move_changes_roles_and_is_no_failover),
         TEST(a_failover_tells_each_companion),
         TEST(what_prevents_a_failover_is_named),

@@ -2,8 +2,12 @@
  * Replicated volumes among services and the planner. tests/sim/replicas has the faults of agents. */
 #include "../lib/cmocka_all.h"
 
+#include <stdio.h>
+
+#include "base/array.h"
 #include "planner_rig.h"
 #include "scheduler/networks/distributor.h"
+#include "scheduler/planner/failback.h"
 #include "scheduler/planner/replica_plan.h"
 #include "scheduler/state/quota.h"
 #include "scheduler/state/volumes/homes.h"
@@ -191,6 +195,207 @@ static void a_plain_companion_keeps_it_where_it_is(void **unused) {
     assert_ptr_equal(volume_swap_hindrance(rig.w.state, volume("rows")), volume("wal"));
     kill_machine(old);
     assert_int_equal(primary_of("rows"), old);
+}
+
+/* ---- a full machine, and failbacks ---- */
+
+#define LARGE_DB "{'command':'run','resources':'cpus:3;mem:1','volumes':['rows:/rows'],'replicated':['rows:64M']}"
+#define BACKUP   "{'command':'true','volumes':['rows:/rows:ro','dumps:/dumps'],'schedule':{'cron':'* * * * *'}}"
+
+static const struct service *service(const char *name) {
+    return state_service_by_name(rig.w.state, name);
+}
+
+static void revive(void) {
+    dead = rig.silent = rig.dead = 0;
+    run(1000);
+    assert_true(volume("rows")->secondary_current);
+}
+
+/* Fills the secondary's machine with a copy that is free to move, unless `more` says otherwise. */
+static void secondary_fill(const char *more) {
+    char json[200];
+    rig.full = third_of("rows");
+    (void)snprintf(json, sizeof json, "{'command':'run','resources':'cpus:2;mem:1'%s}", more);
+    assert_int_equal(rig_put(&rig, "filler", 1, json), OUTCOME_OK);
+    run(1000);
+    rig.full = 0;
+    assert_int_equal(service_copies_on(service("filler"), secondary_of("rows")), 1);
+}
+
+static void a_displaced_copy_serves_until_its_replacement_is_healthy(void **unused) {
+    (void)unused;
+    serve(LARGE_DB);
+    secondary_fill(",'health':{'command':'check'}");
+    const struct slot *filler = service_slot_last(service("filler"));
+    const struct task *old = state_task(rig.w.state, filler->task);
+    rig_health(&rig, old, true);
+    rig.forgetful = true;
+    kill_machine(primary_of("rows"));
+    run(60000);
+    assert_true(!copy() && filler->task && slot_endpoint(rig.w.state, filler) == old && !old->kill_wanted);
+    rig_health(&rig, state_task(rig.w.state, filler->task), true);
+    run(10000);
+    assert_true(copy() && copy()->agent == primary_of("rows") && !filler->room_for);
+}
+
+static void an_unhealthy_copy_does_not_wait_for_its_replacement(void **unused) {
+    (void)unused;
+    serve(LARGE_DB);
+    secondary_fill(",'health':{'command':'check'}");
+    kill_machine(primary_of("rows"));
+    assert_true(copy() && copy()->agent == primary_of("rows"));
+}
+
+static void a_displacement_is_undone_when_nobody_waits(void **unused) {
+    (void)unused;
+    serve(LARGE_DB);
+    secondary_fill("");
+    const struct slot *filler = service_slot_last(service("filler"));
+    const struct task *old = state_task(rig.w.state, filler->task);
+    rig.full = third_of("rows");
+    kill_machine(primary_of("rows"));
+    Conclave__Log__Step step = CONCLAVE__LOG__STEP__INIT, *steps[] = {&step};
+    step.what = (char *)"move";
+    step.has_slot = true;
+    step.slot = filler->number;
+    static const char *const details[] = {"", "x", "2", "99", "1"}; /* Only slot 1 lacks a copy. */
+    for (size_t i = 0; i < ARRAY_SIZE(details); i++) {
+        step.detail = (char *)details[i];
+        assert_int_equal(RIG_DO(&rig, service_step, .name = (char *)"filler", .revision = service("filler")->revision,
+                                .n_steps = 1, .steps = steps),
+                         i + 1 < ARRAY_SIZE(details) ? OUTCOME_NO_CHANGE : OUTCOME_OK);
+    }
+    run(10000);
+    assert_true(filler->room_for && !old->kill_wanted);
+    APPLY(service_scale, .name = DB, .count = 0);
+    run(1000);
+    assert_true(!filler->replace_ms && filler->task == old->number && !old->kill_wanted);
+}
+
+static void the_roles_change_back_if_no_room_can_be_made(void **unused) {
+    (void)unused;
+    serve(LARGE_DB);
+    secondary_fill(",'volumes':['files:/files']");
+    uint32_t old = primary_of("rows");
+    kill_machine(old);
+    run(60000);
+    revive();
+    run(FAILBACK_IDLE_MS - 3000);
+    assert_null(copy());
+    run(5000);
+    assert_true(copy() && copy()->agent == old && copy()->state == TASK_RUNNING);
+}
+
+/* Returns the machine that has the job's plain volume. */
+static uint32_t backup_start(void) {
+    serve(ROWS("64M"));
+    assert_int_equal(rig_put(&rig, "backup", 0, BACKUP), OUTCOME_OK);
+    run(65000);
+    assert_int_equal(primary_of("dumps"), primary_of("rows"));
+    return primary_of("dumps");
+}
+
+static void a_waiting_job_gets_its_volume_back_after_five_stable_minutes(void **unused) {
+    (void)unused;
+    uint32_t old = backup_start();
+    kill_machine(old);
+    revive();
+    run(FAILBACK_STABLE_MS / 2);
+    kill_machine(old);
+    revive();
+    uint64_t task = copy()->number;
+    run(FAILBACK_STABLE_MS - 3000);
+    assert_true(copy()->number == task && service("backup")->open > 0);
+    run(8000);
+    assert_true(primary_of("rows") == old && copy()->agent == old && copy()->state == TASK_RUNNING);
+    assert_int_equal(service("backup")->open, 0);
+}
+
+static void the_handover_before_a_reboot_is_undone_too(void **unused) {
+    (void)unused;
+    uint32_t old = backup_start();
+    APPLY(agent_shutdown, .agent = old, .registered = agent(old)->registered, .begun = true);
+    run(3000);
+    assert_int_equal(secondary_of("rows"), old);
+    APPLY(agent_shutdown, .agent = old, .registered = agent(old)->registered, .begun = false);
+    run(FAILBACK_STABLE_MS + 5000);
+    assert_int_equal(copy()->agent, old);
+}
+
+static void assert_no_failback(void) {
+    uint32_t primary = primary_of("rows");
+    run(1000);
+    uint64_t task = copy()->number;
+    run(FAILBACK_STABLE_MS + 65000);
+    assert_true(primary_of("rows") == primary && copy()->number == task);
+}
+
+static void without_a_waiting_job_the_roles_stay(void **unused) {
+    (void)unused;
+    serve(ROWS("64M"));
+    kill_machine(primary_of("rows"));
+    revive();
+    assert_no_failback();
+}
+
+static void the_move_of_an_operator_is_not_undone(void **unused) {
+    (void)unused;
+    uint32_t old = backup_start();
+    APPLY(volume_move, .volume = 1, .agent_id = agent(secondary_of("rows"))->id);
+    run(3000);
+    assert_int_equal(secondary_of("rows"), old);
+    assert_no_failback();
+}
+
+static void a_failback_strands_no_other_user(void **unused) {
+    (void)unused;
+    kill_machine(backup_start());
+    revive();
+    assert_int_equal(rig_put(&rig, "index", 1, "{'command':'run','volumes':['rows:/rows:ro','index:/index']}"),
+                     OUTCOME_OK);
+    assert_no_failback();
+}
+
+static void a_failback_needs_room_for_the_writer(void **unused) {
+    (void)unused;
+    char json[200];
+    uint32_t old = backup_start();
+    kill_machine(old);
+    revive();
+    (void)snprintf(json, sizeof json, "{'command':'run','resources':'cpus:3.85;mem:1','constraints':['node.id == %s']}",
+                   agent(old)->id);
+    assert_int_equal(rig_put(&rig, "filler", 1, json), OUTCOME_OK);
+    assert_no_failback();
+}
+
+static void a_cancelled_failback_is_not_repeated(void **unused) {
+    (void)unused;
+    kill_machine(backup_start());
+    revive();
+    run(FAILBACK_STABLE_MS - 3000);
+    rig_run(&rig, 5000); /* Nobody proposes the swap meanwhile. */
+    assert_int_equal(volume("rows")->phase, VOLUME_MOVING);
+    APPLY(volume_stay, .volume = 1, .move = volume("rows")->move, .why = (char *)"cancelled");
+    assert_no_failback();
+}
+
+static void below_level_4_nothing_is_displaced_or_changed_back(void **unused) {
+    (void)unused;
+    rig_close(&rig);
+    make_time(1000, 1000);
+    Conclave__Log__Config seed = CONCLAVE__LOG__CONFIG__INIT;
+    seed.has_level = true;
+    seed.level = 3;
+    rig_open_with(&rig, make_leader_seeded(1, WORLD_CLUSTER, &seed), AGENTS,
+                  (struct make_amount){.cpus = 4, .mem = 4000});
+    capabilities_tell(CAPABILITY_REPLICATES);
+    serve(LARGE_DB);
+    secondary_fill("");
+    kill_machine(primary_of("rows"));
+    revive();
+    run(FAILBACK_IDLE_MS + 30000);
+    assert_true(!copy() && !volume("rows")->failover_ms);
 }
 
 /* ---- the secondary ---- */
@@ -452,6 +657,18 @@ int main(void) {
         RIGGED(an_operator_may_choose_it_only_when_the_primary_is_away),
         RIGGED(volumes_of_one_copy_fail_over_together),
         RIGGED(a_plain_companion_keeps_it_where_it_is),
+        RIGGED(a_displaced_copy_serves_until_its_replacement_is_healthy),
+        RIGGED(an_unhealthy_copy_does_not_wait_for_its_replacement),
+        RIGGED(a_displacement_is_undone_when_nobody_waits),
+        RIGGED(the_roles_change_back_if_no_room_can_be_made),
+        RIGGED(a_waiting_job_gets_its_volume_back_after_five_stable_minutes),
+        RIGGED(the_handover_before_a_reboot_is_undone_too),
+        RIGGED(without_a_waiting_job_the_roles_stay),
+        RIGGED(the_move_of_an_operator_is_not_undone),
+        RIGGED(a_failback_strands_no_other_user),
+        RIGGED(a_failback_needs_room_for_the_writer),
+        RIGGED(a_cancelled_failback_is_not_repeated),
+        RIGGED(below_level_4_nothing_is_displaced_or_changed_back),
         RIGGED(a_secondary_that_stays_away_is_replaced),
         RIGGED(one_that_is_given_up_is_replaced_at_once),
         RIGGED(a_drain_changes_the_roles),

@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 
+#include "base/array.h"
 #include "base/lease.h"
 #include "batch_rig.h"
 #include "conclave/catalog.pb-c.h"
@@ -327,9 +328,137 @@ static void a_replicated_volume_fails_over_with_its_copies(void **unused) {
     assert_says(loss, "queue", "lease");
 }
 
+#define CPUS(n) ",'stop_grace_ms':0,'resources':'cpus:" #n ";mem:1'"
+
+static const char *watched;   /* a service */
+static uint32_t least_served; /* the fewest copies that clients were sent to */
+
+static void endpoints_watch(struct rig *unused) {
+    (void)unused;
+    uint32_t count = 0;
+    for (const struct slot *slot = NULL; (slot = service_slot_after(service(watched), slot));)
+        count += slot_endpoint(rig.w.state, slot) != NULL;
+    if (count < least_served) least_served = count;
+}
+
+static void full_secondary_make(const char *filler, uint32_t count) {
+    put_on(2, watched = "filler", least_served = count, filler);
+    put_on(1, "db", 1, REPLICATED CPUS(3));
+    replicate("rows", 2, true);
+    rig.watch = endpoints_watch;
+}
+
+static void only_as_many_copies_make_room_as_needed(void **unused) {
+    (void)unused;
+    full_secondary_make(CPUS(1), 4);
+    const Loss *loss = machine_lose(1);
+    assert_true(loss->survives);
+    assert_says(loss, "db", "would first have to move away");
+    assert_int_equal(service_copies_on(service("filler"), 2), 1);
+    assert_int_equal(service_copies_on(service("filler"), 3), 3);
+    assert_int_equal(least_served, 4);
+}
+
+static void no_copy_moves_unless_that_makes_enough_room(void **unused) {
+    (void)unused;
+    put_on(3, "ballast", 1, CPUS(2));
+    full_secondary_make(CPUS(1), 4);
+    assert_says(machine_lose(1), "db", "does not have enough free cpus");
+    assert_int_equal(service_copies_on(service("filler"), 2), 4);
+}
+
+static void a_copy_that_must_not_overlap_stays(void **unused) {
+    (void)unused;
+    full_secondary_make(CPUS(2) ",'update':{'order':'stop-first'}", 1);
+    assert_false(machine_lose(1)->survives);
+    assert_int_equal(service_copies_on(service("filler"), 2), 1);
+}
+
+static void a_copy_with_a_volume_stays(void **unused) {
+    (void)unused;
+    full_secondary_make(CPUS(2) ",'volumes':['files:/data']", 1);
+    assert_false(machine_lose(1)->survives);
+}
+
+static void a_copy_that_was_lost_earlier_takes_the_room_of_the_displaced(void **unused) {
+    (void)unused;
+    full_secondary_make(CPUS(4), 1);
+    assert_true(predict(1)->survives);
+    put_on(1, "early", 1, CPUS(1) ",'restart':{'unreachable_after_ms':5000}");
+    assert_says(machine_lose(1), "db", "does not have enough free cpus");
+}
+
+static void nobody_else_takes_the_room_that_is_being_made(void **unused) {
+    (void)unused;
+    char pinned[160];
+    put_on(2, "slow", 1, CPUS(2) ",'update':{'monitor_ms':20000}");
+    full_secondary_make(CPUS(2), 1);
+    (void)snprintf(pinned, sizeof pinned, CPUS(2) ",'constraints':['node.id == %s']", agent(2)->id);
+    put("greedy", 1, pinned);
+    rig.silent = 1;
+    step(state_replicated_after(rig.w.state, NULL), REPLICA_STEP(SWAP), 0);
+    rig_run(&rig, 30000);
+    assert_int_equal(service_copies_on(service("db"), 2), 1);
+}
+
+static void a_dependent_copy_moves_but_is_not_counted_on(void **unused) {
+    (void)unused;
+    put_on(1, "db", 1, REPLICATED CPUS(3));
+    put_on(2, "web", 1, CPUS(2) AWAITS("db"));
+    const struct volume *rows = replicate("rows", 2, true);
+    assert_false(predict(1)->survives);
+    rig.silent = 1;
+    step(rows, REPLICA_STEP(SWAP), 0);
+    rig_run(&rig, 10000);
+    assert_int_equal(service_copies_on(service("db"), 2), 1);
+}
+
+static void placement_leaves_room_beside_a_secondary(void **unused) {
+    (void)unused;
+    put_on(2, "ballast", 1, CPUS(1)); /* Packing prefers the fuller machine. */
+    put_on(1, "db", 1, REPLICATED CPUS(3));
+    replicate("rows", 2, true);
+    put("web", 1, CPUS(2));
+    assert_int_equal(service_copies_on(service("web"), 3), 1);
+    put("last", 1, CPUS(3));
+    assert_int_equal(service_copies_on(service("last"), 2), 1);
+}
+
+/* The batch is below its fair share, so an ordinary copy could not evict it. */
+static void a_failover_evicts_any_batch_without_a_guarantee(void **unused) {
+    (void)unused;
+    for (int guaranteed = 0; guaranteed < 2; guaranteed++) {
+        struct batch_rig b;
+        batch_rig_open(&b, 2, 4);
+        const struct state *state = b.rig.w.state;
+        for (uint32_t i = 1; i <= 2; i++)
+            (void)RIG_DO(&b.rig, agent_inventory, .agent = i, .registered = state_agent(state, i)->registered,
+                         .capabilities = CAPABILITY_KEEPS_VOLUMES | CAPABILITY_REPLICATES);
+        assert_int_equal(rig_put(&b.rig, "db", 1, "{'command':'run'" REPLICATED CPUS(3) "}"), OUTCOME_OK);
+        batch_rig_run(&b, SECOND);
+        if (guaranteed) batch_rig_quota(&b, "science", "cpus:2", NULL);
+        assert_non_null(batch_rig_put(&b, "science", RUNS(ever, 2)));
+        batch_rig_run(&b, SECOND);
+        const struct volume *v = state_replicated_after(state, NULL);
+        const uint32_t other = 3 - volume_agent(state, v)->number;
+        const int steps[] = {REPLICA_STEP(TURNED), REPLICA_STEP(SECONDARY), REPLICA_STEP(CURRENT), REPLICA_STEP(SWAP)};
+        for (size_t i = 0; i < ARRAY_SIZE(steps); i++) {
+            if (steps[i] == REPLICA_STEP(SWAP))
+                assert_int_equal(ask_of(state, (struct question){.limit = 1})->machines[0]->survives, !guaranteed);
+            assert_int_equal(RIG_DO(&b.rig, replica_step, .volume = v->number, .epoch = v->epoch, .what = steps[i],
+                                    .has_agent = steps[i] == REPLICA_STEP(SECONDARY), .agent = other),
+                             OUTCOME_OK);
+        }
+        b.rig.silent = 3 - other;
+        batch_rig_run(&b, 5 * SECOND);
+        assert_int_equal(service_copies_on(state_service_by_name(state, "db"), other), !guaranteed);
+        batch_rig_close(&b);
+    }
+}
+
 static void what_hinders_a_failover_is_named(void **unused) {
     (void)unused;
-    put_on(2, "ballast", 1, ",'resources':'cpus:3;mem:1'");
+    put_on(2, "ballast", 1, ",'resources':'cpus:3;mem:1','update':{'order':'stop-first'}");
     put_on(1, "large", 1, REPLICATED ",'resources':'cpus:2;mem:1'");
     put_on(1, "stale", 1, ",'volumes':['old:/data'],'replicated':['old:1G']");
     put_on(1, "mixed", 1, ",'volumes':['main:/data','logs:/logs'],'replicated':['main:1G']");
@@ -443,6 +572,15 @@ int main(void) {
         TEST(dependents_are_listed_with_the_longest_outage_behind_them),
         TEST(a_dependency_counts_through_a_job),
         TEST(a_replicated_volume_fails_over_with_its_copies),
+        TEST(only_as_many_copies_make_room_as_needed),
+        TEST(no_copy_moves_unless_that_makes_enough_room),
+        TEST(a_copy_that_must_not_overlap_stays),
+        TEST(a_copy_with_a_volume_stays),
+        TEST(a_copy_that_was_lost_earlier_takes_the_room_of_the_displaced),
+        TEST(nobody_else_takes_the_room_that_is_being_made),
+        TEST(a_dependent_copy_moves_but_is_not_counted_on),
+        TEST(placement_leaves_room_beside_a_secondary),
+        TEST(a_failover_evicts_any_batch_without_a_guarantee),
         TEST(what_hinders_a_failover_is_named),
         TEST(a_job_stays_with_its_volume),
         TEST(without_a_majority_nothing_is_replaced_or_renewed),

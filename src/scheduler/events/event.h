@@ -113,6 +113,7 @@
     X(volume_current, false, "Volume $d")                                                                              \
     X(volume_stale, true, "Volume $d")                                                                                 \
     X(volume_waiting, true, "Volume $d")                                                                               \
+    X(volume_failing_back, false, "Volume $d")                                                                         \
     X(volume_failed_over, true, "Volume $d")                                                                           \
     X(volume_rolled_back, true, "Volume $d")                                                                           \
     X(volume_repaired, false, "The file system of volume $d was checked and repaired")                                 \

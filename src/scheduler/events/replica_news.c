@@ -54,6 +54,9 @@ bool replica_news_find(const struct state *state, const struct volume *v, struct
     const struct agent *agent = volume_secondary(state, v);
     const char *secondary = agent ? agent->hostname : "a forgotten machine";
     const char *colon = step->why ? ": " : "", *why = step->why ? step->why : "";
+    if (replica_step_fails_back(state, step))
+        return news(ret, EVENT_volume_failing_back, " is moving back from %.40s to %.40s%s%s", v->machine, secondary,
+                    colon, why);
     if (step->what == REPLICA_STEP(SWAP))
         return news(ret, EVENT_volume_failed_over, " failed over from %.40s to %.40s%s%s", secondary, v->machine, colon,
                     why);

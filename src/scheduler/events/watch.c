@@ -67,6 +67,7 @@ static const char *stop_reason(const struct state *state, const struct slot *slo
         return task_awaits_conversion(state, task, slot->version)
                    ? "its volume is being converted to or from a replicated volume"
                    : "its volume is being moved";
+    if (slot->room_for && task->number == slot->old_task) return "it is making room for a copy that has failed over";
     if (state_agent(state, task->agent)->shutdown_wall_ms) return "its host is shutting down";
     const struct agent *agent = state_agent(state, task->agent);
     if (agent->drained) return "its machine is draining";

@@ -286,9 +286,8 @@ struct placement placement_at_home(const struct state *state, const struct slot 
     return placement_of_slot(state, slot, home->agent, ready, old && old->agent == home->agent->number ? old : NULL);
 }
 
-/* Its volumes are not there yet, so nothing that depends on them is judged. */
-static struct placement standby_judge(const struct state *state, const struct version *version,
-                                      const struct agent *agent) {
+struct placement placement_without_volumes(const struct state *state, const struct version *version,
+                                           const struct agent *agent) {
     const char *what;
     if ((what = placement_unmet(version, agent))) return (struct placement){MISFIT_CONSTRAINT, what};
     if ((what = resources_need_short(&version->policy.need, &agent->total)))
@@ -310,8 +309,8 @@ static struct placement holders_judge(const struct state *state, const struct vo
         if (!version || !policy_mount(&version->policy, volume->name)) continue;
         bool stands_by =
             volume_replicated(volume) || volumes_obstacle(state, version, agent).kind == OBSTACLE_SECONDARY;
-        struct placement why =
-            stands_by ? standby_judge(state, version, agent) : placement_judge(state, version, agent, true, NULL);
+        struct placement why = stands_by ? placement_without_volumes(state, version, agent)
+                                         : placement_judge(state, version, agent, true, NULL);
         if (why.misfit == MISFIT_NONE || (why.misfit == MISFIT_FULL && service->stopped)) continue;
         *ret_service = service;
         return why;

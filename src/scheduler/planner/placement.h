@@ -84,6 +84,9 @@ struct home placement_home(const struct state *state, const struct slot *slot);
 /* Judges the machine of HOME_AT for the slot's next copy, when its old one has gone. */
 struct placement placement_at_home(const struct state *state, const struct slot *slot, const struct home *home,
                                    bool ready);
+/* Judges an agent that does not have the version's volumes yet, so nothing that depends on them is judged. */
+struct placement placement_without_volumes(const struct state *state, const struct version *version,
+                                           const struct agent *agent);
 /* Judges the agent as the next home of a volume and its companions. *ret_service is who would not fit, or NULL. */
 struct placement placement_of_volume(const struct state *state, const struct volume *volume, const struct agent *agent,
                                      bool ready, const struct service **ret_service);

@@ -19,6 +19,7 @@ struct planner *planner_new(const struct planner_view *view) {
     slab_init(&p->services, sizeof(struct service_note));
     slab_init(&p->slots, sizeof(struct slot_note));
     slab_init(&p->silent, sizeof(uint64_t));
+    slab_init(&p->standby_needs, sizeof(struct resources));
     suspects_init(p);
     slab_init(&p->zoned_slots, sizeof(uint64_t));
     slab_init(&p->grouped_slots, 2 * sizeof(struct grouped_copy));
@@ -79,6 +80,8 @@ static void note_free(struct planner *p, struct service_note *note) {
 /* ---- following the state ---- */
 
 static void slot_follow(struct planner *p, const struct slot *slot) {
+    struct slot_note *own = slab_get(&p->slots, slot->number);
+    if (own) own->stranded = (struct stranded){0};
     reservation_follow(p, slot->number);
     if (!p->leads) return;
     struct service_note *note = note_follow(p, state_service(p->view.state, slot->service));
@@ -107,6 +110,7 @@ static void service_follow(struct planner *p, const struct service *s) {
         p->reservation_at = 0;
     }
     if (before->stopped != s->stopped) p->needed_until_ms = 0;
+    if (bits_has(&p->mounting, s->number)) p->standby_needs_known = false;
     if (p->leads) service_note_mark(p, note_follow(p, s));
 }
 
@@ -156,6 +160,7 @@ void planner_lead(struct planner *p, bool leads) {
         note_free(p, note);
     slab_done(&p->slots);
     slab_done(&p->silent);
+    standby_needs_clear(p);
     slab_done(&p->grouped_slots);
     bits_clear(&p->due);
     bits_clear(&p->mounting);
@@ -226,6 +231,7 @@ static void reminders_run(struct planner *p) {
 static void volumes_run(struct planner *p) {
     if (!volumes_due(p)) return;
     p->volumes_changed = false;
+    p->standby_needs_known = false;
     p->volumes_ms = p->now.mono_ms + VOLUMES_GAP_MS;
     for (uint64_t number = 0; (number = bits_next(&p->mounting, number)); p->work--) {
         struct service_note *note = slab_get(&p->services, number);

@@ -12,6 +12,7 @@
  *   surplus.c      copies that were scaled away, and serve until the remaining ones do
  *   pull_first.c   images that are pulled before a running copy is stopped
  *   sequence.c     the order of a stack at a cold start, and when it ends
+ *   stranded.c     room for a copy that has failed over, or a failback
  *   slot_reservations.c        the room that a slot keeps between two copies
  *   suspicion.c    the rule for a machine on which work fails that succeeds elsewhere; batches have it too
  *   suspects.c     such machines of each service and job

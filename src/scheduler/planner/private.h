@@ -10,6 +10,7 @@
 #include "scheduler/planner/planner.h"
 #include "scheduler/pool/demand.h"
 #include "scheduler/state/services/service_steps.h"
+#include "scheduler/state/volumes/homes.h"
 
 /* Work is counted, not timed, so that it is the same in the simulator. A check of one slot counts 1. */
 #define WORK_SERVICE 3
@@ -24,11 +25,19 @@ struct reminder {
     uint64_t service, slot; /* slot 0: the service itself */
 };
 
+struct stranded {       /* of a slot that waits for the machine of a replicated volume */
+    uint64_t since_ms;  /* 0: it does not */
+    uint64_t review_ms; /* when help is next considered */
+    uint32_t room_on;   /* the agent on which room is being made for it; 0: none */
+};
+
 /* A slot has a note only while it has a reminder or a want of its own. */
 struct slot_note {
     struct reminder reminder;
     struct want *want;
     uint64_t waiting_ms; /* since when its new copy has waited for a machine; 0: it does not */
+    struct stranded stranded;
+    uint32_t displaced_to; /* the agent that was planned for the successor of its displaced copy; 0: none */
 };
 
 struct surplus { /* of one revision of a service; all zeros before the first check */
@@ -66,11 +75,13 @@ struct census {          /* of one revision of a global service */
 };
 
 struct cold_wait {
-    uint64_t asked_ms;  /* when a slot last asked; 0: none has */
-    uint64_t begun_ms;  /* when the first one did */
-    uint64_t since_ms;  /* COLD_WAIT_MS counts from here */
-    uint64_t missed_ms; /* when a dependency was last found missing */
-    bool held;          /* the last answer */
+    uint64_t asked_ms;   /* when a slot last asked; 0: none has */
+    uint64_t begun_ms;   /* when the first one did */
+    uint64_t since_ms;   /* COLD_WAIT_MS counts from here */
+    uint64_t vouched_ms; /* when `vouched` last changed */
+    uint64_t begun_wall_s;
+    uint64_t vouched; /* stands for the set of older copies that were found running */
+    bool held;        /* the last answer */
 };
 
 struct pull_targets { /* the machines that pull the image for the service's next copies */
@@ -138,6 +149,10 @@ struct planner {
     /* sequence.c */
     struct bits needed;       /* services on which one depends that is ending */
     uint64_t needed_until_ms; /* from when they are found anew */
+
+    /* stranded.c */
+    struct slab_table standby_needs; /* struct resources, by agent: what the writers of its secondaries need */
+    bool standby_needs_known;
 
     /* zone_spread.c */
     bool zoned; /* an agent has had a zone in this term */
@@ -228,6 +243,13 @@ bool cold_start_holds(struct planner *p, struct service_note *note, const struct
 bool end_holds(struct planner *p, const struct service *service);
 /* Whether a removed service keeps its copies until the proxy has loaded the service that takes over its routes. */
 bool handover_holds(struct planner *p, struct service_note *note, const struct service *service);
+
+/* stranded.c */
+/* Call it for a slot whose launch is due, and that has a home. True: call it again after POLL_MS. */
+bool stranded_help(struct planner *p, struct service_note *note, const struct slot *slot, const struct home *home);
+/* Whether one more copy, after `planned` others of the version, would leave too little for a failover to the agent. */
+bool takes_standby_room(struct planner *p, const struct version *version, const struct agent *agent, uint32_t planned);
+void standby_needs_clear(struct planner *p);
 
 /* global.c */
 /* Goes on counting, and sets *count at the end. Returns when it has to be called again; UINT64_MAX: never. */

@@ -19,11 +19,16 @@
 struct hearing {
     const struct planner *planner;
     uint64_t since_ms; /* 0: the state is believed */
+    uint64_t since_wall_s;
+    uint64_t *vouched; /* the sum of the hashed numbers of the copies that were heard, and had started before */
 };
 
 static bool is_heard(const void *ctx, const struct task *copy) {
     const struct hearing *h = ctx;
-    return !h->since_ms || h->planner->view.heard(h->planner->view.ctx, copy->agent, h->since_ms);
+    if (!h->since_ms) return true;
+    if (!h->planner->view.heard(h->planner->view.ctx, copy->agent, h->since_ms)) return false;
+    if (copy->started_wall_ms / 1000 < h->since_wall_s) *h->vouched += hash64_of(&copy->number, sizeof copy->number);
+    return true;
 }
 
 static bool waits_itself(const struct planner *p, const char *name) {
@@ -38,16 +43,19 @@ bool cold_start_holds(struct planner *p, struct service_note *note, const struct
     if (cause == COLD_NONE) return false;
     if (cold->asked_ms == now) return cold->held; /* One answer serves all its slots. */
     if (!cold->asked_ms || now >= cold->asked_ms + COLD_GAP_MS)
-        *cold = (struct cold_wait){.begun_ms = now, .since_ms = now, .missed_ms = now};
+        *cold = (struct cold_wait){.begun_ms = now, .since_ms = now, .begun_wall_s = p->now.wall_s};
     cold->asked_ms = now;
-    const struct hearing hearing = {p, cause == COLD_MACHINE ? cold->begun_ms : 0};
+    uint64_t vouched = 0;
+    const struct hearing hearing = {p, cause == COLD_MACHINE ? cold->begun_ms : 0, cold->begun_wall_s, &vouched};
     const Conclave__Services__Dependency *awaited = cold_start_awaits(
         p->view.state, state_version(p->view.state, slot->version), (struct cold_witness){is_heard, &hearing});
     p->work -= WORK_MACHINE;
-    if (awaited) cold->missed_ms = now;
+    /* A copy from before the loss may be gone too, and its agent needs time to report that. A newer one cannot be. */
+    if (vouched != cold->vouched) cold->vouched_ms = now;
+    cold->vouched = vouched;
     if (awaited && cold->held && waits_itself(p, awaited->service)) cold->since_ms = now;
     bool in_time = now < cold->since_ms + COLD_WAIT_MS && now < cold->begun_ms + (uint64_t)COLD_CHAIN * COLD_WAIT_MS;
-    cold->held = in_time && (awaited || (cause == COLD_MACHINE && now < cold->missed_ms + REPORT_MS));
+    cold->held = in_time && (awaited || (vouched && now < cold->vouched_ms + REPORT_MS));
     return cold->held;
 }
 

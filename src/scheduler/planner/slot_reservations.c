@@ -9,6 +9,7 @@
 #include "scheduler/planner/private.h"
 #include "scheduler/planner/weight.h"
 #include "scheduler/state/drain.h"
+#include "scheduler/state/services/displaced.h"
 
 /* The version that the service returns to if its update fails, or is returning to; NULL: none. */
 static const struct version *way_back(const struct state *state, const struct service *service) {
@@ -59,6 +60,7 @@ static bool beside_copy(const struct state *state, const struct slot *slot, cons
 static const struct agent *reservation_agent(const struct planner *p, const struct slot *slot) {
     const struct state *state = p->view.state;
     if (!slot || !slot->end0 || slot->result != SLOT_OPEN || (slot->task && slot->old_task)) return NULL;
+    if (slot->room_for) return NULL;
     const struct service *service = state_service(state, slot->service);
     if (!slot_wanted(service, slot) || ((slot->task || slot->old_task) && !way_back(state, service))) return NULL;
     if (state_version(state, slot->version)->policy.writes && state_keeps_volumes(state) && !service->job) return NULL;
@@ -67,9 +69,19 @@ static const struct agent *reservation_agent(const struct planner *p, const stru
     return agent && agent->status == AGENT_ACTIVE && !agent_drains(agent) ? agent : NULL;
 }
 
+/* Displaced copies end one by one, and nobody else may take what they leave. Only the leader has this reservation. */
+static bool room_reserve(struct planner *p, const struct slot *slot) {
+    const struct slot_note *own = slot ? slab_get(&p->slots, slot->number) : NULL;
+    if (!own || !own->stranded.room_on || !slot_lacks_copy(p->view.state, slot)) return false;
+    pool_slot_reserve(p->view.pool, slot->number, slot->service, own->stranded.room_on,
+                      &state_version(p->view.state, slot->version)->policy.need);
+    return true;
+}
+
 void reservation_follow(struct planner *p, uint64_t number) {
     const struct state *state = p->view.state;
     const struct slot *slot = state_slot(state, number);
+    if (room_reserve(p, slot)) return;
     const struct agent *agent = reservation_agent(p, slot);
     struct resources_need need = {0};
     bool has_copy_there = false;

@@ -126,7 +126,8 @@ static bool old_is_in_the_way(const struct visit *v, const struct slot *slot, bo
 /* Has the slot wait for a machine. Its old copy frees resources if the new one cannot start otherwise. */
 static enum step machine_await(struct visit *v, const struct slot *slot, const struct agent *home) {
     struct planner *p = v->planner;
-    bool parked = want_join(p, v->note, slot, home, pull_agent(p, v->note, slot));
+    const struct slot_note *displaced = slot->room_for ? slab_get(&p->slots, slot->number) : NULL;
+    bool parked = want_join(p, v->note, slot, home, displaced ? displaced->displaced_to : pull_agent(p, v->note, slot));
     if (!slot->old_task || slot->old_stop_ms) return STEP_launch;
     v->polls = true;
     if (!slot_may_stop_first(v->state, slot)) return STEP_launch;
@@ -149,6 +150,7 @@ static enum step launch_plan(struct visit *v, const struct slot *slot) {
         return !slot->old_stop_ms && (home.kind == HOME_ANY || home_takes(v, slot, &home)) ? STEP_make_room : STEP_none;
     if (!home.claimed && (now->volumes_unknown || v->claims || v->note->claiming)) return STEP_none;
     if (home.kind == HOME_ANY) return machine_await(v, slot, NULL);
+    v->polls |= stranded_help(v->planner, v->note, slot, &home);
     return home.kind == HOME_AT && home.agent ? machine_await(v, slot, home.agent) : STEP_none;
 }
 

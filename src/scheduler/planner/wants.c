@@ -3,7 +3,8 @@
  * others of their version and kind. A slot that has a home or a reservation has one of its own.
  *
  * A copy stands best in the zone, and then on the machine, where its service has the fewest copies. Those that are
- * being replaced do not count. A tie goes to a machine where it did not last fail. Machines whose maintenance is near
+ * being replaced do not count. A tie goes to a machine where it did not last fail, and where it leaves room for a
+ * failover. Machines whose maintenance is near
  * come behind all those. From the second failure in a row on, the machines of the last failures come last. Behind them
  * come only machines on which the copy would write the volume of another file. The pool decides what that leaves open.
  */
@@ -17,6 +18,8 @@
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/services/builds.h"
 #include "scheduler/state/services/service_steps.h"
+#include "scheduler/state/volumes/replicas.h"
+#include "services/spec/spec_failover.h"
 #include "wire/resources_use.h"
 
 #define RANK_ZONE_SHIFT 20
@@ -40,9 +43,11 @@ struct want {
     uint64_t flees_ms; /* placement_flees */
     uint32_t claim;
     uint32_t pulled_on; /* pull_agent */
+    uint32_t leaves;    /* the agent on which its displaced copy makes room; 0: it is not displaced */
     bool pinned;
-    bool grows;  /* beyond the slot's last copy */
-    bool barred; /* a machine has refused it for a time */
+    bool fails_over; /* as in struct demand_terms */
+    bool grows;      /* beyond the slot's last copy */
+    bool barred;     /* a machine has refused it for a time */
     struct bits slots;
     uint64_t cursor; /* the next slot is the one behind it */
     uint64_t own;    /* the slot, if it is not shared */
@@ -95,7 +100,7 @@ static uint64_t bar(struct want *w) {
 
 static uint64_t preference_rank(const struct want *w, const struct slot *slot, const struct agent *agent,
                                 uint32_t promised, uint32_t grouped) {
-    const struct planner *p = w->planner;
+    struct planner *p = w->planner;
     const struct service *service = state_service(p->view.state, w->note->number);
     uint64_t staying =
         service_copies_on(service, agent->number) - service_old_copies_on(service, agent->number) + promised;
@@ -104,6 +109,7 @@ static uint64_t preference_rank(const struct want *w, const struct slot *slot, c
     if (crowding > RANK_ZONE_MAX) crowding = RANK_ZONE_MAX;
     return staying << 1 | crowding << RANK_ZONE_SHIFT | (agent->vacating ? RANK_VACATING : 0) |
            (blind ? RANK_AVOIDED : 0) | failures_rank(w, slot, agent) |
+           (!w->pinned && takes_standby_room(p, w->version, agent, promised) ? RANK_MINOR : 0) |
            (has_foreign_volume(w, service, agent) ? RANK_FOREIGN : 0);
 }
 
@@ -119,7 +125,7 @@ static uint64_t want_rank(void *ctx, const struct agent *agent) {
         misfit == MISFIT_UNENCRYPTED)
         return bar(w);
     if (misfit != MISFIT_NONE) return RANK_NEVER;
-    if (!placement_shelters(agent, w->flees_ms)) return RANK_NEVER;
+    if (!placement_shelters(agent, w->flees_ms) || agent->number == w->leaves) return RANK_NEVER;
     if (!slot) return 0;
     if (policy_has_home(&w->version->policy) &&
         (w->pinned ? home_refuses(state, slot, agent) : !slot_may_start_at(state, slot, agent)))
@@ -128,6 +134,8 @@ static uint64_t want_rank(void *ctx, const struct agent *agent) {
     if (unreachable && placement_awaits_return(state, unreachable, agent, p->now.cluster_ms)) return bar(w);
     uint32_t grouped = 0;
     if (!w->pinned && !group_admits(w->note, w->version, agent, &grouped)) return RANK_NEVER;
+    /* Any other machine may be the one that was planned for another displaced copy. */
+    if (w->leaves && w->pulled_on) return w->pulled_on == agent->number ? 0 : RANK_AVOIDED;
     bool lacks_image = w->pulled_on && w->pulled_on != agent->number;
     return preference_rank(w, slot, agent, promised, grouped) | (lacks_image ? RANK_MINOR : 0);
 }
@@ -227,6 +235,7 @@ static struct want *want_new(struct planner *p, struct service_note *note, const
                                        .hint = w->pulled_on,
                                        .slot = w->own,
                                        .pinned = w->pinned,
+                                       .fails_over = w->fails_over,
                                        .grows = w->grows,
                                        .service = note->number};
     w->demand = demand_new(p->view.pool, &terms, &callbacks, w);
@@ -291,6 +300,13 @@ static bool slot_grows(const struct state *state, const struct slot *slot, const
     return !resources_size_within(&needs, &size);
 }
 
+/* Only a copy that is down gets the right to evict: neither an update nor a run of a job is an outage. */
+static bool follows_replica(const struct state *state, const struct slot *slot) {
+    if (!state_replicated_count(state) || slot->old_task || state_service(state, slot->service)->job) return false;
+    const struct volume *volume = placement_home(state, slot).volume;
+    return volume && volume_on_device(volume);
+}
+
 bool want_join(struct planner *p, struct service_note *note, const struct slot *slot, const struct agent *home,
                uint32_t pulled_on) {
     struct want like = {.version = state_version(p->view.state, slot->version),
@@ -301,12 +317,17 @@ bool want_join(struct planner *p, struct service_note *note, const struct slot *
                         .claim = home ? home->number : pool_slot_agent(p->view.pool, slot->number),
                         .pulled_on = home ? 0 : pulled_on,
                         .pinned = home != NULL};
+    const struct task *displaced = slot->room_for ? state_task(p->view.state, slot->old_task) : NULL;
+    like.leaves = displaced ? displaced->agent : 0;
+    like.fails_over = home ? follows_replica(p->view.state, slot)
+                           : like.kind == WANT_STAND_IN && spec_has_failover(like.version->parsed);
     struct want *w = want_of(p, note, slot->number);
-    if (w && w->version == like.version && w->kind == like.kind && w->claim == like.claim && w->pinned == like.pinned &&
-        w->flees_ms == like.flees_ms && w->pulled_on == like.pulled_on)
+    if (w && w->leaves == like.leaves && w->fails_over == like.fails_over && w->version == like.version &&
+        w->kind == like.kind && w->claim == like.claim && w->pinned == like.pinned && w->flees_ms == like.flees_ms &&
+        w->pulled_on == like.pulled_on)
         return demand_unschedulable(w->demand);
     want_leave(p, note, slot->number);
-    like.own = like.claim || like.pulled_on ? slot->number : 0;
+    like.own = like.claim || like.pulled_on || like.leaves ? slot->number : 0;
     like.grows = like.claim && slot_grows(p->view.state, slot, like.version);
     w = like.own ? want_new(p, note, &like) : group_make(p, note, &like);
     if (like.own) slot_note_make(p, note->number, slot->number)->want = w;

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "services/spec/app_variables.h"
+#include "services/spec/spec_failover.h"
 #include "services/spec/spec_networks.h"
 #include "services/spec/spec_options.h"
 #include "services/spec/spec_secrets.h"
@@ -16,10 +17,11 @@
 #include "wire/resources_mesos.h"
 #include "wire/task_labels.h"
 
-#define FIRST_CHECK_MS 1000 /* a server gets so long to listen, so that it need not wait a whole interval */
-#define START_CHECK_MS 5000 /* Docker's start_interval */
-#define CHECK_MS       5000 /* the interval and the timeout of a readiness check */
-#define OWN_ENTRIES    20   /* variables or labels that are added to those of the specification */
+#define FIRST_CHECK_MS    1000 /* a server gets so long to listen, so that it need not wait a whole interval */
+#define START_CHECK_MS    5000 /* Docker's start_interval */
+#define CHECK_MS          5000 /* the interval and the timeout of a readiness check */
+#define FAILOVER_CHECK_MS 500  /* the start_interval with x-failover, because dependents wait for the first success */
+#define OWN_ENTRIES       20   /* variables or labels that are added to those of the specification */
 
 static void *memory(struct arena *arena, size_t size) {
     void *ret = arena_alloc(arena, size);
@@ -205,8 +207,9 @@ static void stack_labels_add(struct arena *arena, Mesos__V1__Labels *to, const s
     if (recipe->spec->image && recipe->docker_process) label_add(arena, to, LABEL_DOCKER_PROCESS, (char *)"true");
     if (recipe->spec->stdin_open) label_add(arena, to, LABEL_STDIN_OPEN, (char *)"true");
     if (!h) return;
+    uint64_t start_check_ms = spec_has_failover(recipe->spec) ? FAILOVER_CHECK_MS : START_CHECK_MS;
     label_add(arena, to, LABEL_START_INTERVAL,
-              number_text(arena, h->has_start_interval_ms ? h->start_interval_ms : START_CHECK_MS));
+              number_text(arena, h->has_start_interval_ms ? h->start_interval_ms : start_check_ms));
     const char letters[] = {OWN_INTERVAL, OWN_TIMEOUT, OWN_START_PERIOD, OWN_START_INTERVAL, OWN_RETRIES};
     const protobuf_c_boolean stated[] = {h->has_interval_ms, h->has_timeout_ms, h->has_start_period_ms,
                                          h->has_start_interval_ms, h->has_retries};

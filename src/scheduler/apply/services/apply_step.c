@@ -5,8 +5,10 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/number.h"
 #include "scheduler/apply/services/apply_services.h"
 #include "scheduler/state/services/builds.h"
+#include "scheduler/state/services/displaced.h"
 #include "scheduler/state/services/positions.h"
 #include "scheduler/state/services/slot_phase.h"
 #include "wire/container_values.h"
@@ -180,9 +182,25 @@ static bool pull_step_apply(struct apply *a, const struct service *service, cons
     return true;
 }
 
+/* Only the leader knows which copies would fit elsewhere, so this move is accepted without being due. */
+static bool displacement_apply(struct apply *a, const struct service *service, const struct slot *found,
+                               const char *detail) {
+    uint64_t waiting;
+    if (!number_parse(detail, strlen(detail), UINT64_MAX, &waiting)) return false;
+    if (!slot_lacks_copy(a->state, state_slot(a->state, waiting)) || !slot_may_be_displaced(a->state, found))
+        return false;
+    struct slot *slot = slot_change(a->state, found->number);
+    slot_move(a, service, slot);
+    slot->room_for = waiting;
+    slot_changed(a->state, slot);
+    return true;
+}
+
 static bool slot_step_apply(struct apply *a, const struct service *service, const Conclave__Log__Step *asked) {
     const struct slot *found = state_slot(a->state, asked->slot);
     if (!found || found->service != service->number) return false;
+    if (asked->detail && !strcmp(asked->what, step_name(STEP_move)))
+        return displacement_apply(a, service, found, asked->detail);
     if (asked->detail) return pull_step_apply(a, service, found, asked);
     enum step due = slot_step(a->state, found, a->state->cluster_ms);
     if (due == STEP_launch)

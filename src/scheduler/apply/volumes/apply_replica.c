@@ -4,6 +4,8 @@
 
 #include "base/check.h"
 #include "scheduler/apply/volumes/apply_volumes.h"
+#include "scheduler/state/drain.h"
+#include "scheduler/state/services/service_change.h"
 
 #define EPOCH_BITS 32 /* below those of the incarnation */
 
@@ -46,7 +48,7 @@ static void plain_set(struct apply *a, struct volume *v) {
     memset(v->secondary, 0, sizeof v->secondary);
     v->stale_ms = v->chosen = v->restored = v->verify = v->verified = v->differing = v->synced_percent = 0;
     v->unconfirmed = v->syncing = v->initial_sync = false;
-    v->verified_ms = v->repair = v->repaired = v->verify_mode = 0;
+    v->failover_ms = v->verified_ms = v->repair = v->repaired = v->verify_mode = 0;
     text_set(&v->repair_error, "");
     memset(v->rolled_back, 0, sizeof v->rolled_back);
     previous_forget(v);
@@ -133,17 +135,43 @@ void sides_swap(struct apply *a, const struct volume *found) {
     volume_home_set(a->state, v, v->secondary);
     memcpy(v->secondary, old, sizeof old);
     v->waits = false;
-    v->chosen = 0;
+    v->chosen = v->failover_ms = 0;
     v->verify = v->verified;
+}
+
+/* The handover before a reboot or a drain counts as a failover. An operator's move is meant to last. */
+static bool is_failover(const struct state *state, const struct volume *v) {
+    const struct agent *from = volume_agent(state, v);
+    if (v->phase != VOLUME_MOVING || !uuid_same(v->target, v->secondary)) return true;
+    return !from || from->shutdown_wall_ms || agent_sheds_copies(from, false);
 }
 
 /* Rule 2. The plain companions of a move that is not whole hinder it too. */
 static enum outcome_code companions_swap(struct apply *a, const struct volume *volume) {
     const struct volume *all[VOLUMES_MOVING_MAX];
     if (volume_swap_hindrance(a->state, volume)) return OUTCOME_NO_CHANGE;
-    for (uint32_t i = 0, count = volume_companions(a->state, volume, all); i < count; i++)
+    for (uint32_t i = 0, count = volume_companions(a->state, volume, all); i < count; i++) {
+        bool fails_over = state_cares_for_replicas(a->state) && is_failover(a->state, all[i]);
         sides_swap(a, all[i]);
+        if (fails_over) volume_change(a->state, all[i])->failover_ms = slot_time(a->state->cluster_ms);
+    }
     return OUTCOME_OK;
+}
+
+/* A failback is an ordinary move to the secondary, so the users stop first. It is not repeated if that move fails. */
+static enum outcome_code failback_begin(struct apply *a, const struct volume *volume, uint32_t target) {
+    const struct agent *secondary = volume_secondary(a->state, volume);
+    const struct volume *all[VOLUMES_MOVING_MAX];
+    if (!volume->failover_ms || volume->phase != VOLUME_KEPT || volume_swap_hindrance(a->state, volume) ||
+        secondary->number != target)
+        return OUTCOME_NO_CHANGE;
+    Conclave__Log__VolumeMove move = CONCLAVE__LOG__VOLUME_MOVE__INIT;
+    move.volume = volume->number;
+    move.agent_id = secondary->id;
+    enum outcome_code code = apply_volume_move(a, &move);
+    for (uint32_t i = 0, count = volume_companions(a->state, volume, all); code == OUTCOME_OK && i < count; i++)
+        volume_change(a->state, all[i])->failover_ms = 0;
+    return code;
 }
 
 static enum outcome_code secondary_set(struct apply *a, const struct volume *found, uint32_t number) {
@@ -324,6 +352,7 @@ static bool step_is_possible(const struct volume *v, Conclave__Log__ReplicaStep_
 static void current_set(const struct apply *a, struct volume *v) {
     if (state_cares_for_replicas(a->state)) {
         if (!v->secondary_current) v->differing = 0; /* the resync has copied them */
+        if (v->failover_ms) v->failover_ms = slot_time(a->state->cluster_ms);
         if (!v->verified_ms) v->verified_ms = a->state->cluster_ms;
     }
     v->secondary_current = true;
@@ -357,6 +386,7 @@ enum outcome_code apply_replica_step(struct apply *a, const Conclave__Log__Repli
     if (c->has_rolled_back) return rollback_record(a, v, c->rolled_back);
     if (c->has_repaired) return repair_end(a, v, c);
     if (c->what == REPLICA_STEP(PROGRESS)) return progress_take(a, v, c);
+    if (replica_step_fails_back(a->state, c)) return failback_begin(a, v, c->agent);
     if (c->what == REPLICA_STEP(SWAP)) return companions_swap(a, v);
     if (c->what == REPLICA_STEP(SECONDARY)) return secondary_set(a, v, c->agent);
     step_take(a, v, c);

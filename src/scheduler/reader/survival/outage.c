@@ -149,6 +149,10 @@ static void outage_say(struct saying *s, const struct quorum *quorum) {
     case CAUSE_SWAP:
         WHY("Volume %s would fail over to %.64s, and the copy would start on that machine.", o->volume->name,
             o->place.agent->hostname);
+        if (o->place.wait_ms) {
+            WHY(" The machine is full, so other copies would first have to move away.");
+            REMEDY("Free up capacity on %.64s to shorten the outage.", o->place.agent->hostname);
+        }
         break;
     case CAUSE_SECONDARY:
         WHY("The service would keep running, but writes would block until volume %s stops replicating to the lost "

@@ -196,6 +196,7 @@ static int copy_order(const void *left, const void *right) {
     const struct lost_copy *a = left, *b = right;
     int order = order_of(a->version->parsed->network_of != NULL, b->version->parsed->network_of != NULL);
     if (!order) order = order_of(a->outage.ms, b->outage.ms);
+    if (!order) order = order_of(a->outage.volume != NULL, b->outage.volume != NULL);
     return order ? order : order_of(a->task, b->task);
 }
 
@@ -257,6 +258,7 @@ static void copy_place(struct rehearsal *r, struct lost_copy *copy, bool thoroug
         const struct agent *beside = host->first.place.agent;
         o->place = room_at(&r->rooms, copy->version, only ? only : beside, swapped, !only || only == beside);
     }
+    o->ms = time_add(o->ms, o->place.wait_ms);
     if (o->place.result == PLACE_FOUND) return;
     o->cause = CAUSE_NO_PLACE;
     o->ms = OUTAGE_ENDLESS;

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Finds places for the copies of a lost machine, on paper. It asks placement.h, as the leader does, and notes what
- * each copy takes. What could be evicted counts as free. */
+ * each copy takes. What could be evicted counts as free, and a copy that follows a replicated volume displaces others
+ * as planner/displacement.h says. */
 #ifndef CONCLAVE_SCHEDULER_READER_SURVIVAL_ROOM_H
 #define CONCLAVE_SCHEDULER_READER_SURVIVAL_ROOM_H
 
+#include "base/bits.h"
 #include "base/slab.h"
 #include "scheduler/reader/misfits.h"
 
@@ -16,12 +18,15 @@ struct rooms {
     const char *lost_zone; /* all its agents are lost too; "": none */
     uint32_t cursor;       /* the next search begins behind this agent */
     int64_t budget;        /* of judgements, for the whole answer */
+    struct bits displaced; /* slots whose copies have made room after this loss */
+    struct bits standbys;  /* agents to which the volumes of the lost one fail over */
 };
 
 struct place {
     enum { PLACE_FOUND, PLACE_NONE, PLACE_UNKNOWN /* the search was cut short */ } result;
     const struct agent *agent; /* the one that was found, or else an example of a misfit; NULL: there is no other */
     struct placement why;      /* of that example */
+    uint64_t wait_ms;          /* at most, for other copies to leave the agent that was found */
 };
 
 void rooms_init(struct rooms *rooms, const struct view *view, const char *lost_zone);

@@ -4,7 +4,6 @@
 #include "base/lease.h"
 #include "scheduler/state/services/locks.h"
 #include "scheduler/state/silence.h"
-#include "scheduler/state/volumes/host_paths.h"
 #include "scheduler/state/volumes/replicas.h"
 
 static struct outage endless(struct outage o, enum cause cause) {
@@ -29,17 +28,6 @@ static struct outage lease_await(const struct view *view, const struct lock *loc
     return o;
 }
 
-/* Returns the volume or host path on the agent that the mount leads to, or NULL. */
-static const struct volume *volume_mounted(const struct state *state, const struct service *service,
-                                           const struct spec_mount *mount, const struct agent *agent) {
-    const char *role = service_role(state, service);
-    const struct volume *v = state_volume_at(state, role, mount->name, agent->uuid);
-    if (!is_host_path(mount->name)) return v && volume_current(v) ? v : NULL;
-    for (v = NULL; (v = path_home_after(state, role, service->source, mount->name, v));)
-        if (volume_agent(state, v) == agent) break;
-    return v;
-}
-
 /* `o.volume` is the home. All else that the copy mounts there must fail over to the same machine. A change of sides
  * ends only the copies that mount the volume, so one that is merely tied to it still waits for the silence. */
 static struct outage home_leave(const struct state *state, const struct policy *policy, const struct agent *agent,
@@ -47,7 +35,7 @@ static struct outage home_leave(const struct state *state, const struct policy *
     const struct volume *anchor = volume_swap_hindrance(state, o.volume);
     o.place.agent = volume_secondary(state, o.volume);
     for (uint32_t i = 0; !anchor && i < policy->mount_count; i++) {
-        const struct volume *v = volume_mounted(state, o.service, &policy->mounts[i], agent);
+        const struct volume *v = volume_mounted_on(state, o.service, &policy->mounts[i], agent);
         if (!v) continue;
         anchor = volume_secondary(state, v) == o.place.agent ? volume_swap_hindrance(state, v) : v;
         o.cause = CAUSE_SWAP;

@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/reader/volumes/volume_reasons.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/check.h"
+#include "scheduler/planner/failback.h"
 #include "scheduler/reader/misfits.h"
 #include "scheduler/reader/volumes/replica_reasons.h"
+#include "scheduler/state/services/displaced.h"
 
 #define SAY(...) (ret ? (void)buf_printf(ret, __VA_ARGS__) : (void)0)
 
@@ -203,8 +206,40 @@ static const struct volume *spare_of(const struct state *state, const struct vol
     return NULL;
 }
 
-static enum home_wait misfit_say(const struct state *state, const struct slot *slot, const struct home *home,
+/* Returns whether any copy is leaving the agent to make room for the slot. */
+static bool displacement_say(const struct state *state, const struct slot *slot, const struct agent *agent,
+                             struct buf *ret) {
+    const struct slot *first = NULL;
+    unsigned count = 0;
+    for (const struct task *task = agent_task_first(agent); task; task = agent_task_after(agent, task)) {
+        const struct slot *other = task->in_slot ? state_slot_of_task(state, task->number) : NULL;
+        if (!other || other->room_for != slot->number || other->old_task != task->number) continue;
+        if (!first) first = other;
+        count++;
+    }
+    if (!first) return false;
+    SAY("; %s", state_task(state, first->old_task)->id);
+    if (count > 1) SAY(" and %u more", count - 1);
+    SAY(" will stop to make room as soon as %s ready on another machine",
+        count > 1 ? "their replacements are" : "its replacement is");
+    return true;
+}
+
+static void failback_say(const struct view *view, const struct slot *slot, const struct home *home, struct buf *ret) {
+    if (!ret || !slot_lacks_copy(view->state, slot)) return;
+    const struct failback f = failback_judge(view->state, slot, home);
+    if (f.verdict == FAILBACK_NONE) return;
+    SAY("; %s %s fail back to %.64s", f.volume->name, f.verdict == FAILBACK_STRANDS ? "cannot" : "will",
+        f.target->hostname);
+    if (f.verdict == FAILBACK_STRANDS) SAY(", because %s could not run there", f.other->name);
+    if (f.verdict == FAILBACK_NOT_CURRENT) SAY(" after that machine is back and its replica is current");
+    if (f.verdict == FAILBACK_RUN_ACTIVE) SAY(" after the current run of %s", f.other->name);
+    if (f.verdict == FAILBACK_POSSIBLE) SAY(" in %" PRIu64 " s", (view_ms_until(view, f.due_ms) + 999) / 1000);
+}
+
+static enum home_wait misfit_say(const struct view *view, const struct slot *slot, const struct home *home,
                                  struct placement why, struct buf *ret) {
+    const struct state *state = view->state;
     const char *name = home->volume ? home->volume->name : NULL;
     const struct volume *spare;
     bool shut_down = home->agent && home->agent->shutdown_wall_ms;
@@ -250,6 +285,8 @@ static enum home_wait misfit_say(const struct state *state, const struct slot *s
         SAY("it %s%.100s", misfit_words(why.misfit, home->agent), why.what ? why.what : "");
         if (why.misfit == MISFIT_NOT_READY || why.misfit == MISFIT_SHUT_DOWN) return HOME_WAIT_PASSES;
         if (why.misfit == MISFIT_DRAINED) SAY("; run conclave agent undrain to allow tasks on the machine");
+        if (why.misfit == MISFIT_FULL && displacement_say(state, slot, home->agent, ret)) return HOME_WAIT_PASSES;
+        if (failback_applies(why.misfit)) failback_say(view, slot, home, ret);
         if (name && is_host_path(name))
             SAY("; to start elsewhere without these files, stop the service with conclave stop NAME, then run conclave "
                 "volume rm %s",
@@ -287,12 +324,14 @@ enum home_wait home_wait_say(const struct view *view, const struct slot *slot, c
         SAY("for its mounts to be on one machine: %.64s has %s, and %.64s has %s; list a path in x-shared-paths to "
             "unpin the service from it, or see docs/VOLUMES.md to move it",
             volume_machine(state, v), v->name, volume_machine(state, home->other), home->other->name);
+        failback_say(view, slot, home, ret);
         return HOME_WAIT_STUCK;
     }
     if (home->kind == HOME_APART) {
         SAY("for its volumes to be on one machine: %.64s has %s, and %.64s has %s; use conclave volume move to bring "
             "them together",
             volume_machine(state, v), v->name, volume_machine(state, home->other), home->other->name);
+        failback_say(view, slot, home, ret);
         return HOME_WAIT_STUCK;
     }
     if (home->kind != HOME_AT) return HOME_WAIT_NONE;
@@ -304,7 +343,7 @@ enum home_wait home_wait_say(const struct view *view, const struct slot *slot, c
     SAY("for %.64s, %s %s: ", v ? volume_machine(state, v) : home->agent->hostname,
         v || !state_keeps_volumes(state) ? "which has" : "where its stack already uses",
         v ? v->name : first_written(&state_version(state, slot->version)->policy));
-    if (!earlier) return misfit_say(state, slot, home, why, ret);
+    if (!earlier) return misfit_say(view, slot, home, why, ret);
     SAY("%s has not exited yet", earlier->id);
     return HOME_WAIT_PASSES;
 }

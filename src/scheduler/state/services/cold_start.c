@@ -71,18 +71,20 @@ static bool is_coming(const struct search *s, const struct service *other, enum 
 
 static const Conclave__Services__Dependency *awaited_find(struct search *s, const struct version *version) {
     const Conclave__Services__Dependency *found = NULL;
-    for (size_t i = 0; i < version->parsed->n_depends_on && !found && s->looked++ < LOOKED_SERVICES; i++) {
+    for (size_t i = 0; i < version->parsed->n_depends_on && s->looked++ < LOOKED_SERVICES; i++) {
         const Conclave__Services__Dependency *dependency = version->parsed->depends_on[i];
         const struct service *other = order_target(s->state, version, dependency);
         enum condition condition = dependency_condition(dependency);
         if (!other || other->stopped) continue;
         const struct version *wanted = state_version(s->state, other->version);
+        const Conclave__Services__Dependency *awaited = NULL;
         if (other->job && condition == CONDITION_COMPLETED && other->open && !wanted->succeeded)
-            found = dependency;
+            awaited = dependency;
         else if (other->count == 0) /* of a job too */
-            found = awaited_find(s, wanted);
+            awaited = awaited_find(s, wanted);
         else if (is_coming(s, other, condition))
-            found = dependency;
+            awaited = dependency;
+        if (!found) found = awaited; /* The witness is still asked about the other dependencies. */
     }
     return found;
 }

@@ -213,6 +213,7 @@ void slot_changed(struct state *state, struct slot *slot) {
     else if (!slot->ready_ms)
         slot->ready_ms = slot_time(state->cluster_ms);
     if (!slot->replace_ms) slot->move_for = 0;
+    if (!slot->move_for) slot->room_for = 0;
     if (slot->lost_task && !slot_lost_serves(state, slot)) slot->lost_task = slot->lost_version = 0;
     if (state_config(state)->level >= 2) health_follow(state, slot);
     slot_count(state, slot, 1);

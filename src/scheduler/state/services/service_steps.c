@@ -4,6 +4,7 @@
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/volumes/homes.h"
+#include "scheduler/state/services/displaced.h"
 #include "scheduler/state/services/order.h"
 #include "scheduler/state/services/service_change.h"
 #include "scheduler/state/shutdown.h"
@@ -42,7 +43,8 @@ static bool keeps_enough(const struct state *state, const struct service *servic
 }
 
 bool slot_may_stop_first(const struct state *state, const struct slot *slot) {
-    return keeps_enough(state, state_service(state, slot->service), 0) || !slot_copy_ready(state, slot, true);
+    if (!slot_copy_ready(state, slot, true)) return true;
+    return !slot->room_for && keeps_enough(state, state_service(state, slot->service), 0);
 }
 
 static bool all_slots_updated(const struct state *state, const struct service *service) {
@@ -242,9 +244,10 @@ static bool stops_first(const struct look *l) {
     return service_pace(l->state, l->service).stop_first || runs_alone(l);
 }
 
-/* Whether the copy was to leave a machine that is no longer being drained. */
+/* Whether the copy was to leave a machine that is no longer being drained, or on which nobody waits for room. */
 static bool drain_called_off(const struct look *l) {
     const struct slot *slot = l->slot;
+    if (slot->room_for && slot_lacks_copy(l->state, state_slot(l->state, slot->room_for))) return false;
     return slot->old_version == slot->version && lives_on(l, slot->old_task) &&
            !on_drained_machine(l, slot->old_task) && !goes_with_host(l, slot->old_task);
 }
@@ -267,6 +270,8 @@ static enum step old_serves_step(const struct look *l) {
     bool spared = !runs_alone(l) && !slot_may_stop_first(l->state, slot);
     if (new_copy_passed(l) || (stops_first(l) && !spared)) return STEP_withdraw;
     if (task_volume_moves(l->state, state_task(l->state, slot->old_task), slot->old_version)) return STEP_withdraw;
+    /* Both copies may be unhealthy only because the service that waits for this room is down. */
+    if (slot->room_for && slot->task && !slot_copy_ready(l->state, slot, true)) return STEP_withdraw;
     if (old_copy_must_move(l)) return STEP_move;
     return overdue ? STEP_time_out : launch_step(l);
 }

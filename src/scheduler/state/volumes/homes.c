@@ -207,6 +207,16 @@ struct home slot_home(const struct state *state, const struct slot *slot) {
     return s.home;
 }
 
+const struct volume *volume_mounted_on(const struct state *state, const struct service *service,
+                                       const struct spec_mount *mount, const struct agent *agent) {
+    const char *role = service_role(state, service);
+    const struct volume *v = state_volume_at(state, role, mount->name, agent->uuid);
+    if (!is_host_path(mount->name)) return v && volume_current(v) ? v : NULL;
+    for (v = NULL; (v = path_home_after(state, role, service->source, mount->name, v));)
+        if (volume_agent(state, v) == agent) break;
+    return v;
+}
+
 /* ---- when ---- */
 
 static const char *role_of(const struct state *state, const struct version *version) {

@@ -41,6 +41,9 @@ static inline bool service_single(const struct service *service) {
 }
 /* Returns the index by which the slot's claims name it. */
 uint64_t claim_index(const struct service *service, const struct slot *slot);
+/* Returns the volume or host path on the agent that the service's mount leads to, or NULL. */
+const struct volume *volume_mounted_on(const struct state *state, const struct service *service,
+                                       const struct spec_mount *mount, const struct agent *agent);
 /* Returns a service of another file that writes the volume, or NULL. */
 const struct service *volume_foreign_writer(const struct state *state, const struct volume *volume, const char *source);
 

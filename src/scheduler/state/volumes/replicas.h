@@ -41,6 +41,10 @@ enum replica_choice { CHOICE_PRIMARY, CHOICE_SECONDARY, CHOICE_PREVIOUS };
 static inline bool state_cares_for_replicas(const struct state *state) {
     return state_config(state)->level >= REPLICA_CARE_LEVEL;
 }
+/* A SWAP that names the secondary's agent changes no role yet. It begins a move to it (planner/failback.h). */
+static inline bool replica_step_fails_back(const struct state *state, const Conclave__Log__ReplicaStep *step) {
+    return step->what == REPLICA_STEP(SWAP) && step->has_agent && state_cares_for_replicas(state);
+}
 /* What users are shown. While the primary is away, nobody can tell the log that a restored secondary is stale. */
 static inline bool volume_secondary_is_current(const struct volume *volume) {
     return volume->secondary_current && !uuid_same(volume->rolled_back, volume->secondary);
