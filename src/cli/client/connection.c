@@ -3,8 +3,11 @@
 #include "cli/client/connection.h"
 
 #include <limits.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -16,6 +19,7 @@
 
 static char ca[PATH_MAX], token[CREDENTIAL_NAME_BYTES + CREDENTIAL_SECRET_BYTES], admin_socket[PATH_MAX];
 static char cluster[33];
+static char *ca_pem; /* read on first use */
 static struct connection current = {.ca = ca, .token = token, .socket = admin_socket, .cluster = cluster};
 
 static void text_keep(char *kept, size_t size, const char *text) {
@@ -23,6 +27,8 @@ static void text_keep(char *kept, size_t size, const char *text) {
 }
 
 void connection_set(const struct connection *connection) {
+    free(ca_pem);
+    ca_pem = NULL;
     text_keep(ca, sizeof ca, connection->ca);
     text_keep(token, sizeof token, connection->token);
     text_keep(admin_socket, sizeof admin_socket, connection->socket);
@@ -35,6 +41,23 @@ void connection_set(const struct connection *connection) {
 
 const struct connection *connection_get(void) {
     return &current;
+}
+
+const char *connection_ca_pem(void) {
+    if (ca_pem || !*ca) return ca_pem;
+    BIO *file = BIO_new_file(ca, "r"), *text = BIO_new(BIO_s_mem());
+    CHECK(text);
+    for (X509 *cert; file && (cert = PEM_read_bio_X509(file, NULL, NULL, NULL)); X509_free(cert)) {
+        int written = PEM_write_bio_X509(text, cert);
+        CHECK(written);
+    }
+    ERR_clear_error(); /* OpenSSL reports the end of a file as an error. */
+    char *bytes;
+    long len = BIO_get_mem_data(text, &bytes);
+    if (len > 0) ca_pem = strndup(bytes, (size_t)len);
+    BIO_free(text);
+    BIO_free(file);
+    return ca_pem;
 }
 
 bool connection_is_plain(void) {

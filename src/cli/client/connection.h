@@ -22,6 +22,9 @@ struct connection {      /* NULL and "" mean none */
 
 void connection_set(const struct connection *connection); /* copies it */
 const struct connection *connection_get(void);            /* its texts are never NULL */
+/* Returns the certificates in the CA file as PEM text, or NULL if there are none. The rest of the file is omitted,
+ * because a saved login also contains the API token. The text is valid until the next call of connection_set(). */
+const char *connection_ca_pem(void);
 /* Whether requests go without TLS and credentials, so that agents can be asked directly. */
 bool connection_is_plain(void);
 /* Returns a handle for a request of this path, never NULL. An anonymous one is plain HTTP. */

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/saved_text.h"
+#include "cli/client/connection.h"
 #include "cli/service/app_files.h"
 #include "cli/service/note_filter.h"
 #include "cli/service/plain_notes.h"
@@ -52,9 +53,12 @@ static int file_append(void *arg, const char *path, struct buf *ret, struct err 
     return rc || !kept->len ? rc : buf_append(ret, kept->data, kept->len);
 }
 
+/* CONCLAVE_CA_PEM defaults to the CA of the selected cluster, so that a file can pass it to a service. */
 static const char *environment_get(void *arg, const char *name) {
+    const char *value = getenv(name);
     (void)arg;
-    return getenv(name);
+    if (!value && !strcmp(name, "CONCLAVE_CA_PEM")) return connection_ca_pem();
+    return value;
 }
 
 static struct stack_host host_of(struct project *p) {
