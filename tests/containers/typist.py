@@ -5,7 +5,7 @@ import os
 import pathlib
 import sys
 
-from cluster import BINARY, TOP
+from cluster import BINARY, TOP, Cluster
 from rig import WHERE
 from secured import SecuredCluster
 
@@ -15,13 +15,15 @@ from guide import User, text_of
 OF_BUILDERS = "TMPDIR", "DOCKER_HOST", "CONTAINERS_STORAGE_CONF", "BUILDAH_ISOLATION"
 
 
-def typist(page: str, home: str, cluster: SecuredCluster) -> User:
+def typist(page: str, home: str, cluster: Cluster) -> User:
     """It is logged in as the administrator. Its home has that secret, and so ends with the namespaces."""
     if not (WHERE / "bin/conclave").exists():
         (WHERE / "bin").mkdir(exist_ok=True)
         (WHERE / "bin/conclave").symlink_to(pathlib.Path(BINARY).resolve())
     variables = {name: os.environ[name] for name in OF_BUILDERS if name in os.environ}
-    variables |= {"CONCLAVE_MASTERS": cluster.http, "CONCLAVE_CA": cluster.ca, "CONCLAVE_TOKEN": cluster.admin}
+    variables["CONCLAVE_MASTERS"] = cluster.http
+    if isinstance(cluster, SecuredCluster):
+        variables |= {"CONCLAVE_CA": cluster.ca, "CONCLAVE_TOKEN": cluster.admin}
     variables |= {"PATH": f"{WHERE}/bin:/usr/sbin:/usr/bin", "CONCLAVE_RUN_DIR": ""}
     user = User(text_of(page), pathlib.Path("/run") / home, variables)
     user.patience = 600  # Builds take their time on a crowded machine.

@@ -38,7 +38,12 @@ VARIABLES = {
     "CONCLAVE_RUN_DIR": str(WHERE / "run"),
     "CONCLAVE_ELECTION_MS": "3000",
 }
-TYPED_ELSEWHERE = {"HTTPS.md": "test_https", "DEPLOY-FROM-CI.md": "test_https", "BACKUPS.md": "test_backups"}
+TYPED_ELSEWHERE = {
+    "HTTPS.md": "test_https",
+    "DEPLOY-FROM-CI.md": "test_https",
+    "BACKUPS.md": "test_backups",
+    "FLOATING-IP.md": "test_floating_ip",
+}
 # These need a Docker engine. The named test types the client's commands, and ./dev dockerfile runs the full builds.
 RUN_IN_DOCKER = {"CLIENT-IMAGE.md": "tests/integration/docker_and_ipv6.py"}
 # Replication needs two kernels. For each command of the page: the file in tests/kernels that runs it, and the call.

@@ -29,7 +29,7 @@ packages_of() {
     up) echo python3 ;; # for the first service; tasks do not have the PATH of the caller
     unit) echo libcmocka-dev procps ;;
     lint) echo clang clang-format clang-tidy cppcheck shellcheck git binutils iproute2 util-linux ;;
-    integration) echo python3-pytest python3-venv python3-kazoo python3-protobuf python3-jsonschema python3-yaml bind9-dnsutils bash-completion zsh man-db dpkg-dev strace util-linux mount iproute2 nftables libfaketime e2fsprogs musl-tools xfsprogs btrfs-progs time ca-certificates curl jq wireguard-go wireguard-tools tcpdump debian-archive-keyring dmsetup pebble restic rclone lmod openssh-client ;;
+    integration) echo python3-pytest python3-venv python3-kazoo python3-protobuf python3-jsonschema python3-yaml bind9-dnsutils bash-completion zsh man-db dpkg-dev strace util-linux mount iproute2 nftables libfaketime e2fsprogs musl-tools xfsprogs btrfs-progs time ca-certificates curl jq wireguard-go wireguard-tools tcpdump debian-archive-keyring dmsetup pebble restic rclone lmod openssh-client keepalived socat ;;
     browser) echo chromium ;;
     sanitizers) echo clang lld libclang-rt-14-dev binutils python3-pytest util-linux mount iproute2 ca-certificates ;;
     clients) echo ca-certificates curl procps ;;
@@ -41,6 +41,7 @@ packages_of() {
     submitters) echo python3-pytest python3-venv iproute2 util-linux ;;
     shop) echo python3-pytest curl ;;
     https_site | wagtail_site) echo python3-pytest openssl pebble buildah ;;
+    failover) echo python3-pytest keepalived socat curl jq ;;
     traefik) echo python3-pytest openssl ;;
     tunnel) echo python3-pytest iperf3 wireguard-go wireguard-tools ;;
     jepsen) echo ca-certificates iproute2 nftables procps util-linux mount e2fsprogs xfsprogs strace ;;

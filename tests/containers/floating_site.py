@@ -1,0 +1,78 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A stateless site with x-failover behind examples/floating-ip, on three hosts that can lose power."""
+
+import contextlib
+import time
+
+import floating_ip
+from cluster import Node, wait_until
+from images import tar, tool
+from rig import PATIENCE, WHERE
+from shop_hosts import PoweredHosts
+from stack_hosts import NET, who
+
+ADDRESS = f"{NET}.100"
+KEEPALIVED, WEB = "floating-ip-keepalived", "site-web"
+SITE = """
+x-failover: true
+services:
+  web: {image: IMAGE, command: SERVE, ports: ["80:8000"], restart: always}
+"""
+
+
+class FloatingSite:
+    def __init__(self, hosts: PoweredHosts):
+        self.hosts = hosts
+        base = hosts.image.removeprefix("oci:")
+        image = base.replace(":base", ":keepalived")
+        layer = WHERE / "keepalived.tar"
+        layer.write_bytes(tar(*floating_ip.image_entries(floating_ip.PROGRAMS + floating_ip.HOOK_PROGRAMS)))
+        tool("umoci", "raw", "add-layer", "--image", base, "--tag", "keepalived", layer)
+        tool("umoci", "config", "--image", image, *(f"--config.{setting}" for setting in floating_ip.SETTINGS))
+        self.file = WHERE / "floating-ip.yaml"
+        self.file.write_text(floating_ip.compose_file(f"oci:{image}"))
+
+    def address_up(self, **variables: str) -> None:
+        self.hosts.cli("up", "-f", self.file, FLOATING_IP=ADDRESS, **variables)
+
+    def site_up(self) -> None:
+        self.hosts.up("site", SITE)
+
+    def holders(self) -> list[Node]:
+        return [agent for agent in self.hosts.agents if self.hosts.on(agent, "ip", "address", "show", "to", ADDRESS)]
+
+    def web_host(self) -> Node:
+        def find() -> list:
+            return [copy for copy in self.hosts.copies(WEB) if not copy.get("silent")]
+
+        return self.hosts.agent_of(wait_until("a ready copy of the site", PATIENCE, find, 0.2)[0])
+
+    def settled(self) -> Node:
+        """Waits until keepalived runs everywhere, and only the host of the site has the address. Returns that host."""
+        wait_until("keepalived on each host", PATIENCE, lambda: len(self.hosts.copies(KEEPALIVED)) == 3, 0.2)
+        wait_until("the address on the site's host", PATIENCE, lambda: self.holders() == [self.web_host()], 0.2)
+        self.visit()
+        return self.web_host()
+
+    def visit(self) -> list[str]:
+        """Waits for a response. Like a visitor who reloads the page, it opens a new connection for each attempt."""
+        return wait_until(f"the site at {ADDRESS}", PATIENCE, lambda: who(ADDRESS, timeout=0.5), 0.1)
+
+    def cut(self, victim: Node) -> float:
+        """Cuts the power of a host, and returns the seconds until the site responds."""
+        moment = self.hosts.power_cut(victim)
+        self.visit()
+        return time.monotonic() - moment
+
+    @contextlib.contextmanager
+    def dropping(self, agent: Node, incoming: str, outgoing: str):
+        """Drops the packets of a host that match these nftables expressions."""
+        chains = (
+            f"chain {hook} {{ type filter hook {hook} priority -400; {match} drop; }};"
+            for hook, match in (("prerouting", incoming), ("postrouting", outgoing))
+        )
+        self.hosts.on(agent, "nft", f"table ip fault {{ {' '.join(chains)} }}")
+        try:
+            yield
+        finally:
+            self.hosts.on(agent, "nft", "delete table ip fault")

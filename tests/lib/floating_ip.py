@@ -1,0 +1,32 @@
+# SPDX-License-Identifier: Apache-2.0
+"""examples/floating-ip without a builder or a network: its image is assembled from this machine's Debian packages."""
+
+import pathlib
+import re
+import shutil
+
+from cluster import TOP
+from images import entry, tool
+
+EXAMPLE = TOP / "examples/floating-ip"
+PROGRAMS = "bash", "ip", "keepalived", "socat", "timeout"
+HOOK_PROGRAMS = "curl", "jq"
+SETTINGS = "cmd=floating-ip", "env=PATH=/usr/sbin:/usr/bin:/sbin:/bin"
+
+
+def image_entries(programs: tuple[str, ...] = PROGRAMS) -> list:
+    """The files that the example's Dockerfile adds, for a layer on top of BusyBox."""
+    files = {"usr/bin/floating-ip": EXAMPLE / "floating-ip.sh", "hooks/openstack.sh": EXAMPLE / "hooks/openstack.sh"}
+    for name in programs:
+        path = shutil.which(name, path="/usr/sbin:/usr/bin")
+        assert path, f"{name} is not installed: run ./dev deps failover"
+        files["bin/bash" if name == "bash" else f"usr/bin/{name}"] = pathlib.Path(path)
+        files |= {library[1:]: pathlib.Path(library) for library in re.findall(r"(/\S+) \(0x", tool("ldd", path))}
+    accounts = entry("etc/passwd", b"root:x:0:0::/:/bin/sh\n"), entry("etc/group", b"root:x:0:\n")
+    return [*accounts, *(entry(name, source.read_bytes()) for name, source in files.items())]
+
+
+def compose_file(image: str) -> str:
+    text = (EXAMPLE / "compose.yaml").read_text()
+    assert text.count("build: .") == 1
+    return text.replace("build: .", f"image: {image}")
