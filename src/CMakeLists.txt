@@ -38,6 +38,12 @@ foreach(name ${slurm_names})
   file(CREATE_LINK ../conclave "${PROJECT_BINARY_DIR}/slurm/${name}" SYMBOLIC)
 endforeach()
 install(DIRECTORY "${PROJECT_SOURCE_DIR}/docs/" DESTINATION ${CMAKE_INSTALL_DOCDIR})
+# A checkout in which an example has run contains its secrets and local settings, which must not be packaged.
+foreach(example backup floating-ip openstack proxy shop)
+  install(DIRECTORY "${PROJECT_SOURCE_DIR}/examples/${example}" DESTINATION ${CMAKE_INSTALL_DATADIR}/conclave/examples
+    PATTERN "*.sh" PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE GROUP_READ GROUP_EXECUTE WORLD_READ WORLD_EXECUTE
+    PATTERN .env EXCLUDE PATTERN secrets EXCLUDE PATTERN __pycache__ EXCLUDE PATTERN README.md EXCLUDE)
+endforeach()
 install(FILES "${PROJECT_SOURCE_DIR}/LICENSE" DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(CODE "
   set(program \"$<TARGET_FILE:conclave>\")

@@ -31,6 +31,16 @@ def test_every_link_of_the_packaged_manual_leads_to_a_file(unpacked: pathlib.Pat
     assert [(page, link) for page, link in links if not ((manual / page).parent / link).is_file()] == []
 
 
+def test_the_examples_of_the_guides_are_packaged_without_local_secrets(unpacked: pathlib.Path) -> None:
+    guides = "".join(page.read_text() for page in (TOP / "docs").glob("*.md"))
+    named = set(re.findall(r"(?<!\.\./)examples/[\w./-]*\w", guides))
+    assert {"examples/proxy/compose.yaml", "examples/floating-ip/openstack.yaml"} <= named
+    shared = unpacked / "share/conclave"
+    assert [path for path in named if not (shared / path).exists()] == []
+    assert os.access(shared / "examples/floating-ip/hooks/openstack.sh", os.X_OK)
+    assert [*shared.rglob(".env"), *shared.rglob("secrets")] == []
+
+
 def test_the_names_of_mesos_are_links_outside_of_the_path(unpacked: pathlib.Path) -> None:
     listed = (unpacked / "lib/conclave/files").read_text().split()
     for name in "mesos-master", "mesos-agent", "mesos-slave":
