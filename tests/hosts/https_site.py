@@ -55,7 +55,7 @@ def mirror(network, pebble, tmp_path):
     for source, name in (f"{registry.layout}:traefik", "traefik:v3.7"), (f"{shop_images()}:postgres", "postgres:15"):
         target = f"docker://{registry.address}/library/{name}"
         tool("skopeo", "copy", "-q", "--dest-tls-verify=false", f"oci:{source}", target)
-    yield registry.address
+    yield registry
     registry.stop()
 
 
@@ -100,7 +100,7 @@ def guests(new_guest, package, mirror, pebble) -> list:
     def boot(guest: Guest) -> None:
         guest.boot()
         guest.put("conclave.deb", package)
-        guest.put("/etc/containers/registries.conf.d/mirror.conf", MIRROR.format(mirror))
+        guest.put("/etc/containers/registries.conf.d/mirror.conf", MIRROR.format(mirror.address))
         guest.put("/etc/ssl/certs/ca-certificates.crt", pebble.certificate)
 
     with concurrent.futures.ThreadPoolExecutor() as pool:
@@ -123,7 +123,7 @@ def laptop(guests, tmp_path):
     (home / "examples").symlink_to(TOP / "examples")
     (home / "password").write_text("of the database")
     (home / "ca.pem").write_text(guests[0].read("/etc/conclave/ca.pem"))
-    variables = os.environ | {"HOME": str(home), "CONCLAVE_CA": str(home / "ca.pem")}
+    variables = os.environ | {"HOME": str(home)}
 
     def type_line(line: str, given: str = "") -> str:
         done = subprocess.run(["bash", "-o", "pipefail", "-c", line], cwd=home, env=variables, input=given, text=True,

@@ -17,13 +17,15 @@ PATIENCE = 120
 ACME_PORT, MANAGEMENT_PORT = 14000, 15000
 
 
-def _get(trust: ssl.SSLContext, address: tuple[str, int], name: str, path: str) -> tuple[str, str]:
+def _get(
+    trust: ssl.SSLContext, address: tuple[str, int], name: str, path: str, body: str | None = None
+) -> tuple[str, str]:
     with contextlib.closing(http.client.HTTPConnection(name)) as connection:
         connection.sock = trust.wrap_socket(socket.create_connection(address, PATIENCE), server_hostname=name)
         serial = connection.sock.getpeercert()["serialNumber"]
-        connection.request("GET", path)
+        connection.request("GET" if body is None else "POST", path, body)
         answer = connection.getresponse()
-        if answer.status != 200:
+        if answer.status not in (200, 201):
             raise ConnectionError(f"https://{name}{path} answered {answer.status}")
         return serial, answer.read().decode()
 
@@ -77,6 +79,9 @@ class Pebble:
     def get(self, host: str, name: str, path: str) -> tuple[str, str]:
         """Returns the serial number of a certificate of Pebble's for that name, and the page."""
         return _get(self._trust, (host, 443), name, path)
+
+    def post(self, host: str, name: str, path: str, body: str) -> tuple[str, str]:
+        return _get(self._trust, (host, 443), name, path, body)
 
     def visit(self, host: str, name: str, path: str, patience: float = 2 * PATIENCE) -> tuple[str, str]:
         """Waits until `get` succeeds."""

@@ -118,10 +118,10 @@ def package_of(preset: str | None) -> pathlib.Path:
 
 
 def download(scenarios: set[str]) -> None:
-    if scenarios & {"encryption", "https_site", "replicated", "shop"}:
+    if scenarios & {"encryption", "failover", "https_site", "replicated", "shop"}:
         shop_images()
-    if "https_site" in scenarios:
-        subprocess.run([TOP / "dev", "deps", "containers", "https_site"], stdout=sys.stderr, check=True)
+    if scenarios & {"failover", "https_site"}:
+        subprocess.run([TOP / "dev", "deps", "containers", "failover", "https_site"], stdout=sys.stderr, check=True)
         traefik_program.program()
 
 
