@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Traefik serves the sites of all stacks over HTTPS, with certificates from Let's Encrypt. See docs/HTTPS.md.
 name: proxy
+x-failover: {volume-size: 128M} # Requires DRBD on two machines. Otherwise, also pass -f no-failover.yaml.
 
 services:
   traefik:
@@ -36,10 +37,10 @@ services:
     restart: always
 
 volumes:
-  certificates: {x-replicated: true, x-size: 128M}
+  certificates:
 
 secrets:
   token: {external: true, name: proxy-token}
 
 configs:
-  ca: {file: "${CONCLAVE_CA:-/etc/conclave/ca.pem}"}
+  ca: {environment: CONCLAVE_CA_PEM} # The CLI sets this variable to the CA certificate of the cluster.

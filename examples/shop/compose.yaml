@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # A small web shop. Run `./dev shop` to build the images and generate the two secrets and the .env file.
 name: shop
+x-failover: {volume-size: 1G} # Survive the loss of any one machine. Docker Compose ignores this key.
 
 x-app: &app
   image: ${IMAGES:?run ./dev shop first}:app-${RELEASE:-1}

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Hosts for examples/proxy, with the real Traefik, and with Pebble in the place of Let's Encrypt.
 
-These hosts share one kernel, so the volume of the certificates is a plain one here."""
+These hosts share one kernel and have no DRBD, so the proxy runs only with no-failover.yaml."""
 
 import contextlib
 import json
@@ -49,5 +49,4 @@ def proxy_file(image: str) -> str:
         ("traefik:v3.7", image),
         ("    environment:\n", f"    environment:\n      {acme}\n      LEGO_CA_CERTIFICATES: /acme.pem\n"),
         ("[certificates:/acme]", json.dumps(["certificates:/acme", *mounts])),
-        ("{x-replicated: true, x-size: 128M}", "{}"),
     )

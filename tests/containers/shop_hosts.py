@@ -19,6 +19,7 @@ import time
 import uuid
 
 from cluster import TOP, Node, wait_until
+from example_files import shop_without_failover
 from images import tool
 from rig import WHERE
 from run_cli import run_cli
@@ -40,15 +41,19 @@ def images() -> str:
 class PoweredHosts(Hosts):
     """Each host has a master beside its agent, and each of its boots has mounts and a boot id of its own.
 
-    The election timeout is long, for a crowded machine. `said` has all that commands have printed."""
+    The election timeout is long, for a crowded machine, unless `election_ms` is None, which selects the program's
+    default. `said` has all that commands have printed."""
 
-    def __init__(self):
+    def __init__(self, election_ms: int | None = 10000):
         super().__init__(masters=3)
         self.said, self._boots, self._homes, self._words = "", {}, {}, {}
         for agent, master in zip(self.agents, self.cluster.masters, strict=True):
             tool("ip", "address", "delete", f"{master.host}/24", "dev", "hub")
-            at = master.arguments.index("--agent-timeout-ms")
-            master.arguments[at : at + 2] = "--election-ms", "10000"
+            for flag in "--agent-timeout-ms", "--election-ms":
+                at = master.arguments.index(flag)
+                del master.arguments[at : at + 2]
+            if election_ms:
+                master.arguments += "--election-ms", str(election_ms)
             self._words[agent] = agent.arguments[2:]
             self._boot(agent)
             self.master_place(master, agent)
@@ -188,6 +193,7 @@ class Shop:
         self.hosts, self.name, self.ports = hosts, name, ports
         self.directory = WHERE / "projects" / name
         shutil.copytree(TOP / "examples/shop", self.directory, ignore=shutil.ignore_patterns(".env", "secrets"))
+        (self.directory / "compose.yaml").write_text(shop_without_failover())
         (self.directory / ".env").write_text(f"IMAGES=oci:{images()}\nHTTP_PORT={ports[0]}\nHTTPS_PORT={ports[1]}\n")
         (self.directory / "secrets").mkdir()
         self.orders, self.secrets, self.all_secrets, self._numbers = [], {}, [], itertools.count()

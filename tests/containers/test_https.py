@@ -2,13 +2,15 @@
 """docs/HTTPS.md and docs/DEPLOY-FROM-CI.md are typed as they stand, with examples/proxy and the real Traefik."""
 
 import json
+import pathlib
 import re
 import signal
 
 import pytest
 from apart import needs_root
 from buildah_store import builder_set_up
-from cluster import request, wait_until
+from cluster import TOP, request, wait_until
+from example_files import without_failover
 from https_rig import PEBBLE, proxy_file, secured_hosts
 from pushed_images import base_layer
 from rig import PATIENCE, WHERE
@@ -37,11 +39,18 @@ def hosts():
 def user(hosts):
     made = typist("HTTPS.md", "home", hosts.cluster)
     made.write("examples/proxy/compose.yaml", proxy_file(hosts.image))
+    made.write("examples/proxy/no-failover.yaml", (TOP / "examples/proxy/no-failover.yaml").read_text())
     site = replaced(made.block(SHOP + "`"), ("acme/shop:7", f"{hosts.image}\n    command: {SERVE}"))
     made.write("compose.yaml", site)
     made.write("late/compose.yaml", site.replace(SHOP, LATE))
-    made.type("examples/proxy", "1 of 1")
+    cluster = hosts.cluster
+    for variable in "CONCLAVE_MASTERS", "CONCLAVE_CA", "CONCLAVE_TOKEN":
+        del made.variables[variable]
+    made.run(f"conclave login {cluster.masters[0].host} --ca {cluster.ca}", stdin=cluster.admin)
+    made.type("examples/proxy", "DRBD", status=1)
+    assert json.loads(made.run("conclave ps -o json")).get("services", []) == []
     made.type("up -p shop", f"^  at https://{SHOP}/$")
+    made.type("no-failover.yaml", "1 of 1")
     return made
 
 
@@ -53,6 +62,10 @@ def test_a_site_gets_its_certificate_and_answers_on_every_machine(hosts, user):
     user.run("conclave stack show shop", f"^web is at https://{SHOP}/$")
     assert hosts.ps("shop-web")["services"][0]["urls"] == [f"https://{SHOP}/"]
     assert json.loads(user.run("conclave up -p shop --plan -o json 2>/dev/null"))["urls"] == [f"https://{SHOP}/"]
+
+
+def test_the_proxy_gets_the_ca_of_the_login_without_its_token(hosts, user):
+    assert hosts.inside("proxy-traefik", "cat /ca.pem") == pathlib.Path(hosts.cluster.ca).read_text()
 
 
 def test_the_proxy_hears_of_a_new_site_after_its_master_was_lost(hosts, user):
@@ -84,8 +97,9 @@ def test_a_restart_orders_what_is_missing_and_nothing_else(hosts, user):
 
 
 def test_the_plan_says_when_an_update_takes_a_service_down(user):
-    proxy = (user.home / "examples/proxy/compose.yaml").read_text()
-    assert "will be down" not in user.run("conclave up --plan examples/proxy/compose.yaml", "unchanged")
+    proxy = without_failover((user.home / "examples/proxy/compose.yaml").read_text())
+    files = "-f examples/proxy/compose.yaml -f examples/proxy/no-failover.yaml"
+    assert "will be down" not in user.run(f"conclave up --plan {files}", "unchanged")
     user.write("examples/proxy/changed.yaml", proxy.replace("INFO", "DEBUG"))
     user.run("conclave up --plan --take-over examples/proxy/changed.yaml", "traefik will be down.*order: start-first")
     site = (user.home / "compose.yaml").read_text()

@@ -15,6 +15,7 @@ from rig import WHERE
 from application_images import UNNEEDED, tool
 from buildah_store import builder_set_up
 from enclosed import enclose
+from example_files import without_failover
 from https_rig import PEBBLE, proxy_file, secured_hosts
 from shop_hosts import images
 from traefik_program import program
@@ -122,7 +123,7 @@ def user(hosts):
     hosts.cli("image", "push", "--role", "cms", postgres_archive(), "postgres")
     project_make(made.home / "cms", "images.conclave/postgres")
     made.write("password", "of the database")
-    made.write("examples/proxy/compose.yaml", proxy_file(hosts.image))
+    made.write("examples/proxy/compose.yaml", without_failover(proxy_file(hosts.image)))
     return made
 
 

@@ -7,6 +7,7 @@ import subprocess
 import threading
 
 import pytest
+from example_files import shop_without_failover
 from forgery import Stranger, capture, longest_pause, udp_packet
 from install import type_readme
 from operating_manual import Readme
@@ -58,8 +59,8 @@ def joined(new_guest, package, tmp_path) -> tuple:
 
 def shop_up(guest: Guest) -> None:
     guest.run("mkdir -p shop/secrets")
-    for name in "compose.yaml", "nginx.conf":
-        guest.put(f"shop/{name}", TOP / "examples/shop" / name)
+    guest.put("shop/compose.yaml", shop_without_failover())
+    guest.put("shop/nginx.conf", TOP / "examples/shop/nginx.conf")
     for name, value in SECRETS.items():
         guest.put(f"shop/secrets/{name}", value)
     guest.put("shop/.env", f"IMAGES=oci:{IMAGES}\n")

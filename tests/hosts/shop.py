@@ -6,6 +6,7 @@ import json
 import subprocess
 
 import pytest
+from example_files import shop_without_failover
 from install import type_readme
 from operating_manual import Readme
 from rig.cache import TOP
@@ -58,8 +59,8 @@ def test_the_shop_takes_orders_at_each_host(guests):
         return first.out(f'conclave task exec {copies(service)[0]["task"]} -- sh -c "{line}"', status=status)
 
     first.run("mkdir -p shop/secrets")
-    for name in "compose.yaml", "nginx.conf":
-        first.put(f"shop/{name}", TOP / "examples/shop" / name)
+    first.put("shop/compose.yaml", shop_without_failover())
+    first.put("shop/nginx.conf", TOP / "examples/shop/nginx.conf")
     for name, value in SECRETS.items():
         first.put(f"shop/secrets/{name}", value)
     first.put("shop/.env", f"IMAGES=oci:{IMAGES}\n")
