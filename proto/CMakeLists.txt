@@ -7,12 +7,18 @@ file(GLOB CONCLAVE_PROTOS CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR
 list(TRANSFORM CONCLAVE_PROTOS PREPEND "${CMAKE_CURRENT_SOURCE_DIR}/" OUTPUT_VARIABLE CONCLAVE_PROTO_FILES)
 
 set(CONCLAVE_PROTO_CODE)
+# Output that has not changed keeps its time, so that a change of one schema recompiles only the sources that use it.
+set(staged "${CMAKE_CURRENT_BINARY_DIR}/staged")
+file(MAKE_DIRECTORY "${staged}")
 foreach(proto IN LISTS CONCLAVE_PROTOS)
-  string(REGEX REPLACE "\\.proto$" ".pb-c" made "${CMAKE_CURRENT_BINARY_DIR}/${proto}")
+  string(REGEX REPLACE "\\.proto$" ".pb-c" stem "${proto}")
+  set(made "${CMAKE_CURRENT_BINARY_DIR}/${stem}")
   # Every file waits for every .proto: imports are few, and a stale header is worse than a second of work.
   add_custom_command(
     OUTPUT "${made}.c" "${made}.h"
-    COMMAND "${PROTOC_C_EXECUTABLE}" "-I${CMAKE_CURRENT_SOURCE_DIR}" "--c_out=${CMAKE_CURRENT_BINARY_DIR}" "${proto}"
+    COMMAND "${PROTOC_C_EXECUTABLE}" "-I${CMAKE_CURRENT_SOURCE_DIR}" "--c_out=${staged}" "${proto}"
+    COMMAND "${CMAKE_COMMAND}" -E copy_if_different "${staged}/${stem}.c" "${made}.c"
+    COMMAND "${CMAKE_COMMAND}" -E copy_if_different "${staged}/${stem}.h" "${made}.h"
     DEPENDS ${CONCLAVE_PROTO_FILES}
     WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}"
     COMMENT "protoc-c ${proto}"
