@@ -99,6 +99,46 @@ static void our_own_keys_below_deploy_count_too(void **state) {
                    "x-unreachable-after");
 }
 
+#define FAILOVER(value, service, volume)                                                                               \
+    "x-failover: " value "\nservices: {a: {image: i, volumes: ['v:/v', /anonymous]" service                            \
+    "}}\nvolumes: {v: {" volume "}}"
+
+static void failover_replicates_the_kept_volumes(void **state) {
+    (void)state;
+    assert_means(FAILOVER("true", "", ""), "x-failover.volume-size: 5G\n\"shop_v:5G\", \"shop_a_anonymous_");
+    assert_has(remarks_text(&stack.notes), "x-failover: v (5G), \nx-exclusive");
+    assert_means(FAILOVER("{volume-size: '${N}GB'}", "", ""), "volume-size: 7G\nshop_v:7G");
+    assert_means(FAILOVER("{}", "", "x-size: 1g"), "volume-size: 5G\nshop_v:1G");
+    assert_has(remarks_text(&stack.notes), "v (1G)\n!no effect");
+    assert_means(FAILOVER("{volume-size: 2G}", "", "x-replicated: true"), "shop_v:2G");
+    assert_read(FILES(FAILOVER("true", "", ""), "compose.override.yaml", "x-failover: {volume-size: 3G}"));
+    assert_has(plan_of(0), "shop_v:3G");
+}
+
+static void other_keys_override_failover(void **state) {
+    (void)state;
+    assert_means(FAILOVER("true", "", "x-replicated: false"), "shop_v:false\n!shop_v:5G");
+    assert_means(FAILOVER("true", "", "x-keep: false"), "x-failover\n!shop_v:5G");
+    assert_means(FAILOVER("true", ", scale: 2", "x-per-copy: true"), "x-failover\n!x-replicated");
+    assert_means(FAILOVER("true", ", deploy: {mode: global}", ""), "x-failover\n!x-replicated");
+    assert_means(FAILOVER("true", ", x-failover: false", ""), "!x-failover\n!x-replicated");
+    assert_means(FAILOVER("false", "", ""), "!x-failover\n!x-replicated");
+}
+
+static void a_mistake_in_failover_is_never_silent(void **state) {
+    (void)state;
+    assert_refused(FILES(FAILOVER("20G", "", "")), "x-failover: invalid value '20G'");
+    assert_refused(FILES(FAILOVER("{volume_size: 2G}", "", "")), "did you mean volume-size?");
+    assert_refused(FILES(FAILOVER("{volume-size: 1M}", "", "")), "x-failover.volume-size: invalid size");
+    assert_refused(FILES(FAILOVER("true", "", "x-size: big")), "volumes.v.x-size: invalid size");
+    assert_means(FAILOVER("&policy {restart: always}", ", <<: *policy", ""), "!x-failover");
+    assert_has(remarks_text(&stack.notes), "x-failover: this key is ignored");
+    assert_means(FAILOVER("false", ", x-failover: true", ""), "!x-failover");
+    assert_has(remarks_text(&stack.notes), "it belongs at the top level");
+    assert_means("x-fail-over: true\n" WEB, "!x-failover");
+    assert_has(remarks_text(&stack.notes), "did you mean x-failover?");
+}
+
 static void names_begin_with_the_stacks(void **state) {
     (void)state;
     char name[SERVICE_NAME_MAX + 1], other[SERVICE_NAME_MAX + 1];
@@ -444,6 +484,9 @@ static void a_port_with_a_public_side_is_published(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(our_own_keys_below_deploy_count_too),
+        cmocka_unit_test(failover_replicates_the_kept_volumes),
+        cmocka_unit_test(other_keys_override_failover),
+        cmocka_unit_test(a_mistake_in_failover_is_never_silent),
         cmocka_unit_test(names_begin_with_the_stacks),
         cmocka_unit_test(a_command_becomes_words_for_the_entrypoint),
         cmocka_unit_test(a_service_joins_its_networks),

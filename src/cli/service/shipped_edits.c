@@ -90,9 +90,23 @@ static void conflict_tell(struct service_client *c, const struct stack_value *va
                 value->name, value->name);
 }
 
+/* An agent cannot read a replicated volume, so the next copy compares the files before it applies an edit. A single file
+ * becomes a volume only when a copy has written it. */
+static bool arrives_at_replicated(struct service_client *c, const struct stack_value *value, const char *service,
+                                  enum shipped_news news) {
+    if (news != SHIPPED_SAME && !is_directory(value)) conflict_tell(c, value, service, "", "");
+    if (news != SHIPPED_SAME && is_directory(value))
+        service_say(c,
+                    "note: changes to %s are applied to %s only if no copy has modified %s replicated volume %s; mount "
+                    "it with :ro if the service does not need to write to it",
+                    value->source, service, value->nested ? "the same files in" : "the", value->name);
+    return is_directory(value);
+}
+
 static bool arrives_at(struct service_client *c, const VolumeRow *v, const struct stack_value *value,
                        const char *service, enum shipped_news news) {
     struct err err = {0};
+    if (v->replication) return arrives_at_replicated(c, value, service, news);
     const char *answer = agent_ask(c, v, tree_of(c, value), &err);
     if (answer && strncmp(answer, SHIPPED_UNKNOWN, strlen(SHIPPED_UNKNOWN)) != 0) {
         const char *edited = names_of(c, answer, SHIPPED_EDITED), *changed = names_of(c, answer, SHIPPED_CHANGED);

@@ -4,6 +4,7 @@
 #include <ctype.h>
 
 #include "services/compose/extras.h"
+#include "services/compose/failover.h"
 #include "services/compose/keys.h"
 #include "services/compose/load.h"
 #include "wire/utf8.h"
@@ -39,6 +40,12 @@ static const struct tree *documents_read(struct stack_reader *r, const struct tr
     return stack_spend(r, by, r->arena->held - held) && rc == 0 ? documents : NULL;
 }
 
+/* Top-level extensions are the place of anchors. Switches that resemble x-failover are read, to report a typo. */
+static bool is_unread_extension(const struct tree_item *item) {
+    if (!item->key || strncmp(item->key, "x-", 2) != 0 || !strcmp(item->key, STACK_FAILOVER_KEY)) return false;
+    return strncmp(item->key, "x-fail", 6) != 0 || item->value->kind != TREE_TEXT || strchr(item->value->text, '$');
+}
+
 /* A text whose variables fail becomes a null with !reset, so that no reader complains of it again. */
 static const struct tree *value_copy(struct stack_reader *r, const struct tree_item *item, unsigned depth) {
     const struct tree *from = item->value;
@@ -60,8 +67,7 @@ static const struct tree *value_copy(struct stack_reader *r, const struct tree_i
         return made;
     }
     for (const struct tree_item *inner = from->first; inner && stack_spend(r, item, 0); inner = inner->next) {
-        if (depth == 0 && inner->key && !strncmp(inner->key, "x-", 2) && !(extras && extras->wants_model))
-            continue; /* the place of anchors */
+        if (depth == 0 && is_unread_extension(inner) && !(extras && extras->wants_model)) continue;
         struct tree_item placed = *inner;
         placed.origin = item->origin;
         size_t entered = depth > 1 && inner->key ? stack_enter(r, inner->key) : strlen(r->path);

@@ -36,6 +36,7 @@ struct stack_reader {
     size_t spent;                           /* see stack_spend */
     struct relative_mount *relative_mounts; /* those so far; private to relative.c */
     struct nesting *nesting;                /* private to nesting.c */
+    const char *failover_size;              /* the volume size of x-failover; NULL: the stack does not have it */
     bool plain;                             /* the mode is not STACK_MODE_STACK */
     bool placeholder;         /* in a trial, stack_interpolate has put one for a variable that is not set */
     const char *unset_source; /* from the last stack_interpolate; see struct tree */

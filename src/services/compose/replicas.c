@@ -28,10 +28,16 @@ static const char *conflict_of(struct stack_reader *r, const struct tree_item *v
 
 #define FAULT(key, ...) ((struct replication){.fault = stack_format(r, __VA_ARGS__), .item = (key)})
 
+struct replication stack_replica_size(struct stack_reader *r, const struct tree_item *item, const char *text) {
+    uint64_t bytes;
+    if (!size_parse(text, UINT64_MAX, &bytes) || !replica_size_valid(bytes))
+        return FAULT(item, "invalid size '%.40s'; must be " REPLICA_SIZE_RANGE ", such as 20G", text);
+    return (struct replication){.value = replica_size_text(bytes, stack_alloc(r, REPLICA_SIZE_TEXT))};
+}
+
 struct replication stack_replication_of(struct stack_reader *r, const struct tree_item *volume,
                                         const struct scope *variables) {
     const struct tree_item *wanted = stack_find(volume, "x-replicated"), *size = stack_find(volume, "x-size");
-    uint64_t bytes;
     if (!wanted) return (struct replication){0};
     const char *word = text_of(r, wanted, variables), *conflict = conflict_of(r, volume);
     if (!word) return (struct replication){0};
@@ -39,12 +45,10 @@ struct replication stack_replication_of(struct stack_reader *r, const struct tre
     if (!stack_is_among(word, "|true|yes|y|on|"))
         return FAULT(wanted, "invalid value '%.40s'; must be true or false", word);
     if (conflict) return FAULT(wanted, "%s", conflict);
+    if (!size && r->failover_size) return (struct replication){.value = r->failover_size};
     if (!size) return FAULT(wanted, "a replicated volume requires a size, such as x-size: 20G");
     const char *text = text_of(r, size, variables);
-    if (!text) return (struct replication){0};
-    if (!size_parse(text, UINT64_MAX, &bytes) || !replica_size_valid(bytes))
-        return FAULT(size, "invalid size '%.40s'; must be " REPLICA_SIZE_RANGE ", such as 20G", text);
-    return (struct replication){.value = replica_size_text(bytes, stack_alloc(r, REPLICA_SIZE_TEXT))};
+    return text ? stack_replica_size(r, size, text) : (struct replication){0};
 }
 
 void stack_replication_add(struct stack_reader *r, Conclave__Services__Spec *spec, const char *name,
@@ -71,7 +75,7 @@ void stack_replicas_step(struct stack_reader *r) {
         if (wanted.fault && stack_volume_place(r, v) == VOLUME_ON_STORAGE)
             wanted.fault = NULL; /* storage.c has reported it */
         const struct tree_item *idle_size = stack_find(v, "x-replicated") ? NULL : stack_find(v, "x-size");
-        if (idle_size) {
+        if (idle_size && !r->failover_size) {
             (void)stack_enter(r, idle_size->key);
             stack_note(r, idle_size, "this has no effect without x-replicated: true");
         }

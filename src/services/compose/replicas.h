@@ -11,6 +11,8 @@ struct replication {
     const struct tree_item *item; /* the key that has the fault */
 };
 
+/* Reads the text of a key that has a size. */
+struct replication stack_replica_size(struct stack_reader *r, const struct tree_item *item, const char *text);
 /* `volume` may be NULL. `variables` are those of a plain file; a stack's are replaced already, so it gives NULL. */
 struct replication stack_replication_of(struct stack_reader *r, const struct tree_item *volume,
                                         const struct scope *variables);

@@ -11,6 +11,7 @@
 #include "base/lease.h"
 #include "base/number.h"
 #include "services/spec/spec_app.h"
+#include "services/spec/spec_failover.h"
 #include "services/spec/spec_networks.h"
 #include "services/spec/spec_one_off.h"
 #include "services/spec/spec_order.h"
@@ -508,6 +509,7 @@ void policy_image_volumes_add(struct policy *policy, const Conclave__Services__S
         mounts += policy->mount_count++;
         *mounts = (struct spec_mount){.name = calloc(1, strlen(name) + 1), .writes = true};
         CHECK(mounts->name);
+        mounts->replicated_bytes = spec_failover_volume_bytes(spec);
         memcpy(mounts->name, name, strlen(name) + 1);
         policy->writes = true;
         policy->max_per_machine = 1;
@@ -538,6 +540,7 @@ int spec_read(const Conclave__Services__Spec *spec, struct policy *ret, struct e
     stack_keys_check(&r, spec);
     if (r.rc == 0) r.rc = spec_order_check(spec, err);
     if (r.rc == 0) r.rc = spec_one_off_check(spec, err);
+    if (r.rc == 0) r.rc = spec_failover_check(spec, err);
     if (r.rc == 0) r.rc = spec_paths_check(spec, err);
     if (r.rc == 0) r.rc = spec_storage_check(spec, err);
     if (r.rc == 0) r.rc = spec_sockets_check(spec, err);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "services/spec/spec_failover.h"
 #include "wire/task_labels.h"
 
 bool spec_file_is_keepable(const Conclave__Services__Spec *spec, const Conclave__Services__SecretUse *use) {
@@ -30,6 +31,7 @@ void policy_written_files_add(struct policy *policy, const Conclave__Services__S
         mounts += policy->mount_count++;
         *mounts = (struct spec_mount){.name = calloc(1, strlen(name) + 1), .writes = true, .shared = true};
         CHECK(mounts->name);
+        mounts->replicated_bytes = spec_failover_volume_bytes(spec);
         memcpy(mounts->name, name, strlen(name) + 1);
         policy->writes = true;
     }

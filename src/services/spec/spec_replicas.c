@@ -65,6 +65,16 @@ static const char *refusal_of(const Spec *spec, const char *name) {
     return spec->global ? "cannot be replicated, because copies of a global service never move between machines" : NULL;
 }
 
+bool spec_may_replicate(const Spec *spec, const char *name) {
+    return !refusal_of(spec, name);
+}
+
+const struct spec_mount *policy_replicated_mount(const struct policy *policy) {
+    for (uint32_t i = 0; i < policy->mount_count; i++)
+        if (policy->mounts[i].replicated_bytes && policy->mounts[i].writes) return &policy->mounts[i];
+    return NULL;
+}
+
 int spec_replicas_read(const Spec *spec, struct policy *policy, struct err *err) {
     if (spec->n_replicated > CONTAINER_LIST_MAX)
         return err_set(err, ERR_INVALID, "x-replicated: exceeds the maximum number of volumes per service");

@@ -17,6 +17,10 @@ bool replica_size_read_stored(const char *text, uint64_t *ret);
 bool replica_entry_is_false(const char *entry);
 /* Returns the entry of a volume, or NULL. A colon ends `name` too, so it may be a mount or another entry. */
 const char *spec_replica_entry(const Conclave__Services__Spec *spec, const char *name);
+/* Whether the service mounts a volume of this name that may have an entry. */
+bool spec_may_replicate(const Conclave__Services__Spec *spec, const char *name);
+/* Returns the first mount that writes a volume and asks for its replication, or NULL. */
+const struct spec_mount *policy_replicated_mount(const struct policy *policy);
 
 /* Checks the entries, and fills them into the mounts that the policy has by now. Errors are those of spec_read. */
 int spec_replicas_read(const Conclave__Services__Spec *spec, struct policy *policy, struct err *err);

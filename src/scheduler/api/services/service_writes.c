@@ -12,6 +12,7 @@
 #include "scheduler/api/confinement.h"
 #include "scheduler/api/services/copy_kills.h"
 #include "scheduler/api/services/deployment_query.h"
+#include "scheduler/api/services/failover_check.h"
 #include "scheduler/api/services/host_ports.h"
 #include "scheduler/api/services/label_rights.h"
 #include "scheduler/api/services/one_off.h"
@@ -322,7 +323,8 @@ static void propose(const struct call *call, struct change *c, const struct comm
         rights_check(call, c->name, command, &err) || quota_check(call->lead->state, c, command, &err) ||
         routes_check(call, c, command, &err) ||
         (put &&
-         (volume_put_check(call->lead->state, put, &c->notes, &err) || port_claims_check(call->lead, &put, 1, &err)))) {
+         (volume_put_check(call->lead->state, put, &c->notes, &err) ||
+          failover_check(call->lead->state, put, &c->notes, &err) || port_claims_check(call->lead, &put, 1, &err)))) {
         call_reply_text(call, err_http_status(err.code), err.text);
         return;
     }
@@ -681,6 +683,7 @@ static void bodies_propose(struct aside *aside) {
     }
     if (rc == 0) rc = deployment_query_attach(call, &aside->arena, puts, count, &b->err);
     if (rc == 0) rc = volume_puts_check(call->lead->state, puts, count, &b->err);
+    if (rc == 0) rc = failover_check_puts(call->lead->state, puts, count, &b->err);
     if (rc == 0) rc = volume_quota_check_puts(call->lead->state, puts, count, b->dry_run, &b->err);
     for (size_t i = 0; i < count && rc == 0; i++)
         put_secrets_settle(call->lead->state, puts[i], b->dry_run);

@@ -100,10 +100,9 @@ static void companions_note(const struct replica_request *w, const char *name, s
 
 void replica_notes_add(const struct replica_request *w, struct volume_notes *ret) {
     const struct policy *policy = w->policy;
-    const char *name = NULL;
+    const struct spec_mount *replicated = policy_replicated_mount(policy);
+    const char *name = replicated ? replicated->name : NULL;
     if (!w->spec->n_replicated) return;
-    for (uint32_t i = 0; !name && i < policy->mount_count; i++)
-        if (policy->mounts[i].replicated_bytes && policy->mounts[i].writes) name = policy->mounts[i].name;
     const struct machines machines = machines_count(w);
     if (name && machines.share_kernel && !machines.capable) {
         NOTE("the agents share one kernel, so %.60s is created as a local volume and cannot fail over", name);
