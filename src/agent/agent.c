@@ -548,7 +548,6 @@ static int volumes_start(struct agent_process *a, struct err *err) {
                                             .tls = a->tls,
                                             .store = &a->store,
                                             .hostname = a->config.hostname,
-                                            .containers = &a->config.containers,
                                             .advertised = host,
                                             .shares_kernel =
                                                 ipv4_is_loopback(host) || !strcmp(ip, "::1") ||

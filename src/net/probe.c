@@ -70,7 +70,7 @@ void probe_stop(struct probe *p) {
 
 static void probe_end(struct probe *p, int code, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 static void probe_end(struct probe *p, int code, const char *fmt, ...) {
-    struct probe_answer answer = {.code = code, .status = p->response.status};
+    struct probe_answer answer = {.code = code, .status = p->response.status, .refused = p->refused == UV_ECONNREFUSED};
     void (*done)(void *, const struct probe_answer *) = p->done;
     va_list ap;
     va_start(ap, fmt);
@@ -91,6 +91,7 @@ static bool is_ours(int uv_code) {
 }
 
 static void not_connected(struct probe *p, int uv_code) {
+    p->refused = uv_code;
     probe_end(p, is_ours(uv_code) ? ERR_BUSY : ERR_CLOSED, "cannot connect to %s: %s", p->where, uv_strerror(uv_code));
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * One question to a server on this host, for the health checks of tasks: does it take a connection, and with which
- * status does it answer a GET? The server may be broken or mean harm:
+ * One question to a server, for the health checks of tasks and the probes of machines: does it take a connection, and
+ * with which status does it answer a GET? The server may be broken or mean harm:
  *
  *   - all waiting has an end, and nothing blocks;
  *   - of headers it reads HTTP_RESPONSE_HEAD_MAX bytes at most, of a body PROBE_BODY_BYTES for PROBE_BODY_MS. It keeps
@@ -23,7 +23,7 @@ struct probe; /* opaque */
 struct probe_target {
     uint16_t port;    /* at 127.0.0.1 */
     bool ipv6;        /* at ::1 instead */
-    const char *ip;   /* at this address instead, which probe_is_local has accepted; or NULL */
+    const char *ip;   /* at this numeric address instead, or NULL; with `path`, probe_is_local must accept it */
     const char *path; /* of the GET, without spaces and control characters; NULL: a connection is enough */
     bool https;
     int process_fd;      /* connects in the network namespace of this process; 0: in ours */
@@ -33,6 +33,7 @@ struct probe_target {
 struct probe_answer {
     int code;   /* 0: it answered; ERR_BUSY: this process could not ask now; else why there is no answer */
     int status; /* of HTTP */
+    bool refused; /* the host's kernel has answered that nothing listens */
     char text[PROBE_TEXT_MAX]; /* "HTTP status 500 from :31002/health" */
 };
 

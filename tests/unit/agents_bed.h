@@ -48,6 +48,7 @@ static struct {
     uint64_t handed_to;  /* the master that was last asked to take over */
     unsigned hand_overs;
     unsigned notes;
+    unsigned followers; /* with the IDs from 2 on */
     struct link_server_stats server;
 } fake;
 
@@ -224,7 +225,9 @@ void replica_note(struct replica *replica, uint64_t id, const uint8_t *data, siz
 
 void replica_status(struct replica *replica, struct replica_status *ret) {
     (void)replica;
-    *ret = (struct replica_status){.node_id = 1};
+    *ret = (struct replica_status){.node_id = 1, .peer_count = fake.followers};
+    for (unsigned i = 0; i < fake.followers; i++)
+        ret->peers[i].id = 2 + i;
 }
 
 /* ---- the bed ---- */
@@ -315,7 +318,7 @@ static unsigned sent(const struct bed *b, unsigned type) {
 }
 
 /* The first agents say a Hello that the log knows already. */
-static void some_say_hello(struct bed *b, uint32_t count) {
+static inline void some_say_hello(struct bed *b, uint32_t count) {
     uint8_t uuid[16], digest[16] = {0}, packed[512];
     Conclave__Log__Resources nothing = CONCLAVE__LOG__RESOURCES__INIT;
     Conclave__Link__Hello hello = CONCLAVE__LINK__HELLO__INIT;
@@ -346,7 +349,7 @@ static void term_begin(struct bed *b) {
 }
 
 /* An old agent does not echo the interval. */
-static void pong(struct link *link, bool old) {
+static inline void pong(struct link *link, bool old) {
     Conclave__Link__Ping *ping = conclave__link__ping__unpack(NULL, link->ping_len, link->ping);
     Conclave__Link__Pong pong = CONCLAVE__LINK__PONG__INIT;
     uint8_t packed[64];
@@ -360,7 +363,7 @@ static void pong(struct link *link, bool old) {
 }
 
 /* A turn that is full plans the next one a millisecond later. */
-static void due_serve(struct bed *b) {
+static inline void due_serve(struct bed *b) {
     for (;; uv_sleep(2)) {
         unsigned before = sent(b, CONCLAVE__LINK__FRAME_TYPE__PING);
         (void)uv_run(&b->loop, UV_RUN_NOWAIT);
@@ -368,11 +371,11 @@ static void due_serve(struct bed *b) {
     }
 }
 
-static void timeout_set(struct bed *b, uint64_t ms) {
+static inline void timeout_set(struct bed *b, uint64_t ms) {
     ((struct config_record *)state_config(b->w.state))->agent_timeout_ms = ms;
 }
 
-static void link_ends(struct link *link) {
+static inline void link_ends(struct link *link) {
     link->callbacks->on_close(link->ctx, link, LINK_PEER, NULL);
     link->callbacks = NULL;
 }

@@ -12,6 +12,8 @@ conclave_test(test_replica_views SOURCES test_replica_views.c LIBS conclave_sche
 conclave_test(test_reader SOURCES test_reader.c LIBS conclave_scheduler conclave_state_world)
 conclave_test(test_agents SOURCES test_agents.c LIBS conclave_scheduler conclave_state_world)
 conclave_test(test_agent_timers SOURCES test_agent_timers.c LIBS conclave_scheduler conclave_state_world)
+conclave_test(test_machine_probes SOURCES test_machine_probes.c LIBS conclave_scheduler conclave_state_world)
+conclave_test(test_standby_images SOURCES test_standby_images.c LIBS conclave_scheduler conclave_state_world)
 conclave_test(test_rest SOURCES test_rest.c LIBS conclave_scheduler conclave_state_world)
 target_link_options(test_rest PRIVATE "LINKER:--wrap=clock_mono_us")
 conclave_test(test_sessions SOURCES test_sessions.c ../lib/fake_stream.c LIBS conclave_scheduler conclave_state_world)

@@ -6,7 +6,6 @@
 
 #include "agent/common/tree.h"
 #include "agent/replicas/kernel.h"
-#include "agent/replicas/pulls.h"
 #include "agent/replicas/replicas_private.h"
 #include "base/log.h"
 
@@ -110,7 +109,6 @@ int replicas_orders_take(struct replicas *r, Conclave__Link__ReplicaOrder *const
         return err_set(err, ERR_INVALID, "malformed replicated volume request");
     }
     orders_set(r, list, n);
-    pulls_set(r->pulls, orders, n);
     replicas_run(r);
     return 0;
 }
@@ -146,7 +144,6 @@ void replicas_run(struct replicas *r) {
         else
             s->removed = true; /* An earlier agent's worker has removed it, or its order is gone. */
     }
-    if (r->n && !r->halts) pulls_run(r->pulls);
     timer_set(r, r->n ? TICK_MS : IDLE_TICK_MS);
     uint64_t now_ms = uv_now(r->options.loop);
     if (!r->changed && !(r->stamps_changed && now_ms >= r->stamps_due_ms)) return;
@@ -185,11 +182,7 @@ bool replicas_may_hang(const struct replicas *r) {
 
 struct replicas *replicas_open(const struct replicas_options *options) {
     struct replicas *r = calloc(1, sizeof *r);
-    if (r) r->pulls = pulls_new(&r->options);
-    if (!r || !r->pulls) {
-        free(r);
-        return NULL;
-    }
+    if (!r) return NULL;
     r->options = *options;
     (void)uv_timer_init(options->loop, &r->timer);
     r->timer.data = r;
@@ -202,7 +195,6 @@ void replicas_close(struct replicas *r) {
     r->closing = true;
     uv_close((uv_handle_t *)&r->timer, NULL);
     worker_leave(r->loader);
-    pulls_close(r->pulls);
     for (size_t i = 0; i < r->n; i++) {
         worker_leave(r->sides[i]->device.worker);
         worker_leave(r->sides[i]->files.worker);
@@ -214,7 +206,6 @@ void replicas_free(struct replicas *r) {
     if (!r) return;
     for (size_t i = 0; i < r->n; i++)
         replica_free(r->sides[i]);
-    pulls_free(r->pulls);
     free(r->orders);
     free(r);
 }

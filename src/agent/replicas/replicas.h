@@ -6,7 +6,6 @@
  *   replicas.c         the set of sides, and the leader's orders
  *   replica.c          one side: its facts, its report and its actions
  *   capability.c       whether this host can replicate
- *   pulls.h            the images that a secondary keeps ready
  *   take_down.h        taking all devices down when no agent is left
  *   heartbeat.h        detects a restored or hung disk
  *   metadata.h         what a side keeps on the disk
@@ -31,7 +30,6 @@ struct plain_facts { /* as in struct side_facts */
 struct replicas_options { /* all pointers are borrowed */
     struct uv_loop_s *loop;
     const struct store *store;
-    const struct container_options *containers;
     uint32_t advertised; /* the agent's IPv4 address; 0: it has none */
     bool shares_kernel;  /* with all other agents */
     struct plain_facts (*plain_look)(void *ctx, const struct replica_view *view);

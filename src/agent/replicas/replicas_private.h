@@ -47,7 +47,6 @@ struct replicas {
     size_t n;
     struct standing_order *orders; /* the leader's last list */
     size_t order_n;
-    struct pulls *pulls;
     uv_timer_t timer;
     bool announced; /* a leader has said that the cluster has replicated volumes */
     bool changed, halts, closing;

@@ -60,7 +60,6 @@ static struct replicas *replicated_open(struct volumes *v) {
     const struct volumes_options *o = &v->options;
     return replicas_open(&(struct replicas_options){.loop = o->loop,
                                                     .store = o->store,
-                                                    .containers = o->containers,
                                                     .advertised = o->advertised,
                                                     .shares_kernel = o->shares_kernel,
                                                     .plain_look = plain_look,

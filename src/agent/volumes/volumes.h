@@ -32,7 +32,6 @@ struct volumes_options { /* all pointers are borrowed */
     struct net *net;
     struct tls *tls; /* NULL: none */
     const struct store *store;
-    const struct container_options *containers;
     const char *hostname;
     uint32_t advertised; /* the agent's IPv4 address; 0: it has none */
     bool shares_kernel;  /* with all other agents, because it is reached by loopback */

@@ -12,6 +12,7 @@
 
 #define PATH_BYTES    1024
 #define SECONDS_BELOW 180
+#define IF_PULLED     ", but only while the images can be pulled"
 
 static const char *length_text(const Conclave__Catalog__Outage *outage, char ret[CELL_BYTES]) {
     char text[32];
@@ -27,13 +28,22 @@ static void line_print(const char *start, const char *text) {
     printf("\n");
 }
 
+static bool depends_on_pull(const Conclave__Catalog__MachineLoss *loss) {
+    for (size_t i = 0; i < loss->n_outages; i++)
+        if (loss->outages[i]->pulls) return true;
+    return false;
+}
+
 static void loss_print(const Conclave__Catalog__MachineLoss *loss) {
     char text[CELL_BYTES];
     printf("%-8s ", loss->survives ? "note" : "problem");
     if (loss->zone) printf("zone ");
     print_plain(loss->machine);
     if (loss->has_master) printf(", with master %" PRIu64, loss->master);
-    printf(loss->survives ? ": all comes back by itself\n" : ": not all comes back without it\n");
+    if (loss->survives)
+        printf(": all comes back by itself%s\n", depends_on_pull(loss) ? IF_PULLED : "");
+    else
+        printf(": not all comes back without it\n");
     for (size_t i = 0; i < loss->n_outages; i++) {
         const Conclave__Catalog__Outage *outage = loss->outages[i];
         printf("%9s", "");
@@ -46,7 +56,9 @@ static void loss_print(const Conclave__Catalog__MachineLoss *loss) {
 
 static void losses_print(const Conclave__Catalog__Survival *survival, size_t fatal) {
     size_t harmless = 0, count = survival->n_machines;
+    bool pulls = false;
     for (size_t i = 0; i < count; i++) {
+        pulls |= depends_on_pull(survival->machines[i]);
         if (survival->machines[i]->n_outages)
             loss_print(survival->machines[i]);
         else
@@ -61,7 +73,7 @@ static void losses_print(const Conclave__Catalog__Survival *survival, size_t fat
     if (fatal)
         printf("\nThe loss of %zu of %zu machines would need a repair or a command.\n", fatal, count);
     else if (count > 1)
-        printf("\nAny one of the %zu machines can die.\n", count);
+        printf("\nAny one of the %zu machines can die%s.\n", count, pulls ? IF_PULLED : "");
     if (harmless < count)
         printf("%sThe estimates do not include service startup time.\n", fatal || count > 1 ? "" : "\n");
 }
@@ -71,8 +83,11 @@ static void zone_print(const Conclave__Catalog__MachineLoss *loss, const char *z
         loss_print(loss);
     else
         printf("%-8s zone %s: nothing would be down\n", "ok", zone);
-    printf("\nThe zone has %u of the masters and %u of the agents. %s\n", loss->zone_masters, loss->zone_agents,
-           loss->survives ? "The cluster survives its loss." : "Its loss would need a repair or a command.");
+    printf("\nThe zone has %u of the masters and %u of the agents. ", loss->zone_masters, loss->zone_agents);
+    if (loss->survives)
+        printf("The cluster survives its loss%s.\n", depends_on_pull(loss) ? IF_PULLED : "");
+    else
+        printf("Its loss would need a repair or a command.\n");
     if (loss->voters_without_zone)
         printf("The zone of %u of the voting masters is unknown, so they are assumed to be outside this zone. Set zone "
                "in their conclave.conf.\n",

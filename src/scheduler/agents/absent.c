@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  * What time does to agents. The leader measures their silence in its listening time, adds that of earlier terms
- * (leader_report.h), and proposes what follows. The brake may hold up the first two. apply checks it again:
+ * (leader_report.h), and proposes what follows. The brake may hold up the first three. apply checks it again:
  *
  *   no master has heard it for agent_timeout_ms        AgentUnreachable
  *   nor for as long as one of its copies waits         AgentSilent (state/silence.h)
+ *   its machine is down, and a copy has x-failover     AgentSilent (machine_probes.h)
  *   so marked, though its link is open                 AgentReturned: it came while the mark was on its way
  *   ephemeral, and its machine has ended               AgentLeave
  *   marked for agent_forget_ms of cluster time         AgentExpire, until the record is gone
@@ -92,6 +93,17 @@ static uint64_t early_ms(struct agents *a, const struct agent *agent, uint64_t s
     return soft->early_ms;
 }
 
+/* Probes that fail while the brake holds say nothing about one machine, so their time begins when it lets go. */
+static bool machine_loss_look(struct agents *a, const struct agent *agent) {
+    if (agents_brake_delays(a, agent, 0)) machine_probes_restart(a, agent->number);
+    if (!machine_is_down(a, agent->number) || !agents_brake_passes(a, agent, 0)) return false;
+    machine_probes_restart(a, agent->number);
+    absence_propose(a, agent->number,
+                    COMMAND(agent_silent, .agent = agent->number, .since = agent->since, .silent_ms = MACHINE_DOWN_MS,
+                            .has_machine_down = 1, .machine_down = 1));
+    return true;
+}
+
 /* Of an active agent that is stalled or has no link. Returns whether it has proposed something. */
 static bool silence_look(struct agents *a, const struct agent *agent, uint64_t silent_ms) {
     uint64_t timeout_ms = state_config(a->lead->state)->agent_timeout_ms;
@@ -103,6 +115,7 @@ static bool silence_look(struct agents *a, const struct agent *agent, uint64_t s
                                 .has_stall = stall != 0, .stall = stall));
         return true;
     }
+    if (machine_loss_look(a, agent)) return true;
     uint64_t wait_ms = early_ms(a, agent, silent_ms);
     if (wait_ms >= timeout_ms || !agents_brake_passes(a, agent, wait_ms)) return false;
     agents_soft(a, agent->number)->copies_seen_ms = 0; /* The copies that this marks wait no longer. */
@@ -120,6 +133,7 @@ static bool absence_look(struct agents *a, const struct agent *agent, uint64_t n
         agents_successor_find(a, agent, soft);
         agents_brake_count(a, agent, soft);
         agents_vouch_count(a, agent, soft);
+        machine_probes_follow(a, agent);
         leader_report_collect(a, agent->number, soft);
     }
     if (soft->proposing) return false;

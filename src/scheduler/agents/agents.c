@@ -425,6 +425,7 @@ static void soft_drop(struct agents *a) {
     agents_replicas_clear(a);
     agents_images_clear(a);
     prepulls_clear(&a->prepulls);
+    machine_probes_clear(a);
     a->here_count = 0;
     a->use_sum = (struct host_use){0};
     a->census = (struct agents_census){0};
@@ -488,6 +489,7 @@ bool agents_tick_step(struct agents *a, uint64_t now_ms) {
         break;
     case TICK_ABSENT:
         agents_absent_tick(a);
+        machine_probes_tick(a);
         break;
     case TICK_VOLUMES:
         agents_leases_tick(a);
@@ -544,6 +546,7 @@ int agents_new(struct leader *lead, const struct agents_options *given, struct a
     slab_init(&a->soft, sizeof(struct agent_soft));
     lease_book_init(&a->lease_book);
     agents_replicas_init(a);
+    machine_probes_init(a);
     slab_init(&a->images.soft, sizeof(struct image_soft));
     buf_init(&a->out, 4u << 20);
     struct link_server_options options;
@@ -584,6 +587,7 @@ static void agents_closed(void *ctx) {
     agents_replicas_clear(a);
     agents_images_clear(a);
     prepulls_clear(&a->prepulls);
+    machine_probes_clear(a);
     free(a);
     closed(closed_ctx);
 }

@@ -91,11 +91,17 @@ void agents_brake_follow(struct agents *a) {
         a->braked_ms = a->listening.now_ms;
 }
 
+bool agents_brake_delays(struct agents *a, const struct agent *agent, uint64_t wait_ms) {
+    uint64_t since_ms = agents_failing_since(a, agents_soft(a, agent->number));
+    bool is_engaged = agents_brake_holds(a) || a->listening.now_ms < a->braked_ms + wait_ms;
+    return is_engaged && !is_off(agent) && covers(a, since_ms, wait_ms);
+}
+
 bool agents_brake_passes(struct agents *a, const struct agent *agent, uint64_t wait_ms) {
     uint64_t now_ms = a->listening.now_ms, since_ms = agents_failing_since(a, agents_soft(a, agent->number));
     if (now_ms < since_ms + wait_ms) return false;
     if (is_off(agent)) return true;
-    if ((agents_brake_holds(a) || now_ms < a->braked_ms + wait_ms) && covers(a, since_ms, wait_ms)) return false;
+    if (agents_brake_delays(a, agent, wait_ms)) return false;
     if (a->marked_ms && now_ms < a->marked_ms + a->lead->config->brake.interval_ms) return false;
     a->marked_ms = now_ms;
     return true;

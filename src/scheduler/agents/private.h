@@ -18,6 +18,7 @@
  *   leases.c     the leases of exclusive copies are granted, and found to have ended
  *   census.c     what alarms and metrics count over all agents
  *   absent.c     what time does to agents: those that stay away, and drained ones
+ *   machine_probes.c  whether the machine of a silent agent is down
  *   successors.c  machines that return with an empty work directory
  *   brake.c      when no agent is marked, because too many are silent
  *   vouch.c      agents that only followers hear
@@ -50,6 +51,7 @@
 #include "scheduler/agents/images.h"
 #include "scheduler/agents/leader_report.h"
 #include "scheduler/agents/lease_book.h"
+#include "scheduler/agents/machine_probes.h"
 #include "scheduler/agents/standbys.h"
 #include "scheduler/agents/storage_list.h"
 #include "scheduler/node/members.h"
@@ -253,6 +255,7 @@ struct agent_soft {
     uint64_t peer_hash;      /* of the address from which it was last accepted in this term; 0: it was not */
     uint64_t copies_seen_ms; /* listening time at which absent.c has found `early_ms`; 0: it has not */
     uint64_t early_ms;       /* the silence after which the first of its copies is replaced */
+    uint64_t probing_due_ms; /* listening time at which machine_probes.c next looks at its copies */
     struct host_use use;     /* while it is here */
     bool timed_out;          /* its last link ended for unanswered pings, and not because the process had exited */
     bool proposing;          /* one of the commands of absent.c is in the log */
@@ -374,6 +377,7 @@ struct agents {
     uint32_t vouched_count, relay_count;
     uint64_t relays_accepted;
     struct leader_report report;
+    struct machine_probes machine_probes;
     uint32_t predecessors[AGENTS_PREDECESSORS]; /* of successors.c: silent agents, by name and address */
     struct ask asks[AGENTS_ASKS];
     const struct issuer *issuer;
@@ -523,6 +527,8 @@ void agents_vouch_alarms(const struct agents *a, struct alarms *ret);
 void agents_brake_count(struct agents *a, const struct agent *agent, const struct agent_soft *soft);
 void agents_brake_follow(struct agents *a);
 bool agents_brake_holds(const struct agents *a);
+/* Whether the brake holds back a mark of the agent that is due after `wait_ms`. */
+bool agents_brake_delays(struct agents *a, const struct agent *agent, uint64_t wait_ms);
 /* Whether an agent may be marked now for a silence or stall of `wait_ms`. If so, the mark counts as made. */
 bool agents_brake_passes(struct agents *a, const struct agent *agent, uint64_t wait_ms);
 void agents_brake_alarms(const struct agents *a, struct alarms *ret);

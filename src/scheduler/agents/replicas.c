@@ -284,6 +284,8 @@ bool agents_replicas_order(struct agents *a, const struct agent_link *l, struct 
     const struct agent *agent = state_agent(state, l->agent);
     if (!l->replicas.count && !(agent_replicates(agent) && state_replicated_count(state))) return true;
     if (!l->networks.reported) return false;
+    /* An agent of version 0.3.0 takes no pull requests, and finds the images of a secondary in its order. */
+    bool pulls_itself = !(l->capabilities & CONCLAVE__LINK__CAPABILITY__PREPULLS);
     const struct replica_scene scene = agents_replica_scene(a);
     struct replica_order *orders = arena_alloc(arena, (size_t)2 * AGENT_REPLICAS_MAX * sizeof *orders);
     size_t count = orders ? replica_orders_make(&scene, agent, orders) : 0;
@@ -291,7 +293,7 @@ bool agents_replicas_order(struct agents *a, const struct agent_link *l, struct 
     ret->replicas = arena_alloc(arena, count * sizeof(Conclave__Link__ReplicaOrder *));
     for (size_t i = 0; !arena->error && i < count; i++) {
         ret->replicas[ret->n_replicas++] = replica_order_write(&orders[i], &messages[i]);
-        if (!orders[i].removes && uuid_same(orders[i].view.secondary, agent->uuid))
+        if (pulls_itself && !orders[i].removes && uuid_same(orders[i].view.secondary, agent->uuid))
             images_add(state, volume_of_view(state, &orders[i].view), arena, ret->replicas[i]);
     }
     return !arena->error;

@@ -55,6 +55,7 @@ static void vouch_take(struct agents *a, uint64_t master, uint32_t number) {
     if (!soft->indirect_ms || now_ms > soft->away_since_ms + AGENTS_INDIRECT_MS) soft->indirect_ms = now_ms;
     soft->away_since_ms = now_ms;
     soft->voucher = master;
+    machine_probes_restart(a, number);
     leader_report_agent_heard(a, number);
 }
 
@@ -62,6 +63,10 @@ bool agents_note_take(struct agents *a, uint64_t master, const uint8_t *data, si
     struct arena arena;
     if (len > 0 && data[0] == LEADER_REPORT_MARK) {
         leader_report_receive(a, data + 1, len - 1);
+        return true;
+    }
+    if (len > 0 && data[0] == MACHINE_PROBE_MARK) {
+        machine_probes_note_take(a, master, data + 1, len - 1);
         return true;
     }
     if (len == 0 || data[0] != NOTE_MARK) return false;

@@ -217,7 +217,9 @@ enum outcome_code apply_agent_silent(struct apply *a, const Conclave__Log__Agent
     for (struct queue *at = agent->tasks.next; at != &agent->tasks; at = at->next) {
         struct task *task = QUEUE_ENTRY(at, struct task, on_agent);
         uint64_t early_ms = copy_early_ms(a->state, task);
-        if (early_ms == UINT64_MAX || early_ms > c->silent_ms) continue;
+        bool is_due =
+            c->machine_down ? copy_fails_over(a->state, task) : early_ms != UINT64_MAX && early_ms <= c->silent_ms;
+        if (!is_due) continue;
         apply_unreachable(a, task);
         code = OUTCOME_OK;
     }

@@ -12,6 +12,7 @@
 #include "scheduler/offers/rest.h"
 #include "scheduler/planner/planner.h"
 #include "scheduler/planner/stack_watch.h"
+#include "scheduler/planner/standby_images.h"
 
 #define GAP_MS           2   /* between two pieces, at least */
 #define BUSY_PAUSE       4   /* times the last piece: planning takes a fifth of the thread at most */
@@ -27,6 +28,7 @@ struct planning {
     struct zones *zones;
     struct planner *planner;
     struct stack_watch stacks;
+    struct standby_images standbys;
     uint64_t resets; /* tells the proposals of this term from those of an earlier one */
     uv_timer_t timer;
     bool planned, closed;
@@ -135,6 +137,8 @@ void planning_tick(struct planning *p, uint64_t now_ms) {
     time_tell(p);
     if (now_ms >= p->audit_ms) p->audit_ms = now_ms + AUDIT_MS + planner_audit(p->planner);
     if (p->lead->current) stack_watch_run(&p->stacks, p->lead->state, leader_cluster_ms(p->lead), clock_wall_ms());
+    if (p->lead->current && p->agents)
+        standby_images_run(&p->standbys, p->lead->state, agents_prepulls(p->agents), now_ms);
     planning_wake(p);
 }
 
@@ -188,6 +192,7 @@ int planning_new(struct leader *lead, uv_loop_t *loop, struct agents *agents, st
 void planning_reset(struct planning *p) {
     planner_lead(p->planner, p->lead->current);
     stack_watch_reset(&p->stacks);
+    p->standbys = (struct standby_images){0};
     p->resets++;
     p->zone_failed_ms = p->next_ms = 0;
 }

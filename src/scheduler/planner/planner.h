@@ -11,6 +11,7 @@
  *   wants.c        slots that wait for a machine: their demands in the pool, and their launches
  *   surplus.c      copies that were scaled away, and serve until the remaining ones do
  *   pull_first.c   images that are pulled before a running copy is stopped
+ *   standby_images.c  images on the machines that would take over a copy
  *   sequence.c     the order of a stack at a cold start, and when it ends
  *   stranded.c     room for a copy that has failed over, or a failback
  *   slot_reservations.c        the room that a slot keeps between two copies

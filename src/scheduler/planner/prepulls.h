@@ -11,6 +11,8 @@
 #include "wire/container_values.h"
 
 #define PREPULLS_MAX          16384
+#define STANDBY_PULLS_MAX     8192 /* Updates must find room in the table, */
+#define AGENT_STANDBY_MAX     128  /* and among the requests that an agent accepts. */
 #define PREPULLS_LISTED       20 /* per service, in API responses */
 #define PREPULL_MESSAGE_BYTES 400
 
@@ -28,6 +30,7 @@ struct prepull {
     bool blocking;                  /* A running copy is not stopped until this pull has ended. */
     bool canceled;                  /* The result has been acted on, so the next request starts a new pull. */
     uint64_t wanted_ms, sent_ms;    /* monotonic; sent_ms is 0 before the first request */
+    uint64_t created_ms, kept_ms;   /* monotonic, of prepulls_keep; 0: the agent is no standby */
     char digest[IMAGE_DIGEST_TEXT]; /* empty if unknown */
     char message[PREPULL_MESSAGE_BYTES];
 };
@@ -39,6 +42,10 @@ struct prepulls {           /* all zeros is empty */
 
 /* The version must have an image. Call this at least once a second. Returns NULL if the table is full. */
 struct prepull *prepulls_want(struct prepulls *table, const struct version *version, uint32_t agent, uint64_t now_ms);
+/* The same for a standby machine (standby_images.h), which delays no step. Call this at least every 10 seconds. */
+struct prepull *prepulls_keep(struct prepulls *table, const struct version *version, uint32_t agent, uint64_t now_ms);
+/* Returns the version's entry after `pull`, or NULL. NULL begins. */
+const struct prepull *prepulls_next(const struct prepulls *table, uint64_t version, const struct prepull *pull);
 struct prepull *prepulls_find(const struct prepulls *table, uint64_t version, uint32_t agent);
 /* A user's pull has no service, and a `version` that is derived from `id`. The second function returns NULL if there
  * are too many such pulls. */

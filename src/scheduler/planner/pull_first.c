@@ -9,6 +9,7 @@
 
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/private.h"
+#include "scheduler/planner/standby_images.h"
 #include "scheduler/planner/weight.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/networks.h"
@@ -370,7 +371,10 @@ bool pull_follow(struct planner *p, struct service_note *note, uint64_t number) 
 /* A leader that was elected after the old copy stopped has no target, and assumes that copy's machine. */
 uint32_t pull_agent(const struct planner *p, const struct service_note *note, const struct slot *slot) {
     const struct state *state = p->view.state;
-    if (slot->old_task || slot->failures || !state_version(state, slot->version)->parsed->image) return 0;
+    const struct version *version = state_version(state, slot->version);
+    if (slot->task && p->view.prepulls && version_has_standbys(version))
+        return standby_with_room(state, p->view.prepulls, version);
+    if (slot->old_task || slot->failures || !version->parsed->image) return 0;
     const struct pull_target *target = slab_get(&note->pulls.by_slot, slot->number);
     if (target) return target->agent;
     return slot->replace_ms ? pool_slot_agent(p->view.pool, slot->number) : 0;

@@ -4,8 +4,8 @@
  *
  * A copy stands best in the zone, and then on the machine, where its service has the fewest copies. Those that are
  * being replaced do not count. A tie goes to a machine where it did not last fail, and where it leaves room for a
- * failover. Machines whose maintenance is near
- * come behind all those. From the second failure in a row on, the machines of the last failures come last. Behind them
+ * failover. Machines whose maintenance is near come behind all those, as do machines that lack the image of a lost copy
+ * with x-failover. From the second failure in a row on, the machines of the last failures come last. Behind them
  * come only machines on which the copy would write the volume of another file. The pool decides what that leaves open.
  */
 #include <stdlib.h>
@@ -14,6 +14,7 @@
 #include "scheduler/planner/copy_launch.h"
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/private.h"
+#include "scheduler/planner/standby_images.h"
 #include "scheduler/planner/weight.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/services/builds.h"
@@ -25,6 +26,7 @@
 #define RANK_ZONE_SHIFT 20
 #define RANK_ZONE_MAX   ((UINT64_C(1) << 19) - 1)
 #define RANK_VACATING   (UINT64_C(1) << 39)
+#define RANK_NO_IMAGE   RANK_VACATING
 #define RANK_AVOIDED    (UINT64_C(1) << 40)
 #define RANK_FOREIGN    (UINT64_C(1) << 41)
 
@@ -113,6 +115,14 @@ static uint64_t preference_rank(const struct want *w, const struct slot *slot, c
            (has_foreign_volume(w, service, agent) ? RANK_FOREIGN : 0);
 }
 
+static uint64_t image_rank(const struct want *w, const struct slot *slot, const struct agent *agent) {
+    const struct planner_view *view = &w->planner->view;
+    bool replaces_lost = w->kind != WANT_SUCCESSOR && (slot->task || slot->end0);
+    if (replaces_lost && view->prepulls && version_has_standbys(w->version))
+        return agent_stands_by(view->state, view->prepulls, agent, w->version) ? 0 : RANK_NO_IMAGE;
+    return w->pulled_on && w->pulled_on != agent->number ? RANK_MINOR : 0;
+}
+
 static uint64_t want_rank(void *ctx, const struct agent *agent) {
     struct want *w = ctx;
     const struct planner *p = w->planner;
@@ -136,8 +146,7 @@ static uint64_t want_rank(void *ctx, const struct agent *agent) {
     if (!w->pinned && !group_admits(w->note, w->version, agent, &grouped)) return RANK_NEVER;
     /* Any other machine may be the one that was planned for another displaced copy. */
     if (w->leaves && w->pulled_on) return w->pulled_on == agent->number ? 0 : RANK_AVOIDED;
-    bool lacks_image = w->pulled_on && w->pulled_on != agent->number;
-    return preference_rank(w, slot, agent, promised, grouped) | (lacks_image ? RANK_MINOR : 0);
+    return preference_rank(w, slot, agent, promised, grouped) | image_rank(w, slot, agent);
 }
 
 /* The old copy may be what makes a placement rule refuse the agent, so a refusal only ranks it last. */

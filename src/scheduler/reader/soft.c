@@ -71,10 +71,25 @@ static bool prepulls_copy(struct soft *s, const struct state *state, struct agen
         const struct service *service = state_service(state, pull->service);
         /* The failure of a superseded version must not be blamed on the update that corrects it. */
         if (!service || (pull->state == PREPULL_FAILED && pull->version != service->version)) continue;
-        if (pull->state == PREPULL_SKIPPED || (pull->blocking && pull->state != PREPULL_READY))
+        if ((pull->state == PREPULL_SKIPPED && pull->wanted_ms) || (pull->blocking && pull->state != PREPULL_READY))
             s->prepulls[s->prepull_count++] = *pull;
     }
     qsort(s->prepulls, s->prepull_count, sizeof *s->prepulls, prepull_order);
+    return true;
+}
+
+static bool standbys_copy(struct soft *s, struct agents *agents) {
+    const struct prepulls *table = agents ? agents_prepulls(agents) : NULL;
+    if (!table || table->count == 0) return true;
+    if (!(s->standbys = malloc(table->count * sizeof *s->standbys))) return false;
+    for (size_t i = 0; i < table->count; i++) {
+        const struct prepull *pull = table->items[i];
+        if (!pull->kept_ms) continue;
+        struct soft_standby *copy = &s->standbys[s->standby_count++];
+        *copy = (struct soft_standby){.version = pull->version, .agent = pull->agent, .state = pull->state};
+        if (pull->state != PREPULL_FAILED && pull->state != PREPULL_SKIPPED) continue;
+        if (!(copy->failure = strdup(pull->message))) return false;
+    }
     return true;
 }
 
@@ -96,8 +111,9 @@ int soft_begin(struct soft *s, const struct soft_sources *from, unsigned parts) 
     if (parts & SOFT_FRAMEWORKS) s->framework_room = counts.frameworks_connected;
     s->agents = malloc((s->agent_room + 1) * sizeof *s->agents); /* Clearing megabytes would make a long turn. */
     s->frameworks = calloc(s->framework_room + 1, sizeof *s->frameworks);
-    bool copied = !(parts & SOFT_AGENTS) ||
-                  (avoided_copy(s, from->planning) && prepulls_copy(s, from->lead->state, from->agents));
+    bool copied =
+        !(parts & SOFT_AGENTS) || (avoided_copy(s, from->planning) &&
+                                   prepulls_copy(s, from->lead->state, from->agents) && standbys_copy(s, from->agents));
     if (s->agents && s->frameworks && copied) return 0;
     soft_done(s);
     return ERR_NOMEM;
@@ -122,6 +138,9 @@ void soft_done(struct soft *s) {
     free(s->frameworks);
     free(s->avoided);
     free(s->prepulls);
+    for (size_t i = 0; i < s->standby_count; i++)
+        free(s->standbys[i].failure);
+    free(s->standbys);
     *s = (struct soft){0};
 }
 
@@ -277,4 +296,20 @@ const struct prepull *soft_prepulls(const struct soft *s, uint64_t service, size
         count++;
     *ret_count = count;
     return count ? &s->prepulls[first] : NULL;
+}
+
+const struct soft_standby *soft_standbys(const struct soft *s, uint64_t version, size_t *ret_count) {
+    size_t first = 0;
+    for (size_t high = s->standby_count; first < high;) {
+        size_t middle = first + (high - first) / 2;
+        if (s->standbys[middle].version < version)
+            first = middle + 1;
+        else
+            high = middle;
+    }
+    size_t end = first;
+    while (end < s->standby_count && s->standbys[end].version == version)
+        end++;
+    *ret_count = end - first;
+    return end > first ? &s->standbys[first] : NULL;
 }

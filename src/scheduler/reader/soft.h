@@ -48,6 +48,13 @@ struct soft_framework {
     uint32_t role_count;
 };
 
+struct soft_standby { /* a machine that keeps the image of a version (planner/standby_images.h) */
+    uint64_t version;
+    uint32_t agent;
+    enum prepull_state state;
+    char *failure; /* why the pull has failed or was skipped, or NULL */
+};
+
 struct soft {
     bool current;                     /* this master leads; all lists are empty when it does not */
     bool braked;                      /* it gives no silent agent up, because too many are silent */
@@ -70,6 +77,8 @@ struct soft {
     size_t avoided_count;
     struct prepull *prepulls; /* with the agents; sorted by service */
     size_t prepull_count;
+    struct soft_standby *standbys; /* with the agents; sorted by version */
+    size_t standby_count;
     uint32_t agent_count, agent_room, framework_count, framework_room;
     uint64_t agents_ms;   /* private: when the copying of `agents` ended */
     unsigned parts;       /* private: still to be copied */
@@ -93,5 +102,6 @@ const struct soft_framework *soft_framework(const struct soft *s, uint32_t numbe
 const struct avoided *soft_avoided(const struct soft *s, uint64_t job, size_t *ret_count);
 /* Returns the pre-pulls that delay a stop of one of the service's copies, or that were skipped. */
 const struct prepull *soft_prepulls(const struct soft *s, uint64_t service, size_t *ret_count);
+const struct soft_standby *soft_standbys(const struct soft *s, uint64_t version, size_t *ret_count);
 
 #endif

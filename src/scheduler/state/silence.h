@@ -27,6 +27,9 @@ static inline bool agent_heard(const struct agent *agent) {
 /* Returns after how much silence of its machine the task becomes unreachable before its agent does. UINT64_MAX: it
  * waits for agent_timeout_ms, or is unreachable already. */
 uint64_t copy_early_ms(const struct state *state, const struct task *task);
+/* Whether the task becomes unreachable as soon as its machine is known to be down, because it has x-failover. A job's
+ * run might be repeated beside itself, and an exclusive copy waits for its lease, so neither does. */
+bool copy_fails_over(const struct state *state, const struct task *task);
 /* Returns for how long a copy is unreachable before it may be replaced; UINT64_MAX: for ever. */
 static inline uint64_t stand_in_delay_ms(const struct state *state, const struct policy *policy) {
     uint64_t after_ms = policy->restart.unreachable_after_ms, timeout_ms = state_config(state)->agent_timeout_ms;

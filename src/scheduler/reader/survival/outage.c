@@ -197,6 +197,17 @@ static void outage_say(struct saying *s, const struct quorum *quorum) {
     case CAUSE_HOME:
         home_say(s, o->volume);
         break;
+    case CAUSE_IMAGE_PENDING:
+        WHY("The copy would start on %.64s, which has not pulled image %.200s yet.", o->place.agent->hostname,
+            o->pulls);
+        REMEDY("Wait for the pull to finish.");
+        break;
+    case CAUSE_NO_IMAGE:
+        WHY("The copy would start on %.64s, which cannot pull image %.200s: %s.", o->place.agent->hostname, o->pulls,
+            o->pull_failure);
+        REMEDY("Make the image available to that machine, or upload it with conclave image push. The pull is retried "
+               "within 10 minutes.");
+        break;
     case CAUSE_GLOBAL:
         WHY("This global service has no ready copy on any other machine.");
         REMEDY("Run conclave why %s to see the result for each machine.", o->service->name);
@@ -207,17 +218,27 @@ static void outage_say(struct saying *s, const struct quorum *quorum) {
     }
 }
 
+static void pull_say(struct saying *s) {
+    WHY(" The replacement must first pull image %.200s, so it cannot start while the image is unavailable.",
+        s->o->pulls);
+    if (s->o->cause == CAUSE_SWAP) return; /* That pull is already in progress. */
+    REMEDY("%sTo keep the image on standby machines, set x-failover: true at the top level of a Compose file.",
+           s->remedy.len ? " " : "");
+}
+
 void outage_write(struct json_writer *w, const struct state *state, const struct outage *outage,
                   const struct quorum *quorum) {
     struct saying s = {.state = state, .o = outage};
     buf_init(&s.why, TEXT_BYTES);
     buf_init(&s.remedy, TEXT_BYTES);
     outage_say(&s, quorum);
+    if (outage->pulls && outage->ms != OUTAGE_ENDLESS) pull_say(&s);
     json_begin_object(w);
     if (outage->service) member_string(w, "service", outage->service->name);
     if (outage->ms != OUTAGE_ENDLESS) member_u64(w, "ms", outage->ms);
     member_text(w, "why", &s.why);
     if (s.remedy.len) member_text(w, "remedy", &s.remedy);
+    if (outage->pulls) member_string(w, "pulls", outage->pulls);
     json_end_object(w);
     buf_done(&s.why);
     buf_done(&s.remedy);

@@ -29,6 +29,8 @@ enum cause {
     CAUSE_HOME,      /* `volume` cannot leave the machine. It is NULL below feature level 2 */
     CAUSE_SAME_ZONE, /* every machine that holds `volume` is in the lost zone */
     CAUSE_GLOBAL,
+    CAUSE_IMAGE_PENDING, /* the machine in `place` has not pulled the image yet */
+    CAUSE_NO_IMAGE,      /* it could not, because of `pull_failure` */
     CAUSE_NO_PLACE /* `place` says why; with `volume`, it is about the machine of its secondary */
 };
 
@@ -39,6 +41,8 @@ struct outage {
     const struct volume *volume;
     const struct service *other;
     struct place place;
+    const char *pulls; /* the image that the machine in `place` lacks, or NULL */
+    const char *pull_failure;
 };
 
 struct quorum {

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "scheduler/reader/survival/images.h"
 #include "scheduler/reader/survival/successor.h"
 #include "scheduler/state/services/cold_start.h"
 #include "scheduler/state/services/locks.h"
@@ -247,7 +248,7 @@ static void copy_place(struct rehearsal *r, struct lost_copy *copy, bool thoroug
     o->place = (struct place){.result = PLACE_NONE};
     if (!host || host->sole == SEVERAL)
         o->place = only ? room_at(&r->rooms, copy->version, only, swapped, false)
-                        : room_search(&r->rooms, copy->version, thorough);
+                        : image_room_search(&r->rooms, copy->version, thorough);
     if (o->place.result != PLACE_FOUND && host) {
         if (host->first.ms > o->ms) {
             o->cause = CAUSE_GUEST;
@@ -259,7 +260,10 @@ static void copy_place(struct rehearsal *r, struct lost_copy *copy, bool thoroug
         o->place = room_at(&r->rooms, copy->version, only ? only : beside, swapped, !only || only == beside);
     }
     o->ms = time_add(o->ms, o->place.wait_ms);
-    if (o->place.result == PLACE_FOUND) return;
+    if (o->place.result == PLACE_FOUND) {
+        image_judge(r->view, copy->version, o);
+        return;
+    }
     o->cause = CAUSE_NO_PLACE;
     o->ms = OUTAGE_ENDLESS;
 }

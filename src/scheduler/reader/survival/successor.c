@@ -2,6 +2,7 @@
 #include "scheduler/reader/survival/successor.h"
 
 #include "base/lease.h"
+#include "scheduler/agents/machine_probes.h"
 #include "scheduler/state/services/locks.h"
 #include "scheduler/state/silence.h"
 #include "scheduler/state/volumes/replicas.h"
@@ -13,6 +14,8 @@ static struct outage endless(struct outage o, enum cause cause) {
 }
 
 static uint64_t silence_ms(const struct state *state, const struct task *copy) {
+    if (copy_fails_over(state, copy) && machine_can_be_probed(state_agent(state, copy->agent)))
+        return MACHINE_NOTICE_MS + MACHINE_DOWN_MS;
     uint64_t early_ms = state_knows_silence(state) ? copy_early_ms(state, copy) : UINT64_MAX;
     uint64_t timeout_ms = state_config(state)->agent_timeout_ms;
     return LINK_END_MS + (early_ms < timeout_ms ? early_ms : timeout_ms);

@@ -1,0 +1,91 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What x-failover does without a power cut: the files that it rejects, and the images on standby machines."""
+
+import json
+import os
+import pathlib
+
+import pytest
+from apart import enter, needs_root
+from cluster import request, wait_until
+from fake_registry import Answer, FakeRegistry
+from rig import PATIENCE, WHERE
+from rollout_rig import Rollouts
+
+pytestmark = needs_root
+
+
+@pytest.fixture(scope="module")
+def running():
+    enter("failover_stacks")
+    os.environ["no_proxy"] = "*"
+    with Rollouts("c", masters=1, agents=3) as made:
+        yield made
+
+
+@pytest.fixture
+def site(running, tmp_path_factory, monkeypatch):
+    directory = WHERE / tmp_path_factory.mktemp("s").name
+    directory.mkdir()
+    monkeypatch.chdir(directory)
+    yield running
+    running.cli("down", "-d", status=None)
+
+
+def up(site, *flags, failover=True, status=0, **keys) -> str:
+    web = {"image": site.first, "command": ["sleep", "600"], "network_mode": "none", "stop_grace_period": "0s"}
+    web = {**web, "x-drain": "0s", "deploy": {"update_config": {"monitor": "0s"}}, **keys}
+    stack = {"x-failover": failover, "services": {"web": web}, "volumes": {"data": {}}}
+    pathlib.Path("compose.yaml").write_text(json.dumps(stack))
+    return site.cli("up", *flags, status=status)
+
+
+def outage(site) -> dict:
+    """What the loss of its machine would do to the service of this stack."""
+    report = json.loads(site.cluster.conclave("doctor", "--survives", "-o", "json", status=None).stdout)
+    outages = [outage for machine in report["machines"] for outage in machine.get("outages", [])]
+    return next((outage for outage in outages if outage.get("service") == f"{pathlib.Path.cwd().name}-web"), {})
+
+
+def test_a_file_that_can_never_fail_over_changes_nothing(site):
+    pinned = {"placement": {"constraints": ["node.hostname == a1"]}}
+    assert "match only one machine" in up(site, deploy=pinned, status=1)
+    assert "host path /srv/uploads cannot fail over" in up(site, volumes=["/srv/uploads:/up"], status=1)
+    assert pathlib.Path.cwd().name not in site.cli("ps")
+    up(site, "--plan", volumes=["/srv/uploads:/up:ro"])
+    up(site, "--plan", volumes=["/srv/uploads:/up"], **{"x-shared-paths": ["/srv/uploads"]})
+    up(site, "--plan", deploy=pinned, **{"x-failover": False})
+    plan = up(site, "--plan", volumes=["data:/data"])
+    assert "data (5G)" in plan and "x-exclusive" in plan and "is created as a local volume" in plan
+
+
+def test_the_report_says_when_a_failover_needs_the_registry(site):
+    image = site.image("conditional")
+    up(site, failover=False, image=image)
+    assert outage(site)["pulls"] == image and "ms" in outage(site) and "x-failover: true" in outage(site)["remedy"]
+
+
+def test_a_standby_that_cannot_pull_breaks_the_promise(site):
+    image = site.image("vanishing")
+    up(site, failover=False, image=image)
+    site.registry.before = lambda path: Answer(status=404) if "vanishing" in path else None
+    up(site, image=image, deploy={"update_config": {"order": "stop-first", "monitor": "0s"}})
+    wait_until("the pull has failed", PATIENCE, lambda: "cannot pull image" in outage(site).get("why", ""), 0.2)
+    assert "ms" not in outage(site)
+
+
+def test_a_private_image_is_kept_for_a_failover_without_its_registry(site):
+    private = FakeRegistry("ada:secret")
+    private.push("app", "private")
+    pathlib.Path("auth").write_text(json.dumps({"auths": {private.address: {"auth": private.authorization}}}))
+    site.cli("secret", "set", "login", "auth")
+    up(site, image=f"{private.address}/app", **{"x-pull-secret": "login"})
+    old = site.serving("web")
+    wait_until("a standby has the image", PATIENCE, lambda: "ms" in (found := outage(site)) and "pulls" not in found)
+    private.close()
+    for agent in site.cluster.agents:
+        call = json.dumps({"type": "PRUNE_IMAGES", "prune_images": {}})
+        assert request(f"{agent.host}:5051", "POST", "/api/v1", call, timeout=PATIENCE)[0] == 200
+    (host,) = old.values()
+    site.cli("agent", "gone", host, "--yes")
+    assert host not in site.replaced("web", old).values()
