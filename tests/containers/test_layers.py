@@ -2,7 +2,9 @@
 """Images share their unpacked layers, and a stack of them is the tree that umoci makes. All files lie below /t."""
 
 import os
+import pathlib
 import random
+import shutil
 import struct
 import tarfile
 
@@ -138,6 +140,71 @@ def test_builds_that_come_together_unpack_their_base_once(tasks, registry):
     assert {end["state"] for end in tasks.ends(names)} == {"TASK_FINISHED"}
     assert [tasks.file(name) for name in names] == list("abc") and len(layers_of(tasks)) == 5
     assert int(tool("du", "-sm", tasks.agent.dir / "cache/images").split()[0]) < 2 * 9
+
+
+@pytest.fixture
+def layout_sizes_kb(tasks):
+    """Returns the disk usage of the agent's temporary layout after each `skopeo copy`."""
+    log, real, wrapper = WHERE / "layout-sizes", WHERE / "real-skopeo", WHERE / "skopeo"
+    program = shutil.which("skopeo")
+    log.write_text("")
+    real.touch()
+    wrapper.write_text(f'#!/bin/sh -e\n{real} "$@"\n[ "$2" != copy ] || du -sk layout >>{log}\n')
+    wrapper.chmod(0o755)
+    tool("mount", "--bind", program, real)
+    tool("mount", "--bind", wrapper, program)
+    yield lambda: [int(line.split()[0]) for line in log.read_text().splitlines()]
+    tool("umount", program, real)
+
+
+def local_image(registry: FakeRegistry, name: str, *layers: list) -> str:
+    """Exports an image as `name`, which is TRANSPORT:PATH or TRANSPORT:PATH:TAG. An archive is replaced."""
+    transport, path = name.split(":")[:2]
+    if transport != "oci":
+        pathlib.Path(path).unlink(missing_ok=True)
+    tool("skopeo", "copy", "-q", "--src-tls-verify=false", f"docker://{pushed(registry, 'local', *layers)}", name)
+    return name
+
+
+BASE_KB = 2048
+BASE = [entry("t/base", random.Random(0).randbytes(BASE_KB << 10))]
+
+
+@pytest.mark.parametrize(
+    ("first", "second"),
+    [
+        ("oci:{}/same:1", "oci:{}/same:2"),
+        ("oci:{}/one:1", "oci:{}/other:1"),
+        ("oci-archive:{}/oci.tar",) * 2,
+        ("docker-archive:{}/docker.tar",) * 2,
+    ],
+)
+def test_a_local_image_with_a_new_layer_does_not_copy_its_base(tasks, registry, layout_sizes_kb, first, second):
+    for build, name in enumerate([first, second]):
+        image = local_image(registry, name.format(WHERE), BASE, [entry("build", b"%d" % build)])
+        assert tasks.output("cat /t/base >/dev/null && cat /build", docker(image)) == str(build)
+    whole, new_layer = layout_sizes_kb()
+    assert whole > BASE_KB and new_layer < BASE_KB / 10
+    assert len(layers_of(tasks)) == 4
+
+
+def test_a_local_image_may_repeat_a_stored_layer_above_a_new_one(tasks, registry):
+    old, new = [entry("build", b"old")], [entry("build", b"new")]
+    for tag, layers in enumerate([[old], [old, new, old]]):
+        assert tasks.output("cat /build", docker(local_image(registry, f"oci:{WHERE}/repeat:{tag}", *layers))) == "old"
+
+
+def test_a_layout_gets_a_stored_layer_only_if_it_has_had_the_blob(tasks, registry):
+    private = [entry("private", b"content")]
+    owner = local_image(registry, f"oci:{WHERE}/owner:1", private)
+    assert tasks.output("cat /private", docker(owner)) == "content"
+    stranger = local_image(registry, f"oci:{WHERE}/stranger:1", private, [entry("a")])
+    local_image(registry, f"oci:{WHERE}/owner:2", private, [entry("b")])
+    for layout in "owner", "stranger":
+        blob = WHERE / layout / "blobs" / digest_of(packed(tar(*private), "gzip")).replace(":", "/")
+        blob.write_bytes(bytes(blob.stat().st_size))
+    tasks.fails("did not match", "cat /private", docker(stranger))
+    assert tasks.output("cat /private", docker(f"oci:{WHERE}/owner:2")) == "content"
 
 
 def test_a_task_cannot_change_a_layer_that_others_have(tasks, registry):

@@ -20,10 +20,9 @@ static const char *kept_in(const struct pull *p, const char *entry) {
 }
 
 int blobs_offer(const struct pull *p, struct err *err) {
-    const char *const directories[] = {PULL_LAYOUT, PULL_LAYOUT "/blobs", PULL_BLOBS};
     glob_t kept = {0};
-    for (size_t i = 0; i < sizeof directories / sizeof *directories; i++)
-        if (mkdir(directories[i], 0700) != 0 && errno != EEXIST) return err_sys(err, errno, "creating the directory");
+    int rc = pull_layout_create(err);
+    if (rc) return rc;
     (void)glob(text_of("%s/*", kept_in(p, ANY_ENTRY)), GLOB_NOSORT, NULL, &kept);
     for (size_t i = 0; i < kept.gl_pathc; i++) {
         const char *link = text_of(PULL_BLOBS "/%s", basename(kept.gl_pathv[i]));

@@ -7,6 +7,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/common/architecture.h"
+#include "agent/common/tree.h"
 #include "agent/prepare/image_pull.h"
 #include "base/clock.h"
 
@@ -50,11 +52,10 @@ static bool earlier_build_open(const struct pull *p, const char **ret) {
            pull_layout_tag("earlier", p->pin, type, NULL) == 0;
 }
 
-static int build_find(struct pull *p, const char **source, struct err *err) {
-    json_t *manifest = NULL;
-    int rc = pull_inspect(p, *source, &manifest, p->digest, err);
+static int build_find(struct pull *p, const char **source, json_t **ret_manifest, struct err *err) {
+    int rc = pull_inspect(p, *source, ret_manifest, p->digest, err);
     if (!p->pin || (rc == 0 && !strcmp(p->digest, p->pin))) return rc;
-    if (earlier_build_open(p, source)) rc = pull_inspect(p, *source, &manifest, p->digest, err);
+    if (earlier_build_open(p, source)) rc = pull_inspect(p, *source, ret_manifest, p->digest, err);
     if (rc || !strcmp(p->digest, p->pin)) return rc;
     return err_set(err, ERR_NOT_FOUND,
                    "the image file has digest %.19s, but the service expects %.19s: copy the same file to all "
@@ -62,16 +63,86 @@ static int build_find(struct pull *p, const char **source, struct err *err) {
                    p->digest, p->pin);
 }
 
-static int build_copy(struct pull *p, const char *source, struct err *err) {
+/* ---- layers that the store has ---- */
+
+/* Returns the path in the store of the empty file which records that this layout or archive has supplied a layer. */
+static const char *supplied_mark(const struct pull *p, const char *layer_key) {
+    return text_of("%s/from-%s", layer_key, cache_key(p->path));
+}
+
+/* Without a mark, a layer is only read again. */
+static void layers_mark_supplied(const struct pull *p) {
+    struct stack stack;
+    if (stack_load(p->cache.dir_fd, p->entry, &stack, NULL) != 0) return;
+    for (size_t i = 0; i < stack.count; i++)
+        (void)mknodat(p->cache.dir_fd, supplied_mark(p, stack.layers[i]), S_IFREG | 0600, 0);
+}
+
+/* A digest in a manifest must not be enough to read a layer of someone else's image. The source must have supplied the
+ * layer before, or contain its blob now. */
+static bool origin_has_layer(const struct pull *p, const char *layer_key, const json_t *blob) {
+    const char *file = text_of(ORIGIN "/%s", descriptor_path(blob));
+    char digest[IMAGE_DIGEST_TEXT];
+    struct stat st;
+    if (faccessat(p->cache.dir_fd, supplied_mark(p, layer_key), F_OK, 0) == 0) return true;
+    if (stat(file, &st) != 0 || !S_ISREG(st.st_mode)) return false;
+    return pull_digest_of(file, digest, NULL) == 0 && !strcmp(DIGEST_HEX(digest), basename(file));
+}
+
+/* An image may repeat a blob. A repetition above the stored layers is unpacked, and so needs the real content. */
+static bool blob_is_needed(const json_t *blobs, size_t stored_count, const json_t *blob) {
+    for (size_t i = stored_count; i < json_array_size(blobs); i++)
+        if (!strcmp(descriptor_path(json_array_get(blobs, i)), descriptor_path(blob))) return true;
+    return false;
+}
+
+/* skopeo does not copy a blob if its destination has a file of that name, and takes the size from that file. */
+static void placeholder_create(const json_t *blob) {
+    json_int_t size = json_integer_value(json_object_get(blob, "size"));
+    const char *file = pull_blob_of(blob);
+    if (size <= 0 || mknod(file, S_IFREG | 0600, 0) != 0) return;
+    if (truncate(file, size) != 0) (void)unlink(file);
+}
+
+/* Returns the layers of the image for this processor, or NULL if only skopeo can find them. */
+static const json_t *blobs_of(json_t *manifest) {
+    const char *own = index_choose(manifest, OWN_ARCHITECTURE);
+    if (own && pull_manifest_load(text_of(ORIGIN "/" OCI_BLOBS "/%s", DIGEST_HEX(own)), &manifest, NULL) != 0)
+        return NULL;
+    return manifest_is_image(manifest) ? json_object_get(manifest, "layers") : NULL;
+}
+
+/* Starts a new layout with a sparse placeholder for each layer that needs no copy. Nothing reads a placeholder, because
+ * its layer stays locked in the store until the task ends. */
+static int layout_prepare(const struct pull *p, json_t *manifest, struct err *err) {
+    const json_t *blobs = blobs_of(manifest);
+    struct stack stored;
+    int rc = tree_remove(AT_FDCWD, PULL_LAYOUT, err);
+    if (rc == 0) rc = pull_layout_create(err);
+    if (rc || !blobs) return rc;
+    layers_find_stored(p, blobs, &stored);
+    for (size_t i = 0; i < stored.count; i++) {
+        const json_t *blob = json_array_get(blobs, i);
+        if (!blob_is_needed(blobs, stored.count, blob) && origin_has_layer(p, stored.layers[i], blob))
+            placeholder_create(blob);
+    }
+    return 0;
+}
+
+/* ---- the pull ---- */
+
+static int build_copy(struct pull *p, const char *source, json_t *manifest, struct err *err) {
     char arrived[IMAGE_DIGEST_TEXT], after[IMAGE_DIGEST_TEXT];
-    json_t *manifest = NULL;
-    int rc = pull_copy(p, source, false, arrived, err);
+    int rc = layout_prepare(p, manifest, err);
+    if (rc == 0) rc = pull_copy(p, source, false, arrived, err);
     if (rc == 0 && strcmp(arrived, p->digest) != 0) { /* It was converted, or chosen from an index, or replaced. */
         rc = pull_inspect(p, source, &manifest, after, err);
         p->repaired = rc == 0 && strcmp(after, p->digest) != 0;
         if (p->repaired) return err_set(err, ERR_BUSY, "the image file was replaced while being read");
     }
-    return rc ? rc : layers_unpack(p, arrived, err);
+    if (rc == 0) rc = layers_unpack(p, arrived, err);
+    if (rc == 0) layers_mark_supplied(p);
+    return rc;
 }
 
 /* skopeo speaks of the link, which the user does not know. */
@@ -83,9 +154,10 @@ static int error_rename(const struct pull *p, const char *source, int rc, struct
 int disk_pull(struct pull *p, struct err *err) {
     const char *key = p->pin ? NULL : archive_key(p), *source;
     if (key && pull_name_use(p, key, 0) && !pull_lacks_original(p)) return 0;
+    json_t *manifest = NULL;
     int rc = origin_open(p, &source, err);
-    if (rc == 0 && (rc = build_find(p, &source, err))) return error_rename(p, source, rc, err);
-    if (rc == 0 && !pull_name_use(p, pull_build_key(p, p->digest), 0)) rc = build_copy(p, source, err);
+    if (rc == 0 && (rc = build_find(p, &source, &manifest, err))) return error_rename(p, source, rc, err);
+    if (rc == 0 && !pull_name_use(p, pull_build_key(p, p->digest), 0)) rc = build_copy(p, source, manifest, err);
     if (rc == 0) rc = pull_original_get(p, source, err);
     return rc || !key ? rc : pull_name_set(p, key, clock_wall_ms(), err);
 }

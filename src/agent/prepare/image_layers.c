@@ -39,13 +39,12 @@ static const char *digest_of(const json_t *descriptor) {
     return json_string_value(json_object_get(descriptor, "digest"));
 }
 
-/* An image without layers gets an empty one. The store gives a layer only to an image that has brought its blob. */
+/* An image without layers gets an empty one. */
 static int plan_make(const struct pull *p, const json_t *blobs, struct plan *ret, struct err *err) {
     const char *key = pull_key(p, "layer");
     *ret = (struct plan){.count = 1, .layers[0] = {text_of("%c%s", STACK_OF_LAYER, key + 1), json_array(), false}};
     for (size_t i = 0; i < json_array_size(blobs); i++) {
         json_t *blob = json_array_get(blobs, i);
-        if (access(pull_blob_of(blob), F_OK) != 0) return err_sys(err, errno, "opening layer %s", digest_of(blob));
         if (i > 0 && ret->count < STACK_LAYERS_MAX) ret->layers[ret->count++].blobs = json_array();
         struct layer *top = &ret->layers[ret->count - 1];
         key = pull_key(p, text_of("layer %s %s", key, digest_of(blob)));
@@ -53,6 +52,25 @@ static int plan_make(const struct pull *p, const json_t *blobs, struct plan *ret
         if (json_array_append(top->blobs, blob) != 0) return err_set(err, ERR_NOMEM, "out of memory");
     }
     return 0;
+}
+
+/* The store gives a layer only to an image that has brought its blob. */
+static int blobs_require(const json_t *blobs, struct err *err) {
+    for (size_t i = 0; i < json_array_size(blobs); i++) {
+        const json_t *blob = json_array_get(blobs, i);
+        if (access(pull_blob_of(blob), F_OK) != 0) return err_sys(err, errno, "opening layer %s", digest_of(blob));
+    }
+    return 0;
+}
+
+void layers_find_stored(const struct pull *p, const json_t *blobs, struct stack *ret) {
+    struct plan plan;
+    *ret = (struct stack){0};
+    if (plan_make(p, blobs, &plan, NULL) != 0) return;
+    for (size_t i = 0; i < plan.count; i++) {
+        if (json_array_size(plan.layers[i].blobs) != 1 || !cache_use(&p->cache, plan.layers[i].key)) return;
+        ret->layers[ret->count++] = plan.layers[i].key;
+    }
 }
 
 /* ---- one layer ---- */
@@ -217,7 +235,9 @@ static int image_make(struct pull *p, const json_t *manifest, bool converted, st
     struct plan plan;
     unsigned turn;
     job_progress(p->job, text_of("The image %s is queued for unpacking", p->job->request.image));
-    int rc = plan_make(p, json_object_get(manifest, "layers"), &plan, err);
+    const json_t *blobs = json_object_get(manifest, "layers");
+    int rc = blobs_require(blobs, err);
+    if (rc == 0) rc = plan_make(p, blobs, &plan, err);
     if (rc == 0) rc = layers_await(p, &plan, &missing, err);
     if (rc == 0 && (rc = cache_turn_take(&p->cache, UNPACKERS_MAX, &turn, err)) == 0) {
         rc = entries_make(p, json_object_get(manifest, "config"), converted, &plan, err);

@@ -158,6 +158,13 @@ int pull_decompress(struct pull *p, const char *from, const char *to, struct err
 
 /* ---- files ---- */
 
+int pull_layout_create(struct err *err) {
+    const char *const directories[] = {PULL_LAYOUT, PULL_LAYOUT "/blobs", PULL_BLOBS};
+    for (size_t i = 0; i < sizeof directories / sizeof *directories; i++)
+        if (mkdir(directories[i], 0700) != 0 && errno != EEXIST) return err_sys(err, errno, "creating the directory");
+    return 0;
+}
+
 const char *pull_blob_of(const json_t *descriptor) {
     return text_of(PULL_LAYOUT "/%s", descriptor_path(descriptor));
 }

@@ -16,6 +16,7 @@
 #include "agent/prepare/attempts.h"
 #include "agent/prepare/cache.h"
 #include "agent/prepare/image_manifest.h"
+#include "agent/prepare/image_stack.h"
 #include "agent/prepare/tool.h"
 #include "wire/container_values.h"
 
@@ -56,6 +57,8 @@ int pushed_pull(struct pull *p, struct err *err);
 /* ---- image_layers.c ---- */
 /* Uses the entry of the layout's manifest with this digest, and makes it if there is none. */
 int layers_unpack(struct pull *p, const char *digest, struct err *err);
+/* Uses the lowest of these layers, as far as the store has them. The key at each index belongs to that one blob. */
+void layers_find_stored(const struct pull *p, const json_t *blobs, struct stack *ret);
 
 /* ---- image_blobs.c: `layers` is an array of descriptors ---- */
 /* Puts links to the layers of all images of the scope into the layout, so that skopeo does not download them. */
@@ -95,6 +98,8 @@ int pull_original_get(struct pull *p, const char *source, struct err *err);
 bool pull_is_compressed(const char *file);
 int pull_decompress(struct pull *p, const char *from, const char *to, struct err *err);
 
+/* Creates the directories of the layout. */
+int pull_layout_create(struct err *err);
 /* Returns the path of a blob in the layout. */
 const char *pull_blob_of(const json_t *descriptor);
 int pull_manifest_load(const char *file, json_t **ret, struct err *err);

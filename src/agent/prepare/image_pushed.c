@@ -107,13 +107,11 @@ static const char *digest_of(const json_t *descriptor) {
 
 /* Fills the layout with the image for this processor. ERR_NOT_FOUND: the agent lacks some of it. */
 static int layout_fill(const struct pull *p, const char **ret_digest, json_t **ret_manifest, struct err *err) {
-    const char *const directories[] = {PULL_LAYOUT, PULL_LAYOUT "/blobs", PULL_BLOBS};
     const char *digest = p->digest;
     json_t *manifest = NULL, *config = NULL;
-    for (size_t i = 0; i < sizeof directories / sizeof *directories; i++)
-        if (mkdir(directories[i], 0700) != 0 && errno != EEXIST) return err_sys(err, errno, "creating the directory");
     static const char version[] = "{\"imageLayoutVersion\":\"1.0.0\"}";
-    int rc = file_replace(AT_FDCWD, PULL_LAYOUT "/oci-layout", version, strlen(version), false, err);
+    int rc = pull_layout_create(err);
+    if (rc == 0) rc = file_replace(AT_FDCWD, PULL_LAYOUT "/oci-layout", version, strlen(version), false, err);
     if (rc) return rc;
     if (utimensat(AT_FDCWD, kept_path(p, "images", digest), NULL, 0) != 0)
         return err_sys(err, errno, "opening the image");

@@ -30,7 +30,7 @@ static json_t *manifest_fetch(const char *source, const char *tls_flag) {
     return manifest;
 }
 
-/* A layer that the store already has is a symbolic link in the layout. */
+/* A layer that the store already has is a symbolic link or a sparse placeholder in the layout. */
 static uint64_t download_bytes(const json_t *layers) {
     json_t *seen = json_object();
     uint64_t bytes = 0;
@@ -41,7 +41,8 @@ static uint64_t download_bytes(const json_t *layers) {
         struct stat st;
         if (!digest || !image_digest_valid(digest) || json_object_get(seen, digest)) continue;
         (void)json_object_set_new(seen, digest, json_true());
-        if (lstat(text_of(PULL_BLOBS "/%s", DIGEST_HEX(digest)), &st) == 0 && S_ISLNK(st.st_mode)) continue;
+        bool exists = lstat(text_of(PULL_BLOBS "/%s", DIGEST_HEX(digest)), &st) == 0;
+        if (exists && (S_ISLNK(st.st_mode) || st.st_blocks == 0)) continue;
         if (size > 0 && size < LAYER_BYTES_MAX) bytes += (uint64_t)size;
     }
     return bytes;
