@@ -25,6 +25,7 @@ DATABASE = {
     "deploy": None,
 }
 NEEDS_DATABASE = {"depends_on": {"db": {"condition": "service_healthy"}}}
+NEEDED = {"db": DATABASE, "app": NEEDS_DATABASE}
 OLD = {
     "app": {"volumes": ["./data:/data", "./other:/other:RO"], "tty": True, **NEEDS_DATABASE},
     "web": {"volumes": ["./data/public:/public", "./data/conf:/conf:ro"]},
@@ -98,6 +99,8 @@ def site():
         site.up(OLD)
         site.start(BINARY)
         site.plan_at_level_3 = site.up(OLD, "--plan")
+        project("level3", {})
+        site.up(NEEDED, "-d")
         words = "config", "set", "level", "4"
         wait_until("the level is raised", PATIENCE, lambda: site.cluster.conclave(*words).returncode == 0, 0.2)
         yield site
@@ -113,6 +116,12 @@ def test_corrections_wait_for_the_next_version(site):
         assert plan.count(": unchanged") == 3 and "take effect when the service is next changed" in plan
     plan = site.up({key: own | {"environment": ["A=1"]} for key, own in OLD.items()}, "--plan")
     assert "+ tty: true" in plan and "/other:ro" in plan and "condition: any" in plan and "subpaths" not in plan
+
+
+def test_a_stack_that_this_release_deployed_at_level_3_is_unchanged_at_level_4(site):
+    project("level3", {})
+    assert site.up(NEEDED, "--plan").count(": unchanged") == 2
+    site.down()
 
 
 def test_an_existing_inner_volume_stays_until_it_is_merged(site):
@@ -235,6 +244,15 @@ def test_a_database_that_a_migration_needs_healthy_restarts(site):
     site.sh("db", "touch /tmp/exit", status=None)
     wait_until("a new copy", PATIENCE, lambda: site.task("db") != first, 0.2)
     site.task("seed", "finished")
+
+
+def test_only_a_derived_restart_policy_outlasts_its_cause(site):
+    project("derived", {})
+    stated = {"deploy": {"restart_policy": {"condition": "any", "x-growth-percent": 200}}}
+    site.up({"db": DATABASE, "stated": stated, "app": NEEDS_DATABASE}, "-d")
+    plan = site.up({"db": DATABASE, "stated": {"deploy": None}}, "--plan")
+    assert "derived-db: unchanged" in plan and "derived-stated: unchanged" not in plan
+    site.down()
 
 
 def test_the_process_is_set_up_as_in_docker(site):

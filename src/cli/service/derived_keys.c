@@ -86,14 +86,13 @@ static void job_keep(struct arena *arena, const struct compose_service *service,
     if (ret->health && ret->health->of_image) ret->health = NULL; /* as compose_finish does for a job */
 }
 
-/* A database is not replaced only because the last service that needed it healthy goes. stack_restart_imply marks the
- * policy that such a service causes by stating the default growth, and nothing else. */
+/* A database is not replaced only because the last service that needed it healthy goes. A policy that was edited
+ * after stack_restart_imply derived it is not kept. */
 static void restart_keep(Spec *stored, Spec *ret) {
     Conclave__Services__Restart derived = CONCLAVE__SERVICES__RESTART__INIT;
     Spec marked = *stored;
     derived.condition = (char *)"any";
-    derived.has_growth_percent = true;
-    derived.growth_percent = 200;
+    derived.has_implied = derived.implied = true;
     marked.restart = &derived;
     if (!ret->restart && stored->restart && !specs_differ(&marked, stored)) ret->restart = stored->restart;
 }

@@ -91,10 +91,11 @@ static bool is_needed_healthy(const struct stack_reader *r) {
 void stack_restart_imply(struct stack_reader *r) {
     if (r->spec->restart || r->spec->schedule || r->spec->global) return;
     bool is_swarm = has_swarm_keys(r->definition);
-    if (!is_swarm && !(is_needed_healthy(r) && stack_corrects(r))) return;
+    if (!is_swarm && !(is_needed_healthy(r) && stack_cluster(r) && stack_corrects(r))) return;
     r->service->restart_implied = stack_set(r, r->definition, "deploy.restart_policy.condition", "any");
-    /* This default value marks the policy as derived from other services (cli/service/derived_keys.c). */
-    if (!is_swarm) (void)stack_set(r, r->definition, "deploy.restart_policy.x-growth-percent", "200");
+    /* A policy that follows from other services is marked, so that it can outlast them (cli/service/derived_keys.c).
+     * The mark requires feature level 4, and therefore so does the policy. */
+    if (!is_swarm) (void)stack_set(r, r->definition, "deploy.restart_policy.x-implied", "true");
 }
 
 /* ---- constraints ---- */
