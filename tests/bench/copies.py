@@ -10,18 +10,21 @@ are masters, agents, and the helpers that each keeps for a task. The kernel's ow
 
 failover: then the leader gets SIGKILL, and the clock of failover.py runs until a survivor has accepted a new service.
 Conclave's followers act on the closed connection, and Nomad's wait for their timer. A leader that is frozen, or whose
-machine is lost, closes nothing: `./dev bench failover` measures that case too.
+machine is lost, closes nothing: `./dev bench failover` measures that case too. The killed master is restarted and the
+next leader is killed, so that all turns together have at least 11 kills.
 
 The whole run has network, PID and mount namespaces and control groups of its own, so it needs root."""
 import argparse
 import dataclasses
 import itertools
+import math
 import os
 import pathlib
 import signal
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
 
 import failover
 import nomad
@@ -31,19 +34,21 @@ from machine import CannotMeasure, Meter, wait_for_quiet
 from schedulers import COPIES_MAX, ConclaveScheduler, Scheduler
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
+from cluster import Timeout
 from enclosed import enclose
 
 COMMAND = ["/bin/sleep", "86400"]
 START_LIMIT_S = 600
 SETTLE_S = 5
 ATTEMPT_S = 1.0
+KILLS_MIN = 11  # for each failover time
 
 
 @dataclasses.dataclass
 class Turn:
     start_s: float
     memory_mb: float
-    failover_ms: float
+    failovers_ms: list[float]
     other_cpu: float  # CPUs that other work used during the start
 
 
@@ -59,9 +64,8 @@ def start_s(scheduler: Scheduler, copies: int) -> float:
     return time.monotonic() - began
 
 
-def failover_ms(scheduler: Scheduler) -> float:
-    (_, leader), *survivors = scheduler.masters().items()
-    numbers = itertools.count()
+def failover_ms(scheduler: Scheduler, masters: dict[str, int], numbers: Iterator[int]) -> float:
+    (_, leader), *survivors = masters.items()
 
     def change(master: str) -> bool:
         scheduler.submit(master, f"probe-{next(numbers)}", COMMAND, 0, ATTEMPT_S)
@@ -74,7 +78,21 @@ def failover_ms(scheduler: Scheduler) -> float:
     return float(took)
 
 
-def one_turn(scheduler: Scheduler, copies: int, where: str) -> Turn:
+def failovers_ms(scheduler: Scheduler, kills: int) -> list[float]:
+    numbers = itertools.count()  # Each probe creates a service, and so needs a new name.
+    took: list[float] = []
+    while True:
+        masters = scheduler.masters()
+        took.append(failover_ms(scheduler, masters, numbers))
+        if len(took) == kills:
+            return took
+        try:
+            scheduler.restart(next(iter(masters)))
+        except Timeout as error:
+            raise CannotMeasure(str(error)) from error
+
+
+def one_turn(scheduler: Scheduler, copies: int, kills: int, where: str) -> Turn:
     with tempfile.TemporaryDirectory(prefix=f"{scheduler.name}-", dir=where) as directory:
         try:
             scheduler.start(pathlib.Path(directory))
@@ -85,7 +103,7 @@ def one_turn(scheduler: Scheduler, copies: int, where: str) -> Turn:
             running = offspring.running(COMMAND)
             time.sleep(SETTLE_S)
             memory = sum(offspring.pss_bytes(pid) for pid in offspring.pids() if pid not in running)
-            turn = Turn(took_s, memory / 1e6, failover_ms(scheduler), other_cpu)
+            turn = Turn(took_s, memory / 1e6, failovers_ms(scheduler, kills), other_cpu)
             if len(running) != copies or offspring.running(COMMAND) != running:
                 raise CannotMeasure(f"{scheduler.name} has not kept exactly its {copies} copies running")
             return turn
@@ -109,13 +127,20 @@ def prepare(options: argparse.Namespace) -> list[Scheduler]:
 
 def measure(schedulers: list[Scheduler], options: argparse.Namespace) -> dict[str, list[Turn]]:
     turns: dict[str, list[Turn]] = {scheduler.name: [] for scheduler in schedulers}
-    for number in range(1, (options.rounds or 3) + 1):
+    rounds = options.rounds or 3
+    for number in range(1, rounds + 1):
         for scheduler in schedulers:
-            turn = one_turn(scheduler, options.copies, options.dir)
+            turn = one_turn(scheduler, options.copies, math.ceil(KILLS_MIN / rounds), options.dir)
             turns[scheduler.name].append(turn)
             talk(f"{scheduler.name} turn {number}: {options.copies} copies after {turn.start_s:.2f} s, "
-                 f"{turn.memory_mb:.0f} MB, a change {turn.failover_ms:.0f} ms after the kill")
+                 f"{turn.memory_mb:.0f} MB, failovers of {[round(ms) for ms in turn.failovers_ms]} ms")
     return turns
+
+
+def samples(turns: list[Turn], metric: str) -> list[float]:
+    if metric == "failover_ms":
+        return [ms for turn in turns for ms in turn.failovers_ms]
+    return [getattr(turn, metric) for turn in turns]
 
 
 def run(options: argparse.Namespace, printer: Printer) -> int:
@@ -124,7 +149,7 @@ def run(options: argparse.Namespace, printer: Printer) -> int:
     for metric, unit in (("start_s", "s"), ("memory_mb", "MB"), ("failover_ms", "ms")):
         for scheduler in schedulers:
             own = turns[scheduler.name]
-            printer.figure(metric, unit, [getattr(turn, metric) for turn in own], peer=scheduler.name, timers="default",
+            printer.figure(metric, unit, samples(own, metric), peer=scheduler.name, timers="default",
                            other_cpu=max(turn.other_cpu for turn in own), copies=options.copies,
                            version=scheduler.version)
     return 0

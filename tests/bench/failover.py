@@ -79,7 +79,7 @@ def one_round(peer, sig: int, with_offers: bool) -> tuple:
     return took, other, peer.round_end()
 
 
-def rounds(peer, count: int, sig: int, with_offers: bool = False) -> dict:
+def rounds(peer, count: int, sig: int, with_offers: bool = False, quiet_timeout_s: float = 5) -> dict:
     """Runs `count` valid rounds; returns {'commit': Series, 'offer': Series}. A figure without an answer is infinite: it
     is a failure to see in `max`, never a round to repeat."""
     series = {name: Series() for name in (("commit", "offer") if with_offers else ("commit",))}
@@ -87,7 +87,7 @@ def rounds(peer, count: int, sig: int, with_offers: bool = False) -> dict:
     while valid < count:
         # The phase of the members' timers at the fault must not follow the bench's own rhythm.
         time.sleep(0.2 + 0.037 * (valid + invalid) % 0.4)
-        wait_for_quiet(peer.pids(), timeout_s=5)
+        wait_for_quiet(peer.pids(), timeout_s=quiet_timeout_s)
         took, other, health = one_round(peer, sig, with_offers)
         if not health["valid"]:
             invalid += 1

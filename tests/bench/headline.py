@@ -47,9 +47,10 @@ def commits(options: argparse.Namespace, make_peer: Callable[..., Peer]) -> dict
 
 
 def freezes(options: argparse.Namespace, peer: Peer) -> failover.Series:
-    count = options.freezes or 9
+    count = options.freezes or copies.KILLS_MIN
     with peer:
-        series = failover.rounds(peer, count, signal.SIGSTOP)["commit"]
+        # The load that runs between the rounds counts as other work, so a longer wait for quiet would always time out.
+        series = failover.rounds(peer, count, signal.SIGSTOP, quiet_timeout_s=1)["commit"]
     offspring.end()  # Tasks outlive their agents, and would run beside the next cluster.
     answered = sum(map(math.isfinite, series.values))
     if answered < count or series.lost or series.doubled or series.restarted:
@@ -66,7 +67,7 @@ def run(options: argparse.Namespace, make_peer: Callable[..., Peer]) -> int:
     for what, member, unit in ((f"start {options.copies} copies of a service", "start_s", "s"),
                                (f"memory of the cluster with {options.copies} copies", "memory_mb", "MB"),
                                ("killed leader to the next change", "failover_ms", "ms")):
-        ours, theirs = ([getattr(turn, member) for turn in turns[name]] for name in ("conclave", "nomad"))
+        ours, theirs = (copies.samples(turns[name], member) for name in ("conclave", "nomad"))
         print(row(what, unit, ours, "Nomad", theirs))
     print(row("frozen leader to the next commit", "ms", frozen["conclave"].values, "etcd", frozen["etcd"].values))
     print(row(f"commits, {CONNECTIONS * DEPTH:,} in flight", "a second", loads["conclave"]["per_s"], "etcd",

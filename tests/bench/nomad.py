@@ -81,16 +81,20 @@ class Nomad(Scheduler):
         except (OSError, IndexError, subprocess.CalledProcessError) as error:
             raise CannotMeasure(f"{program} does not run as Nomad: {error}") from error
 
+    def _spawn(self, host: str) -> None:
+        with open(self._directory / f"{host}.log", "ab") as log:
+            self._processes[host] = subprocess.Popen(
+                [*_confinement(), self._program, "agent", "-config", self._directory / f"{host}.json"],
+                stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
     def start(self, directory: pathlib.Path) -> None:
+        self._directory = directory
         for host in SERVERS + CLIENTS:
             config = {"name": host.replace(".", "-"), "data_dir": str(directory / host), "bind_addr": host,
                       "advertise": {"http": host, "rpc": host, "serf": host},
                       **EVERY_NODE, **(SERVER if host in SERVERS else CLIENT)}
             (directory / f"{host}.json").write_text(json.dumps(config))
-            with open(directory / f"{host}.log", "wb") as log:
-                self._processes[host] = subprocess.Popen(
-                    [*_confinement(), self._program, "agent", "-config", directory / f"{host}.json"],
-                    stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            self._spawn(host)
         try:
             wait_until("three voters and three ready clients of Nomad", 120, lambda: self._ready(directory), 0.2)
         except Timeout as error:
@@ -112,6 +116,20 @@ class Nomad(Scheduler):
         ordered = sorted(self._servers(), key=lambda server: not server["Leader"])
         hosts = [server["Address"].partition(":")[0] for server in ordered]
         return {f"{host}:{HTTP_PORT}": self._processes[host].pid for host in hosts}
+
+    def restart(self, master: str) -> None:
+        host = master.partition(":")[0]
+        self._processes[host].wait()
+        self._spawn(host)
+        wait_until(f"a healthy Nomad cluster with {master}", 120, lambda: self._is_healthy(master), 0.2)
+
+    @staticmethod
+    def _is_healthy(server: str) -> bool:
+        """The server forwards the request to the leader, so a response also proves that it knows the leader."""
+        servers = ask(server, "GET", "/v1/operator/autopilot/health")["Servers"]
+        voters = [one for one in servers if one["Healthy"] and one["Voter"]]
+        # Autopilot also calls a server healthy that is 250 entries behind, but such a server cannot win an election.
+        return len(voters) == len(SERVERS) and len({one["LastIndex"] for one in voters}) == 1
 
     def submit(self, master: str, name: str, command: list[str], copies: int, timeout_s: float) -> None:
         task = {"Name": name, "Driver": "raw_exec", "Config": {"command": command[0], "args": command[1:]},

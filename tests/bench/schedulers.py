@@ -11,7 +11,7 @@ from typing import Any
 from machine import CannotMeasure
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-from cluster import BINARY, request
+from cluster import BINARY, request, wait_until
 
 COPY_MB = 32
 COPIES_MAX = 1000  # Each machine claims to have room for so many.
@@ -43,6 +43,10 @@ class Scheduler(abc.ABC):
         """The process of each master by its HTTP address, the leader first."""
 
     @abc.abstractmethod
+    def restart(self, master: str) -> None:
+        """Starts a killed master again, and waits until it votes and has caught up."""
+
+    @abc.abstractmethod
     def submit(self, master: str, name: str, command: list[str], copies: int, timeout_s: float) -> None:
         """Makes a service, and returns when that is committed. A follower may pass the request on, or refuse it."""
 
@@ -72,6 +76,15 @@ class ConclaveScheduler(Scheduler):
         status = json.loads(self._run("dev", "status", "--dir", self._directory, "--json"))
         ordered = sorted(status["masters"], key=lambda master: master["id"] != status["leader"])
         return {master["http"]: master["pid"] for master in ordered}
+
+    def restart(self, master: str) -> None:
+        self._run("dev", "up", "--dir", self._directory)
+        wait_until(f"a healthy cluster with {master}", 60, lambda: self._is_healthy(next(iter(self.masters()))), 0.1)
+
+    @staticmethod
+    def _is_healthy(leader: str) -> bool:
+        status = ask(leader, "GET", "/conclave/v1/status")
+        return status["health"] == "healthy" and all(int(one["lag_entries"]) == 0 for one in status["members"])
 
     def submit(self, master: str, name: str, command: list[str], copies: int, timeout_s: float) -> None:
         deploy = {"replicas": copies, "resources": {"reservations": {"cpus": "0.01", "memory": f"{COPY_MB}M"}}}
