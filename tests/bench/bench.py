@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""bench.py commit|failover|snapshot|reads|catchup|soak|handover|start|page|access|volume|logs|output|batch|inputs|nomad|headline: measures Conclave beside etcd and Nomad on this machine's disk; see docs/internals/CAMPAIGNS.md.
+"""bench.py commit|failover|snapshot|reads|catchup|soak|handover|start|page|access|volume|logs|output|batch|inputs|nomad|swarm|headline: measures Conclave beside etcd, Nomad and Swarm on this machine's disk; see docs/internals/CAMPAIGNS.md.
 
 Exit 0: measured. Exit 1: could not run, or a correctness counter is not 0.
 """
@@ -25,10 +25,10 @@ PEERS = ("conclave", "etcd")
 
 def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./dev bench", description=__doc__.split("\n", 1)[0])
-    parser.add_argument("bench", choices=("commit", "failover", "snapshot", "reads", "catchup", "soak", "handover", "start", "page", "access", "volume", "logs", "output", "batch", "inputs", "nomad", "headline"))
+    parser.add_argument("bench", choices=("commit", "failover", "snapshot", "reads", "catchup", "soak", "handover", "start", "page", "access", "volume", "logs", "output", "batch", "inputs", "nomad", "swarm", "headline"))
     parser.add_argument("--json", action="store_true", help="JSON Lines on stdout")
-    parser.add_argument("--rounds", type=int, help="failover: kills (100); commit: turns (3); access, logs, output: turns (7); handover: hand-overs (50); start: tasks each (200); volume, nomad, headline: turns (3); batch: turns (1); snapshot: restarts (6)")
-    parser.add_argument("--freezes", type=int, help="failover: SIGSTOPs (20); headline: the same (9)")
+    parser.add_argument("--rounds", type=int, help="failover: kills (100); commit: turns (3); access, logs, output: turns (7); handover: hand-overs (50); start: tasks each (200); volume, nomad, swarm, headline: turns (3); batch: turns (1); snapshot: restarts (6)")
+    parser.add_argument("--freezes", type=int, help="failover: SIGSTOPs (20); headline: the same (11)")
     parser.add_argument("--seconds", type=int, help="commit: length of one load (10); headline: the same (5); snapshot: of each of two (30); reads: the same (300)")
     parser.add_argument("--tasks", type=int, help="snapshot: in the state (1,000,000); reads: the same (100,000); soak: in all (10,000,000); start: alive on one agent (1,000); batch: to run (20,000)")
     parser.add_argument("--mib", type=int, help="catchup: of log that a master has missed (1,024); volume: of files (1,024)")
@@ -169,6 +169,11 @@ def run_nomad(options: argparse.Namespace, _names: list, printer: Printer) -> in
     return copies.run(options, printer)
 
 
+def run_swarm(options: argparse.Namespace, _names: list, printer: Printer) -> int:
+    import swarm     # needs our own cluster
+    return swarm.run(options, printer)
+
+
 def run_headline(options: argparse.Namespace, _names: list, _printer: Printer) -> int:
     import headline     # needs our own cluster
     return headline.run(options, make_peer)
@@ -184,7 +189,7 @@ def main() -> int:
         names = [options.only] if options.only else list(PEERS)
         return {"failover": run_failover, "commit": run_commit, "snapshot": run_snapshot, "reads": run_reads, "catchup": run_endurance,
                 "soak": run_endurance, "handover": run_handover, "start": run_start, "page": run_page, "access": run_access,
-                "volume": run_volume, "logs": run_logs, "output": run_output, "batch": run_batch, "inputs": run_inputs, "nomad": run_nomad, "headline": run_headline}[options.bench](options, names, printer)
+                "volume": run_volume, "logs": run_logs, "output": run_output, "batch": run_batch, "inputs": run_inputs, "nomad": run_nomad, "swarm": run_swarm, "headline": run_headline}[options.bench](options, names, printer)
     except (CannotMeasure, TimeoutError) as error:
         talk(f"./dev bench: {error}")
         return 1

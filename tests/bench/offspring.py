@@ -4,7 +4,6 @@ import collections
 import contextlib
 import ctypes
 import os
-import pathlib
 import signal
 import time
 
@@ -21,25 +20,28 @@ def adopt() -> None:
 def _read(pid: int, name: str) -> str:
     """A file of a process in /proc. It is empty if the process has ended."""
     try:
-        return pathlib.Path(f"/proc/{pid}/{name}").read_text(errors="replace")
+        with open(f"/proc/{pid}/{name}", "rb", buffering=0) as file:
+            return file.readall().decode(errors="replace")
     except GONE:
         return ""
 
 
-def pids() -> list[int]:
+def pids(ancestor: int = 0) -> list[int]:
+    """The descendants of `ancestor`, or of this process."""
     children = collections.defaultdict(list)
     for pid in (int(name) for name in os.listdir("/proc") if name.isdigit()):
         if stat := _read(pid, "stat"):
             children[int(stat.rpartition(")")[2].split()[1])].append(pid)
-    found = children.pop(os.getpid(), [])
+    found = children.pop(ancestor or os.getpid(), [])
     for pid in found:  # The list grows by the children of those in it.
         found += children.pop(pid, [])
     return found
 
 
 def running(command: list[str]) -> set[int]:
-    """The descendants that run exactly this command line."""
-    return {pid for pid in pids() if _read(pid, "cmdline").split("\0")[:-1] == command}
+    """The processes that run exactly this command line. The caller has its own PID namespace."""
+    wanted = "".join(f"{word}\0" for word in command)
+    return {int(name) for name in os.listdir("/proc") if name.isdigit() and _read(int(name), "cmdline") == wanted}
 
 
 def pss_bytes(pid: int) -> int:

@@ -77,6 +77,11 @@ class DockerEngine:
             remove_group(group)
 
     @property
+    def pid(self) -> int:
+        """The process that created the namespaces. Its only child is the first process in the PID namespace."""
+        return self._process.pid
+
+    @property
     def network_namespace(self) -> str:
         """Published ports listen in this namespace."""
         return f"/proc/{self._process.pid}/ns/net"

@@ -1,12 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-# ./dev bench commit|failover|snapshot|reads|catchup|soak|handover|start|page|access|volume|logs|output|batch|inputs|nomad|headline [--json] [ARG...]: figures beside etcd and Nomad, on this machine's disk; tests/bench/bench.py.
+# ./dev bench commit|failover|snapshot|reads|catchup|soak|handover|start|page|access|volume|logs|output|batch|inputs|nomad|swarm|headline [--json] [ARG...]: figures beside etcd, Nomad and Swarm, on this machine's disk; tests/bench/bench.py.
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
 bash tools/dev/deps.sh build unit bench
 [ "${1:-}" != batch ] || bash tools/dev/deps.sh slurm
-build_release
+[ -n "${CONCLAVE_BIN:-}" ] || build_release # A program that is given is measured as it is.
 [ "${1:-}" != output ] || bash tools/dev/deps.sh containers
-[[ ${1:-} =~ ^(batch|output)$ ]] || build_preset dev # the load programs stand with the tests
-export CONCLAVE_BIN=$CONCLAVE_TOP/build/conclave CONCLAVE_COMMIT_LOAD=$CONCLAVE_TOP/build/dev/tests/bench/commit_load
+case ${1:-} in # The load programs are built with the tests.
+batch | output | nomad | swarm) ;;
+headline) build_preset dev commit_load ;;
+*) build_preset dev ;;
+esac
+CONCLAVE_BIN=$(realpath --no-symlinks "${CONCLAVE_BIN:-build/conclave}")
+export CONCLAVE_BIN CONCLAVE_COMMIT_LOAD=$CONCLAVE_TOP/build/dev/tests/bench/commit_load
 export PYTHONDONTWRITEBYTECODE=1
 exec python3 tests/bench/bench.py "$@"
