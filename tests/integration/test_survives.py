@@ -71,7 +71,7 @@ def test_a_plain_volume_is_a_problem_of_its_machine_alone(c):
     said = doctor(c, status=2).stdout
     assert said.startswith(f"problem  {host}")
     assert "db, indefinitely: The service needs volume rows" in said
-    assert "next: Set x-replicated: true" in said
+    assert "next: Under volumes.rows, set x-replicated: true and x-size: 5G." in said
     other = ({"a1", "a2"} - {host}).pop()
     assert list(losses(c, "--machine", other, status=0)) == [other]
     assert [json.loads(line)["survives"] for line in doctor(c, "-o", "jsonl", status=2).stdout.splitlines()] == [

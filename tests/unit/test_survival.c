@@ -214,7 +214,7 @@ static void each_wait_is_that_of_the_planner(void **unused) {
     assert_true(loss->survives);
     assert_int_equal(loss->n_outages, 6);
     assert_string_equal(loss->outages[0]->service, "late");
-    assert_int_equal(assert_says(loss, "single", "deploy.replicas")->ms, 80000);
+    assert_int_equal(assert_says(loss, "single", "deploy: {replicas: 2}")->ms, 80000);
     assert_int_equal(assert_says(loss, "crowded", "conclave rebalance crowded")->ms, 20000);
     assert_says(loss, "locked", "x-exclusive-lease");
 }
@@ -233,7 +233,7 @@ static void what_stays_down_is_named_with_its_remedy(void **unused) {
     put("pinned", 1, pin);
     put("daemon", 1, global);
     const Loss *loss = machine_lose(1);
-    assert_says(loss, "once", "restart: always");
+    assert_says(loss, "once", "condition: any");
     assert_says(loss, "kept", "x-unreachable-kept");
     assert_says(loss, "db", "x-replicated");
     assert_says(loss, "report", "volume rows");
@@ -561,6 +561,110 @@ static void a_search_that_is_cut_short_promises_nothing(void **unused) {
     assert_says(predict(count), name, "does not meet");
 }
 
+/* ---- the promise of x-failover ---- */
+
+#define PROMISED ",'failover':{}"
+
+static const Conclave__Catalog__Service *row_of(const char *name) {
+    struct question q = {.kind = QUESTION_SERVICE, .limit = 1};
+    ProtobufCMessage *message = NULL;
+    struct buf text;
+    (void)snprintf(q.service, sizeof q.service, "%s", name);
+    soft.cluster_ms = rig.now_ms;
+    soft.wall_ms = service(name)->changed_wall_ms + rig.now_ms;
+    buf_init(&text, 1u << 20);
+    answer_write(&q, &(struct view){.state = rig.w.state, .soft = &soft}, &text);
+    assert_int_equal(json_parse(&conclave__catalog__services__descriptor, text.data, text.len, &arena, &message, NULL),
+                     0);
+    buf_done(&text);
+    return ((const Conclave__Catalog__Services *)message)->services[0];
+}
+
+static void assert_no_reason(const char *name) {
+    assert_string_equal(row_of(name)->reason, "");
+    assert_false(row_of(name)->trouble);
+}
+
+static void assert_at_risk(const char *name, const char *words) {
+    const Conclave__Catalog__Service *row = row_of(name);
+    if (!strstr(row->reason, words)) fail_msg("%s: '%s' lacks '%s'", name, row->reason, words);
+    assert_string_equal(row->reason_code, "FAILOVER_AT_RISK");
+    assert_true(row->trouble);
+}
+
+static void assert_not_ready(const char *name) {
+    assert_string_equal(row_of(name)->reason_code, "FAILOVER_NOT_READY");
+    assert_false(row_of(name)->trouble);
+}
+
+static void a_risk_is_reported_once_for_each_cause(void **unused) {
+    (void)unused;
+    put_on(1, "db", 1, PROMISED ROWS);
+    put_on(2, "web", 1, PROMISED AWAITS("db"));
+    put_on(1, "exempt", 1, ",'volumes':['logs:/logs']");
+    put_on(2, "reporter", 1, PROMISED AWAITS("exempt"));
+    assert_at_risk("db", "set x-replicated: true and x-size: 5G");
+    assert_no_reason("web");
+    assert_no_reason("exempt");
+    assert_at_risk("reporter", "depends on exempt");
+}
+
+static void a_risk_follows_the_free_capacity(void **unused) {
+    (void)unused;
+    put_on(1, "web", 1, PROMISED ",'resources':'cpus:3;mem:1'");
+    put_on(2, "second", 1, ",'resources':'cpus:3;mem:1'");
+    assert_no_reason("web");
+    put_on(3, "third", 1, ",'resources':'cpus:3;mem:1'");
+    assert_at_risk("web", "services.web.deploy.resources.reservations.cpus");
+    assert_int_equal(RIG_DO(&rig, service_scale, .name = (char *)"third", .count = 0), OUTCOME_OK);
+    rig_run(&rig, 20000);
+    assert_no_reason("web");
+}
+
+static void only_a_first_sync_that_makes_headway_is_expected(void **unused) {
+    (void)unused;
+    put_on(1, "db", 1, PROMISED REPLICATED);
+    assert_not_ready("db");
+    const struct volume *rows = replicate("rows", 2, false);
+    assert_not_ready("db");
+    rig_run(&rig, 61000);
+    assert_at_risk("db", "is not up to date");
+    (void)RIG_DO(&rig, replica_step, .volume = rows->number, .epoch = rows->epoch, .what = REPLICA_STEP(PROGRESS),
+                 .has_synced_percent = true, .synced_percent = 10);
+    assert_not_ready("db");
+    step(rows, REPLICA_STEP(CURRENT), 0);
+    assert_no_reason("db");
+    step(rows, REPLICA_STEP(ALONE), 0);
+    assert_at_risk("db", "is not up to date");
+}
+
+static void a_fragile_quorum_is_one_problem_of_the_stack(void **unused) {
+    (void)unused;
+    put_on(1, "first", 1, PROMISED);
+    put_on(2, "second", 1, PROMISED);
+    for (; soft.member_count < 3; soft.member_count++) {
+        struct member_view *m = &soft.members[soft.member_count];
+        *m = (struct member_view){.id = soft.member_count + 1, .voter = true};
+        (void)snprintf(m->http, sizeof m->http, "10.0.0.%u:5050", soft.member_count + 2);
+    }
+    masters_judge(MASTER_FAULT_NONE, MASTER_LINK_WORKS);
+    assert_no_reason("first");
+    masters_judge(MASTER_FAULT_DISK_STALLED, MASTER_LINK_WORKS);
+    assert_at_risk("first", "repair the failed masters");
+    assert_no_reason("second");
+}
+
+static void a_large_cluster_is_analyzed_off_the_state_thread(void **unused) {
+    (void)unused;
+    rig_close(&rig);
+    rig_open(&rig, 40, machine);
+    put("many", 200, ",'resources':'cpus:0.1;mem:1'");
+    put("plain", 1, "");
+    put("promised", 1, PROMISED);
+    assert_true(question_is_short(&(struct question){.kind = QUESTION_SERVICE, .service = "plain"}, rig.w.state));
+    assert_false(question_is_short(&(struct question){.kind = QUESTION_SERVICE, .service = "promised"}, rig.w.state));
+}
+
 int main(void) {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
@@ -586,6 +690,11 @@ int main(void) {
         TEST(without_a_majority_nothing_is_replaced_or_renewed),
         TEST(a_caller_sees_its_roles_and_the_worst_come_first),
         TEST(a_search_that_is_cut_short_promises_nothing),
+        TEST(a_risk_is_reported_once_for_each_cause),
+        TEST(a_risk_follows_the_free_capacity),
+        TEST(only_a_first_sync_that_makes_headway_is_expected),
+        TEST(a_fragile_quorum_is_one_problem_of_the_stack),
+        TEST(a_large_cluster_is_analyzed_off_the_state_thread),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -24,6 +24,7 @@
 #include "scheduler/reader/shares.h"
 #include "scheduler/reader/summary.h"
 #include "scheduler/reader/troubles.h"
+#include "scheduler/reader/survival/risks.h"
 #include "scheduler/reader/survival/survival.h"
 #include "scheduler/reader/proxy/routing.h"
 #include "scheduler/reader/proxy/traefik.h"
@@ -141,13 +142,13 @@ static const struct {
     [QUESTION_MACHINES] = {machines_write, SOFT_AGENTS, NULL},
     [QUESTION_VOLUMES] = {volumes_write, 0, NULL},
     [QUESTION_SURVIVAL] = {survival_write, SOFT_AGENTS | SOFT_MEMBERS, NULL},
-    [QUESTION_STACKS] = {stacks_write, SOFT_AGENTS, NULL},
+    [QUESTION_STACKS] = {stacks_write, SOFT_AGENTS | SOFT_MEMBERS, NULL},
     [QUESTION_RESERVATIONS] = {reservations_write, 0, NULL},
-    [QUESTION_SERVICES] = {services_write, SOFT_AGENTS, NULL},
-    [QUESTION_SERVICE] = {service_write, SOFT_AGENTS, NULL},
-    [QUESTION_WHY] = {why_write, SOFT_AGENTS, NULL},
+    [QUESTION_SERVICES] = {services_write, SOFT_AGENTS | SOFT_MEMBERS, NULL},
+    [QUESTION_SERVICE] = {service_write, SOFT_AGENTS | SOFT_MEMBERS, NULL},
+    [QUESTION_WHY] = {why_write, SOFT_AGENTS | SOFT_MEMBERS, NULL},
     [QUESTION_OVERVIEW] = {overview_write, SOFT_AGENTS | SOFT_MEMBERS, NULL},
-    [QUESTION_SERVICE_METRICS] = {service_metrics_write, SOFT_AGENTS, PROMETHEUS_CONTENT_TYPE},
+    [QUESTION_SERVICE_METRICS] = {service_metrics_write, SOFT_AGENTS | SOFT_MEMBERS, PROMETHEUS_CONTENT_TYPE},
     [QUESTION_ENDPOINTS] = {endpoints_write, 0, NULL},
     [QUESTION_TARGETS] = {targets_write, 0, "application/json"},
     [QUESTION_TRAEFIK] = {traefik_write, 0, NULL},
@@ -160,7 +161,7 @@ static const struct {
     [QUESTION_BATCH_TASKS] = {batch_tasks_write, 0, NULL},
     [QUESTION_BATCH_TASK] = {batch_task_write, 0, NULL},
     [QUESTION_BATCH_WHY] = {batch_why_write, SOFT_AGENTS, NULL},
-    [QUESTION_TROUBLES] = {troubles_write, SOFT_AGENTS, "application/octet-stream"},
+    [QUESTION_TROUBLES] = {troubles_write, SOFT_AGENTS | SOFT_MEMBERS, "application/octet-stream"},
 };
 
 unsigned answer_parts(const struct question *q) {
@@ -184,6 +185,8 @@ void answer_write(const struct question *q, const struct view *view, struct buf 
                     q->kind == QUESTION_WHY || q->kind == QUESTION_OVERVIEW || q->kind == QUESTION_SERVICE_METRICS ||
                     q->kind == QUESTION_TROUBLES;
     struct needs needs = {0};
+    struct risks risks = {0};
+    own.risks = has_rows ? &risks : NULL;
     own.needs = has_rows ? &needs : NULL;
     own.routing = has_rows ? &routing : NULL;
     json_writer_init(&w, ret);
@@ -192,4 +195,5 @@ void answer_write(const struct question *q, const struct view *view, struct buf 
     if (!answers[q->kind].type) json_end_object(&w);
     routing_done(&routing);
     needs_done(&needs);
+    risks_done(&risks);
 }

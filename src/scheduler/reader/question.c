@@ -8,6 +8,7 @@
 #include "scheduler/planner/weight.h"
 #include "scheduler/reader/proxy/routing.h"
 #include "scheduler/state/batches/batches.h"
+#include "services/spec/spec_failover.h"
 
 #define SHORT_ROWS   100   /* written; a row of an agent or task has some 650 bytes */
 #define SHORT_PASSED 20000 /* looked at, and mostly left out */
@@ -192,6 +193,24 @@ static uint64_t services_weight(const struct state *state, const struct service 
     return weight;
 }
 
+/* Whether the answer needs the analysis of survival/risks.h. The caller knows that it is about few services. */
+static bool checks_failover(const struct question *q, const struct state *state, const struct service *one) {
+    if (q->kind == QUESTION_TRAEFIK || q->kind == QUESTION_DEMAND) return false;
+    for (const struct service *s = one ? one : state_service_next(state, 0); s;
+         s = one ? NULL : state_service_next(state, s->number))
+        if (spec_has_failover(state_version(state, s->version)->parsed)) return true;
+    return false;
+}
+
+/* That analysis visits every task and volume, and each copy may need a verdict on every machine. */
+static bool risks_are_short(const struct state *state, uint64_t agents) {
+    struct state_counts counts;
+    state_counts(state, &counts);
+    if (state_service_count(state) > SHORT_ROWS) return false;
+    uint64_t judgements = agents * state_slot_count(state) * (1 + services_weight(state, NULL));
+    return COMPARED * (judgements + agents + counts.tasks_live + state_volume_count(state)) <= SHORT_PASSED;
+}
+
 /* Any service may have a copy that waits, and then its reason needs a verdict on every machine. */
 static bool services_are_short(const struct question *q, const struct state *state, uint64_t agents) {
     const struct service *one = *q->service ? state_service_by_name(state, q->service) : NULL;
@@ -211,7 +230,7 @@ static bool services_are_short(const struct question *q, const struct state *sta
     }
     return written <= SHORT_ROWS &&
            4 * slots + COMPARED * agents * (services + services_weight(state, one) + 1) <= SHORT_PASSED &&
-           routing_is_short(state, one);
+           routing_is_short(state, one) && (!checks_failover(q, state, one) || risks_are_short(state, agents));
 }
 
 /* Whoever waits for a batch asks for its counts many times a second. That must never start the reader's copy. */

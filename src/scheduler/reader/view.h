@@ -16,6 +16,7 @@ struct view { /* borrowed */
     const struct caller *caller; /* who asks; answer_write sets it */
     struct routing *routing;     /* what one answer has found out about Traefik's labels; answer_write sets it */
     struct needs *needs;         /* the same about dependencies (services/needs.h); NULL: they are not followed */
+    struct risks *risks;         /* the same about x-failover (survival/risks.h); NULL: it is not checked */
     uint64_t index;              /* the newest entry that the state has as a whole */
     const atomic_bool *stop;     /* ends the writing early, with an answer that is cut off; NULL: nobody will */
     bool of_event;               /* `soft` is empty: a command was just applied, and records say who is connected */

@@ -6,7 +6,9 @@
 #include "base/reason_codes.h"
 #include "scheduler/reader/services/port_reasons.h"
 #include "scheduler/reader/services/pull_reasons.h"
+#include "scheduler/reader/survival/risks.h"
 #include "services/proxy/backends.h"
+#include "services/spec/spec_failover.h"
 
 #define STATUS_ARENA (4u << 20)
 
@@ -26,8 +28,7 @@ static bool is_secondary(const struct diagnosis *d) {
            reason_is(d, SERVICE_REASON_AVOIDING_MACHINES) || reason_is(d, SERVICE_REASON_ROLLED_BACK);
 }
 
-static void sentence_add(struct diagnosis *d, const struct buf *sentence, const char *code) {
-    bool leads = is_secondary(d);
+static void sentence_join(struct diagnosis *d, const struct buf *sentence, const char *code, bool leads) {
     const struct buf *first = leads ? sentence : &d->reason, *second = leads ? &d->reason : sentence;
     struct buf joined;
     buf_init(&joined, d->reason.max);
@@ -39,6 +40,10 @@ static void sentence_add(struct diagnosis *d, const struct buf *sentence, const 
     buf_done(&d->reason);
     d->reason = joined;
     if (leads) d->reason_code = code;
+}
+
+static void sentence_add(struct diagnosis *d, const struct buf *sentence, const char *code) {
+    sentence_join(d, sentence, code, is_secondary(d));
 }
 
 static bool has_failed(const struct task *copy) {
@@ -105,4 +110,23 @@ void routed_port_say(const struct view *view, struct diagnosis *d) {
     uint32_t routed[ROUTED_PORTS_MAX];
     if (!proxy_routed_ports(state_version(view->state, d->service->version)->parsed, routed)) return;
     d->trouble |= d->service->phase == SERVICE_STEADY && d->ready >= d->count;
+}
+
+/* A service that is starting or being updated is not judged, because conclave up would stop waiting for it. A severity
+ * without `trouble` keeps an open alert open meanwhile, and fires no new one. */
+void failover_say(const struct view *view, struct diagnosis *d) {
+    const struct service *s = d->service;
+    if (s->stopped || !spec_has_failover(state_version(view->state, s->version)->parsed)) return;
+    bool in_flux = s->phase != SERVICE_STEADY || d->waits || !strcmp(d->status, "starting");
+    struct buf sentence;
+    buf_init(&sentence, d->reason.max);
+    enum risk_level risk = in_flux ? RISK_EXPECTED : risk_of(view, s, &sentence);
+    if (risk == RISK_PROBLEM)
+        sentence_join(d, &sentence, SERVICE_REASON_FAILOVER_AT_RISK, !d->trouble);
+    else if (sentence.len)
+        sentence_join(d, &sentence, SERVICE_REASON_FAILOVER_NOT_READY, !d->reason.len);
+    buf_done(&sentence);
+    d->trouble |= risk == RISK_PROBLEM;
+    d->failover_ready = risk == RISK_NONE && d->severity <= SEVERITY_WARNING;
+    if (risk != RISK_NONE && d->severity == SEVERITY_NONE) d->severity = SEVERITY_WARNING;
 }

@@ -9,5 +9,7 @@
 void blocker_say(const struct view *view, struct diagnosis *d);
 /* Adds a closed port that the proxy connects to, and sets `port_problem` and `port_pending`. */
 void routed_port_say(const struct view *view, struct diagnosis *d);
+/* Reports what keeps a service with x-failover from surviving the loss of a machine. Requires `view->risks`. */
+void failover_say(const struct view *view, struct diagnosis *d);
 
 #endif

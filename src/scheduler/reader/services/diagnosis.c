@@ -778,6 +778,7 @@ void diagnose(const struct view *view, const struct service *service, int64_t *b
     lost_route_say(&e);
     reason_classify(&e, SERVICE_REASON_ROUTE_TAKEN);
     if (view->needs) health_judge(&e);
+    if (view->risks) failover_say(view, ret);
     if (ret->reason.len && ret->reason.data[ret->reason.len - 1] != '?') (void)buf_append_byte(&ret->reason, '.');
 }
 

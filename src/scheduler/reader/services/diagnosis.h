@@ -19,6 +19,7 @@ struct diagnosis { /* borrows from the view */
     bool stuck;                    /* its update or rollback has no end in sight */
     bool waits;                    /* a copy or run cannot start, whatever the status calls that */
     bool unbalanced;               /* conclave rebalance would move a copy */
+    bool failover_ready;           /* it has x-failover, and would recover from the loss of any one machine */
     struct buf reason;             /* empty: there is nothing to say */
     const char *reason_code;       /* of its first part (base/reason_codes.h); NULL if it is empty */
     const struct task *witness;    /* whose output explains the reason; NULL: none */

@@ -22,6 +22,7 @@
 #include "services/body/compose.h"
 #include "services/body/conceal.h"
 #include "services/proxy/urls.h"
+#include "services/spec/spec_failover.h"
 #include "wire/prometheus.h"
 
 #define LISTED_SLOTS 10000 /* in the list of all services */
@@ -350,6 +351,21 @@ static void job_metrics_write(struct json_writer *w, const struct listing *l) {
     }
 }
 
+/* A follower lacks facts for the verdict, so it must not report a service as ready. */
+static void failover_metrics_write(struct json_writer *w, const struct view *view, const struct listing *l) {
+    const char *type = "gauge";
+    for (size_t i = 0; view->soft->current && i < l->count; i++) {
+        const struct service *s = l->items[i].service;
+        char name[160];
+        if (s->stopped || !spec_has_failover(state_version(view->state, s->version)->parsed)) continue;
+        (void)snprintf(name, sizeof name, "conclave_service_failover_ready{service=\"%s\"}", s->name);
+        prometheus_put(w->out, name, type,
+                       "leader only: 0 if the service keeps its x-failover stack from surviving a lost machine",
+                       l->items[i].failover_ready);
+        type = NULL;
+    }
+}
+
 /* Sums up the volumes that the service writes: all of its slots, each volume once. */
 static uint64_t volume_bytes(const struct state *state, const struct service *s) {
     const struct policy *policy = &state_version(state, s->version)->policy;
@@ -406,6 +422,7 @@ void service_metrics_write(struct json_writer *w, const struct question *q, cons
         }
     use_metrics_write(w, view->state, &l);
     job_metrics_write(w, &l);
+    failover_metrics_write(w, view, &l);
     volume_metrics_write(w, view);
     demand_metrics_write(w, q, view);
     role_metrics_write(w, view);

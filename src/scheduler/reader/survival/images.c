@@ -45,6 +45,7 @@ static bool runs_same_image(const struct state *state, const struct agent *agent
 void image_judge(const struct view *view, const struct version *version, struct outage *outage) {
     const struct agent *agent = outage->place.agent;
     const char *image = version->parsed->image;
+    if (!view->soft->current) return; /* Only the leader knows which machines have an image. */
     if (!image || agent_runs_version(view->state, agent, version)) return;
     const struct soft_standby *standby = standby_find(view, version, agent);
     if (standby && standby->state == PREPULL_READY) return;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/reader/survival/outage.h"
 
+#include "scheduler/reader/survival/file_advice.h"
 #include "scheduler/state/services/cold_start.h"
 #include "scheduler/state/silence.h"
 #include "scheduler/state/volumes/replicas.h"
@@ -47,15 +48,12 @@ static void silence_say(struct saying *s, bool of_zone) {
         REMEDY("Run at least two copies, and use conclave rebalance %s to spread them across zones.", service->name);
     } else if (service_single(service)) {
         WHY("The only copy runs on this machine and would be replaced after the machine is marked unreachable.");
-        REMEDY("Set deploy.replicas: 2 so that a copy on another machine keeps serving.");
+        advise_spread(&s->remedy, s->state, s->o);
     } else {
         WHY("All ready copies run on this machine and would be replaced after the machine is marked unreachable.");
-        REMEDY("Run conclave rebalance %s to spread the copies, and set deploy.placement.max_replicas_per_node to keep "
-               "them apart.",
-               service->name);
+        advise_spread(&s->remedy, s->state, s->o);
     }
-    if (s->o->ms > 2 * (uint64_t)SILENCE_EARLY_MS)
-        REMEDY(" Set deploy.restart_policy.x-unreachable-after: 15s to shorten the wait.");
+    if (s->o->ms > 2 * (uint64_t)SILENCE_EARLY_MS) advise_earlier(&s->remedy, s->state, s->o);
 }
 
 static void plain_say(struct saying *s, const struct volume *v) {
@@ -63,22 +61,21 @@ static void plain_say(struct saying *s, const struct volume *v) {
     const char *relation = mount ? "The service needs" : "The service is tied to";
     if (volume_is_path(v)) {
         WHY("%s host path %.200s, which exists only on this machine.", relation, v->name);
-        REMEDY("If all machines share that path, list it in x-shared-paths. Otherwise use a named volume with "
-               "x-replicated: true and x-size.");
+        advise_volume(&s->remedy, s->state, s->o);
     } else if (mount && mount->replicated_bytes) {
         WHY("Volume %s is configured for replication, but is still stored only on this machine.", v->name);
         REMEDY("Check the volume's state with conclave volume ls. Replication requires two machines that do not share "
                "a kernel.");
     } else {
         WHY("%s volume %s, which is stored only on this machine.", relation, v->name);
-        REMEDY("Set x-replicated: true and x-size on the volume, or put it on shared storage with driver_opts.");
+        advise_volume(&s->remedy, s->state, s->o);
     }
 }
 
 static void home_say(struct saying *s, const struct volume *v) {
     if (!v) {
         WHY("The service writes to a volume and is pinned to that volume's machine.");
-        REMEDY("Raise the feature level (see conclave upgrade check), then set x-replicated: true on the volume.");
+        REMEDY("Raise the feature level (see conclave upgrade check), then run this check again.");
         return;
     }
     if (!volume_replicated(v)) {
@@ -88,7 +85,7 @@ static void home_say(struct saying *s, const struct volume *v) {
     const struct agent *secondary = volume_secondary(s->state, v);
     if (!secondary) {
         WHY("The replicated volume %s has no secondary.", v->name);
-        REMEDY("Run conclave volume show to see why the volume has no secondary and how to fix it.");
+        REMEDY("Run conclave volume show %s to see why the volume has no secondary and how to fix it.", v->name);
         return;
     }
     if (v->secondary_current && v->stage == STAGE_READY && !v->unconfirmed)
@@ -104,7 +101,7 @@ static void home_say(struct saying *s, const struct volume *v) {
 static void no_place_say(struct saying *s, const struct place *p) {
     if (p->result == PLACE_UNKNOWN) {
         WHY("No suitable machine was found for the copy, but the search did not cover all machines.");
-        REMEDY("Use --machine to run a more thorough search for this machine.");
+        REMEDY("Run conclave doctor --survives --machine HOST for a more thorough search.");
         return;
     }
     if (!p->agent) {
@@ -117,11 +114,8 @@ static void no_place_say(struct saying *s, const struct place *p) {
     else
         WHY("No other machine could run the copy; for example, ");
     WHY("%.64s %s%.100s.", p->agent->hostname, misfit_words(p->why.misfit, p->agent), p->why.what);
-    if (p->why.misfit == MISFIT_FULL || p->why.misfit == MISFIT_TOO_SMALL)
-        REMEDY("Free up capacity%s, or lower deploy.resources.reservations.",
-               s->o->volume ? " there" : ", add a machine");
-    else if (p->why.misfit == MISFIT_CONSTRAINT)
-        REMEDY("Configure another machine to meet the constraint, or change deploy.placement.");
+    if (p->why.misfit == MISFIT_FULL || p->why.misfit == MISFIT_TOO_SMALL || p->why.misfit == MISFIT_CONSTRAINT)
+        advise_placement(&s->remedy, s->state, s->o);
     else
         REMEDY("Run conclave why %s to see the result for each machine.", s->o->service->name);
 }
@@ -143,8 +137,7 @@ static void outage_say(struct saying *s, const struct quorum *quorum) {
         break;
     case CAUSE_LEASE:
         WHY("The copy is exclusive, so its replacement cannot start until the lease expires.");
-        REMEDY("Lower x-exclusive-lease to shorten the wait. With a shorter lease, the copy is also killed sooner when "
-               "the masters are unavailable.");
+        advise_lease(&s->remedy, s->state, s->o);
         break;
     case CAUSE_SWAP:
         WHY("Volume %s would fail over to %.64s, and the copy would start on that machine.", o->volume->name,
@@ -188,11 +181,11 @@ static void outage_say(struct saying *s, const struct quorum *quorum) {
         break;
     case CAUSE_POLICY:
         WHY("The restart policy does not replace lost copies.");
-        REMEDY("Set restart: always, or deploy.restart_policy.condition: any.");
+        advise_restart(&s->remedy, s->state, s->o);
         break;
     case CAUSE_KEPT:
         WHY("The copy is not replaced until the machine is marked as gone.");
-        REMEDY("Remove deploy.restart_policy.x-unreachable-kept, or change the unreachableStrategy of an app.");
+        advise_restart(&s->remedy, s->state, s->o);
         break;
     case CAUSE_HOME:
         home_say(s, o->volume);
@@ -222,17 +215,35 @@ static void pull_say(struct saying *s) {
     WHY(" The replacement must first pull image %.200s, so it cannot start while the image is unavailable.",
         s->o->pulls);
     if (s->o->cause == CAUSE_SWAP) return; /* That pull is already in progress. */
-    REMEDY("%sTo keep the image on standby machines, set x-failover: true at the top level of a Compose file.",
-           s->remedy.len ? " " : "");
+    advise_standby_images(&s->remedy, s->state, s->o);
 }
 
-void outage_write(struct json_writer *w, const struct state *state, const struct outage *outage,
-                  const struct quorum *quorum) {
+static struct saying saying_make(const struct state *state, const struct outage *outage, const struct quorum *quorum) {
     struct saying s = {.state = state, .o = outage};
     buf_init(&s.why, TEXT_BYTES);
     buf_init(&s.remedy, TEXT_BYTES);
     outage_say(&s, quorum);
     if (outage->pulls && outage->ms != OUTAGE_ENDLESS) pull_say(&s);
+    return s;
+}
+
+static void saying_done(struct saying *s) {
+    buf_done(&s->why);
+    buf_done(&s->remedy);
+}
+
+void outage_append(struct buf *ret, const struct state *state, const struct outage *outage,
+                   const struct quorum *quorum) {
+    struct saying s = saying_make(state, outage, quorum);
+    (void)buf_append(ret, s.why.data, s.why.len);
+    if (s.remedy.len) (void)buf_printf(ret, " %.*s", (int)s.remedy.len, (const char *)s.remedy.data);
+    if (ret->len && ret->data[ret->len - 1] == '.') ret->len--;
+    saying_done(&s);
+}
+
+void outage_write(struct json_writer *w, const struct state *state, const struct outage *outage,
+                  const struct quorum *quorum) {
+    struct saying s = saying_make(state, outage, quorum);
     json_begin_object(w);
     if (outage->service) member_string(w, "service", outage->service->name);
     if (outage->ms != OUTAGE_ENDLESS) member_u64(w, "ms", outage->ms);
@@ -240,6 +251,5 @@ void outage_write(struct json_writer *w, const struct state *state, const struct
     if (s.remedy.len) member_text(w, "remedy", &s.remedy);
     if (outage->pulls) member_string(w, "pulls", outage->pulls);
     json_end_object(w);
-    buf_done(&s.why);
-    buf_done(&s.remedy);
+    saying_done(&s);
 }

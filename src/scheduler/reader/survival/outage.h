@@ -31,7 +31,7 @@ enum cause {
     CAUSE_GLOBAL,
     CAUSE_IMAGE_PENDING, /* the machine in `place` has not pulled the image yet */
     CAUSE_NO_IMAGE,      /* it could not, because of `pull_failure` */
-    CAUSE_NO_PLACE /* `place` says why; with `volume`, it is about the machine of its secondary */
+    CAUSE_NO_PLACE       /* `place` says why; with `volume`, it is about the machine of its secondary */
 };
 
 struct outage {
@@ -53,6 +53,14 @@ struct quorum {
     bool of_zone;             /* the loss is that of a zone */
 };
 
+/* Whether the service is down only because the masters have lost their quorum. */
+static inline bool outage_lacks_quorum(const struct outage *o) {
+    return o->cause == CAUSE_UNREPLACED || o->cause == CAUSE_UNLEASED || o->cause == CAUSE_UNRESUMED;
+}
+
+/* Appends the cause and the remedy, without a final period. */
+void outage_append(struct buf *ret, const struct state *state, const struct outage *outage,
+                   const struct quorum *quorum);
 /* Writes it as an Outage of catalog.proto. */
 void outage_write(struct json_writer *w, const struct state *state, const struct outage *outage,
                   const struct quorum *quorum);

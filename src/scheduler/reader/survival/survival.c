@@ -78,8 +78,9 @@ static void machine_lose(struct survey *s, const char *name, const struct agent 
     if (is_asked(s->q, &loss)) loss_add(s, loss, agent);
 }
 
-static void each_machine_lose(struct survey *s, const struct view *view, struct json_writer *w) {
-    for (const struct agent *a = NULL; view_goes_on(view, w) && (a = state_agent_next(view->state, a ? a->number : 0));)
+static void each_machine_lose(struct survey *s, const struct view *view) {
+    for (const struct agent *a = NULL;
+         view_has_room(view, &s->rehearsal.outages) && (a = state_agent_next(view->state, a ? a->number : 0));)
         if (a->status == AGENT_ACTIVE) machine_lose(s, a->hostname, a);
     for (unsigned i = 0; i < s->soft->member_count; i++)
         if (!s->hosts[i].listed) machine_lose(s, s->hosts[i].name, NULL);
@@ -136,29 +137,48 @@ static void loss_write(struct json_writer *w, const struct view *view, const str
     json_end_object(w);
 }
 
-void survival_write(struct json_writer *w, const struct question *q, const struct view *view) {
-    struct survey s = {.q = q, .soft = view->soft};
-    struct page page = question_page(q);
+/* Fills in the losses that the question is about. Returns false if they are incomplete. */
+static bool survey_run(struct survey *s, const struct question *q, const struct view *view) {
     struct state_counts counts;
     state_counts(view->state, &counts);
-    if (!(s.losses = malloc((counts.agents_active + REPLICA_MEMBERS_MAX) * sizeof *s.losses))) {
-        view_fail(w);
-        return;
-    }
-    rehearsal_init(&s.rehearsal, view, q->zone);
-    for (unsigned i = 0; i < s.soft->member_count; i++)
-        (void)address_split(s.soft->members[i].http, s.hosts[i].name);
+    *s = (struct survey){.q = q, .soft = view->soft};
+    rehearsal_init(&s->rehearsal, view, q->zone);
+    s->losses = malloc((counts.agents_active + REPLICA_MEMBERS_MAX) * sizeof *s->losses);
+    if (!s->losses) return false;
+    for (unsigned i = 0; i < s->soft->member_count; i++)
+        (void)address_split(s->soft->members[i].http, s->hosts[i].name);
     if (*q->zone)
-        zone_lose(&s, view->state);
+        zone_lose(s, view->state);
     else
-        each_machine_lose(&s, view, w);
-    if (s.rehearsal.outages.failed) view_fail(w);
-    qsort(s.losses, s.count, sizeof *s.losses, loss_order);
+        each_machine_lose(s, view);
+    qsort(s->losses, s->count, sizeof *s->losses, loss_order);
+    return view_has_room(view, &s->rehearsal.outages);
+}
+
+static void survey_done(struct survey *s) {
+    rehearsal_done(&s->rehearsal);
+    free(s->losses);
+}
+
+void survival_write(struct json_writer *w, const struct question *q, const struct view *view) {
+    struct survey s;
+    struct page page = question_page(q);
+    if (!survey_run(&s, q, view)) view_fail(w);
     member_array(w, "machines");
     for (size_t i = 0; i < s.count && view_goes_on(view, w); i++)
         if (page_takes(&page)) loss_write(w, view, &s, &s.losses[i]);
     json_end_array(w);
     member_u64(w, "left_out", page.left_out);
-    rehearsal_done(&s.rehearsal);
-    free(s.losses);
+    survey_done(&s);
+}
+
+bool survival_visit(const struct view *view, outage_visitor visit, void *ctx) {
+    const struct question every_machine = {.kind = QUESTION_SURVIVAL};
+    struct survey s;
+    bool complete = survey_run(&s, &every_machine, view);
+    for (size_t i = 0; i < s.count; i++)
+        for (size_t k = 0; k < s.losses[i].count; k++)
+            visit(ctx, s.losses[i].name, rehearsal_outage(&s.rehearsal, s.losses[i].first + k), &s.losses[i].quorum);
+    survey_done(&s);
+    return complete;
 }

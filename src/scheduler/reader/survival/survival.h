@@ -5,8 +5,13 @@
 #define CONCLAVE_SCHEDULER_READER_SURVIVAL_SURVIVAL_H
 
 #include "scheduler/reader/question.h"
-#include "scheduler/reader/view.h"
+#include "scheduler/reader/survival/outage.h"
 
 void survival_write(struct json_writer *w, const struct question *q, const struct view *view);
+
+typedef void (*outage_visitor)(void *ctx, const char *machine, const struct outage *outage,
+                               const struct quorum *quorum);
+/* Calls `visit` for each outage of each machine. Returns false if the analysis could not be completed. */
+bool survival_visit(const struct view *view, outage_visitor visit, void *ctx);
 
 #endif

@@ -64,7 +64,7 @@ static bool path_say(const struct agent *agent, struct buf *ret) {
     return away;
 }
 
-static bool is_wanted_replicated(const struct state *state, const struct volume *v) {
+bool volume_wants_replication(const struct state *state, const struct volume *v) {
     for (const struct claim *claim = NULL; (claim = volume_claim_after(v, claim));) {
         const struct slot *slot = state_slot(state, claim->slot);
         const struct spec_mount *mount =
@@ -105,7 +105,7 @@ static bool kept_say(const struct state *state, const struct volume *v, struct b
         return other->holders > 0;
     } else if (*v->trouble) {
         SAY("Replication could not be enabled, so the volume remains local: %s.", v->trouble);
-        return is_wanted_replicated(state, v);
+        return volume_wants_replication(state, v);
     } else {
         if (*v->failure) SAY("The last move was aborted, so the volume remains on this machine: %s.", v->failure);
         return false;

@@ -33,5 +33,7 @@ enum home_wait home_wait_say(const struct view *view, const struct slot *slot, c
                              struct buf *ret);
 /* Says why a copy that writes does not leave its machine. */
 const char *home_stay_text(const struct policy *policy);
+/* Whether a service that writes the volume asks for it to be replicated. */
+bool volume_wants_replication(const struct state *state, const struct volume *v);
 
 #endif
