@@ -189,6 +189,12 @@
     X(HELLO_RESETS, "hello-resets", "each Hello erases an agent's history of failures")                                \
     X(PROBE_SKIPPED, "probe-skipped", "idle masters exchange only small messages")                                     \
     X(SILENCE_FIXED, "silence-fixed", "the silence limit of masters is two election timeouts at any distance")         \
+    X(ROOM_ASSUMED, "room-assumed", "the failover alarm assumes that a full machine has room")                         \
+    X(VOLUME_ASSUMED, "volume-assumed", "the failover alarm assumes that every volume can fail over")                  \
+    X(IMAGE_ASSUMED, "image-assumed", "the failover alarm assumes that every machine has the image")                   \
+    X(FIRST_SYNC_PROTECTS, "first-sync-protects", "a stack counts as protected during its first sync")                 \
+    X(FIRST_SYNC_PAGES, "first-sync-pages", "the first sync of a volume fires the failover alarm")                     \
+    X(RISK_ONLY_NOTED, "risk-only-noted", "a lasting risk never becomes a problem")                                    \
     X(SLOW_IS_DEAD, "slow-is-dead", "only complete messages count as signs of life between masters")                   \
     X(ENTRIES_REPEATED, "entries-repeated", "a follower that catches up is sent every entry twice")                    \
     X(FLOOD_ADMITTED, "flood-admitted", "every client request enters the proposal queue at once")                      \

@@ -103,14 +103,14 @@ class Face(unittest.TestCase):
 
     def test_the_gate_is_so_many_valid_seeds_in_each_mode_and_size(self):
         self.share = {"invalid": 4}
-        code, sums, _ = self.face("gate", "--valid", "3300")
-        self.assertEqual((code, [(s["voters"], s["mode"]) for s in sums]), (0, [(v, m) for v in (3, 5) for m in "abcdefghijk"]))
+        code, sums, _ = self.face("gate", "--valid", "3600")
+        self.assertEqual((code, [(s["voters"], s["mode"]) for s in sums]), (0, [(v, m) for v in (3, 5) for m in "abcdefghijkl"]))
         self.assertTrue(all(s["valid"] >= 300 for s in sums))
         self.assertEqual(len(self.asked), len(set(self.asked)))
-        self.assertEqual((self.face("gate", "--valid", "3300")[0], self.asked), (0, []))
-        self.face("gate", "--valid", "3300", "--fresh")
+        self.assertEqual((self.face("gate", "--valid", "3600")[0], self.asked), (0, []))
+        self.face("gate", "--valid", "3600", "--fresh")
         self.assertEqual(len(self.asked), len(set(self.asked)))
-        self.assertEqual(len(self.asked), 88)
+        self.assertEqual(len(self.asked), 96)
 
     def test_the_gate_can_fail(self):
         for share, code, text in [({"red": 1}, 1, "red: seeds"), ({"invalid": 6}, 2, "did too little"),

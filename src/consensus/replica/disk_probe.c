@@ -4,7 +4,7 @@
 #define INTERVAL_MS 2000u
 #define TIMEOUT_MS  5000u
 
-static void probe_start(struct disk_probe *probe, const struct store_stats *store) {
+static void probe_start(struct disk_prober *probe, const struct store_stats *store) {
     probe->elapsed_ms = 0;
     /* A missing directory has its own alarm, and the probe must not create a file in an emptied one. */
     if (data_directory_gone_now(probe->directory)) return;
@@ -13,7 +13,7 @@ static void probe_start(struct disk_probe *probe, const struct store_stats *stor
     history_probe_disk(probe->history);
 }
 
-void disk_probe_step(struct disk_probe *probe, const struct store_stats *store, bool log_works, uint64_t step_ms) {
+void disk_probe_step(struct disk_prober *probe, const struct store_stats *store, bool log_works, uint64_t step_ms) {
     probe->elapsed_ms += step_ms;
     if (probe->failing_ms != 0) probe->failing_ms += step_ms;
     if (log_works) probe->elapsed_ms = probe->failing_ms = 0;

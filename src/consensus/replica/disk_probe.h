@@ -7,7 +7,7 @@
 #include "consensus/replica/data_directory.h"
 #include "consensus/replica/history.h"
 
-struct disk_probe {
+struct disk_prober {
     struct history *history;
     struct data_directory *directory;
     bool running;
@@ -18,6 +18,6 @@ struct disk_probe {
 
 /* Advances the probe by `step_ms`. `log_works` means that a log write has just finished in time. That outweighs a
  * probe, which may wait for a thread or for a file descriptor. */
-void disk_probe_step(struct disk_probe *probe, const struct store_stats *store, bool log_works, uint64_t step_ms);
+void disk_probe_step(struct disk_prober *probe, const struct store_stats *store, bool log_works, uint64_t step_ms);
 
 #endif

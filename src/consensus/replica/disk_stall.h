@@ -26,7 +26,7 @@ struct disk_stall {
     struct local *local;
     const struct peer_healths *healths;
     struct member_change *change;
-    struct disk_probe probe;
+    struct disk_prober probe;
     char disk[DISK_DESCRIPTION_BYTES]; /* for alarms */
     uint64_t looked_ms, handed_ms;
     uint64_t writes, writes_us; /* that were finished at the last look, and their time */

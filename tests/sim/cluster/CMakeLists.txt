@@ -7,6 +7,7 @@ add_library(conclave_cluster OBJECT agent.c cluster.c client.c copies.c exchange
   kept_agent.c kept_judge.c kept_owner.c restore.c mutants_volumes.c judge_pool.c mutants_pool.c ../../lib/pool_oracle.c ../../lib/pool_judged.c
   exchange_client.c health.c health_claims.c health_faults.c health_operator.c health_webhook.c mutants_health.c peers_switch.c
   overload.c mutants_overload.c
+  failover.c failover_images.c failover_volumes.c failover_workload.c mutants_failover.c
   revisions_judge.c revisions_owner.c mutants_revisions.c
   maintenance.c mutants_maintenance.c networks.c
   quotas.c ../../lib/quota_model.c
@@ -27,6 +28,8 @@ foreach(symbol store_append store_truncate store_set_vote store_bootstrap store_
                peers_send peers_note peers_status peers_round_trip_ms peers_counters peers_check_slow_links # likewise
                masters_health_judge masters_health_survives master_silence_limit_ms # mutants_health.c
                member_change_check member_change_ask agents_here_set # likewise
+               container_dir_text # failover_images.c
+               image_judge risk_of room_search successor_wait # mutants_failover.c
                write_window_admits # mutants_overload.c
                keys_load # health_webhook.c
                order_wait # mutants_order.c
@@ -86,6 +89,10 @@ set_tests_properties(sim_j_3 sim_j_5 PROPERTIES LABELS sim TIMEOUT 400)
 # Stack revisions.
 add_test(NAME sim_k_3 COMMAND conclave_sim --seeds 1..10 --mode k --voters 3)
 set_tests_properties(sim_k_3 PROPERTIES LABELS sim TIMEOUT 400)
+
+# The promise of x-failover.
+add_test(NAME sim_l_3 COMMAND conclave_sim --seeds 1..10 --mode l --voters 3)
+set_tests_properties(sim_l_3 PROPERTIES LABELS sim TIMEOUT 400)
 
 # Every mutant at its known seed (tests/mutants/seeds.tsv).
 add_test(NAME sim_mutants COMMAND python3 -B "${PROJECT_SOURCE_DIR}/tools/dev/sim.py" --mutants)

@@ -203,10 +203,10 @@ static int volumes_send(void *ctx, const Conclave__Link__Volumes *list) {
     return master_link_send(uplink_masters(a->uplink), LINK_BULK, CONCLAVE__LINK__FRAME_TYPE__VOLUMES, &list->base);
 }
 
-/* An agent's capabilities reach the log with its list of volumes, which is empty here. */
+/* An agent's capabilities reach the log with its list of volumes, which is empty if it has none. */
 static int holdings_send(void *ctx, const Conclave__Networks__Holdings *holdings) {
     const struct sim_agent *a = ctx;
-    (void)volumes_send(ctx, &(Conclave__Link__Volumes)CONCLAVE__LINK__VOLUMES__INIT);
+    if (a->volumes == NULL) (void)volumes_send(ctx, &(Conclave__Link__Volumes)CONCLAVE__LINK__VOLUMES__INIT);
     return master_link_send(uplink_masters(a->uplink), LINK_BULK, CONCLAVE__LINK__FRAME_TYPE__NETWORKS_HELD,
                             &holdings->base);
 }
@@ -261,6 +261,10 @@ static void configure(struct sim_agent *a, const struct machine *m) {
     struct cluster *c = m->h->c;
     struct agent_config *config = &a->config;
     snprintf(config->hostname, sizeof config->hostname, "%s", m->h->name);
+    const struct host *master = failover_master_beside(m); /* The masters tell that from the host name. */
+    if (master != NULL)
+        snprintf(config->hostname, sizeof config->hostname, "%.*s", (int)strcspn(master->address, ":"),
+                 master->address);
     snprintf(config->endpoint, sizeof config->endpoint, "%s", m->h->address);
     CHECK(address_parse(m->h->address, 0, 0, &config->listen, NULL) == 0);
     masters_name(c, config);
@@ -302,9 +306,10 @@ static int parts_open(struct sim_agent *a, struct machine *m, struct err *err) {
     strays_look(a, m);
     struct fabric_options fabric = {.send = holdings_send, .send_key = key_send, .ctx = a};
     CHECK(ipv4_parse(m->h->address, strcspn(m->h->address, ":"), &fabric.host));
-    if (networks_wanted(m->h->c)) a->fabric = fabric_open(&fabric);
+    if (networks_wanted(m->h->c) || m->h->c->failover != NULL) a->fabric = fabric_open(&fabric);
     if (m->h->c->health != NULL) stall_timer_start(a, loop);
     const struct uplink_options uplink = {.net = net,
+                                          .containers = m->h->c->failover != NULL ? &a->config.containers : NULL,
                                           .work_loop = m->h->c->health != NULL ? loop : NULL,
                                           .work_is_suspended = work_is_suspended,
                                           .stall = &a->stall,
@@ -320,7 +325,8 @@ static int parts_open(struct sim_agent *a, struct machine *m, struct err *err) {
     CHECK(a->uplink != NULL);
     const struct volumes_options volumes = {
         .hostname = a->config.hostname, .send = volumes_send, .obeys = volumes_obey, .ctx = a};
-    if (m->h->c->world->kept != NULL || m->h->c->world->stock != NULL || m->h->c->cfg.mode == MODE_LEASES)
+    if (m->h->c->world->kept != NULL || m->h->c->world->stock != NULL || m->h->c->cfg.mode == MODE_LEASES ||
+        m->h->c->failover != NULL)
         a->volumes = volumes_open(&volumes);
     const struct engine_options engine = {.loop = loop,
                                           .net = net,

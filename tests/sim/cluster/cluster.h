@@ -74,7 +74,8 @@ enum mode {
     MODE_LEASES,
     MODE_HEALTH,
     MODE_OVERLOAD,
-    MODE_REVISIONS
+    MODE_REVISIONS,
+    MODE_FAILOVER
 };
 
 /* X(NAME, "name in figures", modes that have it): what a seed was struck by. */
@@ -88,6 +89,7 @@ enum mode {
 #define IN_I 256u
 #define IN_J 512u
 #define IN_K 1024u
+#define IN_L 2048u
 #define IN_D (8u | IN_E | IN_F | IN_G | IN_H) /* modes e to h have all faults of mode d */
 #define STRIKES(X)                                                                                                     \
     X(ISLAND, "island", IN_A | IN_B | IN_C | IN_D)                                                                     \
@@ -131,7 +133,7 @@ enum mode {
     X(FRAMEWORK_CRASH, "framework-crash", IN_D)                                                                        \
     X(FRAMEWORK_PAUSE, "framework-pause", IN_D)                                                                        \
     X(AMBUSH, "leader-mid-step", IN_D)                                                                                 \
-    X(DRAIN, "drain", IN_D)                                                                                            \
+    X(DRAIN, "drain", IN_D | IN_L)                                                                                     \
     X(MAINTENANCE, "maintenance", IN_D)                                                                                \
     X(GANG, "gang", IN_G)                                                                                              \
     X(EVICTION, "eviction", IN_G)                                                                                      \
@@ -161,7 +163,7 @@ enum mode {
     X(DISK_FULL, "disk-full", IN_I)                                                                                    \
     X(FROZEN, "frozen", IN_I)                                                                                          \
     X(EMPTIED, "emptied", IN_I)                                                                                        \
-    X(POWER_OFF, "power-off", IN_I)                                                                                    \
+    X(POWER_OFF, "power-off", IN_I | IN_L)                                                                             \
     X(ONLY_SLOW, "only-slow", IN_I | IN_J)                                                                             \
     X(ATOMIC_ROLLBACK, "atomic-rollback", IN_K)                                                                        \
     X(MANUAL_ROLLBACK, "manual-rollback", IN_K)                                                                        \
@@ -169,6 +171,14 @@ enum mode {
     X(OVERTAKEN, "overtaken", IN_K)                                                                                    \
     X(SHARED_UPLINK, "shared-uplink", IN_J)                                                                            \
     X(OTHER_CLIENT, "other-client", IN_J)                                                                              \
+    X(ALARM_OFF, "alarm-off", IN_L)                                                                                    \
+    X(ALARM_ON, "alarm-on", IN_L)                                                                                      \
+    X(NOT_READY, "not-ready", IN_L)                                                                                    \
+    X(FAILED_OVER, "failed-over", IN_L)                                                                                \
+    X(LEADER_LOST, "leader-lost", IN_L)                                                                                \
+    X(REGISTRY_DOWN, "registry-down", IN_L)                                                                            \
+    X(OTHER_TENANT, "other-tenant", IN_L)                                                                              \
+    X(UPDATED, "updated", IN_L)                                                                                        \
     X(BUSY, "busy", IN_I)                                                                                              \
     X(LEARNER, "learner", IN_I)                                                                                        \
     X(TRIED_HEALTHY, "tried-healthy", IN_I)                                                                            \
@@ -396,8 +406,9 @@ struct cluster {
     /* nemesis.c */
     uint32_t faults; /* numbers given out */
 
-    struct world *world;       /* mode d: agents and frameworks; NULL: none */
-    struct health_run *health; /* NULL except in modes i and j */
+    struct world *world;           /* mode d: agents and frameworks; NULL: none */
+    struct health_run *health;     /* NULL except in modes i, j and l */
+    struct failover_run *failover; /* NULL except in mode l */
 };
 
 /* cluster.c */

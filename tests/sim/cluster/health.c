@@ -131,16 +131,21 @@ static bool has_settled(struct cluster *c, struct err *err) {
     return complaint_find(c, err) == 0;
 }
 
-void health_cluster_start(struct cluster *c) {
-    struct err err = {.text = "the services do not run"};
+bool health_machines_start(struct cluster *c) {
     world_new(c);
     for (unsigned i = 0; i < c->host_count; i++)
         host_start(&c->hosts[i]);
     if (!cluster_until(c, agents_registered, SETUP_MS) ||
         operator_send(nemesis_leader(c), "PUT", "config/webhook_url", "{\"text\":\"http://localhost/\"}") != 200) {
         cluster_red(c, "health-setup", "the agents do not register, or the webhook cannot be set");
-        return;
+        return false;
     }
+    return true;
+}
+
+void health_cluster_start(struct cluster *c) {
+    struct err err = {.text = "the services do not run"};
+    if (!health_machines_start(c)) return;
     if (nemesis_one_in(c, 5) && nemesis_leader(c) != NULL) {
         struct host *learner = host_new(c, true);
         host_start(learner);

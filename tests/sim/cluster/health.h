@@ -65,6 +65,8 @@ struct health_run {
 /* ---- health.c ---- */
 
 void health_seed(struct cluster *c);
+/* Starts the masters and agents, and sets the webhook. Returns false if the seed is red. */
+bool health_machines_start(struct cluster *c);
 /* Starts the masters, agents and services, and waits until the cluster is healthy. */
 void health_cluster_start(struct cluster *c);
 /* Runs the cluster and its workload for HEALTH_STEP_MS. */
@@ -85,6 +87,7 @@ unsigned health_faults_on(const struct cluster *c, enum runs runs);
 bool health_drops(const struct host *from, const struct host *to, bool dialled, size_t len);
 /* Cuts the power of a master's or an agent's machine. */
 void health_power_off(struct host *h);
+void health_power_on(struct host *h);
 
 /* ---- health_operator.c: answers stay valid until the end of the run ---- */
 
@@ -101,6 +104,9 @@ struct open_alert *webhook_alert(const struct cluster *c, const char *kind, cons
 
 /* ---- health_claims.c ---- */
 
+typedef void trial_fn(struct cluster *c, const void *claim);
+/* Runs a trial in a forked copy of the simulation. A red trial makes the seed red. */
+void health_trial_run(struct cluster *c, trial_fn *run, const void *claim);
 void health_claims_try(struct cluster *c, const Conclave__Admin__Status *status);
 
 #endif

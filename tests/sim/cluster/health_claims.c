@@ -12,8 +12,6 @@
 #define WRITE_RETRY_MS     1000u
 #define SURVIVAL_MARGIN_MS 10000u /* in addition to health_patience_ms */
 
-typedef void trial_fn(struct cluster *c, const void *claim);
-
 struct trial {
     struct cluster *c;
     trial_fn *run;
@@ -31,7 +29,7 @@ static void trial_child(const void *ctx, void *ret) {
     memcpy(v->struck, t->c->struck, sizeof v->struck);
 }
 
-static void trial_run(struct cluster *c, trial_fn *run, const void *claim) {
+void health_trial_run(struct cluster *c, trial_fn *run, const void *claim) {
     struct verdict v = {0};
     const char *why;
     int signal;
@@ -155,7 +153,7 @@ static void survival_try(struct cluster *c, struct host *leader) {
         cluster_red(c, "health-setup", "the leader does not say which machines can die");
     for (size_t i = 0; survival != NULL && i < survival->n_machines; i++) {
         if (survival->machines[i]->survives)
-            trial_run(c, machine_kill_try, survival->machines[i]);
+            health_trial_run(c, machine_kill_try, survival->machines[i]);
         else if (c->health->fault_count == 0 && survival->machines[i]->has_master)
             cluster_red(c, "false-alarm", "nothing has failed, but %s cannot die", survival->machines[i]->machine);
     }
@@ -192,7 +190,7 @@ static void changes_try(struct cluster *c, struct host *leader) {
     for (unsigned id = 1; id <= c->host_count; id++) {
         struct change change = {leader, nemesis_one_in(c, 2) ? "remove" : "demote", id};
         if (id > c->cfg.voters) change.verb = "promote";
-        if (id != leader->id) trial_run(c, change_try, &change);
+        if (id != leader->id) health_trial_run(c, change_try, &change);
     }
 }
 
@@ -209,14 +207,14 @@ static void alerts_check(struct cluster *c) {
         if (c->health->down_ms[i] < HEALTH_ASK_MS) continue;
         c->struck[STRIKE_TRIED_ALERT] = true;
         if (webhook_alert(c, "service", health_service_names[i]) == NULL)
-            trial_run(c, unsent_alert_try, health_service_names[i]);
+            health_trial_run(c, unsent_alert_try, health_service_names[i]);
     }
 }
 
 void health_claims_try(struct cluster *c, const Conclave__Admin__Status *status) {
-    if (strcmp(status->health, "healthy") == 0) trial_run(c, healthy_try, status);
+    if (strcmp(status->health, "healthy") == 0) health_trial_run(c, healthy_try, status);
     for (unsigned victims = 1; victims < 1u << c->cfg.voters; victims++)
-        if ((unsigned)__builtin_popcount(victims) == status->tolerance) trial_run(c, masters_kill_try, &victims);
+        if ((unsigned)__builtin_popcount(victims) == status->tolerance) health_trial_run(c, masters_kill_try, &victims);
     alerts_check(c);
     if (status->leader == NULL) return;
     survival_try(c, &c->hosts[status->leader->id - 1]);

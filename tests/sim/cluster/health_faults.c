@@ -55,7 +55,7 @@ void health_power_off(struct host *h) {
     m->boot++;
 }
 
-static void power_on(struct host *h) {
+void health_power_on(struct host *h) {
     h->dark = h->retired = false;
     if (h->runs == RUNS_MASTER)
         host_start(h);
@@ -73,7 +73,7 @@ static void directory_empty(struct partial_fault *f) {
         f->lost_agent_id = work_agent_id(world_machine(h)->work);
         world_machine(h)->work = work_new(h->c);
     }
-    power_on(h);
+    health_power_on(h);
 }
 
 static void fault_start(struct partial_fault *f) {
@@ -162,7 +162,7 @@ static void host_heal(struct host *h) {
         h->harm = HARM_NONE;
         h->refused = false;
     }
-    if (h->dark) power_on(h);
+    if (h->dark) health_power_on(h);
 }
 
 void health_faults_heal(struct cluster *c) {

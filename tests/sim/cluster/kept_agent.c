@@ -7,6 +7,7 @@
 
 #include "agent/host/container_order.h"
 #include "base/check.h"
+#include "failover.h"
 #include "kept.h"
 #include "wire/container_request.h"
 #include "wire/protobuf.h"
@@ -154,11 +155,14 @@ static bool describe(struct volumes *v, enum name name, Conclave__Log__VolumeFou
 static void tell(struct volumes *v) {
     Conclave__Log__VolumeFound rows[NAME_COUNT], *pointers[NAME_COUNT];
     Conclave__Link__Volumes list = CONCLAVE__LINK__VOLUMES__INIT;
-    uint8_t packed[1024];
+    struct volume_rows replica_rows;
+    uint8_t packed[8192];
     if (!v->reporting) return;
     list.volumes = pointers;
     for (enum name name = 0; name < NAME_COUNT; name++)
         if (describe(v, name, &rows[name])) pointers[list.n_volumes++] = &rows[name];
+    if (cluster_of(v)->failover != NULL) failover_volumes_describe(v->machine, &replica_rows, &list);
+    CHECK(conclave__link__volumes__get_packed_size(&list) <= sizeof packed);
     struct hash128 hash = hash128_of(packed, conclave__link__volumes__pack(&list, packed));
     if (!hash128_equal(hash, v->reported) && v->options.send(v->options.ctx, &list) == 0) v->reported = hash;
 }
@@ -274,6 +278,7 @@ int volumes_orders_take(struct volumes *v, const uint8_t *payload, size_t len, s
     CHECK(rc == 0);
     const Conclave__Link__VolumeOrders *orders = (const Conclave__Link__VolumeOrders *)message;
     if (!v->options.obeys(v->options.ctx, orders->fence) || !v->reporting) return 0;
+    if (cluster_of(v)->failover != NULL) failover_volume_orders_take(v->machine, orders);
     if (cluster_of(v)->world->kept == NULL) return 0;
     orders_set(v, orders);
     orders_run(v);
@@ -369,6 +374,10 @@ static void users_count(const struct volume_claim *claim, int change) {
 int volumes_claim(struct volumes *v, struct instance *task, const struct launch_task *launched) {
     struct keeping *kept = cluster_of(v)->world->kept;
     const struct tenant t = tenant_read(launched);
+    if (cluster_of(v)->failover != NULL) {
+        failover_launch_note(v->machine, launched);
+        tell(v);
+    }
     if (t.mounts == 0) return 0;
     struct tenant *tenant = malloc(sizeof *tenant); /* left to the end of the run, for its shim */
     task->claim = malloc(sizeof *task->claim);

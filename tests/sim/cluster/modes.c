@@ -13,6 +13,7 @@
  *   i health    lasting partial faults, under which the cluster's claims about its health are tested (health.h)
  *   j overload  limited bandwidth and a flooding client, under which the cluster must make progress (overload.h)
  *   k revisions mode d with a stack that is deployed, rolled back and removed (revisions.h)
+ *   l failover  random stacks with x-failover, which must survive any machine while their alarm is off (failover.h)
  *
  * In modes a to h masters crash, disks fail, clocks drift, and the membership changes: in a and c rarely, so that what
  * they are made for stays what they mostly do. */
@@ -25,6 +26,7 @@
 #include "batches.h"
 #include "conditions.h"
 #include "exclusive.h"
+#include "failover.h"
 #include "health.h"
 #include "kept.h"
 #include "overload.h"
@@ -202,6 +204,7 @@ static void nemesis_seed(struct cluster *c) {
 /* A seed that did not do enough proves nothing. */
 static bool enough(const struct cluster *c) {
     if (c->cfg.mode == MODE_OVERLOAD) return true; /* it fails if its flood did nothing */
+    if (c->cfg.mode == MODE_FAILOVER) return true; /* its figures show how often each answer was given */
     if (c->health != NULL) return cluster_ms(c) >= HEALTH_ASK_MS;
     return cluster_ms(c) >= 30000 && c->leader_changes >= 3 && c->acked >= 200 && c->crashes >= 1;
 }
@@ -215,6 +218,8 @@ static void seed_here(const struct cluster_config *cfg, struct verdict *ret) {
     if (setjmp(c.escape) == 0) {
         if (cfg->mode == MODE_HEALTH)
             health_seed(&c);
+        else if (cfg->mode == MODE_FAILOVER)
+            failover_seed(&c);
         else if (cfg->mode == MODE_OVERLOAD)
             overload_seed(&c);
         else

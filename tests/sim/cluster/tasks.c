@@ -13,11 +13,13 @@
 #include "batches.h"
 #include "copies.h"
 #include "exclusive.h"
+#include "failover.h"
 #include "kept.h"
 #include "revisions.h"
 #include "net/probe.h"
 
 #define LEASE_LOOK_MS 50
+#define START_LOOK_MS 50
 
 struct shim {
     struct queue on_machine;
@@ -171,11 +173,25 @@ static void life_plan(struct shim *s, uint64_t most) {
     if (life_ms > 0) end_at(s, life_ms * MS, EXIT_STATUS, fails);
 }
 
+static void run(void *ctx);
+
+/* In mode l a task waits for its image and its replicated volume. */
+static bool is_prepared(struct shim *s) {
+    enum start_verdict verdict = failover_task_start(s->machine, s->task_id);
+    if (verdict == START_NOW) return true;
+    if (verdict == START_FAILS || s->signal != 0)
+        end_at(s, MS, EXIT_NOT_RUN, 0);
+    else
+        world_at(s->machine->h, START_LOOK_MS * MS, run, s);
+    return false;
+}
+
 static void run(void *ctx) {
     struct shim *s = ctx;
     struct cluster *c = s->machine->h->c;
     struct resources all;
     if (s->gone) return;
+    if (c->failover != NULL && !is_prepared(s)) return;
     if (s->holder != NULL) lease_watch(s);
     if (s->holder != NULL && !lease_holds(s)) return;
     uint64_t kind = rng_below(&c->rng, 10), most = kind < 3 ? 300 : kind < 8 ? 5000 : 40000;
@@ -216,6 +232,12 @@ unsigned tasks_running_named(const struct machine *m, const char *id_prefix) {
         n += s->runs && strncmp(s->task_id, id_prefix, strlen(id_prefix)) == 0;
     }
     return n;
+}
+
+bool tasks_have(const struct machine *m, const char *id) {
+    for (const struct queue *q = m->shims.next; q != &m->shims; q = q->next)
+        if (strcmp(QUEUE_ENTRY(q, const struct shim, on_machine)->task_id, id) == 0) return true;
+    return false;
 }
 
 static void killed(struct shim *s) {
@@ -366,13 +388,32 @@ static void probe_ends(void *ctx) {
     if (probe.done != NULL) probe.done(probe.ctx, &answer);
 }
 
+/* ---- and a machine's kernel answers a master, unless it has no power ---- */
+
+static void machine_answers(void *ctx) {
+    const struct probe *probe = ctx;
+    if (probe->done != NULL) probe->done(probe->ctx, &(struct probe_answer){.code = ERR_CLOSED, .refused = true});
+    free(ctx);
+}
+
+static void machine_times_out(void *ctx) {
+    const struct probe *probe = ctx;
+    if (probe->done != NULL) probe->done(probe->ctx, &(struct probe_answer){.code = ERR_TIMEOUT});
+    free(ctx);
+}
+
 struct probe *probe_start(struct net *net, const struct probe_target *target,
                           void (*done)(void *ctx, const struct probe_answer *answer), void *ctx) {
     struct probe *probe = malloc(sizeof *probe);
     (void)net;
     CHECK(probe != NULL);
     *probe = (struct probe){target->port, done, ctx};
-    world_soon(shim_host, rng_between(&shim_host->c->rng, 50, 5000), probe_ends, probe);
+    if (shim_host->runs != RUNS_MASTER)
+        world_soon(shim_host, rng_between(&shim_host->c->rng, 50, 5000), probe_ends, probe);
+    else if (world_host(shim_host->c, target->ip)->dark)
+        world_soon(shim_host, (uint64_t)target->timeout_ms * MS, machine_times_out, probe);
+    else
+        world_soon(shim_host, 2 * wire_delay(shim_host->c), machine_answers, probe);
     return probe;
 }
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "failover.h"
 #include "kept.h"
 #include "overload.h"
 #include "stock.h"
@@ -129,6 +130,7 @@ void world_new(struct cluster *c) {
         m->work = work_new(c);
         CHECK(resources_parse_text(sizes[rng_below(&c->rng, c->cfg.mode >= MODE_SERVICES ? 2 : 3)], &m->total, &err) ==
               0);
+        if (c->failover != NULL) failover_machine_size(c, &m->total);
         if (w->stock != NULL) disk_add(&m->total);
         agent_start(m);
     }

@@ -38,8 +38,8 @@ struct sim_agent { /* an agent's process: the shipped parts, without HTTP, DNS a
     struct stall_facts disk;
     struct stall_verdict stall;
     struct uplink *uplink;
-    struct volumes *volumes; /* NULL but in mode f, and with reservations */
-    struct fabric *fabric;   /* NULL but in some seeds of mode e */
+    struct volumes *volumes; /* NULL but in modes f and l, and with reservations */
+    struct fabric *fabric;   /* NULL but in mode l and some seeds of mode e */
     struct engine *engine;
     bool stopping;
 };
@@ -154,7 +154,8 @@ void tasks_kill_strays(struct machine *m);          /* those of a work directory
 void tasks_kill_one(struct machine *m, uint64_t n); /* its shim, as the kernel does when memory is short */
 unsigned tasks_running(const struct machine *m);    /* shims that have not ended */
 unsigned tasks_running_named(const struct machine *m, const char *id_prefix);
-void tasks_unwatch(struct machine *m); /* the agent's process is gone */
+bool tasks_have(const struct machine *m, const char *id); /* also while it is starting */
+void tasks_unwatch(struct machine *m);                    /* the agent's process is gone */
 
 /* ---- client.c ---- */
 
@@ -222,6 +223,11 @@ void fate_acknowledged(struct fate *f, const uint8_t uuid[16], uint64_t answered
 /* Its framework was removed, or its agent's work directory is lost: nobody is told its end. */
 bool fate_excused(const struct world *w, const struct fate *f);
 void fates_end(struct world *w);
+
+/* ---- failover_workload.c ---- */
+
+/* Returns NULL unless the agent shares its machine with a master. */
+struct host *failover_master_beside(const struct machine *m);
 
 /* ---- maintenance.c ---- */
 
