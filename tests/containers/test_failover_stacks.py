@@ -29,7 +29,7 @@ def site(running, tmp_path_factory, monkeypatch):
     directory.mkdir()
     monkeypatch.chdir(directory)
     yield running
-    running.cli("down", "-d", status=None)
+    running.cli("down", "-d", "-p", directory.name, status=None)
 
 
 def up(site, *flags, failover=True, status=0, **keys) -> str:
@@ -37,7 +37,7 @@ def up(site, *flags, failover=True, status=0, **keys) -> str:
     web = {**web, "x-drain": "0s", "deploy": {"update_config": {"monitor": "0s"}}, **keys}
     stack = {"x-failover": failover, "services": {"web": web}, "volumes": {"data": {}}}
     pathlib.Path("compose.yaml").write_text(json.dumps(stack))
-    return site.cli("up", *flags, status=status)
+    return site.cli("up", *(() if failover else ("-p", pathlib.Path.cwd().name)), *flags, status=status)
 
 
 def outage(site) -> dict:
@@ -87,5 +87,5 @@ def test_a_private_image_is_kept_for_a_failover_without_its_registry(site):
         call = json.dumps({"type": "PRUNE_IMAGES", "prune_images": {}})
         assert request(f"{agent.host}:5051", "POST", "/api/v1", call, timeout=PATIENCE)[0] == 200
     (host,) = old.values()
-    site.cli("agent", "gone", host, "--yes")
+    site.cli("agent", "gone", host, "--force")
     assert host not in site.replaced("web", old).values()

@@ -20,6 +20,12 @@ static bool holds_anchors(const struct tree *value) {
     return value->kind == TREE_LIST || value->first;
 }
 
+bool stack_key_asks_for_failover(const struct tree_item *item) {
+    const struct tree *value = item->value;
+    if (strcmp(item->key, STACK_FAILOVER_KEY) != 0 || value->kind == TREE_NULL) return false;
+    return value->kind == TREE_TEXT ? !stack_is_among(value->text, NO) : !holds_anchors(value);
+}
+
 static void options_read(struct stack_reader *r, const struct tree_item *item) {
     static const struct stack_key keys[] = {LOOKED_UP(SIZE_KEY), {0}};
     const struct tree_item *size = stack_find(item, SIZE_KEY);

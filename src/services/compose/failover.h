@@ -7,6 +7,8 @@
 
 #define STACK_FAILOVER_KEY "x-failover"
 
+/* Whether a top-level key asks for failover, or may do so once its variables are replaced. */
+bool stack_key_asks_for_failover(const struct tree_item *item);
 /* Reads the top-level key into r->failover_size. */
 void stack_failover_read(struct stack_reader *r, const struct tree_item *item);
 /* Marks the services, and replicates their volumes that have no x-replicated. It follows stack_replicas_step. */

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/saved_text.h"
+#include "services/compose/failover.h"
 #include "services/compose/load.h"
 #include "services/compose/replicas.h"
 
@@ -177,6 +178,10 @@ static int top_check(struct plain *p, const struct tree_item *services) {
     if (!services || services->value->kind != TREE_MAP || !services->value->count)
         return err_set(p->err, ERR_PARSE, "line %u: " STACK_NO_SERVICES, services ? services->line : 1);
     for (const struct tree_item *item = top->first; item; item = item->next) {
+        if (stack_key_asks_for_failover(item)) {
+            (void)err_set(p->err, ERR_PARSE, STACK_FAILOVER_KEY ": this key is only supported in stacks; pass -p NAME");
+            if (mistake_report(p, item->line)) return ERR_PARSE;
+        }
         if (item == services || declares_volumes(item) || !strcmp(item->key, "version") || !strcmp(item->key, "name") ||
             !strncmp(item->key, "x-", 2))
             continue;
