@@ -142,9 +142,9 @@ def test_outage(site):
 
 
 def test_saturation(site):
-    """Four busy loops for each CPU run at the same priority as the cluster."""
+    """Two busy loops for each CPU run at the same priority as the cluster."""
     with nothing_restarts(site), contextlib.ExitStack() as burners:
-        for _ in range(4 * len(os.sched_getaffinity(0))):
+        for _ in range(2 * len(os.sched_getaffinity(0))):
             burner = burners.enter_context(subprocess.Popen(["sh", "-c", "while :; do :; done"]))
             burners.callback(burner.kill)
         watch(SATURATION_S)

@@ -45,6 +45,8 @@ class PoweredHosts(Hosts):
     default. `said` has all that commands have printed."""
 
     def __init__(self, election_ms: int | None = 10000):
+        # A power cut finds shims by this path, so no other test on the machine may use the same one.
+        self.directory = f"c{secrets.token_hex(3)}"
         super().__init__(masters=3)
         self.said, self._boots, self._homes, self._words = "", {}, {}, {}
         for agent, master in zip(self.agents, self.cluster.masters, strict=True):

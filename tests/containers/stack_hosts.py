@@ -138,8 +138,11 @@ class Stacks:
 class Hosts(Stacks):
     """The agents a1, a2 and so on, each in a namespace of that name."""
 
+    directory = "c"
+
     def __init__(self, masters: int = 1, agents: int = 3, flags: tuple = (), kind: type = Cluster):
-        self.cluster = kind(WHERE / "c", masters, agents, net=NET, master_flags=("--agent-timeout-ms", "600000"))
+        timeout = "--agent-timeout-ms", "600000"
+        self.cluster = kind(WHERE / self.directory, masters, agents, net=NET, master_flags=timeout)
         super().__init__(self.conclave, image_make())
         self.agents = self.cluster.agents
         # Without an address of its own, a bridge takes the lowest of its ports, and a new port outdates ARP entries.
