@@ -413,6 +413,18 @@ static void a_dependent_copy_moves_but_is_not_counted_on(void **unused) {
     assert_int_equal(service_copies_on(service("db"), 2), 1);
 }
 
+static void a_promise_does_not_count_on_a_move_that_needs_a_pull(void **unused) {
+    (void)unused;
+    put_on(2, "filler", 1, CPUS(2) ",'image':'i'");
+    put_on(1, "db", 1, REPLICATED CPUS(3) ",'failover':{}");
+    replicate("rows", 2, true);
+    assert_false(predict(1)->survives);
+    assert_int_equal(RIG_DO(&rig, service_scale, .name = (char *)"filler", .count = 2), OUTCOME_OK);
+    rig_run(&rig, 1000);
+    assert_int_equal(service_copies_on(service("filler"), 3), 1);
+    assert_true(predict(1)->survives);
+}
+
 static void placement_leaves_room_beside_a_secondary(void **unused) {
     (void)unused;
     put_on(2, "ballast", 1, CPUS(1)); /* Packing prefers the fuller machine. */
@@ -683,6 +695,7 @@ int main(void) {
         TEST(a_copy_that_was_lost_earlier_takes_the_room_of_the_displaced),
         TEST(nobody_else_takes_the_room_that_is_being_made),
         TEST(a_dependent_copy_moves_but_is_not_counted_on),
+        TEST(a_promise_does_not_count_on_a_move_that_needs_a_pull),
         TEST(placement_leaves_room_beside_a_secondary),
         TEST(a_failover_evicts_any_batch_without_a_guarantee),
         TEST(what_hinders_a_failover_is_named),

@@ -14,7 +14,8 @@
 #define JUDGEMENTS_MAX   2000 /* of machines, for one plan */
 #define CANDIDATE_COST   10   /* A pass over the copies of the full machine counts as this many judgements. */
 #define TARGETS_COMPARED 16   /* A search for a target ends after this many machines that fit. */
-#define DEPENDENCIES_MAX 64   /* that are followed for one copy */
+#define RANK_PULLS       (UINT32_C(1) << 24)
+#define DEPENDENCIES_MAX 64 /* that are followed for one copy */
 
 /* ---- room ---- */
 
@@ -66,7 +67,7 @@ static const struct version *version_of(const struct search *s, const struct slo
     return state_version(s->state, slot->version);
 }
 
-/* Returns how many copies of the service the agent would have, or UINT32_MAX if it cannot take one more. */
+/* Ranks the agent by its image, and then by the copies of the service there. UINT32_MAX: it cannot take one more. */
 static uint32_t target_judge(struct search *s, const struct version *version, const struct agent *agent) {
     struct resources room = {0}, taken;
     int planned = 0;
@@ -85,8 +86,10 @@ static uint32_t target_judge(struct search *s, const struct version *version, co
     fits = fits && !resources_need_short(&version->policy.need, &room) &&
            placement_beside(s->state, version, agent, planned).misfit == MISFIT_NONE;
     resources_done(&room);
-    if (!fits) return UINT32_MAX;
-    return service_copies_on(state_service(s->state, version->service), agent->number) + (uint32_t)planned;
+    bool pulls = fits && version->parsed->image && !s->scene->has_image(s->scene->ctx, version, agent);
+    if (!fits || (pulls && s->scene->needs_images)) return UINT32_MAX;
+    uint32_t copies = service_copies_on(state_service(s->state, version->service), agent->number) + (uint32_t)planned;
+    return pulls ? copies + RANK_PULLS : copies;
 }
 
 /* The new copy runs beside the old one for a while, so the role's limit must allow both. */
@@ -99,10 +102,10 @@ static const struct agent *target_find(struct search *s, const struct slot *slot
         agent = state_agent_next(s->state, agent->number);
         if (!agent) agent = state_agent_next(s->state, 0);
         if (agent == s->scene->agent) break;
-        uint32_t copies = target_judge(s, version, agent);
-        fitting += copies != UINT32_MAX;
-        if (copies >= least) continue;
-        least = copies;
+        uint32_t rank = target_judge(s, version, agent);
+        fitting += rank != UINT32_MAX;
+        if (rank >= least) continue;
+        least = rank;
         best = agent;
     }
     return best;

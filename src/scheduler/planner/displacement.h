@@ -18,9 +18,12 @@ struct displacement_scene {
     /* A copy that depends on the waiting service may never become ready without it. If this is true, such copies are
      * tried after all others. Otherwise they stay. */
     bool tries_dependents;
+    bool needs_images; /* A copy stays if its target would have to pull the image. */
     /* Sets what a new copy could get on the agent, counting all preemptible tasks as free. Returns false if the agent
      * takes no copies. */
     bool (*room_of)(void *ctx, const struct agent *agent, struct resources *ret);
+    /* Whether a copy of the version could start on the agent without a pull. Such a target is preferred. */
+    bool (*has_image)(void *ctx, const struct version *version, const struct agent *agent);
     /* Whether the slot's copy is already part of another plan. May be NULL. */
     bool (*is_taken)(void *ctx, const struct slot *slot);
     void *ctx;

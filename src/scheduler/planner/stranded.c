@@ -11,6 +11,7 @@
 #include "scheduler/planner/failback.h"
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/private.h"
+#include "scheduler/planner/standby_images.h"
 #include "scheduler/state/volumes/replicas.h"
 
 #define REVIEW_MS   1000  /* between two plans for one slot */
@@ -30,6 +31,11 @@ static bool room_of(void *ctx, const struct agent *agent, struct resources *ret)
     room_with_evictions(view->state, agent, ret);
     if (agent != w->home) pinned_slots_subtract(view->state, agent, ret);
     return view->places(view->ctx, agent->number) > 0;
+}
+
+static bool has_image(void *ctx, const struct version *version, const struct agent *agent) {
+    const struct planner_view *view = &((const struct waiting *)ctx)->planner->view;
+    return view->prepulls && agent_stands_by(view->state, view->prepulls, agent, version);
 }
 
 /* Proposes the moves of one service in one command. */
@@ -67,6 +73,7 @@ static bool room_make(struct planner *p, const struct slot *slot, const struct a
                                              .slot = slot->number,
                                              .tries_dependents = true,
                                              .room_of = room_of,
+                                             .has_image = has_image,
                                              .ctx = &waiting};
     struct displacement plan;
     bool fits = displacement_plan(&scene, &plan);

@@ -3,11 +3,13 @@
 
 #include "scheduler/planner/displacement.h"
 #include "scheduler/planner/planner.h"
+#include "scheduler/planner/standby_images.h"
 #include "scheduler/planner/weight.h"
 #include "scheduler/state/networks.h"
 #include "scheduler/state/quota.h"
 #include "scheduler/state/volumes/replicas.h"
 #include "services/spec/spec_failover.h"
+#include "wire/pushed_image.h"
 #include "wire/resources_reserved.h"
 
 #define BUDGET_LEAST 200000
@@ -95,6 +97,15 @@ static bool room_of(void *ctx, const struct agent *agent, struct resources *ret)
     return !is_lost(rooms, agent) && (!soft->current || soft_agent(soft, agent->number)->offerable);
 }
 
+static bool has_image(void *ctx, const struct version *version, const struct agent *agent) {
+    const struct view *view = ((const struct rooms *)ctx)->view;
+    size_t count;
+    const struct soft_standby *all = soft_standbys(view->soft, version->number, &count);
+    for (size_t i = 0; i < count; i++)
+        if (all[i].agent == agent->number && all[i].state == PREPULL_READY) return true;
+    return image_is_pushed(version->parsed->image) || agent_runs_version(view->state, agent, version);
+}
+
 static bool is_displaced(void *ctx, const struct slot *slot) {
     return bits_has(&((const struct rooms *)ctx)->displaced, slot->number);
 }
@@ -102,8 +113,14 @@ static bool is_displaced(void *ctx, const struct slot *slot) {
 /* Moves copies away as the leader would. Returns how long they may take to leave, or 0 if that would not help. */
 static uint64_t room_make(struct rooms *rooms, const struct version *version, const struct agent *agent) {
     const struct state *state = rooms->view->state;
-    const struct displacement_scene scene = {
-        .state = state, .version = version, .agent = agent, .room_of = room_of, .is_taken = is_displaced, .ctx = rooms};
+    const struct displacement_scene scene = {.state = state,
+                                             .version = version,
+                                             .agent = agent,
+                                             .needs_images = spec_has_failover(version->parsed),
+                                             .room_of = room_of,
+                                             .has_image = has_image,
+                                             .is_taken = is_displaced,
+                                             .ctx = rooms};
     struct displacement plan;
     uint64_t longest_ms = 0;
     bool fits = displacement_plan(&scene, &plan);
