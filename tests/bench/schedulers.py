@@ -79,12 +79,12 @@ class ConclaveScheduler(Scheduler):
 
     def restart(self, master: str) -> None:
         self._run("dev", "up", "--dir", self._directory)
-        wait_until(f"a healthy cluster with {master}", 60, lambda: self._is_healthy(next(iter(self.masters()))), 0.1)
+        wait_until(f"{master} catches up", 60, lambda: self._has_caught_up(next(iter(self.masters()))), 0.1)
 
     @staticmethod
-    def _is_healthy(leader: str) -> bool:
-        status = ask(leader, "GET", "/conclave/v1/status")
-        return status["health"] == "healthy" and all(int(one["lag_entries"]) == 0 for one in status["members"])
+    def _has_caught_up(leader: str) -> bool:
+        members = ask(leader, "GET", "/conclave/v1/status")["members"]
+        return all(int(one.get("lag_entries", 1)) == 0 and one["contact_ms"] >= 0 for one in members)
 
     def submit(self, master: str, name: str, command: list[str], copies: int, timeout_s: float) -> None:
         deploy = {"replicas": copies, "resources": {"reservations": {"cpus": "0.01", "memory": f"{COPY_MB}M"}}}
