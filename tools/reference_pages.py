@@ -9,6 +9,7 @@ so the pages are the same on every machine."""
 import contextlib
 import dataclasses
 import difflib
+import json
 import os
 import re
 import string
@@ -127,6 +128,8 @@ def cluster_with_every_metric() -> Iterator[Cluster]:
             cluster.ready(PATIENCE_S)
             command(cluster, "job", "run", "--name", "yearly", "--cron", "0 0 1 1 *", "true")
             command(cluster, "run", "--name", "measured", "sleep 1000")
+            promised = {"command": "sleep 1000", "x-stack": "shop", "x-stack-service": "web", "x-failover": {}}
+            request(cluster.masters[0].host, "PUT", "/conclave/v1/services/shop-web", json.dumps(promised))
             command(cluster, "role", "set", "web", "--guarantee", "cpus:1", "--limit", "cpus:2")
             command(cluster, "volume", "load", "data", f"{scratch}/volume.tar", "--machine", cluster.agents[0].name)
             yield cluster

@@ -16,7 +16,6 @@ from secured import SecuredCluster
 from webhook_receiver import receiving
 
 pytestmark = needs_root
-QUICK = {"update_config": {"monitor": "0s"}}
 PLACE = r"(?:[Uu]nder (?P<path>[\w.-]+)(?: \(or the volume with name: [\w-]+\))?|At the top level of the file)"
 VALUE = r"\{[^ ]+ (?:\{.*?\}\}|[^}]+\})|\[.*?\]|\w+"
 ADVICE = re.compile(rf"{PLACE}, (?:set (?P<pairs>[\w-]+: (?:{VALUE})(?: and [\w-]+: \w+)?)|remove (?P<key>x-[\w-]+))")
@@ -25,7 +24,10 @@ ADVICE = re.compile(rf"{PLACE}, (?:set (?P<pairs>[\w-]+: (?:{VALUE})(?: and [\w-
 class Site(SecuredCluster):
     def file(self, services: dict, **top) -> dict:
         common = {"image": self.image, "command": "sleep 900", "stop_grace_period": "0s", "network_mode": "none"}
-        return {"services": {name: {**common, **keys} for name, keys in services.items()}, **top}
+        whole = {name: {**common, **keys} for name, keys in services.items()}
+        for keys in whole.values():
+            merge(keys, {"deploy": {"update_config": {"monitor": "0s"}}} if "restart" in keys else {})
+        return {"services": whole, **top}
 
     def up(self, name: str, file: dict, *flags: str) -> str:
         pathlib.Path("compose.yaml").write_text(yaml.safe_dump(file))
@@ -40,7 +42,8 @@ class Site(SecuredCluster):
         return json.loads(self.must("ps", name, "--json"))["services"][0]
 
     def stored(self, name: str) -> dict:
-        return next(one["stored"] for one in json.loads(self.must("ps", name, "--json"))["versions"] if one["wanted"])
+        view = json.loads(request(self.leading().host, "GET", f"/conclave/v1/services/{name}", timeout=PATIENCE)[2])
+        return next(one["stored"] for one in view["versions"] if one["wanted"])
 
     def readiness(self) -> dict:
         text = request(self.leading().host, "GET", "/metrics/services", timeout=PATIENCE)[2].decode()
@@ -51,7 +54,7 @@ class Site(SecuredCluster):
 def running():
     enter("failover_alarm")
     os.environ["no_proxy"] = "*"
-    registry, made = FakeRegistry(), Site(WHERE / "c", masters=3, agents=2)
+    registry, made = FakeRegistry(), Site(WHERE / "alarm", masters=3, agents=2)
     try:
         registry.push("app", "app")
         registry.push("cache", "cache", Volumes={"/data": {}})
@@ -97,6 +100,7 @@ def test_advice_can_be_typed_into_the_file(site, tmp_path):
     services = {
         "single": {**always},
         "once": {"restart": "no"},
+        "unstated": {},
         "swarm": {"deploy": {"restart_policy": {"condition": "none"}}},
         "kept": {"deploy": {"restart_policy": {"x-unreachable-kept": True}}},
         "locked": {**always, "x-exclusive": True},
@@ -113,7 +117,7 @@ def test_advice_can_be_typed_into_the_file(site, tmp_path):
 
     def improved():
         after = site.outages()
-        recover = all("ms" in after.get(f"advice-{name}", {}) for name in ("once", "swarm", "kept", "files", "locked"))
+        recover = all("ms" in after.get(f"advice-{name}", {}) for name in ("once", "unstated", "swarm", "kept", "files", "locked"))
         return recover and "advice-single" not in after and after["advice-locked"]["ms"] < before["advice-locked"]["ms"]
 
     wait_until("each remedy has had its effect", PATIENCE, improved, 0.3)
@@ -123,9 +127,9 @@ def test_advice_can_be_typed_into_the_file(site, tmp_path):
 
 def test_a_volume_without_a_key_is_covered_by_x_failover(site):
     services = {
-        "cache": {"image": site.image_with_volume},
-        "scratch": {"volumes": ["/scratch"]},
-        "uploads": {"volumes": ["./uploads:/uploads"]},
+        "cache": {"image": site.image_with_volume, "restart": "always"},
+        "scratch": {"volumes": ["/scratch"], "restart": "always"},
+        "uploads": {"volumes": ["./uploads:/uploads"], "restart": "always"},
     }
     file = site.file(services)
     site.up("keyless", file)
@@ -145,7 +149,7 @@ def test_a_volume_without_a_key_is_covered_by_x_failover(site):
 
 def test_the_alarm_fires_with_its_remedy_and_resolves(site):
     stranger = site.user("stranger", "run elsewhere as nobody")
-    file = site.file({"web": {"restart": "always", "deploy": QUICK}}, **{"x-failover": True})
+    file = site.file({"web": {"restart": "always"}}, **{"x-failover": True})
     with receiving() as receiver:
         site.must("config", "set", "webhook_url", receiver.url("hook"))
         site.up("shop", file)
@@ -157,7 +161,7 @@ def test_the_alarm_fires_with_its_remedy_and_resolves(site):
         alert = receiver.hears("began", "service", "shop-web", "would not survive the loss of a")
         assert (site.row("shop-web")["reason_code"], site.readiness()["shop-web"]) == ("FAILOVER_AT_RISK", "0")
         for command in "status", "ps", "stack ls", "stack show shop", "why shop-web":
-            assert "set restart: always" in " ".join(site.conclave(*command.split(), status=0).stdout.split()), command
+            assert "{condition: any}" in " ".join(site.conclave(*command.split(), status=0).stdout.split()), command
         for command in "status", "ps", "stack ls":
             assert "shop" not in site.cli(stranger, *command.split()).stdout
 

@@ -9,6 +9,7 @@
 #include "base/reason_codes.h"
 #include "conclave/catalog.pb-c.h"
 #include "mesos/v1/mesos.pb-c.h"
+#include "scheduler/reader/question.h"
 
 #define POLL_MS     2000u
 #define MARGIN_MS   20000u  /* for an election, an eviction with its grace period, and the start of the copies */
@@ -65,6 +66,13 @@ static bool service_serves(const struct cluster *c, const char *name) {
 }
 
 /* ---- the alarm ---- */
+
+__typeof__(question_is_short) __real_question_is_short, __wrap_question_is_short;
+
+/* The reader's thread is not simulated. It runs the same code on a copy of the state. */
+bool __wrap_question_is_short(const struct question *q, const struct state *state) {
+    return shim_host->c->failover != NULL || __real_question_is_short(q, state);
+}
 
 enum alarm_state { ALARM_OFF, ALARM_EXPECTED, ALARM_OTHER_PROBLEM, ALARM_AT_RISK };
 

@@ -197,13 +197,12 @@ void advise_lease(struct buf *ret, const struct state *state, const struct outag
 
 void advise_restart(struct buf *ret, const struct state *state, const struct outage *outage) {
     const struct subject s = subject_of(state, outage->service);
-    const char *condition = s.spec->restart ? s.spec->restart->condition : NULL;
     if (outage->cause == CAUSE_KEPT && s.spec->app) {
         SAY("Change the unreachableStrategy of the app.");
     } else if (outage->cause == CAUSE_KEPT) {
         place_say(ret, &s, ".deploy.restart_policy");
         SAY("remove x-unreachable-kept.");
-    } else if (condition && !strcmp(condition, "none")) { /* only the long form has this value */
+    } else if (s.spec->restart) { /* The file has either form, and the long one takes precedence. */
         place_say(ret, &s, "");
         SAY("set deploy: {restart_policy: {condition: any}}.");
     } else {
