@@ -12,6 +12,7 @@ from shop_hosts import PoweredHosts
 from stack_hosts import NET, who
 
 ADDRESS = f"{NET}.100"
+VRRP_PROTOCOL = 112
 KEEPALIVED, WEB = "floating-ip-keepalived", "site-web"
 SITE = """
 x-failover: true
@@ -47,9 +48,14 @@ class FloatingSite:
 
         return self.hosts.agent_of(wait_until("a ready copy of the site", PATIENCE, find, 0.2)[0])
 
+    def _speaks_vrrp(self, agent: Node) -> bool:
+        return f":{VRRP_PROTOCOL:04X} " in self.hosts.on(agent, "cat", "/proc/net/raw")
+
     def settled(self) -> Node:
         """Waits until keepalived runs everywhere, and only the host of the site has the address. Returns that host."""
-        wait_until("keepalived on each host", PATIENCE, lambda: len(self.hosts.copies(KEEPALIVED)) == 3, 0.2)
+        # After a reboot, the masters still list the earlier copy until the agent reports.
+        wait_until("keepalived on each host", PATIENCE, lambda: all(map(self._speaks_vrrp, self.hosts.agents)), 0.2)
+        wait_until("keepalived is ready", PATIENCE, lambda: len(self.hosts.copies(KEEPALIVED)) == 3, 0.2)
         wait_until("the address on the site's host", PATIENCE, lambda: self.holders() == [self.web_host()], 0.2)
         self.visit()
         return self.web_host()

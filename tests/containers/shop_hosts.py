@@ -124,14 +124,18 @@ class PoweredHosts(Hosts):
         self._boots[agent].wait()
         return moment
 
+    def mac_address(self, agent: Node) -> str:
+        return json.loads(self.on(agent, "ip", "-json", "link", "show", "eth0"))[0]["address"]
+
     def power_on(self, agent: Node) -> None:
-        """The host has its disk, and nothing else of before."""
+        """The host has its disk and its MAC address, and nothing else of before."""
+        mac = self.mac_address(agent)
         tool("ip", "link", "delete", agent.name)
         tool("ip", "netns", "delete", agent.name)
         tool("ip", "netns", "add", agent.name)
         tool("ip", *f"link add {agent.name} up master hub type veth peer eth0 netns {agent.name}".split())
         addresses = [f"address add {node.host}/24 dev eth0" for node in (agent, *self.masters_on(agent))]
-        for line in "link set lo up", "link set eth0 up", *addresses, f"route add default via {OUTSIDE}":
+        for line in "link set lo up", f"link set eth0 address {mac} up", *addresses, f"route add default via {OUTSIDE}":
             self.on(agent, "ip", *line.split())
         self._boot(agent)
         for node in *self.masters_on(agent), agent:

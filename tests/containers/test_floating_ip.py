@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Types docs/FLOATING-IP.md, with the real keepalived and a mock of OpenStack. failover.py has the long form."""
 
-import json
 import subprocess
 
 import pytest
@@ -45,9 +44,8 @@ def test_one_host_holds_the_address_without_a_proxy_until_the_stack_is_removed(s
 
 
 def test_the_address_and_the_cloud_follow_the_site_through_a_power_cut(site, user):
-    hosts = site.hosts
-    links = {agent.name: json.loads(hosts.on(agent, "ip", "-json", "link", "show", "eth0")) for agent in hosts.agents}
-    with OpenStack(OUTSIDE, ADDRESS, {name: link[0]["address"] for name, link in links.items()}) as cloud:
+    ports = {agent.name: site.hosts.mac_address(agent) for agent in site.hosts.agents}
+    with OpenStack(OUTSIDE, ADDRESS, ports) as cloud:
 
         def is_associated_with(agent) -> bool:
             return (cloud.floating["port_id"], cloud.floating.get("fixed_ip_address")) == (agent.name, agent.host)
