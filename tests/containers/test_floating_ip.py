@@ -35,12 +35,13 @@ def user(site):
     return made
 
 
-def test_one_host_holds_the_address_without_a_proxy_until_the_stack_is_removed(site, user):
+def test_one_host_holds_the_address_without_a_proxy_until_keepalived_is_killed(site, user):
     user.type("conclave up")
     wait_until("one host has the address", PATIENCE, lambda: len(site.holders()) == 1, 0.1)
     user.type("conclave logs")
+    user.run("conclave compose -p floating-ip kill")
+    wait_until("the address expires", PATIENCE, lambda: not site.holders(), 0.1)
     user.type("conclave down")
-    assert site.holders() == []
 
 
 def test_the_address_and_the_cloud_follow_the_site_through_a_power_cut(site, user):
@@ -64,7 +65,6 @@ def test_the_address_and_the_cloud_follow_the_site_through_a_power_cut(site, use
         assert site.visit()[0] != task
         successor = site.web_host()
         wait_until("the cloud follows", PATIENCE, lambda: is_associated_with(successor), 0.1)
-        # The victim's namespace still exists, so this also shows that the address expires when keepalived is killed.
         wait_until("only one host has the address", PATIENCE, lambda: site.holders() == [successor], 0.1)
 
 
