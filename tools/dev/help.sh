@@ -54,6 +54,7 @@ Fault injection and fuzzing:
   ./dev calls [ARG...]        send 1,000,000 generated calls to a cluster under ASan and UBSan (resumable)
   ./dev kernels NAME          test replicated volumes under User-Mode Linux
                                 life, sides       volume lifecycle, and replica management on the agent
+                                failover          time power cuts of a stack with x-failover
                                 give              handing a replicated volume to another role
                                 disks             restored, hung and corrupted disks
                                 upgrade           upgrade from and downgrade to 0.3.0

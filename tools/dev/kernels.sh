@@ -2,8 +2,8 @@
 # ./dev kernels NAME: replicated volumes on hosts under User-Mode Linux (tests/kernels).
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
-[[ $# = 1 && $1 =~ ^(life|give|sides|disks|upgrade|cost|initial|resync|writes|pgbench)$ ]] ||
-    usage_error "say life, give, sides, disks, upgrade, cost, initial, resync, writes or pgbench"
+[[ $# = 1 && $1 =~ ^(life|failover|give|sides|disks|upgrade|cost|initial|resync|writes|pgbench)$ ]] ||
+    usage_error "say life, failover, give, sides, disks, upgrade, cost, initial, resync, writes or pgbench"
 [ "$(id -u)" = 0 ] || die "the network of the guests needs root"
 if [[ -z ${CONCLAVE_BIN:-} ]]; then # a binary that is given is used as it is
     bash tools/dev/deps.sh build unit integration
