@@ -633,6 +633,17 @@ static void a_risk_follows_the_free_capacity(void **unused) {
     assert_no_reason("web");
 }
 
+static void a_promise_holds_in_any_order_of_the_replacements(void **unused) {
+    (void)unused;
+    put_on(1, "web", 1, PROMISED ",'resources':'cpus:2;mem:1'");
+    put_on(1, "rival", 1, PROMISED ",'resources':'cpus:1;mem:1'");
+    put_on(2, "second", 1, ",'resources':'cpus:2;mem:1'");
+    put_on(3, "third", 1, ",'resources':'cpus:2;mem:1'");
+    assert_no_reason("web"); /* One rival cannot fill two machines. */
+    put_on(1, "another", 1, PROMISED ",'resources':'cpus:0.5;mem:1'");
+    assert_at_risk("web", "could take that capacity first");
+}
+
 static void only_a_first_sync_that_makes_headway_is_expected(void **unused) {
     (void)unused;
     put_on(1, "db", 1, PROMISED REPLICATED);
@@ -705,6 +716,7 @@ int main(void) {
         TEST(a_search_that_is_cut_short_promises_nothing),
         TEST(a_risk_is_reported_once_for_each_cause),
         TEST(a_risk_follows_the_free_capacity),
+        TEST(a_promise_holds_in_any_order_of_the_replacements),
         TEST(only_a_first_sync_that_makes_headway_is_expected),
         TEST(a_fragile_quorum_is_one_problem_of_the_stack),
         TEST(a_large_cluster_is_analyzed_off_the_state_thread),

@@ -104,6 +104,11 @@ static void no_place_say(struct saying *s, const struct place *p) {
         REMEDY("Run conclave doctor --survives --machine HOST for a more thorough search.");
         return;
     }
+    if (p->result == PLACE_CONTESTED) {
+        WHY("The copy would fit on %.64s, but other lost copies could take that capacity first.", p->agent->hostname);
+        advise_placement(&s->remedy, s->state, s->o);
+        return;
+    }
     if (!p->agent) {
         WHY("The cluster has no other machine that could run the copy.");
         REMEDY("Add a machine with conclave join.");

@@ -3,17 +3,20 @@
 
 #include <stdlib.h>
 
+#include "scheduler/reader/survival/contention.h"
 #include "scheduler/reader/survival/images.h"
 #include "scheduler/reader/survival/successor.h"
 #include "scheduler/state/services/cold_start.h"
 #include "scheduler/state/services/locks.h"
 #include "scheduler/state/volumes/replicas.h"
+#include "services/spec/spec_failover.h"
 
 #define LIST_BYTES   (1u << 30)
 #define BUDGET_LEAST 10000
-#define BUDGET_EACH  16  /* for each service */
-#define ORDER_DEPTH  8   /* of dependencies that wait for each other */
-#define TARGETS_MAX  256 /* dependencies that are looked at for one service */
+#define BUDGET_EACH  16    /* for each service */
+#define ORDER_DEPTH  8     /* of dependencies that wait for each other */
+#define TARGETS_MAX  256   /* dependencies that are looked at for one service */
+#define RIVAL_MS     15000 /* a copy may wait so long for an eviction, while later ones take its room */
 #define SEVERAL      UINT32_MAX
 #define LOST_ZONE    (UINT32_MAX - 1)
 #define UNCONFIRMED  (UINT32_MAX - 2) /* all its copies are on silent agents, so each may be the last one */
@@ -35,6 +38,8 @@ struct edge {
 struct lost_copy {
     const struct version *version;
     uint64_t task;
+    uint64_t due_ms; /* when it asks for room */
+    bool is_free;    /* to go to any machine */
     struct outage outage;
 };
 
@@ -224,8 +229,8 @@ static bool copies_collect(struct rehearsal *r, const struct agent *agent, uint6
         const struct note *note = service ? note_of(r, service) : NULL;
         if (!note || !note->sole || !slot_wanted(service, slot) || slot_copy(state, slot, note->serves) != task)
             continue;
-        const struct lost_copy copy = {state_version(state, slot->version), task->number,
-                                       successor_predict(r, slot, task, brake_ms)};
+        const struct outage o = successor_predict(r, slot, task, brake_ms);
+        const struct lost_copy copy = {state_version(state, slot->version), task->number, o.ms, !o.place.agent, o};
         r->outages.failed |= buf_append(&r->copies, &copy, sizeof copy) != 0;
         any |= relies_on(note, failure_unit(r, agent->number));
     }
@@ -291,6 +296,21 @@ static void order_await(struct rehearsal *r, struct note *note, unsigned depth) 
     }
 }
 
+/* A promise must hold in any order of the replacements. */
+static void rivals_judge(struct rehearsal *r, const struct lost_copy *copy, struct outage *o) {
+    const struct lost_copy *all = (const struct lost_copy *)(const void *)r->copies.data;
+    const Conclave__Services__Spec *spec = copy->version->parsed;
+    struct contention contention = {0};
+    if (!spec_has_failover(spec) || !copy->is_free || spec->network_of || o->ms == OUTAGE_ENDLESS) return;
+    for (size_t i = 0; i < r->copies.len / sizeof *all; i++)
+        if (all[i].outage.service != o->service && all[i].due_ms <= time_add(o->ms, RIVAL_MS))
+            contention_add(&contention, all[i].version);
+    o->place = contention_judge(&contention, &r->rooms, copy->version, o->place);
+    if (o->place.result == PLACE_FOUND) return;
+    o->cause = CAUSE_NO_PLACE;
+    o->ms = OUTAGE_ENDLESS;
+}
+
 static void copies_replace(struct rehearsal *r, const struct agent *agent, bool leaderless) {
     const uint32_t unit = failure_unit(r, agent->number);
     struct brake_forecast brake = r->brake;
@@ -318,6 +338,7 @@ static void copies_replace(struct rehearsal *r, const struct agent *agent, bool 
         struct note *note = note_of(r, copy->outage.service);
         if (!note->has_copy || !relies_on(note, unit)) continue;
         order_await(r, note, 0);
+        if (!note->listed_ms) rivals_judge(r, copy, &note->first);
         outage_add(r, note->first);
     }
 }

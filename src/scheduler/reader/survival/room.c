@@ -159,12 +159,26 @@ static struct placement secondary_judge(const struct view *view, const struct ve
     return (struct placement){why.misfit, why.what ? why.what : ""};
 }
 
+/* Whether at most a lack of free resources keeps the copy away. */
+static bool is_open(enum misfit misfit) {
+    return misfit == MISFIT_NONE || misfit == MISFIT_FULL || misfit == MISFIT_KEPT || misfit == MISFIT_HELD;
+}
+
+bool room_before_loss(struct rooms *rooms, const struct version *version, const struct agent *agent,
+                      struct resources *ret) {
+    const struct state *state = rooms->view->state;
+    if (is_lost(rooms, agent) || !is_open(misfit_of(rooms->view, version, agent).misfit)) return false;
+    resources_copy(ret, &room_get(rooms, agent)->whole);
+    if (state_quota_roles(state)) room_restrict(state, agent, version, true, ret);
+    resources_keep_for(ret, service_role(state, state_service(state, version->service)));
+    return resources_need_short(&version->policy.need, ret) == NULL;
+}
+
 struct place room_at(struct rooms *rooms, const struct version *version, const struct agent *agent,
                      const struct volume *volume, bool follows_host) {
     const struct placement why =
         volume ? secondary_judge(rooms->view, version, agent, volume) : misfit_of(rooms->view, version, agent);
-    bool open = why.misfit == MISFIT_NONE || why.misfit == MISFIT_FULL || why.misfit == MISFIT_KEPT ||
-                why.misfit == MISFIT_HELD || (why.misfit == MISFIT_NO_HOST && follows_host);
+    bool open = is_open(why.misfit) || (why.misfit == MISFIT_NO_HOST && follows_host);
     if (!open) return (struct place){.result = PLACE_NONE, .agent = agent, .why = why};
     const char *missing = room_take(rooms, version, agent, volume || spec_has_failover(version->parsed));
     if (!missing) return (struct place){.result = PLACE_FOUND, .agent = agent};

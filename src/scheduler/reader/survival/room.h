@@ -23,7 +23,12 @@ struct rooms {
 };
 
 struct place {
-    enum { PLACE_FOUND, PLACE_NONE, PLACE_UNKNOWN /* the search was cut short */ } result;
+    enum {
+        PLACE_FOUND,
+        PLACE_NONE,
+        PLACE_UNKNOWN,  /* the search was cut short */
+        PLACE_CONTESTED /* other lost copies may take the room first (contention.h) */
+    } result;
     const struct agent *agent; /* the one that was found, or else an example of a misfit; NULL: there is no other */
     struct placement why;      /* of that example */
     uint64_t wait_ms;          /* at most, for other copies to leave the agent that was found */
@@ -38,6 +43,9 @@ bool rooms_in_lost_zone(const struct rooms *rooms, const struct agent *agent);
  * `follows_host`, the copy whose network it shares has been placed there. */
 struct place room_at(struct rooms *rooms, const struct version *version, const struct agent *agent,
                      const struct volume *volume, bool follows_host);
+/* Sets the room that the agent has for the version before any lost copy takes some. False: no copy would fit. */
+bool room_before_loss(struct rooms *rooms, const struct version *version, const struct agent *agent,
+                      struct resources *ret);
 struct place room_search(struct rooms *rooms, const struct version *version, bool thorough);
 
 #endif
