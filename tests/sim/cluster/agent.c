@@ -269,7 +269,7 @@ static void configure(struct sim_agent *a, const struct machine *m) {
     CHECK(address_parse(m->h->address, 0, 0, &config->listen, NULL) == 0);
     masters_name(c, config);
     a->containment.namespaces = c->cfg.mode == MODE_LEASES;
-    config->tasks_max = TASKS_MAX;
+    config->tasks_max = c->failover != NULL ? 10 * TASKS_MAX : TASKS_MAX;
     config->kept_max = KEPT_MAX;
     config->kept_age_s = 3600;
     a->profile = (struct agent_profile){.hostname = config->hostname,
@@ -277,7 +277,7 @@ static void configure(struct sim_agent *a, const struct machine *m) {
                                         .port = config->listen.port,
                                         .offered = &a->offered,
                                         .containment = &a->containment,
-                                        .tasks_max = TASKS_MAX};
+                                        .tasks_max = (uint32_t)config->tasks_max};
     random_bytes(&a->profile.process, sizeof a->profile.process);
 }
 

@@ -149,6 +149,13 @@ static void protection_await(struct cluster *c) {
         if (cluster_ms(c) > end_ms) cluster_red(c, "risk-invented", "a sound stack does not become protected");
 }
 
+/* Ends when each stack is protected or has a problem, or else with risk-hidden. */
+static void verdicts_await(struct cluster *c) {
+    for (unsigned k = 0; k < c->failover->stack_count; k++)
+        while (!c->red && c->failover->stacks[k].unprotected_since_ms != 0)
+            watch_for(c, POLL_MS);
+}
+
 /* ---- the promise ---- */
 
 struct promise {
@@ -269,5 +276,6 @@ void failover_seed(struct cluster *c) {
         if (round > 0 && nemesis_one_in(c, 3)) power_cycle(c);
         round_run(c);
     }
+    verdicts_await(c);
     c->healed_ms = cluster_ms(c);
 }

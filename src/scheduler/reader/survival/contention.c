@@ -3,6 +3,7 @@
 
 #include "scheduler/planner/weight.h"
 #include "scheduler/reader/survival/images.h"
+#include "services/spec/spec_failover.h"
 
 static const char *const names[CONTENTION_RESOURCES] = {"cpus", "mem", "disk", "gpus"};
 
@@ -11,6 +12,57 @@ struct filling { /* what the rivals need at least to fill the machines that were
     double share;       /* the sum of each machine's smallest spare amount, relative to the rivals' total */
     unsigned resources; /* a bit for each one that can run out on any of the machines */
 };
+
+/* ---- copies that are waiting already ---- */
+
+/* The room of a slot with a home is set aside in room.c. */
+static uint32_t copies_waiting(const struct view *view, const struct service *service) {
+    uint32_t placed = 0;
+    for (const struct slot *slot = NULL; (slot = service_slot_after(service, slot));) {
+        const struct task *copy = state_task(view->state, slot->task);
+        placed += slot->result != SLOT_OPEN || (copy && !view_agent_silent(view, copy->agent)) ||
+                  placement_home(view->state, slot).kind != HOME_ANY;
+    }
+    return service->count > placed ? service->count - placed : 0;
+}
+
+static bool fits_somewhere(struct rooms *rooms, const struct version *version) {
+    struct resources room = {0};
+    bool fits = false;
+    for (const struct agent *a = NULL; !fits && (a = state_agent_next(rooms->view->state, a ? a->number : 0));)
+        fits = room_before_loss(rooms, version, a, &room);
+    resources_done(&room);
+    return fits;
+}
+
+static bool any_service_has_failover(const struct state *state) {
+    for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));)
+        if (spec_has_failover(state_version(state, s->version)->parsed)) return true;
+    return false;
+}
+
+void waiting_copies_find(struct waiting_copies *ret, struct rooms *rooms) {
+    const struct state *state = rooms->view->state;
+    unsigned searches = 0;
+    ret->count = 0;
+    if (!any_service_has_failover(state)) return;
+    for (const struct service *s = NULL;
+         searches < WAITING_MAX && (s = state_service_next(state, s ? s->number : 0));) {
+        const struct version *version = state_version(state, s->version);
+        uint32_t count = s->job || s->stopped || version->parsed->global ? 0 : copies_waiting(rooms->view, s);
+        searches += count > 0;
+        if (count == 0 || !fits_somewhere(rooms, version)) continue;
+        for (; count > 0 && ret->count < WAITING_MAX; count--)
+            ret->versions[ret->count++] = version;
+    }
+}
+
+void waiting_copies_place(const struct waiting_copies *waiting, struct rooms *rooms) {
+    for (unsigned i = 0; i < waiting->count; i++)
+        (void)room_search(rooms, waiting->versions[i], false);
+}
+
+/* ---- rivals ---- */
 
 void contention_add(struct contention *c, const struct version *rival) {
     c->count++;

@@ -16,7 +16,19 @@ struct contention { /* begins as all zero */
     int64_t total[CONTENTION_RESOURCES], largest[CONTENTION_RESOURCES];
 };
 
-/* Counts a lost copy that may be replaced before the one in question. */
+#define WAITING_MAX 64
+
+struct waiting_copies { /* those that have no machine yet, but will get one, for example after an eviction */
+    const struct version *versions[WAITING_MAX];
+    unsigned count;
+};
+
+/* Call it before the first loss. It finds none unless some service has x-failover. */
+void waiting_copies_find(struct waiting_copies *ret, struct rooms *rooms);
+/* Takes their room, as if they were placed right after the loss. */
+void waiting_copies_place(const struct waiting_copies *waiting, struct rooms *rooms);
+
+/* Counts a copy that may be replaced before the one in question. */
 void contention_add(struct contention *c, const struct version *rival);
 /* Returns a PLACE_CONTESTED if the rivals might leave no room for a copy of the version. Otherwise returns `found`. */
 struct place contention_judge(const struct contention *c, struct rooms *rooms, const struct version *version,

@@ -3,7 +3,6 @@
 
 #include <stdlib.h>
 
-#include "scheduler/reader/survival/contention.h"
 #include "scheduler/reader/survival/images.h"
 #include "scheduler/reader/survival/successor.h"
 #include "scheduler/state/services/cold_start.h"
@@ -160,6 +159,7 @@ void rehearsal_init(struct rehearsal *r, const struct view *view, const char *zo
     buf_init(&r->copies, LIST_BYTES);
     slab_init(&r->notes, sizeof(struct note));
     rooms_init(&r->rooms, view, zone);
+    waiting_copies_find(&r->waiting, &r->rooms);
     brake_forecast_init(&r->brake, view);
     for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));)
         service_note(r, s);
@@ -305,6 +305,8 @@ static void rivals_judge(struct rehearsal *r, const struct lost_copy *copy, stru
     for (size_t i = 0; i < r->copies.len / sizeof *all; i++)
         if (all[i].outage.service != o->service && all[i].due_ms <= time_add(o->ms, RIVAL_MS))
             contention_add(&contention, all[i].version);
+    for (unsigned i = 0; i < r->waiting.count; i++)
+        if (r->waiting.versions[i]->service != o->service->number) contention_add(&contention, r->waiting.versions[i]);
     o->place = contention_judge(&contention, &r->rooms, copy->version, o->place);
     if (o->place.result == PLACE_FOUND) return;
     o->cause = CAUSE_NO_PLACE;
@@ -325,6 +327,7 @@ static void copies_replace(struct rehearsal *r, const struct agent *agent, bool 
     const size_t count = r->copies.len / sizeof *all;
     qsort(all, count, sizeof *all, copy_order);
     rooms_lose(&r->rooms, agent);
+    waiting_copies_place(&r->waiting, &r->rooms);
     for (struct lost_copy *copy = all; copy < all + count; copy++) {
         struct outage *o = &copy->outage;
         struct note *note = note_of(r, o->service);

@@ -7,13 +7,14 @@
 #define CONCLAVE_SCHEDULER_READER_SURVIVAL_REHEARSAL_H
 
 #include "scheduler/reader/survival/brake_forecast.h"
-#include "scheduler/reader/survival/outage.h"
+#include "scheduler/reader/survival/contention.h"
 
 struct rehearsal {
     struct buf outages; /* of struct outage: those of each loss in turn, the longest first; `failed`: no memory */
     /* private */
     const struct view *view;
     struct rooms rooms;
+    struct waiting_copies waiting;
     struct brake_forecast brake;        /* before any loss */
     struct slab_table notes;            /* by service */
     struct buf dependents, secondaries; /* sorted edges, from a service and from an agent */
