@@ -79,6 +79,7 @@ enum alarm_state { ALARM_OFF, ALARM_EXPECTED, ALARM_OTHER_PROBLEM, ALARM_AT_RISK
 struct survey {
     enum alarm_state of_stack[FAILOVER_STACKS];
     bool alerted[FAILOVER_STACKS];
+    bool unsent[FAILOVER_STACKS][STACK_SERVICES]; /* at risk, without an alert */
 };
 
 static bool reason_is(const ServiceRow *row, const char *code) {
@@ -105,7 +106,9 @@ static bool survey_take(struct cluster *c, struct survey *ret) {
             if (strcmp(row->role, stack->name) != 0) continue;
             rows++;
             if (alarm_of(row) > ret->of_stack[k]) ret->of_stack[k] = alarm_of(row);
-            ret->alerted[k] |= webhook_alert(c, "service", row->name) != NULL;
+            bool alerted = webhook_alert(c, "service", row->name) != NULL;
+            ret->alerted[k] |= alerted;
+            ret->unsent[k][row->name[strlen(stack->name)] - '0'] = alarm_of(row) == ALARM_AT_RISK && !alerted;
         }
         if (rows != stack->count) cluster_red(c, "health-setup", "a service of %s was rejected", stack->name);
     }
@@ -126,8 +129,9 @@ static bool alarms_check(struct cluster *c) {
         struct promised_stack *stack = &c->failover->stacks[k];
         enum alarm_state alarm = survey.of_stack[k];
         all_off &= alarm == ALARM_OFF;
-        if (duration_track(c, &stack->at_risk_since_ms, alarm == ALARM_AT_RISK && !survey.alerted[k]) > ALERT_MS)
-            cluster_red(c, "risk-unsent", "%s is at risk, but the webhook has no alert", stack->name);
+        for (unsigned i = 0; i < stack->count; i++)
+            if (duration_track(c, &stack->services[i].unsent_since_ms, survey.unsent[k][i]) > ALERT_MS)
+                cluster_red(c, "risk-unsent", "%s is at risk, but has no alert", stack->services[i].name);
         if (duration_track(c, &stack->unprotected_since_ms, alarm == ALARM_EXPECTED) > EXPECTED_MS)
             cluster_red(c, "risk-hidden", "%s stays unprotected, but has no problem", stack->name);
         if (c->failover->sound && !c->struck[STRIKE_POWER_OFF] && survey.alerted[k])

@@ -34,13 +34,14 @@ struct promised_service {
     char name[16];
     char keys[400]; /* members of its specification, as JSON with single quotes */
     unsigned copies, version;
+    uint64_t unsent_since_ms; /* at risk without an alert; 0: it is not so now */
 };
 
 struct promised_stack {
     const char *name; /* also its role */
     struct promised_service services[STACK_SERVICES];
     unsigned count;
-    uint64_t at_risk_since_ms, unprotected_since_ms; /* 0: it is not so now */
+    uint64_t unprotected_since_ms; /* 0: it is not so now */
 };
 
 struct local_volume {
