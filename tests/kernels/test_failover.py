@@ -109,8 +109,8 @@ class Shop:
 
     def first_row(self, since, machine):
         """Waits for a row that is sent to the machine after that time, and returns when it was acknowledged."""
-        return until(f"the database on {machine.name} takes a row", lambda: next((
-            row.acknowledged for row in self.client.rows if row.sent > since and row.server.host == machine.name), None))
+        return until(f"the database on {machine.name} takes a row", lambda: [
+            row.acknowledged for row in self.client.rows if row.sent > since and row.server.host == machine.name])[0]
 
     def file_server_starts(self, machine):
         def read():
@@ -152,6 +152,26 @@ def shop(tmp_path_factory):
         it = Shop(stage)
         yield it
         it.client.stop()
+
+
+def test_a_failover_to_a_full_machine_ends(shop):
+    site = shop.site
+    primary, secondary = shop.settle()
+    [third] = set(site.machines) - {primary, secondary}
+    file = site.where / "filler.yaml"
+    file.write_text(FILLER)
+    site.do("agent", "drain", third.name)
+    site.do("up", "--wait", f"{PATIENCE_S}s", str(file))
+    site.do("agent", "undrain", third.name)
+    assert shop.settle() == (primary, secondary)
+    assert [copy["host"] for copy in site.json("ps", "filler")["copies"]] == [secondary.name]
+    assert site.conclave("doctor", "--survives").returncode == 0
+    with shop.power_cut(primary, leads=False) as began:
+        say(f"power cut of {primary.name} while {secondary.name} is full: "
+            f"db after {shop.first_row(began, secondary) - began:.1f} s")
+        assert [copy["host"] for copy in site.json("ps", "filler")["copies"] if copy.get("ready")] == [third.name]
+    shop.settle()
+    site.do("down", "--wait", f"{PATIENCE_S}s", str(file))
 
 
 @pytest.mark.parametrize("leads, lost", [(True, "db app files"), (False, "db app"), (True, "db"), (False, "db"),
@@ -222,22 +242,3 @@ def test_a_passing_fault_restarts_nothing(shop, fault, side):
     assert {name: copy["task"] for name, copy in shop.copies().items()} == before
     assert [shop.stage.witness.notes(what) for what in ("start", "app")] == starts
     say(f"{fault.__name__} on {machine.name} restarted nothing")
-
-
-def test_a_failover_to_a_full_machine_ends(shop):
-    site = shop.site
-    primary, secondary = shop.settle()
-    [third] = set(site.machines) - {primary, secondary}
-    file = site.where / "filler.yaml"
-    file.write_text(FILLER)
-    site.do("agent", "drain", third.name)
-    site.do("up", "--wait", f"{PATIENCE_S}s", str(file))
-    site.do("agent", "undrain", third.name)
-    assert shop.settle() == (primary, secondary)
-    assert [copy["host"] for copy in site.json("ps", "filler")["copies"]] == [secondary.name]
-    assert site.conclave("doctor", "--survives").returncode == 0
-    with shop.power_cut(primary, leads=False) as began:
-        say(f"power cut of {primary.name} while {secondary.name} is full: "
-            f"db after {shop.first_row(began, secondary) - began:.1f} s")
-        assert [copy["host"] for copy in site.json("ps", "filler")["copies"] if copy.get("ready")] == [third.name]
-    shop.settle()

@@ -83,7 +83,9 @@ bool side_may_write_alone(const struct side *s) {
 bool side_begins_alone(const struct side *s) {
     if (!side_is_complete(s)) return false;
     if (!view_of(s)->current || s->wanted.sole_source) return true;
-    return s->now_ms >= s->disconnected_ms + LINK_WAIT_MS || (!is_proven(s) && !side_is_connected(s));
+    if (s->now_ms >= s->disconnected_ms + LINK_WAIT_MS) return true;
+    /* The wait would only prolong the outage if the masters do not hear the peer either. */
+    return !side_is_connected(s) && (!is_proven(s) || (s->ordered && !s->advice.peer_heard));
 }
 
 /* A primary that is being resynced from a current secondary can serve, because DRBD reads stale blocks from there. */

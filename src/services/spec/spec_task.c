@@ -20,7 +20,7 @@
 #define FIRST_CHECK_MS    1000 /* a server gets so long to listen, so that it need not wait a whole interval */
 #define START_CHECK_MS    5000 /* Docker's start_interval */
 #define CHECK_MS          5000 /* the interval and the timeout of a readiness check */
-#define FAILOVER_CHECK_MS 500  /* the start_interval with x-failover, because dependents wait for the first success */
+#define FAILOVER_CHECK_MS 1000 /* the start_interval with x-failover, because dependents wait for the first success */
 #define OWN_ENTRIES       20   /* variables or labels that are added to those of the specification */
 
 static void *memory(struct arena *arena, size_t size) {
