@@ -117,11 +117,13 @@ def test_advice_can_be_typed_into_the_file(site, tmp_path):
 
     def improved():
         after = site.outages()
-        recover = all("ms" in after.get(f"advice-{name}", {}) for name in ("once", "unstated", "swarm", "kept", "files", "locked"))
+        names = "once", "unstated", "swarm", "kept", "files", "locked"
+        recover = all("ms" in after.get(f"advice-{name}", {}) for name in names)
         return recover and "advice-single" not in after and after["advice-locked"]["ms"] < before["advice-locked"]["ms"]
 
     wait_until("each remedy has had its effect", PATIENCE, improved, 0.3)
-    assert [site.stored(f"advice-{name}")["replicated"] for name in ("db", "queue")] == [["advice_rows:5G"], ["mail:5G"]]
+    assert site.stored("advice-db")["replicated"] == ["advice_rows:5G"]
+    assert site.stored("advice-queue")["replicated"] == ["mail:5G"]
     site.must("down", "-d", "-p", "advice")
 
 
