@@ -174,15 +174,21 @@ static void power_cut(struct machine *m) {
     if (failover_master_beside(m) != NULL) health_power_off(failover_master_beside(m));
 }
 
-static uint64_t predicted_ms(const struct promise *p) {
+static bool is_promised(const struct failover_run *run, const struct survey *survey, const char *service) {
+    for (unsigned k = 0; service != NULL && k < run->stack_count; k++)
+        if (strncmp(service, run->stacks[k].name, strlen(run->stacks[k].name)) == 0)
+            return survey->of_stack[k] == ALARM_OFF;
+    return false;
+}
+
+static uint64_t predicted_ms(const struct cluster *c, const struct promise *p) {
     uint64_t longest = 0;
     for (size_t i = 0; i < p->survival->n_machines; i++) {
         const Conclave__Catalog__MachineLoss *loss = p->survival->machines[i];
         if (loss->agent_id == NULL || strcmp(loss->agent_id, work_agent_id(p->victim->work)) != 0) continue;
         for (size_t k = 0; k < loss->n_outages; k++) {
-            const char *name = loss->outages[k]->service;
-            bool is_promised = name != NULL && strncmp(name, "other", strlen("other")) != 0;
-            if (is_promised && loss->outages[k]->ms > longest) longest = loss->outages[k]->ms;
+            const Conclave__Catalog__Outage *outage = loss->outages[k];
+            if (is_promised(c->failover, &p->survey, outage->service) && outage->ms > longest) longest = outage->ms;
         }
     }
     return longest;
@@ -199,7 +205,7 @@ static const char *down_service(const struct cluster *c, const struct survey *su
 
 static void machine_kill_try(struct cluster *c, const void *claim) {
     const struct promise *p = claim;
-    const uint64_t cut_ms = cluster_ms(c), allowed_ms = predicted_ms(p) + MARGIN_MS;
+    const uint64_t cut_ms = cluster_ms(c), allowed_ms = predicted_ms(c, p) + MARGIN_MS;
     struct survey afterwards;
     if (c->cfg.seed % 2 == 0) {
         c->failover->registry_down = c->struck[STRIKE_REGISTRY_DOWN] = true;
