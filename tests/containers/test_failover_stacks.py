@@ -9,6 +9,7 @@ import pytest
 from apart import enter, needs_root
 from cluster import request, wait_until
 from fake_registry import Answer, FakeRegistry
+from images import tool
 from rig import PATIENCE, WHERE
 from rollout_rig import Rollouts
 
@@ -55,6 +56,8 @@ def test_a_file_that_can_never_fail_over_changes_nothing(site):
     up(site, "--plan", volumes=["/srv/uploads:/up:ro"])
     up(site, "--plan", volumes=["/srv/uploads:/up"], **{"x-shared-paths": ["/srv/uploads"]})
     up(site, "--plan", deploy=pinned, **{"x-failover": False})
+    pathlib.Path("typo.yaml").write_text(json.dumps({"x-failvoer": True, "services": {"web": {"image": site.first}}}))
+    assert "x-failvoer: this key is ignored" in site.cli("up", "--plan", "-f", "typo.yaml")
     plan = up(site, "--plan", volumes=["data:/data"])
     assert "data (5G)" in plan and "x-exclusive" in plan and "is created as a local volume" in plan
 
@@ -89,3 +92,13 @@ def test_a_private_image_is_kept_for_a_failover_without_its_registry(site):
     (host,) = old.values()
     site.cli("agent", "gone", host, "--force")
     assert host not in site.replaced("web", old).values()
+
+
+def test_without_drbd_a_named_volume_is_rejected_and_the_volume_of_an_image_is_an_alarm(site):
+    tool("ip", "address", "add", "10.78.0.1/24", "dev", "lo")
+    with Rollouts("no-drbd", masters=1, agents=2, net="10.78.0") as hosts:
+        assert "requires DRBD on two machines" in up(hosts, volumes=["data:/data"], status=1)
+        up(hosts, image=hosts.image("cache", Volumes={"/data": {}}))
+        row = hosts.until("web", lambda row: row.get("reason_code") == "FAILOVER_AT_RISK")
+        assert row["ready"] == 1 and "ms" not in outage(hosts)
+        assert "Install drbd-utils" in outage(hosts)["remedy"]

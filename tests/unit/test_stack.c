@@ -136,7 +136,9 @@ static void a_mistake_in_failover_is_never_silent(void **state) {
     assert_means(FAILOVER("false", ", x-failover: true", ""), "!x-failover");
     assert_has(remarks_text(&stack.notes), "it belongs at the top level");
     assert_means("x-fail-over: true\n" WEB, "!x-failover");
-    assert_has(remarks_text(&stack.notes), "did you mean x-failover?");
+    assert_has(remarks_text(&stack.notes), "x-fail-over: this key is ignored");
+    assert_means("x-failover:\n" WEB "  deploy: {x-failover: true}", "!x-failover");
+    assert_has(remarks_text(&stack.notes), "set x-failover: true\nit belongs to the top level");
 }
 
 static void names_begin_with_the_stacks(void **state) {

@@ -7,6 +7,7 @@
 #include "cli/service/note_filter.h"
 #include "cli/term/plain.h"
 #include "services/body/port_variables.h"
+#include "services/compose/failover.h"
 
 struct subject {
     const char *path;
@@ -169,6 +170,8 @@ void plain_notes_print(const struct service_client *c, const char *path, const s
             differs = true;
             break;
         }
+    for (const struct tree_item *item = top->first; item; item = item->next)
+        if (stack_key_resembles_failover(item)) note_print(c, name, item, STACK_FAILOVER_HINT);
     if (!brief) note_print(c, name, NULL, OF_EACH_FILE);
     bool special = file_is_special(&s, ".env");
     if (special && !brief) note_print(c, ".env", NULL, AS_TYPED);

@@ -20,7 +20,6 @@
 #include "scheduler/state/stock.h"
 #include "scheduler/state/volumes/replicas.h"
 #include "scheduler/state/volumes/written_files.h"
-#include "services/spec/spec_replicas.h"
 #include "services/spec/spec_storage.h"
 #include "services/spec/spec_subpaths.h"
 #include "wire/container_values.h"
@@ -94,10 +93,6 @@ static bool asks_for_replication(const Conclave__Services__Spec *spec) {
     return false;
 }
 
-static bool agent_accepts_replicated(const struct agent *agent) {
-    return (agent->capabilities & (CAPABILITY_REPLICATES | CAPABILITY_SHARES_KERNEL)) != 0;
-}
-
 const char ABILITY_REPLICATE[] = "replicate a volume";
 
 /* Returns what the version needs and the agent cannot do, or NULL. Any agent can pull a digest from a registry. */
@@ -107,7 +102,8 @@ static const char *ability_missing(const Conclave__Services__Spec *spec, bool pi
     if (spec->n_subpaths && !(agent->capabilities & CAPABILITY_MOUNTS_SUBPATHS)) return "mount a path inside a volume";
     if (spec->exclusive && !(agent->capabilities & CAPABILITY_HOLDS_LEASES)) return "run an exclusive copy";
     if (spec->one_off && !(agent->capabilities & CAPABILITY_AWAITS_CLIENTS)) return "run a one-off command";
-    if (!agent_accepts_replicated(agent) && asks_for_replication(spec)) return ABILITY_REPLICATE;
+    if (!(agent->capabilities & (CAPABILITY_REPLICATES | CAPABILITY_SHARES_KERNEL)) && asks_for_replication(spec))
+        return ABILITY_REPLICATE;
     if (image_is_pushed(spec->image) && !(agent->capabilities & CAPABILITY_KEEPS_IMAGES)) return "run a pushed image";
     if (spec->confined && !(agent->capabilities & CAPABILITY_CONFINES)) return "confine an image";
     if ((spec->n_networks || spec->network_of) && !(agent->capabilities & CAPABILITY_JOINS_NETWORKS))
@@ -146,8 +142,6 @@ struct placement placement_beside(const struct state *state, const struct versio
     const char *missing = ability_missing(version->parsed, *version->digest, agent);
     if (!missing && !(agent->capabilities & CAPABILITY_KEEPS_FILES) && version_has_kept_files(state, version))
         missing = "persist a writable file mount";
-    if (!missing && !agent_accepts_replicated(agent) && policy_replicated_mount(&version->policy))
-        missing = ABILITY_REPLICATE; /* for the volumes of x-failover that the specification does not name */
     if (agent_is_remote(state, agent) && !version->policy.roams && !agent_has_volume_of(state, agent, version))
         return (struct placement){MISFIT_REMOTE, NULL};
     if (missing) return (struct placement){MISFIT_TOO_OLD, missing};

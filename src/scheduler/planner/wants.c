@@ -21,6 +21,7 @@
 #include "scheduler/state/services/service_steps.h"
 #include "scheduler/state/volumes/replicas.h"
 #include "services/spec/spec_failover.h"
+#include "services/spec/spec_replicas.h"
 #include "wire/resources_use.h"
 
 #define RANK_ZONE_SHIFT 20
@@ -107,10 +108,12 @@ static uint64_t preference_rank(const struct want *w, const struct slot *slot, c
     uint64_t staying =
         service_copies_on(service, agent->number) - service_old_copies_on(service, agent->number) + promised;
     bool blind = version_lacks_digest(w->version) && !agent_pins_images(agent); /* it could not tell what it runs */
+    /* x-failover also replicates volumes that no file names. They must not keep a copy from starting without DRBD. */
+    bool unprotected = !agent_replicates(agent) && policy_replicated_mount(&w->version->policy);
     uint64_t crowding = zone_crowding(p, w->note, slot->number, agent) + grouped;
     if (crowding > RANK_ZONE_MAX) crowding = RANK_ZONE_MAX;
     return staying << 1 | crowding << RANK_ZONE_SHIFT | (agent->vacating ? RANK_VACATING : 0) |
-           (blind ? RANK_AVOIDED : 0) | failures_rank(w, slot, agent) |
+           (blind || unprotected ? RANK_AVOIDED : 0) | failures_rank(w, slot, agent) |
            (!w->pinned && takes_standby_room(p, w->version, agent, promised) ? RANK_MINOR : 0) |
            (has_foreign_volume(w, service, agent) ? RANK_FOREIGN : 0);
 }

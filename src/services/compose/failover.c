@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/nearest.h"
 #include "services/compose/key_rows.h"
 #include "services/compose/replicas.h"
 #include "services/spec/spec_failover.h"
@@ -18,6 +19,12 @@ static bool holds_anchors(const struct tree *value) {
     for (const struct tree_item *item = value->first; item; item = item->next)
         if (item->key && strstr(item->key, "size")) return false;
     return value->kind == TREE_LIST || value->first;
+}
+
+bool stack_key_resembles_failover(const struct tree_item *item) {
+    unsigned distance = nearest_distance(item->key, strlen(item->key), STACK_FAILOVER_KEY, strlen(STACK_FAILOVER_KEY));
+    if (distance == 0) return item->value->kind == TREE_NULL && item->value->tag != TAG_RESET;
+    return distance <= 2 && item->value->kind == TREE_TEXT && stack_is_among(item->value->text, YES);
 }
 
 bool stack_key_asks_for_failover(const struct tree_item *item) {

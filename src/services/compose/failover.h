@@ -5,8 +5,11 @@
 
 #include "services/compose/reader.h"
 
-#define STACK_FAILOVER_KEY "x-failover"
+#define STACK_FAILOVER_KEY  "x-failover"
+#define STACK_FAILOVER_HINT "this key is ignored; to enable failover, set x-failover: true"
 
+/* Whether a top-level key is ignored although it looks like x-failover: it is misspelled, or has no value. */
+bool stack_key_resembles_failover(const struct tree_item *item);
 /* Whether a top-level key asks for failover, or may do so once its variables are replaced. */
 bool stack_key_asks_for_failover(const struct tree_item *item);
 /* Reads the top-level key into r->failover_size. */

@@ -40,10 +40,9 @@ static const struct tree *documents_read(struct stack_reader *r, const struct tr
     return stack_spend(r, by, r->arena->held - held) && rc == 0 ? documents : NULL;
 }
 
-/* Top-level extensions are the place of anchors. Switches that resemble x-failover are read, to report a typo. */
+/* Top-level extensions are the place of anchors. */
 static bool is_unread_extension(const struct tree_item *item) {
-    if (!item->key || strncmp(item->key, "x-", 2) != 0 || !strcmp(item->key, STACK_FAILOVER_KEY)) return false;
-    return strncmp(item->key, "x-fail", 6) != 0 || item->value->kind != TREE_TEXT || strchr(item->value->text, '$');
+    return item->key && !strncmp(item->key, "x-", 2) && strcmp(item->key, STACK_FAILOVER_KEY) != 0;
 }
 
 /* A text whose variables fail becomes a null with !reset, so that no reader complains of it again. */
@@ -67,9 +66,11 @@ static const struct tree *value_copy(struct stack_reader *r, const struct tree_i
         return made;
     }
     for (const struct tree_item *inner = from->first; inner && stack_spend(r, item, 0); inner = inner->next) {
-        if (depth == 0 && is_unread_extension(inner) && !(extras && extras->wants_model)) continue;
         struct tree_item placed = *inner;
         placed.origin = item->origin;
+        if (depth == 0 && inner->key && stack_key_resembles_failover(inner))
+            stack_note(r, &placed, "%.60s: " STACK_FAILOVER_HINT, inner->key);
+        if (depth == 0 && is_unread_extension(inner) && !(extras && extras->wants_model)) continue;
         size_t entered = depth > 1 && inner->key ? stack_enter(r, inner->key) : strlen(r->path);
         const struct tree *value = value_copy(r, &placed, depth + 1);
         stack_leave(r, entered);

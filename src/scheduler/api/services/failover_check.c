@@ -124,11 +124,15 @@ static int data_check(const struct state *state, const char *role, const struct 
 
 static int put_check(const struct state *state, const Conclave__Log__ServicePut *put, int64_t *budget,
                      struct volume_notes *notes, struct err *err) {
-    if (!spec_has_failover(put->spec)) return 0;
+    const struct service *known = state_service_by_name(state, put->name);
+    if (!spec_has_failover(put->spec)) {
+        if (notes && known && spec_has_failover(state_version(state, known->version)->parsed))
+            VOLUME_NOTE(notes, "%s", "x-failover is turned off, so the service is no longer protected or monitored");
+        return 0;
+    }
     if (state_config(state)->level < FAILOVER_LEVEL)
         return err_set(err, ERR_EXISTS, "x-failover requires feature level %d; see conclave upgrade check",
                        FAILOVER_LEVEL);
-    const struct service *known = state_service_by_name(state, put->name);
     struct candidate c = {.state = state, .spec = put->spec, .count = known ? known->count : 1, .budget = budget};
     struct policy policy;
     struct machines machines;

@@ -11,6 +11,7 @@
 #include "scheduler/reader/volumes/volume_reasons.h"
 #include "scheduler/state/constraints.h"
 #include "scheduler/state/volumes/host_paths.h"
+#include "services/spec/spec_failover.h"
 #include "services/spec/spec_files.h"
 
 #define LISTED_MAX 8 /* alarms of one code */
@@ -317,6 +318,10 @@ void volume_scale_notes(const struct state *state, const Conclave__Log__ServiceS
     if (version && version->policy.writes && version->policy.max_per_machine != 1 && service->count <= 1 &&
         scale->count > 1)
         copies_note(&version->policy, ret);
+    if (version && spec_has_failover(version->parsed) && version->parsed->image && !version->keeps_image_volumes &&
+        service->count > 1 && scale->count == 1)
+        NOTE("any VOLUME of the image stays temporary and is not replicated until you run conclave restart %s",
+             service->name);
 }
 
 /* ---- alarms ---- */

@@ -5,6 +5,7 @@
 #include "scheduler/state/services/cold_start.h"
 #include "scheduler/state/silence.h"
 #include "scheduler/state/volumes/replicas.h"
+#include "services/spec/spec_failover.h"
 
 #define TEXT_BYTES  1024
 #define WHY(...)    (void)buf_printf(&s->why, __VA_ARGS__)
@@ -56,6 +57,20 @@ static void silence_say(struct saying *s, bool of_zone) {
     if (s->o->ms > 2 * (uint64_t)SILENCE_EARLY_MS) advise_earlier(&s->remedy, s->state, s->o);
 }
 
+/* A volume is converted at a launch on a machine with DRBD. */
+static void conversion_advise(struct saying *s, const struct volume *v) {
+    const struct agent *agent = volume_agent(s->state, v);
+    if (!agent || *v->trouble || (agent->capabilities & CAPABILITY_SHARES_KERNEL))
+        REMEDY("Check the volume's state with conclave volume ls. Replication requires two machines that do not share "
+               "a kernel.");
+    else if (!agent_replicates(agent))
+        REMEDY("Install drbd-utils, e2fsprogs and the drbd kernel module on %.64s and on another machine, and then run "
+               "conclave restart %s.",
+               agent->hostname, s->o->service->name);
+    else
+        REMEDY("Run conclave restart %s to convert the volume.", s->o->service->name);
+}
+
 static void plain_say(struct saying *s, const struct volume *v) {
     const struct spec_mount *mount = policy_mount(policy_of(s), v->name);
     const char *relation = mount ? "The service needs" : "The service is tied to";
@@ -64,8 +79,7 @@ static void plain_say(struct saying *s, const struct volume *v) {
         advise_volume(&s->remedy, s->state, s->o);
     } else if (mount && mount->replicated_bytes) {
         WHY("Volume %s is configured for replication, but is still stored only on this machine.", v->name);
-        REMEDY("Check the volume's state with conclave volume ls. Replication requires two machines that do not share "
-               "a kernel.");
+        conversion_advise(s, v);
     } else {
         WHY("%s volume %s, which is stored only on this machine.", relation, v->name);
         advise_volume(&s->remedy, s->state, s->o);
@@ -223,12 +237,24 @@ static void pull_say(struct saying *s) {
     advise_standby_images(&s->remedy, s->state, s->o);
 }
 
+/* The masters do not learn the VOLUMEs of a version that began with several copies, so they cannot tell more. */
+static void temporary_volumes_say(struct saying *s) {
+    const struct service *service = s->o->service;
+    const struct version *version = state_version(s->state, service->version);
+    if (!spec_has_failover(version->parsed) || !version->parsed->image || !service_single(service)) return;
+    if (version->keeps_image_volumes || service->job) return;
+    WHY(" The service was deployed with several copies, so any VOLUME of its image is temporary and would be lost.");
+    REMEDY("%sTo keep such data from now on, run conclave restart %s, which starts with empty volumes.",
+           s->remedy.len ? " " : "", service->name);
+}
+
 static struct saying saying_make(const struct state *state, const struct outage *outage, const struct quorum *quorum) {
     struct saying s = {.state = state, .o = outage};
     buf_init(&s.why, TEXT_BYTES);
     buf_init(&s.remedy, TEXT_BYTES);
     outage_say(&s, quorum);
     if (outage->pulls && outage->ms != OUTAGE_ENDLESS) pull_say(&s);
+    if (outage->cause == CAUSE_SILENCE || outage->cause == CAUSE_SWAP) temporary_volumes_say(&s);
     return s;
 }
 

@@ -74,7 +74,10 @@ static uint64_t grace_ms(const struct state *state, const struct outage *o) {
     const struct volume *v = o->cause == CAUSE_HOME ? o->volume : NULL;
     if (o->cause == CAUSE_IMAGE_PENDING) return SETUP_GRACE_MS;
     if (!v || *v->trouble) return 0;
-    if (!volume_replicated(v)) return volume_wants_replication(state, v) ? SETUP_GRACE_MS : 0;
+    if (!volume_replicated(v)) {
+        const struct agent *agent = volume_agent(state, v);
+        return agent && agent_replicates(agent) && volume_wants_replication(state, v) ? SETUP_GRACE_MS : 0;
+    }
     if (v->stage != STAGE_FILLING && !v->initial_sync) return 0;
     return v->stage == STAGE_FILLING || v->syncing ? COPY_GRACE_MS : SETUP_GRACE_MS;
 }
