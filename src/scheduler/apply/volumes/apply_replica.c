@@ -158,22 +158,6 @@ static enum outcome_code companions_swap(struct apply *a, const struct volume *v
     return OUTCOME_OK;
 }
 
-/* A failback is an ordinary move to the secondary, so the users stop first. It is not repeated if that move fails. */
-static enum outcome_code failback_begin(struct apply *a, const struct volume *volume, uint32_t target) {
-    const struct agent *secondary = volume_secondary(a->state, volume);
-    const struct volume *all[VOLUMES_MOVING_MAX];
-    if (!volume->failover_ms || volume->phase != VOLUME_KEPT || volume_swap_hindrance(a->state, volume) ||
-        secondary->number != target)
-        return OUTCOME_NO_CHANGE;
-    Conclave__Log__VolumeMove move = CONCLAVE__LOG__VOLUME_MOVE__INIT;
-    move.volume = volume->number;
-    move.agent_id = secondary->id;
-    enum outcome_code code = apply_volume_move(a, &move);
-    for (uint32_t i = 0, count = volume_companions(a->state, volume, all); code == OUTCOME_OK && i < count; i++)
-        volume_change(a->state, all[i])->failover_ms = 0;
-    return code;
-}
-
 static enum outcome_code secondary_set(struct apply *a, const struct volume *found, uint32_t number) {
     const struct agent *agent = state_agent(a->state, number);
     if (found->stage != STAGE_READY || (number ? !agent : !uuid_is_set(found->secondary))) return OUTCOME_NO_CHANGE;
@@ -374,11 +358,8 @@ static void step_take(struct apply *a, const struct volume *found, const Conclav
     if (c->what == REPLICA_STEP(CURRENT)) current_set(a, v);
 }
 
-enum outcome_code apply_replica_step(struct apply *a, const Conclave__Log__ReplicaStep *c) {
+enum outcome_code replica_step_take(struct apply *a, const Conclave__Log__ReplicaStep *c) {
     const struct volume *v = state_volume(a->state, c->volume);
-    if ((c->why && strlen(c->why) > VOLUME_FAILURE_MAX) || c->synced_percent > 100)
-        return apply_refuse(a, "The reason must be at most %d bytes, and progress must be a percentage",
-                            VOLUME_FAILURE_MAX);
     if (c->what == REPLICA_STEP(VERIFY) && v) return verify_begin(a, v, c->verify_mode);
     if (c->repair && v) return repair_begin(a, v);
     if (!v || !volume_replicated(v) || !replica_step_is_timely(v, c) || !step_is_possible(v, c->what))
@@ -386,7 +367,6 @@ enum outcome_code apply_replica_step(struct apply *a, const Conclave__Log__Repli
     if (c->has_rolled_back) return rollback_record(a, v, c->rolled_back);
     if (c->has_repaired) return repair_end(a, v, c);
     if (c->what == REPLICA_STEP(PROGRESS)) return progress_take(a, v, c);
-    if (replica_step_fails_back(a->state, c)) return failback_begin(a, v, c->agent);
     if (c->what == REPLICA_STEP(SWAP)) return companions_swap(a, v);
     if (c->what == REPLICA_STEP(SECONDARY)) return secondary_set(a, v, c->agent);
     step_take(a, v, c);

@@ -111,6 +111,31 @@ enum outcome_code apply_volume_move(struct apply *a, const Conclave__Log__Volume
     return OUTCOME_OK;
 }
 
+/* A failback is an ordinary move to the secondary, so the users stop first. It is not repeated if that move fails. */
+static enum outcome_code failback_begin(struct apply *a, const struct volume *volume, uint32_t target) {
+    const struct agent *secondary = volume_secondary(a->state, volume);
+    const struct volume *all[VOLUMES_MOVING_MAX];
+    if (!volume->failover_ms || volume->phase != VOLUME_KEPT || volume_swap_hindrance(a->state, volume) ||
+        secondary->number != target)
+        return OUTCOME_NO_CHANGE;
+    Conclave__Log__VolumeMove move = CONCLAVE__LOG__VOLUME_MOVE__INIT;
+    move.volume = volume->number;
+    move.agent_id = secondary->id;
+    enum outcome_code code = apply_volume_move(a, &move);
+    for (uint32_t i = 0, count = volume_companions(a->state, volume, all); code == OUTCOME_OK && i < count; i++)
+        volume_change(a->state, all[i])->failover_ms = 0;
+    return code;
+}
+
+enum outcome_code apply_replica_step(struct apply *a, const Conclave__Log__ReplicaStep *c) {
+    const struct volume *volume = state_volume(a->state, c->volume);
+    if ((c->why && strlen(c->why) > VOLUME_FAILURE_MAX) || c->synced_percent > 100)
+        return apply_refuse(a, "The reason must be at most %d bytes, and progress must be a percentage",
+                            VOLUME_FAILURE_MAX);
+    if (!replica_step_fails_back(a->state, c)) return replica_step_take(a, c);
+    return volume && replica_step_is_timely(volume, c) ? failback_begin(a, volume, c->agent) : OUTCOME_NO_CHANGE;
+}
+
 enum outcome_code apply_volume_stay(struct apply *a, const Conclave__Log__VolumeStay *c) {
     const struct volume *volume = state_volume(a->state, c->volume);
     if (!volume) return not_found(a);
