@@ -29,7 +29,7 @@ foreach(symbol store_append store_truncate store_set_vote store_bootstrap store_
                masters_health_judge masters_health_survives master_silence_limit_ms # mutants_health.c
                member_change_check member_change_ask agents_here_set # likewise
                container_dir_text question_is_short # failover_images.c, failover.c
-               image_judge risk_of room_search successor_wait # mutants_failover.c
+               contention_judge image_judge risk_of room_search successor_wait # mutants_failover.c
                write_window_admits # mutants_overload.c
                keys_load # health_webhook.c
                order_wait # mutants_order.c

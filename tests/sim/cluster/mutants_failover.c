@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Planted bugs for mode l. The linker puts these functions in front of the real ones (mutants.c). */
 #include "../../mutants/mutant.h"
+#include "scheduler/reader/survival/contention.h"
 #include "scheduler/reader/survival/images.h"
 #include "scheduler/reader/survival/risks.h"
 #include "scheduler/reader/survival/successor.h"
@@ -9,6 +10,12 @@ __typeof__(risk_of) __real_risk_of, __wrap_risk_of;
 __typeof__(room_search) __real_room_search, __wrap_room_search;
 __typeof__(successor_wait) __real_successor_wait, __wrap_successor_wait;
 __typeof__(image_judge) __real_image_judge, __wrap_image_judge;
+__typeof__(contention_judge) __real_contention_judge, __wrap_contention_judge;
+
+struct place __wrap_contention_judge(const struct contention *c, struct rooms *rooms, const struct version *version,
+                                     struct place found) {
+    return MUTANT(ROOM_ASSUMED) ? found : __real_contention_judge(c, rooms, version, found);
+}
 
 void __wrap_image_judge(const struct view *view, const struct version *version, struct outage *outage) {
     if (!MUTANT(IMAGE_ASSUMED)) __real_image_judge(view, version, outage);
