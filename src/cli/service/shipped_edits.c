@@ -90,8 +90,8 @@ static void conflict_tell(struct service_client *c, const struct stack_value *va
                 value->name, value->name);
 }
 
-/* An agent cannot read a replicated volume, so the next copy compares the files before it applies an edit. A single file
- * becomes a volume only when a copy has written it. */
+/* An agent cannot read a replicated volume, so the next copy compares the files before it applies an edit. A single
+ * file becomes a volume only when a copy has written it. */
 static bool arrives_at_replicated(struct service_client *c, const struct stack_value *value, const char *service,
                                   enum shipped_news news) {
     if (news != SHIPPED_SAME && !is_directory(value)) conflict_tell(c, value, service, "", "");

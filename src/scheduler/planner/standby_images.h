@@ -2,8 +2,8 @@
  * Keeps images on the machines that would take over a copy, so that a failover needs no registry. Pure.
  *
  * A copy that follows a replicated volume has one such machine, that of the secondary. Any other service with
- * x-failover gets up to STANDBYS_WANTED, which in a small cluster are all machines. The choice is remembered only in the
- * table of prepulls.h, and depends on the stack's name, so that a new leader mostly makes the same one. */
+ * x-failover gets up to STANDBYS_WANTED, which in a small cluster are all machines. The choice is remembered only in
+ * the table of prepulls.h, and depends on the stack's name, so that a new leader mostly makes the same one. */
 #ifndef CONCLAVE_SCHEDULER_PLANNER_STANDBY_IMAGES_H
 #define CONCLAVE_SCHEDULER_PLANNER_STANDBY_IMAGES_H
 
