@@ -4,8 +4,9 @@
 #include "scheduler/planner/weight.h"
 #include "scheduler/reader/survival/images.h"
 #include "services/spec/spec_failover.h"
+#include "wire/resources_use.h"
 
-static const char *const names[CONTENTION_RESOURCES] = {"cpus", "mem", "disk", "gpus"};
+static const char *const names[CONTENTION_RESOURCES] = {RESOURCES_AXIS_NAMES, RESOURCES_DISK};
 
 struct filling { /* what the rivals need at least to fill the machines that were seen so far */
     uint64_t rivals;

@@ -8,6 +8,8 @@
 #include "scheduler/state/volumes/replicas.h"
 #include "services/spec/spec_failover.h"
 #include "services/spec/spec_files.h"
+#include "wire/resources_compose.h"
+#include "wire/resources_task.h"
 
 #define SIZE_LEAST_GIB 5 /* FAILOVER_VOLUME_SIZE */
 #define SAY(...)       (void)buf_printf(ret, __VA_ARGS__)
@@ -82,7 +84,7 @@ static const char *mount_of(const Spec *spec, const char *name) {
     return NULL;
 }
 
-/* An image's VOLUME, an anonymous volume, a relative mount and a written file have no entry under the file's `volumes`. */
+/* An image's VOLUME, an anonymous volume, a relative mount and a written file have no entry under `volumes`. */
 static bool has_entry(const struct subject *s, const char *name) {
     char anonymous[VOLUME_NAME_MAX + 1];
     const char *mount = mount_of(s->spec, name), *stack = s->spec->stack;
@@ -221,7 +223,8 @@ void advise_placement(struct buf *ret, const struct state *state, const struct o
         return;
     }
     SAY("Free up capacity %s", outage->volume ? "on that machine" : "or add a machine");
-    if (!strcmp(why.what, "cpus") || !strcmp(why.what, "mem"))
-        SAY(", or lower services.%s.deploy.resources.reservations.%s", s.key, *why.what == 'c' ? "cpus" : "memory");
+    bool is_memory = resources_compose_is_memory(why.what);
+    if (is_memory || !strcmp(why.what, RESOURCES_CPUS_OPTION))
+        SAY(", or lower services.%s.deploy.resources.reservations.%s", s.key, is_memory ? "memory" : why.what);
     SAY(".");
 }
