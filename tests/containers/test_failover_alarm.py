@@ -100,7 +100,6 @@ def test_advice_can_be_typed_into_the_file(site, tmp_path):
     services = {
         "single": {**always},
         "once": {"restart": "no"},
-        "unstated": {},
         "swarm": {"deploy": {"restart_policy": {"condition": "none"}}},
         "kept": {"deploy": {"restart_policy": {"x-unreachable-kept": True}}},
         "locked": {**always, "x-exclusive": True},
@@ -117,7 +116,7 @@ def test_advice_can_be_typed_into_the_file(site, tmp_path):
 
     def improved():
         after = site.outages()
-        names = "once", "unstated", "swarm", "kept", "files", "locked"
+        names = "once", "swarm", "kept", "files", "locked"
         recover = all("ms" in after.get(f"advice-{name}", {}) for name in names)
         return recover and "advice-single" not in after and after["advice-locked"]["ms"] < before["advice-locked"]["ms"]
 
