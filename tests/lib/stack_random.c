@@ -87,10 +87,11 @@ static void spec_write(struct draw *draw, const struct secret *secret, const cha
                                      "\"exclusive\":true", "\"restart\":{\"condition\":\"none\"}"};
     static const char *const job[] = {"\"schedule\":{\"awaited\":true}", "\"schedule\":{\"cron\":\"* * * * *\"}",
                                       "\"schedule\":{}", "\"schedule\":{\"awaited\":true},\"networks\":[\"front\"]"};
-    (void)buf_printf(text, "{\"command\":\"sleep 1\",\"image\":\"app:%u\",", below(draw, 2));
+    const unsigned image = below(draw, 2);
+    (void)buf_printf(text, "{\"command\":\"sleep 1\",\"image\":\"app:%u\",", image);
     if (secret && below(draw, 2))
         (void)buf_printf(text, "\"secrets\":[{\"name\":\"a\",\"version\":%u}],", (unsigned)secret->version);
-    if (below(draw, 3) == 0) (void)buf_printf(text, "\"failover\":{\"volume_size\":\"64M\"},");
+    if (image == 1) (void)buf_printf(text, "\"failover\":{\"volume_size\":\"64M\"},");
     (void)buf_printf(text, "%s}", (*name == 'w' ? web : *name == 'd' ? db : job)[below(draw, 4)]);
 }
 
