@@ -31,8 +31,8 @@ struct probe_target {
 };
 
 struct probe_answer {
-    int code;   /* 0: it answered; ERR_BUSY: this process could not ask now; else why there is no answer */
-    int status; /* of HTTP */
+    int code;     /* 0: it answered; ERR_BUSY: this process could not ask now; else why there is no answer */
+    int status;   /* of HTTP */
     bool refused; /* the host's kernel has answered that nothing listens */
     char text[PROBE_TEXT_MAX]; /* "HTTP status 500 from :31002/health" */
 };

@@ -39,6 +39,11 @@ def pids(ancestor: int = 0) -> list[int]:
 
 
 def running(command: list[str]) -> set[int]:
+    """The descendants that run exactly this command line."""
+    return running_in_namespace(command) & set(pids())
+
+
+def running_in_namespace(command: list[str]) -> set[int]:
     """The processes that run exactly this command line. The caller has its own PID namespace."""
     wanted = "".join(f"{word}\0" for word in command)
     return {int(name) for name in os.listdir("/proc") if name.isdigit() and _read(int(name), "cmdline") == wanted}

@@ -136,7 +136,7 @@ class Run:
         wait_until(f"{self._system.name} replaces the lost containers", LIMIT_S, all_are_back, 0.1)
 
     def _containers(self, version: Version) -> set[int]:
-        return offspring.running(["sleep", str(self._sleep_base + version.number)])
+        return offspring.running_in_namespace(["sleep", str(self._sleep_base + version.number)])
 
     def _file(self, version: Version) -> pathlib.Path:
         file = self._directory / f"{version.stack}.yaml"

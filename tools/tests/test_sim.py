@@ -114,11 +114,11 @@ class Face(unittest.TestCase):
 
     def test_the_gate_can_fail(self):
         for share, code, text in [({"red": 1}, 1, "red: seeds"), ({"invalid": 6}, 2, "did too little"),
-                                  ({"invalid": 100}, 2, "valid seeds of 2200"),
+                                  ({"invalid": 100}, 2, "valid seeds of 2400"),
                                   ({"faults": {"crash": 1.0, "eio": 0.002}}, 1, "eio struck 0.20%"),
                                   ({"red": 1, "invalid": 50}, 1, "did too little")]:
             self.share = share
-            found, _, talk = self.face("gate", "--valid", "2200", "--fresh")
+            found, _, talk = self.face("gate", "--valid", "2400", "--fresh")
             self.assertEqual(found, code, share)
             self.assertIn("NOT MET", talk)
             self.assertIn(text, talk)

@@ -13,7 +13,7 @@
 #define PREPULLS_MAX          16384
 #define STANDBY_PULLS_MAX     8192 /* Updates must find room in the table, */
 #define AGENT_STANDBY_MAX     128  /* and among the requests that an agent accepts. */
-#define PREPULLS_LISTED       20 /* per service, in API responses */
+#define PREPULLS_LISTED       20   /* per service, in API responses */
 #define PREPULL_MESSAGE_BYTES 400
 
 enum prepull_state {

@@ -139,6 +139,29 @@ static void no_place_say(struct saying *s, const struct place *p) {
         REMEDY("Run conclave why %s to see the result for each machine.", s->o->service->name);
 }
 
+static void no_image_say(struct saying *s, const struct outage *o) {
+    if (o->cause == CAUSE_IMAGE_PENDING) {
+        WHY("The copy would start on %.64s, which has not pulled image %.200s yet.", o->place.agent->hostname,
+            o->pulls);
+        REMEDY("Wait for the pull to finish.");
+    } else {
+        WHY("The copy would start on %.64s, which cannot pull image %.200s: %s.", o->place.agent->hostname, o->pulls,
+            o->pull_failure);
+        REMEDY("Make the image available to that machine, or upload it with conclave image push. The pull is retried "
+               "within 10 minutes.");
+    }
+}
+
+static void no_quorum_say(struct saying *s, const struct outage *o) {
+    if (o->cause == CAUSE_UNREPLACED)
+        WHY("The copy would be lost, and the masters cannot replace it without a quorum.");
+    else if (o->cause == CAUSE_UNLEASED)
+        WHY("The exclusive copy would be killed because the masters cannot renew its lease without a quorum.");
+    else
+        WHY("Writes would block because volume %s needs a quorum of masters to continue without its secondary.",
+            o->volume->name);
+}
+
 static void outage_say(struct saying *s, const struct quorum *quorum) {
     const struct outage *o = s->o;
     switch (o->cause) {
@@ -189,14 +212,9 @@ static void outage_say(struct saying *s, const struct quorum *quorum) {
         REMEDY("Open the ports listed by the STANDBY_LINK_BROKEN alarm in conclave status.");
         break;
     case CAUSE_UNREPLACED:
-        WHY("The copy would be lost, and the masters cannot replace it without a quorum.");
-        break;
     case CAUSE_UNLEASED:
-        WHY("The exclusive copy would be killed because the masters cannot renew its lease without a quorum.");
-        break;
     case CAUSE_UNRESUMED:
-        WHY("Writes would block because volume %s needs a quorum of masters to continue without its secondary.",
-            o->volume->name);
+        no_quorum_say(s, o);
         break;
     case CAUSE_POLICY:
         WHY("The restart policy does not replace lost copies.");
@@ -210,15 +228,8 @@ static void outage_say(struct saying *s, const struct quorum *quorum) {
         home_say(s, o->volume);
         break;
     case CAUSE_IMAGE_PENDING:
-        WHY("The copy would start on %.64s, which has not pulled image %.200s yet.", o->place.agent->hostname,
-            o->pulls);
-        REMEDY("Wait for the pull to finish.");
-        break;
     case CAUSE_NO_IMAGE:
-        WHY("The copy would start on %.64s, which cannot pull image %.200s: %s.", o->place.agent->hostname, o->pulls,
-            o->pull_failure);
-        REMEDY("Make the image available to that machine, or upload it with conclave image push. The pull is retried "
-               "within 10 minutes.");
+        no_image_say(s, o);
         break;
     case CAUSE_GLOBAL:
         WHY("This global service has no ready copy on any other machine.");
