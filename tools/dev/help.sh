@@ -90,7 +90,7 @@ Benchmarks:
   ./dev bench NAME [--json]   run a benchmark, such as commit, failover, snapshot, catchup, soak, page, volume or logs
   ./dev bench nomad           compare startup time, memory usage and failover with Nomad
   ./dev bench swarm           compare startup time, memory usage, updates and power cuts with Docker Swarm
-  ./dev bench headline        measure the five results in the README (about six minutes)
+  ./dev bench headline        measure the five results in the README (about eight minutes)
   ./dev scale NAME...         test fairness, placement and cost with up to 50,000 emulated agents (see --help)
 
 For details, see docs/internals/TESTING.md and docs/internals/CAMPAIGNS.md.
