@@ -18,6 +18,8 @@
 #include "base/log.h"
 #include "wire/protobuf.h"
 
+#define HOSTS_REWRITE_BURST 32
+
 static struct attached_copy *attached_of(struct queue *item) {
     return QUEUE_ENTRY(item, struct attached_copy, copy.in_topology);
 }
@@ -56,11 +58,16 @@ void attachments_ruled(struct fabric *f) {
         attached_of(q)->ruled = attached_of(q)->copy.admitted;
 }
 
+/* Each copy that starts changes the hosts file of all the others. After a burst of rewrites, further ones wait for the
+ * next tick, and DNS answers for the new names until then. */
 void attachments_serve(struct fabric *f) {
+    bool may_rewrite = f->hosts_rewrites < HOSTS_REWRITE_BURST;
     for (struct queue *q = f->topology.copies.next; q != &f->topology.copies; q = q->next) {
         struct attached_copy *a = attached_of(q);
         uint64_t version = names_version(&f->topology, a->copy.attachment);
-        if (a->ruled && (!a->answered || a->names_version != version)) names_renew(a, version);
+        if (!a->ruled || (a->answered && (a->names_version == version || !may_rewrite))) continue;
+        f->hosts_rewrites += a->answered;
+        names_renew(a, version);
     }
 }
 

@@ -284,6 +284,7 @@ static void firewall_look(struct fabric *f) {
 
 static void on_tick(uv_timer_t *timer) {
     struct fabric *f = timer->data;
+    f->hosts_rewrites = 0;
     gateways_reap(&f->gateways);
     if (f->nft.running && ++f->ticks_running > NFT_TICKS_MAX) nft_kill(&f->nft);
     f->ticks_locked_out = f->lock_fd < 0 && !topology_is_empty(&f->topology) ? f->ticks_locked_out + 1 : 0;

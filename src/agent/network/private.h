@@ -52,6 +52,7 @@ struct fabric {
     int lock_fd, routes_fd, firewall_fd, probes_fd; /* -1 while there is no network */
     uv_timer_t tick, soon;
     unsigned ticks, ticks_running, ticks_locked_out; /* in all; of this run of nft; with the lock in other hands */
+    unsigned hosts_rewrites;                         /* since the last tick */
     bool recovered, closing;
     bool present;        /* The kernel may have something of ours. */
     bool unsaved;        /* The views differ from the file. */
