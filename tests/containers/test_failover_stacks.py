@@ -102,3 +102,26 @@ def test_without_drbd_a_named_volume_is_rejected_and_the_volume_of_an_image_is_a
         row = hosts.until("web", lambda row: row.get("reason_code") == "FAILOVER_AT_RISK")
         assert row["ready"] == 1 and "ms" not in outage(hosts)
         assert "Install drbd-utils" in outage(hosts)["remedy"]
+
+
+@pytest.mark.parametrize("source", ["image", "file"])
+def test_scaling_to_one_copy_with_a_temporary_volume_is_an_alarm(site, source):
+    keys = {"image": site.image("cache", Volumes={"/data": {}})} if source == "image" else {"volumes": ["/data"]}
+    name = f"{pathlib.Path.cwd().name}-web"
+    up(site, deploy={"replicas": 2, "update_config": {"monitor": "0s"}}, **keys)
+    site.cli("scale", name, "1")
+    site.until("web", lambda row: row.get("reason_code") == "FAILOVER_AT_RISK")
+    assert "ms" not in outage(site) and "temporary" in outage(site)["why"]
+    assert f"conclave restart {name}" in outage(site)["remedy"]
+
+    site.cli("restart", name)
+    if source == "file":
+        wait_until("the remedy names the file", PATIENCE, lambda: "deploy.replicas" in outage(site).get("remedy", ""))
+        up(site, deploy={"replicas": 1, "update_config": {"monitor": "0s"}}, **keys)
+    wait_until("the copy has a volume", PATIENCE, lambda: "temporary" not in outage(site).get("why", "temporary"))
+
+
+def test_scaling_to_one_copy_without_volumes_keeps_the_promise(site):
+    up(site, deploy={"replicas": 2, "update_config": {"monitor": "0s"}})
+    site.cli("scale", f"{pathlib.Path.cwd().name}-web", "1")
+    wait_until("the copy would be replaced", PATIENCE, lambda: "ms" in outage(site))

@@ -36,6 +36,7 @@
 #define PREPARER_CHECK       "image-check" /* the timings of the image's HEALTHCHECK, if it has one */
 #define PREPARER_CHECK_MS    "check-timeout" /* the timeout among those, for the shim */
 #define PREPARER_VOLUMES     "image-volumes" /* the VOLUMEs for which it has failed: LABEL_IMAGE_VOLUMES */
+#define PREPARER_TEMPORARY   "temp-volumes"  /* exists if the task has a volume that LABEL_TEMPORARY_VOLUMES reports */
 #define PREPARER_HOST_PATHS  "host-paths"    /* what the status reports in LABEL_HOST_PATHS */
 #define PREPARER_EXPOSED     "exposed"       /* the TCP ports in the image's EXPOSE, separated by spaces */
 #define RUNTIME_BUNDLE       "bundle" /* a tmpfs in the shim's namespace, with the OCI bundle and the runtime's state */

@@ -128,6 +128,12 @@ static const char *host_paths_of(const struct reporter *r, const struct instance
                : NULL;
 }
 
+static bool has_temporary_volumes(const struct reporter *r, const struct instance *task,
+                                  const struct workload_update *update) {
+    return update->state == TASK_RUNNING && task->prepared && task->path &&
+           container_dir_has(r->options.store->work_fd, task->path, PREPARER_TEMPORARY);
+}
+
 static bool wait_status_read(const struct store *store, const struct instance *executor, int *ret) {
     struct exit_record end;
     if (!executor->path || container_dir_exit(store->work_fd, executor->path, &end, NULL) != 0) return false;
@@ -154,6 +160,7 @@ static int status_of(const struct reporter *r, const struct instance *task, cons
                                        .ip = address_of(r, task, address, sizeof address),
                                        .digest = digest_of(r, task, digest, sizeof digest),
                                        .image_volumes = lacks_volumes ? volumes : NULL,
+                                       .temporary_volumes = has_temporary_volumes(r, task, update),
                                        .host_paths = host_paths_of(r, task, paths, sizeof paths),
                                        .image_check = update->health == HEALTH_GOOD && health && health->uses_image,
                                        .port_report = update->state == TASK_RUNNING ? port_check_report(task) : NULL,

@@ -115,10 +115,16 @@ const char *temporary_volume_next(const struct job *job, size_t *cursor) {
     return NULL;
 }
 
-static void temporary_volumes_add(const struct job *job, json_t *to) {
+/* Returns whether any of them is meant to hold data. */
+static bool temporary_volumes_add(const struct job *job, json_t *to) {
     const char *path;
-    for (size_t cursor = 0; (path = temporary_volume_next(job, &cursor));)
-        if (!is_covered(&job->request, path)) (void)json_array_append_new(to, json_string(path));
+    bool holds_data = false;
+    for (size_t cursor = 0; (path = temporary_volume_next(job, &cursor));) {
+        if (is_covered(&job->request, path)) continue;
+        (void)json_array_append_new(to, json_string(path));
+        holds_data |= !is_scratch(path);
+    }
+    return holds_data;
 }
 
 int image_volumes_find(const struct job *job, const json_t *config, json_t **ret, struct err *err) {
@@ -134,8 +140,9 @@ int image_volumes_find(const struct job *job, const json_t *config, json_t **ret
         (void)json_array_append_new(*ret, json_string(path));
         if (!is_scratch(path)) kept = text_of("%s%s%s", kept, count++ ? ":" : "", path);
     }
-    temporary_volumes_add(job, *ret);
-    if (count == 0 || !job->order->image_volumes || strcmp(job->order->image_volumes, LABEL_REPORT) != 0) return 0;
+    bool has_temporary = temporary_volumes_add(job, *ret) || count > 0;
+    if (count == 0 || !job->order->image_volumes || strcmp(job->order->image_volumes, LABEL_REPORT) != 0)
+        return has_temporary ? text_save(job, PREPARER_TEMPORARY, "", err) : 0;
     int rc = text_save(job, PREPARER_VOLUMES, kept, err);
     return rc ? rc
               : err_set(err, ERR_EXISTS,

@@ -20,6 +20,7 @@ struct status_facts {
     const char *ip;                        /* the task's own, or else the agent's; NULL: no network_infos */
     const char *digest;                    /* of its image; NULL: not known */
     const char *image_volumes;             /* for which it has failed, or NULL */
+    bool temporary_volumes;                /* reported as LABEL_TEMPORARY_VOLUMES */
     bool image_check;                      /* reported as LABEL_IMAGE_CHECK: the image's HEALTHCHECK is in effect */
     const char *host_paths;                /* the value of LABEL_HOST_PATHS, or NULL */
     const struct port_report *port_report; /* or NULL */

@@ -3,32 +3,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "mesos/v1/mesos.pb-c.h"
 #include "scheduler/apply/services/apply_services.h"
 #include "scheduler/state/services/builds.h"
+#include "scheduler/state/services/status_labels.h"
 #include "wire/container_values.h"
-#include "wire/protobuf.h"
 #include "wire/task_labels.h"
-
-#define STATUS_ARENA_BYTES (4u << 20)
-
-bool label_reported(const struct state *state, const struct task *task, const char *key, bool (*valid)(const char *),
-                    char *ret) {
-    const struct bytes bytes = task_status(state, task);
-    struct arena arena;
-    bool found = false;
-    if (bytes.len == 0) return false;
-    arena_init(&arena, STATUS_ARENA_BYTES);
-    const Mesos__V1__TaskStatus *status =
-        protobuf_load(&mesos__v1__task_status__descriptor, bytes.data, bytes.len, &arena);
-    for (size_t i = 0; !found && status && status->labels && i < status->labels->n_labels; i++) {
-        const Mesos__V1__Label *label = status->labels->labels[i];
-        found = !strcmp(label->key, key) && label->value && valid(label->value);
-        if (found) memcpy(ret, label->value, strlen(label->value) + 1);
-    }
-    arena_done(&arena);
-    return found;
-}
 
 /* Whether the version brings nothing new, and the copy that it was to replace first can still stay. */
 static bool is_needless(const struct state *state, const struct version *version, const struct slot *slot) {

@@ -181,9 +181,6 @@ void version_paths_inherit(struct version *version, const struct version *before
 bool service_paths_settle(struct apply *a, const struct service *service, bool renewed);
 /* Follows what the status of the slot's copy says of its host paths. */
 void slot_paths_follow(struct apply *a, const struct slot *slot, const struct task *task);
-/* apply_build.c: copies the first label of the task's status that has this key and a valid value. */
-bool label_reported(const struct state *state, const struct task *task, const char *key, bool (*valid)(const char *),
-                    char *ret);
 
 /* Gives the wanted version to each slot of a stopped service that has no copy. */
 void idle_slots_retarget(struct apply *a, const struct service *service);

@@ -4,6 +4,7 @@
 
 #include "scheduler/apply/services/apply_services.h"
 #include "scheduler/apply/volumes/apply_volumes.h"
+#include "scheduler/state/services/status_labels.h"
 #include "scheduler/state/volumes/homes.h"
 #include "scheduler/state/volumes/host_paths.h"
 

@@ -5,7 +5,6 @@
 #include "scheduler/state/services/cold_start.h"
 #include "scheduler/state/silence.h"
 #include "scheduler/state/volumes/replicas.h"
-#include "services/spec/spec_failover.h"
 
 #define TEXT_BYTES  1024
 #define WHY(...)    (void)buf_printf(&s->why, __VA_ARGS__)
@@ -162,6 +161,17 @@ static void no_quorum_say(struct saying *s, const struct outage *o) {
             o->volume->name);
 }
 
+static void temporary_volumes_say(struct saying *s) {
+    const struct service *service = s->o->service;
+    WHY("The service was deployed with several copies, so its anonymous volumes and the VOLUMEs of its image are "
+        "temporary. Their data would be lost.");
+    if (state_version(s->state, service->version)->keeps_image_volumes)
+        REMEDY("Set deploy.replicas to 1 in the Compose file and run conclave up.");
+    else
+        REMEDY("Run conclave restart %s to replace them with replicated volumes.", service->name);
+    REMEDY(" The new volumes start empty, so save the data first with conclave cp.");
+}
+
 static void outage_say(struct saying *s, const struct quorum *quorum) {
     const struct outage *o = s->o;
     switch (o->cause) {
@@ -227,6 +237,9 @@ static void outage_say(struct saying *s, const struct quorum *quorum) {
     case CAUSE_HOME:
         home_say(s, o->volume);
         break;
+    case CAUSE_TEMPORARY:
+        temporary_volumes_say(s);
+        break;
     case CAUSE_IMAGE_PENDING:
     case CAUSE_NO_IMAGE:
         no_image_say(s, o);
@@ -248,24 +261,12 @@ static void pull_say(struct saying *s) {
     advise_standby_images(&s->remedy, s->state, s->o);
 }
 
-/* The masters do not learn the VOLUMEs of a version that began with several copies, so they cannot tell more. */
-static void temporary_volumes_say(struct saying *s) {
-    const struct service *service = s->o->service;
-    const struct version *version = state_version(s->state, service->version);
-    if (!spec_has_failover(version->parsed) || !version->parsed->image || !service_single(service)) return;
-    if (version->keeps_image_volumes || service->job) return;
-    WHY(" The service was deployed with several copies, so any VOLUME of its image is temporary and would be lost.");
-    REMEDY("%sTo keep such data from now on, run conclave restart %s, which starts with empty volumes.",
-           s->remedy.len ? " " : "", service->name);
-}
-
 static struct saying saying_make(const struct state *state, const struct outage *outage, const struct quorum *quorum) {
     struct saying s = {.state = state, .o = outage};
     buf_init(&s.why, TEXT_BYTES);
     buf_init(&s.remedy, TEXT_BYTES);
     outage_say(&s, quorum);
     if (outage->pulls && outage->ms != OUTAGE_ENDLESS) pull_say(&s);
-    if (outage->cause == CAUSE_SILENCE || outage->cause == CAUSE_SWAP) temporary_volumes_say(&s);
     return s;
 }
 

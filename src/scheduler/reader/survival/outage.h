@@ -28,6 +28,7 @@ enum cause {
     CAUSE_KEPT,      /* x-unreachable-kept */
     CAUSE_HOME,      /* `volume` cannot leave the machine. It is NULL below feature level 2 */
     CAUSE_SAME_ZONE, /* every machine that holds `volume` is in the lost zone */
+    CAUSE_TEMPORARY, /* x-failover promises the data, but the copy has a volume that is deleted with it */
     CAUSE_GLOBAL,
     CAUSE_IMAGE_PENDING, /* the machine in `place` has not pulled the image yet */
     CAUSE_NO_IMAGE,      /* it could not, because of `pull_failure` */

@@ -4,8 +4,11 @@
 #include "base/lease.h"
 #include "scheduler/agents/machine_probes.h"
 #include "scheduler/state/services/locks.h"
+#include "scheduler/state/services/status_labels.h"
 #include "scheduler/state/silence.h"
 #include "scheduler/state/volumes/replicas.h"
+#include "services/spec/spec_failover.h"
+#include "wire/task_labels.h"
 
 static struct outage endless(struct outage o, enum cause cause) {
     o.ms = OUTAGE_ENDLESS;
@@ -49,6 +52,12 @@ static struct outage home_leave(const struct state *state, const struct policy *
     return endless(o, CAUSE_HOME);
 }
 
+static bool loses_promised_data(const struct state *state, const struct service *service, const struct task *copy) {
+    return service_single(service) && !service->job &&
+           spec_has_failover(state_version(state, service->version)->parsed) &&
+           flag_reported(state, copy, LABEL_TEMPORARY_VOLUMES);
+}
+
 struct outage successor_wait(const struct view *view, const struct slot *slot, const struct task *copy) {
     const struct state *state = view->state;
     const struct version *version = state_version(state, slot->version);
@@ -64,6 +73,7 @@ struct outage successor_wait(const struct view *view, const struct slot *slot, c
     if (o.ms == OUTAGE_ENDLESS) return o;
     if (version->parsed->global) return endless(o, CAUSE_GLOBAL);
     if (!slot_restarts(state, slot, SLOT_LOST)) return endless(o, CAUSE_POLICY);
+    if (loses_promised_data(state, o.service, copy)) return endless(o, CAUSE_TEMPORARY);
     if (lock) return lease_await(view, lock, o);
     if (o.cause == CAUSE_SWAP) return o;
     uint64_t delay_ms = stand_in_delay_ms(state, &version->policy);
