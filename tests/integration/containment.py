@@ -46,6 +46,13 @@ def sleepers() -> list:
     return found
 
 
+def parent_of(pid: int) -> int | None:
+    try:
+        return int(pathlib.Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[1])
+    except OSError:
+        return None
+
+
 class Containment:
     def __init__(self):
         LAST_PID.write_text(str(DECOY - 1))
@@ -60,7 +67,7 @@ class Containment:
     def _shim(self, task_id: str) -> int:
         """The pid of the task's shim: its command's parent."""
         command = wait_until(f"{task_id} runs", 10, lambda: task_processes(WHERE).get(task_id))
-        return int(pathlib.Path(f"/proc/{command}/stat").read_text().rsplit(")", 1)[1].split()[1])
+        return parent_of(command)
 
     def _launch_sleepers(self, task_id: str) -> int:
         """A task that keeps a process in its own session beside its first one; returns its shim."""
@@ -68,8 +75,13 @@ class Containment:
             os.kill(pid, signal.SIGKILL)
         wait_until("nobody sleeps", 10, lambda: not sleepers())
         self.framework.run(task_id, f"setsid setsid sleep {SLEEP} & exec sleep {SLEEP}")
-        wait_until("both sleep", 10, lambda: len(sleepers()) == 2)
-        return self._shim(task_id)
+
+        def common_parent() -> int | None:
+            """The shim adopts the second process only after the setsid that forked it has exited."""
+            parents = [parent_of(pid) for pid in sleepers()]
+            return parents[0] if len(parents) == 2 and parents[0] == parents[1] else None
+
+        return wait_until("both are children of the shim", 10, common_parent)
 
     # ---- the claims ----
 
