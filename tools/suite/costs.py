@@ -21,6 +21,7 @@ from source_rules import TOP, tracked
 RECORDED = TOP / "tests/ci-costs.tsv"
 MEASURED = LOGS / "costs.tsv"       # Every ./dev test appends to this file, and .ci/run empties it first.
 DOWNLOADS = "prepare/downloads"     # All preparation that is not a build.
+BUDGET_S = 45 * 60                  # Half of the limit of CI, whose machines can be nearly twice as slow as recorded.
 HEADER = "# Seconds of .ci/run that each program and build accounts for. Written by ./dev costs --record.\n"
 
 
@@ -64,16 +65,27 @@ def estimate(names: list[str], recorded: dict[str, float]) -> dict[str, float]:
     return by_area
 
 
+def _ci_steps(selected: set[Program], table: Table, inputs: Inputs) -> list[str]:
+    """Returns the names of all builds and programs that .ci/run takes for this selection."""
+    chosen = table.groups["@default"] | table.groups.get("@checks", set()) | selected
+    programs = [one for one in table.programs if one in chosen]
+    builds = [["dev"], *needs_of(programs, inputs, table.groups["@default"]).builds]
+    return [DOWNLOADS, *(f"prepare/{step_title(*step)}" for step in builds), *map(str, programs)]
+
+
+def within_budget(selected: set[Program], table: Table, inputs: Inputs) -> set[Program]:
+    """Removes the group @over-budget from a selection that CI could not finish in time."""
+    seconds = sum(estimate(_ci_steps(selected, table, inputs), read(RECORDED)).values())
+    return selected if seconds <= BUDGET_S else selected - table.groups.get("@over-budget", set())
+
+
 def _selected_names(paths: list[str]) -> list[str]:
     run_step("configure")
     tree, everything = tracked(), every_program()
     table = Table((TOP / TABLE).read_text(), everything)
     inputs = Inputs(TOP, BUILD, tree, everything)
     changed = change.named(TOP, tree, paths) if paths else change.since_base(TOP, tree)
-    chosen = table.groups["@default"] | table.groups["@checks"] | table.for_ci(changed, inputs)
-    programs = [one for one in everything if one in chosen]
-    builds = [["dev"], *needs_of(programs, inputs, table.groups["@default"]).builds]
-    return [DOWNLOADS, *(f"prepare/{step_title(*step)}" for step in builds), *map(str, programs)]
+    return _ci_steps(within_budget(table.for_ci(changed, inputs), table, inputs), table, inputs)
 
 
 def main() -> int:

@@ -99,7 +99,7 @@ def choose(request: Request, table: Table, inputs: Inputs, changed: list[str]) -
     if request.mode == "quick":
         return table.groups["@quick"] | {one for one in table.for_change(changed, inputs) if one.area == "lint"}
     if request.mode == "changed":
-        return table.for_ci(changed, inputs)
+        return costs.within_budget(table.for_ci(changed, inputs), table, inputs)
     return table.groups[f"@{request.mode}"]
 
 
@@ -188,6 +188,9 @@ def test(request: Request) -> int:
     if request.mode == "changed" and (slow := table.for_change(changed or [], inputs) & table.slow):
         notes.append("This change can also break these slow programs, which only ./dev test all runs: "
                      f"{', '.join(sorted(map(str, slow)))}.")
+    if request.mode == "changed" and (deferred := table.for_ci(changed or [], inputs) - selected):
+        notes.append("This change selects more than CI has time for. Run ./dev test all before you merge it. Not run: "
+                     f"{counted([one for one in everything if one in deferred], everything)}.")
     TIMES.write_text("")
     if due:
         print("Installing and building what the tests need; build/test-logs has the progress.", file=sys.stderr)

@@ -124,6 +124,16 @@ def test_only_the_whole_suite_runs_a_slow_program(project):
     assert "sim/second" in project.run("./dev", "test", "all", "--list").stdout.split()
 
 
+def test_only_a_selection_over_the_budget_leaves_programs_out_and_says_so(project):
+    project.write("tests/selection.txt", "@over-budget\n    second\n" + PROJECT["tests/selection.txt"])
+    costs = "0\tprepare/dev\n0\tsim/compiled\n0\tsim/first\n{}\tsim/second\n"
+    project.write("tests/ci-costs.tsv", costs.format(2701))
+    assert project.ran("changed", "src/pool") == ["first"]
+    assert "Run ./dev test all before you merge it. Not run: sim/second." in " ".join(project.said.split())
+    project.write("tests/ci-costs.tsv", costs.format(2700))
+    assert "sim/second" in project.selected("src/pool")
+
+
 def test_the_estimate_adds_up_the_recorded_costs_of_the_selection(project):
     project.write("tests/selection.txt", "@checks\n" + PROJECT["tests/selection.txt"])
     project.write("tests/ci-costs.tsv", "60\tprepare/dev\n0\tprepare/downloads\n120\tsim/first\n600\tsim/second\n")
