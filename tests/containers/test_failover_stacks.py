@@ -110,8 +110,8 @@ def test_scaling_to_one_copy_with_a_temporary_volume_is_an_alarm(site, source):
     name = f"{pathlib.Path.cwd().name}-web"
     up(site, deploy={"replicas": 2, "update_config": {"monitor": "0s"}}, **keys)
     site.cli("scale", name, "1")
-    site.until("web", lambda row: row.get("reason_code") == "FAILOVER_AT_RISK")
-    assert "ms" not in outage(site) and "temporary" in outage(site)["why"]
+    row = site.until("web", lambda row: "temporary" in row.get("reason", ""))
+    assert row["reason_code"] == "FAILOVER_AT_RISK" and "ms" not in outage(site)
     assert f"conclave restart {name}" in outage(site)["remedy"]
 
     site.cli("restart", name)
