@@ -19,6 +19,7 @@ from scene import HERE, ask, enclose_with_bridges, fill, finish, tasks  # it set
 
 import releases
 import surface_level_3
+import surface_level_4
 from claims import check, need_root, run
 from cluster import BINARY, TOP, request, wait_until
 from scene_level_2 import stack_file
@@ -43,10 +44,6 @@ config get nonsense;config set history_tasks 1 --if 1.0;agent drain nothing;memb
 batch wait sums;batch run -q true;batch run -q false;batch show nothing;batch logs sums 1;batch rm later;secret rm shop_password
 secret show shop_password;stack show nothing;volume show nothing;volume rm data;volume save data NEW;volume save --live data NEW
 reservation add a1 team cpus:1000;reservation release a1 nobody;role set team --weight x;maintenance up nothing;rebalance web;bundle NEW"""
-COMPOSE_COMMANDS = """version;ls;up nothing;create nothing;down nothing;start nothing;stop nothing;restart nothing
-kill nothing;rm nothing;scale nothing=1;wait nothing;ps nothing;logs nothing;exec nothing true;run nothing;top nothing
-cp nothing:/a NEW;config nothing;images nothing;port nothing 80;stats nothing;build nothing;pull nothing"""
-SLURM_COMMANDS_LEVEL_4 = "sinfo;sinfo --nonsense"
 
 MASTER_ROUTES = """/ /page/ /health /ready /version /redirect /metrics /metrics/snapshot /metrics/services /v2/apps /v2/apps/web /state
 /master/state.json /state-summary /slaves /frameworks /tasks /roles /flags /files/debug /files/browse?path=/master /maintenance/schedule
@@ -203,23 +200,7 @@ class Probes:
         if cluster.status()["level"] >= 3:
             self.level_3_add()
         if cluster.status()["level"] >= 4:
-            self.slurm_add(SLURM_COMMANDS_LEVEL_4)
-            for line in (f"compose {words}" for words in re.split("[;\n]", COMPOSE_COMMANDS)):
-                self.all[f"exit {line} :",] = lambda line=line: self.command(line)
-            self.commands_add("logs stays --tail all", "exec -n stays EXIT7;exec -d stays true;cp stays:/none NEW;cp a b")
-            self.commands_add("context ls", "context use nothing;context rm nothing")
-            self.commands_add("stack history shop;stack rollback shop --to 1 --plan",
-                              "stack history nothing;stack rollback nothing;down -p nothing --purge")
-            self.route_add("master", "POST", "/conclave/v1/services/web/kill-replaced?grace_ms=0", "{}")
-            self.route_add("master", "POST", "/conclave/v1/deployments", "{}")
-            self.route_add("master", "POST", "/conclave/v1/stacks/shop/abort", '{"ticket": 0}')
-            self.route_add("master", "DELETE", "/conclave/v1/stacks/shop/history", "{}")
-            self.commands_add("image df", "image prune --role nobody;image rm --force tool")
-            for line in "clone reset --work-dir NEW", "clone adopt --work-dir NEW":
-                self.all[f"exit {line} :",] = lambda line=line: self.command(line)
-            self.all["exit volume give data team :",] = lambda: self.command("volume give data team")
-            self.all["exit volume repair data :",] = lambda: self.command("volume repair data")
-            self.route_add("master", "POST", "/conclave/v1/volumes/1/repair", "{}")
+            self.level_4_add()
 
     def level_3_add(self) -> None:
         level = surface_level_3
@@ -230,6 +211,21 @@ class Probes:
         self.slurm_add(level.SLURM_COMMANDS)
         self.all["variable exclusive ", "variable slurm "] = lambda: level.variables(self.cluster)
         self.all["key stack-3 ",] = lambda: self.stack_keys("stack-3", "every_key_level_3.yaml", "most")
+
+    def level_4_add(self) -> None:
+        level = surface_level_4
+        self.commands_add(level.JSON_COMMANDS, level.EXIT_COMMANDS)
+        self.routes_add("", "", level.MASTER_CHANGES)
+        self.slurm_add(level.SLURM_COMMANDS)
+        self.all["key stack-4 ", "failover "] = self.failover_stack
+
+    def failover_stack(self) -> set:
+        """The metric exists only while a stack has x-failover."""
+        keys = self.stack_keys("stack-4", "every_key_level_4.yaml", "latest")
+        metrics = {f"failover {line}" for line in self.metrics() if "_failover_" in line}
+        for name in "x-failover", "tty", "stdin_open", "x-socket-families", "conclave_service_failover_ready":
+            check(any(name in line for line in keys | metrics), f"no line has {name}")
+        return keys | metrics
 
     def slurm_add(self, lines: str) -> None:
         for line in re.split("[;\n]", lines):
