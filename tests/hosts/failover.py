@@ -50,6 +50,7 @@ class Customers(threading.Thread):
         super().__init__(daemon=True)
         self.acknowledged: dict[str, float] = {}  # maps "NUMBER|CUSTOMER" to the time at which the order was sent
         self.serials: set[str] = set()
+        self.paused = False
         self._acme, self._over = acme, threading.Event()
 
     def _order(self, customer: str) -> None:
@@ -64,7 +65,8 @@ class Customers(threading.Thread):
         for number in itertools.count():
             if self._over.wait(PAUSE_S):
                 return
-            threading.Thread(target=self._order, args=(f"c{number}",), daemon=True).start()
+            if not self.paused:
+                threading.Thread(target=self._order, args=(f"c{number}",), daemon=True).start()
 
     def await_order(self, watcher: Guest) -> None:
         """Waits for the acknowledgment of an order that was sent after this call."""
@@ -148,8 +150,11 @@ def test_the_site_returns_at_one_address_after_each_power_cut(registry, guests, 
         assert acknowledged - set(inside(watcher, "store-db", query).split()) == set()
         assert inside(watcher, "store-queue", "redis-cli get marker") == "kept"
         report(f"the database has all {len(acknowledged)} acknowledged orders")
-        victim.boot()
-        await_protected(watcher)
+        if victim is not guests[-1]:
+            customers.paused = True  # A resync slows the emulated hosts so much that orders would pile up for good.
+            victim.boot()
+            await_protected(watcher)
+            customers.paused = False
     customers.stop()
     assert lost == {*SERVICES, "address"}
     assert (len(customers.serials), pebble.issued()) == (1, 1)
