@@ -13,7 +13,8 @@ memory: the total proportional set size (PSS) of all daemons and per-container h
 replicas still run. The workload and the kernel's memory are not counted.
 
 power cut: a stack with one replica and `x-failover: true` is added, and its host loses power. The clocks stop when
-that replica runs again, and when all 6 replicas of the first stack do. That stack has no Conclave key.
+that replica runs again, and when all 6 replicas of the first stack do. That stack has no Conclave key. A
+run in which the host has none of the 6 replicas yields only the first figure.
 
 Timers dominate the updates and the power cut, so both clusters perform those at the same time. The start is limited by
 the CPUs, so one cluster is idle while the other starts its containers.
@@ -119,11 +120,9 @@ class Run:
         [host] = [host for host in self._system.hosts if self._containers(SINGLE) & host.pids()]
         lost = host.pids()
         replicas = len(self._containers(UNMONITORED) & lost)
-        if not replicas:
-            raise CannotMeasure(f"{self._system.name} placed none of {FEW} replicas on {host.address}")
         role = "the leader" if host is self._system.leader() else "a follower"
         talk(f"{self._system.name}: cutting the power of {role} with {replicas} of {FEW} replicas")
-        awaited = {"power_cut_single_s": SINGLE, "power_cut_replicas_s": UNMONITORED}
+        awaited = {"power_cut_single_s": SINGLE} | ({"power_cut_replicas_s": UNMONITORED} if replicas else {})
         began = time.monotonic()
         host.cut_power()
 
@@ -157,7 +156,7 @@ class Run:
             if elapsed > LIMIT_S:
                 state = f"stack {version.stack} has {found} containers instead of {count}"
                 raise CannotMeasure(f"{self._system.name}: {state} after {LIMIT_S} s")
-            time.sleep(min(max(0.02, elapsed / 50), 0.2))
+            time.sleep(min(max(0.05, elapsed / 50), 0.2))
         return time.monotonic() - began
 
     def _await_settled(self, version: Version) -> None:
@@ -197,6 +196,8 @@ def run(options: argparse.Namespace, printer: Printer) -> int:
         raise CannotMeasure("this benchmark does not measure etcd: use --only conclave, or omit --only")
     docker_engine.packages()  # The download needs the machine's network.
     enclose()
+    # Otherwise, conclave up would read the status of this repository to record the commit of each Compose file.
+    os.environ["GIT_CEILING_DIRECTORIES"] = options.dir
     orchestrators.bridge_create()
     systems = [orchestrators.Conclave()] if options.only else [orchestrators.Conclave(), orchestrators.Swarm()]
     series: dict[tuple[str, str], list[float]] = collections.defaultdict(list)
@@ -208,11 +209,14 @@ def run(options: argparse.Namespace, printer: Printer) -> int:
         for system, one in zip(systems, runs, strict=True):
             for metric, value in one.figures.items():
                 series[system.name, metric].append(value)
-            talk(f"{system.name} run {number}: " + ", ".join(f"{key} {one.figures[key]:.2f}" for key in METRICS))
+            figures = ", ".join(f"{key} {value:.2f}" for key, value in one.figures.items())
+            talk(f"{system.name} run {number}: {figures}")
 
     for metric, unit in METRICS.items():
         for system in systems:
             values, theirs = series[system.name, metric], series["swarm", metric]
+            if not values:
+                continue
             is_compared = system.name != "swarm" and theirs
             printer.figure(
                 metric,
