@@ -54,6 +54,7 @@ hosts)
     bash tools/dev/hosts.sh --short --preset dev "$@"
     pass_note hosts/short
     ;;
+system | kernels | qemu) python3 -B tools/suite/run_standalone.py "$area" --only "$pattern" "$@" ;;
 secrets)
     python3 -B tests/access/leak_search.py
     pass_note secrets/leak_search

@@ -18,7 +18,8 @@ TIMES = LOGS / "times.tsv"
 PASSED = LOGS / "passed.txt"        # A runner adds the name of each program that passed, as soon as it has.
 
 # A limit only ends an area that hangs. Each is about three times what the whole area takes on two cores.
-LIMITS_S = {"secrets": 200, "unit": 500, "bare": 1200, "hosts": 1200, "lint": 1800, "asan": 1800, "integration": 2500}
+LIMITS_S = {"secrets": 200, "unit": 500, "bare": 1200, "hosts": 1200, "lint": 1800, "asan": 1800, "integration": 6000,
+            "sim": 2500, "system": 4 * 3600, "kernels": 8 * 3600, "qemu": 12 * 3600}
 USUAL_LIMIT_S = 1000
 NOTEWORTHY = re.compile(r"^(?:SKIP |\d+% tests passed|ok  |PASS$|=+ .* in \d).*", re.M)
 

@@ -1,18 +1,23 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The lint of tests/selection.txt. The preset dev must be configured."""
+"""Checks tests/selection.txt, the test tiers and the time budget of CI. The preset dev must be configured."""
 import sys
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1]))
-from programs import every_program
+sys.path += [str(Path(__file__).resolve().parents[1] / directory) for directory in (".", "dev")]
+import tiers
+from budget import Budget
+from inputs import Inputs
+from programs import BUILD, every_program
 from selection import TABLE, Table, TableError
 from source_rules import TOP, tracked
 
 
 def main() -> int:
-    programs = every_program()
+    tree, programs = tracked(), every_program()
+    inputs = Inputs(TOP, BUILD, tree, programs)
     try:
-        faults = Table((TOP / TABLE).read_text(), programs).faults(tracked())
+        table = Table((TOP / TABLE).read_text(), programs)
+        faults = table.faults(tree) + tiers.faults(programs, inputs) + Budget(table, inputs).faults()
     except TableError as error:
         faults = [str(error)]
     print(*faults, f"selection: {len(programs)} programs, {len(faults)} faults", sep="\n")

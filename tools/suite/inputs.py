@@ -17,6 +17,8 @@ FILE_NAME = re.compile(r'"/?((?:[\w-]+/)*[\w-]+\.[a-z.]+)"')
 BUILD_STEP = re.compile(r"^build (.+?)(?<!\$): \S+(.*)((?:\n  .*)*)", re.M)
 OPTIONS = re.compile(r"^  (?:FLAGS|DEFINES|INCLUDES|LINK_FLAGS|LINK_LIBRARIES|COMMAND) = .*", re.M)
 UNESCAPED_SPACE = re.compile(r"(?<!\$) +")
+# Nearly every program is made of these, so only the table says what a change to them selects.
+PRODUCT = ("src/", "proto/", "java/", "cmake/")
 TEST_DIRECTORIES = ("tests/", "jepsen/")
 KNOWN_BY_NAME = ("tests/", "tools/", "docs/")       # A test's "index.html" is its own, and not the one in web.
 
@@ -40,6 +42,7 @@ class Inputs:
         self._mentioned = functools.cache(self._read_mentions)
         self._built_from = functools.cache(self._follow_target)
         self.named = functools.cache(self._follow_program)
+        self.own = functools.cache(self._own_files)
         self._strays = self._adopt_strays(programs)
 
     def _resolve(self, mention: str, source: str) -> list[str]:
@@ -103,6 +106,12 @@ class Inputs:
 
     def of(self, program: Program) -> frozenset[str]:
         return self.named(program) | self._strays.get(program, frozenset())
+
+    def _own_files(self, program: Program) -> frozenset[str]:
+        """The test's own script or source file, without shared helpers. If it has neither, all of its test files."""
+        files = frozenset(name for name in self.of(program) if not name.startswith(PRODUCT))
+        scripts = [name for name in program.files if not name.endswith((".cmake", "CMakeLists.txt"))]
+        return files.intersection([*scripts, *self._by_ending.get(f"{program.name}.c", [])]) or files
 
     def commands(self, program: Program) -> str:
         """A text that changes when the program is compiled or started in another way."""

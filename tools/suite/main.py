@@ -1,14 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""usage: ./dev test [quick | checks | changed [PATH...] | all] [--list] [--fresh]
+"""usage: ./dev test [quick | checks | changed [PATH...] | all | release | unmeasured] [--list] [--fresh]
        ./dev test AREA... [OPTION...]
 
   (no word)   one build, all unit tests, and a part of each other kind of test
   quick       the inner loop: the lint of what you changed, the unit tests and a short simulation
   checks      the lint of the whole tree, except clang-tidy and cppcheck
   changed     what the change since .ci/base can break, by tests/selection.txt; or a change of PATHs, given from the top
-  all         the whole suite, including the slow programs that changed leaves out
+  all         every area that needs no emulated host, including the programs that changed leaves out
+  release     all, and the areas on emulated hosts: hosts, kernels and qemu
+  unmeasured  the programs of CI that have no cost yet; ./dev costs --record then saves their costs
   --list      print the chosen programs, and run nothing
-  --fresh     changed and all leave out what has passed on the same files; this runs it again
+  --fresh     changed, all and release leave out what has passed on the same files; this runs it again
   AREA        every program of these areas; options behind a single area go to its runner
 
 The exit status is 1 if a test failed, and 64 for wrong usage. docs/internals/TESTING.md has the details."""
@@ -28,15 +30,15 @@ sys.path += [str(Path(__file__).resolve().parents[1] / directory) for directory 
 import change
 import costs
 from areas import LOGS, TIMES, Result, passed_among, print_summary, run_area
+from budget import Budget
 from inputs import Inputs
 from passes import Passes
 from prepare import SetUpFailed, needs_of, prepare, run_step
-from programs import AREAS, BUILD, CLUSTER_AREAS, Program, every_program
+from programs import AREAS, BUILD, CLUSTER_AREAS, EMULATED_AREAS, Program, every_program
 from selection import TABLE, Table, TableError
 from source_rules import TOP, tracked
 
-MODES = ("quick", "checks", "changed", "all")
-BEYOND_ALL = ("bare", "hosts")      # They test the machines around the program, and only a change selects them.
+MODES = ("quick", "checks", "changed", "all", "release", "unmeasured")
 LEAK_LEDGER = TOP / "build/test-leaks.jsonl"
 
 
@@ -91,15 +93,20 @@ def changed_files(request: Request, tree: list[str]) -> list[str] | None:
     return change.named(TOP, tree, request.words) if request.words else change.since_base(TOP, tree)
 
 
-def choose(request: Request, table: Table, inputs: Inputs, changed: list[str]) -> set[Program]:
+def choose(request: Request, table: Table, inputs: Inputs, budget: Budget, changed: list[str]) -> set[Program]:
     if request.mode == "areas":
         return {one for one in table.programs if one.area in request.words}
     if request.mode == "all":
-        return {one for one in table.programs if one.area not in BEYOND_ALL}
+        return {one for one in table.programs if one.area not in EMULATED_AREAS}
+    if request.mode == "release":
+        return set(table.programs)
+    if request.mode == "unmeasured":
+        known = costs.known()
+        return {one for one in budget.eligible if str(one) not in known}
     if request.mode == "quick":
         return table.groups["@quick"] | {one for one in table.for_change(changed, inputs) if one.area == "lint"}
     if request.mode == "changed":
-        return costs.within_budget(table.for_ci(changed, inputs), table, inputs)
+        return budget.fit(table.for_ci(changed, inputs), changed)
     return table.groups[f"@{request.mode}"]
 
 
@@ -120,7 +127,7 @@ def counted(programs: list[Program], everything: list[Program]) -> str:
 
 def run(request: Request, programs: list[Program], table: Table, passes: Passes) -> list[Result]:
     """The areas run one after the other, so that none starves another."""
-    remembered = request.mode not in ("areas", "quick")     # Only those runs end with the search for secrets.
+    remembered = request.mode not in ("areas", "quick", "unmeasured")     # These do not search for leaked secrets.
     ledger = LEAK_LEDGER if remembered else LOGS / "leaks.jsonl"
     ledger.open("a" if remembered else "w").close()
     os.environ |= {"CONCLAVE_BIN": str(BUILD / "conclave"), "CONCLAVE_LEAK_LEDGER": str(ledger)}
@@ -130,15 +137,16 @@ def run(request: Request, programs: list[Program], table: Table, passes: Passes)
         arguments = request.options if whole else ["--programs", *(one.name for one in group)]
         try:
             results.append(run_area(area, arguments, "--json" in request.options))
-            costs.note_area(group, results[-1].seconds)
         finally:
             passed = passed_among(group)
             passes.forget(set(group).difference(group if request.options else passed))
             passes.record(passed if remembered else [])
-    if remembered and results and results[-1].area == "secrets":
-        ledger.unlink()
-        if results[-1].verdict:     # Any cluster may have leaked, so each has to show again that it does not.
-            passes.forget(one for one in table.programs if one.area in CLUSTER_AREAS)
+        if not request.options:
+            costs.note_area(group, passed, results[-1].seconds)
+        if remembered and area == "secrets":
+            ledger.unlink()
+            if results[-1].verdict:     # Any cluster may have leaked, so each has to show again that it does not.
+                passes.forget(one for one in table.programs if one.area in CLUSTER_AREAS)
     subprocess.run([sys.executable, "-B", TOP / "tests/lib/left_groups.py"], stdout=sys.stderr, check=True)
     return results
 
@@ -158,7 +166,8 @@ def test(request: Request) -> int:
     table = Table((TOP / TABLE).read_text(), everything)
     inputs = Inputs(TOP, BUILD, tree, everything)
     changed = changed_files(request, tree)
-    selected = choose(request, table, inputs, changed or [])
+    budget = Budget(table, inputs)
+    selected = choose(request, table, inputs, budget, changed or [])
     chosen = [one for one in everything if one in selected]
     if request.only_list:
         print(*chosen, sep="\n", end="\n" * bool(chosen), file=sys.__stdout__)
@@ -171,7 +180,7 @@ def test(request: Request) -> int:
     conditions = {"lint/format": c_files, "lint/tidy": c_files, "lint/cppcheck": c_files,
                   "bare/up": change.git(TOP, "status", "--porcelain") or ""}        # It tests what is committed.
     passes = Passes(TOP / "build/test-passes.json", inputs, table, conditions)
-    resumes = request.mode in ("changed", "all")
+    resumes = request.mode in ("changed", "all", "release")
     due = without_earlier_passes(chosen, passes) if resumes and not request.fresh else chosen
 
     notes = []
@@ -182,14 +191,15 @@ def test(request: Request) -> int:
         notes.append(f"Passed earlier on the same files, and not run again: {counted(earlier, everything)}. "
                      "--fresh runs them.")
     if request.mode in ("default", "quick"):
-        left_out = [one for one in everything if one not in selected and one.area not in BEYOND_ALL]
+        left_out = [one for one in everything if one not in selected and one.area not in EMULATED_AREAS]
         notes.append(f"Left out: {counted(left_out, everything)}. ./dev test changed adds what your change can break, "
                      "and ./dev test all runs them all.")
     if request.mode == "changed" and (slow := table.for_change(changed or [], inputs) & table.slow):
-        notes.append("This change can also break these slow programs, which only ./dev test all runs: "
-                     f"{', '.join(sorted(map(str, slow)))}.")
+        notes.append("This change can also break these slow programs, which ./dev test all or release runs: "
+                     f"{counted([one for one in everything if one in slow], everything)}.")
     if request.mode == "changed" and (deferred := table.for_ci(changed or [], inputs) - selected):
-        notes.append("This change selects more than CI has time for. Run ./dev test all before you merge it. Not run: "
+        notes.append(f"This change selects more than CI has time for (CONCLAVE_CI_SEED={budget.seed}). "
+                     "Run ./dev test all before you merge it. Not run: "
                      f"{counted([one for one in everything if one in deferred], everything)}.")
     TIMES.write_text("")
     if due:
@@ -225,7 +235,7 @@ def main() -> int:
         print(f"./dev: {error}", file=sys.stderr)
         return 64
     except KeyboardInterrupt:
-        print("./dev: the run was interrupted; ./dev test changed and all keep what has passed", file=sys.stderr)
+        print("./dev: interrupted; ./dev test changed, all and release keep what has passed", file=sys.stderr)
         return 130
     except BlockingIOError:
         print("./dev: another ./dev test runs in this checkout: wait for it, or end it", file=sys.stderr)

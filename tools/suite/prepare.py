@@ -3,6 +3,7 @@
 test starts: a compiler would starve a cluster, and tests have no network in their namespaces."""
 import concurrent.futures
 import dataclasses
+import functools
 import re
 import subprocess
 import sys
@@ -29,10 +30,12 @@ LARGE = {
     "traefik": re.compile(r"^from traefik_program import", re.M),
 }
 AREAS_WITH_DOWNLOADS = {"lint", "integration", "asan-clusters", "hosts"}
-RELEASE_USED = re.compile(r'\breleases\.program\((?:"(\w+)")?')
+# A script that sets CONCLAVE_BIN to a release does so to generate its expected data, which no test run does.
+RELEASE_USED = re.compile(r'(?<!"CONCLAVE_BIN": )\breleases\.program\((?:"(\w+)")?')
 PACKAGES = {
     "lint": "lint", "asan": "sanitizers", "fuzz": "sanitizers", "tsan": "sanitizers", "asan-clusters": "sanitizers",
     "integration": "integration", "clients": "clients", "jepsen": "jepsen", "hosts": "hosts",
+    "system": "integration", "kernels": "integration",
     "browser": "browser", "java": "java", "systemd-root": "roots", "postgres": "roots", "firewalls": "roots",
     "shop-images": "stacks", "stack-host-root": "roots", "client-root": "roots",
 }
@@ -51,9 +54,10 @@ class Needs:
     builds: list[list[str]]
 
 
-def _large_needs(program: Program, inputs: Inputs) -> set[str]:
-    texts = [(TOP / name).read_text() for name in inputs.named(program) if name.endswith(".py")]
-    return {step for step, sign in LARGE.items() if any(map(sign.search, texts))}
+@functools.cache
+def _large_needs(name: str) -> set[str]:
+    text = (TOP / name).read_text() if name.endswith(".py") else ""
+    return {step for step, sign in LARGE.items() if sign.search(text)}
 
 
 def _releases_used(program: Program) -> set[str]:
@@ -67,24 +71,32 @@ def _releases_used(program: Program) -> set[str]:
     return (asked - {""}) | ({commit for commit in guarded if commit in program.name} or guarded)
 
 
-def needs_of(programs: list[Program], inputs: Inputs, self_sufficient: set[Program]) -> Needs:
-    """self_sufficient: programs that are known to need nothing large, whatever their files mention."""
-    areas = {program.area for program in programs}
-    demanding = [one for one in programs if one.area == "integration" and one not in self_sufficient]
-    large = sorted({step for program in demanding for step in _large_needs(program, inputs)})
-    releases = sorted({commit for program in demanding for commit in _releases_used(program)})
-
+def builds_of(programs: list[Program], self_sufficient: set[Program]) -> list[list[str]]:
+    """The build steps that the programs need in addition to the preset dev."""
     def targets(*of_areas: str) -> list[str]:
         return sorted({Path(target).name for one in programs if one.area in of_areas for target in one.targets})
 
-    clients = [program.name for program in programs if program.area == "clients"]
+    demanding = [one for one in programs if one.area == "integration" and one not in self_sufficient]
+    releases = sorted({commit for program in demanding for commit in _releases_used(program)})
     sanitized = {"asan": targets("asan", "fuzz", "asan-clusters"), "tsan": targets("tsan")}
+    builds = [[preset, *names] for preset, names in sanitized.items() if names]
+    builds += [["release", commit] for commit in releases]
+    if any(one.area == "jepsen" for one in programs):
+        builds.append(["jepsen"])
+    return builds
+
+
+def needs_of(programs: list[Program], inputs: Inputs, self_sufficient: set[Program]) -> Needs:
+    """self_sufficient: programs that are known to need nothing large, whatever their files mention."""
+    areas = {program.area for program in programs}
+    demanding = [one for one in programs if one.area in ("integration", "system") and one not in self_sufficient]
+    large = sorted({step for program in demanding for name in inputs.named(program) for step in _large_needs(name)})
+    clients = [program.name for program in programs if program.area == "clients"]
     return Needs(
         packages=sorted({PACKAGES[name] for name in (*areas, *large) if name in PACKAGES}),
         downloads=[[step] for step in (*sorted(areas & AREAS_WITH_DOWNLOADS), *large)]
         + ([["clients", *clients]] if clients else []),
-        builds=[[preset, *names] for preset, names in sanitized.items() if names]
-        + [["release", commit] for commit in releases] + ([["jepsen"]] if "jepsen" in areas else []))
+        builds=builds_of(programs, self_sufficient))
 
 
 def step_title(*step: str) -> str:
@@ -103,18 +115,26 @@ def run_step(*step: str) -> float:
     return time.monotonic() - begun
 
 
+def _build(*step: str) -> dict[str, float]:
+    """Returns the title and the seconds of a cold build, and nothing if earlier output existed."""
+    outputs = {"release": f"releases/{step[-1]}/conclave", "jepsen": "jepsen/jepsen"}
+    is_warm = (TOP / "build" / outputs.get(step[0], f"{step[0]}/.ninja_deps")).exists()
+    seconds = run_step(*step)
+    return {} if is_warm else {step_title(*step): seconds}
+
+
 def prepare(needs: Needs) -> dict[str, float]:
-    """Returns the seconds of each build. Packages and downloads mostly wait, so they go on beside the compiler."""
+    """Returns the seconds of each cold build. Packages and downloads mostly wait, so they run beside the compiler."""
     if "java" in needs.packages:
         run_step("packages", "java")        # The build looks for a JDK.
     with concurrent.futures.ThreadPoolExecutor(1) as network:
         try:
             packages = network.submit(run_step, "packages", "build", *needs.packages)
             downloads = [network.submit(run_step, *step) for step in needs.downloads]
-            seconds = {"dev": run_step("dev")}
+            seconds = _build("dev")
             packages.result()
             for step in needs.builds:
-                seconds[step_title(*step)] = run_step(*step)
+                seconds |= _build(*step)
             for download in downloads:
                 download.result()
         finally:

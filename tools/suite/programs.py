@@ -7,6 +7,7 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
+import standalone
 from source_rules import TOP
 
 BUILD = TOP / "build/dev"
@@ -14,7 +15,9 @@ BUILD = TOP / "build/dev"
 # In the order in which they run: first those that keep the processors busy, then those that start clusters.
 BUSY_AREAS = ("lint", "unit", "sim", "asan", "fuzz", "bare")
 CLUSTER_AREAS = ("tsan", "integration", "clients", "jepsen", "asan-clusters", "hosts")
-AREAS = (*BUSY_AREAS, *CLUSTER_AREAS, "secrets")
+AREAS = (*BUSY_AREAS, *CLUSTER_AREAS, "secrets", *standalone.AREAS)
+EMULATED_AREAS = ("hosts", "kernels", "qemu")       # ./dev test release adds these to ./dev test all.
+CTEST_AREAS = ("unit", "sim", "asan", "tsan", "integration", "asan-clusters")     # Their runners read ctest's labels.
 
 STATEMENT = re.compile(r"^(?:add_test|set_tests_properties)\((?:\[=\[(.+?)\]=\]|(\S+)) (.*)\)$", re.M)
 QUOTED = re.compile(r'"((?:\\.|[^"\\])*)"')
@@ -26,7 +29,7 @@ class Program:
     name: str
     files: tuple[str, ...] = ()         # What its command names in the source tree, as paths from the top.
     targets: tuple[str, ...] = ()       # The executables that it names, as paths from the build directory.
-    registration: str = ""              # Its arguments and properties, as CMake wrote them.
+    registration: str = ""              # Its arguments and properties, as CMake wrote them, or its shell command.
 
     def __str__(self) -> str:
         return f"{self.area}/{self.name}"
@@ -52,7 +55,11 @@ def _paths(text: str) -> list[Path]:
 def _areas_of(name: str, labels: list[str]) -> list[str]:
     if "unit" in labels:
         return ["unit", "asan", *(["fuzz"] if name.startswith("fuzz_") else [])]
-    return [label for label in labels if label in AREAS]
+    return [label for label in labels if label in CTEST_AREAS]
+
+
+def ctest_names(build: Path) -> set[str]:
+    return {name for name, _ in _statements(build)}
 
 
 def registered(build: Path, top: Path) -> list[Program]:
@@ -89,4 +96,7 @@ def every_program() -> list[Program]:
         Program("hosts", "short", ("tests/hosts/conftest.py",), ("conclave",)),
         Program("secrets", "leak_search", ("tests/access/leak_search.py",), ("conclave",)),
     ]
+    for title, file, command in standalone.commands({file for one in programs for file in one.files}):
+        area, name = title.split("/")
+        programs.append(Program(area, name, (file,), ("conclave",), command))
     return sorted(programs, key=lambda program: AREAS.index(program.area))

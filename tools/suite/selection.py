@@ -5,12 +5,10 @@ import fnmatch
 import posixpath
 from collections.abc import Iterable
 
-from inputs import Inputs
+from inputs import PRODUCT, Inputs
 from programs import CLUSTER_AREAS, Program
 
 TABLE = "tests/selection.txt"
-# Nearly every program is made of these, so only the table says what a change to them selects.
-PRODUCT = ("src/", "proto/", "java/", "cmake/")
 
 
 class TableError(Exception):
@@ -74,7 +72,7 @@ class Table:
 
     @property
     def slow(self) -> set[Program]:
-        """The programs that only ./dev test all runs."""
+        """The programs that CI never runs."""
         return self.groups.get("@slow", set())
 
     def for_ci(self, changed: Iterable[str], inputs: Inputs) -> set[Program]:

@@ -4,12 +4,14 @@
 The real driver and runners work on a small project of the same shape, whose programs write down that they ran."""
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 
 import pytest
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
+SLOW = "@slow\n    bare/* hosts/* secrets/*\n"
 PROJECT = {
     ".gitignore": "build\n__pycache__\n",
     "CMakePresets.json": """{"version": 6, "buildPresets": [{"name": "dev", "configurePreset": "dev"}],
@@ -46,6 +48,8 @@ src/pool
     second
 """,
     "tests/allowed-skips": "",
+    "tests/costs.tsv": "",
+    "tests/standalone.txt": "",
     "tests/releases/releases.tsv": "",
     **dict.fromkeys(["tools/dev/deps.sh", "tools/lint", "jepsen/run", "tests/clients/harness.py",
                      "tests/lib/left_groups.py"], ""),
@@ -57,7 +61,8 @@ class Project:
         self.top = top
         for directory in "tools/dev", "tools/suite":
             shutil.copytree(TOP / directory, top / directory)
-        for name in "dev", "tools/source_rules.py":
+        for name in "dev", ".ci/run", "tools/source_rules.py":
+            (top / name).parent.mkdir(exist_ok=True)
             shutil.copy(TOP / name, top / name)
         for name, text in PROJECT.items():
             self.write(name, text)
@@ -83,6 +88,7 @@ class Project:
 
     def run(self, *command, status=0):
         outside = {name: value for name, value in os.environ.items() if not name.startswith("CONCLAVE_")}
+        outside["CCACHE_DISABLE"] = "1"
         done = subprocess.run(command, cwd=self.top, env=outside, capture_output=True, text=True, timeout=600)
         assert done.returncode == status, done.stdout + done.stderr
         return done
@@ -120,12 +126,11 @@ def test_a_path_selects_its_row_and_a_test_selects_itself(project):
 def test_only_the_whole_suite_runs_a_slow_program(project):
     project.write("tests/selection.txt", "@slow\n    second\n" + PROJECT["tests/selection.txt"])
     assert project.ran("changed", "src/pool", "tests/second") == ["first"]
-    assert "only ./dev test all runs: sim/second" in project.said
+    assert "./dev test all or release runs: sim/second" in project.said
     assert "sim/second" in project.run("./dev", "test", "all", "--list").stdout.split()
 
 
 def test_only_a_selection_over_the_budget_leaves_programs_out_and_says_so(project):
-    project.write("tests/selection.txt", "@over-budget\n    second\n" + PROJECT["tests/selection.txt"])
     costs = "0\tprepare/dev\n0\tsim/compiled\n0\tsim/first\n{}\tsim/second\n"
     project.write("tests/ci-costs.tsv", costs.format(2701))
     assert project.ran("changed", "src/pool") == ["first"]
@@ -144,10 +149,64 @@ def test_the_estimate_adds_up_the_recorded_costs_of_the_selection(project):
 
     assert minutes("docs") == 1 + 2 + 6      # sim/compiled has no record, and counts as the mean of its area.
     assert minutes("src/pool") == 1 + 2 + 6 + 10
-    project.ran()
-    minutes("--record", "docs")
-    recorded = (project.top / "tests/ci-costs.tsv").read_text()
-    assert "\tsim/compiled\n" in recorded and "600.0\tsim/second\n" in recorded
+
+
+def recorded_costs(project):
+    project.run("./dev", "costs", "--record", "docs")
+    rows = (line.split("\t") for line in (project.top / "tests/ci-costs.tsv").read_text().splitlines()[1:])
+    return {name: float(seconds) for seconds, name in rows}
+
+
+def test_only_the_first_full_run_of_a_clone_replaces_costs(project):
+    project.write("tests/selection.txt", "@checks\n" + SLOW + PROJECT["tests/selection.txt"])
+    project.write("tests/ci-costs.tsv", "300\tprepare/dev\n300\tsim/first\n7\tsim/removed\n7\tbare/up\n")
+    project.selected()
+    project.run(".ci/run", ".")
+    first = recorded_costs(project)
+    assert first["prepare/dev"] < 300 and first["sim/first"] < 300 and first["bare/up"] == 7
+    assert "sim/removed" not in first
+    project.touch("src/pool/pool.c")
+    project.run(".ci/run", ".")
+    assert recorded_costs(project) == first
+
+
+def test_programs_without_a_cost_run_until_they_pass(project):
+    project.write("tests/selection.txt", SLOW + PROJECT["tests/selection.txt"])
+    project.write("tests/ci-costs.tsv", "900\tsim/compiled\n")
+    project.write("tests/second/run.py", "import rig\nexit(1)\n")
+    project.run("./dev", "build", "dev")
+    assert project.ran("unmeasured", status=1) == ["first", "second"]
+    project.write("tests/second/run.py", "import rig\n")
+    assert project.ran("unmeasured") == ["second"]
+    costs = recorded_costs(project)
+    assert {"sim/first", "sim/second"} < set(costs) and costs["sim/compiled"] == 900
+    assert "prepare/dev" not in costs       # The build was warm.
+
+
+def test_the_release_tier_adds_emulated_hosts_and_resumes(project):
+    project.write("tests/standalone.txt", "kernels/* | tests/kernels/test_*.py | python3 tests/kernels/test_*.py\n")
+    script = "def test_it(): pass\nprint('{}', file=open('build/dev/ran', 'a'))\n{}\n"
+    for name, ending in {"good": "", "bad": "exit(1)", "skips": "print('== 1 passed, 1 skipped in 1s ==')"}.items():
+        project.write(f"tests/kernels/test_{name}.py", script.format(name, ending))
+    project.write("tools/dev/bare.sh", "echo bare >>build/dev/ran")
+    project.write("tools/dev/hosts.sh", "echo 1 passed, 0 failed, 0 skipped; [ $# = 2 ] || echo hosts >>build/dev/ran")
+    project.write("tests/access/leak_search.py", "print('1 passed, 0 failed, 0 skipped')")
+    assert project.ran("all") == ["bare", "compiled", "first", "second"]
+    assert project.ran("release", status=1) == ["bad", "good", "hosts", "skips"]
+    assert project.ran("release", status=1) == ["bad", "skips"]
+
+
+def test_lint_reports_tests_that_are_in_no_tier(project):
+    main = 'if __name__ == "__main__": pass\n'
+    unlisted = {"tests/lib/rig.py": "def test_imported(): pass\n", "tests/bench/test_new.py": "",
+                "tests/script.py": main, "tests/forgotten.c": "int main(void) {}\n"}
+    for name, text in (unlisted | {"tests/bench/speed.py": main}).items():
+        project.write(name, text)
+    project.write("tests/standalone.txt", "benchmark | tests/bench/* tests/gone.py\n")
+    project.write("tests/CMakeLists.txt", PROJECT["tests/CMakeLists.txt"] + "\nadd_test(NAME unlabeled COMMAND true)\n")
+    faults = project.faults()
+    assert set(re.findall(r"(\S+) is in no tier", faults)) == {*unlisted, "unlabeled"}
+    assert "no file matches tests/gone.py" in faults
 
 
 def test_the_change_is_all_that_differs_from_the_base(project):
@@ -201,6 +260,8 @@ def test_a_skip_is_not_remembered_as_a_pass(project):
 
 
 def test_lint_refuses_a_directory_without_a_row_and_a_program_without_one(project):
+    project.write("tests/selection.txt", SLOW + PROJECT["tests/selection.txt"])
+    project.write("tests/ci-costs.tsv", "1\tsim/compiled\n1\tsim/first\n1\tsim/second\n")
     project.selected()
     project.run("python3", "-B", "tools/suite/check_table.py")
     project.write("src/pool/walls/walls.c", "")
