@@ -9,6 +9,7 @@ from typing import Any
 
 import postgres
 from cluster import wait_until
+from uml.kit import DEFAULT_KERNEL
 from uml.site import Machine, Site
 
 PATIENCE_S = 150
@@ -85,8 +86,9 @@ def sides(site: Site, name: str, seconds: float = PATIENCE_S) -> tuple[Machine, 
 class Stage:
     """The masters have their default timers."""
 
-    def __init__(self, where: Path) -> None:
-        self.site = Site(where, master_flags=("--segment-mb", "4"), packages=PACKAGES, patient=False)
+    def __init__(self, where: Path, linux: str = DEFAULT_KERNEL, masters: int = 3, machines: int = 3) -> None:
+        self.site = Site(where, masters, machines, master_flags=("--segment-mb", "4"), packages=PACKAGES,
+                         patient=False, linux=linux)
         self.witness = postgres.Witness(where / "witness")
         (self.witness.where / "log").chmod(0o666)
         (where / "server.sh").write_text(SERVER)

@@ -2,8 +2,9 @@
 # ./dev kernels NAME: replicated volumes on hosts under User-Mode Linux (tests/kernels).
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
-[[ $# = 1 && $1 =~ ^(life|failover|give|sides|disks|upgrade|cost|initial|resync|writes|pgbench)$ ]] ||
-    usage_error "say life, failover, give, sides, disks, upgrade, cost, initial, resync, writes or pgbench"
+[[ $# = 1 && ($1 =~ ^(life|initial|resync|writes|pgbench)$ || -e tests/kernels/test_$1.py) ]] ||
+    usage_error "specify one test or measurement; './dev help' lists them"
+[[ ${CONCLAVE_KERNEL:-6.1} =~ ^6\.(1|12)$ ]] || usage_error "unknown kernel '$CONCLAVE_KERNEL'; set CONCLAVE_KERNEL to 6.1 or 6.12"
 [ "$(id -u)" = 0 ] || die "the network of the guests needs root"
 if [[ -z ${CONCLAVE_BIN:-} ]]; then # a binary that is given is used as it is
     bash tools/dev/deps.sh build unit integration

@@ -9,6 +9,7 @@ import subprocess
 import time
 from pathlib import Path
 
+from .kit import DEFAULT_KERNEL, kernel
 from .lan import Lan
 
 DISK = "/disk"
@@ -20,18 +21,19 @@ class Host:
     """`shared` is a directory that the guest can write, under the same path. It also gets the console and the disk."""
 
     def __init__(self, lan: Lan, kit: Path, shared: Path, name: str, address: str,
-                 disk_mb: int = 4096, memory_mb: int = 768) -> None:
+                 disk_mb: int = 4096, memory_mb: int = 768, linux: str = DEFAULT_KERNEL) -> None:
         self.name, self.address, self.console = name, address, shared / f"{name}.console"
         self.at_boot: list[str] = []        # commands that each boot runs
         self.frozen = False
         self._disk = shared / f"{name}.disk"
         self._process: subprocess.Popen[bytes] | None = None
+        self._kernel = kernel(linux)
         mac = "02:00:" + ":".join(f"{int(part):02x}" for part in address.split("."))
         self._command = [
-            f"{kit}/usr/bin/linux.uml", f"mem={memory_mb}M", "root=/dev/root", "rootfstype=hostfs", "rootflags=/", "ro",
+            f"{self._kernel}/linux", f"mem={memory_mb}M", "root=/dev/root", "rootfstype=hostfs", "rootflags=/", "ro",
             f"init={Path(__file__).resolve().with_name('init.sh')}", f"ubd0={self._disk}", f"uml_dir={shared}",
             f"vec0:transport=tap,ifname={name},gro=1,mac={mac}", "con=null", "con0=null,fd:1", "printk.time=1",
-            f"kit={kit}", f"shared={shared}", f"name={name}", f"address={address}"]
+            f"kit={kit}", f"modules={self._kernel}/modules", f"shared={shared}", f"name={name}", f"address={address}"]
         lan.add_tap(name)
         subprocess.run(["mkfs.ext4", "-q", "-m", "0", "-T", "default", "-E", "nodiscard,assume_storage_prezeroed=1",
                         self._disk, f"{disk_mb}M"], stdout=subprocess.DEVNULL, check=True)

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# The first process of a guest. The kernel's command line gives it $kit, $shared, $name and $address.
+# The first process of a guest. The kernel's command line gives it $kit, $modules, $shared, $name and $address.
 # shellcheck disable=SC2154
 set -eu
 export PATH=/usr/sbin:/usr/bin
@@ -10,9 +10,10 @@ busybox=$kit/usr/bin/busybox
 $busybox mount -t tmpfs root /mnt
 $busybox mkdir /mnt/kit /mnt/upper /mnt/work /mnt/root
 $busybox mount -t hostfs -o "ro,$kit" kit /mnt/kit
-$busybox insmod "$kit"/usr/lib/modules/*/kernel/fs/overlayfs/overlay.ko
+$busybox insmod "$modules"/*/kernel/fs/overlayfs/overlay.ko
 $busybox mount -t overlay -o lowerdir=/mnt/kit:/,upperdir=/mnt/upper,workdir=/mnt/work root /mnt/root
 cd /mnt/root
+$busybox mount -t hostfs -o "ro,$modules" modules usr/lib/modules
 $busybox mount -t proc proc proc
 $busybox mount --move /dev dev
 $busybox pivot_root . mnt

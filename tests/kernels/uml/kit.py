@@ -2,14 +2,18 @@
 """Debian's packages that the guests have on top of this machine's files. They are unpacked, and never installed."""
 import fcntl
 import hashlib
+import os
 import re
 import shutil
 import subprocess
 import tempfile
 from pathlib import Path
 
-CACHE = Path(__file__).resolve().parents[3] / "build/kernels"
-PACKAGES = ("user-mode-linux", "drbd-utils", "busybox-static")
+TOP = Path(__file__).resolve().parents[3]
+CACHE = TOP / "build/kernels"
+KERNELS = {"6.1": "bookworm", "6.12": "trixie"}     # the Debian suite that has each version
+DEFAULT_KERNEL = os.environ.get("CONCLAVE_KERNEL", "6.1")
+PACKAGES = ("drbd-utils", "busybox-static")
 
 
 def kit(*more_packages: str) -> Path:
@@ -25,6 +29,12 @@ def kit(*more_packages: str) -> Path:
     return root
 
 
+def kernel(version: str) -> Path:
+    """The directory with the program `linux` of that version, and its `modules`. The first call downloads."""
+    return Path(subprocess.check_output(["bash", "tools/dev/uml_kernel.sh", KERNELS[version]], cwd=TOP, text=True,
+                                        env={**os.environ, "CONCLAVE_TOP": str(TOP)}).strip())
+
+
 def _unpack(packages: list[str], work: Path) -> Path:
     root = work / "root"
     plan = subprocess.check_output(["apt-get", "install", "-s", "--no-install-recommends", *packages], text=True)
@@ -36,6 +46,6 @@ def _unpack(packages: list[str], work: Path) -> Path:
         if (root / name).exists():
             shutil.copytree(root / name, root / "usr" / name, symlinks=True, dirs_exist_ok=True)
             shutil.rmtree(root / name)
-    (root / "usr/lib/modules").symlink_to("uml/modules")
+    (root / "usr/lib/modules").mkdir()      # Each guest mounts the modules of its kernel here.
     (root / "usr/sbin/modprobe").symlink_to("../bin/busybox")
     return root

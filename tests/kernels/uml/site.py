@@ -11,7 +11,7 @@ from typing import Any
 from cluster import BINARY, Cluster, Node, wait_until
 
 from .host import DISK, Host
-from .kit import kit
+from .kit import DEFAULT_KERNEL, kit
 from .lan import NET, Lan
 
 WORK = f"{DISK}/work"
@@ -33,8 +33,9 @@ done"""
 class Machine(Host):
     """A host that starts its agent at each boot. `agent_flags` count from the agent's next start."""
 
-    def __init__(self, lan: Lan, root: Path, shared: Path, name: str, address: str, agent: list[str]) -> None:
-        super().__init__(lan, root, shared, name, address)
+    def __init__(self, lan: Lan, root: Path, shared: Path, name: str, address: str, agent: list[str],
+                 linux: str = DEFAULT_KERNEL) -> None:
+        super().__init__(lan, root, shared, name, address, linux=linux)
         self.log, self.agent_flags, self._agent = shared / f"{name}.log", list[str](), agent
 
     def await_boot(self) -> None:
@@ -59,7 +60,8 @@ class Site(Cluster):
     """The masters m1, m2, ... and the machines h1, h2, ..., which are also the names of their ports on `lan`."""
 
     def __init__(self, where: Path, masters: int = 3, machines: int = 3, master_flags: tuple[str, ...] = (),
-                 agent_flags: tuple[str, ...] = (), packages: tuple[str, ...] = (), patient: bool = True) -> None:
+                 agent_flags: tuple[str, ...] = (), packages: tuple[str, ...] = (), patient: bool = True,
+                 linux: str = DEFAULT_KERNEL) -> None:
         root = kit(*packages)
         super().__init__(where, masters, 0, master_flags=master_flags, net=NET, patient=patient)
         program = shutil.copy(BINARY, where / "conclave")      # A build must not change it under a guest.
@@ -72,7 +74,7 @@ class Site(Cluster):
             agent = [str(program), "agent", "--masters", self._links, "--work-dir", WORK, "--listen", address,
                      "--advertise", address, "--hostname", name, "--resources", RESOURCES,
                      *self._tls("agent", "agent"), *agent_flags]
-            self.machines.append(Machine(self.lan, root, where, name, address, agent))
+            self.machines.append(Machine(self.lan, root, where, name, address, agent, linux))
 
     def start(self) -> None:
         super().start()
