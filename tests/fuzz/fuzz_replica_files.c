@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The text of /proc/drbd, and the note of a side. The input is read as each of them. */
+ * The text of /proc/drbd, a device's statistics, and the note of a side. The input is read as each of them. */
 #include "agent/common/sealed.h"
 #include "agent/replicas/drbd_status.h"
 #include "agent/replicas/metadata.h"
@@ -10,6 +10,7 @@ static void status_try(const uint8_t *data, size_t size) {
     struct side_facts f;
     memcpy(text, data, size);
     (void)drbd_status_is_known(text);
+    (void)drbd_completed_requests(text, &(uint64_t){0});
     if (!drbd_status_read(text, REPLICA_PORT_FIRST, &f)) return;
     CHECK(f.percent <= 100 && (f.exists || f.disk == DISK_DISKLESS));
     CHECK(f.link == LINK_CONNECTED || !(f.resyncing || f.verifying));

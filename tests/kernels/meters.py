@@ -16,10 +16,10 @@ def traffic(machine: Machine) -> int:
     return sum(map(int, machine.run("cat /sys/class/net/vec0/statistics/[rt]x_bytes").split()))
 
 
-def volume_path(primary: Machine) -> str:
-    """The path of the keeper's volume for processes outside the task."""
-    mounts = primary.run(f"grep -ls '^/dev/drbd[0-9]* {keeper.MOUNT} ' /proc/[0-9]*/mounts || :").split()
-    return f"/proc/{min(int(path.split('/')[2]) for path in mounts)}/root{keeper.MOUNT}"
+def volume_path(primary: Machine, mount: str = keeper.MOUNT) -> str:
+    """The path of a mounted volume for processes outside the task."""
+    mounts = primary.run(f"grep -ls '^/dev/drbd[0-9]* {mount} ' /proc/[0-9]*/mounts || :").split()
+    return f"/proc/{min(int(path.split('/')[2]) for path in mounts)}/root{mount}"
 
 
 def random_writes(machine: Machine, file: str, seed: int, writes: int, writes_per_sync: int) -> float:

@@ -18,6 +18,7 @@ conclave_test(test_agent_room SOURCES test_agent_room.c LIBS conclave_agent_task
 conclave_test(test_health SOURCES test_health.c LIBS conclave_agent_task)
 conclave_test(test_volume_rules SOURCES test_volume_rules.c LIBS conclave_volume_disk conclave_agent_task)
 conclave_test(test_replica_files SOURCES test_replica_files.c LIBS conclave_replica_common)
+conclave_test(test_replica_stuck_io SOURCES test_replica_stuck_io.c LIBS conclave_replica_common)
 conclave_test(test_volume_background SOURCES test_volume_background.c LIBS conclave_agent_volumes)
 target_link_options(test_volume_background PRIVATE "LINKER:--wrap=clock_mono_us,--wrap=clock_mono_ms,--wrap=disk_walk_run")
 conclave_test(test_runtime_exec SOURCES test_runtime_exec.c LIBS conclave_agent_shim)

@@ -52,11 +52,14 @@ Fault injection and fuzzing:
   ./dev campaign convert      convert clusters created by release 5b80e55 and compare every record
   ./dev fuzz [SECONDS]        build the fuzz targets and run each for SECONDS (default: 60)
   ./dev calls [ARG...]        send 1,000,000 generated calls to a cluster under ASan and UBSan (resumable)
-  ./dev kernels NAME          test replicated volumes under User-Mode Linux
+  ./dev kernels NAME          test replicated volumes under User-Mode Linux (CONCLAVE_KERNEL: 6.1 or 6.12)
                                 life, sides       volume lifecycle, and replica management on the agent
                                 failover          time power cuts of a stack with x-failover
                                 give              handing a replicated volume to another role
                                 disks             restored, hung and corrupted disks
+                                flushes           fsync after a reconnect and a resize on Linux 6.12
+                                stuck_io          alarm and failover for I/O that is stuck in DRBD
+                                losses            10 losses of the secondary under load, on both kernels
                                 upgrade           upgrade from and downgrade to 0.3.0
                                 cost              flushes and reserved space
                                 initial, resync   sync traffic for a new volume, and after a crash

@@ -68,8 +68,9 @@ static bool disk_read(const char *name, enum replica_disk *ret) {
 }
 
 static void connection_read(const char *name, struct side_facts *f) {
-    static const char *const resyncs[] = {"StartingSync", "WFBitMap", "WFSyncUUID", "Sync",
-                                          "PausedSync",   "Ahead",    "Behind"};
+    static const char *const resyncs[] = {"Sync", "PausedSync", "Ahead", "Behind"};
+    f->resyncing = begins(name, "StartingSync") || begins(name, "WFBitMap") || begins(name, "WFSyncUUID");
+    f->handshaking = f->resyncing || begins(name, "WFReportParams");
     for (size_t i = 0; i < ARRAY_SIZE(resyncs); i++)
         f->resyncing |= begins(name, resyncs[i]);
     f->verifying = begins(name, "Verify");
@@ -92,6 +93,11 @@ static bool states_read(const char *line, struct side_facts *f) {
     return disk_read(disk, &f->disk) && disk_read(peer_disk, &f->peer_disk);
 }
 
+static uint32_t counter_read(const char *line, const char *label) {
+    uint64_t value = 0;
+    return number_after(line, label, UINT32_MAX, &value) ? (uint32_t)value : 0;
+}
+
 static bool entry_read(const char *states, const char *rest, struct side_facts *f) {
     char line[LINE_BYTES];
     uint64_t kilobytes = 0, percent = 0;
@@ -99,8 +105,11 @@ static bool entry_read(const char *states, const char *rest, struct side_facts *
     if (!states_read(states, f) || !line_take(&rest, line) || !number_after(line, "oos:", UINT64_MAX >> 10, &kilobytes))
         return false;
     f->out_of_sync = kilobytes << 10;
-    if (number_after(line, "dr:", UINT32_MAX, &kilobytes)) f->read_sectors = (uint32_t)(kilobytes * 2);
-    if (number_after(line, "nr:", UINT32_MAX, &kilobytes)) f->received_kb = (uint32_t)kilobytes;
+    f->read_sectors = counter_read(line, "dr:") * 2;
+    f->received_kb = counter_read(line, "nr:");
+    f->io.pending = counter_read(line, "ap:");
+    f->io.at_disk = counter_read(line, "lo:");
+    f->io.at_peer = counter_read(line, "pe:");
     if ((f->resyncing || f->verifying) && line_take(&rest, line))
         (void)number_after(line, f->verifying ? "verified:" : "sync'ed:", 100, &percent);
     f->percent = (uint32_t)percent;
@@ -117,4 +126,17 @@ bool drbd_status_read(const char *text, uint32_t minor, struct side_facts *ret) 
         return entry_read(line + head_len, text, ret);
     }
     return *text == '\0';
+}
+
+bool drbd_completed_requests(const char *text, uint64_t *ret) {
+    enum { READS = 0, WRITES = 4, DISCARDS = 11 };
+    uint64_t fields[DISCARDS + 1];
+    for (size_t i = 0; i < ARRAY_SIZE(fields); i++) {
+        text += strspn(text, " ");
+        size_t len = strspn(text, "0123456789");
+        if (!number_parse(text, len, UINT64_MAX / 4, &fields[i])) return false;
+        text += len;
+    }
+    *ret = fields[READS] + fields[WRITES] + fields[DISCARDS];
+    return true;
 }

@@ -15,5 +15,7 @@ unsigned drbd_status_version(const char *text);
 /* Sets the facts that the text has of the minor, and zeroes the others. Returns false if its entry is cut or cannot be
  * understood; nothing is then known but that it exists. */
 bool drbd_status_read(const char *text, uint32_t minor, struct side_facts *ret);
+/* Adds up the reads, writes and discards in the text of /sys/block/drbdN/stat. Returns false if it is malformed. */
+bool drbd_completed_requests(const char *text, uint64_t *ret);
 
 #endif

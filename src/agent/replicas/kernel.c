@@ -63,6 +63,21 @@ bool kernel_file_system_has_errors(const char *device) {
     return text_file_read(AT_FDCWD, path, text, sizeof text) && *text != '0';
 }
 
+bool kernel_file_system_sends_flushes(uint32_t minor) {
+    char device[32], path[80], options[1024];
+    (void)snprintf(device, sizeof device, "drbd%u", (unsigned)minor);
+    (void)snprintf(path, sizeof path, "/proc/fs/ext4/%s/options", device);
+    (void)text_file_read(AT_FDCWD, path, options, sizeof options);
+    return strncmp(options, "rw\n", 3) == 0 && strstr(options, "\nbarrier\n") && !kernel_file_system_has_errors(device);
+}
+
+bool kernel_completed_requests(uint32_t minor, uint64_t *ret) {
+    char path[64], text[512];
+    (void)snprintf(path, sizeof path, "/sys/block/drbd%u/stat", (unsigned)minor);
+    (void)text_file_read(AT_FDCWD, path, text, sizeof text);
+    return drbd_completed_requests(text, ret);
+}
+
 uint64_t kernel_room(int fd, uint64_t reclaimable) {
     struct statfs fs;
     uint64_t bytes = fstatfs(fd, &fs) == 0 ? (uint64_t)fs.f_bavail * (uint64_t)fs.f_frsize + reclaimable : 0;

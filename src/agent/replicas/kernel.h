@@ -19,5 +19,9 @@ uint64_t kernel_room(int fd, uint64_t reclaimable);
 bool kernel_syncs_loop_writes(int fd);
 /* Whether ext4 is mounted from the device, in any namespace, and has recorded an error. It does no I/O. */
 bool kernel_file_system_has_errors(const char *device);
+/* Whether ext4 is mounted from the minor, is writable and free of errors, and has barriers enabled. It does no I/O. */
+bool kernel_file_system_sends_flushes(uint32_t minor);
+/* Reads how many requests the minor has completed. */
+bool kernel_completed_requests(uint32_t minor, uint64_t *ret);
 
 #endif

@@ -31,6 +31,7 @@ struct replica *replica_new(struct replicas *owner, const struct replica_view *v
     replica_key_make(role_directory, view->name, key);
     replica_place_set(&s->place, owner->options.store->work, key);
     s->owner = owner;
+    s->created_ms = clock_mono_ms();
     s->device = (struct lane){.replica = s, .lock_name = LOCK_DEVICE, .lock_fd = -1};
     s->files = (struct lane){.replica = s, .lock_name = LOCK_FILES, .lock_fd = -1};
     s->heartbeat = (struct lane){.replica = s, .lock_name = LOCK_HEARTBEAT, .lock_fd = -1};
@@ -109,7 +110,13 @@ bool replica_start(struct replica *s) {
     struct heartbeat_record heartbeat;
     struct side_start start = {.self = store->uuid};
     if (s->started) return true;
-    if (!lane_is_free(&s->device)) return errno != EAGAIN && start_fails(s, "cannot write to " REPLICAS_RUN);
+    if (!lane_is_free(&s->device)) {
+        if (errno != EAGAIN) return start_fails(s, "cannot write to " REPLICAS_RUN);
+        if (clock_mono_ms() < s->created_ms + STUCK_IO_MS) return false;
+        /* Stuck I/O can block drbdsetup forever, and a restart of the agent must not hide that. */
+        return start_fails(s, "a DRBD command from before the agent restarted has not finished; "
+                              "if this persists, reboot this machine");
+    }
     int rc = replica_metadata_load(store, &s->place, &metadata, &start.rebooted);
     if (rc && rc != ERR_NOT_FOUND && rc != ERR_CORRUPT) return start_fails(s, "cannot read the replica metadata");
     if (rc == 0) start.metadata = &metadata;
@@ -194,6 +201,29 @@ static bool facts_read(struct replica *s, struct side_facts *ret) {
     return true;
 }
 
+/* Call this only while the files lane is idle: on some kernels, reading write_cache waits for a blocked writer. */
+static bool has_needless_flushes(const struct replica *s, const struct side_facts *f) {
+    uint32_t number = s->side.wanted.number;
+    if (s->needs_flushes || !side_accepts_io(f)) return false;
+    return !replica_writes_through(number) || (f->open && kernel_file_system_sends_flushes(number));
+}
+
+/* This is independent of the device lane, because stuck I/O also blocks drbdsetup. */
+static void io_sample(struct replica *s) {
+    struct side_facts f;
+    uint64_t now_ms = clock_mono_ms();
+    if (now_ms < s->side.stuck_io.sampled_ms + STUCK_IO_SAMPLE_MS) return;
+    uint32_t number = replica_number(s->place.run);
+    const char *status = number ? kernel_status() : "";
+    if (!status || !drbd_status_read(status, number, &f)) return;
+    if (f.io.pending && !kernel_completed_requests(number, &f.io.completed)) return;
+    bool was_stuck = stuck_io_detected(&s->side.stuck_io);
+    side_observe_io(&s->side, &f, now_ms);
+    if (!was_stuck && stuck_io_detected(&s->side.stuck_io))
+        log_event(LOG_ERROR, "replica_io_stuck", "directory=%s pending=%" PRIu32 " at_disk=%" PRIu32 " writes=%s",
+                  s->place.directory, f.io.pending, f.io.at_disk, f.suspended ? "suspended" : "allowed");
+}
+
 static void facts_log(const struct replica *s, const struct side_facts *f) {
     static const char *const disks[] = {"unknown", "none", "inconsistent", "outdated", "consistent", "up-to-date"};
     static const char *const links[] = {"none", "listens", "connected"};
@@ -224,6 +254,8 @@ static void action_end(struct lane *lane, bool succeeded, const char *line) {
     if (!succeeded && action != ACT_MEASURE) failure_log(s, line);
     if (succeeded && action == ACT_MEASURE) size_take(&s->side, line);
     if (!succeeded && action == ACT_ATTACH) s->number_tested = false;
+    if (action == ACT_ATTACH || action == ACT_DISABLE_FLUSHES)
+        s->needs_flushes = strcmp(line, WORKER_FLUSHES_REQUIRED) == 0;
     s->removed |= succeeded && action == ACT_REMOVE;
     s->owner->changed |= action != ACT_HEARTBEAT;
 }
@@ -269,6 +301,7 @@ static bool device_step(struct replica *s) {
     bool files_busy = !lane_is_free(&s->files);
     if (!facts_read(s, &facts)) return false;
     facts.files_busy = files_busy;
+    facts.needless_flushes = !files_busy && has_needless_flushes(s, &facts);
     facts_log(s, &facts);
     s->facts = facts;
     side_observe(&s->side, &facts, clock_mono_ms());
@@ -288,6 +321,7 @@ void replica_step(struct replica *s) {
     if (s->removed) return;
     enum side_action action = side_next_heartbeat(&s->side, !lane_is_free(&s->heartbeat), clock_mono_ms());
     if (action) action_begin(&s->heartbeat, action);
+    io_sample(s);
     if (device_step(s)) return;
     memcpy(&report, &s->report, sizeof report);
     side_report_disk(&s->side, &report);

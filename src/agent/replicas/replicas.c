@@ -177,6 +177,8 @@ bool replicas_are_down(const struct replicas *r) {
 }
 
 bool replicas_may_hang(const struct replicas *r) {
+    for (size_t i = 0; i < r->n; i++)
+        if (r->sides[i]->needs_flushes) return true;
     return r->n > 0 && !kernel_syncs_loop_writes(r->options.store->work_fd);
 }
 

@@ -29,9 +29,11 @@ struct replica {
     struct side_facts facts;      /* as last read */
     struct replica_report report; /* as last made; before `started` it has only the view */
     struct lane device, files, heartbeat;
+    uint64_t created_ms;
     bool started;       /* no earlier agent's action runs on the device, and `side` has the metadata that it has left */
     bool damaged;       /* that metadata could not be read */
     bool number_tested; /* nobody else had the wanted number */
+    bool needs_flushes; /* the attached image is not synchronous */
     bool removed;       /* it ends with the action on its files */
     char logged[REPLICA_ERROR_BYTES]; /* the last failure */
 };

@@ -166,6 +166,16 @@ void side_observe(struct side *s, const struct side_facts *facts, uint64_t now_m
     }
 }
 
+void side_observe_io(struct side *s, const struct side_facts *f, uint64_t now_ms) {
+    /* The masters do not let a hung primary write alone, so waiting for that permission must never count as a hang. */
+    bool awaits_masters = f->suspended && f->link != LINK_CONNECTED && is_primary(s) && !side_may_write_alone(s);
+    bool awaits_disk = heartbeat_probe(&s->heartbeat) >= PROBE_OVERDUE && !stuck_io_detected(&s->stuck_io);
+    if (!f->primary || awaits_masters || awaits_disk)
+        stuck_io_reset(&s->stuck_io, now_ms);
+    else
+        stuck_io_observe(&s->stuck_io, &f->io, f->suspended, now_ms);
+}
+
 /* ---- the report ---- */
 
 static enum replica_ask secondary_ask(const struct side *s) {
@@ -231,9 +241,15 @@ void side_report_disk(const struct side *s, struct replica_report *report) {
     struct replica_evidence *e = &report->evidence;
     e->probe = heartbeat_probe(&s->heartbeat);
     if (!e->given) evidence_make(s, e);
-    if (e->probe == PROBE_HUNG)
+    if (e->probe == PROBE_HUNG) {
         (void)snprintf(report->error, sizeof report->error, "the disk is hung: no write has completed for %d s",
                        HEARTBEAT_HUNG_MS / 1000);
+    } else if (stuck_io_detected(&s->stuck_io)) {
+        e->probe = PROBE_HUNG; /* Masters of 0.4.0 also fail over for this. */
+        (void)snprintf(report->error, sizeof report->error,
+                       "I/O has been stuck in the DRBD device for %d s although the disk works; reboot this machine",
+                       STUCK_IO_MS / 1000);
+    }
 }
 
 void side_report(struct side *s, struct replica_report *ret) {

@@ -10,11 +10,13 @@
  *
  * Actions run in three lanes, one at a time in each, so that a hung file system or disk never blocks a demotion. While
  * the device lane is idle, the caller reads fresh facts and calls side_observe, side_report and side_next, and then
- * side_next_on_files. It calls side_next_heartbeat and side_report_disk regardless. Each action ends with side_done. */
+ * side_next_on_files. It calls side_next_heartbeat, side_observe_io and side_report_disk regardless. Each action ends
+ * with side_done. */
 #ifndef CONCLAVE_AGENT_REPLICAS_SIDE_H
 #define CONCLAVE_AGENT_REPLICAS_SIDE_H
 
 #include "agent/replicas/heartbeat.h"
+#include "agent/replicas/stuck_io.h"
 #include "base/buf.h"
 #include "wire/replica.h"
 
@@ -24,7 +26,8 @@ struct side_facts {
     bool exists; /* the kernel has the minor; otherwise the next three rows are zeros, and `disk` is DISK_DISKLESS */
     enum side_link link;
     enum replica_disk disk, peer_disk;
-    bool primary, peer_primary, suspended, resyncing, verifying;
+    bool primary, peer_primary, suspended, resyncing, verifying, handshaking;
+    struct io_counters io;
     uint32_t percent;        /* of the resync or the verify */
     uint32_t read_sectors;   /* from the local disk; it wraps around */
     uint32_t received_kb;    /* from the peer; likewise */
@@ -35,6 +38,7 @@ struct side_facts {
     bool in_use;             /* a task or a save has the volume, or is past its wait for it */
     bool files_busy;         /* an action on the files is running */
     bool file_system_errors; /* ext4 has recorded an error */
+    bool needless_flushes;   /* cache flushes can reach DRBD, and the image is not known to require them */
     bool plain_kept;         /* the volume's plain directory is there, with its mark */
     bool halts;              /* the host is shutting down */
 };
@@ -83,12 +87,13 @@ enum side_action {
     /* The heartbeat lane. */
     ACT_HEARTBEAT, /* writes `heartbeat.writing` to the disk */
     /* The files lane. */
-    ACT_FILL,    /* makes the file system, and copies the plain directory into it */
-    ACT_EMPTY,   /* copies the files into a plain directory, which gets the volume's mark */
-    ACT_CHECK,   /* runs e2fsck -p if the file system is marked with errors */
-    ACT_REPAIR,  /* runs the full e2fsck */
-    ACT_GROW,    /* grows the file system to the device */
-    ACT_MEASURE, /* reports how many bytes are in use */
+    ACT_FILL,            /* makes the file system, and copies the plain directory into it */
+    ACT_EMPTY,           /* copies the files into a plain directory, which gets the volume's mark */
+    ACT_CHECK,           /* runs e2fsck -p if the file system is marked with errors */
+    ACT_REPAIR,          /* runs the full e2fsck */
+    ACT_GROW,            /* grows the file system to the device */
+    ACT_MEASURE,         /* reports how many bytes are in use */
+    ACT_DISABLE_FLUSHES, /* keeps cache flushes away from DRBD; the only one here that also runs on a secondary */
     ACT_COUNT
 };
 
@@ -110,6 +115,7 @@ struct side {
     struct replica_metadata stored; /* as it is on the disk */
     struct replica_metadata wanted; /* as it should be. The caller sets `number`, and again after a reboot */
     struct heartbeat heartbeat;
+    struct stuck_io stuck_io;
     bool ordered;           /* `wanted.order` may be acted on */
     bool conversion_failed; /* ACT_FILL or ACT_EMPTY has, for the reason in `error` */
     const char *violation;  /* a precondition that has failed. The side stays stopped until the agent restarts */
@@ -152,6 +158,8 @@ void side_order(struct side *s, const struct replica_order *order, const uint8_t
 void side_leader_lost(struct side *s);
 
 void side_observe(struct side *s, const struct side_facts *facts, uint64_t now_ms);
+/* Call this every STUCK_IO_SAMPLE_MS. It needs only the facts of /proc/drbd, and `io`. */
+void side_observe_io(struct side *s, const struct side_facts *facts, uint64_t now_ms);
 /* The report counts as sent. While the device lane is busy, the caller repeats the last one. */
 void side_report(struct side *s, struct replica_report *ret);
 /* Updates the part of a report that needs no fresh facts. */
@@ -174,6 +182,9 @@ bool side_is_unfilled(const struct replica_metadata *metadata);
 bool side_may_be_blank(const struct replica_metadata *metadata, const uint8_t self[16]);
 bool side_discards(const struct replica_order *order, const uint8_t self[16]);
 bool side_forces(const struct replica_metadata *metadata, enum replica_disk disk);
+/* Whether DRBD accepts new requests without waiting for its peer or the agent. A change of write_cache requires this,
+ * because it waits for blocked submitters while it holds a lock that DRBD's handshake needs. */
+bool side_accepts_io(const struct side_facts *facts);
 /* Returns why the action must not run, or NULL. */
 const char *side_violation(enum side_action action, const struct replica_metadata *metadata, const uint8_t self[16],
                            const struct side_facts *facts);

@@ -93,7 +93,8 @@ static enum side_action device_action_needed(const struct side *s) {
     if (must_resize(s) && is_due(s, ACT_RESIZE)) return ACT_RESIZE;
     if (f->link != LINK_STANDALONE) return ACT_NOTHING;
     if (side_must_invalidate(s)) return ACT_INVALIDATE;
-    if (!side_wants_link(s)) return ACT_NOTHING;
+    /* A handshake waits for all pending requests, and blocks new ones meanwhile. */
+    if (!side_wants_link(s) || stuck_io_detected(&s->stuck_io)) return ACT_NOTHING;
     return must_wipe(s) ? ACT_WIPE : ACT_CONNECT;
 }
 
@@ -118,8 +119,15 @@ static enum side_action conversion_action_needed(const struct side *s) {
     return !s->wanted.filled && f->plain_kept && f->device_bytes >= view_of(s)->size ? ACT_FILL : ACT_NOTHING;
 }
 
+/* This needs no order, so it also works without masters. Only a flush to the local disk can get lost. */
+static bool must_disable_flushes(const struct side *s) {
+    const struct side_facts *f = &s->facts;
+    return f->needless_flushes && side_accepts_io(f) && f->disk != DISK_DISKLESS && !must_demote(s);
+}
+
 static enum side_action files_action_needed(const struct side *s) {
     const struct side_facts *f = &s->facts;
+    if (must_disable_flushes(s) && is_due(s, ACT_DISABLE_FLUSHES)) return ACT_DISABLE_FLUSHES;
     if (!s->ordered || !is_primary(s) || !f->primary || f->suspended || must_demote(s)) return ACT_NOTHING;
     if (view_of(s)->stage != STAGE_READY) return conversion_action_needed(s);
     if (!f->open && repair_is_pending(s)) return ACT_REPAIR;

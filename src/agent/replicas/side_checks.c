@@ -26,6 +26,10 @@ bool side_forces(const struct replica_metadata *metadata, enum replica_disk disk
     return metadata->sole_source && (disk == DISK_OUTDATED || (disk == DISK_INCONSISTENT && metadata->salvageable));
 }
 
+bool side_accepts_io(const struct side_facts *f) {
+    return f->exists && !f->suspended && !f->handshaking && f->disk != DISK_UNKNOWN;
+}
+
 static const char *write_violation(const struct replica_metadata *m, const uint8_t self[16], const struct side_facts *f,
                                    bool alone) {
     if (!side_is_primary(m, self)) return "the masters have not promoted this replica to primary";
@@ -100,6 +104,7 @@ const char *side_action_name(enum side_action action) {
                                                  [ACT_CHECK] = "check",
                                                  [ACT_REPAIR] = "repair",
                                                  [ACT_GROW] = "grow",
-                                                 [ACT_MEASURE] = "measure"};
+                                                 [ACT_MEASURE] = "measure",
+                                                 [ACT_DISABLE_FLUSHES] = "disable-flushes"};
     return names[action];
 }

@@ -14,6 +14,9 @@
 #define WORKER_NAME    "conclave-drbd"
 #define WORKER_FD_LOCK 3
 
+/* The output of ACT_DISABLE_FLUSHES if it has changed nothing, because the image is not synchronous. */
+#define WORKER_FLUSHES_REQUIRED "flushes required"
+
 struct worker_job {
     enum side_action action;          /* ACT_NOTHING: it loads the kernel's modules, and needs nothing else */
     struct replica_metadata metadata; /* ACT_DOWN needs none */

@@ -158,20 +158,24 @@ static int loop_make(int file_fd, const char **ret_path, struct err *err) {
 }
 
 /* Returns whether each write of a loop device to the file will be on the disk when it completes. */
+static bool file_is_synchronous(int fd) {
+    int flags = 0;
+    return kernel_syncs_loop_writes(fd) && ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 && flags & FS_SYNC_FL;
+}
+
 static bool sync_attribute_set(int fd) {
     int flags = 0;
     if (!kernel_syncs_loop_writes(fd) || ioctl(fd, FS_IOC_GETFLAGS, &flags) != 0) return false;
     flags |= FS_SYNC_FL;
-    return ioctl(fd, FS_IOC_SETFLAGS, &flags) == 0 && ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 && flags & FS_SYNC_FL;
+    return ioctl(fd, FS_IOC_SETFLAGS, &flags) == 0 && file_is_synchronous(fd);
 }
 
-/* DRBD 8.4 never completes a flush without data that was under way when it suspended I/O: resuming releases only the
- * requests in its transfer log, and such a flush is not among them. The file system then hangs until a reboot. A device
- * without a write cache gets no flushes, and needs none if the image is written synchronously. */
-static int write_cache_set(const struct worker *w, bool synchronous, struct err *err) {
-    const char *path = text_of("/sys/block/drbd%s/queue/write_cache", w->minor);
-    if (text_file_write(path, synchronous ? "write through" : "write back") == 0) return 0;
-    return err_sys(err, errno, "writing %s", path);
+int backing_is_synchronous(const struct worker *w, bool *ret, struct err *err) {
+    int dir_fd = directory_open(w, err);
+    int fd = dir_fd < 0 ? dir_fd : file_open(dir_fd, REPLICA_IMAGE, 0, err);
+    if (fd < 0) return fd;
+    *ret = file_is_synchronous(fd);
+    return 0;
 }
 
 /* A file that exists is attached as it is, so that its data stay in reach when there is no room to grow. */
@@ -183,8 +187,7 @@ static int loop_open(const struct worker *w, int dir_fd, const char *name, int f
     if (rc) return rc;
     holes_reserve(fd);
     bool synchronous = sync_attribute_set(fd);
-    if (strncmp(name, REPLICA_IMAGE, strlen(REPLICA_IMAGE)) == 0) rc = write_cache_set(w, synchronous, err);
-    if (rc == 0) rc = loop_make(fd, &ret->path, err);
+    rc = loop_make(fd, &ret->path, err);
     if (rc) return rc;
     bool only_writes = loop_disable_discard(basename(ret->path));
     /* The attribute does not cover what was written before it was set. */

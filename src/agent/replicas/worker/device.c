@@ -40,7 +40,10 @@ int device_attach(struct worker *w, struct err *err) {
     if (!state.exists) rc = minor_make(w, err);
     if (rc == 0) rc = helper_register(w, err);
     if (rc == 0) rc = backing_open(w, &image, &meta, err);
-    return rc ? rc : drbd_attach(w, &image, &meta, err);
+    if (rc == 0) rc = drbd_attach(w, &image, &meta, err);
+    /* On a device that is in use this could block, so it is left to ACT_DISABLE_FLUSHES. */
+    bool unused = rc == 0 && !state.primary && state.link == LINK_STANDALONE;
+    return unused && image.synchronous ? write_cache_disable(w, err) : rc;
 }
 
 /* A graceful disconnect would outdate a disk, and the peer would then write alone without the log. */

@@ -42,6 +42,7 @@ static const struct {
     [ACT_REPAIR] = {fsck_repair, true, "repair the file system"},
     [ACT_GROW] = {files_grow, true, "grow the file system"},
     [ACT_MEASURE] = {files_measure, true, "measure volume usage"},
+    [ACT_DISABLE_FLUSHES] = {flushes_disable, true, "disable cache flushes"},
 };
 
 /* DRBD's state may have changed since the agent made its decision. */

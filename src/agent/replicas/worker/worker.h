@@ -9,6 +9,7 @@
  *   helper.c    the program that the kernel calls
  *   users.c     killing those who have the file system mounted
  *   files.c     the file system, and the plain directory
+ *   flushes.c   the settings that keep cache flushes away from DRBD
  *   fsck.c      checking and repairing that file system
  *   tools.c     running other programs */
 #ifndef CONCLAVE_AGENT_REPLICAS_WORKER_WORKER_H
@@ -44,6 +45,8 @@ int heartbeat_write(struct worker *w, struct err *err);
 /* Makes the files if it may, and gives each a loop device. These go when this process and DRBD have closed them. */
 int backing_open(const struct worker *w, struct backing_device *ret_image, struct backing_device *ret_meta,
                  struct err *err);
+/* Whether every completed write to the image is durable. */
+int backing_is_synchronous(const struct worker *w, bool *ret, struct err *err);
 int backing_grow(const struct worker *w, struct err *err);
 int backing_delete(const struct worker *w, bool metadata_too, struct err *err);
 
@@ -68,6 +71,10 @@ void helper_unregister(const struct worker *w);
 
 /* When it returns 0, no process that has the volume mounted will run its program again. */
 int users_kill(const struct worker *w, struct err *err);
+
+/* Both require a synchronous image, which only flushes_disable checks. They block while DRBD holds back new I/O. */
+int write_cache_disable(const struct worker *w, struct err *err);
+int flushes_disable(struct worker *w, struct err *err);
 
 int fsck_check(struct worker *w, struct err *err);
 int fsck_repair(struct worker *w, struct err *err);

@@ -14,10 +14,12 @@
 #include "agent/volumes/disk/ext4_state.h"
 #include "base/hash.h"
 #include "base/number.h"
+#include "base/text_file.h"
 
 #define RUN_PATH_BYTES 128
 /* Zeroing the inode tables would punch holes into the preallocated image. */
-#define MOUNT_OPTIONS "errors=remount-ro,noinit_itable"
+#define MOUNT_OPTIONS    "errors=remount-ro,noinit_itable"
+#define WITHOUT_BARRIERS MOUNT_OPTIONS ",nobarrier"
 
 void replica_key_make(const char *role_directory, const char *name, char ret[REPLICA_KEY_BYTES]) {
     (void)snprintf(ret, REPLICA_KEY_BYTES, "%.200s.%016" PRIx64, name,
@@ -37,6 +39,13 @@ bool replica_has_note(int work_fd, const struct replica_place *p) {
     char path[sizeof p->directory + sizeof REPLICA_NOTE];
     (void)snprintf(path, sizeof path, "%s/" REPLICA_NOTE, p->directory);
     return faccessat(work_fd, path, F_OK, 0) == 0 || errno != ENOENT;
+}
+
+bool replica_writes_through(uint32_t number) {
+    char path[64], mode[32];
+    (void)snprintf(path, sizeof path, REPLICA_WRITE_CACHE_PATH, number);
+    (void)text_file_read(AT_FDCWD, path, mode, sizeof mode);
+    return strcmp(mode, REPLICA_WRITE_THROUGH) == 0;
 }
 
 static const char *run_path(const char *run, const char *name, char ret[RUN_PATH_BYTES]) {
@@ -83,10 +92,12 @@ int replica_namespace_enter(struct err *err) {
 int replica_mount(const char *run, struct volume_place *ret, struct err *err) {
     char device[32], target[RUN_PATH_BYTES];
     struct stat node, there;
-    (void)snprintf(device, sizeof device, "/dev/drbd%" PRIu32, replica_number(run));
-    if (strcmp(device, "/dev/drbd0") == 0) return err_set(err, ERR_CLOSED, "the device is not set up");
+    uint32_t number = replica_number(run);
+    if (!number) return err_set(err, ERR_CLOSED, "the device is not set up");
+    (void)snprintf(device, sizeof device, "/dev/drbd%" PRIu32, number);
+    const char *options = replica_writes_through(number) ? WITHOUT_BARRIERS : MOUNT_OPTIONS;
     if (stat(device, &node) != 0 || stat(run_path(run, REPLICA_MOUNT, target), &there) != 0 ||
-        (there.st_dev != node.st_rdev && mount(device, target, "ext4", 0, MOUNT_OPTIONS) != 0))
+        (there.st_dev != node.st_rdev && mount(device, target, "ext4", 0, options) != 0))
         return err_sys(err, errno, "mounting %s", device);
     int fd = open(target, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0) return err_sys(err, errno, "opening the file system of %s", device);
@@ -103,4 +114,15 @@ int replica_mount_open(const char *run, struct volume_place *ret, struct err *er
         if (rc == 0) (void)close(ret->work_fd);
     }
     return err_set(err, ERR_CLOSED, "this machine is not currently serving the replicated volume");
+}
+
+int replica_remount_without_barriers(const char *run, struct err *err) {
+    char target[RUN_PATH_BYTES];
+    struct volume_place place = {.work_fd = -1};
+    int rc = replica_namespace_enter(err);
+    if (rc == 0) rc = replica_mount_open(run, &place, err);
+    if (rc) return rc;
+    (void)close(place.work_fd);
+    if (mount(NULL, run_path(run, REPLICA_MOUNT, target), NULL, MS_REMOUNT, WITHOUT_BARRIERS) == 0) return 0;
+    return err_sys(err, errno, "remounting the file system");
 }

@@ -34,6 +34,9 @@
 #define REPLICA_DATA        "data"
 #define REPLICA_NOTES       "notes"
 
+#define REPLICA_WRITE_CACHE_PATH "/sys/block/drbd%u/queue/write_cache"
+#define REPLICA_WRITE_THROUGH    "write through\n"
+
 struct replica_place {
     char key[REPLICA_KEY_BYTES];
     char id[17];
@@ -47,6 +50,8 @@ void replica_key_make(const char *role_directory, const char *name, char ret[REP
 void replica_place_set(struct replica_place *ret, const char *work, const char *key);
 /* If that cannot be told, it has. */
 bool replica_has_note(int work_fd, const struct replica_place *p);
+/* Whether the kernel drops cache flushes for the minor (agent/replicas/worker/flushes.c). */
+bool replica_writes_through(uint32_t number);
 
 /* The functions below take the side's directory in /run, by its path or as a descriptor. */
 
@@ -62,5 +67,7 @@ int replica_mount(const char *run, struct volume_place *ret, struct err *err);
 /* The same for a user of the volume. It looks for the link afterwards, and a demotion looks for mounts after it has
  * removed the link, so one of them sees the other. ERR_CLOSED: the side is not open, or must be checked first. */
 int replica_mount_open(const char *run, struct volume_place *ret, struct err *err);
+/* Stops the mounted file system from sending flushes, in all namespaces. The caller enters a new mount namespace. */
+int replica_remount_without_barriers(const char *run, struct err *err);
 
 #endif
