@@ -5,7 +5,7 @@
  * the requests in its transfer log. A synchronous image needs no flushes, so two settings remove them:
  *
  *  - The device's write_cache is "write through". This covers every user of the device, but Linux 6.12 resets it on
- *    each attach, connect and resize (drbd_reconsider_queue_parameters).
+ *    each attach, connect and resize, when DRBD rebuilds its queue limits.
  *  - ext4 is mounted with nobarrier. This covers the tasks until the agent has restored the first setting. */
 #include <errno.h>
 #include <stdio.h>
