@@ -75,7 +75,7 @@ int pull_tool(struct pull *p, const char *doing, const char *output, struct tool
 }
 
 int pull_step(struct pull *p, const char *doing, const char *output, const char *const *argv, struct err *err) {
-    return pull_tool(p, doing, output, (struct tool){.argv = argv}, err);
+    return pull_tool(p, doing, output, (struct tool){.argv = argv, .env = p->skopeo_env}, err);
 }
 
 int pull_copy(struct pull *p, const char *source, bool as_it_is, char ret[IMAGE_DIGEST_TEXT], struct err *err) {
@@ -196,6 +196,25 @@ int pull_layout_tag(const char *layout, const char *digest, const char *type, st
 
 /* ---- names ---- */
 
+/* As in Docker, the first part of a name is a host only if it looks like one. */
+const char *pull_registry(const struct job *job) {
+    const char *image = job->request.image;
+    const char *first = text_of("%.*s", (int)strcspn(image, "/"), image);
+    bool is_host = strchr(image, '/') && (strpbrk(first, ".:") || !strcmp(first, "localhost"));
+    return is_host ? first : "docker.io";
+}
+
+const char *pull_mark_path(const struct pull *p, const char *entry, const char *mark) {
+    return text_of("%s/%s-%s", entry, mark, pull_key(p, mark));
+}
+
+/* The cache must not give a confined task what only the host's login can pull. Pruning has no job. */
+static bool is_withheld(const struct pull *p, const char *entry) {
+    return p->job && p->job->order->confined &&
+           faccessat(p->cache.dir_fd, pull_mark_path(p, entry, PULL_MARK_HOST_LOGIN), F_OK, 0) == 0 &&
+           faccessat(p->cache.dir_fd, pull_mark_path(p, entry, PULL_MARK_CONFINED), F_OK, 0) != 0;
+}
+
 /* A name is a link to ENTRY, or to the empty file ENTRY/DIGEST. The preparer of e321a4b reads only as far as ENTRY. */
 bool pull_name_use(struct pull *p, const char *key, uint64_t since_ms) {
     char target[2 * IMAGE_DIGEST_TEXT] = "", *digest = target;
@@ -207,7 +226,7 @@ bool pull_name_use(struct pull *p, const char *key, uint64_t since_ms) {
     const char *entry = strsep(&digest, "/");
     bool known = digest && image_digest_valid(digest);
     if (since_ms && p->job->request.force_pull && !known) return false;
-    if (!stack_use(&p->cache, entry)) return false;
+    if (is_withheld(p, entry) || !stack_use(&p->cache, entry)) return false;
     p->entry = text_of("%s", entry);
     if (known) memcpy(p->digest, digest, sizeof p->digest);
     return true;

@@ -4,6 +4,7 @@
  *   image_store.c      names, locks, attempts
  *   image_registry.c   gets an image from a registry     image_disk.c   gets one from the agent's disk
  *   image_pushed.c     gets one that the cluster keeps
+ *   image_credentials.c  decides which credentials skopeo gets
  *   image_layers.c     makes entries of the store from it
  *   image_blobs.c      keeps its downloaded layers for later pulls
  *   image_pull.c       runs the tools
@@ -25,6 +26,10 @@
 #define PULL_IMAGE  "layout:image"     /* with its tag */
 #define PULL_SOURCE "oci:layout:image" /* as skopeo names that */
 
+/* Empty files in an entry, for each scope. A confined task cannot use an entry that has only the first. */
+#define PULL_MARK_HOST_LOGIN "host-login" /* a pull may have used a login of the agent's user */
+#define PULL_MARK_CONFINED   "confined"   /* a confined task has pulled the image itself */
+
 #define DIGEST_HEX(digest) ((digest) + strlen(IMAGE_DIGEST_PREFIX))
 
 struct pull {
@@ -41,6 +46,8 @@ struct pull {
     bool repaired;                  /* the attempt has failed for a reason that is now gone */
     bool rejected_by_agent;         /* the agent has found that a pushed image cannot fit */
 
+    char *skopeo_env[5]; /* ends with NULL; no other tool gets these variables */
+
     const char *doing;
     const char *unsized_source;    /* what is being downloaded, until its size has been looked up; or NULL */
     uint64_t bytes;                /* in its directory */
@@ -53,6 +60,12 @@ int registry_pull(struct pull *p, struct err *err);
 enum failure_kind registry_failure(const struct err *err);
 int disk_pull(struct pull *p, struct err *err);
 int pushed_pull(struct pull *p, struct err *err);
+
+/* ---- image_credentials.c ---- */
+/* Sets `skopeo_env`, and creates the files that it names. */
+int credentials_offer(struct pull *p, struct err *err);
+/* Marks `entry` after a successful pull. Call this before a name leads to the entry. */
+int credentials_record(const struct pull *p, struct err *err);
 
 /* ---- image_layers.c ---- */
 /* Uses the entry of the layout's manifest with this digest, and makes it if there is none. */
@@ -78,7 +91,7 @@ int pull_space_require(const struct pull *p, uint64_t bytes, struct err *err);
 int pull_download_space_require(struct pull *p, const char *tls_flag, struct err *err);
 
 /* ---- image_pull.c ---- */
-/* Runs a tool within the store's limits. Its stdout goes into the file `output`. */
+/* These run skopeo, or any tool, within the store's limits. Its stdout goes into the file `output`. */
 int pull_step(struct pull *p, const char *doing, const char *output, const char *const *argv, struct err *err);
 int pull_tool(struct pull *p, const char *doing, const char *output, struct tool tool, struct err *err);
 /* Measures the pull's directory now. ERR_LIMIT: it has more than the store may hold. */
@@ -112,6 +125,10 @@ int pull_layout_tag(const char *layout, const char *digest, const char *type, st
 bool pull_name_use(struct pull *p, const char *key, uint64_t since_ms);
 /* Makes the name lead to `entry`, and remember `digest`. */
 int pull_name_set(const struct pull *p, const char *key, uint64_t confirmed_ms, struct err *err);
+/* Returns the host name of the image's registry, with its port. */
+const char *pull_registry(const struct job *job);
+/* Returns the path of a PULL_MARK in the store. */
+const char *pull_mark_path(const struct pull *p, const char *entry, const char *mark);
 /* Returns the key of a name in the scope of the pull. */
 const char *pull_key(const struct pull *p, const char *text);
 /* Returns the name under which the store has this build of the image. */

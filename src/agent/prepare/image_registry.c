@@ -1,19 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Registries count requests for manifests, so a pull asks for each once. A lookup of a tag is therefore the pull
  * itself: it costs no layer that the store has. */
-#include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "agent/common/architecture.h"
 #include "agent/prepare/image_pull.h"
-#include "agent/prepare/secret_files.h"
 #include "agent/prepare/tool.h"
 #include "base/err_cause.h"
-#include "base/saved_text.h"
-#include "base/whole_file.h"
-
-#define CREDENTIALS_BYTES (512u << 10)
 
 static bool says_any(const struct err *err, const char *const *phrases) {
     while (*phrases && !strcasestr(err->text, *phrases))
@@ -58,27 +51,11 @@ static int tag_look_up(struct pull *p, struct err *err) {
     return image_copy(p, text_of("%s@%s", p->repository, own ? own : p->digest), err);
 }
 
-/* skopeo takes no byte order mark and no UTF-16, so it gets a clean copy. It judges a file that cannot be read. */
-static int credentials_offer(const struct job *job, struct err *err) {
-    static char file[CREDENTIALS_BYTES];
-    const Conclave__Secrets__Item *own = secret_find(job, ITEM_USE(PULL), "");
-    const char *path = job->order->registry_auth;
-    struct buf text;
-    buf_init(&text, 2 * sizeof file);
-    if (own && own->value.len) (void)buf_append(&text, own->value.data, own->value.len);
-    if (!own && *path && whole_file_read(path, file, sizeof file, NULL) == 0) (void)buf_append_str(&text, file);
-    int rc = saved_text_clean(&text, err) ? err_wrap(err, "the registry's credentials") : 0;
-    if (rc == 0 && (own || text.len)) path = secret_path_make(&(ProtobufCBinaryData){text.len, text.data});
-    if (!path) rc = err_sys(err, errno, "forwarding registry credentials");
-    if (rc == 0 && path && *path) (void)setenv("REGISTRY_AUTH_FILE", path, 1);
-    buf_done(&text);
-    return rc;
-}
-
 int registry_pull(struct pull *p, struct err *err) {
-    int rc = credentials_offer(p->job, err);
+    int rc = credentials_offer(p, err);
     if (rc == 0) rc = blobs_offer(p, err);
     if (rc) return rc;
     rc = p->job->request.force_pull && !p->pin ? tag_look_up(p, err) : image_copy(p, p->source, err);
+    if (rc == 0) rc = credentials_record(p, err);
     return rc ? rc : pull_original_get(p, *p->digest ? text_of("%s@%s", p->repository, p->digest) : p->source, err);
 }

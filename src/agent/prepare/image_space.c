@@ -19,10 +19,11 @@ int pull_space_require(const struct pull *p, uint64_t bytes, struct err *err) {
     return job_space_require(p->job, p->cache.dir_fd, bytes + disk_room_of(p->cache.dir_fd).reserve, err);
 }
 
-static json_t *manifest_fetch(const char *source, const char *tls_flag) {
+static json_t *manifest_fetch(const struct pull *p, const char *source, const char *tls_flag) {
     json_t *manifest = NULL;
     struct err ignored;
     const struct tool tool = {.argv = ARGV("skopeo", "--tmpdir=.", "inspect", "--raw", source, tls_flag),
+                              .env = p->skopeo_env,
                               .output = open(SIZES_FILE, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600)};
     if (tool.output < 0) return NULL;
     if (tool_run(&tool, &ignored) == 0) manifest = json_load_file(SIZES_FILE, 0, NULL);
@@ -51,10 +52,10 @@ static uint64_t download_bytes(const json_t *layers) {
 /* If the lookup fails, the download itself reports the reason. */
 int pull_download_space_require(struct pull *p, const char *tls_flag, struct err *err) {
     if (!p->unsized_source || disk_room_of(p->cache.dir_fd).bytes >= LOW_BYTES) return 0;
-    const json_t *manifest = manifest_fetch(p->unsized_source, tls_flag);
+    const json_t *manifest = manifest_fetch(p, p->unsized_source, tls_flag);
     p->unsized_source = NULL;
     const char *own = manifest && p->repository ? index_choose(manifest, OWN_ARCHITECTURE) : NULL;
-    if (own) manifest = manifest_fetch(text_of("%s@%s", p->repository, own), tls_flag);
+    if (own) manifest = manifest_fetch(p, text_of("%s@%s", p->repository, own), tls_flag);
     if (!manifest || !manifest_is_image(manifest)) return 0;
     uint64_t bytes = download_bytes(json_object_get(manifest, "layers"));
     uint64_t written = cache_measure(&p->cache, p->tmp);

@@ -48,14 +48,10 @@ static int source_find(struct pull *p, struct err *err) {
 }
 
 /* A registry may limit an account, an address or one repository, and does not say which. So a pause holds for one role,
- * whose name the directory of volumes has, and apart for its own credentials and for the agent's. As in Docker, the
- * first part of a name is a host only if it looks like one. */
+ * whose name the directory of volumes has, and apart for its own credentials and for the agent's. */
 static const char *registry_key(const struct job *job) {
-    const char *image = job->request.image;
-    const char *first = text_of("%.*s", (int)strcspn(image, "/"), image);
-    bool is_host = strchr(image, '/') && (strpbrk(first, ".:") || !strcmp(first, "localhost"));
-    return cache_key(text_of("registry %s\n%s\n%s", is_host ? first : "docker.io",
-                             job->order->image_scope ? "role" : "agent", job->order->volumes));
+    return cache_key(text_of("registry %s\n%s\n%s", pull_registry(job), job->order->image_scope ? "role" : "agent",
+                             job->order->volumes));
 }
 
 /* A scout does not move the tag's own name. A version from before feature level 2 has no digest and runs what that
@@ -85,8 +81,10 @@ static int attempt(void *ctx, struct failure *ret_failure, struct err *err) {
 
 /* Another task may have pulled the image, or failed to, while this one waited for its turn. */
 static int pull_once(struct pull *p, const char *store, bool fresh, struct err *err) {
+    /* A confined task has fewer credentials, so its failure must not fail an unconfined task. */
+    const char *failure_key = p->job->order->confined ? cache_key(text_of("confined %s", p->key)) : p->key;
     const struct attempts attempts = {.job = p->job,
-                                      .key = p->key,
+                                      .key = failure_key,
                                       .server_key = p->repository ? registry_key(p->job) : NULL,
                                       .since_ms = clock_wall_ms(),
                                       .attempt = attempt,

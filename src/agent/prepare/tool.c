@@ -7,6 +7,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
@@ -31,6 +32,8 @@ static _Noreturn void child_run(const struct tool *tool, int errors) {
     (void)dup2(errors, STDERR_FILENO);
     if (tool->input) (void)dup2(tool->input, STDIN_FILENO);
     if (tool->output) (void)dup2(tool->output, STDOUT_FILENO);
+    for (char *const *variable = tool->env; variable && *variable; variable++)
+        if (putenv(*variable) != 0) _exit(1);
     if (!tool->run) {
         (void)CRASH_POINT(basename(name), execvp(name, (char **)(uintptr_t)tool->argv));
         (void)err_sys(&err, errno, "cannot run %s (install it on this agent)", name);

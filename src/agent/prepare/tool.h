@@ -17,6 +17,7 @@ struct tool {
     int input, output; /* 0: it inherits ours */
     unsigned seconds;  /* 0: TOOL_SECONDS */
     int *ret_status;   /* gets its exit status, if it exits; may be NULL */
+    char *const *env;  /* additional NAME=VALUE entries, ending with NULL; may be NULL */
 };
 
 #define ARGV(...) ((const char *const[]){__VA_ARGS__, NULL})

@@ -137,6 +137,7 @@ static bool has_image(const struct state *state, const struct task *copy, const 
     if (copy->agent != agent || !now->parsed->image || version_lacks_digest(next)) return false;
     return !strcmp(now->parsed->image, next->parsed->image) && !strcmp(now->digest, next->digest) &&
            !now->parsed->pull_secret == !next->parsed->pull_secret &&
+           (now->parsed->confined || !next->parsed->confined) &&
            needs_health_check(now->parsed) == needs_health_check(next->parsed);
 }
 
