@@ -166,6 +166,7 @@ def test_a_configured_limit_replaces_the_default_and_does_not_stop_repairs(site)
 
 def test_the_only_role_may_use_the_whole_store_and_a_prune_keeps_the_image_of_a_task(site):
     site.cluster.must("user", "rm", "bob")
+    site.cluster.must("role", "set", "reports", "--weight", "2")  # It has neither images nor a user.
     used = site.push(build("used", 0))
     site.push(build("all", STORE_MB - 5))
     with site.task(used):

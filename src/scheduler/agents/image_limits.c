@@ -72,12 +72,13 @@ static void list_append(struct arena *arena, Conclave__Images__Limits__Role **li
     list[(*count)++] = row;
 }
 
-/* The default role counts only if it has images or a user is granted it, because nearly every cluster uses it. */
+/* A role shares the store if it has images, a user who may push some, or an image limit. Weights and other settings do
+ * not indicate that it will ever push. */
 static void roles_read(const struct state *state, struct image_limits *limits) {
     Conclave__Images__Limits *m = &limits->message;
     char granted[RIGHTS_BYTES];
     for (const struct role *r = NULL; (r = state_role_next(state, r ? r->number : 0));) {
-        if (strcmp(r->name, "*") != 0) role_note(limits, r->name);
+        if (r->max_image_mb && strcmp(r->name, "*") != 0) role_note(limits, r->name);
         if (r->max_image_mb && m->n_configured < QUOTA_ROLES_MAX)
             list_append(&limits->arena, m->configured, &m->n_configured, r->name, (uint64_t)r->max_image_mb << 20);
     }
