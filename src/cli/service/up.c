@@ -278,14 +278,21 @@ static bool image_is_missing(struct service_client *c, const struct service_chan
     return rc == 0 && list->n_images == 0;
 }
 
-/* A new service may wait for a later push, unless the deployment is atomic or removes another service first. */
+/* A new service may wait for a later push, unless the deployment is atomic or removes another service first. An update
+ * may wait only if the deployment is also detached and removes nothing (scheduler/planner/push_wait.h). */
 static int images_require(struct up *u) {
+    bool updates_wait = u->waiting.detach && !u->orphans.after.count && !u->plain.count;
     for (const struct service_change *change = u->changes; change < u->changes + u->count; change++) {
-        bool update_fails = u->deployment.ticket && change->before && change->before->services[0]->ready;
-        if ((update_fails || u->deployment.atomic || u->orphans.before.count) && image_is_missing(u->client, change))
+        bool updates =
+            u->project->is_stack && u->deployment.ticket && change->before && change->before->services[0]->ready;
+        bool required = (updates && !updates_wait) || u->deployment.atomic || u->orphans.before.count;
+        if ((!required && !u->waiting.detach) || !image_is_missing(u->client, change)) continue;
+        if (required)
             return err_set(&u->client->err, ERR_NOT_FOUND,
                            "nothing was changed: %s: image %s not found; fix the name, or run conclave image push",
                            change->put->name, change->put->spec->image);
+        service_warn("%s: image %s not found; run conclave image push now to complete the deployment",
+                     change->put->name, change->put->spec->image);
     }
     return 0;
 }
@@ -371,8 +378,7 @@ int up_plan(struct up *u) {
     if (rc) return rc > 0 ? rc : err_wrap(&c->err, "no service was changed");
     if ((p->is_stack && take_over_prepare(p, p->take_over, &u->plain)) || plan_make(u, &u->together))
         return err_wrap(&c->err, "nothing was changed");
-    if (!p->is_stack) return 0;
-    if (!u->ignore_orphans) rc = orphans_plan(p, u->changes, u->count, u->remove_orphans, &u->orphans);
+    if (p->is_stack && !u->ignore_orphans) rc = orphans_plan(p, u->changes, u->count, u->remove_orphans, &u->orphans);
     return rc ? rc : images_require(u);
 }
 

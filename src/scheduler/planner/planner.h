@@ -10,6 +10,7 @@
  *   reminders.c    when a service or a slot is visited next
  *   wants.c        slots that wait for a machine: their demands in the pool, and their launches
  *   surplus.c      copies that were scaled away, and serve until the remaining ones do
+ *   push_wait.c    deployments that arrive before their pushed image
  *   pull_first.c   images that are pulled before a running copy is stopped
  *   standby_images.c  images on the machines that would take over a copy
  *   sequence.c     the order of a stack at a cold start, and when it ends

@@ -5,6 +5,7 @@
 #include "scheduler/planner/job_clock.h"
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/private.h"
+#include "scheduler/planner/push_wait.h"
 #include "scheduler/planner/weight.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/services/locks.h"
@@ -34,7 +35,7 @@ struct visit {
     bool polls;         /* the slot that is looked at has to be looked at again soon */
     uint64_t probed;    /* the version and the window for which has_nowhere_to_go has asked the pool, and its answer */
     uint64_t probed_ms;
-    bool has_place;
+    bool has_place, awaits_push;
     struct bits stepping;       /* slots that are looked at again when the steps are applied */
     Conclave__Log__Step *steps; /* space for SERVICE_STEP_SLOTS */
 };
@@ -267,7 +268,7 @@ static enum step slot_plan(struct visit *v, const struct slot *slot) {
     if (due == STEP_retire && surplus_holds(v->state, v->note, slot)) return STEP_none;
     /* The last slots of a rollback finish as soon as all others have begun. */
     v->polls |= v->service->phase == SERVICE_ROLLING_BACK && slot->replace_ms && !slot->old_task;
-    if (key_missing(v, slot, due))
+    if (key_missing(v, slot, due) || (v->awaits_push && push_wait_delays(v->state, slot, due)))
         step = STEP_none;
     else if (due == STEP_launch)
         step = launch_plan(v, slot);
@@ -394,6 +395,7 @@ static void slots_visit(struct visit *v, bool grows) {
     uint32_t gates = service_gates(v->state, v->service, p->now.cluster_ms);
     if (gates & ~note->gates) walk_begin(p, note);
     note->gates = gates;
+    v->awaits_push = push_wait_of(v->state, v->service, p->now.wall_s * 1000) != PUSH_NOT_AWAITED;
     queued_look(v);
     while (command_has_space(v) && v->looked < VISIT_SLOTS * 3 / 4 && (number = bits_next(&note->changed, 0)))
         slot_look(v, number);

@@ -416,6 +416,10 @@ static const char *stuck_trouble(const struct exam *e) {
 }
 
 static const char *pull_trouble(const struct exam *e) {
+    if (late_push_say(e->view, e->service, &e->d->reason)) {
+        e->d->stuck = true;
+        return e->d->running ? "running" : "waiting";
+    }
     if (e->service->phase == SERVICE_PAUSED || pull_fails_update(e->view->state, e->wanted)) return NULL;
     if (!prepull_say(e->view, e->service, PREPULL_FAILED, &e->d->reason)) return NULL;
     e->d->stuck = e->service->phase != SERVICE_STEADY && !service_rollout(e->view->state, e->service)->retries;

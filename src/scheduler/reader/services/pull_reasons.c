@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/reader/services/pull_reasons.h"
 
+#include "scheduler/planner/push_wait.h"
+
 bool prepull_say(const struct view *view, const struct service *service, enum prepull_state state, struct buf *ret) {
     size_t count;
     const struct prepull *pulls = soft_prepulls(view->soft, service->number, &count);
@@ -48,4 +50,12 @@ void prepulls_write(struct json_writer *w, const struct view *view, const struct
         json_end_object(w);
     }
     json_end_array(w);
+}
+
+bool late_push_say(const struct view *view, const struct service *service, struct buf *ret) {
+    bool starts = service->job ? service->open > 0 : service->count > 0;
+    if (!starts || push_wait_of(view->state, service, view->soft->wall_ms) != PUSH_LATE) return false;
+    (void)buf_printf(ret, "Waiting for %.200s: image not found in role %.60s; fix the name, or run conclave image push",
+                     state_version(view->state, service->version)->parsed->image, service_role(view->state, service));
+    return true;
 }
