@@ -19,7 +19,9 @@ static const char of_level_2[] =
 static const char of_level_3[] =
     "AGENTS_BRAKE AGENTS_SILENT AGENT_DISK_SHORT LEADER_STARVED LINK_BROKEN NETWORK_CANNOT_ENCRYPT "
     "NETWORK_HOST_CLOSED NETWORK_ROLES_NOT_APART NOTIFY_FAILS VOLUME_FAULT VOLUME_FULL VOLUME_ONE_COPY VOLUME_WAITS ";
-static const char *const released[] = {of_level_1, of_level_2, of_level_3};
+static const char of_level_4[] = "AGENT_ADDRESS_CHANGED AGENT_CERTIFICATE_EXPIRED IMAGE_STORE_FULL "
+                                 "MASTER_ADDRESS_CHANGED VOLUME_DIFFERS VOLUME_DISK_SLOW ";
+static const char *const released[] = {of_level_1, of_level_2, of_level_3, of_level_4};
 
 /* These report a real loss of redundancy or function, which older releases missed. */
 static const char at_every_level[] =

@@ -29,6 +29,11 @@ def guarded(commit: str) -> Release:
     return found[0]
 
 
+def chosen() -> Release:
+    """The release of a pytest program that is registered once for each of several releases."""
+    return guarded(os.environ.get("CONCLAVE_TEST_RELEASE", GUARDED[-1].commit))
+
+
 def program(commit: str, optimised: bool = False) -> str:
     """The path of that release's program. The first call builds it from git history."""
     words = ["bash", str(TOP / "tools" / "dev" / "release.sh"), commit, *(["--optimised"] if optimised else [])]

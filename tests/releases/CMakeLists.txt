@@ -35,8 +35,15 @@ endforeach()
 
 conclave_pytest(releases_meanings meanings.py 600)
 conclave_pytest(releases_upgraded_stacks upgraded_stacks.py 600)
-conclave_pytest(releases_mixed_cli mixed_cli.py 600)
-conclave_pytest(releases_rolling_encrypted rolling_encrypted.py 600)
+
+# These need feature level 3.
+list(SUBLIST commits 2 -1 recent_commits)
+foreach(name IN ITEMS mixed_cli rolling_encrypted)
+  foreach(commit IN LISTS recent_commits)
+    conclave_pytest(releases_${name}_${commit} ${name}.py 600)
+    set_property(TEST releases_${name}_${commit} APPEND PROPERTY ENVIRONMENT CONCLAVE_TEST_RELEASE=${commit})
+  endforeach()
+endforeach()
 
 foreach(commit IN ITEMS 5b80e55 ${commits})
   add_test(NAME releases_manual_${commit} COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/manual_lines.py" ${commit})

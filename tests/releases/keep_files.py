@@ -3,7 +3,7 @@
 """keep_files.py COMMIT: makes kept/COMMIT-files.tar.xz with the real program of that release. Run it once, when a commit is released.
 
 The archive has a master's directory (m1), an agent's (a1), a backup, an export, and in `told.json` what the release itself reads in
-them, and what it answered while it ran. `shop` and `yard.json` define stacks, and `admin.token` opens that cluster. stored_files.py is the
+them, and what it answered while it ran. `shop`, `depot` and `yard.json` define stacks, and `admin.token` opens that cluster. stored_files.py is the
 test. Needs root."""
 import json
 import os
@@ -33,6 +33,7 @@ READINGS = ["log verify --data-dir m1", "log ls --data-dir m1", "log ls --export
 QUESTIONS = ["inspect shop-till", "inspect shop-front", "inspect team-app", "secret ls", "secret show shop_motd", "reservation ls",
              "maintenance ls", "batch tasks sums", "batch tasks later"]
 QUESTIONS_LEVEL_3 = ["inspect yard-keeper", "batch tasks sealed"]
+QUESTIONS_LEVEL_4 = ["inspect depot-clerk", "stack history depot"]
 
 
 def reading(where: pathlib.Path, line: str):
@@ -65,7 +66,8 @@ def files_make(cluster: SecuredCluster) -> dict:
     archive_grow(cluster)
     cluster.must("snapshot", "save", str(where / "backup"))
     cluster.must("scale", "web", "3")
-    questions = QUESTIONS + (QUESTIONS_LEVEL_3 if cluster.status()["level"] >= 3 else [])
+    level = cluster.status()["level"]
+    questions = QUESTIONS + (QUESTIONS_LEVEL_3 if level >= 3 else []) + (QUESTIONS_LEVEL_4 if level >= 4 else [])
     told = {"cluster_id": cluster.cluster_id, "agent_id": ask(cluster, "agent", "ls")[0]["id"],
             "answers": {line: ask(cluster, *line.split()) for line in questions}}
     for node in master, agent:
@@ -89,6 +91,7 @@ def main() -> int:
     if BINARY != releases.program(commit):
         os.execve(sys.executable, [sys.executable, *sys.argv], {**os.environ, "CONCLAVE_BIN": releases.program(commit)})
     enclose_with_bridges()
+    stacks = [name for name, since in (("shop", 2), ("yard.json", 3), ("depot", 4)) if level >= since]
     with tempfile.TemporaryDirectory(dir="/var/tmp", prefix="kept-") as work:
         cluster = SecuredCluster(pathlib.Path(work) / "c", masters=1, agents=1, net=NET)
         try:
@@ -96,7 +99,7 @@ def main() -> int:
             (cluster.where / "admin.token").write_text(cluster.admin)
             (cluster.where / "admin.token").chmod(0o600)
             with tarfile.open(HERE / "kept" / f"{commit}-files.tar.xz", "w:xz", preset=9) as kept:
-                for name in "m1", "a1", "backup", "export", "shop", "admin.token", "told.json", *(["yard.json"] if level >= 3 else []):
+                for name in "m1", "a1", "backup", "export", "admin.token", "told.json", *stacks:
                     kept.add(cluster.where / name, name, filter=lambda entry: portable(cluster.where, entry))
         finally:
             finish(cluster, 0)

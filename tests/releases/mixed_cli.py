@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The CLI of bd81eba4 against today's masters and agents, and today's CLI against those of bd81eba4.
+"""The CLI of a release against today's masters and agents, and today's CLI against those of the release.
+CONCLAVE_TEST_RELEASE names its commit; the default is the latest release.
 
-That release has no error codes. Its CLI recognizes errors by their text, so today's masters must keep those phrases,
+Version 0.3.0 has no error codes. Its CLI recognizes errors by their text, so today's masters must keep those phrases,
 and today's CLI must still recognize them. Each test expects the same result in both directions."""
 
 import contextlib
@@ -25,6 +26,7 @@ from secured import SecuredCluster
 
 pytestmark = needs_root
 
+RELEASE = releases.chosen()
 SLEEP = "exec sleep 100000"
 QUICK = "--drain", "0s", "--set", "deploy.update_config.monitor=0s"
 STORE_MB = 16
@@ -36,6 +38,7 @@ class Site:
 
     def __init__(self, cluster: Cluster, client: str):
         self.cluster, self.client = cluster, client
+        self.has_old_wording = client != BINARY and RELEASE.version == "0.3.0"
         self.variables = {
             "CONCLAVE_MASTERS": cluster.http,
             "CONCLAVE_RUN_DIR": "",
@@ -71,8 +74,8 @@ class Site:
 
 @pytest.fixture(scope="module")
 def old():
-    program = releases.program("bd81eba4")
-    enter("mixed_cli")
+    program = releases.program(RELEASE.commit)
+    enter(f"mixed_cli_{RELEASE.commit}")
     return program
 
 
@@ -166,6 +169,19 @@ def test_up_fails_only_for_a_finished_server_that_another_service_depends_on(sit
     site.cli("down", "-p", "shop")
 
 
+if RELEASE.level >= 4:
+
+    def test_a_stack_is_updated_atomically_rolled_back_and_managed_with_compose(site):
+        compose = "compose", "-p", "blog", "-f", site.cluster.where / "blog.json"
+        quick = {"x-drain": "0s", "deploy": {"update_config": {"monitor": "0s"}, "rollback_config": {"monitor": "0s"}}}
+        for color in "red", "blue":
+            site.up("blog", {"web": {"environment": {"COLOR": color}, **quick}}, "--atomic", "--message", color)
+        assert [row["message"] for row in site.json("stack", "history", "blog")["revisions"]] == ["blue", "red"]
+        site.cli("stack", "rollback", "blog")
+        assert site.cli(*compose, "exec", "-T", "web", "sh", "-c", "echo $COLOR", stdin="").stdout == "red\n"
+        site.cli(*compose, "down")
+
+
 def test_a_failed_update_names_its_cause(site):
     site.cli("run", "--name", "api", "--drain", "0s", SLEEP)
     assert re.search(r"version 2 has failed: .*\b9\b", site.error("update", "api", "exit 9"))
@@ -197,7 +213,7 @@ def test_an_import_skips_existing_users_but_fails_without_tls(site, start):
     (WHERE / "passwd").write_text("spark a-long-password-for-this-test\n")
     words = "import", "mesos", "--apply", "--accept-wider", "mesos-master", f"--credentials={WHERE}/passwd"
     site.cli("user", "add", "spark", "view")
-    note = "skipping spark" if site.client == BINARY else "spark is left alone"
+    note = "spark is left alone" if site.has_old_wording else "skipping spark"
     assert note in site.cli(*words).stderr
     with start("plain", masters=1, agents=0) as plain:
         assert "need TLS" in plain.error(*words)
@@ -224,5 +240,5 @@ def test_a_lost_quorum_is_told_apart_from_an_unknown_outcome(start):
         assert "NO_QUORUM" in site.cli("status", status=NO_QUORUM).stdout
         for line in "agent ls", "config set history_tasks 3000":
             message = site.error(*line.split(), status=NO_QUORUM)
-            advice = r"(with|see) conclave status" if site.client == BINARY else "conclave status shows"
+            advice = "conclave status shows" if site.has_old_wording else r"(with|see) conclave status"
             assert "no leader" in message and re.search(advice, message)

@@ -262,6 +262,166 @@ static struct made upgrade_from_level_2(struct draw *draw, const struct state *s
 }
 #endif
 
+#if STATE_LEVEL_MAX >= 4
+#include "scheduler/state/services/displaced.h"
+#include "stack_random.h"
+
+/* Deploys a stack's service or one-off job with the level 4 keys that the generators leave out. */
+static struct made level_4_service(struct rng *rng) {
+    static char *volume[] = {(char *)"data:/data"}, *subpaths[] = {(char *)"/data:inner"};
+    static char *families[] = {(char *)"AF_VSOCK"};
+    Conclave__Services__Spec spec = CONCLAVE__SERVICES__SPEC__INIT;
+    Conclave__Services__Restart restart = CONCLAVE__SERVICES__RESTART__INIT;
+    Conclave__Services__Schedule once = CONCLAVE__SERVICES__SCHEDULE__INIT;
+    Conclave__Services__OneOff one_off = CONCLAVE__SERVICES__ONE_OFF__INIT;
+    char *name = (char *)(below(rng, 2) ? "web" : "db");
+    spec.command = (char *)"sleep 1";
+    spec.image = (char *)"app:1";
+    spec.stack = (char *)"shop";
+    spec.stack_service = name;
+    switch (below(rng, 4)) {
+    case 0:
+        spec.volumes = volume;
+        spec.subpaths = subpaths;
+        spec.n_volumes = 1;
+        spec.n_subpaths = below(rng, 4) != 0;
+        break;
+    case 1:
+        spec.has_tty = spec.tty = spec.has_stdin_open = spec.stdin_open = true;
+        spec.socket_families = families;
+        spec.n_socket_families = 1;
+        break;
+    case 2:
+        restart.has_implied = restart.implied = true;
+        spec.restart = &restart;
+        break;
+    default:
+        one_off.service = name;
+        one_off.name = name = (char *)"job";
+        one_off.has_detached = one_off.detached = below(rng, 2);
+        one_off.has_kept = one_off.kept = below(rng, 2);
+        spec.one_off = &one_off;
+        spec.schedule = &once;
+    }
+    return MAKE(service_put, .name = name, .spec = &spec);
+}
+
+static struct made stacks_with_level_4_keys(struct draw *draw, const struct state *state) {
+    Conclave__Log__Config config = CONCLAVE__LOG__CONFIG__INIT;
+    Conclave__Log__RoleTerms terms = CONCLAVE__LOG__ROLE_TERMS__INIT, *roles = &terms;
+    const struct agent *agent = state_agent_next(state, below(draw->ctx, 8));
+    if (!agent || below(draw->ctx, 24)) return stack_file_random(draw, state);
+    switch (below(draw->ctx, 8)) {
+    case 0:
+        config.has_volume_verify_ms = config.has_voter_replace_ms = true;
+        config.volume_verify_ms = config.voter_replace_ms = UINT64_C(3600000) * below(draw->ctx, 3);
+        config.public_ipv6_addresses = (char *)(below(draw->ctx, 2) ? "2001:db8::/32" : "");
+        return make_config(&config);
+    case 1:
+        terms.role = (char *)"a";
+        terms.has_max_image_mb = true;
+        terms.max_image_mb = 64 * below(draw->ctx, 3);
+        return MAKE(role_set, .roles = &roles, .n_roles = 1);
+    case 2:
+        return MAKE(agent_unreachable, .agent = agent->number, .since = agent->since, .has_stall = true, .stall = 1);
+    case 3:
+        return MAKE(agent_silent, .agent = agent->number, .since = agent->since, .silent_ms = 30000, .has_stall = true,
+                    .stall = 1, .has_machine_down = true, .machine_down = below(draw->ctx, 2));
+    default:
+        return level_4_service(draw->ctx);
+    }
+}
+
+static const struct slot *slot_find(const struct state *state,
+                                    bool (*matches)(const struct state *, const struct slot *)) {
+    for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));)
+        for (const struct slot *slot = NULL; (slot = service_slot_after(s, slot));)
+            if (matches(state, slot)) return slot;
+    return NULL;
+}
+
+static struct made services_with_displacements(struct draw *draw, const struct state *state) {
+    const struct slot *waiting = slot_find(state, slot_lacks_copy), *moved = slot_find(state, slot_may_be_displaced);
+    if (!waiting || !moved || below(draw->ctx, 8)) return network_random(draw, state);
+    const struct service *service = state_service(state, moved->service);
+    Conclave__Log__Step step = CONCLAVE__LOG__STEP__INIT, *steps = &step;
+    char number[24];
+    (void)snprintf(number, sizeof number, "%llu", (unsigned long long)waiting->number);
+    step.what = (char *)"move";
+    step.has_slot = true;
+    step.slot = moved->number;
+    step.detail = number;
+    return MAKE(service_step, .name = service->name, .revision = service->revision, .steps = &steps, .n_steps = 1);
+}
+
+/* The choice is accepted only if there is a previous secondary, and the primary has a problem. */
+static struct made previous_secondary_choose(struct draw *draw, const struct state *state,
+                                             const struct volume *volume) {
+    const struct agent *agent = state_agent_next(state, below(draw->ctx, 8));
+    if (agent && !agent_replicates(agent))
+        return MAKE(agent_inventory, .agent = agent->number, .registered = agent->registered,
+                    .capabilities = UINT32_MAX);
+    if (agent && !uuid_is_set(volume->previous))
+        return MAKE(replica_step, .volume = volume->number, .epoch = volume->epoch, .what = REPLICA_STEP(SECONDARY),
+                    .has_agent = true, .agent = agent->number);
+    if (!*volume->trouble)
+        return MAKE(replica_step, .volume = volume->number, .epoch = volume->epoch, .what = REPLICA_STEP(PROGRESS),
+                    .why = (char *)"I/O error");
+    return MAKE(volume_choose, .volume = volume->number, .has_previous = true, .previous = true);
+}
+
+/* Adds verification, repairs, rolled-back disks, failbacks and the choice of a previous secondary. */
+static struct made replicas_with_repairs(struct draw *draw, const struct state *state) {
+    const struct volume *volume = state_replicated_after(state, NULL);
+    const struct agent *secondary = volume ? volume_secondary(state, volume) : NULL;
+    if (volume && below(draw->ctx, 16) == 0) return previous_secondary_choose(draw, state, volume);
+    if (!secondary || below(draw->ctx, 4)) return replicas_with_failovers(draw, state);
+    Conclave__Log__ReplicaStep step = CONCLAVE__LOG__REPLICA_STEP__INIT;
+    step.volume = volume->number;
+    step.epoch = volume->epoch;
+    step.what = REPLICA_STEP(PROGRESS);
+    switch (below(draw->ctx, 8)) {
+    case 0:
+        step.what = REPLICA_STEP(SECONDARY); /* The secondary becomes the previous one. */
+        break;
+    case 1:
+        step.what = REPLICA_STEP(VERIFY);
+        step.has_verify_mode = true;
+        step.verify_mode = below(draw->ctx, VERIFY_REPAIR + 2);
+        break;
+    case 2:
+        step.has_verified = step.has_differing = true;
+        step.verified = volume->verify;
+        step.differing = below(draw->ctx, 2);
+        break;
+    case 3:
+        step.has_rolled_back = true;
+        step.rolled_back = below(draw->ctx, 2) ? secondary->number : 0;
+        break;
+    case 4:
+        step.has_repair = step.repair = volume->repair == volume->repaired;
+        step.has_repaired = !step.repair;
+        step.repaired = volume->repair;
+        break;
+    default:
+        step.what = volume->secondary_current ? REPLICA_STEP(SWAP) : REPLICA_STEP(CURRENT);
+        step.has_agent = volume->failover_ms != 0;
+        step.agent = secondary->number;
+    }
+    return make_packed(COMMAND_OF(replica_step, &step)->message);
+}
+
+/* Records that were stored at level 3 meet the rules of level 4. */
+static struct made upgrade_from_level_3(struct draw *draw, const struct state *state) {
+    Conclave__Log__Config config = CONCLAVE__LOG__CONFIG__INIT;
+    config.has_level = true;
+    config.level = state_leader(state)->index ? 4 : 3;
+    if (!state_leader(state)->index) return make_leader_seeded(1, "0123456789abcdef", &config);
+    if (state_config(state)->level == 3 && state_applied_index(state) >= RAISE_INDEX) return make_config(&config);
+    return stack_file_random(draw, state);
+}
+#endif
+
 /* Most histories are short, because in a long one all agents are given up sooner or later. */
 static const struct subject {
     struct made (*next)(struct draw *draw, const struct state *state);
@@ -284,6 +444,13 @@ static const struct subject {
     {upgrade_from_level_2, 4, 3000},
     {secrets_with_late_updates, 3, 2000},
     {replicas_with_failovers, 8, 2000},
+#endif
+#if STATE_LEVEL_MAX >= 4
+    {stacks_with_level_4_keys, 8, 2000},
+    {services_with_displacements, 4, 1500},
+    {replicas_with_repairs, 8, 2000},
+    {upgrade_from_level_3, 3, 3000},
+    {command_random, 2, 2000},
 #endif
 };
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A rolling upgrade from bd81eba4 on machines with their own network namespaces, so that WireGuard carries real traffic
-and pushed images travel between agents of both versions. rolling.py covers the rest of an upgrade."""
+"""A rolling upgrade on machines with their own network namespaces, so that WireGuard carries real traffic and pushed
+images travel between agents of both versions. rolling.py covers the rest of an upgrade.
+CONCLAVE_TEST_RELEASE names the commit to upgrade from; the default is the latest release."""
 
 import json
 import pathlib
@@ -78,8 +79,9 @@ def stack_text() -> str:
 
 @pytest.fixture
 def hosts():
-    old = releases.program("bd81eba4")
-    enter("rolling_encrypted")
+    commit = releases.chosen().commit
+    old = releases.program(commit)
+    enter(f"rolling_encrypted_{commit}")
     with UpgradedHosts(old) as made:
         made.encryption_await()
         made.cli("image", "push", WHERE / "layout", "server")

@@ -13,6 +13,7 @@ from framework import Framework  # noqa: E402
 from images import private_run_directory  # noqa: E402
 from scene_level_2 import level_2_fill  # noqa: E402
 from scene_level_3 import LONG_LEASE, level_3_fill  # noqa: E402
+from scene_level_4 import level_4_fill  # noqa: E402
 from secured import SecuredCluster  # noqa: E402
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -75,6 +76,8 @@ def fill(cluster: SecuredCluster, lease: str = LONG_LEASE) -> Framework:
         level_2_fill(cluster)
     if cluster.status()["level"] >= 3:
         level_3_fill(cluster, lease)
+    if cluster.status()["level"] >= 4:
+        level_4_fill(cluster)
     return framework_start(cluster)
 
 

@@ -20,6 +20,7 @@ from cluster import BINARY, wait_until
 from keep_files import NET, STAMP, reading
 from scene_level_2 import LINES, greetings, stack_file
 from scene_level_3 import level_3_use
+from scene_level_4 import level_4_use
 from secured import SecuredCluster, run_directory
 
 
@@ -219,7 +220,18 @@ class StoredAtLevel3(StoredAtLevel2):
         equal(images, [("tool:latest", ["a1"])], "the images and the machines that store them")
 
 
-BY_LEVEL = {1: Stored, 2: StoredAtLevel2, 3: StoredAtLevel3}
+class StoredAtLevel4(StoredAtLevel3):
+    """The further claims about a release whose scene has what level 4 added."""
+
+    _SERVICES = [*StoredAtLevel3._SERVICES, "depot-clerk"]
+
+    def a_stored_revision_is_restored_with_the_data_of_its_nested_mounts(self) -> None:
+        kinds = {record["kind"] for record in self._told["readings"]["state show --data-dir m1"]}
+        equal({"stack", "revision", "pulled_tag"} - kinds, set(), "kinds that the files lack")
+        level_4_use(self._cluster)
+
+
+BY_LEVEL = {1: Stored, 2: StoredAtLevel2, 3: StoredAtLevel3, 4: StoredAtLevel4}
 
 
 def claims_of(test: Stored) -> list:

@@ -24,6 +24,7 @@ from claims import check, need_root, run
 from cluster import BINARY, TOP, request, wait_until
 from scene_level_2 import stack_file
 from scene_level_3 import image_archive
+from scene_level_4 import depot_file
 from secured import SecuredCluster, run_directory
 from surface_gaps import nothing_lacks_a_probe
 
@@ -181,7 +182,8 @@ class Probes:
         self.cluster, self.commit, self.count = cluster, commit, 0
         self.words = {"DIR": cluster.masters[0].dir, "BACKUP": cluster.where / "backup", "EXPORT": cluster.where / "export", "CA": cluster.ca,
                       "KEYS": HERE / "every_key.yaml", "NOWHERE": f"{cluster.masters[0].host}:1", "EXIT7": "exit 7", "SLEEP": "sleep 60",
-                      "STACK": stack_file(cluster), "APP": cluster.where / "app.json", "IMAGE": image_archive(cluster)}
+                      "STACK": stack_file(cluster), "DEPOT": depot_file(cluster), "APP": cluster.where / "app.json",
+                      "IMAGE": image_archive(cluster)}
         self.words["APP"].write_text('{"id": "/other", "cmd": "true"}')
         self.found = set()      # all lines that the test has seen so far
         self.ids = {}           # what words in capitals stand for in a route
@@ -215,7 +217,7 @@ class Probes:
     def level_4_add(self) -> None:
         level = surface_level_4
         self.commands_add(level.JSON_COMMANDS, level.EXIT_COMMANDS)
-        self.routes_add("", "", level.MASTER_CHANGES)
+        self.routes_add(level.MASTER_ROUTES, "", level.MASTER_CHANGES)
         self.slurm_add(level.SLURM_COMMANDS)
         self.all["key stack-4 ", "failover "] = self.failover_stack
 
@@ -235,7 +237,7 @@ class Probes:
         for line in re.split("[;\n]", with_json):
             self.all[f"exit {line} :", f"json {line} :"] = lambda line=line: self.command(line, "-o", "json")
         for line in re.split("[;\n]", without):
-            self.all[f"exit {line} :",] = lambda line=line: self.command(line)
+            self.all[f"exit {line} :", f"json {line} :"] = lambda line=line: self.command(line)
 
     def routes_add(self, of_master: str, of_agent: str, changes: str) -> None:
         for role, routes in ("master", of_master), ("agent", of_agent):
@@ -249,7 +251,7 @@ class Probes:
         words = {**self.words, "NEW": self.cluster.where / f"new-{self.count}", "NAME": f"user{self.count}"}
         done = self.cluster.conclave(*(str(words.get(word, word)) for word in line.split()), *flags)
         status = 0 if line == "doctor" and done.returncode == 2 else done.returncode        # it may warn of this machine
-        return {f"exit {line} : {status}", *(f"json {line} : {path}" for path in json_paths(done.stdout) if flags)}
+        return {f"exit {line} : {status}", *(f"json {line} : {path}" for path in json_paths(done.stdout) if flags or "--format json" in line)}
 
     def host(self, role: str):
         return self.cluster.leading().host if role == "master" else self.cluster.at(self.cluster.agents[0], self.cluster.admin)
@@ -317,7 +319,7 @@ def probes_make(cluster: SecuredCluster, commit: str = "") -> Probes:
     cluster.start()
     cluster.ready(60)
     cluster.framework = fill(cluster)
-    running = 8 if cluster.status()["level"] >= 3 else 7
+    running = {1: 4, 2: 7, 3: 8}.get(cluster.status()["level"], 9)
     wait_until("all run", 60, lambda: len(tasks(cluster)) == running, pause=0.1)
     return Probes(cluster, commit)
 

@@ -12,6 +12,7 @@
 #include "scheduler/state/command.h"
 #include "scheduler/state/services/services.h"
 #include "scheduler/state/snapshot.h"
+#include "scheduler/state/volumes/replicas.h"
 #include "state_world.h"
 
 /* The rows of releases.tsv. */
@@ -34,13 +35,15 @@ static const struct added_field {
 #define ADDED_FIELDS (sizeof added_fields / sizeof *added_fields)
 
 /* The last kind of record that each released level has. */
-static const unsigned last_record[] = {[1] = RECORD_END, [2] = RECORD_BATCH_NOTE, [3] = RECORD_NOTICE};
+static const unsigned last_record[] = {
+    [1] = RECORD_END, [2] = RECORD_BATCH_NOTE, [3] = RECORD_NOTICE, [4] = RECORD_PULLED_TAG};
 
 struct reading {
     struct world world;
     struct command_batch *decoder;
     unsigned history;
     bool accepted[COMMAND_TYPES], stored[RECORD_LAST + 1]; /* the types of commands, and the kinds in snapshots */
+    bool displaced, failed_back;                           /* level 4 gave these meanings to existing steps */
     bool field_accepted[ADDED_FIELDS];
     uint64_t commands, hashes, snapshots;
     uint64_t with_volumes, with_drained, with_unreachable; /* positions with such records */
@@ -86,6 +89,8 @@ static void command_take(struct reading *r, uint8_t *data, size_t len) {
     assert_int_equal(command_batch_add(r->decoder, data + 1, len - 1, &command, &w->err), 0);
     r->accepted[command->type] = true;
     if (command->need.level >= 3) accepted_fields_note(r, &command->message->base);
+    if (command->message->replica_step)
+        r->failed_back |= replica_step_fails_back(w->state, command->message->replica_step);
     command_batch_clear(r->decoder);
 }
 
@@ -107,6 +112,7 @@ static void coverage_note(struct reading *r) {
     for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));)
         for (const struct slot *slot = NULL; (slot = service_slot_after(s, slot));) {
             const struct version *version = state_version(state, slot->version);
+            r->displaced |= slot->room_for != 0;
             volumes |= slot->task && version && writes_volume(version);
         }
     r->with_volumes += volumes;
@@ -169,6 +175,7 @@ static void coverage_check(const struct reading *r, unsigned level) {
     for (size_t i = 0; i < ADDED_FIELDS; i++)
         if (added_fields[i].level >= 3 && added_fields[i].level <= level && !r->field_accepted[i])
             fail_msg("no accepted command sets field %u of %s", added_fields[i].number, added_fields[i].type->name);
+    if (level >= 4) assert_true(r->displaced && r->failed_back);
     assert_true(level < sizeof last_record / sizeof *last_record);
     for (unsigned kind = RECORD_VOLUME; kind <= last_record[level]; kind++)
         if (!r->stored[kind]) fail_msg("no snapshot of the log has a record of the kind %u", kind);
