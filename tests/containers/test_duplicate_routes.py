@@ -51,7 +51,7 @@ class TestAtTheNewestLevel:
         with Proxied(WHERE / "new") as made:
             yield made
 
-    def test_only_equal_routers_are_rejected(self, proxied):
+    def test_only_equal_routers_are_duplicates(self, proxied):
         rule = "Host(`a.example`)"
         assert put(proxied, "a-web", rule, entrypoints="web,db")[0] == 200
         same = {"entrypoints": "db, web"}
@@ -62,8 +62,8 @@ class TestAtTheNewestLevel:
             (rule, same | {"priority": "0"}),
             (rule, same | {"priority": str(len(rule))}),
         ):
-            status, answer = put(proxied, "b-web", text, **settings)
-            assert status == 409 and "Stack a already serves" in answer, (text, settings)
+            status, answer = put(proxied, "b-web", text, "?dry_run=1", **settings)
+            assert status == 200 and "stack a also defines" in answer, (text, settings)
         for text, settings in (
             (rule, {"entrypoints": "secure"}),
             (rule, same | {"priority": "5"}),
@@ -91,7 +91,44 @@ class TestAtTheNewestLevel:
         assert receiver(proxied, "e.example") == "f-web"
         assert change(proxied, "e-web", "stop")[0] == put(proxied, "e-web", "Host(`other.example`)")[0] == 200
         status, answer = change(proxied, "e-web", "rollback", version=1)
-        assert status == 409 and "Stack f already serves" in answer
+        assert status == 200 and "the running stack keeps the route" in answer
+        assert change(proxied, "e-web", "restart")[0] == 200
+        assert receiver(proxied, "e.example") == "f-web"
+
+    def test_the_running_owner_keeps_a_route_until_it_stops(self, proxied):
+        rule = "Host(`h.example`)"
+        assert put(proxied, "blue-web", rule)[0] == 200
+        for name in "green-web", "amber-web":
+            status, answer = put(proxied, name, rule)
+            assert status == 200 and "stack blue also defines" in answer and "--take-route" in answer
+        assert receiver(proxied, "h.example") == "blue-web"
+        for verb, expected in ("stop", "green-web"), ("restart", "blue-web"):
+            assert change(proxied, "blue-web", verb)[0] == 200
+            assert set(served(proxied, "h.example")) == {expected}
+        assert proxied.ask("admin", "DELETE", f"{SERVICES}/blue-web", None)[0] == 200
+        assert receiver(proxied, "h.example") == "green-web"
+
+    def test_a_stopped_owner_does_not_return_a_route_to_a_previous_owner(self, proxied):
+        rule = "Host(`i.example`)"
+        assert put(proxied, "i-web", rule)[0] == change(proxied, "i-web", "stop")[0] == 200
+        assert put(proxied, "j-web", rule)[0] == change(proxied, "i-web", "restart")[0] == 200
+        assert change(proxied, "j-web", "stop")[0] == 200
+        assert set(served(proxied, "i.example")) == {"j-web"}
+
+    def test_two_sites_share_a_redirect(self, proxied):
+        for site in "k", "l":
+            labels = {
+                ROUTER + "redirect.rule": "HostRegexp(`.+[.]sites[.]example`)",
+                ROUTER + "redirect.middlewares": "https",
+                "traefik.http.middlewares.https.redirectscheme.scheme": "https",
+                ROUTER + "site.rule": f"Host(`{site}.example`)",
+            }
+            body = body_of(f"{site}-web", "red", labels) | {"deploy": {"replicas": 1}}
+            assert proxied.ask("admin", "PUT", f"{SERVICES}/{site}-web", body)[0] == 200
+            assert receiver(proxied, f"{site}.example") == f"{site}-web"
+        assert proxied.get("l.sites.example")[0] == 302
+        assert proxied.ask("admin", "DELETE", f"{SERVICES}/k-web", None)[0] == 200
+        assert set(served(proxied, "sites")) == {"l-web"} and proxied.get("l.sites.example")[0] == 302
 
     def test_simultaneous_deployments_leave_one_router(self, proxied):
         with concurrent.futures.ThreadPoolExecutor(6) as threads:
@@ -107,7 +144,9 @@ def test_duplicates_of_an_earlier_release_stay_deployable(network):
         status, answer = put(proxied, "b-web", rule, middlewares="stamp@file")
         assert status == 200 and "stack a also defines" in answer
         assert set(served(proxied, "a.example")) == {"a-web", "b-web"}
-        assert put(proxied, "c-web", rule)[0] == 409
+        status, answer = put(proxied, "c-web", rule)
+        assert status == 200 and "Traefik sends all requests to only one of them" in answer
+        assert change(proxied, "c-web", "stop")[0] == 200
         assert "requires feature level 4" in put(proxied, "c-web", rule, "?take_route=1")[1]
         assert change(proxied, "b-web", "stop")[0] == 200
         assert set(served(proxied, "a.example")) == {"a-web"}

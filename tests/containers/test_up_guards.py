@@ -66,10 +66,10 @@ def test_a_route_moves_only_on_request_and_only_to_a_healthy_service(site):
     check = {"healthcheck": {"test": "test -e /tmp/ready", "interval": "200ms", "retries": 1000}}
     prod, staging = write(site, "prod", routed), write(site, "staging", routed | check)
     up(site, prod)
-    for flags in ("--plan",), ("-d",):
-        said = up(site, staging, *flags, status=1)
-        assert "Stack prod already serves" in said and "--take-route" in said
     assert "stack prod in role *" in up(site, staging, "--role", "shop", "--take-route", status=1)
+    for flags in ("--plan",), ("-d",):
+        said = up(site, staging, *flags)
+        assert "stack prod also defines" in said and "keeps the route until" in said and "--take-route" in said
 
     assert "takes the route as soon as it is healthy" in up(site, staging, "--take-route", "-d")
     wait_until("the copy", PATIENCE, lambda: "TASK_RUNNING" in admin(site, "ps", "staging-web", "-o", "json"), 0.2)

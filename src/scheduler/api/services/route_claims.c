@@ -62,18 +62,13 @@ static bool keeps_ranks(const struct route_check *c) {
 
 static int route_judge(const struct route_check *c, struct err *err) {
     const struct route_contest *contest = &c->contest;
-    char route[ROUTE_TEXT_BYTES];
     if (!contest->own.service && contest->foreign.service) return foreign_refuse(c, err);
-    if (!contest->active.service) return 0;
-    if (c->request->take && !keeps_ranks(c))
+    if (contest->active.service && c->request->take && !keeps_ranks(c))
         return err_set(err, ERR_EXISTS,
                        "--take-route requires feature level %d: stop stack %.63s first, or give the router a higher "
                        "priority",
                        ROUTE_RANKS_LEVEL, contest->active.stack);
-    if (c->request->take || contest->own.service) return 0;
-    return err_set(err, ERR_EXISTS,
-                   "Stack %.63s already serves the route %s: change the rule, or use conclave up --take-route",
-                   contest->active.stack, route_text(c, route));
+    return 0;
 }
 
 static bool would_take(const struct route_contest *c) {
@@ -86,6 +81,15 @@ static const char *consequence_of(const struct route_check *c) {
         return "that stack is stopped, so this stack receives the requests";
     if (!would_take(contest)) return "this stack owns the route and receives the requests";
     if (c->request->take) return "this service takes the route as soon as it is healthy";
+    if (!keeps_ranks(c))
+        return "Traefik sends all requests to only one of them until you stop or remove the other; route ownership "
+               "requires feature level 4";
+    if (!contest->own.service || (contest->own.rank < 0 && contest->own.rank < contest->rival.rank))
+        return contest->active.service
+                   ? "the running stack keeps the route until it is stopped or removed; to take the route sooner, run "
+                     "conclave up --take-route"
+                   : "this stack receives the requests while that one is stopped; to keep the route afterward, run "
+                     "conclave up --take-route";
     if (contest->own.rank < contest->rival.rank)
         return "that stack owns the route, so this one receives none of its requests; to take the route, run conclave "
                "up --take-route";

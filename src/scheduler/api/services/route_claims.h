@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Rejects a change that would give a stack a route of another running stack, and warns about the duplicates that are
- * allowed. This is the leader's policy at every feature level; route_owners.h decides who receives the requests. */
+ * Rejects a change that would give a stack a route of another role, and warns about duplicates within a role. This is
+ * the leader's policy at every feature level; route_owners.h decides who receives the requests. */
 #ifndef CONCLAVE_SCHEDULER_API_SERVICES_ROUTE_CLAIMS_H
 #define CONCLAVE_SCHEDULER_API_SERVICES_ROUTE_CLAIMS_H
 

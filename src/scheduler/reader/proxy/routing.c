@@ -329,9 +329,11 @@ static const char *route_lost_to(struct routing *r, const struct site *site, uin
     if (!r->has_routes) route_table_fill(&r->routes, r->state, ROUTES_ALL);
     r->has_routes = true;
     const struct route_contest c = route_contest_of(&r->routes, key, site->user.framework, site->user.spec->stack);
-    if (!route_holder_precedes(&c.rival, &c.own)) return NULL;
-    struct site *owner = site_of(r, c.rival.service);
-    return owner && site_has_routes(site_judge(r, owner)) ? c.rival.stack : NULL;
+    const struct route_holder *rival = route_winning_rival(&c);
+    if (!rival) return NULL;
+    struct site *owner = site_of(r, rival->service);
+    if (!owner || !site_has_routes(site_judge(r, owner))) return NULL;
+    return rival->stack;
 }
 
 static void router_rank(struct routing *r, struct site *site, const struct spec_route *first,

@@ -118,6 +118,8 @@ struct route_contest route_contest_of(const struct route_table *table, uint64_t 
     for (size_t at = first_entry(table, key); at; at = table->entries[at - 1].next) {
         const struct route_holder *holder = &table->entries[at - 1].holder;
         if (!holder->service) continue;
+        if (holder->service->framework == framework && holder->running && holder->rank < 0)
+            holder_raise(&c.standby, holder);
         if (is_stack(holder, framework, stack)) {
             holder_raise(&c.own, holder);
         } else if (holder->service->framework != framework) {
@@ -129,4 +131,11 @@ struct route_contest route_contest_of(const struct route_table *table, uint64_t 
         }
     }
     return c;
+}
+
+const struct route_holder *route_winning_rival(const struct route_contest *contest) {
+    const struct route_holder *own = &contest->own;
+    const struct route_holder *winner = route_holder_precedes(&contest->rival, own) ? &contest->rival : own;
+    if (!winner->running && contest->standby.service) winner = &contest->standby;
+    return winner->service == own->service ? NULL : winner;
 }

@@ -4,7 +4,10 @@
  * Each stack has a rank for the route, and the highest rank owns it. Ranks other than 0 are stored in the `route_ranks`
  * of the stack's services. A stack that gains a route ranks below the others if one of them is running, and above them
  * otherwise. A service with `takes_routes` moves to the top once it is healthy. Starting, stopping and updating a
- * service never change a rank. Duplicates from before ROUTE_RANKS_LEVEL all have rank 0. */
+ * service never change a rank. Duplicates from before ROUTE_RANKS_LEVEL all have rank 0.
+ *
+ * A negative rank means that the stack was deployed behind a running one. Such a standby receives the requests while
+ * the owner is stopped. Only readers use this rule. */
 #ifndef CONCLAVE_SCHEDULER_STATE_SERVICES_ROUTE_OWNERS_H
 #define CONCLAVE_SCHEDULER_STATE_SERVICES_ROUTE_OWNERS_H
 
@@ -27,6 +30,7 @@ struct route_contest { /* one route from the point of view of one stack */
     struct route_holder rival;   /* the highest other stack of the role */
     struct route_holder active;  /* the highest of those that are running */
     struct route_holder foreign; /* a stack of another role */
+    struct route_holder standby; /* the highest running stack of the role with a negative rank; may be `own` */
     int32_t lowest_rank;         /* of the other stacks of the role; at most 0 */
 };
 
@@ -48,6 +52,8 @@ void route_table_fill(struct route_table *table, const struct state *state, enum
 void route_table_done(struct route_table *table);
 struct route_contest route_contest_of(const struct route_table *table, uint64_t key, uint32_t framework,
                                       const char *stack);
+/* Returns the other stack that receives the requests instead of `own`, or NULL. */
+const struct route_holder *route_winning_rival(const struct route_contest *contest);
 /* Of two equal ranks, a running stack precedes a stopped one. */
 bool route_holder_precedes(const struct route_holder *a, const struct route_holder *b);
 
