@@ -64,6 +64,7 @@ static const char *label_read(const char *key, const char *value, struct task_la
     if (!strcmp(key, LABEL_IMAGE_VOLUMES)) ret->image_volumes = value;
     if (!strcmp(key, LABEL_HOST_PATHS)) ret->host_paths = value;
     if (!strcmp(key, LABEL_SUBPATHS)) ret->subpaths = value;
+    if (!strcmp(key, LABEL_SETUP_STEP)) ret->setup_step = value;
     if (!strcmp(key, LABEL_DOCKER_PROCESS)) ret->docker_process = true;
     if (!strcmp(key, LABEL_STDIN_OPEN)) ret->stdin_open = true;
     if (strncmp(key, LABEL_PREFIX, strlen(LABEL_PREFIX)) != 0) return NULL;

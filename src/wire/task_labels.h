@@ -63,6 +63,12 @@ enum { OWN_INTERVAL = 'i', OWN_TIMEOUT = 't', OWN_START_PERIOD = 'p', OWN_START_
  * if there is a terminal. */
 #define LABEL_DOCKER_PROCESS "conclave/docker_process"
 
+/* Asks the agent whether the task behaves like a setup step (agent/lifecycle/step_check.h). If so, TASK_FINISHED has
+ * the same label with the value "true". LABEL_STEP_KNOWN means that the previous run was a setup step. */
+#define LABEL_SETUP_STEP    "conclave/setup_step"
+#define LABEL_STEP_POSSIBLE "possible"
+#define LABEL_STEP_KNOWN    "known"
+
 /* The standard input of the task's image stays open. */
 #define LABEL_STDIN_OPEN "conclave/stdin_open"
 
@@ -92,10 +98,10 @@ struct task_labels {
     int stop_signal;         /* 0: SIGTERM */
     enum label_scope stop_scope;
     bool check_advertised, docker_process, stdin_open;
-    bool spared;                                   /* LABEL_UNHEALTHY */
-    uint64_t start_interval_ms, early_interval_ms; /* 0: not set */
-    const char *image_check, *image_volumes;       /* borrowed, or NULL */
-    const char *host_paths, *subpaths;             /* likewise */
+    bool spared;                                    /* LABEL_UNHEALTHY */
+    uint64_t start_interval_ms, early_interval_ms;  /* 0: not set */
+    const char *image_check, *image_volumes;        /* borrowed, or NULL */
+    const char *host_paths, *subpaths, *setup_step; /* likewise */
 };
 
 /* ERR_INVALID: a label with our prefix is unknown, is repeated, or has a wrong value. */

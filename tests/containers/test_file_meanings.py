@@ -2,23 +2,19 @@
 """Nested relative mounts, implied restart policies, and the process settings that follow Docker. The cluster begins
 with release 0.3.0, which deploys the stack `old`, and is then upgraded."""
 
-import json
 import os
-import pathlib
 
 import pytest
 import releases
 from apart import enter, needs_root
-from cluster import Cluster, wait_until
+from cluster import wait_until
 from images import tool
-from rig import PATIENCE, WHERE
-from run_cli import BINARY, run_cli
-from stack_hosts import image_make
+from rig import PATIENCE
+from run_cli import BINARY
+from stack_site import Site, project, write
 
 pytestmark = needs_root
 
-COMMON = {"command": ["sleep", "3600"], "network_mode": "none", "stop_signal": "SIGKILL", "x-drain": "0s"}
-QUICK = {"deploy": {"update_config": {"monitor": "0s"}}}
 DATABASE = {
     "command": ["sh", "-c", "until [ -e /tmp/exit ]; do sleep 0.3; done"],
     "healthcheck": {"test": "true", "interval": "1s", "timeout": "60s"},
@@ -34,60 +30,6 @@ OLD = {
 }
 
 
-class Site:
-    """Commands apply to the stack in the current directory."""
-
-    def __init__(self, released: str):
-        self.cluster, self.image = Cluster(WHERE / "c", masters=1, agents=2), image_make()
-        self.released = self.program = released
-
-    def start(self, program: str) -> None:
-        self.program = program
-        for node in self.cluster.masters + self.cluster.agents:
-            if node.alive():
-                node.kill()
-                node.reap()
-            node.arguments[0] = program
-            node.start()
-        self.cluster.ready(PATIENCE)
-
-    def cli(self, *words, status: int | None = 0, program: str = "") -> str:
-        how = {"variables": {"CONCLAVE_MASTERS": self.cluster.http}, "timeout": 2 * PATIENCE}
-        done = run_cli(*words, status=status, program=program or self.program, **how)
-        return done.stdout if "json" in words else done.stdout + done.stderr
-
-    def up(self, services: dict, *words, **top) -> str:
-        whole = {key: {"image": self.image} | COMMON | QUICK | own for key, own in services.items()}
-        pathlib.Path("compose.yaml").write_text(json.dumps({"services": whole, **top}))
-        waiting = () if {"-d", "--plan"} & set(words) else ("--wait", f"{PATIENCE}s")
-        return self.cli("up", "-p", pathlib.Path.cwd().name, "-f", "compose.yaml", *waiting, *words)
-
-    def down(self) -> None:
-        self.cli("down", "-p", pathlib.Path.cwd().name, "--wait", f"{PATIENCE}s")
-
-    def task(self, key: str, *statuses: str) -> str:
-        def found() -> list:
-            copies = json.loads(self.cli("ps", f"{pathlib.Path.cwd().name}-{key}", "-o", "json")).get("copies", [])
-            return [copy["task"] for copy in copies if copy["status"] in (statuses or ("running", "healthy"))]
-
-        return wait_until(f"a copy of {key}", PATIENCE, found, 0.2)[0]
-
-    def sh(self, key: str, line: str, status: int | None = 0) -> list:
-        return self.cli("task", "exec", self.task(key), "--", "sh", "-ec", line, status=status).split()
-
-
-def write(files: dict) -> None:
-    for name, text in files.items():
-        pathlib.Path(name).parent.mkdir(parents=True, exist_ok=True)
-        pathlib.Path(name).write_text(text + "\n")
-
-
-def project(name: str, files: dict) -> None:
-    (WHERE / name).mkdir(exist_ok=True)
-    os.chdir(WHERE / name)
-    write(files)
-
-
 @pytest.fixture(scope="module")
 def site():
     released = releases.program("bd81eba4")
@@ -101,8 +43,7 @@ def site():
         site.plan_at_level_3 = site.up(OLD, "--plan")
         project("level3", {})
         site.up(NEEDED, "-d")
-        words = "config", "set", "level", "4"
-        wait_until("the level is raised", PATIENCE, lambda: site.cluster.conclave(*words).returncode == 0, 0.2)
+        site.raise_level(4)
         yield site
     finally:
         print(site.cluster.tails())
@@ -165,6 +106,62 @@ def test_nested_mounts_share_writes_and_keep_their_data_when_the_file_changes(si
     assert site.sh("db", "cat /db/rows") == ["row"]
     site.up({"db": {"volumes": ["./data:/db"]}})
     assert site.sh("db", "cat /db/public/page") == ["row"]
+
+
+def test_an_older_client_keeps_the_layout_of_a_volume(site):
+    project("layout", {"data/conf/site": "one", "data/state": "one", "tree/top": "one"})
+    inner = ["./data/my db:/db", "./data/public:/public:ro", "./data/conf:/conf:ro", "./data/state:/state"]
+    services = {"app": {"volumes": ["./data:/data", "./tree:/tree:ro"]}, "db": {"volumes": [*inner, "./tree/a:/a"]}}
+
+    def check() -> None:
+        assert site.sh("db", "cat /db/rows /public/page /conf/site /state /a/b") == ["new"] * 5
+        assert site.sh("app", "cat /tree/top /tree/a/b") == ["one", "new"]
+
+    site.up(services)
+    site.sh("app", "cd /data; echo new | tee 'my db/rows' public/page conf/site state")
+    site.sh("db", "echo new >/a/b")
+    site.down(program=site.released)
+    assert "/db stays a nested mount" in site.up(services, program=site.released)
+    check()
+    first = site.task("db")
+    site.up(services, program=site.released)
+    assert site.task("db") == first
+
+    # Without revisions and after a restart, only the volume itself has the layout.
+    site.down("--purge")
+    site.start(BINARY)
+    site.up(services, program=site.released)
+    check()
+    assert "stays mounted" not in site.up(services)
+    check()
+    site.down()
+
+
+def test_an_older_client_keeps_mounts_that_were_never_nested_separate(site):
+    project("flat", {"data/conf/site": "one"})
+    mounts = ["./data:/data", "./data/conf:/conf:ro", "./data/db:/db"]
+    site.up({"app": {"volumes": mounts}}, program=site.released)
+    site.sh("app", "echo row >/db/rows; touch /data/changed")
+    site.down(program=site.released)
+    write({"data/conf/site": "two"})
+    assert "nested mount" not in site.up({"app": {"volumes": [*mounts, "./data/new:/new"]}}, program=site.released)
+    assert site.sh("app", "cat /db/rows /conf/site; test ! -e /data/new") == ["row", "two"]
+    site.down()
+
+
+def test_a_nested_mount_is_kept_while_its_agent_is_down(site):
+    project("away", {})
+    services = {"app": {"volumes": ["./data:/data"]}, "db": {"volumes": ["./data/db:/db"]}}
+    site.up(services)
+    site.sh("db", "echo row >/db/rows")
+    site.down("--purge")
+    for agent in site.cluster.agents:
+        agent.kill()
+        agent.reap()
+    site.up(services, "-d", program=site.released)
+    site.start(BINARY)
+    assert site.sh("db", "cat /db/rows") == ["row"]
+    site.down()
 
 
 def test_edits_arrive_beside_a_database_and_overwrite_nothing(site):

@@ -6,3 +6,5 @@ conclave_test(test_stack_planner SOURCES test_stack_planner.c LIBS conclave_stat
 conclave_test(test_storage_keys SOURCES test_storage_keys.c LIBS conclave_compose conclave_state_world)
 conclave_test(test_templates SOURCES test_templates.c LIBS conclave_compose)
 conclave_test(test_replica_keys SOURCES test_replica_keys.c LIBS conclave_compose)
+conclave_test(test_local_keys SOURCES test_local_keys.c LIBS conclave_spec)
+conclave_test(test_task_sockets SOURCES test_task_sockets.c LIBS conclave_agent_host)

@@ -16,6 +16,7 @@
 #include "agent/lifecycle/port_check.h"
 #include "agent/lifecycle/host_watch.h"
 #include "agent/lifecycle/runner.h"
+#include "agent/lifecycle/step_check.h"
 #include "agent/shim/shim.h"
 #include "agent/task/gpus.h"
 #include "agent/task/plan.h"
@@ -218,6 +219,7 @@ static bool describe(struct instance *task, const struct launch_task *launched) 
     task->completion_ms = plan_completion_ms(info);
     task->warning = warning[0] ? strdup(warning) : NULL;
     checkups_describe(task, info);
+    step_check_init(task, info);
     port_check_init(task, launched->routed_ports, launched->routed_port_n);
     return task->name && task->role && (task->warning || !warning[0]);
 }

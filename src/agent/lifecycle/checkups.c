@@ -8,6 +8,7 @@
 
 #include "agent/common/preparer.h"
 #include "agent/lifecycle/command_check.h"
+#include "agent/lifecycle/step_check.h"
 #include "agent/store/task_dir.h"
 #include "agent/task/health.h"
 #include "agent/lifecycle/runner.h"
@@ -105,6 +106,7 @@ static void check_end(struct checkup *u, const char *why) {
         line_move(c);
         return;
     }
+    if (!why) step_check_healthy(task);
     enum health_news news = health_take(h, task->workload.up_ms, now, why);
     (void)uv_timer_start(&u->timer, on_due, health_pause_ms(h), 0);
     if (news != HEALTH_NO_NEWS) c->options.on_changed(c->options.ctx, task);

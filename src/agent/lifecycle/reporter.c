@@ -9,6 +9,7 @@
 #include "agent/common/preparer.h"
 #include "agent/lifecycle/checkups.h"
 #include "agent/lifecycle/port_check.h"
+#include "agent/lifecycle/step_check.h"
 #include "agent/lifecycle/task_end.h"
 #include "agent/task/health.h"
 #include "agent/task/plan.h"
@@ -163,6 +164,7 @@ static int status_of(const struct reporter *r, const struct instance *task, cons
                                        .temporary_volumes = has_temporary_volumes(r, task, update),
                                        .host_paths = host_paths_of(r, task, paths, sizeof paths),
                                        .image_check = update->health == HEALTH_GOOD && health && health->uses_image,
+                                       .setup_step = update->state == TASK_FINISHED && step_check_passed(task),
                                        .port_report = update->state == TASK_RUNNING ? port_check_report(task) : NULL,
                                        .wall_ms = clock_wall_ms(),
                                        .check = checkups_check(task),
@@ -346,6 +348,7 @@ void reporter_tick(struct reporter *r) {
             reporter_health(r, t);
             checked_ms = clock_mono_ms();
         }
+        if (checked_ms < now + PORT_CHECKS_MS && step_check_run(t, now)) checked_ms = clock_mono_ms();
         if (t->delivering.sends == 0 || !updates_head(&t->updates)) continue;
         if (now - t->delivering.sent_ms >= reporter_pause_ms(t->delivering.sends)) reporter_due(r, t);
     }

@@ -21,19 +21,16 @@
 #define NOTE_BYTES    65536
 #define OPEN_ATTEMPTS 100
 
-/* NOTE_SUBPATHS is a list of paths, joined by ':'. Each has one of these letters in front. */
-enum fact { CREATED = 'c', MOUNTED = 'm', CLAIMED = 'o' };
-
 static const char *facts_read(int notes) {
     static char text[NOTE_BYTES];
     return text_file_read(notes, NOTE_SUBPATHS, text, sizeof text) ? text : "";
 }
 
-static bool facts_have(const char *facts, enum fact fact, const char *path) {
+static bool facts_have(const char *facts, enum subpath_fact fact, const char *path) {
     return label_list_has(facts, text_of("%c%s", fact, path));
 }
 
-static int fact_add(int notes, enum fact fact, const char *path, struct err *err) {
+static int fact_add(int notes, enum subpath_fact fact, const char *path, struct err *err) {
     const char *facts = facts_read(notes);
     if (notes < 0 || facts_have(facts, fact, path)) return 0;
     facts = text_of("%s%c%s:", facts, fact, path);
@@ -52,11 +49,11 @@ const char *subpath_of(const struct job *job, const char *target) {
 }
 
 int subpaths_begin(int notes, struct err *err) {
-    return fact_add(notes, CREATED, TOP, err);
+    return fact_add(notes, SUBPATH_CREATED, TOP, err);
 }
 
 bool subpath_was_mounted(int notes, const char *path) {
-    return facts_have(facts_read(notes), MOUNTED, path);
+    return facts_have(facts_read(notes), SUBPATH_MOUNTED, path);
 }
 
 /* ---- ownership ---- */
@@ -82,7 +79,7 @@ static uid_t owner_of(int directory, const char *path) {
 
 static int owner_set(const struct claim *c, const char *path, struct err *err) {
     for (const char *at = path; strcmp(at, c->path) != 0; at = parent_of(at))
-        if (!strcmp(at, parent_of(at)) || facts_have(c->facts, CLAIMED, at)) return 0;
+        if (!strcmp(at, parent_of(at)) || facts_have(c->facts, SUBPATH_CLAIMED, at)) return 0;
     int fd = owner_of(c->directory, path) == c->previous ? shipped_open(c->directory, path, O_PATH) : -1, rc = 0;
     if (fd < 0) return 0;
     if (fchownat(fd, "", c->job->user.uid, c->job->user.gid, AT_EMPTY_PATH) != 0)
@@ -98,7 +95,7 @@ static int owners_set(const struct claim *c, const Shipped *shipped, struct err 
         if (strcmp(shipped->entries[i]->path, c->path) != 0) rc = owner_set(c, shipped->entries[i]->path, err);
     for (char *rest = text_of("%s", c->facts); rc == 0 && rest;) {
         const char *fact = strsep(&rest, ":");
-        if (*fact == CREATED && strcmp(fact + 1, c->path) != 0) rc = owner_set(c, fact + 1, err);
+        if (*fact == SUBPATH_CREATED && strcmp(fact + 1, c->path) != 0) rc = owner_set(c, fact + 1, err);
     }
     return rc ? rc : owner_set(c, c->path, err);
 }
@@ -106,13 +103,13 @@ static int owners_set(const struct claim *c, const Shipped *shipped, struct err 
 static int path_claim(const struct job *job, int notes, int directory, const char *path, struct err *err) {
     struct claim c = {job, directory, path, facts_read(notes), .previous = 0};
     Shipped *shipped = NULL;
-    if (!*c.facts || facts_have(c.facts, CLAIMED, path)) return 0;
+    if (!*c.facts || facts_have(c.facts, SUBPATH_CLAIMED, path)) return 0;
     if (strcmp(path, TOP) != 0) c.previous = owner_of(directory, parent_of(path));
     (void)shipped_load(notes, &shipped, NULL);
-    bool is_ours = facts_have(c.facts, CREATED, path) || (shipped && shipped_find(shipped, path));
+    bool is_ours = facts_have(c.facts, SUBPATH_CREATED, path) || (shipped && shipped_find(shipped, path));
     int rc = is_ours && owner_of(directory, path) == c.previous ? owners_set(&c, shipped, err) : 0;
     shipped_free(shipped);
-    return rc ? rc : fact_add(notes, CLAIMED, path, err);
+    return rc ? rc : fact_add(notes, SUBPATH_CLAIMED, path, err);
 }
 
 /* ---- opening ---- */
@@ -133,7 +130,7 @@ static int open_or_create(int notes, int directory, const char *path, struct err
         return err_set(err, ERR_FORBIDDEN, "%.100s leads out of the volume; remove the symbolic link", path);
     if (errno != ENOENT || !strcmp(path, TOP)) return err_sys(err, errno, "opening %.100s in the volume", path);
     int parent = open_or_create(notes, directory, parent_of(path), err);
-    if (parent < 0 || fact_add(notes, CREATED, path, err)) return err->code;
+    if (parent < 0 || fact_add(notes, SUBPATH_CREATED, path, err)) return err->code;
     if (fstat(parent, &st) == 0)
         fd = path_make(parent, basename(text_of("%s", path)), false,
                        &(struct job_user){.uid = st.st_uid, .gid = st.st_gid});
@@ -150,7 +147,7 @@ int subpath_open(const struct job *job, const struct container_volume *v, int no
             return err_set(err, ERR_INVALID, "the subpath '%.100s' must be relative and cannot contain '..'", path);
         if (faccessat(notes, NOTE_UNOWNED, F_OK, 0) == 0 && subpaths_begin(notes, err)) return err->code;
         fd = open_or_create(notes, directory, path, err);
-        if (fd < 0 || fact_add(notes, MOUNTED, path, err)) return err->code;
+        if (fd < 0 || fact_add(notes, SUBPATH_MOUNTED, path, err)) return err->code;
     }
     if (v->read_only || job->user.uid == 0) return fd;
     return path_claim(job, notes, directory, path ? path : TOP, err) ? err->code : fd;

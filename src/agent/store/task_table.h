@@ -70,6 +70,11 @@ struct task_listening {                /* port_check.c */
     bool unreported;
 };
 
+struct task_step_check { /* step_check.c */
+    enum { SETUP_RULED_OUT, SETUP_POSSIBLE, SETUP_LIKELY } verdict;
+    uint64_t next_ms;
+};
+
 struct instance {
     /* What the launch says. Every module may read these members. */
     struct launch_key key; /* owned */
@@ -109,6 +114,7 @@ struct instance {
     struct task_metering metering;
     struct task_checking checking;
     struct task_listening listening;
+    struct task_step_check step_check;
     struct queue in_release;        /* The task waits until its network can be released. */
     struct watch *watch;            /* The runner's watch of the shim, or NULL if there is no shim. */
     struct volume_claim *claim;     /* The claim on named volumes until the task ends, or NULL. */

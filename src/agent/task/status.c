@@ -50,7 +50,7 @@ static void given_copy(Mesos__V1__TaskStatus *s, const Mesos__V1__TaskStatus *gi
 
 struct status_labels {
     Mesos__V1__Labels all;
-    Mesos__V1__Label items[6 + PORT_FACTS], *list[6 + PORT_FACTS];
+    Mesos__V1__Label items[7 + PORT_FACTS], *list[7 + PORT_FACTS];
     char exit_status[12], numbers[PORT_FACTS][8];
 };
 
@@ -76,6 +76,7 @@ static Mesos__V1__Labels *labels_make(const struct workload_update *update, cons
     if (facts->image_volumes) label_add(room, LABEL_IMAGE_VOLUMES, facts->image_volumes);
     if (facts->temporary_volumes) label_add(room, LABEL_TEMPORARY_VOLUMES, "true");
     if (facts->image_check) label_add(room, LABEL_IMAGE_CHECK, "true");
+    if (facts->setup_step) label_add(room, LABEL_SETUP_STEP, "true");
     if (facts->host_paths) label_add(room, LABEL_HOST_PATHS, facts->host_paths);
     for (enum port_fact fact = 0; facts->port_report && fact < PORT_FACTS; fact++) {
         if (!facts->port_report->numbers[fact]) continue;

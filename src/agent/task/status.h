@@ -22,6 +22,7 @@ struct status_facts {
     const char *image_volumes;             /* for which it has failed, or NULL */
     bool temporary_volumes;                /* reported as LABEL_TEMPORARY_VOLUMES */
     bool image_check;                      /* reported as LABEL_IMAGE_CHECK: the image's HEALTHCHECK is in effect */
+    bool setup_step;                       /* reported as LABEL_SETUP_STEP */
     const char *host_paths;                /* the value of LABEL_HOST_PATHS, or NULL */
     const struct port_report *port_report; /* or NULL */
     uint64_t wall_ms;

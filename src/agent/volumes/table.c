@@ -69,6 +69,7 @@ int volume_refresh(struct volume *volume, struct err *err) {
     int rc = volume_inspect(&volume->place, &volume->state, err);
     if (rc) return rc;
     (void)volume_watch(volume);
+    volume_layout_refresh(volume);
     int condition = volume_condition(now);
     if ((condition == FOUND(MISSING) || condition == FOUND(REPLACED)) && condition != volume_condition(&before) &&
         !volume_is_superseded(volume))
@@ -157,6 +158,7 @@ void volumes_scan(struct volumes *v, bool recover) {
         if (known && !volume->state.marked && volume->state.entry == ENTRY_NONE && !volume->users && !volume->refs &&
             !volume_side(volume, NULL)) {
             volume_notes_discard(&volume->place);
+            free(volume->subpaths);
             free(volume);
         } else {
             v->table[kept++] = volume;
@@ -223,16 +225,20 @@ void volumes_report(struct volumes *v) {
     Conclave__Log__VolumeFound *rows = calloc(v->n + 1, sizeof *rows);
     struct replicas_list replicas;
     struct buf packed;
+    struct arena arena;
+    arena_init(&arena, LIST_BYTES_MAX);
     buf_init(&packed, LIST_BYTES_MAX);
     list.volumes = calloc(v->n + 1, sizeof *list.volumes);
     if (rows && list.volumes) {
         list_fill(v, rows, &list);
+        layouts_describe(v, &arena, &list);
         replicas_describe(v->replicas, &replicas, &list);
         int rc = protobuf_print(&list.base, &packed);
         struct hash128 hash = hash128_of(packed.len ? packed.data : (const uint8_t *)"", packed.len);
         if (rc == 0 && !hash128_equal(hash, v->reported) && v->options.send(v->options.ctx, &list) == 0)
             v->reported = hash;
     }
+    arena_done(&arena);
     buf_done(&packed);
     free(list.volumes);
     free(rows);

@@ -132,8 +132,10 @@ void volumes_free(struct volumes *v) {
     claims_free(v);
     replicas_free(v->replicas);
     background_free(v->background);
-    for (size_t i = 0; i < v->n; i++)
+    for (size_t i = 0; i < v->n; i++) {
+        free(v->table[i]->subpaths);
         free(v->table[i]);
+    }
     free(v->table);
     free(v);
 }

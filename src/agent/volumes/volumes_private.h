@@ -35,6 +35,7 @@ struct volume {
     struct fetch *fetch;              /* as long as its order stands */
     struct arrival arrival;
     struct load *load;
+    char *subpaths; /* owned; VolumeLayout.subpaths, or NULL */
     uint64_t bytes;
     bool measured;
     bool uncounted;      /* only inside volumes_service_bytes */
@@ -93,6 +94,11 @@ void volume_refusal_of(const struct volumes *v, const struct volume *volume, enu
                        size_t size);
 /* Sends the list if the leader has another one. */
 void volumes_report(struct volumes *v);
+
+/* Reads which paths in the volume tasks have mounted. */
+void volume_layout_refresh(struct volume *volume);
+/* Adds the layouts to the list. They borrow from the volumes and the arena. */
+void layouts_describe(const struct volumes *v, struct arena *arena, Conclave__Link__Volumes *list);
 
 /* A placeholder that is watched holds a shipped file, and becomes a volume when a copy writes that. */
 int volume_watch_begin(const struct volume *volume, struct err *err);

@@ -142,11 +142,18 @@ static bool misses_goal(const CopyRow *copy, enum condition condition, bool rest
     return condition == CONDITION_HEALTHY && (copy_has_exited(copy) || copy->failures > (restarts ? 1u : 0u));
 }
 
+/* Under an implied restart policy, only a setup step finishes without a problem. */
+static bool is_completed_step(const ServiceView *view) {
+    const Conclave__Services__Restart *restart = service_wanted(view).spec->restart;
+    return restart && restart->implied && !view->services[0]->trouble && !strcmp(view->services[0]->status, "finished");
+}
+
 static int copies_judge(const struct startup *s, const struct startup_member *m, const ServiceView *view) {
     struct service_client *client = &s->compose->client;
     const ServiceRow *row = view->services[0];
     const struct goal goal = goal_of(s, m);
     uint32_t reached = 0;
+    if (is_completed_step(view)) return WAIT_AS_USUAL;
     for (size_t i = 0; i < view->n_copies; i++) {
         const CopyRow *copy = view->copies[i];
         const Conclave__Catalog__End *end = recent_end(m, copy);

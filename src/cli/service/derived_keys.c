@@ -86,15 +86,31 @@ static void job_keep(struct arena *arena, const struct compose_service *service,
     if (ret->health && ret->health->of_image) ret->health = NULL; /* as compose_finish does for a job */
 }
 
-/* A database is not replaced only because the last service that needed it healthy goes. A policy that was edited
- * after stack_restart_imply derived it is not kept. */
+/* A database is not replaced only because the policy that follows from the other services has changed or gone. A policy
+ * that was edited after stack_restart_imply derived it is not kept. */
 static void restart_keep(Spec *stored, Spec *ret) {
     Conclave__Services__Restart derived = CONCLAVE__SERVICES__RESTART__INIT;
     Spec marked = *stored;
-    derived.condition = (char *)"any";
+    if (!stored->restart || (ret->restart && !ret->restart->implied)) return;
+    derived.condition = stored->restart->condition;
+    if (derived.condition && !strcmp(derived.condition, "none")) return;
     derived.has_implied = derived.implied = true;
     marked.restart = &derived;
-    if (!ret->restart && stored->restart && !specs_differ(&marked, stored)) ret->restart = stored->restart;
+    if (!specs_differ(&marked, stored)) ret->restart = stored->restart;
+}
+
+/* A stored version keeps its meaning, so a setup step that version 0.4.0 deployed keeps restarting. */
+static void rerun_note(const struct service_client *c, const struct compose_service *service,
+                       const ServiceView *before) {
+    const Conclave__Services__Restart *wanted = service->spec->restart, *stored = service_wanted(before).spec->restart;
+    if (!wanted || wanted->condition || !stored || !stored->condition || strcmp(stored->condition, "any") != 0) return;
+    if (!before->n_copies || !before->copies[0]->n_ends) return;
+    if (strcmp(before->copies[0]->ends[0]->state, "TASK_FINISHED") != 0) return;
+    service_note(
+        c,
+        "%s: this version restarts after exit status 0; if the service is a setup step, set restart: on-failure "
+        "or make any other change to it",
+        service->name);
 }
 
 /* ---- all of them ---- */
@@ -116,6 +132,7 @@ void derived_keys_keep(struct service_client *c, struct compose_service *service
     restart_keep(stored, &kept);
     job_keep(&c->arena, service, stored, &kept);
     if (specs_differ(&kept, stored)) return;
+    rerun_note(c, service, before);
     if (kept.schedule && !spec->schedule) {
         service->has_count = service->restart_implied = false;
         service_note(c,

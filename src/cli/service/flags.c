@@ -70,6 +70,8 @@ static int ports_set(const struct setting *s, const char *key, const struct flag
 
 static int restart_set(const struct setting *s, const char *key, const struct flag_list *given) {
     const char *text = given->items[given->count - 1];
+    Conclave__Services__Restart *stored = s->service->spec->restart;
+    if (stored) stored->has_implied = stored->implied = false;
     if (!*text) return one_set(s, key, s->service->spec->schedule ? "on-failure" : "any");
     return one_set(s, "restart", text);
 }

@@ -13,6 +13,7 @@
 #include <uv.h>
 
 #include "base/alarms.h"
+#include "base/buf.h"
 #include "base/host_use.h"
 #include "conclave/link.pb-c.h"
 #include "net/link.h"
@@ -62,6 +63,9 @@ struct replica_scene agents_replica_scene(struct agents *a);
 struct prepulls *agents_prepulls(struct agents *a);
 /* Whether the agent's program keeps volumes, although it may not have reported them yet. */
 bool agents_keep_volumes(struct agents *a, const struct agent *agent);
+/* Appends the VolumeLayout.subpaths that the agent has reported for a volume, if any. */
+void agents_volume_layout(struct agents *a, const struct agent *agent, const char *role, const char *name,
+                          struct buf *ret);
 /* This master is current now: it serves the Hellos that waited. */
 void agents_current(struct agents *a);
 /* Pings agents, closes silent links, and marks agents that stay away. Each call does a short step of one tick, and

@@ -164,6 +164,20 @@ bool agents_keep_volumes(struct agents *a, const struct agent *agent) {
     return l ? (l->capabilities & CAPABILITY_KEEPS_VOLUMES) != 0 : agent_keeps_volumes(agent);
 }
 
+void agents_volume_layout(struct agents *a, const struct agent *agent, const char *role, const char *name,
+                          struct buf *ret) {
+    const struct agent_link *l = agents_link_of(a, agent->number);
+    struct arena arena;
+    if (!l || !l->volumes.reported) return;
+    arena_init(&arena, AGENTS_ARENA_MAX);
+    const Conclave__Link__Volumes *report = report_parse(l, &arena);
+    for (size_t i = 0; report && i < report->n_layouts; i++) {
+        const Conclave__Link__VolumeLayout *layout = report->layouts[i];
+        if (!strcmp(layout->role, role) && !strcmp(layout->name, name)) (void)buf_append_str(ret, layout->subpaths);
+    }
+    arena_done(&arena);
+}
+
 /* ---- moves ---- */
 
 static void link_wake(struct agents *a, const struct agent *agent) {

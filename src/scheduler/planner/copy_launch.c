@@ -6,6 +6,7 @@
 #include "scheduler/state/services/builds.h"
 #include "scheduler/state/services/copy_names.h"
 #include "scheduler/state/services/desired.h"
+#include "scheduler/state/services/setup_steps.h"
 #include "scheduler/state/volumes/written_files.h"
 #include "scheduler/state/volumes/host_paths.h"
 #include "services/spec/spec_task.h"
@@ -82,6 +83,7 @@ static Conclave__Log__TaskLaunch *launch_of(const struct state *state, const str
                                        .kept_files = version_kept_files(state, version, arena),
                                        .image_volumes = version->keeps_image_volumes ? version->image_volumes : NULL,
                                        .host_paths = unmade,
+                                       .setup_step = setup_step_label(state, slot),
                                        .docker_process = service_created_at_level_4(service),
                                        .pull = version_lacks_digest(version),
                                        .copy = &copy};

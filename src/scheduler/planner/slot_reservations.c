@@ -10,6 +10,7 @@
 #include "scheduler/planner/weight.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/services/displaced.h"
+#include "scheduler/state/services/setup_steps.h"
 
 /* The version that the service returns to if its update fails, or is returning to; NULL: none. */
 static const struct version *way_back(const struct state *state, const struct service *service) {
@@ -59,7 +60,7 @@ static bool beside_copy(const struct state *state, const struct slot *slot, cons
 /* Returns the agent on which the slot may have a reservation, or NULL. A reservation stays where it is. */
 static const struct agent *reservation_agent(const struct planner *p, const struct slot *slot) {
     const struct state *state = p->view.state;
-    if (!slot || !slot->end0 || slot->result != SLOT_OPEN || (slot->task && slot->old_task)) return NULL;
+    if (!slot || !slot->end0 || slot_outcome(state, slot) != SLOT_OPEN || (slot->task && slot->old_task)) return NULL;
     if (slot->room_for) return NULL;
     const struct service *service = state_service(state, slot->service);
     if (!slot_wanted(service, slot) || ((slot->task || slot->old_task) && !way_back(state, service))) return NULL;

@@ -8,6 +8,7 @@
 #include "scheduler/state/services/order.h"
 #include "scheduler/state/services/port_report.h"
 #include "scheduler/state/services/service_steps.h"
+#include "scheduler/state/services/setup_steps.h"
 
 #define RUN_WORK      20000 /* in records examined */
 #define PROPOSAL_WORK 2000
@@ -98,7 +99,7 @@ static bool copies_review(struct review *r, const struct service *s, const struc
         if (own && failed) fail(r, s, "a copy keeps failing");
         if (own && slot->result == SLOT_FINISHED && r->revision->atomic && takes_requests(wanted))
             fail(r, s, "a copy exited with status 0 instead of serving its port; keep its command in the foreground");
-        if (own && (slot->result == SLOT_FINISHED || slot->rested)) continue;
+        if (own && (slot_outcome(r->state, slot) == SLOT_FINISHED || slot->rested)) continue;
         if (global && !slot->task && !slot->failures && s->counts.ready) continue; /* a spare slot */
         steady &= own && !slot->old_task && slot->ready_ms &&
                   r->now_ms >= time_add(slot->ready_ms, slot->failures ? 3 * steady_ms : steady_ms);

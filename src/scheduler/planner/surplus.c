@@ -6,6 +6,7 @@
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/private.h"
 #include "scheduler/state/services/service_steps.h"
+#include "scheduler/state/services/setup_steps.h"
 
 #define PASS_SLOTS   1000 /* in one visit */
 #define SLOTS_PER_MS 50   /* the pause between two passes grows with the service */
@@ -36,7 +37,7 @@ static void remaining_count(struct planner *p, struct service_note *note, const 
     const struct task *copy = living_copy(p, &note->surplus, slot);
     bool doubtful = copy && copy->number == slot->task && slot->failures &&
                     p->now.cluster_ms < time_add(slot->ready_ms, service_rollout(p->view.state, service)->monitor_ms);
-    bool has_worked = slot->result == SLOT_FINISHED || (slot->rested && !slot->task);
+    bool has_worked = slot_outcome(p->view.state, slot) == SLOT_FINISHED || (slot->rested && !slot->task);
     pass->serving += copy != NULL;
     pass->lacking += (!copy || doubtful) && !has_worked;
     if (!copy && !pass->starved && parked(p, note, slot->number)) pass->starved = slot->number;

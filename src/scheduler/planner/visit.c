@@ -13,6 +13,7 @@
 #include "scheduler/state/quota.h"
 #include "scheduler/state/secrets.h"
 #include "scheduler/state/services/service_steps.h"
+#include "scheduler/state/services/setup_steps.h"
 #include "scheduler/state/shutdown.h"
 #include "wire/resources_reserved.h"
 
@@ -250,6 +251,7 @@ static bool may_begin_more(const struct visit *v) {
 /* Returns the step that is to be proposed for the slot; STEP_launch if it waits in the pool. */
 static enum step slot_plan(struct visit *v, const struct slot *slot) {
     enum step due = slot_step(v->state, slot, v->planner->now.cluster_ms);
+    if (due == STEP_launch && slot_is_withheld(v->state, slot)) return STEP_none;
     silence_note(v, slot);
     /* A lock may become free without a change of the slot. */
     v->polls |= !slot->task && slot->result == SLOT_OPEN && slot_locked(v->state, slot, v->planner->now.cluster_ms);
@@ -416,6 +418,19 @@ static void slots_visit(struct visit *v, bool grows) {
     if (more && note->commands == 0) (void)bits_add(&p->due, note->number);
 }
 
+/* Releases a version that waits only for completed setup steps, if apply does not (order_clears). The put changes nothing
+ * else, and makes no stack revision because it has no source. */
+static void release_plan(const struct visit *v) {
+    const struct service *service = v->service;
+    const struct version *wanted = state_version(v->state, service->version);
+    if (service->stopped || v->note->commands > 0 || !version_held(wanted)) return;
+    if (order_wait(v->state, wanted).state != ORDER_MET) return;
+    (void)planner_propose(v->planner, v->note,
+                          COMMAND(service_put, .name = service->name, .spec = wanted->parsed, .has_no_deps = true,
+                                  .no_deps = true, .has_if_revision = true, .if_revision = service->revision),
+                          (struct planner_ticket){0});
+}
+
 void service_visit(struct planner *p, struct service_note *note, const struct service *service) {
     if (note->commands > 0) return;
     if (p->now.mono_ms < note->retry_ms) {
@@ -433,6 +448,7 @@ void service_visit(struct planner *p, struct service_note *note, const struct se
     enum step step = service_step(v.state, service, p->now.cluster_ms);
     if (step == STEP_none || step == STEP_grow) {
         slots_visit(&v, step == STEP_grow);
+        release_plan(&v);
         return;
     }
     if (step == STEP_forget && end_holds(p, service)) { /* The order may lead through it to others. */

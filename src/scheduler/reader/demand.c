@@ -11,6 +11,7 @@
 #include "scheduler/state/drain.h"
 #include "scheduler/state/holdings.h"
 #include "scheduler/state/services/service_steps.h"
+#include "scheduler/state/services/setup_steps.h"
 #include "scheduler/state/volumes/replicas.h"
 #include "wire/prometheus.h"
 #include "wire/resources_use.h"
@@ -35,7 +36,7 @@ struct sum {
 /* The planner holds back a drain's `withdraw`, and the `give_up` of an unreachable copy, while there is no machine. */
 static bool slot_lacks_machine(const struct view *view, const struct service *service, const struct slot *slot) {
     const struct state *state = view->state;
-    if (!slot_wanted(service, slot)) return false;
+    if (!slot_wanted(service, slot) || slot_is_withheld(state, slot)) return false;
     enum step step = slot_step(state, slot, view->soft->cluster_ms);
     bool leaves = step == STEP_withdraw && !slot->task && slot->old_version == slot->version;
     return (step == STEP_launch || step == STEP_give_up || leaves) && placement_home(state, slot).kind == HOME_ANY &&

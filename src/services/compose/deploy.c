@@ -88,14 +88,23 @@ static bool is_needed_healthy(const struct stack_reader *r) {
     return false;
 }
 
+static bool may_be_setup_step(const struct stack_reader *r) {
+    if (stack_find(r->definition, "ports") || stack_find(r->definition, "expose")) return false;
+    for (const struct tree_item *other = r->stack->defined->first; other; other = other->next)
+        if (has_swarm_keys(other)) return false;
+    return true;
+}
+
 void stack_restart_imply(struct stack_reader *r) {
     if (r->spec->restart || r->spec->schedule || r->spec->global) return;
     bool is_swarm = has_swarm_keys(r->definition);
     if (!is_swarm && !(is_needed_healthy(r) && stack_cluster(r) && stack_corrects(r))) return;
-    r->service->restart_implied = stack_set(r, r->definition, "deploy.restart_policy.condition", "any");
+    /* Without a condition, the masters restart a server but not a setup step (scheduler/state/services/setup_steps.h). */
+    if (!may_be_setup_step(r))
+        r->service->restart_implied = stack_set(r, r->definition, "deploy.restart_policy.condition", "any");
     /* A policy that follows from other services is marked, so that it can outlast them (cli/service/derived_keys.c).
      * The mark requires feature level 4, and therefore so does the policy. */
-    if (!is_swarm) (void)stack_set(r, r->definition, "deploy.restart_policy.x-implied", "true");
+    if (!is_swarm) r->service->restart_implied = stack_set(r, r->definition, "deploy.restart_policy.x-implied", "true");
 }
 
 /* ---- constraints ---- */

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "services/compose/nesting.h"
 
-#include <ctype.h>
 #include <string.h>
 
-#include "base/crc32c.h"
 #include "services/compose/keys.h"
+#include "services/spec/local_keys.h"
 #include "wire/container_values.h"
 
 struct local_path {
@@ -29,8 +28,6 @@ struct nesting {
 
 /* ---- names ---- */
 
-#define KEY_PATH_BYTES 48
-
 /* Returns the way from the stack's directory, which is the same in every checkout. */
 static const char *path_relative(struct stack_reader *r, const char *path) {
     const char *base = stack_format(r, "%s/", strcmp(r->directory, "/") ? r->directory : "");
@@ -41,22 +38,6 @@ static const char *path_relative(struct stack_reader *r, const char *path) {
     for (const char *at = base + common; (at = strchr(at, '/')); at++)
         up = stack_format(r, "../%s", up);
     return stack_format(r, "%s%s", up, common > strlen(path) ? "" : path + common);
-}
-
-/* "conf/site.conf" gives "local_conf__site.conf". Where two paths could give one key, it ends with a checksum. */
-static const char *key_make(struct stack_reader *r, const char *path) {
-    char key[KEY_PATH_BYTES + 2] = "";
-    bool exact = !strstr(path, "__") && !strstr(path, "_/") && !strstr(path, "/_");
-    size_t len = 0;
-    const char *at = path;
-    for (; *at && len < KEY_PATH_BYTES; at++) {
-        bool kept = (isascii(*at) && isalnum((unsigned char)*at)) || strchr("._-", *at);
-        exact = exact && (kept || *at == '/');
-        key[len++] = (char)(kept ? *at : '_');
-        if (*at == '/') key[len++] = '_';
-    }
-    if (exact && !*at) return stack_format(r, "local%s%s", len ? "_" : "", key);
-    return stack_format(r, "local_%s-%08x", key, crc32c(0, path, strlen(path)));
 }
 
 static bool is_inside(const char *path, const char *directory) {
@@ -78,7 +59,9 @@ static bool cluster_uses(struct stack_reader *r, const struct local_path *p, enu
 }
 
 static const char *key_of(struct stack_reader *r, const char *path, const char *source) {
-    return key_make(r, *source == '~' ? source : path_relative(r, path));
+    char *key = stack_alloc(r, LOCAL_KEY_BYTES);
+    local_key_make(*source == '~' ? source : path_relative(r, path), key);
+    return key;
 }
 
 static struct local_path *path_get(struct stack_reader *r, const char *path, const char *source) {

@@ -21,7 +21,7 @@
 #define START_CHECK_MS    5000 /* Docker's start_interval */
 #define CHECK_MS          5000 /* the interval and the timeout of a readiness check */
 #define FAILOVER_CHECK_MS 1000 /* the start_interval with x-failover, because dependents wait for the first success */
-#define OWN_ENTRIES       20   /* variables or labels that are added to those of the specification */
+#define OWN_ENTRIES       21   /* variables or labels that are added to those of the specification */
 
 static void *memory(struct arena *arena, size_t size) {
     void *ret = arena_alloc(arena, size);
@@ -203,6 +203,7 @@ static void stack_labels_add(struct arena *arena, Mesos__V1__Labels *to, const s
         label_add(arena, to, LABEL_IMAGE_VOLUMES, (char *)(recipe->image_volumes ? LABEL_REPORT : LABEL_LAYER));
     label_add(arena, to, LABEL_KEPT_FILES, (char *)recipe->kept_files);
     label_add(arena, to, LABEL_HOST_PATHS, (char *)recipe->host_paths);
+    label_add(arena, to, LABEL_SETUP_STEP, (char *)recipe->setup_step);
     label_add(arena, to, LABEL_SUBPATHS, subpaths_text(arena, recipe->spec));
     if (recipe->spec->image && recipe->docker_process) label_add(arena, to, LABEL_DOCKER_PROCESS, (char *)"true");
     if (recipe->spec->stdin_open) label_add(arena, to, LABEL_STDIN_OPEN, (char *)"true");

@@ -28,6 +28,7 @@ struct task_recipe {
     const char *kept_files;      /* the list of configs that lie in volumes (spec_files.h), or NULL */
     const char *image_volumes;   /* that the version has learned, which may be none yet; NULL: it keeps none */
     const char *host_paths;      /* the value of LABEL_HOST_PATHS, or NULL */
+    const char *setup_step;      /* the value of LABEL_SETUP_STEP, or NULL */
     bool docker_process;         /* LABEL_DOCKER_PROCESS */
     bool pull;                   /* the agent looks the image's tag up, even if it has a build of it */
     const struct copy_identity

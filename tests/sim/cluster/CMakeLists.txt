@@ -32,7 +32,7 @@ foreach(symbol store_append store_truncate store_set_vote store_bootstrap store_
                contention_judge image_judge risk_of room_search successor_wait # mutants_failover.c
                write_window_admits # mutants_overload.c
                keys_load # health_webhook.c
-               order_wait # mutants_order.c
+               order_clears # mutants_order.c
                service_restore restore_plan_new revision_end deployment_put_check # mutants_revisions.c
                lease_until_ms lease_wait_ms lease_book_grant lease_book_ends agents_leases_take replica_read # mutants_leases.c
                slot_locked apply_agent_forget service_drop locks_begin_incarnation # likewise

@@ -3,7 +3,7 @@
 #include "../../mutants/mutant.h"
 #include "scheduler/state/services/order.h"
 
-__typeof__(order_wait) __real_order_wait, __wrap_order_wait;
+__typeof__(order_clears) __real_order_clears, __wrap_order_clears;
 
 static bool is_taken_for_met(const struct state *state, const Conclave__Services__Dependency *need,
                              enum order_state found) {
@@ -13,12 +13,11 @@ static bool is_taken_for_met(const struct state *state, const Conclave__Services
            (MUTANT(FAILED_RUN_COUNTS) && found == ORDER_FAILED);
 }
 
-struct order_wait __wrap_order_wait(const struct state *state, const struct version *version) {
-    const struct order_wait wait = __real_order_wait(state, version);
+bool __wrap_order_clears(const struct state *state, const struct version *version) {
     for (size_t i = 0; i < version->parsed->n_depends_on; i++) {
         const Conclave__Services__Dependency *need = version->parsed->depends_on[i];
         enum order_state found = order_judge(state, version, need);
-        if (found != ORDER_MET && !is_taken_for_met(state, need, found)) return wait;
+        if (found != ORDER_MET && !is_taken_for_met(state, need, found)) return __real_order_clears(state, version);
     }
-    return (struct order_wait){ORDER_MET, NULL};
+    return true;
 }

@@ -39,6 +39,9 @@
 #define NOTE_SEED         "seed"
 #define NOTE_SEED_TMP     "seed.tmp"
 
+/* NOTE_SUBPATHS is a list of paths. Each has one of these letters in front, and ':' behind it. */
+enum subpath_fact { SUBPATH_CREATED = 'c', SUBPATH_MOUNTED = 'm', SUBPATH_CLAIMED = 'o' };
+
 struct volume_place {                  /* the paths of a volume */
     int work_fd;                       /* borrowed */
     char parent[VOLUME_PATH_BYTES];    /* these are relative to it */

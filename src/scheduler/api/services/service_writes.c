@@ -25,12 +25,14 @@
 #include "scheduler/api/services/storage_rights.h"
 #include "scheduler/api/services/volume_quota.h"
 #include "scheduler/api/volumes/left_volumes.h"
+#include "scheduler/api/volumes/nested_layouts.h"
 #include "scheduler/api/volumes/volume_advice.h"
 #include "scheduler/planner/constraint_advice.h"
 #include "scheduler/planner/global.h"
 #include "scheduler/state/services/builds.h"
 #include "scheduler/state/services/prepared_puts.h"
 #include "scheduler/state/services/services.h"
+#include "scheduler/state/services/setup_steps.h"
 #include "services/body/compose.h"
 #include "services/marathon/app.h"
 #include "services/spec/spec_container.h"
@@ -357,6 +359,7 @@ int service_defaults_settle(const struct state *state, const char *name, Conclav
         return err_set(err, ERR_LIMIT, "The request body is too large");
     if (known && !spec->has_confined && state_version(state, known->version)->parsed->confined)
         spec->has_confined = spec->confined = true; /* or it would differ from what is stored */
+    if (known && setup_step_needs_condition(state, known, spec)) spec->restart->condition = (char *)"on-failure";
     spec_exclusive_settle(spec, known ? state_version(state, known->version)->parsed : NULL);
     host_ports_settle(state, name, spec);
     if (spec->schedule && state_config(state)->level < STACK_ORDER_LEVEL)
@@ -384,6 +387,9 @@ static void put(const struct call *call, struct change *c) {
         rc =
             err_set(&err, ERR_INVALID, "The role= query parameter conflicts with x-role in the body: specify only one");
     if (rc == 0 && s.spec->schedule && zones_check(call->parts->zones, s.spec->schedule, &err)) rc = ERR_INVALID;
+    s.name = c->name;
+    if (*role) s.role = role;
+    if (rc == 0) rc = nested_layouts_restore(call, source, &s, 1, &arena, &c->notes, &err);
     if (rc == 0) rc = service_defaults_settle(call->lead->state, c->name, s.spec, &arena, &err);
     if (rc) {
         call_reply_text(call, err_http_status(rc), err.text);
@@ -391,8 +397,8 @@ static void put(const struct call *call, struct change *c) {
         c->runs = s.spec->schedule && !s.spec->schedule->cron;
         propose(call, c,
                 COMMAND(service_put, OF(c), .spec = s.spec, .source = *source ? source : NULL, .has_count = s.has_count,
-                        .count = s.count, .has_pull = c->pull != 0, .pull = c->pull != 0,
-                        .role = *role ? role : (char *)s.role, .digest = *digest ? digest : NULL,
+                        .count = s.count, .has_pull = c->pull != 0, .pull = c->pull != 0, .role = (char *)s.role,
+                        .digest = *digest ? digest : NULL,
                         .shown_notes = options.has_shown_notes ? options.shown_notes : NULL));
     }
     arena_done(&arena);
@@ -441,11 +447,13 @@ static int body_read(const struct call *call, const char *verb, Conclave__Catalo
 }
 
 /* A build that the caller brings in must be confined, and only a put can do that. A put would also run a job, so that
- * keeps its build. */
+ * keeps its build. A setup step may need a put too (setup_steps.h). */
 static void restart_serve(const struct call *call, struct change *c, const struct service *known) {
     const struct state *state = call->lead->state;
     bool confines = c->pull && known && !known->removed && confinement_awaits(call->caller, state, known);
-    if (!confines || known->job) {
+    bool is_step = known && !known->stopped &&
+                   setup_step_needs_condition(state, known, state_version(state, known->version)->parsed);
+    if (!is_step && (!confines || known->job)) {
         bool keeps = !c->pull || confines;
         propose(call, c,
                 COMMAND(service_restart, OF(c), .has_keep_build = keeps, .keep_build = keeps,
@@ -454,10 +462,11 @@ static void restart_serve(const struct call *call, struct change *c, const struc
     }
     Conclave__Services__Spec *spec = app_spec_copy(state_version(state, known->version)->parsed, call->arena);
     CHECK(spec);
-    spec->has_confined = spec->confined = true;
+    if (confines) spec->has_confined = spec->confined = true;
+    if (is_step) spec->restart->condition = (char *)"on-failure";
     if (!c->conditional) c->if_revision = known->revision;
     c->conditional = true;
-    propose(call, c, COMMAND(service_put, OF(c), .spec = spec, .has_pull = true, .pull = true));
+    propose(call, c, COMMAND(service_put, OF(c), .spec = spec, .has_pull = c->pull != 0, .pull = c->pull != 0));
 }
 
 static void verb_serve(const struct call *call, struct change *c, const char *verb) {
@@ -676,6 +685,7 @@ static void bodies_propose(struct aside *aside) {
     Conclave__Log__ServicePut **puts = b->puts;
     size_t count = b->file.count;
     int rc = b->rc;
+    if (rc == 0) rc = nested_layouts_restore(call, b->source, b->file.services, count, &aside->arena, NULL, &b->err);
     for (size_t i = 0; i < count && rc == 0; i++) {
         puts[i] = arena_alloc(call->arena, sizeof **puts);
         rc = puts[i] ? service_put_make(call, &b->file.services[i], b->source, puts[i], &b->err)

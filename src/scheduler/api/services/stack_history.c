@@ -5,6 +5,7 @@
 
 #include "scheduler/api/services/stack_calls.h"
 #include "scheduler/state/services/order.h"
+#include "scheduler/state/services/setup_steps.h"
 #include "services/spec/spec_order.h"
 
 static void text_write(struct json_writer *w, const char *key, const char *text) {
@@ -69,6 +70,7 @@ static const char *idle_state(const struct state *state, const struct service *s
     if (s->job && job_lacks_run(state, s)) return "failed";
     if (version_held(running)) return "waiting";
     if (s->job || !s->count || s->counts.ready || running->old_slots || running->succeeded) return NULL;
+    if (setup_steps_completed(state, s)) return NULL;
     return slot && (slot->failures || slot->result == SLOT_FAILED) ? "failed" : "waiting";
 }
 

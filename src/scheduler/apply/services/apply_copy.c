@@ -6,6 +6,7 @@
 #include "scheduler/apply/services/apply_services.h"
 #include "scheduler/apply/services/apply_stacks.h"
 #include "scheduler/state/services/builds.h"
+#include "scheduler/state/services/setup_steps.h"
 #include "scheduler/state/volumes/homes.h"
 #include "scheduler/state/shutdown.h"
 #include "scheduler/state/silence.h"
@@ -57,11 +58,10 @@ static enum slot_result end_of(const struct task *task, bool killed) {
     return killed ? SLOT_CANCELLED : SLOT_FAILED;
 }
 
-/* Whether a copy that is to run again has exited with 0 after a real run. */
-static bool work_done(const struct apply *a, const struct slot *slot, const struct task *task, enum slot_result end) {
+/* Whether a copy has exited with 0 after a real run. */
+static bool work_done(const struct apply *a, const struct task *task, enum slot_result end) {
     return state_config(a->state)->level >= 2 && end == SLOT_FINISHED && task->started_wall_ms &&
-           a->wall_ms >= time_add(task->started_wall_ms, REAL_RUN_MS) &&
-           state_version(a->state, slot->version)->policy.restart.condition == RESTART_ANY;
+           a->wall_ms >= time_add(task->started_wall_ms, REAL_RUN_MS);
 }
 
 /* Decides whether and when the slot launches again. */
@@ -71,7 +71,7 @@ static void restart_decide(struct state *state, struct slot *slot, const struct 
     bool lost_by_agent = end == SLOT_LOST && task->mesos_reason == MESOS_REASON_NONE && !copy_halts(state, task);
     enum slot_result counted = lost_by_agent ? SLOT_FAILED : end;
     if (slot->stop_ms && !job) return; /* the planner ended it, so the restart policy has no say */
-    if (!slot_restarts(state, slot, counted)) {
+    if (!slot_restarts(state, slot, counted) || (end == SLOT_FINISHED && setup_step_finishes(state, slot, task))) {
         slot->result = end;
         return;
     }
@@ -88,7 +88,8 @@ static void copy_ended(struct apply *a, struct slot *slot, const struct task *ta
     const struct service *service = state_service(a->state, slot->service);
     const struct version *version = state_version(a->state, slot->version);
     enum slot_result end = end_of(task, (killed && !slot->spent_ms) || slot->stop_ms);
-    bool stays_up = version->policy.restart.condition == RESTART_ANY, done = work_done(a, slot, task, end);
+    bool stays_up = version->policy.restart.condition == RESTART_ANY && !setup_step_finishes(a->state, slot, task);
+    bool done = stays_up && work_done(a, task, end);
     bool on_trial = service->previous && slot->version == service->version;
     if (done) slot->failures = 0;
     restart_decide(a->state, slot, task, end);

@@ -8,6 +8,7 @@
 #include "scheduler/frameworks/events.h"
 #include "scheduler/state/networks.h"
 #include "scheduler/state/services/locks.h"
+#include "scheduler/state/services/setup_steps.h"
 #include "scheduler/state/services/slot_phase.h"
 #include "wire/resources_mesos.h"
 #include "wire/resources_need.h"
@@ -131,6 +132,7 @@ static void progress_write(struct json_writer *w, const struct view *view, const
 static const char *copy_status(const struct state *state, const struct slot *slot, const struct task *task, bool old) {
     bool wanted = slot_wanted(state_service(state, slot->service), slot);
     enum slot_phase phase = slot_copy_phase(slot);
+    if (slot_is_withheld(state, slot)) return slot_result_name(SLOT_FINISHED);
     if (!task && phase == SLOT_ENDED) return slot_result_name(slot->result);
     if (!task) return !wanted ? "stopped" : slot->failures || slot->not_before_ms ? "restarting" : "waiting";
     bool leaves = old ? phase_old_leaves(slot_phase(slot)) : phase == SLOT_LEAVING;
@@ -175,7 +177,7 @@ static void copy_write(struct json_writer *w, const struct view *view, const str
     if (*version->digest) member_string(w, "digest", version->digest);
     member_string(w, "status", copy_status(state, slot, task, old));
     member_bool(w, "ready", task && slot_endpoint(state, slot) == task);
-    member_u64(w, "failures", old ? 0 : slot->failures);
+    member_u64(w, "failures", old || slot_is_withheld(view->state, slot) ? 0 : slot->failures);
     if (task || end) task_members(w, state, task ? task : end);
     if (task && task->has_healthy) member_bool(w, "healthy", task->healthy);
     if (passes_image_check(state, version, task)) member_bool(w, "image_check", true);
@@ -185,7 +187,7 @@ static void copy_write(struct json_writer *w, const struct view *view, const str
         member_array(w, RESOURCES_PORTS_KEY);
         json_end_array(w);
     }
-    if (!task && slot->not_before_ms && slot->result == SLOT_OPEN && slot_wanted(service, slot))
+    if (!task && slot->not_before_ms && slot_outcome(view->state, slot) == SLOT_OPEN && slot_wanted(service, slot))
         member_u64(w, "next_try_ms", view_ms_until(view, slot->not_before_ms));
     if (task && view_agent_silent(view, task->agent)) member_bool(w, "silent", true);
     if (old) member_bool(w, "old", true);

@@ -25,6 +25,7 @@
 #include "scheduler/state/services/builds.h"
 #include "scheduler/state/services/locks.h"
 #include "scheduler/state/services/service_steps.h"
+#include "scheduler/state/services/setup_steps.h"
 #include "scheduler/state/services/slot_phase.h"
 #include "scheduler/state/silence.h"
 
@@ -145,14 +146,15 @@ static void slot_examine(struct exam *e, const struct slot *slot) {
         return;
     }
     if (task && task->state == TASK_STARTING) finding_add(&e->preparing, slot);
-    e->resting += slot->rested && !task;
+    const enum slot_result result = slot_outcome(state, slot);
+    e->resting += slot->rested && !task && !slot_is_withheld(state, slot);
     e->d->ready += slot_endpoint(state, slot) != NULL;
     e->d->updated += slot->version == e->service->version && !phase_replaces(slot_phase(slot));
     if (is_overdue(e, slot)) finding_add(&e->overdue, slot);
-    if (slot->result != SLOT_OPEN) {
-        e->finished += slot->result == SLOT_FINISHED;
-        if (slot->result != SLOT_SKIPPED) e->last_ended = slot;
-        if (slot->result != SLOT_FINISHED && !e->service->job) finding_add(&e->given_up, slot);
+    if (result != SLOT_OPEN) {
+        e->finished += result == SLOT_FINISHED;
+        if (result != SLOT_SKIPPED) e->last_ended = slot;
+        if (result != SLOT_FINISHED && !e->service->job) finding_add(&e->given_up, slot);
         return;
     }
     const struct home home = placement_home(state, slot);

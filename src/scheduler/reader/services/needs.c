@@ -9,6 +9,7 @@
 #include "scheduler/planner/global.h"
 #include "scheduler/state/services/order.h"
 #include "scheduler/state/services/service_steps.h"
+#include "scheduler/state/services/setup_steps.h"
 #include "scheduler/state/services/slot_phase.h"
 
 struct need {
@@ -17,6 +18,7 @@ struct need {
     /* The search for dependants. */
     const struct service *reached_from, *dependant;
     struct need *next;
+    bool needed_healthy;
     /* The search for outages. It keeps its stack in `parent`, because a chain can be as long as the service list. */
     bool visited, judged, down;
     size_t edge;
@@ -64,8 +66,9 @@ static void dependants_mark(const struct view *view, struct need *stack) {
         for (size_t i = 0; i < from->wanted->parsed->n_depends_on; i++) {
             struct need *to = target_of(view, from, i);
             if (!to) continue;
-            bool must_run = !to->wanted->parsed->restart ||
-                            dependency_condition(from->wanted->parsed->depends_on[i]) == CONDITION_HEALTHY;
+            bool healthy = dependency_condition(from->wanted->parsed->depends_on[i]) == CONDITION_HEALTHY;
+            bool must_run = !to->wanted->parsed->restart || healthy;
+            to->needed_healthy |= healthy;
             if (must_run && !to->dependant) to->dependant = from->reached_from;
             if (to->reached_from) continue;
             to->reached_from = from->reached_from;
@@ -80,6 +83,7 @@ static void dependants_find(const struct view *view) {
     for (const struct service *s = NULL; (s = state_service_next(view->state, s ? s->number : 0));) {
         const Conclave__Services__Spec *spec = state_version(view->state, s->version)->parsed;
         if (!spec->n_depends_on || s->stopped || !(s->open > 0 || (s->job && spec->schedule->cron))) continue;
+        if (s->count && setup_steps_completed(view->state, s) == s->count) continue;
         *tail = need_of(view, s);
         (*tail)->reached_from = s;
         tail = &(*tail)->next;
@@ -91,7 +95,8 @@ static void dependants_find(const struct view *view) {
 const struct service *needs_dependant(const struct view *view, const struct service *service) {
     if (!view->needs || !state_version(view->state, service->version)->parsed->stack) return NULL;
     if (!view->needs->has_dependants) dependants_find(view);
-    return need_of(view, service)->dependant;
+    const struct need *need = need_of(view, service);
+    return need->needed_healthy && setup_steps_completed(view->state, service) ? NULL : need->dependant;
 }
 
 /* ---- facts ---- */
@@ -139,6 +144,10 @@ struct service_facts service_facts_of(const struct view *view, const struct serv
         facts.unconfirmed += copy && !confirmed;
         if (!slot_wanted(service, slot)) continue;
         facts.wanted -= slot_is_spare(view->state, slot);
+        if (slot_is_withheld(view->state, slot)) {
+            facts.finished++;
+            continue;
+        }
         facts.finished += slot->result == SLOT_FINISHED;
         facts.resting += slot->result == SLOT_OPEN && slot->rested && !slot->task;
         facts.failing |= slot->failures > 1 || (slot->result != SLOT_OPEN && slot->result != SLOT_FINISHED);

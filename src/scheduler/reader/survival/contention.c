@@ -3,6 +3,7 @@
 
 #include "scheduler/planner/weight.h"
 #include "scheduler/reader/survival/images.h"
+#include "scheduler/state/services/setup_steps.h"
 #include "services/spec/spec_failover.h"
 #include "wire/resources_use.h"
 
@@ -21,7 +22,7 @@ static uint32_t copies_waiting(const struct view *view, const struct service *se
     uint32_t placed = 0;
     for (const struct slot *slot = NULL; (slot = service_slot_after(service, slot));) {
         const struct task *copy = state_task(view->state, slot->task);
-        placed += slot->result != SLOT_OPEN || (copy && !view_agent_silent(view, copy->agent)) ||
+        placed += slot_outcome(view->state, slot) != SLOT_OPEN || (copy && !view_agent_silent(view, copy->agent)) ||
                   placement_home(view->state, slot).kind != HOME_ANY;
     }
     return service->count > placed ? service->count - placed : 0;

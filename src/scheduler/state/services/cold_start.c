@@ -3,18 +3,13 @@
 
 #include "mesos/v1/mesos.pb-c.h"
 #include "scheduler/state/services/desired.h"
+#include "scheduler/state/services/setup_steps.h"
 #include "scheduler/state/shutdown.h"
 #include "wire/protobuf.h"
 
 #define STATUS_ARENA    (1u << 20)
 #define LOOKED_SLOTS    100 /* of one service */
 #define LOOKED_SERVICES 256 /* for one answer, which also ends a cycle */
-
-static bool was_stopped_after(const struct state *state, const struct service *service, const struct task *last) {
-    struct desired_state all[DESIRED_STATES_MAX];
-    return service_desired_states(state, service, all) > 1 && all[1].count == 0 &&
-           (!last || deployment_number(last->launch.index, last->launch.n) < service->wish);
-}
 
 /* The copy has not ended by itself: its shim was killed, as when all processes of its machine are. */
 static bool has_lost_its_shim(const struct state *state, const struct task *last) {
@@ -44,7 +39,7 @@ enum cold_cause slot_cold_cause(const struct state *state, const struct slot *sl
     if (old) return copy_halts(state, old) ? COLD_MACHINE : COLD_NONE;
     const struct task *last = slot->task ? state_task(state, slot->task) : slot_end(state, slot, 0);
     if (last && went_with_machine(state, last)) return COLD_MACHINE;
-    return was_stopped_after(state, service, last) ? COLD_STOPPED : COLD_NONE;
+    return service_stopped_after(state, service, last) ? COLD_STOPPED : COLD_NONE;
 }
 
 struct search {
@@ -64,6 +59,7 @@ static bool copy_is_there(const struct search *s, const struct slot *slot, bool 
 static bool is_coming(const struct search *s, const struct service *other, enum condition condition) {
     const struct slot *slot = NULL;
     if (other->slot_count >= other->count && other->open == 0) return false;
+    if (setup_steps_completed(s->state, other)) return false;
     for (unsigned n = 0; n < LOOKED_SLOTS && (slot = service_slot_after(other, slot)); n++)
         if (copy_is_there(s, slot, false, condition) || copy_is_there(s, slot, true, condition)) return false;
     return true;

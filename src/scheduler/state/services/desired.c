@@ -27,6 +27,12 @@ size_t service_desired_states(const struct state *state, const struct service *s
     return found;
 }
 
+bool service_stopped_after(const struct state *state, const struct service *service, const struct task *last) {
+    struct desired_state all[DESIRED_STATES_MAX];
+    return service_desired_states(state, service, all) > 1 && all[1].count == 0 &&
+           (!last || deployment_number(last->launch.index, last->launch.n) < service->wish);
+}
+
 /* A global service keeps spare slots, so its count says nothing. */
 bool service_fulfilled(const struct state *state, const struct service *service) {
     const struct version *wanted = state_version(state, service->version);

@@ -32,5 +32,7 @@ size_t service_desired_states(const struct state *state, const struct service *s
                               struct desired_state ret[DESIRED_STATES_MAX]);
 /* Whether the service has what is wanted of it at this moment. */
 bool service_fulfilled(const struct state *state, const struct service *service);
+/* Whether the service was stopped and started again since this copy was launched. `last` may be NULL. */
+bool service_stopped_after(const struct state *state, const struct service *service, const struct task *last);
 
 #endif

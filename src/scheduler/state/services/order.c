@@ -5,9 +5,11 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "scheduler/state/services/setup_steps.h"
 #include "scheduler/state/state_private.h"
 
-#define LOOKED_SLOTS 100 /* in which a copy that has started is looked for */
+#define LOOKED_SLOTS  100 /* in which a copy that has started is looked for */
+#define NO_DEPS_LEVEL 4   /* of ServicePut.no_deps */
 
 static bool has_started(const struct state *state, const struct service *service) {
     const struct slot *slot = NULL;
@@ -39,7 +41,7 @@ static bool update_has_failed(const struct service *other, const struct version 
 }
 
 static enum order_state service_judge(const struct state *state, const struct service *other,
-                                      const struct version *version, enum condition condition) {
+                                      const struct version *version, enum condition condition, bool counts_steps) {
     if (condition == CONDITION_COMPLETED) return ORDER_NO_JOB;
     if (other->stopped) return ORDER_STOPPED;
     if (other->count == 0) return ORDER_MET; /* as in Compose */
@@ -48,6 +50,7 @@ static enum order_state service_judge(const struct state *state, const struct se
     if (state_version(state, other->version)->slots != other->slot_count) return ORDER_PENDING;
     if (condition == CONDITION_HEALTHY ? other->counts.ready >= other->count : has_started(state, other))
         return ORDER_MET;
+    if (counts_steps && other->counts.ready + setup_steps_completed(state, other) >= other->count) return ORDER_MET;
     return other->slot_count >= other->count && other->open < other->count ? ORDER_FAILED : ORDER_PENDING;
 }
 
@@ -68,14 +71,26 @@ const struct service *order_target(const struct state *state, const struct versi
     return !is_optional(dependency) && other->created_wall_ms <= version->created_wall_ms ? other : NULL;
 }
 
-enum order_state order_judge(const struct state *state, const struct version *version,
-                             const Conclave__Services__Dependency *dependency) {
+static enum order_state dependency_judge(const struct state *state, const struct version *version,
+                                         const Conclave__Services__Dependency *dependency, bool counts_steps) {
     const struct service *other = order_target(state, version, dependency);
     enum condition condition = dependency_condition(dependency);
     enum order_state found = !other || other->removed ? ORDER_ABSENT
                              : other->job             ? job_judge(state, other, condition)
-                                                      : service_judge(state, other, version, condition);
+                                                      : service_judge(state, other, version, condition, counts_steps);
     return is_optional(dependency) && found > ORDER_PENDING ? ORDER_MET : found;
+}
+
+enum order_state order_judge(const struct state *state, const struct version *version,
+                             const Conclave__Services__Dependency *dependency) {
+    return dependency_judge(state, version, dependency, state_config(state)->level >= NO_DEPS_LEVEL);
+}
+
+bool order_clears(const struct state *state, const struct version *version) {
+    bool counts_steps = state_config(state)->level >= SETUP_STEPS_LEVEL;
+    for (size_t i = 0; i < version->parsed->n_depends_on; i++)
+        if (dependency_judge(state, version, version->parsed->depends_on[i], counts_steps) != ORDER_MET) return false;
+    return true;
 }
 
 struct order_wait order_wait(const struct state *state, const struct version *version) {

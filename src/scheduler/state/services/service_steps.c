@@ -459,7 +459,7 @@ enum step service_step(const struct state *state, const struct service *service,
     if (service_spare_slot(state, service)) return STEP_shrink;
     if (service->removed) return service->slot_count == 0 ? STEP_forget : STEP_none;
     const struct version *wanted = state_version(state, service->version);
-    if (version_held(wanted) && !service->stopped && order_wait(state, wanted).state == ORDER_MET) return STEP_clear;
+    if (version_held(wanted) && !service->stopped && order_clears(state, wanted)) return STEP_clear;
     if (service->job) {
         bool once = !wanted->parsed->schedule->cron && !spec_is_awaited(wanted->parsed) && !spec_is_off(wanted->parsed);
         bool idle = service->open == 0 || wanted->parsed->one_off;
