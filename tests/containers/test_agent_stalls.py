@@ -4,14 +4,13 @@
 import contextlib
 import os
 import pathlib
-import re
 import signal
 import subprocess
 import time
 
 import pytest
 from apart import enter, needs_root
-from cluster import TOP, wait_until
+from cluster import wait_until
 from exclusive_site import EXCLUSIVE, metric, serving
 from images import tool
 from rig import PATIENCE, WHERE
@@ -96,20 +95,6 @@ def database(site):
 def resolve(server: str, name: str, *prefix: str) -> str:
     words = [*prefix, "dig", "+short", "+tries=1", "+time=5", f"@{server}", name]
     return subprocess.run(words, capture_output=True, text=True, check=True).stdout.strip()
-
-
-def test_every_file_function_that_the_agent_calls_is_wrapped():
-    file_function = re.compile(
-        r"(?<![\w>.])([fl]?(?:access|chdir|chmod|chown|creat|(?:data)?sync(?:fs)?|link|lock|mkdir|mkfifo|mknod|open|"
-        r"readlink|remove|rename|rmdir|scandir|stat(?:v?fs|x)?|symlink|truncate|unlink|utimen?s)(?:at2?)?|"
-        r"[a-z]+xattr|(?:posix_)?fallocate|p?(?:read|write)(?:v2?)?|fread|getline|(?:fd)?opendir|mk[dos]+temp|"
-        r"copy_file_range|sendfile|splice|u?mount2?)\((?!\d\))"
-    )
-    other_processes = {"shim", "prepare", "worker", "copier"}
-    sources = [path for path in (TOP / "src/agent").rglob("*.c") if path.parent.name not in other_processes]
-    called = {name for path in sources for name in file_function.findall(path.read_text())}
-    wrapped = re.findall(r"\nWRAP\w*\((\w+)", (TOP / "src/agent/stall/file_calls.c").read_text())
-    assert "fremovexattr" in called and not called - set(wrapped)
 
 
 def test_a_pause_during_a_slow_sync_raises_no_alarm(site):

@@ -2,10 +2,12 @@
  * Wrappers that release the link loop (link_loop.h) for the duration of each call that can wait for a disk. The linker
  * substitutes them (--wrap), so new code is covered without marking its calls. CMakeLists.txt reads the names from the
  * lines that begin with WRAP. Outside the agent's main thread a wrapper only forwards the call.
+ * tools/check_wrappers.py reports calls that have no wrapper.
  *
  * All of these functions take and return only integers and pointers, which the x86-64 and AArch64 ABIs pass alike, also
  * to variadic functions. So one signature fits all of them. */
 #include <errno.h>
+#include <string.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -32,6 +34,11 @@ static bool is_file(int fd) {
     bool seekable = fd == STDERR_FILENO || lseek(fd, 0, SEEK_CUR) >= 0;
     errno = saved;
     return seekable;
+}
+
+/* libuv opens these paths to reserve a descriptor while it changes a loop. Neither waits for a disk. */
+static bool is_libuv_spare(const char *path) {
+    return strcmp(path, "/dev/null") == 0 || strcmp(path, "/") == 0;
 }
 
 #define WRAP_BY_HAND(name)                                                                                             \
@@ -124,6 +131,31 @@ WRAP(unlink)
 WRAP(unlinkat)
 WRAP(utimensat)
 
+/* The C library's headers substitute these names under -D_FILE_OFFSET_BITS=64, with which libuv is always built. */
+WRAP(__openat64_2)
+WRAP(__pread64_chk)
+WRAP(fallocate64)
+WRAP(fopen64)
+WRAP(fstat64)
+WRAP(fstatat64)
+WRAP(fstatfs64)
+WRAP(fstatvfs64)
+WRAP(ftruncate64)
+WRAP(glob64)
+WRAP(lstat64)
+WRAP(nftw64)
+WRAP(openat64)
+WRAP(posix_fallocate64)
+WRAP(pread64)
+WRAP(pwrite64)
+WRAP(readdir64)
+WRAP(scandir64)
+WRAP(scandirat64)
+WRAP(stat64)
+WRAP(statvfs64)
+WRAP_IF(__open64_2, !is_libuv_spare((const char *)a))
+WRAP_IF(open64, !is_libuv_spare((const char *)a))
+
 WRAP_IF(__read_chk, is_file((int)a))
 WRAP_IF(close, is_file((int)a))
 WRAP_IF(connect, ((const struct sockaddr *)b)->sa_family == AF_UNIX)
@@ -132,6 +164,7 @@ WRAP_IF(read, is_file((int)a))
 WRAP_IF(syscall, a == SYS_openat2)
 
 /* These wait for a child process that may use the disk. */
+WRAP(__poll_chk)
 WRAP(poll)
 WRAP(posix_spawn)
 WRAP(posix_spawnp)
