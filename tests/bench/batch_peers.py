@@ -13,6 +13,7 @@ import subprocess
 import sys
 from collections.abc import Callable, Iterator
 
+import unpacked
 from cluster import wait_until
 from machine import TOP
 from peer import Members
@@ -106,13 +107,13 @@ def slurm_settings(home: str, more: dict[str, object]) -> str:
 
 @contextlib.contextmanager
 def slurm_cluster(where: pathlib.Path, settings: dict[str, object]) -> Iterator[dict[str, str]]:
-    """Yields the environment for its commands. The caller must be in a network namespace of its own."""
+    """Yields the environment for its commands. The caller must have its own namespaces (enclosed.py)."""
     members = Members(str(where), "s")
     home = pathlib.Path(members.dir)
     env = {"PATH": "/usr/sbin:/usr/bin", "SLURM_CONF": f"{home}/slurm.conf"}
     # Slurm resolves no address in a network that has only 127.0.0.1.
     output("ip", "address", "replace", "192.0.2.1/32", "dev", "lo")
-    with contextlib.closing(members):
+    with unpacked.mounted("munge", "slurm-client", "slurmctld", "slurmd"), contextlib.closing(members):
         (home / "slurm.conf").write_text(slurm_settings(members.dir, settings))
         output("mungekey", "--create", f"--keyfile={home}/key-file", env=env)
         files = [f"--{name}={home}/{name}" for name in ("socket", "key-file", "pid-file", "seed-file")]

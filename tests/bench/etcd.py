@@ -13,11 +13,15 @@ import re
 import shutil
 import socket
 import subprocess
+import sys
 import threading
 import time
 
-from machine import CannotMeasure
+from machine import TOP, CannotMeasure
 from peer import MEMBERS, Load, Peer
+
+sys.path.insert(0, str(TOP / "tests" / "lib"))
+import unpacked  # noqa: E402
 
 VALUE = b"v" * 256              # about one task status report
 TXN_PUTS = 100                  # etcd allows 128 operations in a transaction
@@ -39,13 +43,20 @@ def _field(number: int, data: bytes) -> bytes:
             return bytes([number << 3 | 2]) + varint + data
 
 
+def etcd_program() -> str:
+    try:
+        return unpacked.program("etcd-server", "etcd")
+    except FileNotFoundError as error:
+        raise CannotMeasure(str(error)) from error
+
+
 class Etcd(Peer):
     name = "etcd"
 
     def __init__(self, where: str, heartbeat_ms: int = 50, election_ms: int = 300):
-        for program in ("etcd", "h2load"):
-            if shutil.which(program) is None:
-                raise CannotMeasure(f"{program} is not installed: ./dev deps bench")
+        if shutil.which("h2load") is None:
+            raise CannotMeasure("h2load is not installed: ./dev deps bench")
+        self.program = etcd_program()
         super().__init__(where)
         self.timers = f"{heartbeat_ms}/{election_ms}"
         self._timer_flags = ["--heartbeat-interval", str(heartbeat_ms), "--election-timeout", str(election_ms)]
@@ -72,7 +83,7 @@ class Etcd(Peer):
     def start(self, index: int) -> None:
         cluster = ",".join(f"m{other}={self._peer(other)}" for other in range(MEMBERS))
         self.members.spawn(str(index), [
-            "etcd", "--name", f"m{index}", "--data-dir", f"{self.members.dir}/m{index}", "--initial-cluster", cluster,
+            self.program, "--name", f"m{index}", "--data-dir", f"{self.members.dir}/m{index}", "--initial-cluster", cluster,
             "--listen-client-urls", self._client(index), "--advertise-client-urls", self._client(index),
             "--listen-peer-urls", self._peer(index), "--initial-advertise-peer-urls", self._peer(index),
             "--quota-backend-bytes", str(8 << 30), "--logger", "zap", "--log-level", "error", *self._timer_flags],

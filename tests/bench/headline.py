@@ -16,6 +16,7 @@ import commit
 import copies
 import failover
 import offspring
+from etcd import etcd_program
 from figures import talk
 from machine import CannotMeasure
 from peer import Peer
@@ -75,6 +76,6 @@ def run(options: argparse.Namespace, make_peer: Callable[..., Peer]) -> int:
 
     other = [turn.other_cpu for own in turns.values() for turn in own]
     other += [cpus for figures in loads.values() for cpus in figures["other_cpu"]]
-    etcd = subprocess.check_output(["etcd", "--version"], text=True).split()[2]
+    etcd = subprocess.check_output([etcd_program(), "--version"], text=True).split()[2]
     talk(f"Nomad {schedulers[1].version}, etcd {etcd}; other work used {statistics.median(other):.2f} CPUs (median)")
     return 0

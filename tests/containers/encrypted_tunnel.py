@@ -17,6 +17,7 @@ import sys
 
 from rig import PATIENCE, enter
 
+import unpacked
 from cluster import wait_until
 from encrypted_hosts import EncryptedHosts
 from images import tool
@@ -70,7 +71,7 @@ def main() -> int:
     if os.path.exists("/sys/module/wireguard"):
         sys.exit("this kernel has WireGuard, so the agents would not use wireguard-go")
     enter("encrypted_tunnel")
-    with EncryptedHosts(agents=2) as hosts:
+    with unpacked.mounted("iperf3"), EncryptedHosts(agents=2) as hosts:
         hosts.encryption_await()
         hosts.up("bench", STACK)
         assert all(map(hosts.wireguard_go, hosts.agents))

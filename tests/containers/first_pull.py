@@ -15,10 +15,11 @@ from apart import enter, one_agent
 from cluster import TOP
 from images import Registry, entry, tool
 from trees import by_umoci, in_task
+from unpacked import program
 
 TURNS = 3
 LEFT_OUT = "./dev/*", "./var/cache/*", "./var/lib/apt", "./var/lib/postgresql/*"
-PODMAN = "podman", f"--root={WHERE}/podman", f"--runroot={WHERE}/podman-run", "--storage-driver=overlay"
+PODMAN = program("podman"), f"--root={WHERE}/podman", f"--runroot={WHERE}/podman-run", "--storage-driver=overlay"
 
 
 def seconds_of(function, *arguments) -> float:

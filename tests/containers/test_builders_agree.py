@@ -15,6 +15,7 @@ import tarfile
 
 import build_scenarios
 import pytest
+import unpacked
 from apart import needs_root
 from build_projects import base_context, project
 from docker_engine import DockerEngine, packages
@@ -45,7 +46,7 @@ def podman_variables() -> dict:
     where = project("podman", {"storage.conf": storage, "containers.conf": engine}).parent
     return {
         "CONCLAVE_BUILDER": "podman",
-        "PATH": f"{PODMAN}/usr/bin:{os.environ['PATH']}",
+        "PATH": f"{unpacked.root('podman')}/usr/bin:{os.environ['PATH']}",
         "CONTAINERS_STORAGE_CONF": str(where / "storage.conf"),
         "CONTAINERS_CONF": str(where / "containers.conf"),
     }

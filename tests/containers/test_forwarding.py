@@ -1,16 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a host forwards while it runs stacks and bridged tasks. The machine a1 has a private network behind it, to which
-the outside has a route through a1. Its agent has the oldest nft that is supported."""
+the outside has a route through a1."""
 
-import os
 import socket
 import subprocess
 
 import pytest
 from apart import enter, needs_root
-from cluster import TOP, wait_until
+from cluster import wait_until
 from images import tool
-from rig import PATIENCE, WHERE
+from rig import PATIENCE
 from stack_hosts import OUTSIDE, Hosts, kernel_inventory, network_of, who
 
 pytestmark = needs_root
@@ -36,18 +35,10 @@ services:
 
 
 @pytest.fixture(scope="module")
-def old_nft():
-    script = TOP / "tools" / "dev" / "old_nft.sh"
-    return subprocess.check_output(["bash", script], env={**os.environ, "CONCLAVE_TOP": str(TOP)}, text=True).strip()
-
-
-@pytest.fixture(scope="module")
-def hosts(old_nft):
+def hosts():
     enter("test_forwarding")
     made = Hosts(agents=2)
     a1 = made.agents[0]
-    tool("cp", "-a", old_nft, WHERE / "nft")
-    assert "v0.9.8" in tool(WHERE / "nft" / "nft", "--version")
     tool("ip", "netns", "add", "private")
     made.on(a1, "ip", "link", "add", "eth1", "up", "type", "veth", "peer", "eth0", "netns", "private")
     made.on(a1, "ip", "address", "add", f"{PRIVATE}.1/24", "dev", "eth1")
@@ -130,25 +121,6 @@ def test_a_host_forwards_what_its_own_settings_say(hosts, server):
     wait_until("no table", PATIENCE, lambda: not kernel_inventory(lambda *words: hosts.on(a1, *words)), 0.2)
     assert is_routed(server)
     hosts.on(a1, "sysctl", "-w", "net.ipv4.ip_forward=0")
-
-
-def test_the_rules_load_with_the_nft_of_debian_11(hosts):
-    a1 = hosts.agents[0]
-    a1.kill()
-    a1.arguments = ["env", f"PATH={WHERE / 'nft'}:{os.environ['PATH']}", *a1.arguments]
-    a1.start()
-    hosts.up("site", STACK)
-    a1.kill()  # The next agent writes all backends by a script.
-    a1.start()
-    hosts.up("client", CLIENT, "--wait", f"{PATIENCE}s")
-    virtual = hosts.ps("site-web")["services"][0]["virtual_address"]
-    for target, place in ((a1.host, 80), "/proc/self/ns/net"), ((virtual, 8000), hosts.namespace(a1)):
-        seen = set()
-        with network_of(place):
-            wait_until("each copy answers", PATIENCE, lambda s=seen, t=target: s.add(who(*t)[0]) or len(s) == 12, 0)
-    assert not [code for code, _ in hosts.alarms() if code.startswith("NETWORK")]
-    hosts.down("site")
-    hosts.down("client")
 
 
 def test_a_bridged_task_makes_no_router_of_its_host(hosts, server):

@@ -11,6 +11,7 @@ import sys
 
 from rig import PATIENCE, enter
 
+import unpacked
 from cluster import wait_until
 from images import tool
 from stack_hosts import NET, Hosts
@@ -48,7 +49,7 @@ def for_a_cpu_second(report: str) -> float:
 
 def main() -> int:
     enter("tunnel")
-    with Hosts(agents=2) as hosts:
+    with unpacked.mounted("iperf3"), Hosts(agents=2) as hosts:
         hosts.up("bench", STACK)
         for own, other in (1, 2), (2, 1):
             tool("sh", "-ec", PLAIN.format(own=own, other=other, net=NET))

@@ -15,6 +15,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
+import unpacked  # noqa: E402
 from claims import check, equal, run_on  # noqa: E402
 from cluster import TOP, Cluster, wait_until  # noqa: E402
 from framework import Framework  # noqa: E402
@@ -39,6 +40,11 @@ def output(*command: str, status: int = 0, **more: str) -> str:
     got = subprocess.run(command, env={**ENVIRONMENT, **more}, cwd=HOME, capture_output=True, text=True, timeout=120, check=False)
     check(got.returncode == status and bool(got.stderr) == bool(status), f"{got}")
     return got.stdout + got.stderr
+
+
+def man(*words: str) -> str:
+    root = unpacked.root("man-db")
+    return output(f"{root}/usr/bin/man", "-C", f"{root}/etc/manpath.config", *words, LD_LIBRARY_PATH=f"{root}/usr/lib/man-db")
 
 
 def candidates(*words: str, **more: str) -> list:
@@ -140,11 +146,11 @@ class Installed:
 
     def man_says_all_that_help_says(self) -> None:
         """man finds the pages by PATH alone, and groff warns of nothing."""
-        overview = output("man", "--warnings=w", "conclave")
-        check("conclave task kill TASK" in output("man", "conclave", "task"), "the page of a noun")
+        overview = man("--warnings=w", "conclave")
+        check("conclave task kill TASK" in man("conclave", "task"), "the page of a noun")
         for name, text in self._helps.items():
             check(f"conclave {name}" in overview, f"man conclave lacks {name}")
-            page = "".join(output("man", "--warnings=w", f"conclave-{name.replace(' ', '-')}").split())
+            page = "".join(man("--warnings=w", f"conclave-{name.replace(' ', '-')}").split())
             text = text.partition("\nCommands:\n")[0]  # each of them has its own page
             for line in text.removeprefix("usage:").replace("\nExamples:\n", "\nEXAMPLES\n").splitlines():
                 check("".join(line.split()) in page, f"the page of {name} lacks {line!r}")

@@ -23,6 +23,7 @@ conclave_pytest(test_reserved_machines ../containers/test_reserved_machines.py 6
 conclave_pytest(test_syscalls ../containers/test_syscalls.py 600)
 conclave_pytest(test_storage_guard ../containers/test_storage_guard.py 600)
 conclave_pytest(test_forwarding ../containers/test_forwarding.py 600)
+conclave_pytest(test_old_nft ../containers/test_old_nft.py 600)
 conclave_pytest(test_backups ../containers/test_backups.py 900)
 conclave_pytest(test_https ../containers/test_https.py 900)
 conclave_pytest(test_floating_ip ../containers/test_floating_ip.py 600)

@@ -5,6 +5,7 @@ import pathlib
 import re
 import shutil
 
+import unpacked
 from cluster import TOP
 from images import entry, tool
 
@@ -18,7 +19,7 @@ def image_entries(programs: tuple[str, ...] = PROGRAMS) -> list:
     """The files that the example's Dockerfile adds, for a layer on top of BusyBox."""
     files = {"usr/bin/floating-ip": EXAMPLE / "floating-ip.sh", "hooks/openstack.sh": EXAMPLE / "hooks/openstack.sh"}
     for name in programs:
-        path = shutil.which(name, path="/usr/sbin:/usr/bin")
+        path = shutil.which(name, path=f"{unpacked.root('keepalived')}/usr/sbin:/usr/sbin:/usr/bin")
         assert path, f"{name} is not installed: run ./dev deps failover"
         files["bin/bash" if name == "bash" else f"usr/bin/{name}"] = pathlib.Path(path)
         files |= {library[1:]: pathlib.Path(library) for library in re.findall(r"(/\S+) \(0x", tool("ldd", path))}

@@ -8,6 +8,7 @@ import platform
 import subprocess
 import tarfile
 
+import unpacked
 from cluster import Node, request, wait_until
 
 BUSYBOX = "/bin/busybox"
@@ -69,7 +70,7 @@ class Registry:
         config = {"version": "0.1", "log": {"level": "error"}, "storage": {"filesystem": {"rootdirectory": str(where / "blobs")}},
                   "http": {"addr": address}, **settings}
         (where / "config.yml").write_text(json.dumps(config))
-        self.node = Node("registry", address, where, ["docker-registry", "serve", str(where / "config.yml")])
+        self.node = Node("registry", address, where, [unpacked.program("docker-registry"), "serve", str(where / "config.yml")])
         self.node.start()
         tool("umoci", "init", "--layout", self.layout)
         tool("umoci", "new", "--image", f"{self.layout}:base")

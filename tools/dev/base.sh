@@ -4,7 +4,6 @@
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
 
-[[ ${1:-} != @(-h|--help) ]] || exec sed -n '2,3s/^# //p' "$0"
 [[ $# -le 1 && ${1:-} != -* ]] || usage_error "base takes at most one commit, such as origin/main"
 base=$(git merge-base HEAD "${1:-@{upstream\}}" 2>/dev/null) ||
     usage_error "git knows no ${1:-upstream branch} here: name the commit from which this change began, as in ./dev base main"

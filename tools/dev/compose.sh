@@ -9,8 +9,8 @@ if [[ ${1:-} == builds ]]; then
         bash tools/dev/deps.sh build containers applications
         build_release
     fi
-    CONCLAVE_PODMAN=$(bash tools/dev/podman.sh)
-    export CONCLAVE_PODMAN PYTHONPATH=$CONCLAVE_TOP/tests/lib
+    bash tools/dev/deps.sh builders
+    export CONCLAVE_PODMAN=1 PYTHONPATH=$CONCLAVE_TOP/tests/lib
     exec bash tools/dev/fixed_path.sh /usr/bin/python3 -B -m pytest -q -p no:cacheprovider \
         tests/containers/test_builders_agree.py "${@:2}"
 fi

@@ -7,12 +7,21 @@
 # never over another (Debian's npm and a foreign nodejs exclude each other).
 #
 # The sets name the packages of Debian 12, and package_here says what other systems take for them.
+#
+# A package that would enable a daemon or a timer is unpacked below ~/.cache instead, where tests/lib/unpacked.py finds
+# it. Only its libraries are installed. Each such package is also a set of its own.
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
 
 node_major_min=18
 go_version_min=1.19
 python_version_min=3.11
+
+# slurm-client has no service of its own, but depends on munge.
+service_packages=(docker-registry etcd-server iperf3 keepalived man-db munge podman slurm-client slurmctld slurmd)
+unpacked=$cache/unpacked-$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)
+
+has_service() { [[ " ${service_packages[*]} " == *" $1 "* ]]; }
 
 packages_of() {
     case $1 in
@@ -29,14 +38,14 @@ packages_of() {
     up) echo python3 ;; # for the first service; tasks do not have the PATH of the caller
     unit) echo libcmocka-dev procps ;;
     lint) echo clang clang-format clang-tidy cppcheck shellcheck git binutils iproute2 util-linux ;;
-    integration) echo python3-pytest python3-venv python3-kazoo python3-protobuf python3-jsonschema python3-yaml bind9-dnsutils bash-completion zsh man-db dpkg-dev strace util-linux mount iproute2 nftables libfaketime e2fsprogs musl-tools xfsprogs btrfs-progs time ca-certificates curl jq wireguard-go wireguard-tools tcpdump debian-archive-keyring dmsetup pebble restic rclone lmod openssh-client keepalived socat ;;
+    integration) echo python3-pytest python3-venv python3-kazoo python3-protobuf python3-jsonschema python3-yaml bind9-dnsutils bash-completion zsh man-db groff-base bsdextrautils dpkg-dev strace util-linux mount iproute2 nftables libfaketime e2fsprogs musl-tools xfsprogs btrfs-progs time ca-certificates curl jq wireguard-go wireguard-tools tcpdump debian-archive-keyring dmsetup pebble restic rclone lmod openssh-client keepalived socat ;;
     browser) echo chromium ;;
     sanitizers) echo clang lld libclang-rt-14-dev binutils python3-pytest util-linux mount iproute2 ca-certificates ;;
     clients) echo ca-certificates curl procps ;;
     containers) echo crun runc skopeo umoci containernetworking-plugins iptables nftables iproute2 docker-registry busybox-static zstd buildah ;;
     stacks) echo crun skopeo umoci nftables iproute2 ;;
     applications) echo python3-pytest ca-certificates ;;
-    first_pull) echo python3-pytest podman ;;
+    first_pull | builders) echo python3-pytest podman conmon crun buildah ;;
     mpi) echo mpich libmpich-dev ;;
     submitters) echo python3-pytest python3-venv iproute2 util-linux ;;
     shop) echo python3-pytest curl ;;
@@ -46,13 +55,16 @@ packages_of() {
     tunnel) echo python3-pytest iperf3 wireguard-go wireguard-tools ;;
     jepsen) echo ca-certificates iproute2 nftables procps util-linux mount e2fsprogs xfsprogs strace ;;
     bench) echo chromium etcd-server nghttp2-client curl util-linux procps git ;;
-    slurm) echo slurmctld slurmd slurm-client munge ;;
+    slurm) echo slurmctld slurmd slurm-client munge slurm-wlm-basic-plugins ;;
     java) echo openjdk-17-jdk-headless maven ca-certificates binutils openssl iproute2 procps util-linux ;;
     releases) echo libsmartcols-dev lz4 procps iproute2 git ;; # to build and run 5b80e55
     roots) echo mmdebstrap debootstrap debian-archive-keyring mount ;;
     hosts) echo qemu-system-x86 qemu-utils genisoimage python3-pytest e2fsprogs zstd binutils iproute2 util-linux git tcpdump ;;
     bare) echo git ;;
-    *) usage_error "unknown set of packages '$1'" ;;
+    *)
+        has_service "$1" || usage_error "unknown set of packages '$1'"
+        echo "$1"
+        ;;
     esac
 }
 
@@ -143,7 +155,8 @@ missing_tool_packages() {
     esac
 }
 
-is_installed() { [ "$(dpkg-query -W -f='${db:Status-Status}' "$1" 2>/dev/null)" = installed ]; }
+# A library can be installed for several architectures.
+is_installed() { [[ $(dpkg-query -W -f=' ${db:Status-Status}' "$1" 2>/dev/null) == *' installed'* ]]; }
 
 # first_known NAME|NAME...: the first of these packages that apt's lists have, or else the last.
 first_known() {
@@ -177,6 +190,28 @@ apt_retry() {
     die "apt-get $1 failed three times"
 }
 
+update_lists_once() {
+    [ -n "${lists_updated:-}" ] || apt_retry update
+    lists_updated=1
+}
+
+# unpack PACKAGE: its files and its control data go to $unpacked/PACKAGE. None of its scripts runs.
+unpack() (
+    say "unpacking $1 into $unpacked"
+    mkdir -p "$unpacked"
+    part=$(mktemp -d "$unpacked/$1.XXXXXX")
+    trap 'rm -rf "$part"' EXIT
+    cd "$part"
+    apt_retry -o APT::Sandbox::User=root download "$1"
+    dpkg-deb --raw-extract ./*.deb root
+    for program in root/usr/sbin/*-wlm; do # Slurm's scripts would create these names with update-alternatives.
+        [ ! -e "$program" ] || ln -s "${program##*/}" "${program%-wlm}"
+    done
+    mv -T root "$unpacked/$1" || [ -d "$unpacked/$1" ] # Another ./dev may have been faster.
+)
+
+libraries_of() { sed -n 's/^Depends://p' "$unpacked/$1/DEBIAN/control" | tr ',' '\n' | awk '$1 ~ /^lib/ { print $1 }'; }
+
 if [ "${1:-}" = --of-bookworm ]; then
     for set_name in "${@:2}"; do packages_of "$set_name"; done | tr ' ' '\n' | sort -u
     exit
@@ -190,7 +225,17 @@ for set_name in "$@"; do
     names=$(packages_of "$set_name")
     case $set_name in integration | clients | bench) names+=" $(packages_of containers)" ;; esac
     for name in $(for theirs in $names; do package_here "$theirs"; done); do
-        is_installed "${name%%|*}" || is_installed "$(first_known "$name")" || wanted+=("$name")
+        if ! has_service "$name"; then
+            is_installed "${name%%|*}" || is_installed "$(first_known "$name")" || wanted+=("$name")
+            continue
+        fi
+        if [ ! -d "$unpacked/$name" ]; then
+            update_lists_once
+            unpack "$name"
+        fi
+        for library in $(libraries_of "$name"); do
+            is_installed "$library" || wanted+=("$library")
+        done
     done
     for tool in $(tools_of "$set_name"); do
         names=$(missing_tool_packages "$tool")
@@ -200,7 +245,7 @@ for set_name in "$@"; do
     done
 done
 if [ ${#wanted[@]} -gt 0 ]; then
-    apt_retry update
+    update_lists_once
     mapfile -t wanted < <(for name in "${wanted[@]}"; do first_known "$name"; done | sort -u)
     say "installing packages: ${wanted[*]}"
     apt_retry install -y --no-install-recommends "${wanted[@]}"

@@ -5,7 +5,6 @@ source "$CONCLAVE_TOP/tools/dev/lib.sh"
 python=(python3 -B examples/run.py "$@")
 bash tools/dev/deps.sh up
 "${python[@]}" --check-usage || exit 64
-case " $* " in *" -h "* | *" --help "*) exit 0 ;; esac
 bash tools/dev/deps.sh build unit java
 [[ " $* " != *" mpi "* ]] || bash tools/dev/deps.sh mpi
 [[ -n ${CONCLAVE_BIN:-} ]] || build_release # a binary that is given is used as it is

@@ -18,10 +18,12 @@ Everyday commands:
   ./dev clean                 remove build/
 
 More tests:
-  ./dev test all              run the full suite, skipping unchanged tests that passed; --fresh reruns everything
+  ./dev test all              run all areas that need no emulated host (resumable; --fresh reruns what has passed)
+  ./dev test release          also run the tests under QEMU and User-Mode Linux (resumable)
+  ./dev test unmeasured       run the tests of CI that have no recorded cost; then run ./dev costs --record
   ./dev test checks           lint the whole tree, without clang-tidy and cppcheck
   ./dev test AREA...          run test areas: lint unit sim asan fuzz tsan integration clients jepsen asan-clusters
-                              secrets bare hosts
+                              secrets bare hosts system kernels qemu
   ./dev test integration ...  select tests with --only PATTERN; update tests/costs.tsv with --record
   ./dev test clients --json   print one JSON line per client library; repeat with --rounds N
   ./dev flaky AREA [PATTERN]  repeat unit, asan or integration tests under CPU load to find rare failures (see --help)
@@ -46,7 +48,8 @@ Setup and packaging:
 Fault injection and fuzzing:
   ./dev sim [ARG...]          run the simulator: --seeds A..B or --seed N, --voters V, --mode a..l|all, --mutant M or
                               --mutants; gate runs 20,000 seeds, and gate --off tests Raft without the guard
-  ./dev jepsen [ARG...]       inject faults into real processes and check the resulting history
+  ./dev jepsen [ARG...]       inject faults into real processes and check the resulting history: run,
+                              campaign NAME, check RUN or mutants (see jepsen/README.md for the options)
   ./dev campaign NAME         run a long fault injection test: services jobs batches updates volumes moves exclusive
                               replicated; --json prints JSON
   ./dev campaign convert      convert clusters created by release 5b80e55 and compare every record

@@ -20,8 +20,8 @@ integration)
     bash tools/dev/compose_schema.sh >/dev/null
     bash tools/dev/marathon_client.sh >/dev/null
     bash tools/dev/openapi_validator.sh >/dev/null
-    bash tools/dev/old_nft.sh >/dev/null
     ;;
+old-nft) bash tools/dev/old_nft.sh >/dev/null ;;
 asan-clusters) bash tools/dev/promtool.sh >/dev/null ;;
 clients) bash tests/clients/install.sh "${@/#/--client=}" ;;
 browser) bash tests/page/install.sh ;;

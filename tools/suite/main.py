@@ -11,7 +11,8 @@
   unmeasured  the programs of CI that have no cost yet; ./dev costs --record then saves their costs
   --list      print the chosen programs, and run nothing
   --fresh     changed, all and release leave out what has passed on the same files; this runs it again
-  AREA        every program of these areas; options behind a single area go to its runner
+  AREA        every program of these areas; options behind a single area go to its runner, such as --only PATTERN
+              for integration, tsan, asan-clusters, system, kernels and qemu
 
 The exit status is 1 if a test failed, and 64 for wrong usage. docs/internals/TESTING.md has the details."""
 import dataclasses
@@ -217,7 +218,7 @@ def test(request: Request) -> int:
 
 
 def main() -> int:
-    if {"-h", "--help"} & set(sys.argv[1:3]) and sys.argv[1] not in AREAS:
+    if {"-h", "--help"} & set(sys.argv[1:3]):
         print(__doc__, textwrap.fill(f"The areas: {' '.join(AREAS)}", 120), sep="\n\n")
         return 0
     for sign in signal.SIGTERM, signal.SIGHUP:

@@ -27,6 +27,7 @@ LARGE = {
     "shop-images": re.compile(r"^from shop_hosts import", re.M),
     "docker": re.compile(r"^from docker_engine import", re.M),
     "client-root": re.compile(r"^from client_image import", re.M),
+    "old-nft": re.compile(r"\bold_nft\.sh"),
     "traefik": re.compile(r"^from traefik_program import", re.M),
 }
 AREAS_WITH_DOWNLOADS = {"lint", "integration", "asan-clusters", "hosts"}
@@ -61,14 +62,16 @@ def _large_needs(name: str) -> set[str]:
 
 
 def _releases_used(program: Program) -> set[str]:
-    """The releases that a program's own script asks for. If it computes the commit, that is in its name, or any."""
+    """The releases that a program's own script asks for. If it computes the commit, that is the one in the program's
+    name, or else the default of releases.chosen, or else any."""
     rows = (TOP / "tests/releases/releases.tsv").read_text().splitlines()
-    guarded = {row.split()[0] for row in rows if not row.startswith("#")}
-    asked = {commit for name in program.files if name.endswith(".py")
-             for commit in RELEASE_USED.findall((TOP / name).read_text())}
+    guarded = [row.split()[0] for row in rows if not row.startswith("#")]
+    text = "".join((TOP / name).read_text() for name in program.files if name.endswith(".py"))
+    asked = set(RELEASE_USED.findall(text))
     if "" not in asked:
         return asked
-    return (asked - {""}) | ({commit for commit in guarded if commit in program.name} or guarded)
+    fallback = guarded[-1:] if "releases.chosen()" in text else guarded
+    return (asked - {""}).union([commit for commit in guarded if commit in program.name] or fallback)
 
 
 def builds_of(programs: list[Program], self_sufficient: set[Program]) -> list[list[str]]:
