@@ -62,16 +62,14 @@ def _large_needs(name: str) -> set[str]:
 
 
 def _releases_used(program: Program) -> set[str]:
-    """The releases that a program's own script asks for. If it computes the commit, that is the one in the program's
-    name, or else the default of releases.chosen, or else any."""
+    """The releases that a program's own script asks for. If it computes the commit, that is in its name, or any."""
     rows = (TOP / "tests/releases/releases.tsv").read_text().splitlines()
-    guarded = [row.split()[0] for row in rows if not row.startswith("#")]
-    text = "".join((TOP / name).read_text() for name in program.files if name.endswith(".py"))
-    asked = set(RELEASE_USED.findall(text))
+    guarded = {row.split()[0] for row in rows if not row.startswith("#")}
+    asked = {commit for name in program.files if name.endswith(".py")
+             for commit in RELEASE_USED.findall((TOP / name).read_text())}
     if "" not in asked:
         return asked
-    fallback = guarded[-1:] if "releases.chosen()" in text else guarded
-    return (asked - {""}).union([commit for commit in guarded if commit in program.name] or fallback)
+    return (asked - {""}) | ({commit for commit in guarded if commit in program.name} or guarded)
 
 
 def builds_of(programs: list[Program], self_sufficient: set[Program]) -> list[list[str]]:

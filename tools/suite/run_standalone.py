@@ -9,11 +9,11 @@ import time
 from pathlib import Path
 
 sys.path += [str(Path(__file__).resolve().parents[1] / directory) for directory in (".", "dev")]
-from areas import LOGS
 from ctest_counts import last_words, note
 from programs import Program, every_program
 from source_rules import TOP
 
+LOGS = TOP / "build/standalone-logs"
 SUITE_VARIABLES = ("CONCLAVE_TIMES", "CONCLAVE_PASSED", "CONCLAVE_LEAK_LEDGER")
 SKIPPED = re.compile(r"^SKIP |^\[  SKIPPED \]|^(?:=+ )?(?:\d+ \w+, )*[1-9]\d* (?:skipped|xfailed)\b", re.M)
 
@@ -42,6 +42,7 @@ def main() -> int:
     parser.add_argument("area")
     parser.add_argument("--only", default="", type=re.compile, metavar="PATTERN", help="run only matching programs")
     arguments = parser.parse_args()
+    LOGS.mkdir(exist_ok=True)
     results = [run(one) for one in every_program() if one.area == arguments.area and arguments.only.search(one.name)]
     print(", ".join(f"{results.count(result)} {result}" for result in ("passed", "failed", "skipped")))
     return int("failed" in results)

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-sys.path += [str(Path(__file__).resolve().parents[1] / directory) for directory in (".", "dev", "suite")]
+sys.path[:0] = [str(Path(__file__).resolve().parents[1] / directory) for directory in (".", "dev", "suite")]
 import costs
 from budget import Budget
 from inputs import Inputs
