@@ -2,6 +2,7 @@
 """The traffic, flushes and disk space of a replicated volume. The tests share one site, in order."""
 import keeper
 import pytest
+from fsyncs import WRITE_CACHE
 from meters import flushes, random_writes, traffic, volume_path
 from stage import drbd, sides, until
 from uml.site import WORK, Site, running
@@ -83,6 +84,19 @@ def test_existing_holes_are_reserved_when_the_image_is_attached(site):
     secondary.boot()
     until("the image is attached", lambda: "cs:" in drbd(secondary) and secondary.run("ls /sys/block/drbd*/slaves"))
     assert unreserved(secondary) == 0
+
+
+def test_flushes_stay_enabled_unless_the_image_is_synchronous(site):
+    primary, _ = sides(site, keeper.VOLUME)
+    assert "nobarrier" in primary.run("cat /proc/fs/ext4/drbd*/options").split()
+    primary.run(f"chattr -S {IMAGE}; echo write back >{WRITE_CACHE}")
+    until("doctor reports the risk", lambda: "may hang" in " ".join(site.conclave("doctor").stdout.split()))
+    site.do("stop", "keeper")
+    until("it is unmounted", lambda: "drbd" not in primary.run("ls /sys/fs/ext4"))
+    site.do("scale", "keeper", "1")
+    assert keeper.Keeper(site).host() == primary.name
+    assert primary.run(f"cat {WRITE_CACHE}") == "write back"
+    assert "barrier" in primary.run("cat /proc/fs/ext4/drbd*/options").split()
 
 
 def test_doctor_names_an_unsupported_module_version(site):
