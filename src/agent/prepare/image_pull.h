@@ -127,7 +127,7 @@ bool pull_name_use(struct pull *p, const char *key, uint64_t since_ms);
 int pull_name_set(const struct pull *p, const char *key, uint64_t confirmed_ms, struct err *err);
 /* Returns the host name of the image's registry, with its port. */
 const char *pull_registry(const struct job *job);
-/* Returns the path of a PULL_MARK in the store. */
+/* Returns the path of an entry's mark in the store. */
 const char *pull_mark_path(const struct pull *p, const char *entry, const char *mark);
 /* Returns the key of a name in the scope of the pull. */
 const char *pull_key(const struct pull *p, const char *text);
