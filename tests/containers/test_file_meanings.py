@@ -121,8 +121,9 @@ def test_an_older_client_keeps_the_layout_of_a_volume(site):
     site.sh("app", "cd /data; echo new | tee 'my db/rows' public/page conf/site state")
     site.sh("db", "echo new >/a/b")
     site.down(program=site.released)
-    assert "/db stays a nested mount" in site.up(services, program=site.released)
+    said = site.up(services, program=site.released)
     check()
+    assert "/db stays a nested mount" in said
     first = site.task("db")
     site.up(services, program=site.released)
     assert site.task("db") == first

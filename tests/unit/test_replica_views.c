@@ -130,7 +130,7 @@ static Conclave__Services__Spec *spec_of(const char *body) {
 
 static const char *notes_of(const char *body) {
     Conclave__Log__ServicePut put = CONCLAVE__LOG__SERVICE_PUT__INIT;
-    struct volume_notes notes;
+    struct volume_notes notes = {0};
     put.name = (char *)"db";
     put.spec = spec_of(body);
     assert_int_equal(volume_put_check(rig.w.state, &put, &notes, &rig.w.err), 0);

@@ -293,7 +293,6 @@ static int put_check(const struct state *state, const Conclave__Log__ServicePut 
 int volume_put_check(const struct state *state, Conclave__Log__ServicePut *put, struct volume_notes *ret,
                      struct err *err) {
     struct volume_users users;
-    ret->count = 0;
     volume_users_find(state, &put, 1, true, &users);
     int rc = put_check(state, put, &users, ret, err);
     volume_users_done(&users);

@@ -22,7 +22,7 @@ struct volume_notes {
          : (void)0)
 
 /* ERR_EXISTS with the ways out, if another file's service writes a volume of that name and planner/sharing.h has no
- * place for this one, or if one name would be both a cache and a kept volume. */
+ * place for this one, or if one name would be both a cache and a kept volume. Appends to `ret`. */
 int volume_put_check(const struct state *state, Conclave__Log__ServicePut *put, struct volume_notes *ret,
                      struct err *err);
 /* The same for each of several puts, without notes. The error begins with the name of the put. */
