@@ -25,6 +25,7 @@ NOT_DURABLE = {
     "shim/output_times.c": "pwrite ftruncate",              # likewise
     "shim/path_exec.c": "execv",                            # the whole search is one point, at its caller
     "stall/watch.c": "pwrite fdatasync",                    # the disk probe, which nothing reads
+    "store/witness.c": "write",                             # a hint, which is ignored if it is old or damaged
     "common/tree.c": "renameat",                            # inside a directory that is being removed
 }
 

@@ -290,6 +290,7 @@ static void on_upkeep_timer(uv_timer_t *timer) {
     uplink_tick(a->uplink, clock_mono_ms());
     network_start_if_allowed(a);
     images_tick(a->images);
+    witness_save(a->store.meta_fd, &a->store.witness);
     if (engine_live(a->engine) > 0) relay_watch_tick(&a->relay);
     halt_watch_tick(a->halt);
     memory_bound(a);

@@ -139,6 +139,7 @@ Conclave__Link__ReplicaOrder *replica_order_write(const struct replica_order *o,
     Conclave__Link__ReplicaOrder *m = &ret->order;
     conclave__link__replica_order__init(m);
     replica_view_write(&o->view, m->view = &ret->view);
+    m->position = timeline_position_write(o->view.position, &ret->position);
     m->flags = o->removes * ORDER_REMOVES | o->waits * ORDER_WAITS | o->advice.peer_heard * ORDER_PEER_HEARD |
                o->advice.peer_serves * ORDER_PEER_SERVES | o->advice.may_invalidate * ORDER_MAY_INVALIDATE |
                o->advice.can_repair * ORDER_CAN_REPAIR | o->throttled * ORDER_THROTTLED;
@@ -175,8 +176,10 @@ bool replica_order_read(const Conclave__Link__ReplicaOrder *m, struct replica_or
     ret->address = m->address;
     ret->peer_address = m->peer_address;
     ret->peer_port = m->peer_port;
-    return replica_view_read(m->view, &ret->view) && bytes_read(m->peer_key, ret->peer_key) &&
-           m->peer_port <= UINT16_MAX && evidence_read(m->peer, &ret->advice.peer);
+    if (!replica_view_read(m->view, &ret->view)) return false;
+    ret->view.position = timeline_position_read(m->position);
+    return bytes_read(m->peer_key, ret->peer_key) && m->peer_port <= UINT16_MAX &&
+           evidence_read(m->peer, &ret->advice.peer);
 }
 
 Conclave__Link__ReplicaReport *replica_report_write(const struct replica_report *r,
@@ -184,6 +187,7 @@ Conclave__Link__ReplicaReport *replica_report_write(const struct replica_report 
     Conclave__Link__ReplicaReport *m = &ret->report;
     conclave__link__replica_report__init(m);
     replica_view_write(&r->view, m->view = &ret->view);
+    m->position = timeline_position_write(r->view.position, &ret->position);
     m->ask = r->ask;
     m->disk = r->disk;
     m->peer_disk = r->peer_disk;
@@ -223,6 +227,7 @@ bool replica_report_read(const Conclave__Link__ReplicaReport *m, struct replica_
     ret->repaired = m->repaired;
     ret->repair_failed = m->flags & REPORT_REPAIR_FAILED;
     memcpy(ret->error, m->error, strlen(m->error));
-    return replica_view_read(m->view, &ret->view) && bytes_read(m->key, ret->key) &&
-           evidence_read(m->evidence, &ret->evidence);
+    if (!replica_view_read(m->view, &ret->view)) return false;
+    ret->view.position = timeline_position_read(m->position);
+    return bytes_read(m->key, ret->key) && evidence_read(m->evidence, &ret->evidence);
 }

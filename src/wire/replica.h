@@ -12,6 +12,7 @@
 #include "conclave/link.pb-c.h"
 #include "wire/container_values.h"
 #include "wire/names.h"
+#include "wire/timeline_position.h"
 
 #define REPLICA_BYTES_LEAST (UINT64_C(64) << 20)
 #define REPLICA_BYTES_MOST  (UINT64_C(16) << 40)
@@ -108,6 +109,7 @@ struct replica_view { /* conclave.log.ReplicaView */
     char role[ID_BYTES_MAX + 1], name[VOLUME_NAME_MAX + 1];
     uint8_t mark[16], primary[16], secondary[16];
     uint64_t generation, epoch, origin, size;
+    struct timeline_position position; /* at which the state had this view; only orders and reports carry it */
     enum replica_stage stage;
     bool current;
 };
@@ -179,6 +181,7 @@ struct replica_evidence_message {
 
 struct replica_order_message {
     Conclave__Link__ReplicaOrder order;
+    Conclave__Link__TimelinePosition position;
     Conclave__Link__ReplicaStamp leader_saw;
     struct replica_evidence_message peer;
     Conclave__Log__ReplicaView view;
@@ -188,6 +191,7 @@ bool replica_order_read(const Conclave__Link__ReplicaOrder *message, struct repl
 
 struct replica_report_message {
     Conclave__Link__ReplicaReport report;
+    Conclave__Link__TimelinePosition position;
     struct replica_evidence_message evidence;
     Conclave__Log__ReplicaView view;
 };

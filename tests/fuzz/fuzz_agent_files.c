@@ -12,6 +12,7 @@
 #include "agent/common/sealed.h"
 #include "agent/common/spec.h"
 #include "agent/store/task_dir.h"
+#include "agent/store/witness.h"
 #include "base/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -42,6 +43,13 @@ static void exit_try(const uint8_t *data, size_t size) {
     char *file = sealed(data, size, EXIT_MAGIC);
     if (exit_record_decode(file, size + SEALED_HEAD, &record, &err) == 0)
         CHECK(record.kind >= EXIT_STATUS && record.kind <= EXIT_LATE && strlen(record.text) < WORKLOAD_TEXT_MAX);
+    free(file);
+}
+
+static void witness_try(const uint8_t *data, size_t size) {
+    struct witness witness;
+    char *file = sealed(data, size, WITNESS_MAGIC);
+    if (witness_decode((const uint8_t *)file, size + SEALED_HEAD, &witness)) CHECK(!witness.unsaved);
     free(file);
 }
 
@@ -82,6 +90,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         break;
     case 3:
         (void)fence_decode(data + 1, size - 1, &fence, NULL);
+        witness_try(data + 1, size - 1);
         break;
     case 4:
         launch_try(data + 1, size - 1);

@@ -182,6 +182,7 @@ def import_volume(api, agent):
     api("cancelVolumeImport", expect=204, name="partial", agent=agent["id"], load=2)
     [volume] = api.wait("listVolumes", lambda found: found["volumes"], name="restored")["volumes"]
     api("deleteVolume", number=volume["number"])
+    api("deleteUnknownReplica", expect=404, replica="none")
 
 
 def configure_cluster(api, agent):

@@ -159,8 +159,9 @@ static struct made random_inventory(struct draw *draw, const struct state *state
     bool has_view = replicates && absent && below(draw, 16) == 0;
     if (has_view) view_draw(draw, state, absent, agent, &view);
     if (has_view) replica_view_write(&view, &message);
+    bool adopts = has_view && state_config(state)->level >= REPLICA_ADOPT_LEVEL && view.epoch % 2;
     return MAKE(agent_inventory, .agent = agent->number, .registered = agent->registered - (below(draw, 32) == 0),
-                .replicas = &views, .n_replicas = has_view,
+                .replicas = &views, .n_replicas = has_view && !adopts, .adopted = &views, .n_adopted = adopts,
                 .capabilities = CAPABILITY_KEEPS_VOLUMES | (replicates ? CAPABILITY_REPLICATES : 0), .found = list,
                 .n_found = count, .absent = numbers, .n_absent = below(draw, 3));
 }

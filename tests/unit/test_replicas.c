@@ -8,7 +8,7 @@
 #include "planner_rig.h"
 #include "scheduler/networks/distributor.h"
 #include "scheduler/planner/failback.h"
-#include "scheduler/planner/replica_plan.h"
+#include "scheduler/planner/replica_verdict.h"
 #include "scheduler/state/quota.h"
 #include "scheduler/state/volumes/homes.h"
 
@@ -88,7 +88,7 @@ static struct replica_witnesses *witnesses_of(void *ctx, const struct volume *v)
 }
 
 static void volume_reconcile(const struct volume *v) {
-    const struct replica_scene scene = {rig.w.state, rig.now_ms, true, sides_of, witnesses_of, NULL};
+    const struct replica_scene scene = {rig.w.state, rig.now_ms, true, false, sides_of, witnesses_of, NULL};
     struct replica_plan plan;
     uint32_t cursor = 0;
     if (!replica_plan_urgent(&scene, v, &plan) && !replica_plan_routine(&scene, v, &cursor, &plan)) return;
@@ -413,10 +413,10 @@ static void a_secondary_that_stays_away_is_replaced(void **unused) {
     assert_int_equal(secondary_of("rows"), old);
     run(10000);
     assert_int_equal(secondary_of("rows"), third);
-    assert_false(side_is_left_over(rig.w.state, agent(old), &left));
+    assert_int_equal(replica_verdict(rig.w.state, agent(old), &left), REPLICA_NEEDED);
     stalls = false;
     run(1000);
-    assert_true(side_is_left_over(rig.w.state, agent(old), &left));
+    assert_int_equal(replica_verdict(rig.w.state, agent(old), &left), REPLICA_OBSOLETE);
 }
 
 static void one_that_is_given_up_is_replaced_at_once(void **unused) {
@@ -569,7 +569,7 @@ static void with_encryption_both_sides_get_a_block_and_a_view(void **unused) {
 /* ---- the previous secondary, verifies and repairs ---- */
 
 static const char *choice_refusal(enum replica_choice choice) {
-    const struct replica_scene scene = {rig.w.state, rig.now_ms, true, sides_of, witnesses_of, NULL};
+    const struct replica_scene scene = {rig.w.state, rig.now_ms, true, false, sides_of, witnesses_of, NULL};
     return replica_choice_refusal(&scene, volume("rows"), choice);
 }
 

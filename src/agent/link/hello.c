@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/version.h"
 #include "mesos/v1/mesos.pb-c.h"
 #include "wire/arena.h"
@@ -115,6 +116,16 @@ static void admission_describe(const struct host_admission *admission, Conclave_
     if (admission->rejected) hello->has_watch_only = hello->watch_only = 1;
 }
 
+static void witness_describe(const struct store *store, Conclave__Link__TimelinePosition *position,
+                             Conclave__Link__Hello *hello) {
+    const struct witness *w = &store->witness;
+    uint64_t now_ms = clock_wall_ms();
+    if (w->incarnation != store->fence.incarnation) return;
+    hello->position = timeline_position_write(w->position, position);
+    hello->has_rollback_age_ms = w->rollback_wall_ms && w->rollback_wall_ms <= now_ms;
+    hello->rollback_age_ms = now_ms - w->rollback_wall_ms;
+}
+
 int hello_make(const struct agent_profile *profile, const struct store *store, const struct engine *engine,
                bool watch_only, struct buf *ret) {
     struct arena arena;
@@ -122,6 +133,7 @@ int hello_make(const struct agent_profile *profile, const struct store *store, c
     uint8_t digest[16];
     Conclave__Link__Hello hello = CONCLAVE__LINK__HELLO__INIT;
     Conclave__Link__Fence fence = CONCLAVE__LINK__FENCE__INIT;
+    Conclave__Link__TimelinePosition position;
     arena_init(&arena, ARENA_BYTES_MAX);
     buf_init(&info, 65536);
     hello.uuid.data = (uint8_t *)(uintptr_t)store->uuid;
@@ -135,6 +147,7 @@ int hello_make(const struct agent_profile *profile, const struct store *store, c
         fence.has_began_ms = 1;
         fence.began_ms = store->fence.began_ms;
         hello.fence = &fence;
+        witness_describe(store, &position, &hello);
     }
     const uint8_t *cluster = profile->cluster_id ? profile->cluster_id
                              : store->fence.set  ? store->fence.cluster_id

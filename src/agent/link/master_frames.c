@@ -272,6 +272,10 @@ static void welcome_deliver(struct master_link *m, const struct inbox_event *eve
     conclave__link__welcome__free_unpacked(w, NULL);
 }
 
+static void position_take(const struct master_link *m, const Conclave__Link__TimelinePosition *position) {
+    witness_update(&m->options.store->witness, m->fence.incarnation, timeline_position_read(position));
+}
+
 static void welcome_take(struct conn *c, const Conclave__Link__Welcome *w, const struct inbox_event *frame) {
     struct master_link *m = c->owner;
     struct fence fence = {0};
@@ -296,6 +300,8 @@ static void welcome_take(struct conn *c, const Conclave__Link__Welcome *w, const
     relay_follow(m, w);
     m->fence = fence;
     m->handles_stalls = w->handles_stalls;
+    position_take(m, w->position);
+    if (w->rolled_back) m->options.store->witness.rollback_wall_ms = clock_wall_ms();
     m->ping_ms = ping_ms_valid(w->ping_ms) ? w->ping_ms : 1000;
     m->round_ms = clock_mono_ms() + (uint64_t)m->ping_ms * STANDBY_ROUND_PINGS;
     m->leader = c->address;
@@ -476,7 +482,9 @@ static void own_frame(struct conn *c, const struct inbox_event *frame, const Pro
         else
             welcome_take(c, (const Conclave__Link__Welcome *)message, frame);
     } else {
-        pong_send(c, (const Conclave__Link__Ping *)message);
+        const Conclave__Link__Ping *ping = (const Conclave__Link__Ping *)message;
+        if (c->state == CONN_WELCOME) position_take(c->owner, ping->position);
+        pong_send(c, ping);
         if (!c->standby) direct_path_retry(c->owner);
         if (c->state == CONN_WELCOME) standbys_check(c);
     }

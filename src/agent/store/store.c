@@ -179,6 +179,7 @@ int agent_store_open(const char *work, struct store *ret, struct err *err) {
     if (rc == 0) rc = agent_id_load(&s, err);
     if (rc == 0) rc = line_load(&s, "masters", s.masters, sizeof s.masters, err);
     if (rc == 0) rc = fence_load(&s, err);
+    if (rc == 0) witness_load(s.meta_fd, &s.witness);
     if (rc == 0) rc = boot_load(&s, err);
     if (rc == 0) rc = journal_open(s.meta_fd, "launches", &s.journal, err);
     if (rc) {

@@ -9,6 +9,7 @@
  *   meta/agent.uuid   16 random bytes in hex: makes registering twice give the same agent id
  *   meta/agent.id     as the leader gave it
  *   meta/fence        the highest fence obeyed (fence.h), synced before anything is done on its account
+ *   meta/witness      the last log position that a leader has sent (witness.h)
  *   meta/boot         boot id of the host when the agent last ran
  *   meta/machine      machine id of the host whose agent this is; none where the host has none
  *   meta/accepted.*   with meta/rejected and meta/adopted: whether this machine may be a clone (admission.h)
@@ -31,6 +32,7 @@
 
 #include "agent/task/fence.h"
 #include "agent/store/journal.h"
+#include "agent/store/witness.h"
 #include "agent/task/launch_key.h"
 #include "base/err.h"
 
@@ -48,6 +50,7 @@ struct store {
     bool rebooted;       /* the host was restarted since the agent last ran */
     bool boot_saved;     /* boot_id is what stands in the file */
     struct fence fence;
+    struct witness witness;
     struct journal *journal;
     uint64_t reclaimable_bytes; /* cached data that the agent deletes on demand (engine/reclaim.h) */
 };

@@ -51,6 +51,10 @@ enum volume_side volume_side_on(struct service_client *c, const VolumeRow *volum
     return side_of(volume, machine_resolve(c, machine, &c->arena));
 }
 
+bool volume_machine_matches(struct service_client *c, const char *machine, const char *agent_id, const char *host) {
+    return machine_is(machine_resolve(c, machine, &c->arena), agent_id, host);
+}
+
 static bool is_meant(const struct service_client *c, const struct volume_query *q, struct machine m,
                      const VolumeRow *v) {
     if (!q->role && !service_role_meant(c, v->role)) return false;

@@ -38,6 +38,8 @@ enum volume_side {
 };
 /* Says which side of a replicated volume lies on a machine, which is named as in a query. */
 enum volume_side volume_side_on(struct service_client *c, const VolumeRow *volume, const char *machine);
+/* Whether a machine, which is named as in a query, is the agent with this ID and host name. */
+bool volume_machine_matches(struct service_client *c, const char *machine, const char *agent_id, const char *host);
 /* Returns the row of that number, or NULL. */
 VolumeRow *volume_of_number(const VolumeList *list, uint64_t number);
 

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "cli/volume/commands.h"
 #include "cli/volume/remove.h"
+#include "cli/volume/unknown.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/print.h"
 #include "cli/service/volume_find.h"
@@ -75,9 +76,11 @@ int volume_remove(struct service_client *c, const VolumeRow *v) {
 
 int volume_rm_main(int argc, char **argv) {
     static struct change ch;
+    bool unknown = false;
     const struct flag table[] = {
         OPTION_FLAGS(ch.client.o),
         VOLUME_FLAGS(ch.query),
+        {"unknown", FLAG_BOOL, &unknown, .help = "delete a replica that conclave volume ls --unknown lists"},
         {"force,f", FLAG_ABSENT,
          .help = "a volume cannot be deleted while a service uses it; remove the service first"},
         {0}};
@@ -85,6 +88,10 @@ int volume_rm_main(int argc, char **argv) {
     if (service_client_begin(&ch.client, table, argc, argv, &rest, &code)) return code;
     for (; rest < argc && rc == 0; rest++) {
         ch.query.name = argv[rest];
+        if (unknown) {
+            rc = unknown_replica_remove(&ch.client, &ch.query);
+            continue;
+        }
         rc = volume_find(&ch.client, &ch.query, &ch.volume);
         if (rc == 0) rc = only_one_check(&ch);
         if (rc == 0) rc = volume_remove(&ch.client, ch.volume);

@@ -8,6 +8,7 @@
 #include "cli/term/list.h"
 #include "cli/term/print.h"
 #include "cli/volume/commands.h"
+#include "cli/volume/unknown.h"
 
 #define USERS_BYTES 200
 
@@ -135,15 +136,18 @@ static int volumes_print(struct service_client *c, const struct volume_query *q,
 static int list_main(int argc, char **argv, bool details) {
     static struct service_client c = {.shows_only = true};
     struct volume_query q = {.any_side = true};
-    const struct flag table[] = {OPTION_FLAGS(c.o),
-                                 VOLUME_FLAGS(q),
-                                 {"service", FLAG_STRING, &q.service, 1, SERVICE_NAME_MAX, false, "SERVICE",
-                                  "show only volumes used by this service or job"},
-                                 {0}};
+    bool unknown = false;
+    const struct flag table[] = {
+        OPTION_FLAGS(c.o),
+        VOLUME_FLAGS(q),
+        {"service", FLAG_STRING, &q.service, 1, SERVICE_NAME_MAX, false, "SERVICE",
+         "show only volumes used by this service or job"},
+        {"unknown", FLAG_BOOL, &unknown, .help = "show the replicas that the masters cannot account for instead"},
+        {0}};
     int rest, code;
     if (service_client_begin(&c, table, argc, argv, &rest, &code)) return code;
     if (details) q.name = argv[rest];
-    return service_client_end(&c, volumes_print(&c, &q, details));
+    return service_client_end(&c, unknown ? unknown_replicas_print(&c, &q) : volumes_print(&c, &q, details));
 }
 
 int volume_ls_main(int argc, char **argv) {

@@ -428,6 +428,7 @@ static void soft_drop(struct agents *a) {
     machine_probes_clear(a);
     a->here_count = 0;
     a->use_sum = (struct host_use){0};
+    a->rollback = (struct agents_rollback){0};
     a->census = (struct agents_census){0};
     a->hearing = a->hearing_next = (struct agents_hearing){0};
     agents_census_restart(a);

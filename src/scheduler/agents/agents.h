@@ -130,6 +130,7 @@ struct agents_census {
     uint32_t behind_the_ca;
     uint32_t overcommitted, first_overcommitted;
     uint32_t cannot_encrypt, first_cannot_encrypt;
+    uint32_t unknown_replicas, first_with_unknown_replica;
     uint32_t alarmed;                                      /* they report alarms of their own */
     uint32_t listed, first_alarmed[2 * AGENTS_LISTED_MAX]; /* the first ones, and later ones with another code */
     uint64_t listed_codes[4 * AGENTS_LISTED_MAX];          /* hashes; 0: unused */

@@ -27,9 +27,11 @@ void agents_alarms(struct agents *a, struct alarms *ret) {
     agents_vouch_alarms(a, ret);
     agents_standbys_alarms(a, ret);
     agents_fence_alarms(a, ret);
+    agents_rollback_alarms(a, ret);
     alarms_of_overcommitted(a, census, ret);
     agents_twins_alarms(a, ret);
     agents_replicas_alarms(a, ret);
+    agents_unknown_replica_alarms(a, census, ret);
     image_limits_alarms(a, ret);
     agents_identity_alarms(a, census, ret);
     agents_networks_alarms(a, census, ret);

@@ -42,6 +42,10 @@ static void count(struct agents *a, const struct agent *agent, struct agents_cen
     c->behind_the_ca += l && agents_certificate_behind(a, l);
     c->shut_down += agent->shutdown_wall_ms && !agent_given_up(agent);
     if (l && agents_cannot_encrypt(l) && c->cannot_encrypt++ == 0) c->first_cannot_encrypt = agent->number;
+    if (l && l->replicas.count) {
+        if (!c->unknown_replicas) c->first_with_unknown_replica = agent->number;
+        c->unknown_replicas += agents_unknown_replica_count(a, agent);
+    }
     if (agent->status != AGENT_ACTIVE) return;
     c->here += l != NULL;
     c->taking_tasks += !agent_drains(agent) && agents_offerable(a, agent->number);

@@ -294,10 +294,12 @@ static bool copies_list(struct agents *a, uint32_t agent, struct arena *arena, C
     return !arena->error;
 }
 
-/* An agent's copy is surplus if the image has no record, or if three other agents store the image now. */
+/* An agent's copy is surplus if the image has no record, or if three other agents store the image now. After a
+ * rollback of the masters, a missing record may be a lost one. */
 static bool surplus_list(struct agents *a, const struct agent_link *l, struct arena *arena,
                          Conclave__Images__Orders *ret) {
     bool needed[PUSHED_IMAGES_MAX] = {0};
+    if (agents_rollback_left_ms(a)) return true;
     for (const struct image *i = NULL; (i = state_image_next(a->lead->state, i ? i->number : 0));) {
         const struct held_image *held = held_find(l, pushed_image_key(i->role, i->digest));
         const struct image_soft *soft = held ? agents_image_soft(a, i->number) : NULL;
@@ -320,6 +322,7 @@ void agents_images_serve(struct agents *a, struct agent_link *l) {
     credential_hash("images", secret, token);
     orders.token = (ProtobufCBinaryData){sizeof token, token};
     orders.grace_ms = keep_ms < GRACE_MS ? keep_ms : GRACE_MS;
+    orders.grace_ms += agents_rollback_left_ms(a);
     arena_init(&arena, AGENTS_ARENA_MAX);
     orders.limits = image_limits_message(a);
     if (!l->images.keeps || (copies_list(a, l->agent, &arena, &orders) && surplus_list(a, l, &arena, &orders)))

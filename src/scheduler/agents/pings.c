@@ -15,6 +15,7 @@
 #include "base/clock.h"
 #include "net/net_pace.h"
 #include "scheduler/agents/private.h"
+#include "scheduler/state/timeline.h"
 
 #define PINGS_PER_S   2000  /* for all agents together, as long as agent_timeout_ms allows it */
 #define PING_MAX_MS   60000 /* that an agent accepts */
@@ -143,6 +144,8 @@ void agents_ping(struct agents *a, struct agent_link *l, uint64_t now_ms) {
     ping.sent_ms = p->sent_ms = now_ms;
     ping.has_ping_ms = wanted_ms != p->known_ms;
     ping.ping_ms = wanted_ms;
+    Conclave__Link__TimelinePosition position;
+    ping.position = timeline_position_write(timeline_now(a->lead->state), &position);
     if (wanted_ms < p->known_ms) {
         p->known_ms = wanted_ms;
         p->next_ms = moment_after(l, wanted_ms, now_ms);

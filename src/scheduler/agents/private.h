@@ -5,6 +5,7 @@
  *   welcome.c    a Hello until its agent is welcome and its tasks are merged
  *   alarms.c     what operators should know
  *   fence.c      agents that have obeyed newer masters than these
+ *   rollback.c   agents that have seen log entries which these masters have lost
  *   twins.c      two processes that claim to be one agent
  *   identity.c   the names in agents' certificates, and their renewal
  *   condition.c  what an agent lacks
@@ -12,6 +13,7 @@
  *   permit.c     whether an agent may answer an HTTP request
  *   volumes.c    what an agent reports of its volumes, and what it is told to do with them
  *   replicas.c   the same for the sides of replicated volumes
+ *   unknown_replicas.c   replicas that the log does not account for
  *   image_copies.c  which agents have a pushed image, and are to keep it
  *   pull_requests.c  images that agents pull in advance
  *   networks.c   the views of networks that an agent holds, and is sent
@@ -112,6 +114,12 @@ struct link_replicas { /* of replicas.c: the sides in its last VOLUMES frame */
     size_t count;
     uint64_t changed_ms; /* listening time */
     uint64_t room;
+    uint8_t discarded[16]; /* as in struct agent_sides; zeros: none */
+};
+
+struct agents_rollback { /* of rollback.c, for one term: the most recent detection */
+    uint64_t until_ms;   /* monotonic time at which it expires; 0: there is none */
+    char host[64];
 };
 
 struct agents_replicas { /* of replicas.c, for one term */
@@ -215,6 +223,7 @@ struct agent_link {
     bool confirming;            /* its LEASES_WANTED waits for a majority of masters */
     bool reports_dropped;       /* during a probation; a new Hello makes the agent repeat them */
     bool path_probed;           /* the leader is announced on this standby link only after a Pong */
+    bool saw_lost_entries;      /* by its Hello; the next Welcome tells it */
     bool merging;               /* its complete list is awaited: no launch or kill goes out before that is merged */
     uint32_t agent;             /* number; 0 until known */
     uint64_t term;              /* of its welcome, or of the Hello that waits */
@@ -388,6 +397,7 @@ struct agents {
     uint8_t volume_secret[16]; /* from which the tokens of this term's moves follow */
     uint64_t move_ended_ms;    /* when a VolumeStay was last proposed */
     struct agents_replicas replicas;
+    struct agents_rollback rollback;
     struct agents_images images;
     struct prepulls prepulls;
     size_t prepull_cursor;
@@ -631,6 +641,21 @@ void agents_lookup_take(struct agents *a, struct agent_link *l, const uint8_t *p
 
 void agents_permit_take(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len,
                         struct arena *arena);
+
+/* ---- unknown_replicas.c ---- */
+
+uint32_t agents_unknown_replica_count(struct agents *a, const struct agent *agent);
+void agents_unknown_replica_alarms(struct agents *a, const struct agents_census *census, struct alarms *ret);
+
+/* ---- rollback.c ---- */
+
+/* Whether the agent has seen a log entry of this incarnation that the masters no longer have. */
+bool agents_hello_proves_rollback(const struct agents *a, const Conclave__Link__Hello *hello);
+/* Call this before the agent is welcomed. */
+void agents_rollback_check(struct agents *a, struct agent_link *l, const Conclave__Link__Hello *hello);
+/* Returns for how much longer a detected rollback counts, or 0. */
+uint64_t agents_rollback_left_ms(const struct agents *a);
+void agents_rollback_alarms(const struct agents *a, struct alarms *ret);
 
 /* ---- fence.c ---- */
 

@@ -9,6 +9,7 @@
 #include "scheduler/agents/agent_condition.h"
 #include "scheduler/agents/private.h"
 #include "scheduler/planner/replica_status.h"
+#include "scheduler/planner/replica_verdict.h"
 #include "scheduler/state/networks.h"
 
 #define VOLUMES_A_TICK 100
@@ -67,6 +68,7 @@ static struct agent_sides sides_of(void *ctx, const struct agent *agent) {
                                 .steady_ms = a->listening.now_ms - l->replicas.changed_ms,
                                 .reports = l->replicas.reports,
                                 .count = l->replicas.count,
+                                .discarded = uuid_is_set(l->replicas.discarded) ? l->replicas.discarded : NULL,
                                 .room = l->replicas.room,
                                 .address = address_of(a->lead->state, agent, l)};
 }
@@ -84,6 +86,7 @@ struct replica_scene agents_replica_scene(struct agents *a) {
     return (struct replica_scene){.state = a->lead->state,
                                   .cluster_ms = leader_cluster_ms(a->lead),
                                   .all_reported = a->volumes_known,
+                                  .rolled_back = agents_rollback_left_ms(a) > 0,
                                   .sides_of = sides_of,
                                   .witnesses_of = witnesses_of,
                                   .ctx = a};
@@ -182,14 +185,21 @@ static void peer_wake(struct agents *a, const struct agent_link *l, const struct
 /* Nothing deletes such a side, because it may have the only copy of some writes. */
 static void stranger_log(const struct state *state, const struct agent_link *l, const struct replica_view *view) {
     const struct agent *agent = state_agent(state, l->agent);
-    const struct volume *v = volume_of_view(state, view);
-    if (!agent || view->origin == state_origin(state) || view_is_news(state, view) ||
-        side_is_left_over(state, agent, view) || (v && (v->unconfirmed || volume_has_side_on(v, agent))))
-        return;
+    if (!agent || replica_verdict(state, agent, view) != REPLICA_UNKNOWN) return;
     log_event(LOG_WARN, "replica_unaccounted",
-              "volume=%s host=%s epoch=%" PRIu64
-              " retaining a replica from before the restore, which may be newer than the active replica",
-              view->name, agent->hostname, view->epoch);
+              "volume=%s host=%s epoch=%" PRIu64 " keeping a replica that the log does not account for", view->name,
+              agent->hostname, view->epoch);
+}
+
+/* An operator's removal ends when that replica is gone or no longer unknown, so that it cannot hit a later one. */
+static void discard_follow(const struct state *state, struct agent_link *l) {
+    const struct agent *agent = state_agent(state, l->agent);
+    for (size_t i = 0; agent && i < l->replicas.count; i++) {
+        const struct replica_view *view = &l->replicas.reports[i].view;
+        if (uuid_same(view->mark, l->replicas.discarded) && replica_verdict(state, agent, view) == REPLICA_UNKNOWN)
+            return;
+    }
+    memset(l->replicas.discarded, 0, sizeof l->replicas.discarded);
 }
 
 /* Each report has the port and the key that the other side needs. */
@@ -213,7 +223,12 @@ bool agents_replicas_take(struct agents *a, struct agent_link *l, const Conclave
     for (size_t i = 0; !own->taken && i < count; i++)
         stranger_log(a->lead->state, l, &reports[i].view);
     free(own->reports);
-    *own = (struct link_replicas){true, reports, count, steady ? own->changed_ms : a->listening.now_ms, list->room};
+    own->taken = true;
+    own->reports = reports;
+    own->count = count;
+    own->room = list->room;
+    if (!steady) own->changed_ms = a->listening.now_ms;
+    discard_follow(a->lead->state, l);
     l->capabilities = (l->capabilities & ~told) | (list->capabilities & told);
     for (size_t i = 0; changed && i < count; i++)
         peer_wake(a, l, &reports[i].view);
@@ -242,12 +257,23 @@ static bool side_fault_alarm(const struct volume_status *vs, struct alarms *ret)
     return true;
 }
 
+/* From REPLICA_ADOPT_LEVEL on, a dispute lasts only until the next inventory. */
+static bool dispute_alarm(const struct volume_status *vs, struct alarms *ret) {
+    if (state_config(vs->state)->level >= REPLICA_ADOPT_LEVEL || !volume_is_disputed(vs->scene, vs->v)) return false;
+    alarms_add(ret, "VOLUME_WAITS", 0, "run conclave config set level 5, so that the masters adopt the replicas",
+               "volume %.60s cannot fail over or recover, because the masters were rolled back and its replicas are "
+               "newer than its record",
+               vs->v->name);
+    alarms_last_about(ret, vs->v->number);
+    return true;
+}
+
 void agents_replicas_alarms(struct agents *a, struct alarms *ret) {
     const struct replica_scene scene = agents_replica_scene(a);
     unsigned slow = 0, faulty = 0;
     for (const struct volume *v = NULL; (v = state_replicated_after(scene.state, v));) {
         const struct volume_status vs = volume_status_of(&scene, v);
-        if (faulty < LISTED_MAX) faulty += side_fault_alarm(&vs, ret);
+        if (faulty < LISTED_MAX) faulty += dispute_alarm(&vs, ret) || side_fault_alarm(&vs, ret);
         if (slow < LISTED_MAX) slow += slow_disk_warn(&vs, ret);
     }
 }

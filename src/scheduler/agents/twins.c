@@ -111,9 +111,10 @@ static bool was_accepted_in(const Conclave__Link__Hello *hello, const char *boot
            memcmp(accepted->data, boot_id, accepted->len) == 0;
 }
 
-/* Restored masters may have an older boot ID than the agent, so the comparison needs the same incarnation. */
+/* Restored masters may have an older boot ID than the agent, so the comparison needs the same history. */
 static bool is_outdated(const struct agents *a, const struct agent *agent, const Conclave__Link__Hello *hello) {
     if (!hello->fence || hello->fence->incarnation != state_incarnation(a->lead->state)) return false;
+    if (agents_hello_proves_rollback(a, hello)) return false;
     return hello->accepted_boot_id.len && !was_accepted_in(hello, agent->boot_id);
 }
 

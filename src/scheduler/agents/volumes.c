@@ -10,7 +10,7 @@
 #include "scheduler/agents/private.h"
 #include "scheduler/agents/volume_orders.h"
 #include "scheduler/planner/placement.h"
-#include "scheduler/planner/replica_plan.h"
+#include "scheduler/planner/replica_verdict.h"
 #include "scheduler/state/volumes/inventory.h"
 #include "scheduler/state/volumes/replicas.h"
 #include "wire/protobuf.h"
@@ -94,22 +94,39 @@ static size_t views_find(const struct state *state, const struct link_replicas *
     return count;
 }
 
+static size_t adoptions_find(struct agents *a, const struct agent *agent, struct arena *arena,
+                             Conclave__Log__ReplicaView *ret[AGENT_REPLICAS_MAX]) {
+    const struct replica_scene scene = agents_replica_scene(a);
+    struct replica_view found[AGENT_REPLICAS_MAX];
+    size_t count = replica_adoptions_find(&scene, agent, found);
+    for (size_t i = 0; i < count; i++) {
+        struct replica_view *view = arena_alloc(arena, sizeof *view); /* the message borrows from it */
+        ret[i] = arena_alloc(arena, sizeof **ret);
+        if (!view || !ret[i]) return i;
+        *view = found[i];
+        replica_view_write(view, ret[i]);
+    }
+    return count;
+}
+
 /* True: the state has all that the agent has reported. */
 static bool report_follow(struct agents *a, struct agent_link *l, const struct agent *agent, struct arena *arena) {
     uint64_t absent[AGENT_VOLUMES_MAX];
-    Conclave__Log__ReplicaView *views[REPLICA_PORTS];
+    Conclave__Log__ReplicaView *views[REPLICA_PORTS], *adopted[AGENT_REPLICAS_MAX];
     Conclave__Link__Volumes *report = report_parse(l, arena);
     l->volumes.again = !report; /* for want of memory */
     if (!report) return false;
     size_t absent_count = news_find(a->lead->state, agent, report, absent);
     size_t view_count = views_find(a->lead->state, &l->replicas, arena, views);
-    if (!report->n_volumes && !absent_count && !view_count && agent->capabilities == l->capabilities) return true;
+    size_t adopted_count = adoptions_find(a, agent, arena, adopted);
+    if (!report->n_volumes && !absent_count && !view_count && !adopted_count && agent->capabilities == l->capabilities)
+        return true;
     for (size_t i = 0; i < report->n_volumes; i++)
         report->volumes[i]->base.n_unknown_fields = 0; /* of a newer agent; the log takes none */
-    const struct command *command =
-        COMMAND(agent_inventory, .agent = agent->number, .registered = agent->registered,
-                .capabilities = l->capabilities, .found = report->volumes, .n_found = report->n_volumes,
-                .absent = absent, .n_absent = absent_count, .replicas = views, .n_replicas = view_count);
+    const struct command *command = COMMAND(
+        agent_inventory, .agent = agent->number, .registered = agent->registered, .capabilities = l->capabilities,
+        .found = report->volumes, .n_found = report->n_volumes, .absent = absent, .n_absent = absent_count,
+        .replicas = views, .n_replicas = view_count, .adopted = adopted, .n_adopted = adopted_count);
     l->volumes.proposing = leader_propose(a->lead, NULL, command, inventory_done, l) == 0;
     l->volumes.again = !l->volumes.proposing;
     l->uses += l->volumes.proposing;

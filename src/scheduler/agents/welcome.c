@@ -13,6 +13,7 @@
 #include "scheduler/state/config.h"
 #include "scheduler/state/obligations.h"
 #include "scheduler/state/silence.h"
+#include "scheduler/state/timeline.h"
 #include "wire/arena.h"
 #include "wire/protobuf.h"
 
@@ -132,6 +133,10 @@ static void welcome_send(struct agents *a, struct agent_link *l, const struct ag
     const struct config_record *config = state_config(a->lead->state);
     welcome.agent_id = agent->id;
     welcome.fence = &fence;
+    Conclave__Link__TimelinePosition position;
+    welcome.position = timeline_position_write(timeline_now(a->lead->state), &position);
+    welcome.has_rolled_back = welcome.rolled_back = l->saw_lost_entries;
+    l->saw_lost_entries = false;
     welcome.ping_ms = l->pings.known_ms;
     welcome.agent_timeout_ms = config->agent_timeout_ms;
     welcome.has_handles_stalls = welcome.handles_stalls = true;
@@ -214,6 +219,7 @@ static void link_welcome(struct agents *a, struct agent_link *l, const Conclave_
                    agent->registered < state_leader(a->lead->state)->index;
     agents_here_set(a, l);
     agents_twins_welcome(a, l, hello);
+    agents_rollback_check(a, l, hello);
     log_event(routine ? LOG_DEBUG : LOG_INFO, "agent_here", "agent=%s tasks=%" PRIu32 " ms=%" PRIu64, agent->id,
               agent->task_count, leader_current_for_ms(a->lead));
     if (l->origin) log_event(LOG_WARN, "agent_relayed", "agent=%s master=%" PRIu64, agent->id, l->origin->master);

@@ -55,6 +55,7 @@ void api_metrics_services(struct call *call);
 void admin_secrets(struct call *call); /* api_secrets.c */
 void admin_config_url(struct call *call);
 void admin_volumes(struct call *call); /* api_volumes.c */
+void admin_unknown_replicas(struct call *call);
 
 void admin_images(struct call *call);       /* api_images.c */
 void admin_image_upload(struct call *call); /* api_image_upload.c */

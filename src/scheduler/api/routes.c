@@ -66,6 +66,7 @@ static const struct route routes[] = {
     {"/conclave/v1/stacks", ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_RUN, admin_stacks},
     {"/conclave/v1/deployments", ROUTE_EXACT | ROUTE_ANY, RIGHT_RUN, RIGHT_RUN, admin_deployments},
     {"/conclave/v1/volumes", ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_VIEW_OWN, admin_volumes}, /* each change has its own */
+    {"/conclave/v1/unknown-replicas", ROUTE_LEADER, RIGHT_VIEW_OWN, RIGHT_VIEW_OWN, admin_unknown_replicas},
     {"/conclave/v1/secrets", ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_RUN, admin_secrets},
     {"/conclave/v1/images", ROUTE_EXACT | ROUTE_ANY, RIGHT_VIEW_OWN, RIGHT_RUN, admin_images},
     {"/conclave/v1/images/upload", ROUTE_EXACT | ROUTE_ANY | ROUTE_BYTES | ROUTE_AGENT, RIGHT_RUN, RIGHT_NONE,

@@ -7,6 +7,7 @@
 #include "scheduler/apply/services/apply_services.h"
 #include "scheduler/state/config.h"
 #include "scheduler/state/silence.h"
+#include "scheduler/state/timeline.h"
 
 #define VOTER_REPLACE_DEFAULT_MS 600000
 
@@ -77,6 +78,7 @@ enum outcome_code apply_leader_started(struct apply *a, const Conclave__Log__Lea
         state->began_ms = a->wall_ms;
         state_name_cluster(state);
     }
+    timeline_end_term(state);
     struct leader_record *leader = &state->leader;
     leader->index = a->index;
     leader->term = c->term;

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The orders that the leader gives to the sides of replicated volumes (replica_plan.h). */
 #include "scheduler/planner/replica_status.h"
+#include "scheduler/planner/replica_verdict.h"
+#include "scheduler/state/timeline.h"
 
 static enum peer_state peer_state_of(const struct side_status *peer) {
     if (!peer->paired || !peer->any->port || peer->suspect) return PEER_SILENT;
@@ -37,6 +39,15 @@ static void advice_make(const struct volume_status *vs, const struct side_status
     if (peer->paired) memcpy(&ret->peer, &peer->any->evidence, sizeof ret->peer);
 }
 
+static struct timeline_position position_of(const struct replica_scene *scene, const struct volume *v) {
+    struct replica_witnesses *w = scene->witnesses_of(scene->ctx, v);
+    if (w->ordered_epoch != v->epoch) {
+        w->ordered_epoch = v->epoch;
+        w->ordered_at = timeline_now(scene->state);
+    }
+    return w->ordered_at;
+}
+
 static void order_make(const struct replica_scene *scene, const struct volume *v, const struct agent *agent,
                        struct replica_order *ret) {
     const struct volume_status vs = volume_status_of(scene, v);
@@ -44,6 +55,7 @@ static void order_make(const struct replica_scene *scene, const struct volume *v
     const struct side_status *peer = own == &vs.primary ? &vs.secondary : &vs.primary;
     memset(ret, 0, sizeof *ret);
     volume_view(scene->state, v, &ret->view);
+    ret->view.position = position_of(scene, v);
     ret->waits = v->waits;
     ret->chosen = v->chosen;
     ret->verify = v->verify == v->verified ? 0 : v->verify;
@@ -62,14 +74,17 @@ size_t replica_orders_make(const struct replica_scene *scene, const struct agent
     const struct agent_sides sides = scene->sides_of(scene->ctx, agent);
     size_t count = 0;
     for (size_t i = 0; i < sides.count && count < AGENT_REPLICAS_MAX; i++) {
-        if (!side_is_left_over(scene->state, agent, &sides.reports[i].view)) continue;
+        enum replica_verdict verdict = replica_verdict(scene->state, agent, &sides.reports[i].view);
+        bool removes = verdict == REPLICA_OBSOLETE || (verdict == REPLICA_UNKNOWN && side_is_discarded(&sides, i));
+        if (!removes) continue;
         memset(&ret[count], 0, sizeof *ret);
         memcpy(&ret[count].view, &sides.reports[i].view, sizeof ret->view);
         ret[count++].removes = true;
     }
     size_t removals = count;
     for (const struct volume *v = NULL; (v = state_replicated_after(scene->state, v));) {
-        bool waits = !volume_has_side_on(v, agent) || !is_managed(v) || v->unconfirmed;
+        bool waits =
+            !volume_has_side_on(v, agent) || !volume_is_managed(v) || v->unconfirmed || volume_is_disputed(scene, v);
         for (size_t i = 0; !waits && i < removals; i++)
             waits = is_named(&ret[i].view, v->role, v->name);
         if (!waits && count < (size_t)2 * AGENT_REPLICAS_MAX) order_make(scene, v, agent, &ret[count++]);

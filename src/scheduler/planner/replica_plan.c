@@ -5,6 +5,7 @@
 
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/replica_status.h"
+#include "scheduler/planner/replica_verdict.h"
 #include "scheduler/state/drain.h"
 
 #define CANDIDATES_MAX        256   /* machines that one search judges */
@@ -29,8 +30,14 @@ static bool plan(const struct volume_status *vs, Conclave__Log__ReplicaStep__Wha
 
 /* ---- after a restore ---- */
 
+/* A view of this incarnation means that the masters were rolled back. The volume may then have had two histories, so
+ * the highest epoch is not enough: the side must itself have accepted the primary. */
 static bool is_accounted_for(const struct volume_status *vs, const struct side_status *side) {
-    return side->any && side->any->view.epoch <= vs->v->epoch;
+    const struct replica_view *view = side->any ? &side->any->view : NULL;
+    if (!view || view->epoch > vs->v->epoch) return false;
+    if (view->origin != state_origin(vs->state)) return true;
+    if (side == &vs->primary && vs->v->secondary_current && !view->current) return false;
+    return uuid_same(view->primary, vs->v->home);
 }
 
 static bool confirmation_plan(const struct volume_status *vs, struct replica_plan *ret) {
@@ -154,7 +161,7 @@ static bool rollback_plan(const struct volume_status *vs, struct replica_plan *r
 
 bool replica_plan_urgent(const struct replica_scene *scene, const struct volume *volume, struct replica_plan *ret) {
     const struct volume_status vs = volume_status_of(scene, volume);
-    if (!is_managed(volume)) return false;
+    if (!volume_is_managed(volume) || volume_is_disputed(scene, volume)) return false;
     if (volume->unconfirmed) return confirmation_plan(&vs, ret);
     return rollback_plan(&vs, ret) || ask_plan(&vs, ret) || swap_plan(&vs, ret) || trust_plan(&vs, ret);
 }
@@ -165,8 +172,9 @@ bool replica_plan_urgent(const struct replica_scene *scene, const struct volume 
 static bool has_unknown_side(const struct state *state, const struct volume *v, const struct agent_sides *sides) {
     for (size_t i = 0; i < sides->count; i++) {
         const struct replica_view *view = &sides->reports[i].view;
-        bool is_known = view->origin == state_origin(state) || view->epoch <= v->restored;
-        if (is_named(view, v->role, v->name) && !(is_known && uuid_same(view->mark, v->mark))) return true;
+        if (is_named(view, v->role, v->name) &&
+            !(uuid_same(view->mark, v->mark) && volume_accounts_for(state, v, view)))
+            return true;
     }
     return false;
 }
@@ -177,7 +185,7 @@ const char *replica_move_obstacle(const struct replica_scene *scene, const struc
     if (!target || volume_has_side_on(v, target)) return NULL;
     const struct agent_sides sides = scene->sides_of(scene->ctx, target);
     return has_unknown_side(scene->state, v, &sides)
-               ? "the target holds another image of that name, below replicas/ in its work directory"
+               ? "the target holds another replica of that name; see conclave volume ls --unknown"
                : NULL;
 }
 
@@ -375,7 +383,7 @@ static bool progress_plan(const struct volume_status *vs, struct replica_plan *r
 bool replica_plan_routine(const struct replica_scene *scene, const struct volume *volume, uint32_t *cursor,
                           struct replica_plan *ret) {
     const struct volume_status vs = volume_status_of(scene, volume);
-    if (!is_managed(volume) || volume->unconfirmed) return false;
+    if (!volume_is_managed(volume) || volume_is_disputed(scene, volume) || volume->unconfirmed) return false;
     return secondary_plan(&vs, cursor, ret) || hand_over_plan(&vs, ret) || growth_plan(&vs, ret) ||
            progress_plan(&vs, ret) || repair_end_plan(&vs, ret) || verify_plan(&vs, ret);
 }

@@ -14,9 +14,14 @@ struct agent_sides {     /* what the leader knows of one agent */
     uint64_t steady_ms;  /* since its list has last changed */
     const struct replica_report *reports;
     size_t count;
-    uint64_t room;    /* bytes of its disk that sides may still take */
-    uint32_t address; /* by which other agents reach it; 0: none is known */
+    const uint8_t *discarded; /* the mark of an unknown replica that an operator has removed, or NULL */
+    uint64_t room;            /* bytes of its disk that sides may still take */
+    uint32_t address;         /* by which other agents reach it; 0: none is known */
 };
+
+static inline bool side_is_discarded(const struct agent_sides *sides, size_t i) {
+    return sides->discarded && uuid_same(sides->discarded, sides->reports[i].view.mark);
+}
 
 /* The highest heartbeat that the leader has seen from each side of a volume. It starts as zeros in each term. */
 struct replica_witnesses {
@@ -24,12 +29,16 @@ struct replica_witnesses {
         uint8_t agent[16];
         struct replica_stamp stamp;
     } primary, secondary;
+    /* The position in the orders of this epoch. It stays the same, because agents write each change to disk. */
+    uint64_t ordered_epoch;
+    struct timeline_position ordered_at;
 };
 
 struct replica_scene {
     const struct state *state;
     uint64_t cluster_ms;
     bool all_reported; /* every agent has that can */
+    bool rolled_back;  /* an agent has recently shown that the masters lost log entries */
     struct agent_sides (*sides_of)(void *ctx, const struct agent *agent);
     struct replica_witnesses *(*witnesses_of)(void *ctx, const struct volume *volume);
     void *ctx;

@@ -27,10 +27,6 @@ static inline bool is_named(const struct replica_view *view, const char *role, c
     return !strcmp(view->name, name) && !strcmp(view->role, role);
 }
 
-static inline bool is_managed(const struct volume *v) {
-    return volume_replicated(v) && (v->phase <= VOLUME_MOVING || v->phase == VOLUME_ASIDE);
-}
-
 static inline bool is_rolled_back(const struct side_status *side) {
     return side->evidence.trust == TRUST_ROLLED_BACK;
 }

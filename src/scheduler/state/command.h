@@ -140,6 +140,7 @@
  * skipping them. */
 #define LEVEL_FIELDS(X)                                                                                                \
     X(log, config, 1000, STATE_LEVEL_MAX + 1)                                                                          \
+    X(log, agent_inventory, 900, 5)                                                                                    \
     X(services, spec, 780, 4)                                                                                          \
     X(services, restart, 780, 4)                                                                                       \
     X(log, agent_silent, 780, 4)                                                                                       \

@@ -109,7 +109,9 @@
     X(6, http, TEXT)                                                                                                   \
     X(7, link, TEXT)                                                                                                   \
     X(8, version, TEXT)                                                                                                \
-    X(9, incarnation, U32) /* less than the state's: no master has led since the restore */
+    X(9, incarnation, U32)      /* less than the state's: no master has led since the restore */                       \
+    X(900, earlier_terms, BLOB) /* timeline.h explains both lists */                                                   \
+    X(901, removed_volumes, BLOB)
 
 /* X(number, key, kind, default, smallest, largest, what it is): the keys of conclave.log.Config that are numbers, as
  * `conclave config` shows them. A key that nobody has set has the value of the first leader's flag, or else the

@@ -16,6 +16,7 @@
 #include "scheduler/state/services/service_change.h"
 #include "scheduler/state/snapshot.h"
 #include "scheduler/state/state_private.h"
+#include "scheduler/state/timeline.h"
 #include "scheduler/state/volumes/volume_change.h"
 
 /* ---- one record ---- */
@@ -376,6 +377,7 @@ static int record_take(struct state_loader *r, enum record_kind kind, const uint
         break;
     case RECORD_LEADER:
         rc = read_into(r, kind, &r->state->leader, data, len);
+        if (rc == 0) timeline_load(r->state);
         break;
     case RECORD_CONFIG:
         rc = config_take(r, data, len);

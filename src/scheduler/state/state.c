@@ -9,6 +9,7 @@
 #include "scheduler/state/batches/change.h"
 #include "scheduler/state/holdings.h"
 #include "scheduler/state/services/service_change.h"
+#include "scheduler/state/timeline.h"
 #include "scheduler/state/volumes/volume_change.h"
 
 static void state_init(struct state *state) {
@@ -101,6 +102,7 @@ static void state_done(struct state *state) {
     command_arena_done(&state->arena);
     members_done(state);
     leader_record_done(&state->leader);
+    timeline_done(state);
     free(state->scratch->data);
     free(state->scratch);
     free(state->packing->data);

@@ -68,6 +68,7 @@ struct holdings { /* holdings.c */
 struct state {
     GLOBALS_RECORD(RECORD_FIELD_MEMBER)
     struct leader_record leader;
+    struct bytes earlier_terms, removed_volumes; /* timeline.c; apply must not decide by them */
     struct config_record config;
     struct member_record members[STATE_MEMBERS_MAX]; /* by id */
     uint32_t member_count;

@@ -237,6 +237,7 @@ static void acknowledge(const struct host *h, const struct host *holder, unsigne
             model.acknowledged.bits[i] &= holder->disk.rows.bits[i];
     }
     row_set(&model.acknowledged, row);
+    if (h != model.master_rollbacks.discarded) row_set(&model.master_rollbacks.written, row);
     model.acknowledged_count++;
     model.acknowledged_ms = model.now_ms;
 }
@@ -273,7 +274,7 @@ void drbd_tick(void) {
         writer_tick(h);
         writers += h->device.writer && completes_writes(h) && h->device.disk == DISK_UP_TO_DATE;
     }
-    if (writers > 1) model.broken = "one_primary";
+    if (writers > 1 && !model.master_rollbacks.forked) model.broken = "one_primary";
 }
 
 /* ---- commands ---- */

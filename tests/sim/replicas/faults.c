@@ -64,7 +64,7 @@ static void masters_strike(void) {
     if (kind == 2) leader_change(until_ms());
     if (kind == 3 || kind == 4) model.slow_ms = until_ms();
     if ((kind == 5 || kind == 6) && v && volume_on_device(v)) masters_back_up();
-    if (kind == 7 && model.acknowledged_count) masters_restore();
+    if (kind == 7 && model.acknowledged_count) (model.master_rollbacks.enabled ? masters_roll_back : masters_restore)();
     if (kind > 7 && v)
         masters_propose(COMMAND(volume_move, .volume = v->number,
                                 .agent_id = state_agent(model.rig.w.state, victim_draw()->index + 1)->id),

@@ -47,6 +47,7 @@ static void entry_apply(const struct entry *e) {
     bool changed = world_apply(&model.rig.w, make_packed(message)) == OUTCOME_OK;
     const struct volume *v = the_volume();
     if (step && changed) model.steps[step->what]++;
+    if (step && changed) rollbacks_follow_step(step->what);
     if (v && changed && !(step && step->what == REPLICA_STEP(PROGRESS)))
         SAY("the log takes step %d: epoch %" PRIx64 ", primary h%u, %s", step ? (int)step->what : 0, v->epoch,
             volume_agent(state(), v)->number - 1, replication_state_name(v));
@@ -84,6 +85,9 @@ void leader_change(uint64_t down_ms) {
         if (chance(50)) model.entries[kept++] = model.entries[i];
     model.entry_count = kept;
     model.term++;
+    make_time(model.now_ms, model.now_ms);
+    assert_int_equal(world_apply(&model.rig.w, make_leader(state_leader(state())->term + 1, WORLD_CLUSTER)),
+                     OUTCOME_OK);
     model.witnesses = (struct replica_witnesses){0};
     model.down_ms = down_ms;
     for (struct host *h = model.hosts; h < model.hosts + HOSTS; h++) {
@@ -131,15 +135,18 @@ static struct replica_witnesses *witnesses_of(void *ctx, const struct volume *vo
 
 static void host_serve(const struct replica_scene *scene, struct host *h) {
     static struct replica_order orders[2 * AGENT_REPLICAS_MAX];
+    static struct replica_view adopted[AGENT_REPLICAS_MAX];
     Conclave__Log__ReplicaView view, *list = &view;
     struct message m;
     if (!h->reported) return;
     bool has_news = h->has_report && view_is_news(state(), &h->seen.view) && model.bug != BUG_RESTORE_BELIEVED;
-    if (has_news || agent_of(h)->capabilities != CAPABILITIES) {
-        replica_view_write(&h->seen.view, &view);
+    size_t adopts = replica_adoptions_find(scene, agent_of(h), adopted);
+    if (has_news || adopts || agent_of(h)->capabilities != CAPABILITIES) {
+        replica_view_write(adopts ? adopted : &h->seen.view, &view);
         if (!is_proposing(false))
             masters_propose(COMMAND(agent_inventory, .agent = h->index + 1, .registered = agent_of(h)->registered,
-                                    .capabilities = CAPABILITIES, .replicas = &list, .n_replicas = has_news),
+                                    .capabilities = CAPABILITIES, .replicas = &list, .n_replicas = has_news,
+                                    .adopted = &list, .n_adopted = adopts),
                             false);
     } else if (replica_orders_make(scene, agent_of(h), orders)) {
         memset(&m, 0, sizeof m);
@@ -177,6 +184,7 @@ void masters_tick(void) {
     const struct replica_scene scene = {.state = state(),
                                         .cluster_ms = model.now_ms,
                                         .all_reported = true,
+                                        .rolled_back = model.master_rollbacks.count > 0,
                                         .sides_of = sides_of,
                                         .witnesses_of = witnesses_of};
     for (struct host *h = model.hosts; h < model.hosts + HOSTS; h++)
@@ -197,16 +205,20 @@ void masters_restore(void) {
     uint32_t incarnation = state_incarnation(state()) + 1;
     model.entry_count = 0;
     model.restores++;
-    leader_change(after_ms(0, 3000));
     assert_int_equal(state_restore(model.rig.w.state, model.backup.data, model.backup.len, NULL), 0);
     state_begin_incarnation(model.rig.w.state, incarnation, model.rig.w.index);
+    leader_change(after_ms(0, 3000));
 }
 
 /* The first back-up is from before the volume. A real launch makes that, and its service is then stopped. */
-void masters_open(void) {
+void masters_open(uint32_t level) {
+    Conclave__Log__Config config = CONCLAVE__LOG__CONFIG__INIT;
+    config.has_level = true;
+    config.level = level;
     struct rig *rig = &model.rig;
     make_time(1000, 1000);
-    rig_open(rig, HOSTS, (struct make_amount){.cpus = 4, .mem = 4000});
+    rig_open_with(rig, make_leader_seeded(1, WORLD_CLUSTER, &config), HOSTS,
+                  (struct make_amount){.cpus = 4, .mem = 4000});
     buf_init(&model.backup, 1u << 20);
     for (struct host *h = model.hosts; h < model.hosts + HOSTS; h++) {
         h->index = (unsigned)(h - model.hosts);

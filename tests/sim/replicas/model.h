@@ -6,9 +6,10 @@
  *   masters.c   a log whose entries commit late or never, with changes of leader, back-ups and restores
  *   faults.c    what goes wrong, and when
  *   restores.c  snapshots, restored disks and clones, and the limits within which no write may be lost
+ *   rollbacks.c all masters restart from earlier disks without being told
  *   scenes.c    directed schedules for what random faults seldom find
  *
- * The invariants are synced_writes_stay and one_primary. When all has healed, the volume must become current. */
+ * The invariants are synced_writes_stay, one_primary and last_copy_stays. When all has healed, the volume must become current. */
 #ifndef CONCLAVE_TESTS_REPLICAS_MODEL_H
 #define CONCLAVE_TESTS_REPLICAS_MODEL_H
 
@@ -21,7 +22,7 @@
 #include "agent/replicas/side.h"
 #include "base/rng.h"
 #include "planner_rig.h"
-#include "scheduler/planner/replica_plan.h"
+#include "scheduler/planner/replica_verdict.h"
 
 #define HOSTS     3
 #define TICK_MS   100
@@ -50,7 +51,10 @@
     X(AHEAD_IGNORED, "a restored side is overwritten from a disk that had failed")                                     \
     X(HANG_UNSEEN, "a hung disk is not reported")                                                                      \
     X(BLOCKED_UNSEEN, "an agent that its disk has blocked is taken for one that was stopped")                          \
-    X(STALLED_GOES_ALONE, "a primary with an overdue heartbeat may write alone")
+    X(STALLED_GOES_ALONE, "a primary with an overdue heartbeat may write alone")                                       \
+    X(MISSING_RECORD_DELETES, "a replica without a record is deleted")                                                 \
+    X(OUTDATED_RECORD_ORDERS, "masters that were rolled back give orders by their outdated record")                    \
+    X(POSITION_IGNORED, "a view from a lost history passes for an old one")
 
 enum bug {
     BUG_NONE,
@@ -186,6 +190,14 @@ struct model {
     unsigned entry_count;
     struct buf backup;
     unsigned steps[REPLICA_STEP(PROGRESS) + 1], restores;
+    struct {
+        bool enabled; /* in this seed, in place of restored backups and restored agents */
+        unsigned count, forks;
+        uint64_t lost_epoch;          /* the highest that a side had at a rollback, until the masters have adopted it */
+        bool forked;                  /* the masters acted on an outdated record before any side could contradict it */
+        struct rows written;          /* every acknowledged row of every history that no operator has discarded */
+        const struct host *discarded; /* the side that an operator chose against, until it has stopped writing */
+    } master_rollbacks;
 };
 
 extern struct model model;
@@ -234,7 +246,7 @@ const struct message *channel_receive(struct channel *channel);
 
 /* ---- masters.c ---- */
 
-void masters_open(void);
+void masters_open(uint32_t level);
 void masters_close(void);
 void masters_tick(void);
 const struct volume *the_volume(void); /* NULL: restored masters do not know it yet */
@@ -264,9 +276,17 @@ bool loss_is_excused(void);
 /* Chooses a side if the manual says that the volume waits for that. Returns false if only a backup is left. */
 bool operator_act(void);
 
+/* ---- rollbacks.c ---- */
+
+void masters_roll_back(void);
+void rollbacks_follow_step(Conclave__Log__ReplicaStep__What what);
+void rollbacks_tick(void);
+/* Does what the alarms about a rollback advise. */
+void operator_ends_rollback(void);
+
 /* ---- scenes.c ---- */
 
-void model_open(uint64_t seed, enum bug bug, bool traces);
+void model_open(uint64_t seed, uint32_t level, enum bug bug, bool traces);
 void model_tick(void);
 /* Returns the first invariant that a scene breaks, or NULL. */
 const char *scenes_run(enum bug bug);

@@ -127,7 +127,7 @@ void restores_tick(void) {
 bool loss_is_excused(void) {
     for (const struct host *h = model.hosts; h < model.hosts + HOSTS; h++)
         if (h->restore == RESTORE_HIDDEN && is_uncovered(h)) model.beyond_limit = true;
-    return model.beyond_limit;
+    return model.beyond_limit || model.master_rollbacks.forked;
 }
 
 /* ---- the operator ---- */

@@ -18,13 +18,14 @@ void model_tick(void) {
     if (model.clones) agent_tick(&model.clone);
     masters_tick();
     restores_tick();
+    rollbacks_tick();
 }
 
-void model_open(uint64_t seed, enum bug bug, bool traces) {
+void model_open(uint64_t seed, uint32_t level, enum bug bug, bool traces) {
     memset(&model, 0, sizeof model);
     rng_seed(&model.rng, seed);
     model.traces = traces;
-    masters_open();
+    masters_open(level);
     model.bug = bug;
 }
 
@@ -201,6 +202,21 @@ static void options_differ(void) {
     expect(!model.wipes, "mismatch_wipes_nothing");
 }
 
+/* The masters forget that the secondary went stale, and promote it while the primary is off. When the primary returns,
+ * its epoch is lower than theirs. Its data must survive before and after the operator raises the feature level. */
+static void rollback_forks_the_volume(void) {
+    model.master_rollbacks.enabled = true;
+    masters_back_up();
+    secondary->cut_ms = secondary->unheard_ms = model.now_ms + 20000;
+    run(19000);
+    host_power_cut(primary, model.now_ms + 30000);
+    masters_roll_back();
+    run(PATIENCE_MS);
+    operator_ends_rollback();
+    run(30000);
+    expect(model.master_rollbacks.forked && the_volume()->unconfirmed, "forked_volume_waits");
+}
+
 const char *scenes_run(enum bug bug) {
     static void (*const scenes[])(void) = {late_step,
                                            unwitnessed_restores,
@@ -215,10 +231,12 @@ const char *scenes_run(enum bug bug) {
                                            hung_primary_loses_its_link,
                                            hung_secondary,
                                            both_hang,
-                                           options_differ};
+                                           options_differ,
+                                           rollback_forks_the_volume};
     const char *traced = getenv("SCENE");
     for (size_t i = 0; i < ARRAY_SIZE(scenes); i++) {
-        model_open(1, bug, !bug && traced && strtoul(traced, NULL, 10) == i);
+        uint32_t level = scenes[i] == rollback_forks_the_volume ? REPLICA_CARE_LEVEL : STATE_LEVEL_MAX;
+        model_open(1, level, bug, !bug && traced && strtoul(traced, NULL, 10) == i);
         run(20000);
         await_current();
         primary = host_of(the_volume()->home);

@@ -15,9 +15,14 @@ static uint64_t first_seed = 1, last_seed = SEEDS;
 static bool is_well(uint64_t since_ms) {
     const struct volume *v = the_volume();
     unsigned sides = 0;
+    const struct state *state = model.rig.w.state;
     for (const struct host *h = model.hosts; v && h < model.hosts + HOSTS; h++) {
         const struct replica_view *view = &h->metadata.order.view; /* One that the masters cannot account for stays. */
-        sides += h->has_metadata && (view->origin == state_origin(model.rig.w.state) || view->epoch <= v->restored);
+        if (!h->has_metadata) continue;
+        if (model.master_rollbacks.count)
+            sides += replica_verdict(state, state_agent(state, h->index + 1), view) != REPLICA_UNKNOWN;
+        else
+            sides += view->origin == state_origin(state) || view->epoch <= v->restored;
     }
     return v && v->phase == VOLUME_KEPT && volume_is_whole() && sides == 2 && model.now_ms > since_ms;
 }
@@ -36,7 +41,7 @@ static void sides_show(void) {
 
 /* Returns the invariant that is broken, or NULL. */
 static const char *seed_run(uint64_t seed, enum bug bug, bool traces) {
-    model_open(seed, bug, traces);
+    model_open(seed, STATE_LEVEL_MAX, bug, traces);
     model.restores_disks = seed % 4 != 0;
     for (uint64_t end_ms = model.now_ms + FAULTS_MS; lasts(end_ms) && !model.broken; model_tick())
         faults_tick();
@@ -48,6 +53,42 @@ static const char *seed_run(uint64_t seed, enum bug bug, bool traces) {
     sides_show();
     masters_close();
     return model.broken;
+}
+
+/* Each seed rolls the masters back at least once. Odd seeds stay at feature level 4 until the faults have ended. */
+static const char *rollback_seed_run(uint64_t seed, enum bug bug, bool traces) {
+    model_open(seed, seed % 2 ? REPLICA_CARE_LEVEL : STATE_LEVEL_MAX, bug, traces);
+    model.master_rollbacks.enabled = true;
+    uint64_t rollback_ms = after_ms(FAULTS_MS / 4, FAULTS_MS * 3 / 4), end_ms = model.now_ms + FAULTS_MS;
+    for (; (lasts(end_ms) || !model.master_rollbacks.count) && !model.broken; model_tick()) {
+        faults_tick();
+        if (lasts(rollback_ms) || !model.acknowledged_count) continue;
+        masters_roll_back();
+        rollback_ms = UINT64_MAX;
+    }
+    faults_heal();
+    for (uint64_t healed_ms = model.now_ms; !model.broken && !is_well(healed_ms + PATIENCE_MS); model_tick()) {
+        if (model.now_ms > healed_ms && (model.now_ms - healed_ms) % PATIENCE_MS == 0) operator_ends_rollback();
+        if (!lasts(healed_ms + HEALING_MS)) model.broken = "liveness";
+    }
+    sides_show();
+    masters_close();
+    return model.broken;
+}
+
+static void rolled_back_masters_delete_no_last_copy(void **unused) {
+    unsigned rollbacks = 0, forks = 0, choices = 0, red = 0;
+    (void)unused;
+    for (uint64_t seed = first_seed; seed <= last_seed; seed++) {
+        const char *broken = rollback_seed_run(seed, BUG_NONE, first_seed == last_seed);
+        if (broken) print_error("rollback seed %" PRIu64 " breaks %s\n", seed, broken);
+        red += broken != NULL;
+        rollbacks += model.master_rollbacks.count;
+        forks += model.master_rollbacks.forks;
+        choices += model.choices;
+    }
+    print_message("%u rollbacks of the masters, %u possible forks, %u choices\n", rollbacks, forks, choices);
+    assert_int_equal(red, 0);
 }
 
 static void every_seed_keeps_every_write_and_heals(void **unused) {
@@ -89,7 +130,7 @@ static void each_planted_bug_breaks_an_invariant(void **unused) {
         const char *broken = scenes_run(bug);
         uint64_t seed = 0; /* a directed scene */
         while ((!broken || !strcmp(broken, "liveness")) && ++seed <= BUG_SEEDS)
-            broken = seed_run(seed, bug, false);
+            broken = (bug >= BUG_MISSING_RECORD_DELETES ? rollback_seed_run : seed_run)(seed, bug, false);
         missed += seed > BUG_SEEDS;
         print_message("%s: %s at seed %" PRIu64 "\n", texts[bug], seed > BUG_SEEDS ? "NOT FOUND" : broken, seed);
     }
@@ -97,7 +138,8 @@ static void each_planted_bug_breaks_an_invariant(void **unused) {
 }
 
 int main(int argc, char **argv) {
-    const struct CMUnitTest seeds[] = {cmocka_unit_test(every_seed_keeps_every_write_and_heals)};
+    const struct CMUnitTest seeds[] = {cmocka_unit_test(every_seed_keeps_every_write_and_heals),
+                                       cmocka_unit_test(rolled_back_masters_delete_no_last_copy)};
     const struct CMUnitTest bugs[] = {cmocka_unit_test(each_planted_bug_breaks_an_invariant)};
     if (argc > 1) {
         first_seed = strtoull(argv[1], NULL, 10);

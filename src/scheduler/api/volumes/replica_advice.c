@@ -129,8 +129,8 @@ void replica_notes_add(const struct replica_request *w, struct volume_notes *ret
 /* ---- alarms ---- */
 
 static void waiting_alarm(const struct state *state, const struct volume *v, struct alarms *ret) {
-    static const char next[] = "start the agent on that machine; if the machine is permanently lost, review the risks "
-                               "in conclave volume show before running conclave volume choose";
+    static const char next[] = "start the agent on that machine; if the machine is permanently lost or already "
+                               "online, review the risks in conclave volume show before running conclave volume choose";
     if (v->unconfirmed)
         alarms_add(ret, "VOLUME_WAITS", 0, next,
                    "volume %.40s is unavailable until the restored masters receive a report from %.40s%s%.40s", v->name,

@@ -299,12 +299,15 @@ static bool absence_follow(struct apply *a, const struct agent *agent, uint64_t 
 
 enum outcome_code apply_agent_inventory(struct apply *a, const Conclave__Log__AgentInventory *c) {
     struct agent *agent = agent_get(a->state, c->agent);
-    if (c->n_found > AGENT_VOLUMES_MAX || c->n_absent > AGENT_VOLUMES_MAX || c->n_replicas > AGENT_VOLUMES_MAX)
+    if (c->n_found > AGENT_VOLUMES_MAX || c->n_absent > AGENT_VOLUMES_MAX ||
+        c->n_replicas + c->n_adopted > AGENT_VOLUMES_MAX)
         return apply_refuse(a, "An inventory can list at most %d volumes", AGENT_VOLUMES_MAX);
     if (!agent || agent_given_up(agent) || agent->registered != c->registered) return OUTCOME_NO_CHANGE;
     bool changed = agent->capabilities != c->capabilities;
     for (size_t i = 0; i < c->n_replicas; i++)
         changed |= view_follow(a, c->replicas[i]);
+    for (size_t i = 0; i < c->n_adopted; i++)
+        changed |= view_adopt(a, c->adopted[i]);
     if (agent->capabilities != c->capabilities) {
         agent_touch(a->state, agent);
         agent->capabilities = c->capabilities;

@@ -7,8 +7,6 @@
 #include "scheduler/state/drain.h"
 #include "scheduler/state/services/service_change.h"
 
-#define EPOCH_BITS 32 /* below those of the incarnation */
-
 /* Returns the record, touched, at its next epoch. */
 static struct volume *epoch_raise(struct apply *a, const struct volume *found) {
     struct volume *v = volume_change(a->state, found);
@@ -222,26 +220,46 @@ enum outcome_code replica_choose(struct apply *a, const struct volume *found, en
 
 /* ---- what agents have from other masters ---- */
 
-bool view_follow(struct apply *a, const Conclave__Log__ReplicaView *message) {
-    struct replica_view view;
-    if (!replica_view_read(message, &view) || !view_is_news(a->state, &view)) return false;
-    const struct volume *found = volume_of_view(a->state, &view);
-    struct volume *v = found ? volume_change(a->state, found) : volume_add_at(a, view.role, view.name, view.primary);
-    if (!uuid_same(v->home, view.primary)) users_lose(a, v);
-    volume_home_set(a->state, v, view.primary);
-    volume_stage_set(a->state, v, view.stage, view.size, 0);
-    memcpy(v->mark, view.mark, sizeof v->mark);
-    memcpy(v->secondary, view.secondary, sizeof v->secondary);
+static void view_take(struct apply *a, const struct replica_view *view) {
+    const struct volume *found = volume_of_view(a->state, view);
+    struct volume *v = found ? volume_change(a->state, found) : volume_add_at(a, view->role, view->name, view->primary);
+    if (!uuid_same(v->home, view->primary)) users_lose(a, v);
+    volume_home_set(a->state, v, view->primary);
+    volume_stage_set(a->state, v, view->stage, view->size, 0);
+    memcpy(v->mark, view->mark, sizeof v->mark);
+    memcpy(v->secondary, view->secondary, sizeof v->secondary);
     previous_forget(v);
-    v->generation = view.generation;
-    v->epoch = view.epoch;
-    v->secondary_current = view.current;
+    v->generation = view->generation;
+    v->epoch = view->epoch;
+    v->secondary_current = view->current;
     v->initial_sync = false;
     v->stale_ms = a->state->cluster_ms;
     v->made = VOLUME_MARKED;
     v->found = 0;
     v->unconfirmed = true;
     volume_tell(a, v);
+}
+
+bool view_follow(struct apply *a, const Conclave__Log__ReplicaView *message) {
+    struct replica_view view;
+    if (!replica_view_read(message, &view) || !view_is_news(a->state, &view)) return false;
+    view_take(a, &view);
+    return true;
+}
+
+/* This does for one volume what a restore does for all: the record becomes unconfirmed, and follows the newest view. */
+bool view_adopt(struct apply *a, const Conclave__Log__ReplicaView *message) {
+    struct replica_view view;
+    if (!replica_view_read(message, &view)) return false;
+    const struct volume *found = volume_of_view(a->state, &view);
+    bool unconfirms = found && volume_is_managed(found) && !found->unconfirmed;
+    if (unconfirms) {
+        if (found->phase == VOLUME_MOVING) move_end(a, found->move, "the masters were rolled back");
+        volume_unconfirm(volume_change(a->state, found));
+        volume_tell(a, found);
+    }
+    if (!view_fits_state(a->state, &view)) return unconfirms;
+    view_take(a, &view);
     return true;
 }
 

@@ -6,6 +6,7 @@
 #include "scheduler/apply/apply_conversion.h"
 #include "scheduler/apply/volumes/apply_volumes.h"
 #include "scheduler/state/drain.h"
+#include "scheduler/state/timeline.h"
 #include "scheduler/state/volumes/homes.h"
 
 static enum outcome_code not_found(struct apply *a) {
@@ -293,6 +294,9 @@ enum outcome_code apply_volume_remove(struct apply *a, const Conclave__Log__Volu
     if (task) return apply_refuse(a, "%.60s still has this volume open: try again after it exits", task->id);
     if (volume_is_path(volume)) return path_forget(a, volume);
     claims_drop(a->state, volume);
+    /* A replica that is offline outlives the record. A local volume may still have one from before its conversion. */
+    if (volume->epoch && volume->phase != VOLUME_REMOVING)
+        timeline_add_removal(a->state, volume->mark, volume_replicated(volume) ? EVERY_EPOCH : volume->epoch);
     if (!agent || agent_given_up(agent)) { /* nobody would delete the directory */
         if (volume_replicated(volume)) volume_tell(a, volume);
         volume_drop(a->state, volume);

@@ -34,5 +34,7 @@ void sides_swap(struct apply *a, const struct volume *volume);
 enum outcome_code replica_choose(struct apply *a, const struct volume *volume, enum replica_choice choice);
 /* Takes a view that an agent has reported, if it is news. Returns whether it was. */
 bool view_follow(struct apply *a, const Conclave__Log__ReplicaView *message);
+/* The same for an entry of AgentInventory.adopted. */
+bool view_adopt(struct apply *a, const Conclave__Log__ReplicaView *message);
 
 #endif

@@ -58,8 +58,8 @@ static void unconfirmed_say(const struct state *state, const struct volume *v, s
         return;
     }
     SAY("The masters were restored from a backup, so copies cannot start until both %.64s and %.64s report their "
-        "replica status. If one machine is permanently lost, run conclave volume choose %s MACHINE to use the "
-        "surviving replica. Unreplicated writes will be lost.",
+        "replica status. If one machine is permanently lost, or both are online but disagree, run conclave volume "
+        "choose %s MACHINE to use that machine's replica. Unreplicated writes will be lost.",
         volume_machine(state, v), volume_secondary_machine(state, v), v->name);
 }
 

@@ -101,8 +101,7 @@ static bool is_seen_plain(const struct state *state, const struct volume *v) {
     return agent && agent_keeps_volumes(agent) && v->found && !volume_broken(v);
 }
 
-bool view_is_news(const struct state *state, const struct replica_view *view) {
-    if (state_config(state)->level < REPLICAS_LEVEL || view->origin == state_origin(state)) return false;
+bool view_fits_state(const struct state *state, const struct replica_view *view) {
     const struct volume *v = volume_of_view(state, view);
     const struct volume *there = state_volume_at(state, view->role, view->name, view->primary);
     if (there && there != v) return false;
@@ -115,15 +114,9 @@ bool view_is_news(const struct state *state, const struct replica_view *view) {
            !is_seen_plain(state, v);
 }
 
-/* A side of other masters may have a history of which these know nothing. */
-bool side_is_left_over(const struct state *state, const struct agent *agent, const struct replica_view *view) {
-    const struct volume *v = volume_of_view(state, view);
-    bool is_ours = view->origin == state_origin(state);
-    if (!v) return is_ours;
-    if (v->phase == VOLUME_REMOVING) return true;
-    if (!volume_replicated(v)) return is_ours || view->epoch <= v->epoch;
-    return (is_ours || view->epoch <= v->restored) && !v->unconfirmed && v->secondary_current &&
-           !volume_has_side_on(v, agent);
+bool view_is_news(const struct state *state, const struct replica_view *view) {
+    return state_config(state)->level >= REPLICAS_LEVEL && view->origin != state_origin(state) &&
+           view_fits_state(state, view);
 }
 
 /* ---- changing roles ---- */

@@ -15,7 +15,9 @@
 #include "wire/replica.h"
 
 #define REPLICAS_LEVEL       3
-#define REPLICA_CARE_LEVEL   4 /* scheduled verifies, repairs, the previous secondary, and rollbacks in the log */
+#define REPLICA_CARE_LEVEL   4  /* scheduled verifies, repairs, the previous secondary, and rollbacks in the log */
+#define REPLICA_ADOPT_LEVEL  5  /* replicas are adopted after a rollback of the masters */
+#define EPOCH_BITS           32 /* below those of the incarnation */
 #define STATE_REPLICATED_MAX 1000
 #define REPLICA_UNHEARD_MS   2000   /* beyond the end of its link: then a primary's agent counts as dead */
 #define REPLICA_REPLACE_MS   600000 /* a secondary that stays away for so long is replaced */
@@ -53,6 +55,9 @@ static inline bool volume_secondary_is_current(const struct volume *volume) {
 static inline bool volume_replicated(const struct volume *volume) {
     return volume->stage != STAGE_PLAIN;
 }
+static inline bool volume_is_managed(const struct volume *v) {
+    return volume_replicated(v) && (v->phase <= VOLUME_MOVING || v->phase == VOLUME_ASIDE);
+}
 /* Whether its files lie in the device, and in no plain directory. */
 static inline bool volume_on_device(const struct volume *volume) {
     return volume->stage >= STAGE_READY;
@@ -89,10 +94,10 @@ const struct volume *volume_of_view(const struct state *state, const struct repl
 
 uint64_t state_origin(const struct state *state); /* ReplicaView.origin */
 void volume_view(const struct state *state, const struct volume *volume, struct replica_view *ret);
-/* Whether an AgentInventory with this view would change the state. */
+/* Whether the view can become the volume's record: it is newer, and no record that is known to be right conflicts. */
+bool view_fits_state(const struct state *state, const struct replica_view *view);
+/* Whether an AgentInventory with this view among its `replicas` would change the state. */
 bool view_is_news(const struct state *state, const struct replica_view *view);
-/* Whether the side that an agent has with this view has no data that the cluster needs. */
-bool side_is_left_over(const struct state *state, const struct agent *agent, const struct replica_view *view);
 
 /* Whether the step is of the volume's epoch. */
 bool replica_step_is_timely(const struct volume *volume, const Conclave__Log__ReplicaStep *step);

@@ -291,6 +291,13 @@ static bool was_moved(const struct volume *volume) {
     return volume->found == FOUND(MOVED);
 }
 
+void volume_unconfirm(struct volume *volume) {
+    volume->unconfirmed = true;
+    volume->waits = false;
+    volume->chosen = volume->found = 0;
+    volume->verify = volume->verified;
+}
+
 /* The lost cluster may have completed a move, used a new volume, or made another in the place of a removed one. */
 static void volume_restore(struct state *state, const struct volume *found) {
     struct volume *volume = volume_change(state, found);
@@ -299,11 +306,7 @@ static void volume_restore(struct state *state, const struct volume *found) {
         volume_phase_set(state, volume, was_moved(volume) ? VOLUME_MOVED : VOLUME_ASIDE);
     if (volume->phase != VOLUME_MOVED && volume->phase != VOLUME_LEFT) volume->move = 0;
     if (volume->made == VOLUME_UNMADE) volume->made = VOLUME_UNMARKED;
-    if (!volume_replicated(volume)) return;
-    volume->unconfirmed = true;
-    volume->waits = false;
-    volume->chosen = volume->found = 0;
-    volume->verify = volume->verified;
+    if (volume_replicated(volume)) volume_unconfirm(volume);
 }
 
 void volumes_begin_incarnation(struct state *state) {

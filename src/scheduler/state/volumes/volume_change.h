@@ -21,6 +21,8 @@ struct volume *volume_add_at(struct apply *a, const char *role, const char *name
 void volume_stage_set(struct state *state, struct volume *volume, enum replica_stage stage, uint64_t size,
                       uint64_t growth);
 void volume_home_set(struct state *state, struct volume *volume, const uint8_t home[16]);
+/* Stops all decisions about a touched replicated volume until its sides have reported. */
+void volume_unconfirm(struct volume *volume);
 /* Returns the record, touched. Its phase changes only by volume_phase_set. */
 struct volume *volume_change(struct state *state, const struct volume *volume);
 /* A volume that stops being current must have no claims. */

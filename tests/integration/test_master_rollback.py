@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Masters that restart from earlier disks raise an alarm. tests/kernels/test_rollback.py covers replicated volumes."""
+import json
+
+import master_disks
+import pytest
+from cluster import Cluster, wait_until
+
+WAIT_S = 90
+ALARM = "MASTERS_ROLLED_BACK"
+
+
+@pytest.fixture(params=[1, 5], name="c")
+def cluster_at_level(request, tmp_path):
+    cluster = Cluster(tmp_path / "c", masters=1, agents=1, master_flags=("--feature-level", str(request.param)))
+    try:
+        cluster.start()
+        cluster.ready(WAIT_S)
+        yield cluster
+    finally:
+        print(cluster.tails())
+        cluster.stop()
+
+
+def run_task(c: Cluster, name: str) -> None:
+    """When this returns, the current leader has examined the agent's Hello."""
+    c.conclave("run", "--name", name, "exec sleep 4711", status=0, timeout=WAIT_S)
+
+
+def test_only_a_rollback_raises_the_alarm(c):
+    run_task(c, "first")
+    master_disks.restart(c)
+    master_disks.snapshot(c)
+    run_task(c, "second")
+    assert ALARM not in json.dumps(c.status())
+
+    master_disks.await_witness(c)
+    c.agents[0].kill()
+    c.agents[0].reap(WAIT_S)
+    master_disks.restart(c, from_snapshot=True)
+    c.agents[0].start()
+    wait_until("the alarm fires", WAIT_S, lambda: ALARM in json.dumps(c.status()))
+    status = c.conclave("status", timeout=WAIT_S)
+    assert ALARM in status.stdout and status.returncode != 0
+
+    run_task(c, "third")
+    master_disks.restart(c)
+    wait_until("the next leader raises it too", WAIT_S, lambda: ALARM in json.dumps(c.status()))
