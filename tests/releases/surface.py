@@ -203,6 +203,9 @@ class Probes:
             self.level_3_add()
         if cluster.status()["level"] >= 4:
             self.level_4_add()
+        if cluster.status()["level"] >= 5:
+            self.commands_add("volume ls --unknown", "volume rm --unknown nothing")
+            self.routes_add("unknown-replicas", "", "DELETE unknown-replicas/none {}")
 
     def level_3_add(self) -> None:
         level = surface_level_3

@@ -60,6 +60,7 @@ Fault injection and fuzzing:
                                 failover          time power cuts of a stack with x-failover
                                 give              handing a replicated volume to another role
                                 disks             restored, hung and corrupted disks
+                                rollback          masters that restart from earlier disks
                                 flushes           fsync after a reconnect and a resize on Linux 6.12
                                 stuck_io          alarm and failover for I/O that is stuck in DRBD
                                 losses            10 losses of the secondary under load, on both kernels

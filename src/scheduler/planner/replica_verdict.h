@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Decides whether the log accounts for a replica that an agent reports. Pure.
  *
- * Only a logged removal, move or conversion of that very volume lets the leader delete or overwrite a replica. A missing
- * or outdated record never does, because all masters may have restarted from earlier disks. "After a rollback" in
- * docs/internals/DESIGN-REPLICAS.md gives the reasons. */
+ * Only a logged removal, move or conversion of that very volume lets the leader delete or overwrite a replica. A
+ * missing or outdated record never does, because all masters may have restarted from earlier disks. "After a rollback"
+ * in docs/internals/DESIGN-REPLICAS.md gives the reasons. */
 #ifndef CONCLAVE_SCHEDULER_PLANNER_REPLICA_VERDICT_H
 #define CONCLAVE_SCHEDULER_PLANNER_REPLICA_VERDICT_H
 

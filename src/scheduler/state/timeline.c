@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Each list is an array of (ID, value) pairs of little-endian u64, oldest first. The value of a term is its first index,
- * and the value of a removal is an epoch. */
+ * Each list is an array of (ID, value) pairs of little-endian u64, oldest first. The value of a term is its first
+ * index, and the value of a removal is an epoch. */
 #include "scheduler/state/timeline.h"
 
 #include <string.h>
