@@ -418,8 +418,8 @@ static void slots_visit(struct visit *v, bool grows) {
     if (more && note->commands == 0) (void)bits_add(&p->due, note->number);
 }
 
-/* Releases a version that waits only for completed setup steps, if apply does not (order_clears). The put changes nothing
- * else, and makes no stack revision because it has no source. */
+/* Releases a version that waits only for completed setup steps, if apply does not (order_clears). The put changes
+ * nothing else, and makes no stack revision because it has no source. */
 static void release_plan(const struct visit *v) {
     const struct service *service = v->service;
     const struct version *wanted = state_version(v->state, service->version);

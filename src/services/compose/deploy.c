@@ -89,7 +89,7 @@ static bool is_needed_healthy(const struct stack_reader *r) {
 }
 
 static bool may_be_setup_step(const struct stack_reader *r) {
-    if (stack_find(r->definition, "ports") || stack_find(r->definition, "expose")) return false;
+    if (stack_find(r->definition, RESOURCES_PORTS_KEY) || stack_find(r->definition, "expose")) return false;
     for (const struct tree_item *other = r->stack->defined->first; other; other = other->next)
         if (has_swarm_keys(other)) return false;
     return true;
@@ -99,7 +99,7 @@ void stack_restart_imply(struct stack_reader *r) {
     if (r->spec->restart || r->spec->schedule || r->spec->global) return;
     bool is_swarm = has_swarm_keys(r->definition);
     if (!is_swarm && !(is_needed_healthy(r) && stack_cluster(r) && stack_corrects(r))) return;
-    /* Without a condition, the masters restart a server but not a setup step (scheduler/state/services/setup_steps.h). */
+    /* Without a condition, the masters restart a server but not a setup step (setup_steps.h). */
     if (!may_be_setup_step(r))
         r->service->restart_implied = stack_set(r, r->definition, "deploy.restart_policy.condition", "any");
     /* A policy that follows from other services is marked, so that it can outlast them (cli/service/derived_keys.c).

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Names the volumes and configs of relative mounts. The stack's name precedes the key. Stored volumes have these names, so the
- * rule must not change. Pure. */
+ * Names the volumes and configs of relative mounts. The stack's name precedes the key. Stored volumes have these names,
+ * so the rule must not change. Pure. */
 #ifndef CONCLAVE_SERVICES_SPEC_LOCAL_KEYS_H
 #define CONCLAVE_SERVICES_SPEC_LOCAL_KEYS_H
 

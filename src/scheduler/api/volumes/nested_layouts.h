@@ -11,7 +11,7 @@
 #include "scheduler/api/volumes/volume_advice.h"
 #include "services/body/compose.h"
 
-/* Edits the specifications of the services that belong to `stack`. They then borrow from the arena. `notes` may be NULL. */
+/* Edits the specifications of the stack's services. They then borrow from the arena. `notes` may be NULL. */
 int nested_layouts_restore(const struct call *call, const char *stack, const struct compose_service *services,
                            size_t count, struct arena *arena, struct volume_notes *notes, struct err *err);
 

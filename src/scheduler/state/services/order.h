@@ -44,8 +44,8 @@ enum order_state order_judge(const struct state *state, const struct version *ve
                              const Conclave__Services__Dependency *dependency);
 /* Returns what the version waits for, if it is blocked. What needs an operator comes first. */
 struct order_wait order_wait(const struct state *state, const struct version *version);
-/* Whether apply accepts STEP_clear. At level 4, it does not count completed setup steps, unlike the two functions above.
- * The planner then releases the version with a put. */
+/* Whether apply accepts STEP_clear. At level 4, it does not count completed setup steps, unlike the two functions
+ * above. The planner then releases the version with a put. */
 bool order_clears(const struct state *state, const struct version *version);
 /* Whether others await this job, and it needs another run, because none of its wanted version has succeeded. */
 bool job_lacks_run(const struct state *state, const struct service *job);

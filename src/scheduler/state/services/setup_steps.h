@@ -2,11 +2,12 @@
  * Recognizes setup steps: services that others need to be healthy, and that then exit with status 0. Pure.
  *
  * A file cannot distinguish such a step from a database, so the agent supplies the evidence (LABEL_SETUP_STEP). It
- * prevents a restart only if the restart policy has x-implied and no condition. Older masters read that policy as `any`.
+ * prevents a restart only if the restart policy has x-implied and no condition. Older masters read that policy as
+ * `any`.
  *
- * From SETUP_STEPS_LEVEL on, apply marks the slot as finished. Below it the slot stays open but is *withheld*: the leader
- * launches no copy, and readers show it as finished. There, an exit during an update would still fail the update, so the
- * leader gives the later versions of a known step the condition on-failure. */
+ * From SETUP_STEPS_LEVEL on, apply marks the slot as finished. Below it the slot stays open but is *withheld*: the
+ * leader launches no copy, and readers show it as finished. There, an exit during an update would still fail the
+ * update, so the leader gives the later versions of a known step the condition on-failure. */
 #ifndef CONCLAVE_SCHEDULER_STATE_SERVICES_SETUP_STEPS_H
 #define CONCLAVE_SCHEDULER_STATE_SERVICES_SETUP_STEPS_H
 
