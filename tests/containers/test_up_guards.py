@@ -87,6 +87,17 @@ def test_a_route_moves_only_on_request_and_only_to_a_healthy_service(site):
     admin(site, "down", "-d", "-p", "staging")
 
 
+def test_a_standby_that_never_started_does_not_inherit_a_route(site):
+    routed = {"labels": {"traefik.http.routers.site.rule": "Host(`shop.example`)"}, "command": ["httpd", "-f"]}
+    up(site, write(site, "blue", routed))
+    up(site, write(site, "typo", routed | {"command": ["no-such-program"]}), "-d")
+    up(site, write(site, "green", routed))
+    admin(site, "down", "-d", "-p", "blue")
+    assert routers(site) == {"green-web:site"}
+    for stack in "typo", "green":
+        admin(site, "down", "-d", "-p", stack)
+
+
 def test_a_volume_follows_its_stack_to_a_role(site):
     file = write(site, "blog", {"volumes": ["rows:/rows"], **ALONE}, volumes={"rows": {}})
     up(site, file)

@@ -98,6 +98,7 @@ static void version_enter(struct route_table *t, const struct service *s, const 
 }
 
 void route_table_fill(struct route_table *table, const struct state *state, enum route_scope scope) {
+    table->state = state;
     if (scope != ROUTES_ALL && !table->entry_count) return;
     for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));) {
         bool changed = scope == ROUTES_WANTED_BEFORE && s->tally.touched;
@@ -112,6 +113,28 @@ void route_table_done(struct route_table *table) {
     map_done(&table->by_key);
 }
 
+/* A service that has been updated, or whose failures did not begin with its first copy, counts as started. */
+static bool has_started(const struct state *state, const struct service *s) {
+    const struct slot *slot = service_slot_after(s, NULL);
+    if (s->counts.ready || state_version(state, s->version)->ordinal > 1) return true;
+    if (!slot) return false;
+    if (slot->attempt > s->attempt_floor + slot->failures + 1) return true;
+    for (unsigned i = 0; i <= SLOT_ENDS; i++) {
+        const struct task *copy = i < SLOT_ENDS ? slot_end(state, slot, i) : state_task(state, slot->task);
+        if (copy && copy->started_wall_ms) return true;
+    }
+    return false;
+}
+
+/* A failed deployment that was left behind must not keep the route from a later one. */
+static void standby_raise(const struct state *state, struct route_holder *best, const struct route_holder *other) {
+    bool started = has_started(state, other->service);
+    if (!best->service || started == has_started(state, best->service))
+        holder_raise(best, other);
+    else if (started)
+        *best = *other;
+}
+
 struct route_contest route_contest_of(const struct route_table *table, uint64_t key, uint32_t framework,
                                       const char *stack) {
     struct route_contest c = {0};
@@ -119,7 +142,7 @@ struct route_contest route_contest_of(const struct route_table *table, uint64_t 
         const struct route_holder *holder = &table->entries[at - 1].holder;
         if (!holder->service) continue;
         if (holder->service->framework == framework && holder->running && holder->rank < 0)
-            holder_raise(&c.standby, holder);
+            standby_raise(table->state, &c.standby, holder);
         if (is_stack(holder, framework, stack)) {
             holder_raise(&c.own, holder);
         } else if (holder->service->framework != framework) {
@@ -136,6 +159,6 @@ struct route_contest route_contest_of(const struct route_table *table, uint64_t 
 const struct route_holder *route_winning_rival(const struct route_contest *contest) {
     const struct route_holder *own = &contest->own;
     const struct route_holder *winner = route_holder_precedes(&contest->rival, own) ? &contest->rival : own;
-    if (!winner->running && contest->standby.service) winner = &contest->standby;
+    if ((!winner->running || winner->rank < 0) && contest->standby.service) winner = &contest->standby;
     return winner->service == own->service ? NULL : winner;
 }

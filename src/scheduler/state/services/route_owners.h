@@ -7,7 +7,7 @@
  * service never change a rank. Duplicates from before ROUTE_RANKS_LEVEL all have rank 0.
  *
  * A negative rank means that the stack was deployed behind a running one. Such a standby receives the requests while
- * the owner is stopped. Only readers use this rule. */
+ * the owner is stopped, and standbys that have never started come last. Only readers use this rule. */
 #ifndef CONCLAVE_SCHEDULER_STATE_SERVICES_ROUTE_OWNERS_H
 #define CONCLAVE_SCHEDULER_STATE_SERVICES_ROUTE_OWNERS_H
 
@@ -35,6 +35,7 @@ struct route_contest { /* one route from the point of view of one stack */
 };
 
 struct route_table { /* private; begins as all zeros */
+    const struct state *state;
     struct route_entry *entries;
     size_t entry_count, capacity;
     struct map by_key;
