@@ -43,6 +43,8 @@ def test_replicas_outlive_their_record(site):
     keeper.run("echo first >rows; sync -f .")
     sides(site, VOLUME)
     roll_back_and_keep_both(site)
+    with pytest.raises(AssertionError, match="would start empty"):
+        keeper.up(REPLICATED)
 
     site.do("config", "set", "level", "5")
     primary, secondary = sides(site, VOLUME)
@@ -107,3 +109,27 @@ def test_outdated_records_follow_the_replicas(site):
     secondary.start_agent()
     until("the replicas are gone", lambda: not any(map(has_image, site.machines)))
     assert not volume(site, VOLUME)
+
+
+def test_a_recreated_volume_replaces_the_record_of_its_predecessor(site):
+    keeper = Keeper(site)
+    site.do("config", "set", "level", "5")
+    keeper.up(REPLICATED)
+    sides(site, VOLUME)
+    keeper.down()
+    old = volume(site, VOLUME)
+    master_disks.snapshot(site)
+    site.do("volume", "rm", VOLUME)
+    keeper.up(REPLICATED)
+    sides(site, VOLUME)
+    site.do("volume", "move", VOLUME, old["machine"])
+    sides(site, VOLUME)
+    keeper.run("echo recreated >rows; sync -f .")
+
+    master_disks.restart(site, from_snapshot=True)
+    until("the masters have seen the replicas", lambda: unknown(site) == {"h1", "h2"})
+    site.do("volume", "rm", VOLUME)
+    until("the new volume is adopted", lambda: not unknown(site))
+    sides(site, VOLUME)
+    keeper.up(REPLICATED)
+    assert keeper.run("cat rows") == "recreated"

@@ -66,7 +66,10 @@ static size_t news_find(const struct state *state, const struct agent *agent, Co
     for (size_t i = 0; i < report->n_replicas && i < REPLICA_PORTS; i++) {
         const Conclave__Log__ReplicaView *view = report->replicas[i]->view;
         const struct volume *volume = state_volume_at(state, view->role, view->name, agent->uuid);
-        if (volume && volume_replicated(volume)) listed[listed_count++] = volume->number;
+        /* A replica of another volume with the same name must not keep this one from being removed. */
+        if (volume && volume_replicated(volume) && view->mark.len == sizeof volume->mark &&
+            uuid_same(view->mark.data, volume->mark))
+            listed[listed_count++] = volume->number;
     }
     for (size_t i = 0; i < report->n_volumes; i++) {
         Conclave__Log__VolumeFound *found = report->volumes[i];

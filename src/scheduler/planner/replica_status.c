@@ -84,7 +84,7 @@ bool companions_are_ready(const struct volume_status *vs) {
 static const char *side_refusal(const struct side_status *side) {
     const struct replica_report *r = side->any;
     if (!side->all.reported) return "its agent is not connected, so its data cannot be checked";
-    if (!r) return "it has no replica of the volume";
+    if (!r) return "it has no replica of the volume (if neither machine has one, run conclave volume rm)";
     if (side->evidence.probe == PROBE_HUNG) return "its disk is hung";
     if (r->disk == DISK_DISKLESS && *r->error && !is_rolled_back(side)) return "its disk has failed";
     if (r->disk == DISK_INCONSISTENT && !side->evidence.usable)

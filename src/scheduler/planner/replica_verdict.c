@@ -54,13 +54,22 @@ enum replica_verdict replica_verdict(const struct state *state, const struct age
 
 /* ---- records that a rollback has outdated ---- */
 
+/* After a rollback, a former primary is overwritten only if its position proves that the masters replaced it. */
+static bool may_be_other_primary(const struct replica_scene *scene, const struct volume *v,
+                                 const struct replica_view *view) {
+    return scene->rolled_back && is_of_this_incarnation(scene->state, view) && !uuid_same(view->primary, v->home) &&
+           timeline_forgot(scene->state, view->position);
+}
+
 /* For the agent of the primary or the secondary. A confirmation has examined their views up to `restored`. A primary
  * without a replica means that the lost history moved, converted or removed the volume. */
 static bool agent_disputes(const struct replica_scene *scene, const struct volume *v, const struct agent *agent) {
     if (!agent || !volume_is_managed(v) || v->unconfirmed) return false;
     const struct side_status side = side_status_of(scene, v, agent);
-    if (side.any) return side.any->view.epoch > v->restored && view_was_lost(scene->state, v, &side.any->view);
-    return scene->rolled_back && side.all.reported && volume_on_device(v) && uuid_same(v->home, agent->uuid);
+    if (!side.any)
+        return scene->rolled_back && side.all.reported && volume_on_device(v) && uuid_same(v->home, agent->uuid);
+    const struct replica_view *view = &side.any->view;
+    return view->epoch > v->restored && (view_was_lost(scene->state, v, view) || may_be_other_primary(scene, v, view));
 }
 
 bool volume_is_disputed(const struct replica_scene *scene, const struct volume *v) {

@@ -56,6 +56,11 @@ bool timeline_lacks(const struct state *state, struct timeline_position position
     return position.index >= term.value && position.term_id != term.id;
 }
 
+bool timeline_forgot(const struct state *state, struct timeline_position position) {
+    const struct bytes *terms = &state->earlier_terms;
+    return position.index && position.index < (entry_count(terms) ? entry_at(terms, 0) : current_term(state)).value;
+}
+
 void timeline_end_term(struct state *state) {
     if (!state->leader.index) return;
     list_append(&state->earlier_terms, current_term(state));

@@ -21,6 +21,8 @@ struct timeline_position timeline_now(const struct state *state);
 /* Whether a position of this incarnation is provably not in the history of the state. A position that is older than the
  * list of terms proves nothing. */
 bool timeline_lacks(const struct state *state, struct timeline_position position);
+/* Whether the position is older than the list of terms. */
+bool timeline_forgot(const struct state *state, struct timeline_position position);
 /* Returns the highest epoch that a logged removal of the volume covers, or 0 if no removal is known. */
 uint64_t timeline_removed_epoch(const struct state *state, const uint8_t mark[16]);
 

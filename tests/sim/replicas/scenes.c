@@ -212,6 +212,11 @@ static void rollback_forks_the_volume(void) {
     host_power_cut(primary, model.now_ms + 30000);
     masters_roll_back();
     run(PATIENCE_MS);
+    /* At level 4, a restart from a later snapshot makes the masters forget the term that proves the loss. */
+    leader_change(model.now_ms);
+    masters_back_up();
+    masters_roll_back();
+    run(30000);
     operator_ends_rollback();
     run(30000);
     expect(model.master_rollbacks.forked && the_volume()->unconfirmed, "forked_volume_waits");

@@ -25,6 +25,7 @@
 #include "scheduler/api/services/storage_rights.h"
 #include "scheduler/api/services/volume_quota.h"
 #include "scheduler/api/volumes/left_volumes.h"
+#include "scheduler/api/volumes/lost_volumes.h"
 #include "scheduler/api/volumes/nested_layouts.h"
 #include "scheduler/api/volumes/volume_advice.h"
 #include "scheduler/planner/constraint_advice.h"
@@ -326,6 +327,7 @@ static void propose(const struct call *call, struct change *c, const struct comm
         routes_check(call, c, command, &err) ||
         (put &&
          (volume_put_check(call->lead->state, put, &c->notes, &err) ||
+          lost_volumes_check(call->parts->agents, &put, 1, &err) ||
           failover_check(call->lead->state, put, &c->notes, &err) || port_claims_check(call->lead, &put, 1, &err)))) {
         call_reply_text(call, err_http_status(err.code), err.text);
         return;
@@ -406,8 +408,8 @@ static void put(const struct call *call, struct change *c) {
 
 static int one_off_definition_check(const struct call *call, Conclave__Log__ServicePut *job, struct err *err) {
     const struct state *state = call->lead->state;
-    if (volume_puts_check(state, &job, 1, err) || port_claims_check(call->lead, &job, 1, err) ||
-        route_claims_check_puts(call, &job, 1, false, NULL, err))
+    if (volume_puts_check(state, &job, 1, err) || lost_volumes_check(call->parts->agents, &job, 1, err) ||
+        port_claims_check(call->lead, &job, 1, err) || route_claims_check_puts(call, &job, 1, false, NULL, err))
         return err->code;
     put_secrets_settle(state, job, false);
     names_settle(state, job, NULL);
@@ -693,6 +695,7 @@ static void bodies_propose(struct aside *aside) {
     }
     if (rc == 0) rc = deployment_query_attach(call, &aside->arena, puts, count, &b->err);
     if (rc == 0) rc = volume_puts_check(call->lead->state, puts, count, &b->err);
+    if (rc == 0) rc = lost_volumes_check(call->parts->agents, puts, count, &b->err);
     if (rc == 0) rc = failover_check_puts(call->lead->state, puts, count, &b->err);
     if (rc == 0) rc = volume_quota_check_puts(call->lead->state, puts, count, b->dry_run, &b->err);
     for (size_t i = 0; i < count && rc == 0; i++)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * /conclave/v1/unknown-replicas: lists and deletes the replicas that the log does not account for. The ID of a replica
- * is "AGENT_NUMBER-MARK". */
+ * is the number of its agent, a hyphen, and the mark of its volume. */
 #include <inttypes.h>
 #include <stdio.h>
 
