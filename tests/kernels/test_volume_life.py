@@ -43,7 +43,7 @@ def test_a_volume_keeps_its_files_through_every_change(tmp_path):
         until("the alarm of a full volume", lambda: "VOLUME_FULL" in site.conclave("status").stdout, pause=2)
         keeper.run("rm ballast")
         keeper.up("{x-replicated: true, x-size: 20G}")
-        until("the alarm of a lack of room", lambda: "not enough free" in site.conclave("status").stdout, pause=2)
+        until("the alarm of a lack of room", lambda: "too little free" in site.conclave("status").stdout, pause=2)
         assert volume(site, VOLUME)["replication"]["size"] == 64 << 20
         step("refused to grow")
 
