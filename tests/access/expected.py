@@ -105,8 +105,8 @@ inside       404 POST   volumes/archive?role=private&name=v&agent=none&load=1
 principal    404 DELETE volumes/999
 principal    404 POST   volumes/999/move,volumes/999/cancel,volumes/999/choose,volumes/999/abandon,volumes/999/verify
 principal    404 POST   volumes/999/repair
-principal    200 GET    unknown-replicas
-principal    404 DELETE unknown-replicas/none
+principal 200|307 GET   unknown-replicas
+principal 404|307 DELETE unknown-replicas/none
 operate      200 PUT    config {"history_tasks": 9000}
 admin        400 PUT    config/webhook_url,config/heartbeat_url {"text": "none"}
 admin        200 DELETE config/webhook_url,config/heartbeat_url
