@@ -39,6 +39,9 @@
     X(TOO_MANY_CONNECTIONS, 0)                                                                                         \
     X(OVERLOADED, 0)                                                                                                   \
     X(SHARE_EXCEEDED, 0)                                                                                               \
+    X(IDEMPOTENCY_KEY_REUSED, 0)                                                                                       \
+    X(IDEMPOTENCY_KEY_EXPIRED, 0)                                                                                      \
+    X(ALREADY_APPLIED, 0)                                                                                              \
     X(DISK_FULL, 0)                                                                                                    \
     X(OUT_OF_MEMORY, 0)
 

@@ -13,4 +13,11 @@
 /* In a 502 response: the reason why the request was not sent to that member. */
 #define MASTER_UNREACHABLE_HEADER "Conclave-Unreachable"
 
+/* In a change: a value that is the same in every attempt, so that the change is applied at most once. */
+#define IDEMPOTENCY_KEY_HEADER "Idempotency-Key"
+/* In a resent change: the milliseconds since the first attempt that may have been applied. */
+#define RESEND_AGE_HEADER "Conclave-Resend-Age"
+/* The feature level from which masters honor these two headers. */
+#define IDEMPOTENCY_HEADERS_LEVEL 5
+
 #endif

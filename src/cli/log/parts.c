@@ -49,6 +49,7 @@ static const struct row {
     {"stack_verdict", "stack=stack role=role", NULL},
     {"stack_purge", "stack=stack role=role", NULL},
     {"tag_pulled", "stack=stack role=role", NULL},
+    {"request_record", "request", NULL},
     {"job_run", "service=name run=label", NULL},
     {"job_trigger", "service=name", NULL},
     {"secret_set", "secret=name role=role version=version", NULL},

@@ -105,3 +105,9 @@ enum outcome_code apply_config_set(struct apply *a, const Conclave__Log__ConfigS
     if (code == OUTCOME_OK) history_trim(a->state, true);
     return code;
 }
+
+enum outcome_code apply_request_record(struct apply *a, const Conclave__Log__RequestRecord *c) {
+    (void)a;
+    (void)c;
+    return OUTCOME_NO_CHANGE;
+}

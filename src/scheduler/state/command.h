@@ -113,6 +113,7 @@
     X(stack_verdict, StackVerdict, 4)                                                                                  \
     X(stack_purge, StackPurge, 4)                                                                                      \
     X(tag_pulled, TagPulled, 4)                                                                                        \
+    X(request_record, RequestRecord, 5)                                                                                \
     X(volume_remove, VolumeRemove, 2)
 
 /* X(field of Command, noun, verb, what it does): the commands that operators give. From a row follow the route
@@ -140,6 +141,7 @@
  * skipping them. */
 #define LEVEL_FIELDS(X)                                                                                                \
     X(log, config, 1000, STATE_LEVEL_MAX + 1)                                                                          \
+    X(log, command, 5, 5)                                                                                              \
     X(log, agent_inventory, 900, 5)                                                                                    \
     X(services, spec, 780, 4)                                                                                          \
     X(services, restart, 780, 4)                                                                                       \

@@ -247,10 +247,12 @@ struct task_outcome { /* of one task of an Accept */
 struct outcome {
     enum outcome_code code;
     char reason[160];
-    uint32_t framework, agent; /* subscribed or registered */
-    uint64_t member;           /* id that a MemberAdd gave */
-    uint64_t batch;            /* that a BatchPut has made, or has found by its key */
-    uint32_t task_count;       /* of an Accept or a BatchLaunch, in its order */
+    const struct command *command; /* borrowed from the caller of state_apply */
+    bool duplicate;                /* it was refused because its idempotency key is known */
+    uint32_t framework, agent;     /* subscribed or registered */
+    uint64_t member;               /* id that a MemberAdd gave */
+    uint64_t batch;                /* that a BatchPut has made, or has found by its key */
+    uint32_t task_count;           /* of an Accept or a BatchLaunch, in its order */
     struct task_outcome tasks[OUTCOME_TASKS_MAX];
     uint32_t operation_count; /* of an Accept, in its order */
     /* Why the operation was refused as a whole (as task_outcome.reason); NULL: done, or its tasks say. */
