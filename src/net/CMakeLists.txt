@@ -21,4 +21,5 @@ conclave_library(conclave_net
     tls_ticket.c credential.c handshake_gate.c sha256.c x25519.c zookeeper_conn.c zookeeper_server.c zookeeper_url.c
   LIBS conclave_base conclave_llhttp PkgConfig::UV PkgConfig::OPENSSL)
 
+add_subdirectory(api)
 add_subdirectory(operator)

@@ -75,6 +75,7 @@ struct http_request {
     uint32_t uid;
     struct tls_identity identity; /* in the client's certificate; TLS_NOBODY: it showed none */
     void *note;                   /* http_request_note, or NULL */
+    void *arguments;              /* http_request_arguments, or NULL */
 };
 
 struct http_limits {
@@ -141,6 +142,8 @@ void http_server_close(struct http_server *server, void (*done)(void *ctx), void
 
 /* Gives the exchange `size` bytes for the application, once. They live as long as it does. NULL without memory. */
 void *http_request_note(const struct http_request *request, size_t size);
+/* The same for the parsed arguments of the request. A second call frees the memory of the first. */
+void *http_request_arguments(const struct http_request *request, size_t size);
 /* The first header named `name` (any case), or NULL. */
 const char *http_request_header(const struct http_request *request, const char *name);
 /* The `nth` (from 0) header named `name`, or NULL: for headers that may be repeated, such as Accept. */

@@ -63,6 +63,7 @@ void http_exchange_free(struct http_exchange *x) {
     http_exchange_release(x);
     net_task_cancel(&x->task);
     free(x->request.note);
+    free(x->request.arguments);
     x->magic = 0;
     free(x);
 }
@@ -95,6 +96,11 @@ void http_exchange_on_closed(struct http_exchange *x, void (*closed)(void *ctx),
     x->closed = closed;
     x->closed_ctx = ctx;
     if (!x->conn) exchange_defer_closed(x);
+}
+
+void *http_request_arguments(const struct http_request *request, size_t size) {
+    free(request->arguments);
+    return request->exchange->request.arguments = malloc(size);
 }
 
 void *http_request_note(const struct http_request *request, size_t size) {

@@ -1,1 +1,1 @@
-conclave_directory(conclave_cli_client LIBS conclave_cli_term conclave_net PkgConfig::CURL)
+conclave_directory(conclave_cli_client LIBS conclave_cli_term conclave_net_api PkgConfig::CURL)

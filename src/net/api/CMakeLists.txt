@@ -1,0 +1,1 @@
+conclave_directory(conclave_net_api LIBS conclave_wire conclave_net)

@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The messages that operations.def can name. */
+#ifndef CONCLAVE_NET_API_MESSAGES_H
+#define CONCLAVE_NET_API_MESSAGES_H
+
+#include "conclave/admin.pb-c.h"
+#include "conclave/batch_api.pb-c.h"
+#include "conclave/catalog.pb-c.h"
+#include "conclave/images.pb-c.h"
+#include "conclave/join.pb-c.h"
+#include "conclave/log.pb-c.h"
+#include "conclave/maintenance.pb-c.h"
+#include "conclave/output.pb-c.h"
+#include "conclave/roles.pb-c.h"
+#include "conclave/secrets.pb-c.h"
+#include "conclave/stacks.pb-c.h"
+#include "conclave/tools.pb-c.h"
+
+#endif
