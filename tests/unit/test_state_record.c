@@ -115,7 +115,7 @@ static void version_fields_set(struct version *version) {
     version->keeps_files = true;
     text_set(&version->written_files, "shop_local_acme.json");
     text_set(&version->digest, "sha256:0");
-    text_set(&version->author, "ada");
+    if (!version_is_saved(version)) text_set(&version->author, "ada");
 }
 
 static void volume_fields_set(struct volume *volume) {
@@ -182,7 +182,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     text_set(&framework->principal, "somebody");
     struct version *version = version_change(w.state, state_service_next(w.state, 0)->version);
     version_fields_set(version);
-    version_fields_set(stack_record_put(w.state, RECORD_SAVED_VERSION, ++w.state->version_last));
+    version_fields_set(record_put(w.state, RECORD_SAVED_VERSION, ++w.state->version_last));
     text_set(&service_change(w.state, version->service)->changes, "1:0:1:1:ada");
     const struct slot *any = NULL;
     for (uint64_t number = w.state->slot_last; !any && number > 0; number--)
@@ -201,7 +201,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     text_set(&role->guarantee, "cpus:1");
     text_set(&role->limit, "cpus:2");
     text_set(&role->mounts, "nfs:files");
-    notice_put(w.state, ++w.state->message_last)->dropped = 1;
+    ((struct notice *)record_put(w.state, RECORD_NOTICE, ++w.state->message_last))->dropped = 1;
     state_records(w.state, once, met);
     histories_meet(secret_random, met);
     histories_meet(stack_random, met);

@@ -302,40 +302,9 @@ void record_diff(const struct record *before, const struct record *after, struct
 }
 
 int record_summary(const struct record *record, struct buf *ret) {
-    static const char *const shown[] = {
-        [RECORD_GLOBALS] = " incarnation applied_index applied_n ",
-        [RECORD_LEADER] = " node term http version ",
-        [RECORD_CONFIG] = " level changed_index ",
-        [RECORD_MEMBER] = " peer http ",
-        [RECORD_AGENT] = " status hostname http since ",
-        [RECORD_FRAMEWORK] = " status name subscribed since ",
-        [RECORD_ROLE] = " name ",
-        [RECORD_TASK] = " state framework agent launch completed_seq ",
-        [RECORD_SERVICE] = " revision count version stopped ",
-        [RECORD_VERSION] = " service ordinal failure ",
-        [RECORD_SLOT] = " service index attempt task version ",
-        [RECORD_PRINCIPAL] = " kind rights ",
-        [RECORD_AUDIT] = " principal action ",
-        [RECORD_JOIN_TOKEN] = " agent expires_wall_ms member ",
-        [RECORD_SECRET] = " role name version kind ",
-        [RECORD_VOLUME] = " role name machine generation phase ",
-        [RECORD_CLAIM] = " volume service index slot ",
-        [RECORD_MAINTENANCE] = " hostname ip start_ns down ",
-        [RECORD_BLOCK] = " agent base host publishes ",
-        [RECORD_LEASE] = " address task service ",
-        [RECORD_LOCK] = " name lease_ms machine ",
-        [RECORD_IMAGE] = " role name digest bytes ",
-        [RECORD_NOTICE] = " kind name told end ",
-        [RECORD_STACK] = " role name removed_wall_ms ",
-        [RECORD_REVISION] = " stack ordinal action status user ",
-        [RECORD_SAVED_VERSION] = " role name ordinal ",
-        [RECORD_PULLED_TAG] = " role stack image digest ",
-        [RECORD_OPERATION] = " framework id agent_id type ",
-        [RECORD_BATCH] = " name framework launches held cancelled ",
-        [RECORD_BATCH_PART] = " batch first ",
-        [RECORD_BATCH_INPUT] = " batch first ",
-        [RECORD_BATCH_NOTE] = " batch place attempt cause machine ",
-    };
+#define SUMMARY(number, name, fields, type, size, summary, ...) [number] = " " summary " ",
+    static const char *const shown[] = {RECORDS(SUMMARY)};
+#undef SUMMARY
     char wanted[64];
     const char *separator = "";
     for (const struct record_field *f = record_fields(record->kind); f->number; f++) {

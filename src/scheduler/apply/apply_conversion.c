@@ -214,7 +214,7 @@ void persistent_destroy(struct apply *a, const struct volume *volume) {
 /* Apply has no randomness, but no position is used twice. */
 static void operation_add(struct apply *a, const Conclave__Log__Accept *accept, const char *id,
                           const struct change *c) {
-    struct operation_record *operation = operation_put(a->state, ++a->state->operation_last);
+    struct operation_record *operation = record_put(a->state, RECORD_OPERATION, ++a->state->operation_last);
     uint8_t seed[32];
     memcpy(seed, a->state->cluster_id, 16);
     store_u64(seed + 16, a->index);

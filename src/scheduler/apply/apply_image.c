@@ -27,7 +27,7 @@ enum outcome_code apply_image_put(struct apply *a, const Conclave__Log__ImagePut
     fault = known ? NULL : growth_refusal(state, NULL, bounds_count(RECORD_IMAGE, PUSHED_NAME_MAX));
     if (fault) return apply_refuse(a, "%s", fault);
     uint64_t push = ++state->image_last;
-    struct image *image = known ? tally_touch(state, RECORD_IMAGE, known) : image_put(state, push);
+    struct image *image = known ? tally_touch(state, RECORD_IMAGE, known) : record_put(state, RECORD_IMAGE, push);
     text_set(&image->role, c->role);
     text_set(&image->name, c->name);
     text_set(&image->digest, c->digest);
@@ -100,7 +100,7 @@ enum outcome_code apply_image_remove(struct apply *a, const Conclave__Log__Image
     }
     if (c->has_if_unused_wall_ms && c->if_unused_wall_ms != image->unused_wall_ms) return OUTCOME_NO_CHANGE;
     enum outcome_code code = users_check(a, image, c->force);
-    if (code == OUTCOME_OK) image_drop(a->state, c->image);
+    if (code == OUTCOME_OK) record_drop(a->state, RECORD_IMAGE, c->image);
     return code;
 }
 

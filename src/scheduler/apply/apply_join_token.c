@@ -12,7 +12,7 @@ enum outcome_code apply_join_token_add(struct apply *a, const Conclave__Log__Joi
     join_tokens_expire(state, a->wall_ms);
     if (slab_count(&state->join_tokens) >= JOIN_TOKENS_MAX)
         return apply_refuse(a, "The limit of %d join tokens has been reached: revoke a token first", JOIN_TOKENS_MAX);
-    struct join_token *token = join_token_put(state, ++state->join_token_last);
+    struct join_token *token = record_put(state, RECORD_JOIN_TOKEN, ++state->join_token_last);
     memcpy(token->secret_hash, c->hash.data, sizeof token->secret_hash);
     token->agent = c->agent;
     token->expires_wall_ms = c->expires_wall_ms;
@@ -25,7 +25,7 @@ enum outcome_code apply_join_token_revoke(struct apply *a, const Conclave__Log__
         (void)apply_refuse(a, "Join token %" PRIu64 " not found: see conclave join-token ls", c->id);
         return OUTCOME_NOT_FOUND;
     }
-    join_token_drop(a->state, c->id);
+    record_drop(a->state, RECORD_JOIN_TOKEN, c->id);
     return OUTCOME_OK;
 }
 
@@ -64,6 +64,6 @@ enum outcome_code apply_member_promoted(struct apply *a, const Conclave__Log__Me
     const struct join_token *token = state_join_token_next(state, 0);
     while (token && token->member != c->id)
         token = state_join_token_next(state, token->number);
-    if (token) join_token_drop(state, token->number);
+    if (token) record_drop(state, RECORD_JOIN_TOKEN, token->number);
     return OUTCOME_OK;
 }

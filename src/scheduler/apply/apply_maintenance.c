@@ -189,7 +189,7 @@ static void window_add(struct apply *a, const Conclave__Log__MaintenanceWindow *
     uint64_t first = a->state->maintenance_last + 1;
     for (size_t i = 0; i < window->n_machines; i++) {
         const struct maintenance *old = machine_find(a, window->machines[i]);
-        struct maintenance *machine = maintenance_put(a->state, ++a->state->maintenance_last);
+        struct maintenance *machine = record_put(a->state, RECORD_MAINTENANCE, ++a->state->maintenance_last);
         text_set(&machine->hostname, hostname_of(window->machines[i]));
         text_set(&machine->ip, ip_of(window->machines[i]));
         machine->window = first;

@@ -12,7 +12,7 @@ static bool room_make(struct state *state, uint64_t *dropped) {
         continue;
     if (!n) return false;
     *dropped += n->told ? 1 : n->dropped + 1 + (n->end != n->number);
-    notice_drop(state, n->number);
+    record_drop(state, RECORD_NOTICE, n->number);
     return true;
 }
 
@@ -20,7 +20,7 @@ static bool room_make(struct state *state, uint64_t *dropped) {
 static struct notice *notice_add(struct apply *a, const char *kind, const char *name, const char *text) {
     uint64_t dropped = 0;
     if (!room_make(a->state, &dropped)) return NULL;
-    struct notice *notice = notice_put(a->state, ++a->state->message_last);
+    struct notice *notice = record_put(a->state, RECORD_NOTICE, ++a->state->message_last);
     text_set(&notice->kind, kind);
     text_set(&notice->name, name);
     text_set(&notice->text, text);
@@ -38,7 +38,7 @@ void notices_greet(struct apply *a) {
 
 void notices_clear(struct apply *a) {
     for (const struct notice *n; (n = state_notice_after(a->state, NULL));)
-        notice_drop(a->state, n->number);
+        record_drop(a->state, RECORD_NOTICE, n->number);
 }
 
 /* The beginnings come first, because a notice that this command has ended cannot also make room. */
@@ -69,7 +69,7 @@ enum outcome_code apply_notice_sent(struct apply *a, const Conclave__Log__Notice
     const struct notice *due = state_notice_due(a->state);
     if (!due || notice_message(due) != c->message) return OUTCOME_NO_CHANGE;
     if (c->message == due->end)
-        notice_drop(a->state, due->number);
+        record_drop(a->state, RECORD_NOTICE, due->number);
     else
         ((struct notice *)tally_touch(a->state, RECORD_NOTICE, due->number))->told = true;
     return OUTCOME_OK;

@@ -36,7 +36,7 @@ enum outcome_code apply_principal_add(struct apply *a, const Conclave__Log__Prin
         return apply_refuse(a, "User %s already exists: to issue a new API token, use conclave user token", c->name);
     if (slab_count(&a->state->principals) >= STATE_PRINCIPALS_MAX)
         return apply_refuse(a, "The limit of %d users has been reached: remove a user first", STATE_PRINCIPALS_MAX);
-    struct principal *p = principal_put(a->state, ++a->state->principal_last);
+    struct principal *p = record_put(a->state, RECORD_PRINCIPAL, ++a->state->principal_last);
     text_set(&p->name, c->name);
     text_set(&p->kind, c->kind);
     text_set(&p->rights, rights);

@@ -13,20 +13,6 @@ const struct audit *state_audit_after(const struct state *state, const struct au
     return slab_next(&state->audits, audit ? audit->number + 1 : 0, &number);
 }
 
-struct audit *audit_put(struct state *state, uint64_t number) {
-    struct audit *audit = slab_put(&state->audits, number);
-    record_begin(state, RECORD_AUDIT, audit);
-    audit->number = number;
-    return tally_touch(state, RECORD_AUDIT, number);
-}
-
-void audits_done(struct state *state) {
-    struct audit *audit;
-    for (uint64_t number = 0; (audit = slab_next(&state->audits, number, &number)); number++)
-        audit_done(audit);
-    slab_done(&state->audits);
-}
-
 static bool is_call_of_framework(const struct state *state, const Conclave__Log__Command *c) {
     if (c->task_acknowledge || c->operation_acknowledge || c->accept || c->framework_subscribe || c->framework_suppress)
         return true;
@@ -89,12 +75,9 @@ void audit_note(const struct apply *a, const struct command *command) {
         for (unsigned k = 0; k < set->roles[i]->base.descriptor->n_fields; k++)
             field_describe(&set->roles[i]->base, &set->roles[i]->base.descriptor->fields[k], detail);
     if (command->message->config_set && !*detail) return; /* it only tests whether the leader can commit */
-    if (slab_count(&state->audits) >= STATE_AUDITS_MAX) {
-        uint64_t oldest = state_audit_after(state, NULL)->number;
-        audit_done(tally_forget(state, RECORD_AUDIT, oldest));
-        slab_drop(&state->audits, oldest);
-    }
-    struct audit *audit = audit_put(state, ++state->audit_last);
+    if (slab_count(&state->audits) >= STATE_AUDITS_MAX)
+        record_drop(state, RECORD_AUDIT, state_audit_after(state, NULL)->number);
+    struct audit *audit = record_put(state, RECORD_AUDIT, ++state->audit_last);
     (void)snprintf(position, sizeof position, "%" PRIu64 ".%" PRIu32, a->index, a->n);
     audit->wall_ms = a->wall_ms;
     text_set(&audit->position, position);

@@ -11,10 +11,18 @@
 #define TASK_FIXED  160u  /* of a task's record, beside what its launch brings */
 #define SPEC_TIMES  8u    /* a version is also kept parsed, where each short text takes a block of the heap */
 
+enum size_class {
+    SIZE_SMALL, /* counted in BOUNDS_UNIT, and as at least TASK_LEAST */
+    SIZE_LARGE, /* counted in whole KiB */
+    SIZE_PARSED /* likewise, after multiplying by SPEC_TIMES */
+};
+
+#define SIZE_CLASS(number, name, fields, type, size, ...) [number] = SIZE_##size,
+static const enum size_class size_classes[RECORD_LAST + 1] = {RECORDS(SIZE_CLASS)};
+
 uint32_t bounds_count(enum record_kind kind, uint64_t len) {
-    bool small = kind == RECORD_TASK || kind == RECORD_SLOT || kind == RECORD_CLAIM || kind == RECORD_BLOCK ||
-                 kind == RECORD_LEASE || kind == RECORD_LOCK;
-    if (kind == RECORD_VERSION || kind == RECORD_SAVED_VERSION || kind == RECORD_BATCH) len *= SPEC_TIMES;
+    bool small = size_classes[kind] == SIZE_SMALL;
+    if (size_classes[kind] == SIZE_PARSED) len *= SPEC_TIMES;
     uint64_t count = (len + OTHER_LEAST - 1) / OTHER_LEAST * OTHER_LEAST;
     if (small) count = (len + BOUNDS_UNIT - 1) / BOUNDS_UNIT * BOUNDS_UNIT;
     if (small && count < TASK_LEAST) count = TASK_LEAST;

@@ -56,25 +56,6 @@ const char *image_fields_fault(const char *role, const char *name, const char *d
 
 /* ---- changes ---- */
 
-struct image *image_put(struct state *state, uint64_t number) {
-    struct image *image = slab_put(&state->images, number);
-    record_begin(state, RECORD_IMAGE, image);
-    image->number = number;
-    return tally_touch(state, RECORD_IMAGE, number);
-}
-
-void image_drop(struct state *state, uint64_t number) {
-    image_done(tally_forget(state, RECORD_IMAGE, number));
-    slab_drop(&state->images, number);
-}
-
-void images_done(struct state *state) {
-    struct image *image;
-    for (uint64_t number = 0; (image = slab_next(&state->images, number, &number)); number++)
-        image_done(image);
-    slab_done(&state->images);
-}
-
 /* ---- invariants ---- */
 
 const char *images_fault(const struct state *state) {

@@ -15,6 +15,16 @@
 #define IMAGES_OF_ROLE_MAX      500
 #define IMAGE_KEEP_MS           86400000 /* what an image_keep_ms of 0 stands for */
 
+#define IMAGE_RECORD(X)                                                                                                \
+    X(1, number, U64)                                                                                                  \
+    X(2, role, TEXT)                                                                                                   \
+    X(3, name, TEXT) /* NAME:TAG */                                                                                    \
+    X(4, digest, TEXT)                                                                                                 \
+    X(5, bytes, U64)                                                                                                   \
+    X(6, push, U64) /* orders the pushes */                                                                            \
+    X(7, pushed_wall_ms, U64)                                                                                          \
+    X(8, unused_wall_ms, U64) /* since when nothing names it; 0: something does, or it has just been pushed */
+
 struct image {
     IMAGE_RECORD(RECORD_FIELD_MEMBER)
     struct record_tally tally; /* private */
@@ -40,5 +50,7 @@ static inline uint64_t state_image_keep_ms(const struct state *state) {
 
 /* Returns what is wrong with the fields of a record, or NULL. */
 const char *image_fields_fault(const char *role, const char *name, const char *digest);
+
+const char *images_fault(const struct state *state); /* tables.h */
 
 #endif

@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "scheduler/state/services/stack_change.h"
 #include "scheduler/state/batches/change.h"
 #include "scheduler/state/holdings.h"
 #include "scheduler/state/bounds.h"
@@ -346,34 +345,13 @@ static int role_check(const struct state *state, const struct role *role, struct
     return 0;
 }
 
-static int services_check(const struct state *state, struct totals *totals, struct err *err) {
-    const char *fault = services_fault(state);
+static int tables_check(const struct state *state, struct totals *totals, struct err *err) {
+    const char *table = NULL, *fault = tables_fault(state, &table);
     const void *record;
     for (enum record_kind kind = RECORD_SERVICE; kind <= RECORD_LAST; kind = record_table_after(kind))
         for (uint64_t number = 0; (record = slab_next(table_of(state, kind), number, &number)); number++)
             (void)hash_add(state, totals, kind, record);
-    if (fault) return broken(err, "services", 0, fault);
-    fault = maintenance_fault(state);
-    if (fault) return broken(err, "maintenance", 0, fault);
-    fault = networks_fault(state);
-    if (fault) return broken(err, "networks", 0, fault);
-    fault = stacks_fault(state);
-    if (fault) return broken(err, "stacks", 0, fault);
-    fault = secrets_fault(state);
-    if (fault) return broken(err, "secrets", 0, fault);
-    fault = locks_fault(state);
-    if (fault) return broken(err, "locks", 0, fault);
-    fault = images_fault(state);
-    if (!fault) fault = pulled_tags_fault(state);
-    if (fault) return broken(err, "images", 0, fault);
-    fault = notices_fault(state);
-    if (fault) return broken(err, "notices", 0, fault);
-    fault = operations_fault(state);
-    if (fault) return broken(err, "operations", 0, fault);
-    fault = batches_fault(state);
-    if (fault) return broken(err, "batches", 0, fault);
-    fault = volumes_fault(state);
-    return fault ? broken(err, "volumes", 0, fault) : 0;
+    return fault ? broken(err, table, 0, fault) : 0;
 }
 
 int state_check_orders(const struct state *state, struct err *err) {
@@ -438,7 +416,7 @@ int state_check(const struct state *state, struct err *err) {
     for (const struct role *r = state_role_next(state, 0); r && rc == 0; r = state_role_next(state, r->number))
         rc = role_check(state, r, &totals, err);
     if (rc == 0 && !holdings_sound(state)) rc = broken(err, "holdings", 0, "not the sums of the tasks");
-    if (rc == 0) rc = services_check(state, &totals, err);
+    if (rc == 0) rc = tables_check(state, &totals, err);
     if (rc == 0) rc = state_check_orders(state, err);
     if (rc == 0) rc = totals_check(state, &totals, err);
     return rc;

@@ -25,24 +25,12 @@ const char *join_token_refusal(const struct join_token *token, const uint8_t hos
     return NULL;
 }
 
-struct join_token *join_token_put(struct state *state, uint64_t number) {
-    struct join_token *token = slab_put(&state->join_tokens, number);
-    record_begin(state, RECORD_JOIN_TOKEN, token);
-    token->number = number;
-    return tally_touch(state, RECORD_JOIN_TOKEN, number);
-}
-
-void join_token_drop(struct state *state, uint64_t number) {
-    (void)tally_forget(state, RECORD_JOIN_TOKEN, number);
-    slab_drop(&state->join_tokens, number);
-}
-
 /* One in user data stays until it is revoked, so that its alarm does not end while machines still fail to join. */
 void join_tokens_expire(struct state *state, uint64_t wall_ms) {
     const struct join_token *token;
     for (uint64_t number = 0; (token = state_join_token_next(state, number));) {
         number = token->number;
         if (wall_ms == UINT64_MAX || (token->expires_wall_ms <= wall_ms && !token->warn_wall_ms))
-            join_token_drop(state, number);
+            record_drop(state, RECORD_JOIN_TOKEN, number);
     }
 }

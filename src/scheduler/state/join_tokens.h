@@ -10,6 +10,15 @@
 
 #define JOIN_TOKENS_MAX 256
 
+#define JOIN_TOKEN_RECORD(X)                                                                                           \
+    X(1, number, U64)                                                                                                  \
+    X(2, secret_hash, BYTES16)                                                                                         \
+    X(3, agent, FLAG) /* for any number of agents; else for one master */                                              \
+    X(4, expires_wall_ms, U64)                                                                                         \
+    X(5, member, U64)       /* the master that has used it; 0: none */                                                 \
+    X(6, host, BYTES16)     /* hash of the secret of that master's host */                                             \
+    X(7, warn_wall_ms, U64) /* of a token in user data: an alarm stands from then on; 0: it is no such token */
+
 struct join_token {
     JOIN_TOKEN_RECORD(RECORD_FIELD_MEMBER)
     struct record_tally tally; /* private */

@@ -37,71 +37,27 @@ static bool task_id_equal(const void *ctx, const void *key, uint64_t value) {
 }
 
 struct slab_table *table_of(const struct state *state, enum record_kind kind) {
-    const struct slab_table *const tables[] = {&state->agents,
-                                               &state->frameworks,
-                                               &state->roles,
-                                               &state->tasks,
-                                               &state->services,
-                                               &state->versions,
-                                               &state->slots,
-                                               &state->principals,
-                                               &state->audits,
-                                               &state->join_tokens,
-                                               NULL,
-                                               &state->volumes,
-                                               &state->claims,
-                                               &state->maintenances,
-                                               &state->blocks,
-                                               &state->leases,
-                                               &state->secrets,
-                                               &state->operations,
-                                               &state->batches,
-                                               &state->batch_parts,
-                                               &state->batch_inputs,
-                                               &state->batch_notes,
-                                               &state->locks,
-                                               &state->images,
-                                               &state->notices,
-                                               &state->stacks,
-                                               &state->revisions,
-                                               &state->saved_versions,
-                                               &state->pulled_tags};
+#define OFFSET(number, name, fields, type, size, summary, member, ...) [number] = offsetof(struct state, member),
+    static const size_t offsets[] = {[RECORD_AGENT] = offsetof(struct state, agents),
+                                     [RECORD_FRAMEWORK] = offsetof(struct state, frameworks),
+                                     [RECORD_ROLE] = offsetof(struct state, roles),
+                                     [RECORD_TASK] = offsetof(struct state, tasks),
+                                     TABLES(OFFSET)};
+#undef OFFSET
     CHECK(kind >= RECORD_AGENT && kind <= RECORD_LAST && kind != RECORD_END);
-    return (struct slab_table *)(uintptr_t)tables[kind - RECORD_AGENT];
+    return (struct slab_table *)((uintptr_t)state + offsets[kind]);
 }
 
 uint64_t table_end(const struct state *state, enum record_kind kind) {
-    const uint64_t ends[] = {state->agent_next,
-                             state->framework_next,
-                             state->role_next,
-                             state->task_next,
-                             state->service_last + 1,
-                             state->version_last + 1,
-                             state->slot_last + 1,
-                             state->principal_last + 1,
-                             state->audit_last + 1,
-                             state->join_token_last + 1,
-                             0,
-                             state->volume_last + 1,
-                             state->claim_last + 1,
-                             state->maintenance_last + 1,
-                             state->block_last + 1,
-                             state->lease_last + 1,
-                             state->secret_last + 1,
-                             state->operation_last + 1,
-                             state->batch_last + 1,
-                             state->batch_part_last + 1,
-                             state->batch_input_last + 1,
-                             state->batch_note_last + 1,
-                             state->task_next,
-                             state->image_last + 1,
-                             state->message_last + 1,
-                             state->stack_last + 1,
-                             state->revision_last + 1,
-                             state->version_last + 1,
-                             state->pulled_tag_last + 1};
+#define NEXT(number, name, fields, type, size, summary, member, last, ...) [number] = state->last + 1,
+    const uint64_t ends[] = {[RECORD_AGENT] = state->agent_next,
+                             [RECORD_FRAMEWORK] = state->framework_next,
+                             [RECORD_ROLE] = state->role_next,
+                             [RECORD_TASK] = state->task_next,
+                             TABLES(NEXT)};
+#undef NEXT
     CHECK(kind >= RECORD_AGENT && kind <= RECORD_LAST && kind != RECORD_END);
-    return ends[kind - RECORD_AGENT];
+    return ends[kind];
 }
 
 uint64_t task_key_hash(uint32_t framework, const char *id) {

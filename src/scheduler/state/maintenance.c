@@ -111,13 +111,6 @@ const char *agent_maintenance_phase(const struct agent *agent) {
 
 /* ---- records ---- */
 
-struct maintenance *maintenance_put(struct state *state, uint64_t number) {
-    struct maintenance *machine = slab_put(&state->maintenances, number);
-    record_begin(state, RECORD_MAINTENANCE, machine);
-    machine->number = number;
-    return tally_touch(state, RECORD_MAINTENANCE, number);
-}
-
 const char *maintenance_index(struct state *state, const struct maintenance *machine) {
     if (machine_name_fault(machine->hostname, machine->ip)) return "name of a machine in the schedule";
     if (machine->duration_ns > INT64_MAX || machine->lead_ms > MAINTENANCE_LEAD_MS_MAX) return "window of a machine";
@@ -129,16 +122,16 @@ const char *maintenance_index(struct state *state, const struct maintenance *mac
 void maintenance_drop(struct state *state, const struct maintenance *machine) {
     uint64_t number = machine->number;
     (void)map_drop(&state->maintenance_names, machine_name_hash(machine->hostname, machine->ip), number);
-    maintenance_done(tally_forget(state, RECORD_MAINTENANCE, number));
-    slab_drop(&state->maintenances, number);
+    record_drop(state, RECORD_MAINTENANCE, number);
 }
 
-void maintenances_done(struct state *state) {
-    struct maintenance *machine;
-    for (uint64_t number = 0; (machine = slab_next(&state->maintenances, number, &number)); number++)
-        maintenance_done(machine);
-    slab_done(&state->maintenances);
-    map_done(&state->maintenance_names);
+const char *maintenance_link(struct state *state) {
+    const struct maintenance *machine;
+    for (uint64_t number = 0; (machine = slab_next(&state->maintenances, number, &number)); number++) {
+        const char *fault = maintenance_index(state, machine);
+        if (fault) return fault;
+    }
+    return NULL;
 }
 
 /* ---- invariants ---- */

@@ -24,6 +24,18 @@
 #define MAINTENANCE_LEAD_MS      3600000
 #define MAINTENANCE_LEAD_MS_MAX  UINT64_C(31536000000)
 
+/* One machine of the schedule. */
+#define MAINTENANCE_RECORD(X)                                                                                          \
+    X(1, number, U64)                                                                                                  \
+    X(2, hostname, TEXT) /* one of these two may be "" */                                                              \
+    X(3, ip, TEXT)                                                                                                     \
+    X(4, window, U64)   /* the number that the first machine of its window got */                                      \
+    X(5, start_ns, U64) /* since 1970; the bits of a signed number */                                                  \
+    X(6, has_duration, FLAG)                                                                                           \
+    X(7, duration_ns, U64)                                                                                             \
+    X(8, lead_ms, U64) /* so long before the start the copies of services leave */                                     \
+    X(9, down, FLAG)
+
 struct maintenance {
     MAINTENANCE_RECORD(RECORD_FIELD_MEMBER)
     struct record_tally tally; /* private */

@@ -7,12 +7,6 @@
 
 /* ---- blocks ---- */
 
-struct address_block *block_put(struct state *state, uint64_t number) {
-    struct address_block *block = slab_put(&state->blocks, number);
-    block->number = number;
-    return tally_touch(state, RECORD_BLOCK, number);
-}
-
 static void block_join(struct state *state, struct address_block *block) {
     struct agent *agent = agent_get(state, block->agent);
     block->older = agent->newest_block;
@@ -22,7 +16,7 @@ static void block_join(struct state *state, struct address_block *block) {
 
 struct address_block *block_add(struct state *state, const struct agent *agent, uint32_t base) {
     const struct address_block *other = agent_block_after(state, agent, NULL);
-    struct address_block *block = block_put(state, ++state->block_last);
+    struct address_block *block = record_put(state, RECORD_BLOCK, ++state->block_last);
     block->agent = agent->number;
     block->base = base;
     block->host = other ? other->host : 0;
@@ -35,21 +29,14 @@ struct address_block *block_add(struct state *state, const struct agent *agent, 
 
 void blocks_drop(struct state *state, struct agent *agent) {
     while (agent->newest_block) {
-        const struct address_block *block = tally_forget(state, RECORD_BLOCK, agent->newest_block);
+        struct address_block *block = tally_forget(state, RECORD_BLOCK, agent->newest_block);
         CHECK(block->used == 0 && map_drop(&state->block_bases, number_hash(block->base), block->number));
         agent->newest_block = block->older;
-        slab_drop(&state->blocks, block->number);
+        record_free(state, RECORD_BLOCK, block);
     }
 }
 
 /* ---- leases ---- */
-
-struct lease *lease_put(struct state *state, uint64_t number) {
-    struct lease *lease = slab_put(&state->leases, number);
-    record_begin(state, RECORD_LEASE, lease);
-    lease->number = number;
-    return tally_touch(state, RECORD_LEASE, number);
-}
 
 static struct address_block *block_with(struct state *state, const struct lease *lease) {
     return slab_get(&state->blocks, state_block_at(state, lease->address)->number);
@@ -66,7 +53,7 @@ static void lease_join(struct state *state, const struct lease *lease) {
 }
 
 void lease_to_copy(struct state *state, const struct task *task, uint32_t address) {
-    struct lease *lease = lease_put(state, ++state->lease_last);
+    struct lease *lease = record_put(state, RECORD_LEASE, ++state->lease_last);
     lease->address = address;
     lease->task = task->number;
     lease_join(state, lease);
@@ -75,7 +62,7 @@ void lease_to_copy(struct state *state, const struct task *task, uint32_t addres
 }
 
 void lease_to_service(struct state *state, const char *stack, const char *service, uint32_t address) {
-    struct lease *lease = lease_put(state, ++state->lease_last);
+    struct lease *lease = record_put(state, RECORD_LEASE, ++state->lease_last);
     lease->address = address;
     text_set(&lease->stack, stack);
     text_set(&lease->service, service);
@@ -89,20 +76,7 @@ void lease_drop(struct state *state, const struct lease *found) {
     if (lease->task) block_with(state, lease)->used--;
     CHECK(map_drop(&state->lease_addresses, number_hash(lease->address), number));
     CHECK(map_drop(lease->task ? &state->lease_tasks : &state->lease_services, owner_hash(lease), number));
-    lease_done(lease);
-    slab_drop(&state->leases, number);
-}
-
-void networks_done(struct state *state) {
-    struct lease *lease;
-    for (uint64_t number = 0; (lease = slab_next(&state->leases, number, &number)); number++)
-        lease_done(lease);
-    slab_done(&state->leases);
-    slab_done(&state->blocks);
-    map_done(&state->block_bases);
-    map_done(&state->lease_addresses);
-    map_done(&state->lease_tasks);
-    map_done(&state->lease_services);
+    record_free(state, RECORD_LEASE, lease);
 }
 
 /* ---- invariant one_owner_per_address ---- */

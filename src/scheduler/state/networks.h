@@ -28,6 +28,15 @@
 #define SERVICE_LEASES_MAX           65024 /* in a pool of any size, because the end of a stack looks at all of them */
 #define PUBLISHERS_ALL_MAX           1000  /* In a larger cluster, only agents with the attribute `ingress` publish. */
 
+#define BLOCK_RECORD(X)                                                                                                \
+    X(1, number, U64)                                                                                                  \
+    X(2, agent, U32)                                                                                                   \
+    X(3, base, U32)       /* its first address */                                                                      \
+    X(4, turn, U32)       /* the place among its copies where the search for the next address begins */                \
+    X(5, host, U32)       /* the address at which tunnels reach the agent; 0: it has still to say */                   \
+    X(6, publishes, FLAG) /* the agent answers at the public ports */                                                  \
+    X(7, key, BYTES32)    /* the agent's public key for WireGuard; zeros: it has none */
+
 struct address_block {
     BLOCK_RECORD(RECORD_FIELD_MEMBER)
     /* derived */
@@ -36,6 +45,13 @@ struct address_block {
     /* private */
     struct record_tally tally;
 };
+
+#define LEASE_RECORD(X)                                                                                                \
+    X(1, number, U64)                                                                                                  \
+    X(2, address, U32)                                                                                                 \
+    X(3, task, U64)   /* 0: it is a virtual address */                                                                 \
+    X(4, stack, TEXT) /* these two name its service then, which may be gone */                                         \
+    X(5, service, TEXT)
 
 struct lease {
     LEASE_RECORD(RECORD_FIELD_MEMBER)

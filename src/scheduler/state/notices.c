@@ -33,25 +33,6 @@ const struct notice *state_notice_due(const struct state *state) {
     return due;
 }
 
-struct notice *notice_put(struct state *state, uint64_t number) {
-    struct notice *notice = slab_put(&state->notices, number);
-    record_begin(state, RECORD_NOTICE, notice);
-    notice->number = number;
-    return tally_touch(state, RECORD_NOTICE, number);
-}
-
-void notice_drop(struct state *state, uint64_t number) {
-    notice_done(tally_forget(state, RECORD_NOTICE, number));
-    slab_drop(&state->notices, number);
-}
-
-void notices_done(struct state *state) {
-    struct notice *notice;
-    for (uint64_t number = 0; (notice = slab_next(&state->notices, number, &number)); number++)
-        notice_done(notice);
-    slab_done(&state->notices);
-}
-
 const char *notices_fault(const struct state *state) {
     uint64_t count = slab_count(&state->notices);
     if (count > NOTICES_MAX) return "too many notices";

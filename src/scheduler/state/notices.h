@@ -23,6 +23,17 @@
 #define WEBHOOK_URL     "webhook_url"
 #define HEARTBEAT_URL   "heartbeat_url"
 
+#define NOTICE_RECORD(X)                                                                                               \
+    X(1, number, U64) /* also that of the message which tells of its beginning */                                      \
+    X(2, kind, TEXT)                                                                                                   \
+    X(3, name, TEXT)                                                                                                   \
+    X(4, text, TEXT)                                                                                                   \
+    X(5, begun_wall_ms, U64)                                                                                           \
+    X(6, told, FLAG) /* the webhook has taken that message */                                                          \
+    X(7, end, U64)   /* the number of the message which tells of its end; 0: it lasts */                               \
+    X(8, ended_wall_ms, U64)                                                                                           \
+    X(9, dropped, U64) /* messages that were given up to make room for it */
+
 struct notice {
     NOTICE_RECORD(RECORD_FIELD_MEMBER)
     struct record_tally tally; /* private */
@@ -42,5 +53,7 @@ const struct notice *state_notice_due(const struct state *state);
 static inline uint64_t notice_message(const struct notice *notice) {
     return notice->told ? notice->end : notice->number;
 }
+
+const char *notices_fault(const struct state *state); /* tables.h */
 
 #endif

@@ -41,13 +41,6 @@ const struct operation_record *framework_operation_after(const struct framework 
 
 /* ---- changes ---- */
 
-struct operation_record *operation_put(struct state *state, uint64_t number) {
-    struct operation_record *operation = slab_put(&state->operations, number);
-    record_begin(state, RECORD_OPERATION, operation);
-    operation->number = number;
-    return tally_touch(state, RECORD_OPERATION, number);
-}
-
 void operation_join(struct state *state, struct operation_record *operation) {
     struct framework *framework = framework_get(state, operation->framework);
     queue_push(&framework->operations, &operation->in_framework);
@@ -61,16 +54,7 @@ void operation_drop(struct state *state, const struct operation_record *found) {
     CHECK(map_drop(&state->operation_ids, task_key_hash(operation->framework, operation->id), number));
     queue_remove(&operation->in_framework);
     framework_get(state, operation->framework)->operation_count--;
-    operation_record_done(operation);
-    slab_drop(&state->operations, number);
-}
-
-void operations_done(struct state *state) {
-    struct operation_record *operation;
-    for (uint64_t number = 0; (operation = slab_next(&state->operations, number, &number)); number++)
-        operation_record_done(operation);
-    slab_done(&state->operations);
-    map_done(&state->operation_ids);
+    record_free(state, RECORD_OPERATION, operation);
 }
 
 /* ---- invariants ---- */

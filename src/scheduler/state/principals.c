@@ -32,13 +32,6 @@ const struct principal *state_principal_after(const struct state *state, const s
     return slab_next(&state->principals, principal ? principal->number + 1 : 0, &number);
 }
 
-struct principal *principal_put(struct state *state, uint64_t number) {
-    struct principal *principal = slab_put(&state->principals, number);
-    record_begin(state, RECORD_PRINCIPAL, principal);
-    principal->number = number;
-    return tally_touch(state, RECORD_PRINCIPAL, number);
-}
-
 void principal_index(struct state *state, const struct principal *principal) {
     map_put(&state->principal_names, name_hash(principal->name), principal->number);
 }
@@ -46,8 +39,7 @@ void principal_index(struct state *state, const struct principal *principal) {
 void principal_drop(struct state *state, uint64_t number) {
     struct principal *principal = tally_forget(state, RECORD_PRINCIPAL, number);
     CHECK(map_drop(&state->principal_names, name_hash(principal->name), number));
-    principal_done(principal);
-    slab_drop(&state->principals, number);
+    record_free(state, RECORD_PRINCIPAL, principal);
 }
 
 const char *principal_fault(const char *name, const char *kind, const char *rights) {
@@ -58,10 +50,13 @@ const char *principal_fault(const char *name, const char *kind, const char *righ
     return rights_valid(rights) ? NULL : "The user's permissions are malformed";
 }
 
-void principals_done(struct state *state) {
-    struct principal *principal;
-    for (uint64_t number = 0; (principal = slab_next(&state->principals, number, &number)); number++)
-        principal_done(principal);
-    slab_done(&state->principals);
-    map_done(&state->principal_names);
+const char *principals_link(struct state *state) {
+    const struct principal *principal;
+    for (uint64_t number = 0; (principal = slab_next(&state->principals, number, &number)); number++) {
+        const char *fault = principal_fault(principal->name, principal->kind, principal->rights);
+        if (fault) return fault;
+        if (state_principal(state, principal->name)) return "principal twice";
+        principal_index(state, principal);
+    }
+    return NULL;
 }

@@ -13,10 +13,29 @@
 #define STATE_AUDITS_MAX       1000 /* the newest are kept */
 #define SECRET_LIFETIME_MS_MAX (UINT64_C(36500) * 86400000)
 
+#define PRINCIPAL_RECORD(X)                                                                                            \
+    X(1, number, U64)                                                                                                  \
+    X(2, name, TEXT)                                                                                                   \
+    X(3, kind, TEXT)                                                                                                   \
+    X(4, rights, TEXT)                                                                                                 \
+    X(5, created_wall_ms, U64)                                                                                         \
+    X(6, secret_hash, BYTES16)                                                                                         \
+    X(7, expires_wall_ms, U64) /* of the secret; 0: never */                                                           \
+    X(8, old_secret_hash, BYTES16)                                                                                     \
+    X(9, old_expires_wall_ms, U64) /* 0: there is no old secret */
+
 struct principal {
     PRINCIPAL_RECORD(RECORD_FIELD_MEMBER)
     struct record_tally tally; /* private */
 };
+
+#define AUDIT_RECORD(X)                                                                                                \
+    X(1, number, U64)                                                                                                  \
+    X(2, position, TEXT) /* of the command: INDEX.N */                                                                 \
+    X(3, wall_ms, U64)                                                                                                 \
+    X(4, principal, TEXT)                                                                                              \
+    X(5, action, TEXT) /* the command's name */                                                                        \
+    X(6, detail, TEXT)
 
 struct audit {
     AUDIT_RECORD(RECORD_FIELD_MEMBER)

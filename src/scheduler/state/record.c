@@ -9,16 +9,14 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "scheduler/state/services/stack_change.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/config.h"
 #include "scheduler/state/state_private.h"
-#include "services/spec/stored_spec.h"
 #include "wire/canonical.h"
 
 /* A field number that is used twice becomes a duplicate case, and does not compile. A table needs no other check. */
 #define RECORD_CASE(tag, name, ...) case tag:
-#define RECORD_NUMBERS(kind, kind_name, fields, type)                                                                  \
+#define RECORD_NUMBERS(kind, kind_name, fields, type, ...)                                                             \
     static inline bool fields##_has(uint32_t number) {                                                                 \
         switch (number) { fields##_RECORD(RECORD_CASE) return true; }                                                  \
         return false;                                                                                                  \
@@ -211,7 +209,7 @@ static size_t pack(const struct state *state, enum record_kind kind, const void 
                             .hashed = hashed},
                   *p = &packer;
     switch (kind) {
-#define RECORD_PUT(tag, kind_name, fields, type)                                                                       \
+#define RECORD_PUT(tag, kind_name, fields, type, ...)                                                                  \
     case RECORD_##fields: {                                                                                            \
         const type *r = record;                                                                                        \
         fields##_RECORD(PUT) break;                                                                                    \
@@ -451,7 +449,7 @@ static void completed_seq_take(struct unpacker *u, uint32_t number, struct task 
 /* NULL, or the name of the field that is malformed. */
 static const char *fields_take(struct unpacker *u, enum record_kind kind, void *record) {
     switch (kind) {
-#define RECORD_TAKE(tag, kind_name, fields, type)                                                                      \
+#define RECORD_TAKE(tag, kind_name, fields, type, ...)                                                                 \
     case RECORD_##fields: {                                                                                            \
         type *r = record;                                                                                              \
         fields##_RECORD(TAKE) break;                                                                                   \
@@ -464,7 +462,7 @@ static const char *fields_take(struct unpacker *u, enum record_kind kind, void *
 
 static bool field_known(enum record_kind kind, uint32_t number) {
     switch (kind) {
-#define RECORD_HAS(of, kind_name, fields, type)                                                                        \
+#define RECORD_HAS(of, kind_name, fields, type, ...)                                                                   \
     case RECORD_##fields:                                                                                              \
         return fields##_has(number);
         RECORDS(RECORD_HAS)
@@ -553,107 +551,20 @@ void framework_done(struct framework *r) {
     resources_done(&r->used);
 }
 
-void principal_done(struct principal *r) {
-    PRINCIPAL_RECORD(DONE)
-}
-
-void audit_done(struct audit *r) {
-    AUDIT_RECORD(DONE)
-}
-
-void service_done(struct service *r) {
-    SERVICE_RECORD(DONE)
-    map_done(&r->machines);
-    map_done(&r->old_machines);
-}
-
-void version_done(struct version *r) {
-    VERSION_RECORD(DONE)
-    SAVED_VERSION_ADDED(DONE)
-    stored_spec_free(r->parsed);
-    policy_done(&r->policy);
-    ingress_done(&r->ingress);
-}
-
-void stack_record_done(struct stack_record *r) {
-    STACK_RECORD(DONE)
-}
-
-void revision_done(struct revision *r) {
-    REVISION_RECORD(DONE)
-}
-
-void slot_done(struct slot *r) {
-    SLOT_RECORD(DONE)
-}
-
-void secret_done(struct secret *r) {
-    SECRET_RECORD(DONE)
-}
-
-void pulled_tag_done(struct pulled_tag *r) {
-    PULLED_TAG_RECORD(DONE)
-}
-
-void image_done(struct image *r) {
-    IMAGE_RECORD(DONE)
-}
-
-void volume_done(struct volume *r) {
-    VOLUME_RECORD(DONE)
-}
-
-void lease_done(struct lease *r) {
-    LEASE_RECORD(DONE)
-}
-
-void lock_done(struct lock *r) {
-    LOCK_RECORD(DONE)
-}
-
-void notice_done(struct notice *r) {
-    NOTICE_RECORD(DONE)
-}
-
-void claim_done(struct claim *r) {
-    CLAIM_RECORD(DONE)
-}
-
-void maintenance_done(struct maintenance *r) {
-    MAINTENANCE_RECORD(DONE)
-}
-
-void operation_record_done(struct operation_record *r) {
-    OPERATION_RECORD(DONE)
-}
-
-static void batch_done(struct batch *r) {
-    BATCH_RECORD(DONE)
-    conclave__batches__terms__free_unpacked(r->parsed, NULL);
-    policy_done(&r->policy);
-    free(r->range_places);
-    free(r->parts);
-    free(r->inputs);
-    bits_clear(&r->tasks);
-    bits_clear(&r->alive);
-    bits_clear(&r->notes);
-    bits_clear(&r->dependents);
-}
-
-void batch_record_done(enum record_kind kind, void *record) {
-    if (kind == RECORD_BATCH) {
-        batch_done(record);
-    } else if (kind == RECORD_BATCH_PART) {
-        struct batch_part *r = record;
-        BATCH_PART_RECORD(DONE)
-    } else if (kind == RECORD_BATCH_INPUT) {
-        struct batch_input *r = record;
-        BATCH_INPUT_RECORD(DONE)
-        free(r->offsets);
-    } else {
-        struct batch_note *r = record;
-        BATCH_NOTE_RECORD(DONE)
+#define FIELDS_DONE(tag, kind_name, fields, type, ...)                                                                 \
+    static void kind_name##_fields_done(void *record) {                                                                \
+        type *r = record;                                                                                              \
+        (void)r;                                                                                                       \
+        fields##_RECORD(DONE)                                                                                          \
     }
+TABLES(FIELDS_DONE)
+#undef FIELDS_DONE
+
+void record_fields_done(enum record_kind kind, void *record) {
+#define FIELDS_DONE(tag, kind_name, ...) [tag] = kind_name##_fields_done,
+    static void (*const functions[])(void *) = {TABLES(FIELDS_DONE)};
+#undef FIELDS_DONE
+    functions[kind](record);
 }
 
 /* ---- the records that are few and always there: globals, leader, config, masters ---- */

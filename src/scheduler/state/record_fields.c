@@ -2,6 +2,7 @@
  * The tables of records.h as data, for those who print records. */
 #include "scheduler/state/records.h"
 
+#include "scheduler/state/state_private.h"
 #include "wire/canonical.h"
 
 const char *record_kind_name(unsigned kind) {
@@ -17,14 +18,14 @@ const char *record_kind_name(unsigned kind) {
 }
 
 #define FIELD_ROW(number, name, kind, ...) {number, #name, FIELD_##kind},
-#define RECORD_ROWS(number, name, fields, type)                                                                        \
+#define RECORD_ROWS(number, name, fields, ...)                                                                         \
     static const struct record_field name##_fields[] = {fields##_RECORD(FIELD_ROW){0, NULL, FIELD_U64}};
 RECORDS(RECORD_ROWS)
 #undef RECORD_ROWS
 
 const struct record_field *record_fields(enum record_kind kind) {
     switch (kind) {
-#define RECORD_FIELDS(number, name, fields, type)                                                                      \
+#define RECORD_FIELDS(number, name, fields, ...)                                                                       \
     case RECORD_##fields:                                                                                              \
         return name##_fields;
         RECORDS(RECORD_FIELDS)

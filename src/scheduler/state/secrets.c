@@ -95,12 +95,10 @@ bool service_lacks_secret(const struct state *state, const struct service *servi
 
 /* ---- changes ---- */
 
-struct secret *secret_put(struct state *state, uint64_t number) {
-    struct secret *secret = slab_put(&state->secrets, number);
-    record_begin(state, RECORD_SECRET, secret);
-    secret->number = number;
+void *secret_put(struct state *state, uint64_t number) {
+    struct secret *secret = record_put(state, RECORD_SECRET, number);
     queue_init(&secret->siblings);
-    return tally_touch(state, RECORD_SECRET, number);
+    return secret;
 }
 
 void secret_join(struct state *state, struct secret *secret) {
@@ -122,8 +120,7 @@ void secret_drop(struct state *state, uint64_t number) {
     if (secret_is_newest(secret) && older) map_change(&state->secret_names, hash, number, older->number);
     if (secret_is_newest(secret) && !older) CHECK(map_drop(&state->secret_names, hash, number));
     queue_remove(&secret->siblings);
-    secret_done(secret);
-    slab_drop(&state->secrets, number);
+    record_free(state, RECORD_SECRET, secret);
 }
 
 void secret_leave(struct state *state, uint64_t number) {
@@ -148,14 +145,6 @@ void secrets_sweep(struct state *state) {
         if (unused && (secret->of_file || !secret_is_newest(secret))) secret_drop(state, number);
     }
     state->secrets_left = false;
-}
-
-void secrets_done(struct state *state) {
-    struct secret *secret;
-    for (uint64_t number = 0; (secret = slab_next(&state->secrets, number, &number)); number++)
-        secret_done(secret);
-    slab_done(&state->secrets);
-    map_done(&state->secret_names);
 }
 
 /* ---- invariants ---- */

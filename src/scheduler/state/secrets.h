@@ -18,6 +18,18 @@
 #define SECRET_SEAL_BYTES        28    /* that sealing adds: a nonce and a tag */
 #define CAPABILITY_HOLDS_SECRETS 256   /* as in link.proto */
 
+/* One version of a secret or a config. */
+#define SECRET_RECORD(X)                                                                                               \
+    X(1, number, U64)                                                                                                  \
+    X(2, role, TEXT)                                                                                                   \
+    X(3, name, TEXT)                                                                                                   \
+    X(4, version, U64) /* 1, 2, 3 for each name */                                                                     \
+    X(5, kind, TEXT)                                                                                                   \
+    X(6, key_id, BYTES16)                                                                                              \
+    X(7, sealed, SEALED)                                                                                               \
+    X(8, of_file, FLAG) /* it goes with the last version of a service that mounts it */                                \
+    X(9, created_wall_ms, U64)
+
 struct secret {
     SECRET_RECORD(RECORD_FIELD_MEMBER)
     /* derived */

@@ -8,16 +8,12 @@
 
 #include "base/check.h"
 #include "base/format.h"
-#include "scheduler/state/services/stack_change.h"
-#include "scheduler/state/batches/change.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/level.h"
 #include "scheduler/state/quota.h"
-#include "scheduler/state/services/service_change.h"
 #include "scheduler/state/snapshot.h"
 #include "scheduler/state/state_private.h"
 #include "scheduler/state/timeline.h"
-#include "scheduler/state/volumes/volume_change.h"
 
 /* ---- one record ---- */
 
@@ -146,59 +142,10 @@ static int task_take(struct state_loader *r, const uint8_t *data, size_t len) {
     return 0;
 }
 
-/* These name each other, so services_link and volumes_link judge them at the end. */
-static int service_part_take(struct state_loader *r, enum record_kind kind, const uint8_t *data, size_t len) {
+/* Reads a record of a table in tables.h. These records refer to each other, so tables_link validates them later. */
+static int table_record_take(struct state_loader *r, enum record_kind kind, const uint8_t *data, size_t len) {
     uint64_t number = number_new(r, table_of(r->state, kind), table_end(r->state, kind), data, len);
-    if (!number) return ERR_CORRUPT;
-    if (kind >= RECORD_BATCH && kind <= RECORD_BATCH_NOTE)
-        return read_into(r, kind, batch_record_put(r->state, kind, number), data, len);
-    if (kind == RECORD_SERVICE) return read_into(r, kind, service_put(r->state, number), data, len);
-    if (kind == RECORD_VERSION) return read_into(r, kind, version_put(r->state, number), data, len);
-    if (kind == RECORD_SECRET) return read_into(r, kind, secret_put(r->state, number), data, len);
-    if (kind == RECORD_VOLUME) return read_into(r, kind, volume_put(r->state, number), data, len);
-    if (kind == RECORD_OPERATION) return read_into(r, kind, operation_put(r->state, number), data, len);
-    if (kind == RECORD_CLAIM) return read_into(r, kind, claim_put(r->state, number), data, len);
-    if (kind == RECORD_LOCK) return read_into(r, kind, lock_put(r->state, number), data, len);
-    if (kind == RECORD_IMAGE) return read_into(r, kind, image_put(r->state, number), data, len);
-    if (kind == RECORD_PULLED_TAG) return read_into(r, kind, pulled_tag_put(r->state, number), data, len);
-    if (kind == RECORD_NOTICE) return read_into(r, kind, notice_put(r->state, number), data, len);
-    if (kind >= RECORD_STACK && kind <= RECORD_SAVED_VERSION)
-        return read_into(r, kind, stack_record_put(r->state, kind, number), data, len);
-    if (kind == RECORD_BLOCK) return read_into(r, kind, block_put(r->state, number), data, len);
-    if (kind == RECORD_LEASE) return read_into(r, kind, lease_put(r->state, number), data, len);
-    return read_into(r, kind, slot_put(r->state, number), data, len);
-}
-
-static int principal_take(struct state_loader *r, const uint8_t *data, size_t len) {
-    uint64_t number = number_new(r, &r->state->principals, table_end(r->state, RECORD_PRINCIPAL), data, len);
-    if (!number) return ERR_CORRUPT;
-    struct principal *principal = principal_put(r->state, number);
-    int rc = read_into(r, RECORD_PRINCIPAL, principal, data, len);
-    if (rc) return rc;
-    const char *fault = principal_fault(principal->name, principal->kind, principal->rights);
-    if (fault) return corrupt(r, fault);
-    if (state_principal(r->state, principal->name)) return corrupt(r, "principal twice");
-    principal_index(r->state, principal);
-    return 0;
-}
-
-static int join_token_take(struct state_loader *r, const uint8_t *data, size_t len) {
-    uint64_t number = number_new(r, &r->state->join_tokens, table_end(r->state, RECORD_JOIN_TOKEN), data, len);
-    return number ? read_into(r, RECORD_JOIN_TOKEN, join_token_put(r->state, number), data, len) : ERR_CORRUPT;
-}
-
-static int maintenance_take(struct state_loader *r, const uint8_t *data, size_t len) {
-    uint64_t number = number_new(r, &r->state->maintenances, table_end(r->state, RECORD_MAINTENANCE), data, len);
-    if (!number) return ERR_CORRUPT;
-    struct maintenance *machine = maintenance_put(r->state, number);
-    int rc = read_into(r, RECORD_MAINTENANCE, machine, data, len);
-    const char *fault = rc ? NULL : maintenance_index(r->state, machine);
-    return fault ? corrupt(r, fault) : rc;
-}
-
-static int audit_take(struct state_loader *r, const uint8_t *data, size_t len) {
-    uint64_t number = number_new(r, &r->state->audits, table_end(r->state, RECORD_AUDIT), data, len);
-    return number ? read_into(r, RECORD_AUDIT, audit_put(r->state, number), data, len) : ERR_CORRUPT;
+    return number ? read_into(r, kind, tables_put(r->state, kind, number), data, len) : ERR_CORRUPT;
 }
 
 /* ---- the whole ---- */
@@ -333,18 +280,8 @@ static int end_take(struct state_loader *r, const uint8_t *data, size_t len) {
     if (end.records != r->records) return corrupt(r, "records are missing");
     quotas_link(r->state);
     const char *fault = roles_link(r->state);
-    if (!fault) fault = secrets_link(r->state);
-    if (!fault) fault = services_link(r->state);
-    if (!fault) fault = stacks_link(r->state);
-    if (!fault) fault = locks_link(r->state);
-    if (!fault) fault = notices_fault(r->state);
-    if (!fault) fault = volumes_link(r->state);
-    if (!fault) fault = networks_link(r->state);
+    if (!fault) fault = tables_link(r->state);
     if (!fault) fault = stocks_link(r->state);
-    if (!fault) fault = operations_link(r->state);
-    if (!fault) fault = batches_link(r->state);
-    if (!fault) fault = images_fault(r->state);
-    if (!fault) fault = pulled_tags_fault(r->state);
     rc = fault ? corrupt(r, fault) : tasks_enter(r);
     if (rc) return rc;
     for (const struct role *role = NULL; (role = state_role_next(r->state, role ? role->number : 0));)
@@ -397,42 +334,11 @@ static int record_take(struct state_loader *r, enum record_kind kind, const uint
     case RECORD_TASK:
         rc = task_take(r, data, len);
         break;
-    case RECORD_SERVICE:
-    case RECORD_VERSION:
-    case RECORD_SLOT:
-    case RECORD_SECRET:
-    case RECORD_VOLUME:
-    case RECORD_CLAIM:
-    case RECORD_BLOCK:
-    case RECORD_LEASE:
-    case RECORD_LOCK:
-    case RECORD_IMAGE:
-    case RECORD_PULLED_TAG:
-    case RECORD_NOTICE:
-    case RECORD_STACK:
-    case RECORD_REVISION:
-    case RECORD_SAVED_VERSION:
-    case RECORD_OPERATION:
-    case RECORD_BATCH:
-    case RECORD_BATCH_PART:
-    case RECORD_BATCH_INPUT:
-    case RECORD_BATCH_NOTE:
-        rc = service_part_take(r, kind, data, len);
-        break;
-    case RECORD_PRINCIPAL:
-        rc = principal_take(r, data, len);
-        break;
-    case RECORD_AUDIT:
-        rc = audit_take(r, data, len);
-        break;
-    case RECORD_JOIN_TOKEN:
-        rc = join_token_take(r, data, len);
-        break;
-    case RECORD_MAINTENANCE:
-        rc = maintenance_take(r, data, len);
-        break;
     case RECORD_END:
         rc = end_take(r, data, len);
+        break;
+    default:
+        rc = table_record_take(r, kind, data, len);
         break;
     }
     r->records++;

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "scheduler/state/services/stack_change.h"
 #include "scheduler/state/batches/change.h"
 #include "scheduler/state/holdings.h"
 #include "scheduler/state/services/service_change.h"
@@ -23,31 +22,8 @@ static void state_init(struct state *state) {
     slab_init(&state->frameworks, sizeof(struct framework));
     slab_init(&state->roles, sizeof(struct role));
     slab_init(&state->tasks, sizeof(struct task));
-    slab_init(&state->services, sizeof(struct service));
-    slab_init(&state->versions, sizeof(struct version));
-    slab_init(&state->slots, sizeof(struct slot));
-    slab_init(&state->principals, sizeof(struct principal));
-    slab_init(&state->audits, sizeof(struct audit));
-    slab_init(&state->join_tokens, sizeof(struct join_token));
-    slab_init(&state->secrets, sizeof(struct secret));
-    slab_init(&state->volumes, sizeof(struct volume));
-    slab_init(&state->claims, sizeof(struct claim));
-    slab_init(&state->maintenances, sizeof(struct maintenance));
-    slab_init(&state->blocks, sizeof(struct address_block));
-    slab_init(&state->leases, sizeof(struct lease));
-    slab_init(&state->locks, sizeof(struct lock));
-    slab_init(&state->images, sizeof(struct image));
-    slab_init(&state->pulled_tags, sizeof(struct pulled_tag));
-    slab_init(&state->notices, sizeof(struct notice));
-    slab_init(&state->stacks, sizeof(struct stack_record));
-    slab_init(&state->revisions, sizeof(struct revision));
-    slab_init(&state->saved_versions, sizeof(struct version));
+    tables_init(state);
     slab_init(&state->replicated, 1);
-    slab_init(&state->operations, sizeof(struct operation_record));
-    slab_init(&state->batches, sizeof(struct batch));
-    slab_init(&state->batch_parts, sizeof(struct batch_part));
-    slab_init(&state->batch_inputs, sizeof(struct batch_input));
-    slab_init(&state->batch_notes, sizeof(struct batch_note));
     slab_init(&state->volumes_moving, sizeof(uint64_t));
     slab_init(&state->host_paths, sizeof(uint64_t));
     queue_init(&state->history);
@@ -71,21 +47,10 @@ static void state_done(struct state *state) {
     for (struct role *r = slab_next(&state->roles, 0, &number); r; r = slab_next(&state->roles, number + 1, &number))
         role_done(r);
     holdings_done(state);
-    batches_done(state);
-    operations_done(state);
-    locks_done(state);
-    images_done(state);
-    pulled_tags_done(state);
-    notices_done(state);
-    stacks_done(state);
-    volumes_done(state);
-    networks_done(state);
-    services_done(state);
-    secrets_done(state);
-    principals_done(state);
-    audits_done(state);
-    maintenances_done(state);
-    slab_done(&state->join_tokens);
+    tables_done(state);
+    slab_done(&state->replicated);
+    slab_done(&state->volumes_moving);
+    slab_done(&state->host_paths);
     slab_done(&state->tasks);
     slab_done(&state->roles);
     slab_done(&state->frameworks);

@@ -92,6 +92,13 @@ struct bytes { /* owned by the record */
     size_t len;
 };
 
+/* What a record adds to the state's hash and size. */
+struct record_tally {
+    struct hash128 hash;
+    uint32_t bytes;
+    bool touched;
+};
+
 struct role {
     ROLE_RECORD(RECORD_FIELD_MEMBER)
     /* derived */

@@ -13,22 +13,13 @@
 #include "base/buf.h"
 #include "base/map.h"
 #include "base/slab.h"
-#include "scheduler/state/batches/batches.h"
 #include "scheduler/state/command.h"
-#include "scheduler/state/images.h"
-#include "scheduler/state/services/pulled_tags.h"
-#include "scheduler/state/join_tokens.h"
-#include "scheduler/state/maintenance.h"
 #include "scheduler/state/interned.h"
-#include "scheduler/state/networks.h"
-#include "scheduler/state/notices.h"
-#include "scheduler/state/principals.h"
-#include "scheduler/state/secrets.h"
-#include "scheduler/state/services/locks.h"
-#include "scheduler/state/services/services.h"
 #include "scheduler/state/state.h"
-#include "scheduler/state/stock.h"
-#include "scheduler/state/volumes/volumes.h"
+
+#define TABLES_WITH_MODULES
+#include "scheduler/state/tables.h"
+#undef TABLES_WITH_MODULES
 
 struct end_record { /* the last of a snapshot */
     END_RECORD(RECORD_FIELD_MEMBER)
@@ -75,38 +66,26 @@ struct state {
     char cluster_name[9]; /* from cluster_id */
 
     /* records */
-    struct slab_table agents, frameworks, roles, tasks, services, versions, slots, principals, audits, join_tokens;
-    struct slab_table secrets;
-    struct slab_table volumes, claims;
-    struct slab_table maintenances, operations;
-    struct slab_table blocks, leases;
-    struct slab_table locks;
-    struct slab_table images, pulled_tags;
-    struct slab_table notices;
-    struct slab_table stacks, revisions, saved_versions;
-    struct slab_table replicated; /* the numbers of such volumes */
-    struct slab_table batches, batch_parts, batch_inputs, batch_notes;
+    struct slab_table agents, frameworks, roles, tasks;
+#define TABLE_MEMBER(number, name, fields, type, size, summary, member, ...) struct slab_table member;
+    TABLES(TABLE_MEMBER)
+#undef TABLE_MEMBER
     struct queue history; /* struct task.in_history, oldest first */
     struct queue removed; /* struct framework.in_removed, oldest first */
 
     /* derived */
     struct map revoked_agents; /* by certificate, which several may share */
-    struct map agent_ids, agent_uuids, framework_ids, role_names, task_ids, service_names, slot_tasks, principal_names;
-    struct map app_labels;    /* services/app_labels.h */
-    struct map service_roles; /* by the role's name: its inner framework, and how many services that has */
-    struct map volume_places, volume_families, volume_homes, claim_keys;  /* volumes.c */
-    struct map block_bases, lease_addresses, lease_tasks, lease_services; /* networks.c */
-    struct map secret_names;                                              /* of the newest versions */
-    bool secrets_left;                                                    /* some secret has `left` set */
-    struct map operation_ids;                                             /* operations.c */
-    struct map lock_names;                                                /* services/locks.c */
-    struct map stack_names;                                               /* services/stacks.c */
+    struct map agent_ids, agent_uuids, framework_ids, role_names, task_ids;
+#define INDEX_MEMBER(name) struct map name;
+    TABLE_INDEXES(INDEX_MEMBER)
+#undef INDEX_MEMBER
+    bool secrets_left; /* some secret has `left` set */
     struct holdings holdings;
-    struct map maintenance_names;
     uint32_t quota_roles; /* quota.h */
     uint64_t quota_changes;
     struct slab_table volumes_moving; /* has the numbers of those in VOLUME_MOVING */
     struct slab_table host_paths;     /* likewise of those that are host paths */
+    struct slab_table replicated;     /* and of those that are replicated */
     uint32_t agents_by_status[AGENT_STATUSES], frameworks_by_status[FRAMEWORK_STATUSES];
     uint64_t tasks_now[TASK_STATES];
     uint64_t tasks_live, tasks_completed;
@@ -159,6 +138,14 @@ void hash_store(struct hash128 hash, uint8_t ret[16]); /* low half first */
 /* ---- state.c: life ---- */
 /* Swaps two states, and cancels any snapshot that is under way in them. */
 void state_swap(struct state *a, struct state *b);
+
+/* ---- table_hooks.c: all tables of tables.h ---- */
+void tables_init(struct state *state);
+void tables_done(struct state *state);
+void *tables_put(struct state *state, enum record_kind kind, uint64_t number); /* an empty record for the loader */
+/* Both return NULL, or the first fault. */
+const char *tables_link(struct state *state);
+const char *tables_fault(const struct state *state, const char **ret_table);
 
 /* ---- lookup.c: indexes ---- */
 void state_name_cluster(struct state *state); /* cluster_name from cluster_id */
@@ -242,10 +229,16 @@ void agent_touch(struct state *state, struct agent *agent);
 void framework_touch(struct state *state, struct framework *framework);
 void role_touch(struct state *state, struct role *role);
 void task_touch(struct state *state, struct task *task);
-/* The same for a service, version or slot; and before one of those is dropped. Both return the record. */
+/* The same for a record of a table in tables.h; and before one of those is dropped. Both return the record. */
 void *tally_touch(struct state *state, enum record_kind kind, uint64_t number);
 struct record_tally *record_tally_of(enum record_kind kind, void *record);
 void *tally_forget(struct state *state, enum record_kind kind, uint64_t number);
+/* Adds an empty, touched record to such a table, and returns it. */
+void *record_put(struct state *state, enum record_kind kind, uint64_t number);
+/* Drops a record that this command has not touched. The caller removes it from indexes and frees derived members. */
+void record_drop(struct state *state, enum record_kind kind, uint64_t number);
+/* The second half of record_drop, for a record that tally_forget has returned. */
+void record_free(struct state *state, enum record_kind kind, void *record);
 void state_settle(struct state *state);
 /* Whether the agent's sum of used resources can hold these too. The sum may exceed what the agent has. */
 bool agent_counts(const struct agent *agent, const struct resources *taken);
@@ -292,48 +285,31 @@ const char *role_reserved_fault(const struct state *state, const struct role *ro
 
 /* ---- services/locks.c ---- */
 
-struct notice *notice_put(struct state *state, uint64_t number); /* empty and touched */
-void notice_drop(struct state *state, uint64_t number);          /* this command has not touched it */
-void notice_done(struct notice *notice);                         /* record.c */
-void notices_done(struct state *state);
-const char *notices_fault(const struct state *state);
-
-struct lock *lock_put(struct state *state, uint64_t task); /* empty and touched */
 void lock_join(struct state *state, const struct lock *lock);
 void lock_drop(struct state *state, uint64_t task); /* this command has not made it */
-void lock_done(struct lock *lock);                  /* record.c */
 /* Leases may have been granted that the state does not know of. No lock is taken until the longest one has ended. */
 void locks_close(struct state *state);
 void locks_begin_incarnation(struct state *state);
 const char *locks_link(struct state *state);
 const char *locks_fault(const struct state *state);
-void locks_done(struct state *state);
 
 /* ---- operations.c ---- */
 
-struct operation_record *operation_put(struct state *state, uint64_t number); /* empty and touched */
 void operation_join(struct state *state, struct operation_record *operation);
 void operation_drop(struct state *state, const struct operation_record *operation); /* this command has not made it */
 const char *operations_link(struct state *state);
 const char *operations_fault(const struct state *state);
-void operations_done(struct state *state);
 
 /* ---- principals.c, audit.c ---- */
-struct principal *principal_put(struct state *state, uint64_t number); /* empty and touched */
 void principal_index(struct state *state, const struct principal *principal);
 void principal_drop(struct state *state, uint64_t number);
 /* NULL, or what is wrong with these fields of a principal. */
 const char *principal_fault(const char *name, const char *kind, const char *rights);
-void principals_done(struct state *state);
-struct audit *audit_put(struct state *state, uint64_t number);
+const char *principals_link(struct state *state);
 /* Records the command that was just applied, if it is an operator's change. */
 void audit_note(const struct apply *a, const struct command *command);
-void audits_done(struct state *state);
 
 /* ---- network_change.c ---- */
-/* These two put an empty record into its table, for networks_link. */
-struct address_block *block_put(struct state *state, uint64_t number);
-struct lease *lease_put(struct state *state, uint64_t number);
 /* Each gives away what is free. The address of a copy must lie in a block of its agent. */
 struct address_block *block_add(struct state *state, const struct agent *agent, uint32_t base);
 void lease_to_copy(struct state *state, const struct task *task, uint32_t address);
@@ -341,7 +317,6 @@ void lease_to_service(struct state *state, const char *stack, const char *servic
 /* Both drop records that this command has not changed. The blocks must have no leases. */
 void lease_drop(struct state *state, const struct lease *lease);
 void blocks_drop(struct state *state, struct agent *agent);
-void networks_done(struct state *state); /* frees both tables */
 /* Both return NULL, or what is wrong. The first lets the records of a snapshot join, after those of services have. */
 const char *networks_link(struct state *state);
 const char *networks_fault(const struct state *state);
@@ -350,36 +325,17 @@ const char *networks_fault(const struct state *state);
 /* The record changes or goes: a snapshot that is under way and has not written it yet does so now. */
 void epoch_save(struct state *state, enum record_kind kind, uint64_t number);
 
-/* ---- images.c ---- */
-
-struct image *image_put(struct state *state, uint64_t number); /* empty and touched */
-void image_drop(struct state *state, uint64_t number);
-void images_done(struct state *state);
-const char *images_fault(const struct state *state);
-
-/* services/pulled_tags.c */
-struct pulled_tag *pulled_tag_put(struct state *state, uint64_t number);
-/* Adds a record without a digest. At a limit, it first drops the tag that was pulled least recently. */
-const struct pulled_tag *pulled_tag_add(struct state *state, const char *role, const char *stack, const char *image);
-void pulled_tag_move(struct state *state, const struct pulled_tag *known, const char *digest, uint64_t wall_ms);
-void pulled_tags_forget(struct state *state, const char *role, const char *stack);
-void pulled_tags_done(struct state *state);
-const char *pulled_tags_fault(const struct state *state);
-
 /* ---- join_tokens.c ---- */
 
-struct join_token *join_token_put(struct state *state, uint64_t number); /* empty and touched */
-void join_token_drop(struct state *state, uint64_t number);
 /* Drops the tokens that have expired by that time. */
 void join_tokens_expire(struct state *state, uint64_t wall_ms);
 
 /* ---- maintenance.c ---- */
 
-struct maintenance *maintenance_put(struct state *state, uint64_t number); /* empty and touched */
 /* Adds a record that is filled in to the index of names. NULL, or what is wrong with it. */
 const char *maintenance_index(struct state *state, const struct maintenance *machine);
 void maintenance_drop(struct state *state, const struct maintenance *machine);
-void maintenances_done(struct state *state);
+const char *maintenance_link(struct state *state);
 uint64_t machine_name_hash(const char *hostname, const char *ip);
 bool machine_names_equal(const char *hostname, const char *ip, const char *other_hostname, const char *other_ip);
 /* Whether the agent has the marks of this machine, or none if it is NULL. */
@@ -388,7 +344,7 @@ bool agent_marked_as(const struct agent *agent, const struct maintenance *machin
 const char *maintenance_fault(const struct state *state);
 
 /* ---- secrets.c ---- */
-struct secret *secret_put(struct state *state, uint64_t number); /* empty and touched */
+void *secret_put(struct state *state, uint64_t number); /* empty and touched */
 /* Makes a record that is filled in the newest version of its name. */
 void secret_join(struct state *state, struct secret *secret);
 void secret_drop(struct state *state, uint64_t number);
@@ -398,7 +354,6 @@ void secrets_count(struct state *state, const struct version *version, int by);
 void secret_leave(struct state *state, uint64_t number);
 /* Drops what has lost its use. That waits for the end of the command, whose later puts may name it again. */
 void secrets_sweep(struct state *state);
-void secrets_done(struct state *state);
 /* Each returns NULL, or what is wrong. The first lets the records of a snapshot join, before its services do. */
 const char *secrets_link(struct state *state);
 const char *secrets_fault(const struct state *state);
@@ -446,20 +401,7 @@ void member_record_done(struct member_record *member);
 void agent_done(struct agent *agent);
 void framework_done(struct framework *framework);
 void role_done(struct role *role);
-void principal_done(struct principal *principal);
-void audit_done(struct audit *audit);
-void service_done(struct service *service);
-void version_done(struct version *version);
-void slot_done(struct slot *slot);
-void secret_done(struct secret *secret);
-void image_done(struct image *image);
-void pulled_tag_done(struct pulled_tag *tag);
-void volume_done(struct volume *volume);
-void claim_done(struct claim *claim);
-void maintenance_done(struct maintenance *machine);
-void lease_done(struct lease *lease);
-void operation_record_done(struct operation_record *operation);
-void batch_record_done(enum record_kind kind, void *record); /* of any of the four kinds */
+void record_fields_done(enum record_kind kind, void *record); /* of a table in tables.h; only the stored fields */
 /* The globals, the leader, the configuration and the masters, by their place from 0; false: there are no more. */
 bool head_record(const struct state *state, uint32_t i, enum record_kind *ret_kind, const void **ret);
 

@@ -35,6 +35,18 @@ static inline const struct resources *agent_stock(const struct agent *agent) {
 const struct volume *agent_volume_of(const struct state *state, const struct agent *agent,
                                      const struct resources_part *part);
 
+/* A completed operation with an ID, until its framework has acknowledged it. */
+#define OPERATION_RECORD(X)                                                                                            \
+    X(1, number, U64)                                                                                                  \
+    X(2, framework, U32)                                                                                               \
+    X(3, id, TEXT)                                                                                                     \
+    X(4, agent_id, TEXT) /* the agent's record may be gone */                                                          \
+    X(5, role, TEXT)                                                                                                   \
+    X(6, type, U32) /* enum conversion */                                                                              \
+    X(7, uuid, BYTES16)                                                                                                \
+    X(8, from, RESOURCES)                                                                                              \
+    X(9, to, RESOURCES)
+
 struct operation_record {
     OPERATION_RECORD(RECORD_FIELD_MEMBER)
 

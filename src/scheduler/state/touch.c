@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Notes a record before it changes, for the snapshot that is under way and for the hash. change.c settles it. */
+ * Tracks the records that a command creates, changes or drops, for the snapshot in progress and for the hash. change.c
+ * settles them. */
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "scheduler/state/services/stack_change.h"
 #include "scheduler/state/state_private.h"
 
 static void touched_push(struct state *state, enum record_kind kind, void *record) {
@@ -47,29 +47,11 @@ void task_touch(struct state *state, struct task *task) {
 }
 
 struct record_tally *record_tally_of(enum record_kind kind, void *record) {
-    if (kind == RECORD_BATCH) return &((struct batch *)record)->tally;
-    if (kind == RECORD_BATCH_PART) return &((struct batch_part *)record)->tally;
-    if (kind == RECORD_BATCH_INPUT) return &((struct batch_input *)record)->tally;
-    if (kind == RECORD_BATCH_NOTE) return &((struct batch_note *)record)->tally;
-    if (kind == RECORD_PRINCIPAL) return &((struct principal *)record)->tally;
-    if (kind == RECORD_JOIN_TOKEN) return &((struct join_token *)record)->tally;
-    if (kind == RECORD_SECRET) return &((struct secret *)record)->tally;
-    if (kind == RECORD_VOLUME) return &((struct volume *)record)->tally;
-    if (kind == RECORD_CLAIM) return &((struct claim *)record)->tally;
-    if (kind == RECORD_MAINTENANCE) return &((struct maintenance *)record)->tally;
-    if (kind == RECORD_BLOCK) return &((struct address_block *)record)->tally;
-    if (kind == RECORD_LEASE) return &((struct lease *)record)->tally;
-    if (kind == RECORD_LOCK) return &((struct lock *)record)->tally;
-    if (kind == RECORD_IMAGE) return &((struct image *)record)->tally;
-    if (kind == RECORD_PULLED_TAG) return &((struct pulled_tag *)record)->tally;
-    if (kind == RECORD_NOTICE) return &((struct notice *)record)->tally;
-    if (kind == RECORD_STACK) return &((struct stack_record *)record)->tally;
-    if (kind == RECORD_REVISION) return &((struct revision *)record)->tally;
-    if (kind == RECORD_SAVED_VERSION) return &((struct version *)record)->tally;
-    if (kind == RECORD_OPERATION) return &((struct operation_record *)record)->tally;
-    if (kind == RECORD_AUDIT) return &((struct audit *)record)->tally;
-    if (kind == RECORD_SERVICE) return &((struct service *)record)->tally;
-    return kind == RECORD_VERSION ? &((struct version *)record)->tally : &((struct slot *)record)->tally;
+#define OFFSET(number, name, fields, type, ...) [number] = offsetof(type, tally),
+    static const size_t offsets[] = {TABLES(OFFSET)};
+#undef OFFSET
+    CHECK(offsets[kind] != 0);
+    return (void *)((char *)record + offsets[kind]);
 }
 
 static void before_note(struct touched_record *touched) {
@@ -109,4 +91,28 @@ void *tally_forget(struct state *state, enum record_kind kind, uint64_t number) 
     state->hash = hash128_sub(state->hash, tally->hash);
     state->bytes -= tally->bytes;
     return record;
+}
+
+#define NUMBER_IS_FIRST(tag, name, fields, type, ...)                                                                  \
+    _Static_assert(offsetof(type, number) == 0 && sizeof(((type *)0)->number) == sizeof(uint64_t),                     \
+                   "the first field of " #name " must be X(1, number, U64)");
+TABLES(NUMBER_IS_FIRST)
+
+void *record_put(struct state *state, enum record_kind kind, uint64_t number) {
+    struct slab_table *table = table_of(state, kind);
+    uint64_t *record = slab_put(table, number);
+    record_begin(state, kind, record);
+    *record = number;
+    /* A new record must not enter a snapshot that began earlier, even if it has an old number like a saved version. */
+    if (state->epoch.active) (void)slab_mark(table, number, state->epoch.round);
+    return tally_touch(state, kind, number);
+}
+
+void record_free(struct state *state, enum record_kind kind, void *record) {
+    record_fields_done(kind, record);
+    slab_drop(table_of(state, kind), *(const uint64_t *)record);
+}
+
+void record_drop(struct state *state, enum record_kind kind, uint64_t number) {
+    record_free(state, kind, tally_forget(state, kind, number));
 }

@@ -97,7 +97,7 @@ static void note_add(const struct ending *e, uint32_t attempt, uint32_t cause) {
     bool crowded =
         slab_count(&state->batch_notes) >= STATE_BATCH_NOTES_MAX || state->bytes > state->config.state_bytes / 2;
     if (has >= (crowded ? 1 : cause ? BATCH_FAILURE_NOTES : BATCH_LOSS_NOTES)) return;
-    struct batch_note *note = batch_record_put(state, RECORD_BATCH_NOTE, ++state->batch_note_last);
+    struct batch_note *note = record_put(state, RECORD_BATCH_NOTE, ++state->batch_note_last);
     note->batch = e->batch->number;
     note->place = e->place;
     note->attempt = attempt;

@@ -165,7 +165,7 @@ enum outcome_code apply_batch_put(struct apply *a, const Conclave__Log__BatchPut
     if (!framework) framework = framework_make(a, role);
     if (!framework) return OUTCOME_REFUSED;
     if (spare) batch_change(a->state, spare->number)->removed = true;
-    struct batch *batch = batch_record_put(a->state, RECORD_BATCH, ++a->state->batch_last);
+    struct batch *batch = record_put(a->state, RECORD_BATCH, ++a->state->batch_last);
     text_set(&batch->name, text_or(c->name, ""));
     text_set(&batch->key, text_or(c->key, ""));
     text_set(&batch->owner, text_or(c->owner, ""));
@@ -205,7 +205,7 @@ enum outcome_code apply_batch_input(struct apply *a, const Conclave__Log__BatchI
     if (input_bounds_check(a, role, "lines", bounds_count(RECORD_BATCH_INPUT, lines.len)) != OUTCOME_OK)
         return OUTCOME_REFUSED;
     struct batch *batch = batch_change(a->state, known->number);
-    struct batch_input *input = batch_record_put(a->state, RECORD_BATCH_INPUT, ++a->state->batch_input_last);
+    struct batch_input *input = record_put(a->state, RECORD_BATCH_INPUT, ++a->state->batch_input_last);
     input->batch = batch->number;
     input->first = c->first;
     bytes_set(&input->lines, lines.data, lines.len);

@@ -8,7 +8,7 @@ void slot_lock_take(struct apply *a, const struct slot *slot, const struct task 
     char name[LOCK_NAME_BYTES];
     if (!lease_ms) return;
     slot_lock_name(a->state, slot, name);
-    struct lock *lock = lock_put(a->state, task->number);
+    struct lock *lock = record_put(a->state, RECORD_LOCK, task->number);
     text_set(&lock->name, name);
     text_set(&lock->machine, state_agent(a->state, task->agent)->hostname);
     lock->lease_ms = lease_ms;

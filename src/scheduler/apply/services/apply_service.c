@@ -104,7 +104,7 @@ static bool keeps_image_volumes(const struct service *service, const Conclave__S
 /* Makes a version that has only its bytes, which it takes over. The caller derives `parsed`, `policy` and `ingress`,
  * and then adds it. */
 static struct version *version_begin(struct apply *a, struct bytes spec) {
-    struct version *version = version_put(a->state, ++a->state->version_last);
+    struct version *version = record_put(a->state, RECORD_VERSION, ++a->state->version_last);
     bytes_done(&version->spec);
     version->spec = spec;
     return version;

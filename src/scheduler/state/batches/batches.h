@@ -75,6 +75,39 @@ struct batch_cell {
     uint32_t attempts; /* so far; 0 once its whole part has succeeded */
 };
 
+#define BATCH_RECORD(X)                                                                                                \
+    X(1, number, U64)                                                                                                  \
+    X(2, name, TEXT) /* these three are as in its BatchPut, and may be "" */                                           \
+    X(3, key, TEXT)                                                                                                    \
+    X(4, owner, TEXT)                                                                                                  \
+    X(5, framework, U32) /* the inner one for the batches of its role */                                               \
+    X(6, terms, BATCH_TERMS)                                                                                           \
+    X(7, root_right, FLAG)                                                                                             \
+    X(8, revision, U64) /* counts what BatchChange has done */                                                         \
+    X(9, held, FLAG)                                                                                                   \
+    X(10, cancelled, FLAG)                                                                                             \
+    X(11, removed, FLAG)   /* its records go in sweeps */                                                              \
+    X(12, broken_by, U64)  /* the earlier batch whose failure has ended it; 0: none has */                             \
+    X(13, received, U32)   /* lines of input */                                                                        \
+    X(14, retry_next, U32) /* a retry has still to pass the parts from this one on, counted from 1; 0: none */         \
+    X(15, since_ms, U64)   /* cluster time of its last input, launch or change; its wait counts from then */           \
+    X(16, created_wall_ms, U64)                                                                                        \
+    X(17, started_wall_ms, U64) /* of its first launch; 0: there was none */                                           \
+    X(18, ended_wall_ms, U64)   /* 0: it has not ended */                                                              \
+    X(19, launches, U64)        /* these four count attempts: all, and those that failed, were evicted, were lost */   \
+    X(20, failures, U64)                                                                                               \
+    X(21, evictions, U64)                                                                                              \
+    X(22, losses, U64)                                                                                                 \
+    X(23, attempts_most, U32) /* of any one place */                                                                   \
+    X(24, measured, U64)      /* attempts that succeeded or failed, and whose agents told the next four */             \
+    X(25, run_ms_sum, U64)                                                                                             \
+    X(26, run_ms_most, U64)                                                                                            \
+    X(27, peak_kib_sum, U64)                                                                                           \
+    X(28, peak_kib_most, U64)                                                                                          \
+    X(29, peers, TEXT)         /* of a gang: HOST:PORT of each member of its last attempt, between commas */           \
+    X(30, breaking, FLAG)      /* of a gang: a member has not succeeded, so the others are being ended */              \
+    X(31, environment, SEALED) /* as in its BatchPut, until it has succeeded or is removed */
+
 struct batch {
     BATCH_RECORD(RECORD_FIELD_MEMBER)
     /* derived */
@@ -97,6 +130,12 @@ struct batch {
     struct record_tally tally;
 };
 
+#define BATCH_PART_RECORD(X)                                                                                           \
+    X(1, number, U64)                                                                                                  \
+    X(2, batch, U64)                                                                                                   \
+    X(3, first, U32)  /* its first place, a multiple of BATCH_PART_PLACES */                                           \
+    X(4, cells, BLOB) /* four bytes for each place; none: all have succeeded */
+
 struct batch_part {
     BATCH_PART_RECORD(RECORD_FIELD_MEMBER)
     /* private */
@@ -105,6 +144,12 @@ struct batch_part {
     struct record_tally tally;
 };
 
+#define BATCH_INPUT_RECORD(X)                                                                                          \
+    X(1, number, U64)                                                                                                  \
+    X(2, batch, U64)                                                                                                   \
+    X(3, first, U32) /* the place of its first line */                                                                 \
+    X(4, lines, BLOB)
+
 struct batch_input {
     BATCH_INPUT_RECORD(RECORD_FIELD_MEMBER)
     /* private */
@@ -112,6 +157,17 @@ struct batch_input {
     uint32_t *offsets; /* of some of its lines */
     struct record_tally tally;
 };
+
+#define BATCH_NOTE_RECORD(X)                                                                                           \
+    X(1, number, U64)                                                                                                  \
+    X(2, batch, U64)                                                                                                   \
+    X(3, place, U32)                                                                                                   \
+    X(4, attempt, U32)                                                                                                 \
+    X(5, cause, U32) /* of a failure (enum batch_cause); 0: the attempt was lost, so its index may have run twice */   \
+    X(6, machine, TEXT)                                                                                                \
+    X(7, wall_ms, U64)                                                                                                 \
+    X(8, message, TEXT)                                                                                                \
+    X(9, output, BLOB)
 
 struct batch_note {
     BATCH_NOTE_RECORD(RECORD_FIELD_MEMBER)

@@ -20,13 +20,6 @@ static void *resized(void *items, size_t count, size_t size) {
 
 /* ---- batches ---- */
 
-void *batch_record_put(struct state *state, enum record_kind kind, uint64_t number) {
-    uint64_t *record = slab_put(table_of(state, kind), number);
-    record_begin(state, kind, record);
-    *record = number; /* the first member of each */
-    return tally_touch(state, kind, number);
-}
-
 void batch_range_places(const Conclave__Batches__Terms *terms, uint32_t *ret) {
     for (uint32_t i = 0, place = 0; i < terms->n_array; place += batch_indices_count(terms->array[i++]))
         ret[i] = place;
@@ -114,7 +107,7 @@ static struct batch_part *part_change(struct state *state, struct batch *batch, 
     static const uint8_t untouched[BATCH_PART_PLACES * CELL_BYTES];
     struct batch_part *part = batch_part_at(batch, place);
     if (part) return tally_touch(state, RECORD_BATCH_PART, part->number);
-    part = batch_record_put(state, RECORD_BATCH_PART, ++state->batch_part_last);
+    part = record_put(state, RECORD_BATCH_PART, ++state->batch_part_last);
     part->batch = batch->number;
     part->first = place - place % BATCH_PART_PLACES;
     bytes_set(&part->cells, untouched, (size_t)batch_part_places(batch, part->first) * CELL_BYTES);
@@ -169,11 +162,6 @@ void batch_note_join(struct batch *batch, const struct batch_note *note) {
 
 /* ---- the end ---- */
 
-static void record_drop(struct state *state, enum record_kind kind, uint64_t number) {
-    batch_record_done(kind, tally_forget(state, kind, number));
-    slab_drop(table_of(state, kind), number);
-}
-
 void batch_note_drop(struct state *state, struct batch *batch, uint64_t number) {
     const struct batch_note *note = slab_get(&state->batch_notes, number);
     CHECK(bits_drop(&batch->notes, number));
@@ -182,13 +170,14 @@ void batch_note_drop(struct state *state, struct batch *batch, uint64_t number) 
 }
 
 void batch_input_drop_last(struct state *state, struct batch *batch) {
-    const struct batch_input *input = batch->inputs[--batch->input_count];
+    struct batch_input *input = batch->inputs[--batch->input_count];
     batch->input_bytes -= bounds_count(RECORD_BATCH_INPUT, input->lines.len);
+    batch_input_release(input);
     record_drop(state, RECORD_BATCH_INPUT, input->number);
 }
 
 void batch_drop(struct state *state, uint64_t number) {
-    const struct batch *batch = state_batch(state, number);
+    struct batch *batch = slab_get(&state->batches, number);
     CHECK(batch->input_count == 0 && batch->running == 0);
     for (uint64_t note = 0; (note = bits_next(&batch->notes, note));)
         record_drop(state, RECORD_BATCH_NOTE, note);
@@ -198,14 +187,23 @@ void batch_drop(struct state *state, uint64_t number) {
         struct batch *earlier = slab_get(&state->batches, batch->parsed->after[i]->batch);
         if (earlier) (void)bits_drop(&earlier->dependents, number);
     }
+    batch_release(batch);
     record_drop(state, RECORD_BATCH, number);
 }
 
-void batches_done(struct state *state) {
-    void *record;
-    for (enum record_kind kind = RECORD_BATCH; kind <= RECORD_BATCH_NOTE; kind++) {
-        for (uint64_t number = 0; (record = slab_next(table_of(state, kind), number, &number)); number++)
-            batch_record_done(kind, record);
-        slab_done(table_of(state, kind));
-    }
+void batch_release(void *record) {
+    struct batch *batch = record;
+    conclave__batches__terms__free_unpacked(batch->parsed, NULL);
+    policy_done(&batch->policy);
+    free(batch->range_places);
+    free(batch->parts);
+    free(batch->inputs);
+    bits_clear(&batch->tasks);
+    bits_clear(&batch->alive);
+    bits_clear(&batch->notes);
+    bits_clear(&batch->dependents);
+}
+
+void batch_input_release(void *record) {
+    free(((struct batch_input *)record)->offsets);
 }

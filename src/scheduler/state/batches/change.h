@@ -47,8 +47,7 @@ static inline bool batch_attempt_may_return(const struct state *state, const str
 
 /* ---- change.c ---- */
 
-/* Puts an empty, touched record of one of the four kinds into its table. It joins when it is filled in. */
-void *batch_record_put(struct state *state, enum record_kind kind, uint64_t number);
+/* A record joins after the caller has created it with record_put and filled it in. */
 bool batch_join(struct state *state, struct batch *batch); /* false: its terms are not valid */
 void batch_range_places(const Conclave__Batches__Terms *terms, uint32_t *ret);
 void batch_part_derive(const struct batch *batch, struct batch_part *part);
@@ -69,7 +68,9 @@ void batch_input_drop_last(struct state *state, struct batch *batch);
 void batch_drop(struct state *state, uint64_t number); /* with its parts and notes; it has no input and no task */
 /* Holds the batches that have not ended, because what ran after the backup would run again. */
 void batches_begin_incarnation(struct state *state);
-void batches_done(struct state *state);
+/* These free the derived members of a record. */
+void batch_release(void *record);
+void batch_input_release(void *record);
 
 /* ---- invariants.c: each returns NULL, or what is wrong ---- */
 

@@ -73,13 +73,6 @@ bool slot_exclusive(const struct state *state, const struct slot *slot) {
 
 /* ---- changes ---- */
 
-struct lock *lock_put(struct state *state, uint64_t task) {
-    struct lock *lock = slab_put(&state->locks, task);
-    record_begin(state, RECORD_LOCK, lock);
-    lock->number = task;
-    return tally_touch(state, RECORD_LOCK, task);
-}
-
 void lock_join(struct state *state, const struct lock *lock) {
     map_put(&state->lock_names, name_hash(lock->name), lock->number);
 }
@@ -87,8 +80,7 @@ void lock_join(struct state *state, const struct lock *lock) {
 void lock_drop(struct state *state, uint64_t task) {
     struct lock *lock = tally_forget(state, RECORD_LOCK, task);
     CHECK(map_drop(&state->lock_names, name_hash(lock->name), task));
-    lock_done(lock);
-    slab_drop(&state->locks, task);
+    record_free(state, RECORD_LOCK, lock);
 }
 
 void locks_close(struct state *state) {
@@ -106,14 +98,6 @@ void locks_begin_incarnation(struct state *state) {
         task->kill_wanted = true;
     }
     state_settle(state);
-}
-
-void locks_done(struct state *state) {
-    struct lock *lock;
-    for (uint64_t number = 0; (lock = slab_next(&state->locks, number, &number)); number++)
-        lock_done(lock);
-    slab_done(&state->locks);
-    map_done(&state->lock_names);
 }
 
 /* ---- invariants ---- */

@@ -20,6 +20,12 @@
 #define LOCK_NAME_BYTES         (SERVICE_NAME_MAX + 22)
 #define CAPABILITY_HOLDS_LEASES 67108864 /* as in link.proto */
 
+#define LOCK_RECORD(X)                                                                                                 \
+    X(1, number, U64) /* that of the task which holds it; the record of that task may be gone */                       \
+    X(2, name, TEXT)                                                                                                   \
+    X(3, lease_ms, U64)                                                                                                \
+    X(4, machine, TEXT) /* the host name of the task's agent */
+
 struct lock {
     LOCK_RECORD(RECORD_FIELD_MEMBER)
     /* private */

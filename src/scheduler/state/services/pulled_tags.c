@@ -23,18 +23,6 @@ bool pulled_tag_valid(const char *role, const char *stack, const char *image, co
            !image_name_fault(image) && image_digest_valid(digest);
 }
 
-struct pulled_tag *pulled_tag_put(struct state *state, uint64_t number) {
-    struct pulled_tag *tag = slab_put(&state->pulled_tags, number);
-    record_begin(state, RECORD_PULLED_TAG, tag);
-    tag->number = number;
-    return tally_touch(state, RECORD_PULLED_TAG, number);
-}
-
-static void tag_drop(struct state *state, uint64_t number) {
-    pulled_tag_done(tally_forget(state, RECORD_PULLED_TAG, number));
-    slab_drop(&state->pulled_tags, number);
-}
-
 /* A NULL `role` means all roles. */
 static void oldest_evict(struct state *state, const char *role, size_t limit) {
     const struct pulled_tag *oldest = NULL;
@@ -44,13 +32,13 @@ static void oldest_evict(struct state *state, const char *role, size_t limit) {
         count++;
         if (!oldest || tag->pulled_wall_ms < oldest->pulled_wall_ms) oldest = tag;
     }
-    if (oldest && count >= limit) tag_drop(state, oldest->number);
+    if (oldest && count >= limit) record_drop(state, RECORD_PULLED_TAG, oldest->number);
 }
 
 const struct pulled_tag *pulled_tag_add(struct state *state, const char *role, const char *stack, const char *image) {
     oldest_evict(state, role, PULLED_TAGS_OF_ROLE_MAX);
     oldest_evict(state, NULL, PULLED_TAGS_MAX);
-    struct pulled_tag *tag = pulled_tag_put(state, ++state->pulled_tag_last);
+    struct pulled_tag *tag = record_put(state, RECORD_PULLED_TAG, ++state->pulled_tag_last);
     text_set(&tag->role, role);
     text_set(&tag->stack, stack);
     text_set(&tag->image, image);
@@ -66,14 +54,7 @@ void pulled_tag_move(struct state *state, const struct pulled_tag *known, const 
 void pulled_tags_forget(struct state *state, const char *role, const char *stack) {
     const struct pulled_tag *tag;
     for (uint64_t number = 0; (tag = slab_next(&state->pulled_tags, number, &number)); number++)
-        if (!strcmp(tag->stack, stack) && !strcmp(tag->role, role)) tag_drop(state, number);
-}
-
-void pulled_tags_done(struct state *state) {
-    struct pulled_tag *tag;
-    for (uint64_t number = 0; (tag = slab_next(&state->pulled_tags, number, &number)); number++)
-        pulled_tag_done(tag);
-    slab_done(&state->pulled_tags);
+        if (!strcmp(tag->stack, stack) && !strcmp(tag->role, role)) record_drop(state, RECORD_PULLED_TAG, number);
 }
 
 const char *pulled_tags_fault(const struct state *state) {

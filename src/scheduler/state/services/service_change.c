@@ -99,28 +99,17 @@ void slot_end_add(struct state *state, struct slot *slot, uint64_t task) {
 
 /* ---- new records ---- */
 
-struct service *service_put(struct state *state, uint64_t number) {
-    struct service *service = slab_put(&state->services, number);
-    record_begin(state, RECORD_SERVICE, service);
-    service->number = number;
+void *service_put(struct state *state, uint64_t number) {
+    struct service *service = record_put(state, RECORD_SERVICE, number);
     queue_init(&service->slots);
     queue_init(&service->versions);
-    return service_change(state, number);
+    return service;
 }
 
-struct version *version_put(struct state *state, uint64_t number) {
-    struct version *version = slab_put(&state->versions, number);
-    record_begin(state, RECORD_VERSION, version);
-    version->number = number;
-    return version_change(state, number);
-}
-
-struct slot *slot_put(struct state *state, uint64_t number) {
-    struct slot *slot = slab_put(&state->slots, number);
-    record_begin(state, RECORD_SLOT, slot);
-    slot->number = number;
+void *slot_put(struct state *state, uint64_t number) {
+    struct slot *slot = record_put(state, RECORD_SLOT, number);
     queue_init(&slot->claims);
-    return tally_touch(state, RECORD_SLOT, number);
+    return slot;
 }
 
 static void learned_mounts_add(const struct version *version, struct policy *policy) {
@@ -254,8 +243,7 @@ void slot_drop(struct state *state, uint64_t number) {
         task_disown(state, slot, tasks[i]);
     claims_release(state, slot);
     queue_remove(&slot->in_service);
-    slot_done(slot);
-    slab_drop(&state->slots, number);
+    record_free(state, RECORD_SLOT, slot);
 }
 
 void version_drop(struct state *state, uint64_t number) {
@@ -267,8 +255,8 @@ void version_drop(struct state *state, uint64_t number) {
     app_labels_count(state, version, -1);
     if (version->revisions) version_save(state, version);
     queue_remove(&version->in_service);
-    version_done(version);
-    slab_drop(&state->versions, number);
+    version_release(version);
+    record_free(state, RECORD_VERSION, version);
 }
 
 void service_drop(struct state *state, uint64_t number) {
@@ -278,23 +266,19 @@ void service_drop(struct state *state, uint64_t number) {
         version_drop(state, service_version_after(service, NULL)->number);
     CHECK(map_drop(&state->service_names, hash64_of(service->name, strlen(service->name)), number));
     role_services_count(state, service, -1);
-    service_done(service);
-    slab_drop(&state->services, number);
+    service_release(service);
+    record_free(state, RECORD_SERVICE, service);
 }
 
-void services_done(struct state *state) {
-    void *record;
-    for (uint64_t number = 0; (record = slab_next(&state->slots, number, &number)); number++)
-        slot_done(record);
-    for (uint64_t number = 0; (record = slab_next(&state->versions, number, &number)); number++)
-        version_done(record);
-    for (uint64_t number = 0; (record = slab_next(&state->services, number, &number)); number++)
-        service_done(record);
-    slab_done(&state->slots);
-    slab_done(&state->versions);
-    slab_done(&state->services);
-    map_done(&state->service_names);
-    map_done(&state->app_labels);
-    map_done(&state->service_roles);
-    map_done(&state->slot_tasks);
+void service_release(void *record) {
+    struct service *service = record;
+    map_done(&service->machines);
+    map_done(&service->old_machines);
+}
+
+void version_release(void *record) {
+    struct version *version = record;
+    stored_spec_free(version->parsed);
+    policy_done(&version->policy);
+    ingress_done(&version->ingress);
 }

@@ -20,9 +20,8 @@ static inline uint64_t slot_time(uint64_t cluster_ms) {
 }
 
 /* Each puts an empty record into its table. The caller fills it in, and then lets it join. */
-struct service *service_put(struct state *state, uint64_t number);
-struct version *version_put(struct state *state, uint64_t number);
-struct slot *slot_put(struct state *state, uint64_t number);
+void *service_put(struct state *state, uint64_t number);
+void *slot_put(struct state *state, uint64_t number);
 /* Derives `parsed` and `policy`. False: the specification is not valid. */
 bool version_parse(struct version *version);
 /* Derives the policy again after the version has learned of a written file, an image's volume or a host path. The order
@@ -53,7 +52,9 @@ void service_drop(struct state *state, uint64_t number);
 
 /* Keeps open runs from starting in a restored cluster. The lost cluster may have started them after the backup. */
 void services_begin_incarnation(struct state *state);
-void services_done(struct state *state); /* frees all three tables */
+/* These free the derived members of a record. */
+void service_release(void *record);
+void version_release(void *record);
 
 /* ---- service_invariants.c: NULL, or what is wrong ---- */
 bool slot_label_valid(const char *label);

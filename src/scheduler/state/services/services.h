@@ -12,6 +12,7 @@
 
 #include "base/map.h"
 #include "conclave/log.pb-c.h"
+#include "scheduler/state/services/stack_records.h"
 #include "scheduler/state/state.h"
 #include "services/spec/ingress.h"
 #include "services/spec/spec.h"
@@ -44,19 +45,51 @@ enum slot_result {
     SLOT_CANCELLED /* by a newer run or by an operator */
 };
 
-/* What a record adds to the state's hash and size. */
-struct record_tally {
-    struct hash128 hash;
-    uint32_t bytes;
-    bool touched;
-};
-
 struct service_before { /* a service as the last command that changed it found it (state_changed) */
     uint64_t version;   /* 0: that command made it */
     uint32_t count, phase;
     bool stopped, removed, pending;
     uint64_t wish;
 };
+
+/* The times in these three records are cluster time unless they say otherwise. */
+#define SERVICE_RECORD(X)                                                                                              \
+    X(1, number, U64)                                                                                                  \
+    X(2, name, TEXT)                                                                                                   \
+    X(3, framework, U32) /* the inner one of its role */                                                               \
+    X(4, revision, U64)  /* counts the changes of what is wanted */                                                    \
+    X(5, count, U32)     /* copies that are wanted; 0 for a job */                                                     \
+    X(6, version, U64)   /* that is wanted */                                                                          \
+    X(7, previous, U64)  /* the version that a failed update returns to; 0: no update */                               \
+    X(8, phase, U32)     /* enum service_phase */                                                                      \
+    X(9, proven, FLAG)   /* the wanted version is not on trial: empty slots take it at once */                         \
+    X(10, stopped, FLAG)                                                                                               \
+    X(11, removed, FLAG)      /* it is stopped too, and its record goes with its last copy */                          \
+    X(12, progress_ms, U64)   /* when the last replacement or run ended; 0: none has in this phase */                  \
+    X(13, attempt_floor, U64) /* new slots count on from the attempts of dropped ones */                               \
+    X(14, created_wall_ms, U64)                                                                                        \
+    X(15, changed_wall_ms, U64) /* of the revision or the phase */                                                     \
+    X(16, job, FLAG)                                                                                                   \
+    X(17, due_after, U64)       /* all due times up to this one are dealt with; seconds since 1970 */                  \
+    X(18, next_due, U64)        /* the first one after it; 0: the leader has still to say */                           \
+    X(19, source, TEXT)         /* names the Compose file that last applied it; "": none did */                        \
+    X(20, success_wall_ms, U64) /* when a run last finished; 0: none has */                                            \
+    X(21, unknown_from, U64)    /* the first due time after the back-up of the last restore; 0: none */                \
+    X(22, unknown_until, U64)   /* when the job was scheduled again; 0: not yet */                                     \
+    X(70, route_ranks, TEXT)    /* route_owners.h explains these two */                                                \
+    X(71, takes_routes, FLAG)                                                                                          \
+    X(72, shown_notes, TEXT) /* fingerprints of the notes that `up` has printed; opaque to the masters */              \
+    X(160, turn, U64)        /* the slot whose unhealthy copy was last ended; 0: none */                               \
+    X(161, calm_ms, U64)     /* no unhealthy copy is ended before, because others have just recovered */               \
+    X(162, cycles, FLAG)     /* a proven copy has exited with 0 after a real run, and was started again */             \
+    X(330, wish, U64)        /* desired.h explains these three */                                                      \
+    X(331, wishes, TEXT)                                                                                               \
+    X(332, pending, FLAG)                                                                                              \
+    X(400, changes, TEXT)           /* service_history.h */                                                            \
+    X(570, restarts, U64)           /* copies and runs that ended unasked and got another attempt; from level 3 on */  \
+    X(700, ticket, U64)             /* of the latest deployment that changed it: stacks.h */                           \
+    X(701, replaced, FLAG)          /* the latest revision of its stack removes it */                                  \
+    X(694, restricts_sockets, FLAG) /* it was created at level 4 or later: services/spec/spec_sockets.h */
 
 struct service {
     SERVICE_RECORD(RECORD_FIELD_MEMBER)
@@ -78,6 +111,39 @@ struct service {
     struct record_tally tally;
 };
 
+#define VERSION_RECORD(X)                                                                                              \
+    X(1, number, U64)                                                                                                  \
+    X(2, service, U64)                                                                                                 \
+    X(3, ordinal, U64) /* what people call it: 1, 2, 3 in each service */                                              \
+    X(4, spec, SERVICE_SPEC)                                                                                           \
+    X(5, created_wall_ms, U64)                                                                                         \
+    X(6, failure, TEXT)        /* why the update to it failed; "": it did not */                                       \
+    X(7, failed_task, U64)     /* the copy that made it fail; 0: none. The state may have forgotten it */              \
+    X(8, failed_revision, U64) /* of the service, right after that failure */                                          \
+    X(9, from, U64)            /* the last version before it that was not on trial; 0: none. It may be dropped */      \
+    X(130, pins, FLAG)         /* all its copies run one build of its image: builds.h explains these five */           \
+    X(131, digest, TEXT)       /* of that build; "": it has still to be looked up */                                   \
+    X(132, scout, U64)         /* the last copy that was launched to look it up */                                     \
+    X(133, if_new, FLAG)       /* it is wanted only if that build is a new one */                                      \
+    X(134, same_build, FLAG)   /* it was not, so the service has stayed with the version before */                     \
+    X(135, root_right, FLAG)   /* whoever made it may run as root */                                                   \
+    X(136, rebalance, FLAG)    /* it was made to spread the copies */                                                  \
+    X(250, keeps_image_volumes, FLAG) /* the VOLUMEs of its image become named volumes: builds.h */                    \
+    X(251, image_volumes, TEXT)       /* those that its copies have found, joined by ':' */                            \
+    X(252, volumes_index, U64)        /* of the entry that last added to them */                                       \
+    X(280, cleared, FLAG)             /* what it depends on was there once, so it waits no more (order.h) */           \
+    X(281, succeeded, FLAG)           /* a run of it has finished */                                                   \
+    X(390, knows_paths, FLAG)         /* host_paths.h explains these four */                                           \
+    X(391, stays_with_paths, FLAG)                                                                                     \
+    X(392, remote_paths, TEXT)                                                                                         \
+    X(393, follows_guests, FLAG)                                                                                       \
+    X(399, author, TEXT)         /* who made it (service_history.h); "": that is not known */                          \
+    X(400, replaces_early, FLAG) /* it was made at a level that has that default: silence.h */                         \
+    X(440, keeps_files, FLAG)    /* a file that its copy writes becomes a volume: written_files.h */                   \
+    X(441, written_files, TEXT)  /* those that have, joined by ':' */                                                  \
+    X(700, wrote_index, U64)     /* the last entry at which a copy started with a writable volume */                   \
+    X(701, origin, U64)          /* the version that a stack rollback has recreated it from, or 0 */
+
 struct version {
     VERSION_RECORD(RECORD_FIELD_MEMBER)
     SAVED_VERSION_ADDED(RECORD_FIELD_MEMBER) /* zero unless it is a saved version: stacks.h */
@@ -91,6 +157,45 @@ struct version {
     struct queue in_service;
     struct record_tally tally;
 };
+
+#define SLOT_RECORD(X)                                                                                                 \
+    X(1, number, U64)                                                                                                  \
+    X(2, service, U64)                                                                                                 \
+    X(3, index, U64)         /* from 1 in each service */                                                              \
+    X(4, attempt, U64)       /* of its newest task */                                                                  \
+    X(5, failures, U32)      /* in a row */                                                                            \
+    X(6, not_before_ms, U64) /* of the next launch */                                                                  \
+    X(7, result, U32)        /* enum slot_result */                                                                    \
+    X(8, task, U64)          /* its copy; 0: none */                                                                   \
+    X(9, version, U64)       /* of that copy, or of the next */                                                        \
+    X(10, ready_ms, U64)     /* since when the copy is ready; 0: it is not */                                          \
+    X(11, stop_ms, U64)      /* the copy has left discovery and is killed then; 0: it stays */                         \
+    X(12, replace_ms, U64)   /* since when it is being replaced; 0: it is not */                                       \
+    X(13, old_task, U64)     /* the copy that is being replaced; 0: none */                                            \
+    X(14, old_version, U64)                                                                                            \
+    X(15, old_stop_ms, U64)                                                                                            \
+    X(16, end0, U64) /* its last tasks that have ended, the newest first: slot_end */                                  \
+    X(17, end1, U64)                                                                                                   \
+    X(18, end2, U64)                                                                                                   \
+    X(19, label, TEXT) /* of a run, in the ids of its tasks: "20271031T003000Z" */                                     \
+    X(20, due, U64)    /* of a run; seconds since 1970 */                                                              \
+    X(21, late, FLAG)                                                                                                  \
+    X(22, missed, U64)        /* due times right before this one that had no run */                                    \
+    X(23, missed_from, U64)   /* the first of them */                                                                  \
+    X(24, cancelled, FLAG)    /* the run is to end */                                                                  \
+    X(25, last_attempt, FLAG) /* the run is from before a restore, and is not tried again */                           \
+    X(26, pinned, FLAG)       /* its volumes from before level 2 have records: STEP_pin */                             \
+    X(160, unhealthy, FLAG)   /* the last health check of its copy has failed */                                       \
+    X(161, spent_ms, U64)     /* since when that copy has used up its retries; 0: it has not */                        \
+    X(162, recovering, FLAG)  /* STEP_cure has ended a copy, and none has been ready since */                          \
+    X(163, rested, FLAG)      /* its last copy had no ports, and exited with 0 after a real run */                     \
+    X(164, move_for, U64)     /* the wanted version when STEP_move began its replacement; 0: no move */                \
+    X(330, checked, FLAG)     /* its copy has passed its readiness check */                                            \
+    X(331, old_checked, FLAG)                                                                                          \
+    X(400, lost_task, U64) /* the unreachable copy that `task` replaces, while it is listed: silence.h */              \
+    X(401, lost_version, U64)                                                                                          \
+    X(422, position, U64) /* among the slots of its service, if that is not `index`: positions.h */                    \
+    X(810, room_for, U64) /* the slot for which its move makes room (displaced.h); 0: none */
 
 struct slot {
     SLOT_RECORD(RECORD_FIELD_MEMBER)

@@ -6,26 +6,8 @@
 
 #include "base/check.h"
 
-void *stack_record_put(struct state *state, enum record_kind kind, uint64_t number) {
-    uint64_t *record = slab_put(table_of(state, kind), number);
-    record_begin(state, kind, record);
-    *record = number; /* the first member of each kind */
-    /* A saved version has an old number, but must not enter a snapshot that began before it was saved. */
-    if (state->epoch.active) (void)slab_mark(table_of(state, kind), number, state->epoch.round);
-    return tally_touch(state, kind, number);
-}
-
-static void record_free(enum record_kind kind, void *record) {
-    if (kind == RECORD_STACK)
-        stack_record_done(record);
-    else if (kind == RECORD_REVISION)
-        revision_done(record);
-    else
-        version_done(record);
-}
-
 /* A limit can evict a record that the same command has changed, so this also removes it from the touched records. */
-static void record_drop(struct state *state, enum record_kind kind, uint64_t number) {
+static void record_evict(struct state *state, enum record_kind kind, uint64_t number) {
     void *record = slab_get(table_of(state, kind), number);
     struct record_tally *tally = record_tally_of(kind, record);
     for (size_t i = 0; tally->touched; i++) {
@@ -34,8 +16,8 @@ static void record_drop(struct state *state, enum record_kind kind, uint64_t num
         memmove(&state->touched[i], &state->touched[i + 1], (state->touched_count - i) * sizeof *state->touched);
         tally->touched = false;
     }
-    record_free(kind, tally_forget(state, kind, number));
-    slab_drop(table_of(state, kind), number);
+    if (kind == RECORD_SAVED_VERSION) version_release(record);
+    record_drop(state, kind, number);
 }
 
 /* ---- saved versions ---- */
@@ -48,7 +30,7 @@ static void record_drop(struct state *state, enum record_kind kind, uint64_t num
 
 void version_save(struct state *state, struct version *version) {
     const struct service *service = state_service(state, version->service);
-    struct version *saved = stack_record_put(state, RECORD_SAVED_VERSION, version->number);
+    struct version *saved = record_put(state, RECORD_SAVED_VERSION, version->number);
     SAVED_VERSION_KEPT(COPY)
     text_set(&saved->role, service_role(state, service));
     text_set(&saved->name, service->name);
@@ -79,14 +61,14 @@ static void version_reference(struct state *state, const struct version *known, 
     version->revisions += by;
     if (version->revisions || !version_is_saved(version)) return;
     if (version->holds_secrets) secrets_count(state, version, -1);
-    record_drop(state, RECORD_SAVED_VERSION, version->number);
+    record_evict(state, RECORD_SAVED_VERSION, version->number);
 }
 
 /* ---- revisions ---- */
 
 struct revision *revision_add(struct state *state, const struct stack_record *known) {
     struct stack_record *stack = stack_change(state, known);
-    struct revision *revision = stack_record_put(state, RECORD_REVISION, ++state->revision_last);
+    struct revision *revision = record_put(state, RECORD_REVISION, ++state->revision_last);
     CHECK(stack->revision_count < STACK_REVISIONS + 2);
     revision->stack = stack->number;
     revision->ordinal = stack->revision_count ? stack_latest(stack)->ordinal + 1 : 1;
@@ -123,7 +105,7 @@ void revision_members_set(struct state *state, struct revision *revision, const 
 static void revision_drop(struct state *state, const struct stack_record *known, uint32_t i) {
     struct stack_record *stack = slab_get(&state->stacks, known->number);
     members_release(state, stack->revisions[i]);
-    record_drop(state, RECORD_REVISION, stack->revisions[i]->number);
+    record_evict(state, RECORD_REVISION, stack->revisions[i]->number);
     for (stack->revision_count--; i < stack->revision_count; i++)
         stack->revisions[i] = stack->revisions[i + 1];
 }
@@ -131,7 +113,7 @@ static void revision_drop(struct state *state, const struct stack_record *known,
 /* ---- stacks ---- */
 
 const struct stack_record *stack_add(struct state *state, const char *role, const char *name) {
-    struct stack_record *stack = stack_record_put(state, RECORD_STACK, ++state->stack_last);
+    struct stack_record *stack = record_put(state, RECORD_STACK, ++state->stack_last);
     text_set(&stack->role, role);
     text_set(&stack->name, name);
     map_put(&state->stack_names, stack_key_hash(role, name), stack->number);
@@ -151,15 +133,5 @@ void stack_drop(struct state *state, const struct stack_record *stack) {
     while (stack->revision_count)
         revision_drop(state, stack, stack->revision_count - 1);
     CHECK(map_drop(&state->stack_names, stack_key_hash(stack->role, stack->name), stack->number));
-    record_drop(state, RECORD_STACK, stack->number);
-}
-
-void stacks_done(struct state *state) {
-    void *record;
-    for (enum record_kind kind = RECORD_STACK; kind <= RECORD_SAVED_VERSION; kind++) {
-        for (uint64_t number = 0; (record = slab_next(table_of(state, kind), number, &number)); number++)
-            record_free(kind, record);
-        slab_done(table_of(state, kind));
-    }
-    map_done(&state->stack_names);
+    record_evict(state, RECORD_STACK, stack->number);
 }

@@ -10,9 +10,6 @@ static inline uint64_t stack_key_hash(const char *role, const char *name) {
     return hash64_of(name, strlen(name)) ^ hash64_of(role, strlen(role)) * UINT64_C(0x9e3779b97f4a7c15);
 }
 
-/* Puts an empty, touched record of one of the three kinds into its table. */
-void *stack_record_put(struct state *state, enum record_kind kind, uint64_t number);
-
 /* The stack must get a revision in the same command. */
 const struct stack_record *stack_add(struct state *state, const char *role, const char *name);
 struct stack_record *stack_change(struct state *state, const struct stack_record *stack);
@@ -30,10 +27,6 @@ void revision_members_set(struct state *state, struct revision *revision, const 
 void version_save(struct state *state, struct version *version);
 /* Stops a saved version from keeping its secrets. Does nothing for other versions. */
 void version_secrets_release(struct state *state, const struct version *version);
-
-void stack_record_done(struct stack_record *stack); /* these two are in record.c */
-void revision_done(struct revision *revision);
-void stacks_done(struct state *state);
 
 /* stack_invariants.c. Both return NULL, or what is wrong. The first links a snapshot's records, after services_link. */
 const char *stacks_link(struct state *state);

@@ -53,12 +53,10 @@ static void list_leave(struct volume_list *list, struct queue *link, struct map 
     free(list);
 }
 
-struct volume *volume_put(struct state *state, uint64_t number) {
-    struct volume *volume = slab_put(&state->volumes, number);
-    record_begin(state, RECORD_VOLUME, volume);
-    volume->number = number;
+void *volume_put(struct state *state, uint64_t number) {
+    struct volume *volume = record_put(state, RECORD_VOLUME, number);
     queue_init(&volume->claims);
-    return volume_change(state, volume);
+    return volume;
 }
 
 void volume_join(struct state *state, struct volume *v) {
@@ -173,8 +171,7 @@ bool volume_drop_from_stock(struct state *state, const struct volume *found) {
     const struct agent *home = volume_agent(state, volume);
     bool in_stock = home && (volume_persistent(volume) || !resources_empty(&volume->wiped));
     volume_leave(state, volume);
-    volume_done(volume);
-    slab_drop(&state->volumes, number);
+    record_free(state, RECORD_VOLUME, volume);
     return in_stock;
 }
 
@@ -196,13 +193,6 @@ static void claim_count(struct state *state, const struct claim *claim, int by) 
     volume->claim_count += by;
     if (claim->slot) volume->holders += by;
     volume_count(state, volume, 1);
-}
-
-struct claim *claim_put(struct state *state, uint64_t number) {
-    struct claim *claim = slab_put(&state->claims, number);
-    record_begin(state, RECORD_CLAIM, claim);
-    claim->number = number;
-    return tally_touch(state, RECORD_CLAIM, number);
 }
 
 void claim_join(struct state *state, struct claim *claim) {
@@ -241,7 +231,7 @@ void claim_set(struct state *state, const struct volume *volume, const struct se
             text_set(&((struct claim *)tally_touch(state, RECORD_CLAIM, known->number))->source, service->source);
         return;
     }
-    struct claim *claim = claim_put(state, ++state->claim_last);
+    struct claim *claim = record_put(state, RECORD_CLAIM, ++state->claim_last);
     text_set(&claim->service, service->name);
     text_set(&claim->source, service->source);
     claim->volume = volume->number;
@@ -259,8 +249,7 @@ void claims_transfer(struct state *state, const struct volume *from, const struc
 static void claim_drop(struct state *state, uint64_t number) {
     struct claim *claim = tally_forget(state, RECORD_CLAIM, number);
     claim_leave(state, claim);
-    claim_done(claim);
-    slab_drop(&state->claims, number);
+    record_free(state, RECORD_CLAIM, claim);
 }
 
 void claims_drop(struct state *state, const struct volume *volume) {
@@ -320,23 +309,8 @@ void volumes_begin_incarnation(struct state *state) {
     }
 }
 
-void volumes_done(struct state *state) {
-    void *record;
-    for (uint64_t number = 0; (record = slab_next(&state->claims, number, &number)); number++)
-        claim_done(record);
-    for (uint64_t number = 0; (record = slab_next(&state->volumes, number, &number)); number++) {
-        struct volume *volume = record;
-        if (volume->family && --volume->family->count == 0) free(volume->family); /* none: a load has failed */
-        if (volume->neighbours && --volume->neighbours->count == 0) free(volume->neighbours);
-        volume_done(volume);
-    }
-    slab_done(&state->claims);
-    slab_done(&state->volumes);
-    slab_done(&state->volumes_moving);
-    slab_done(&state->host_paths);
-    slab_done(&state->replicated);
-    map_done(&state->volume_places);
-    map_done(&state->volume_families);
-    map_done(&state->volume_homes);
-    map_done(&state->claim_keys);
+void volume_release_groups(void *record) {
+    struct volume *volume = record;
+    if (volume->family && --volume->family->count == 0) free(volume->family); /* none: a load has failed */
+    if (volume->neighbours && --volume->neighbours->count == 0) free(volume->neighbours);
 }

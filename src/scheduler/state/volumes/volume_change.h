@@ -7,9 +7,8 @@
 #include "scheduler/state/state_private.h"
 #include "scheduler/state/volumes/replicas.h"
 
-/* Each puts an empty record into its table. The caller fills it in, and then lets it join. */
-struct volume *volume_put(struct state *state, uint64_t number);
-struct claim *claim_put(struct state *state, uint64_t number);
+/* Puts an empty record into its table. The caller fills it in, and then lets it join. */
+void *volume_put(struct state *state, uint64_t number);
 void volume_join(struct state *state, struct volume *volume);
 void claim_join(struct state *state, struct claim *claim);
 
@@ -45,7 +44,8 @@ void claims_release(struct state *state, struct slot *slot);
 void volumes_forget_failures(struct state *state, const struct agent *agent);
 /* Ends moves and removals in a restored cluster, and makes every agent report before it gets a volume's task. */
 void volumes_begin_incarnation(struct state *state);
-void volumes_done(struct state *state); /* frees both tables */
+/* Frees the groups that a volume is the last member of. Only for a state that is being freed. */
+void volume_release_groups(void *record);
 
 /* ---- volumes.c: the indexes ---- */
 uint64_t family_hash(const char *role, const char *name);

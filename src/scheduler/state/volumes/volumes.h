@@ -58,6 +58,56 @@ struct volume_list { /* the volumes of a family, or those of a home; oldest firs
     uint32_t replicated; /* of a family */
 };
 
+#define VOLUME_RECORD(X)                                                                                               \
+    X(1, number, U64)                                                                                                  \
+    X(2, role, TEXT)                                                                                                   \
+    X(3, name, TEXT)                                                                                                   \
+    X(4, home, BYTES16) /* uuid of the agent's work directory */                                                       \
+    X(5, machine, TEXT) /* that agent's host name, which outlives its record */                                        \
+    X(6, mark, BYTES16)                                                                                                \
+    X(7, generation, U64) /* index of the move that brought it here; 0: it was made here */                            \
+    X(8, phase, U32)      /* enum volume_phase */                                                                      \
+    X(9, made, U32)       /* enum volume_made */                                                                       \
+    X(10, found, U32)     /* VolumeFound.Condition, as its agent last reported; 0: it has not */                       \
+    X(11, bytes, U64)     /* on the disk, likewise */                                                                  \
+    X(12, created_wall_ms, U64)                                                                                        \
+    X(13, move, U64)              /* index of its last VolumeMove; 0: none since the last restore */                   \
+    X(14, target, BYTES16)        /* while it is moving: uuid of its next home */                                      \
+    X(15, copied, U64)            /* likewise: bytes that are there */                                                 \
+    X(16, arrived, FLAG)          /* likewise: all are */                                                              \
+    X(17, failure, TEXT)          /* why its last move ended early; "": it did not */                                  \
+    X(18, predecessor, U64)       /* the volume that it is a copy of; that record may be gone */                       \
+    X(210, persistent, RESOURCES) /* the one part that a framework's volume is, until it is destroyed (stock.h) */     \
+    X(211, wiped, RESOURCES)      /* the disk that such a volume had; it is not offered until the record goes */       \
+    X(540, size, U64)             /* replicas.h explains the rest. 0: it is not replicated */                          \
+    X(541, epoch, U64)                                                                                                 \
+    X(542, stage, U32)         /* enum replica_stage */                                                                \
+    X(543, secondary, BYTES16) /* uuid of the agent's work directory; zeros: there is none */                          \
+    X(544, secondary_current, FLAG)                                                                                    \
+    X(545, stale_ms, U64)     /* cluster time since when it is not, or since when it is the secondary */               \
+    X(546, waits, FLAG)       /* the primary cannot tell whether it has every write */                                 \
+    X(547, chosen, U64)       /* the epoch at which it was decided that it has; 0: it was not */                       \
+    X(548, unconfirmed, FLAG) /* since a restore */                                                                    \
+    X(549, restored, U64)     /* the newest epoch of earlier masters that these have accounted for */                  \
+    X(550, turned, U64)       /* tasks with a lower number have it as it was before it became replicated, or plain */  \
+    X(551, syncing, FLAG)                                                                                              \
+    X(552, synced_percent, U32)                                                                                        \
+    X(553, trouble, TEXT) /* what one of its agents cannot do */                                                       \
+    X(554, verify, U64)   /* index of the last VERIFY, and of the last one that has ended */                           \
+    X(555, verified, U64)                                                                                              \
+    X(556, differing, U64)                                                                                             \
+    X(557, growth, U64)           /* bytes that x-size asks for beyond `size`, until its machines have room */         \
+    X(660, verify_mode, U32)      /* enum verify_mode, of the last VERIFY */                                           \
+    X(661, verified_ms, U64)      /* cluster time from which the next scheduled verify is counted */                   \
+    X(662, previous, BYTES16)     /* the previous secondary, until the present one is current */                       \
+    X(663, previous_wall_ms, U64) /* when that was last current */                                                     \
+    X(664, rolled_back, BYTES16)  /* a side whose disk was restored, until it has been resynced */                     \
+    X(665, repair, U64)           /* index of the last requested repair, and of the last one that has ended */         \
+    X(666, repaired, U64)                                                                                              \
+    X(667, repair_error, TEXT)                                                                                         \
+    X(677, initial_sync, FLAG) /* it became replicated at level 4 or later, and no secondary has been current yet */   \
+    X(810, failover_ms, U64)   /* of the last failover, or of a later CURRENT (failback.h); 0: no failback is open */
+
 struct volume {
     VOLUME_RECORD(RECORD_FIELD_MEMBER)
     /* derived */
@@ -67,6 +117,14 @@ struct volume {
     struct queue in_family, in_home, claims;
     struct record_tally tally;
 };
+
+#define CLAIM_RECORD(X)                                                                                                \
+    X(1, number, U64)                                                                                                  \
+    X(2, volume, U64)                                                                                                  \
+    X(3, service, TEXT)  /* by name, because a claim outlives its service */                                           \
+    X(4, index, U64)     /* of the slot; 0 for all runs of a job */                                                    \
+    X(5, slot, U64)      /* that holds the claim now; 0: none, the claim is dormant */                                 \
+    X(250, source, TEXT) /* of its service, when that last took the claim */
 
 struct claim {
     CLAIM_RECORD(RECORD_FIELD_MEMBER)

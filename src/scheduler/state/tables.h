@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Declares the tables of the replicated state. A new table needs an entry here and its own module, such as
+ * services/pulled_tags.h. Storage, cleanup, snapshots, the hash, size accounting, `state show` and `state diff` follow
+ * from the entry. Agents, frameworks, roles and tasks have their own code, which is tuned for launching tasks.
+ *
+ * TABLE(number, name, FIELDS, type, size, summary, member, last, hooks...)
+ *   number   the record kind in snapshots; use the next free number
+ *   FIELDS   names the kind RECORD_FIELDS, and the module's field list FIELDS_RECORD (records.h)
+ *   type     a struct that starts with those fields, of which the first is `number`, and has a `tally`
+ *   size     how a record counts against the limits: SMALL, LARGE or PARSED (bounds.c)
+ *   summary  the fields that `conclave state show` prints in a list
+ *   member   the name of the table in struct state
+ *   last     the member of struct state that holds the highest record number in use so far
+ *   hooks    initializers of struct table_hooks (table_hooks.c), or NO_HOOKS
+ * INDEX(name) adds a struct map to struct state. The module fills the map, and the state frees it.
+ * COUNTER(number, name, U64) appends a field to GLOBALS_RECORD, which also lists the counters of older tables.
+ *
+ * Append new entries. The loader links the tables in this order, and the order of counters is part of the format. */
+#ifndef CONCLAVE_SCHEDULER_STATE_TABLES_H
+#define CONCLAVE_SCHEDULER_STATE_TABLES_H
+
+#define STATE_TABLES(TABLE, INDEX, COUNTER)                                                                            \
+    TABLE(12, principal, PRINCIPAL, struct principal, LARGE, "kind rights", principals, principal_last,                \
+          .link = principals_link)                                                                                     \
+    INDEX(principal_names)                                                                                             \
+    TABLE(13, audit, AUDIT, struct audit, LARGE, "principal action", audits, audit_last, NO_HOOKS)                     \
+    TABLE(14, join_token, JOIN_TOKEN, struct join_token, LARGE, "agent expires_wall_ms member", join_tokens,           \
+          join_token_last, NO_HOOKS)                                                                                   \
+    TABLE(18, maintenance, MAINTENANCE, struct maintenance, LARGE, "hostname ip start_ns down", maintenances,          \
+          maintenance_last, .link = maintenance_link, .check = maintenance_fault)                                      \
+    INDEX(maintenance_names)                                                                                           \
+    TABLE(21, secret, SECRET, struct secret, LARGE, "role name version kind", secrets, secret_last, .put = secret_put, \
+          .link = secrets_link, .check = secrets_fault)                                                                \
+    INDEX(secret_names) /* of the newest versions */                                                                   \
+    TABLE(9, service, SERVICE, struct service, LARGE, "revision count version stopped", services, service_last,        \
+          .put = service_put, .release = service_release, .link = services_link, .check = services_fault)              \
+    INDEX(service_names)                                                                                               \
+    INDEX(service_roles) /* by role name: its inner framework, and how many services that has */                       \
+    TABLE(10, version, VERSION, struct version, PARSED, "service ordinal failure", versions, version_last,             \
+          .release = version_release)                                                                                  \
+    INDEX(app_labels) /* services/app_labels.h */                                                                      \
+    TABLE(11, slot, SLOT, struct slot, SMALL, "service index attempt task version", slots, slot_last, .put = slot_put) \
+    INDEX(slot_tasks)                                                                                                  \
+    TABLE(30, stack, STACK, struct stack_record, LARGE, "role name removed_wall_ms", stacks, stack_last,               \
+          .link = stacks_link, .check = stacks_fault)                                                                  \
+    INDEX(stack_names)                                                                                                 \
+    TABLE(31, revision, REVISION, struct revision, LARGE, "stack ordinal action status user", revisions,               \
+          revision_last, NO_HOOKS)                                                                                     \
+    TABLE(32, saved_version, SAVED_VERSION, struct version, PARSED, "role name ordinal", saved_versions, version_last, \
+          .release = version_release)                                                                                  \
+    TABLE(27, lock, LOCK, struct lock, SMALL, "name lease_ms machine", locks, task_next - 1, .link = locks_link,       \
+          .check = locks_fault)                                                                                        \
+    INDEX(lock_names)                                                                                                  \
+    TABLE(29, notice, NOTICE, struct notice, LARGE, "kind name told end", notices, message_last,                       \
+          .check = notices_fault)                                                                                      \
+    TABLE(16, volume, VOLUME, struct volume, LARGE, "role name machine generation phase", volumes, volume_last,        \
+          .put = volume_put, .release = volume_release_groups, .link = volumes_link, .check = volumes_fault)           \
+    INDEX(volume_places)                                                                                               \
+    INDEX(volume_families)                                                                                             \
+    INDEX(volume_homes)                                                                                                \
+    TABLE(17, claim, CLAIM, struct claim, SMALL, "volume service index slot", claims, claim_last, NO_HOOKS)            \
+    INDEX(claim_keys)                                                                                                  \
+    TABLE(19, block, BLOCK, struct address_block, SMALL, "agent base host publishes", blocks, block_last,              \
+          .link = networks_link, .check = networks_fault)                                                              \
+    INDEX(block_bases)                                                                                                 \
+    TABLE(20, lease, LEASE, struct lease, SMALL, "address task service", leases, lease_last, NO_HOOKS)                 \
+    INDEX(lease_addresses)                                                                                             \
+    INDEX(lease_tasks)                                                                                                 \
+    INDEX(lease_services)                                                                                              \
+    TABLE(22, operation, OPERATION, struct operation_record, LARGE, "framework id agent_id type", operations,          \
+          operation_last, .link = operations_link, .check = operations_fault)                                          \
+    INDEX(operation_ids)                                                                                               \
+    TABLE(23, batch, BATCH, struct batch, PARSED, "name framework launches held cancelled", batches, batch_last,       \
+          .release = batch_release, .link = batches_link, .check = batches_fault)                                      \
+    TABLE(24, batch_part, BATCH_PART, struct batch_part, LARGE, "batch first", batch_parts, batch_part_last, NO_HOOKS) \
+    TABLE(25, batch_input, BATCH_INPUT, struct batch_input, LARGE, "batch first", batch_inputs, batch_input_last,      \
+          .release = batch_input_release)                                                                              \
+    TABLE(26, batch_note, BATCH_NOTE, struct batch_note, LARGE, "batch place attempt cause machine", batch_notes,      \
+          batch_note_last, NO_HOOKS)                                                                                   \
+    TABLE(28, image, IMAGE, struct image, LARGE, "role name digest bytes", images, image_last, .check = images_fault)  \
+    TABLE(33, pulled_tag, PULLED_TAG, struct pulled_tag, LARGE, "role stack image digest", pulled_tags,                \
+          pulled_tag_last, .check = pulled_tags_fault)                                                                 \
+    COUNTER(713, pulled_tag_last, U64)
+
+#define TABLES_SKIP(...)
+#define TABLES(X)         STATE_TABLES(X, TABLES_SKIP, TABLES_SKIP)
+#define TABLE_INDEXES(X)  STATE_TABLES(TABLES_SKIP, X, TABLES_SKIP)
+#define TABLE_COUNTERS(X) STATE_TABLES(TABLES_SKIP, TABLES_SKIP, X)
+
+#endif
+
+/* The modules depend on the list above, so state_private.h includes this file a second time to get them. */
+#ifdef TABLES_WITH_MODULES
+#include "scheduler/state/batches/batches.h"
+#include "scheduler/state/images.h"
+#include "scheduler/state/join_tokens.h"
+#include "scheduler/state/maintenance.h"
+#include "scheduler/state/networks.h"
+#include "scheduler/state/notices.h"
+#include "scheduler/state/principals.h"
+#include "scheduler/state/secrets.h"
+#include "scheduler/state/services/locks.h"
+#include "scheduler/state/services/pulled_tags.h"
+#include "scheduler/state/services/services.h"
+#include "scheduler/state/services/stacks.h"
+#include "scheduler/state/stock.h"
+#include "scheduler/state/volumes/volumes.h"
+#endif
