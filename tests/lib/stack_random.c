@@ -4,11 +4,12 @@
 #include "base/check.h"
 #include "network_random.h"
 #include "scheduler/state/command.h"
+#include "scheduler/state/requests/idempotency.h"
 #include "scheduler/state/secrets.h"
 #include "scheduler/state/services/stacks.h"
 #include "wire/json.h"
 
-#define MAKE(...) signed_make(COMMAND(__VA_ARGS__)->message)
+#define MAKE(...) signed_make(state, COMMAND(__VA_ARGS__)->message)
 
 static const char *const names[] = {"web", "db", "job"};
 
@@ -16,9 +17,17 @@ static uint32_t below(struct draw *draw, uint32_t n) {
     return draw->below(draw->ctx, n);
 }
 
-static struct made signed_make(Conclave__Log__Command *command) {
-    command->principal = (char *)"ada";
-    return make_packed(command);
+/* Some commands have an idempotency key, which a command shortly before may have used. */
+static struct made signed_make(const struct state *state, const Conclave__Log__Command *unsigned_command) {
+    Conclave__Log__Command command = *unsigned_command;
+    Conclave__Log__Idempotency key = CONCLAVE__LOG__IDEMPOTENCY__INIT;
+    uint8_t id[16] = {0};
+    store_u64(id, state_applied_index(state) / 8);
+    key.id = key.fingerprint = key.draft = (ProtobufCBinaryData){sizeof id, id};
+    key.has_draft = true;
+    if (state_config(state)->level >= IDEMPOTENCY_LEVEL && id[0] % 4 == 0) command.idempotency = &key;
+    command.principal = (char *)"ada";
+    return make_packed(&command);
 }
 
 static char digest[] = "sha256:1111111111111111111111111111111111111111111111111111111111111111";
@@ -63,6 +72,7 @@ struct made stack_random(struct draw *draw, const struct state *state) {
     if (kind == 15 && d.more)
         return MAKE(tag_pulled, .role = role, .stack = stack, .image = (char *)"app:1",
                     .digest = digest + d.n_replaces);
+    if (kind == 14 && d.more && state_config(state)->level >= IDEMPOTENCY_LEVEL) return MAKE(request_record, );
     if (kind < 2) return MAKE(deployment_begin, );
     if (kind < 7) return random_put(draw, state, stack, kind == 2 ? NULL : &d);
     if (kind < 9) return MAKE(service_remove, .name = name, .deployment = kind == 7 ? NULL : &d);

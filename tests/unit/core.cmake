@@ -29,6 +29,7 @@ conclave_test(test_quota_trees SOURCES test_quota_trees.c LIBS conclave_state_wo
 conclave_test(test_shutdown_steps SOURCES test_shutdown_steps.c LIBS conclave_state_world)
 conclave_test(test_planner SOURCES test_planner.c LIBS conclave_state_world)
 conclave_test(test_locks SOURCES test_locks.c LIBS conclave_state_world)
+conclave_test(test_idempotency_keys SOURCES test_idempotency_keys.c LIBS conclave_state_world)
 conclave_test(test_images SOURCES test_images.c LIBS conclave_state_world)
 conclave_test(test_one_off_jobs SOURCES test_one_off_jobs.c LIBS conclave_state_world)
 conclave_test(test_replicas SOURCES test_replicas.c LIBS conclave_state_world)

@@ -82,6 +82,7 @@ struct api_operation {
     size_t query_count;
     size_t request_max;    /* bytes of the body, or 0 for the server's limit */
     bool request_optional; /* an empty body stands for an empty message */
+    bool confidential;     /* the body may contain a secret, so no hash of it is stored */
     const char *summary;   /* begins with a verb in the imperative */
 
     /* For compatibility with releases. New operations do not need these. */

@@ -117,6 +117,7 @@ int state_apply_prepared(struct state *state, uint64_t index, uint32_t n, const 
     *outcome->reason = '\0';
     outcome->framework = outcome->agent = outcome->task_count = outcome->operation_count = 0;
     outcome->member = outcome->batch = 0;
+    outcome->command = command;
     effects_clear(effects);
     if (!position_after(state, index, n))
         return err_set(err, ERR_CORRUPT, "position %" PRIu64 ".%u is not after %" PRIu64 ".%u", index, n,
@@ -126,7 +127,10 @@ int state_apply_prepared(struct state *state, uint64_t index, uint32_t n, const 
     struct apply a = {
         .state = state, .index = index, .n = n, .wall_ms = message->wall_ms, .outcome = outcome, .effects = effects};
     const uint64_t version_last = state->version_last;
-    outcome->code = dispatch(&a, command, prepared);
+    const bool has_key = message->idempotency && state->config.level >= IDEMPOTENCY_LEVEL;
+    const char *refusal = has_key ? idempotency_refusal(state, command) : NULL;
+    outcome->duplicate = refusal != NULL;
+    outcome->code = refusal ? apply_refuse(&a, "%s", refusal) : dispatch(&a, command, prepared);
     sums_done(&a);
     if (message->principal && *message->principal) audit_note(&a, command);
     copies_follow(&a);
@@ -138,6 +142,7 @@ int state_apply_prepared(struct state *state, uint64_t index, uint32_t n, const 
     secrets_sweep(state);
     state->applied_index = index;
     state->applied_n = n;
+    if (has_key && !refusal) idempotency_remember(state, outcome);
     state_settle(state);
     return 0;
 }

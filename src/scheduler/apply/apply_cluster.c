@@ -46,6 +46,8 @@ static enum outcome_code config_merge(struct apply *a, const Conclave__Log__Conf
     if (strcmp(merged.region, a->state->config.region) != 0) regions_follow(a);
     if (merged.set && a->state->config.level < VOLUMES_LEVEL && merged.level >= VOLUMES_LEVEL)
         a->state->volumes_since = a->index;
+    if (merged.set && a->state->config.level < IDEMPOTENCY_LEVEL && merged.level >= IDEMPOTENCY_LEVEL)
+        a->state->idempotency_complete_ms = a->state->cluster_ms + 1; /* earlier keys were ignored */
     /* The cluster may have had that level before it was restored. */
     if (a->state->incarnation && a->state->config.level < LOCKS_LEVEL && merged.level >= LOCKS_LEVEL)
         locks_close(a->state);

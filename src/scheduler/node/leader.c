@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/map.h"
 #include "base/number.h"
 #include "base/log.h"
 #include "base/rng.h"
@@ -28,6 +29,8 @@ struct ticket {
     uint64_t cost, backlog; /* of the command, and of all unapplied client commands up to and including it */
     uint64_t proposed_ms;
     struct state_growth growth;
+    bool has_key; /* it is in `keyed` */
+    uint8_t key_id[16];
 };
 
 struct leader_private {
@@ -45,6 +48,7 @@ struct leader_private {
     uint64_t backlog; /* cost of the client commands that are not applied yet */
     struct write_window window;
     struct state_share share;
+    struct map keyed; /* the tickets of unapplied commands, by the ID of their idempotency key */
 };
 
 int leader_init(struct leader *lead, const struct master_config *config) {
@@ -62,6 +66,7 @@ void leader_done(struct leader *lead) {
         own->spare_tickets = ticket->next;
         free(ticket);
     }
+    map_done(&own->keyed);
     buf_done(&own->scratch);
     free(own);
     lead->own = NULL;
@@ -211,6 +216,22 @@ static void client_command_end(struct leader_private *own, const struct ticket *
     if (applied) write_window_measure(&own->window, ticket->backlog, clock_mono_ms() - ticket->proposed_ms);
 }
 
+static bool has_key_id(const void *ctx, const void *id, uint64_t ticket) {
+    (void)ctx;
+    return !memcmp(((const struct ticket *)(uintptr_t)ticket)->key_id, id, 16);
+}
+
+bool leader_is_proposing(const struct leader *lead, const uint8_t key_id[16]) {
+    return map_get(&lead->own->keyed, hash64_of(key_id, 16), has_key_id, NULL, key_id) != 0;
+}
+
+static void key_track(struct leader *lead, struct ticket *ticket, const Conclave__Log__Idempotency *key) {
+    if (!key || leader_is_proposing(lead, key->id.data)) return;
+    ticket->has_key = true;
+    memcpy(ticket->key_id, key->id.data, sizeof ticket->key_id);
+    map_put(&lead->own->keyed, hash64_of(ticket->key_id, sizeof ticket->key_id), (uintptr_t)ticket);
+}
+
 int leader_propose(struct leader *lead, const char *principal, const struct command *command, proposal_done done,
                    void *ctx) {
     int rc = leader_would_propose(lead, command);
@@ -233,12 +254,15 @@ int leader_propose(struct leader *lead, const char *principal, const struct comm
     }
     lead->proposals++;
     if (principal) client_command_begin(lead->own, ticket, &growth);
+    if (principal) key_track(lead, ticket, command->message->idempotency);
     return 0;
 }
 
 void leader_proposed(struct leader *lead, struct ticket *ticket, int status, const struct outcome *outcome) {
     if (status) lead->proposals_dropped++;
     if (ticket->cost) client_command_end(lead->own, ticket, status == 0);
+    if (ticket->has_key)
+        CHECK(map_drop(&lead->own->keyed, hash64_of(ticket->key_id, sizeof ticket->key_id), (uintptr_t)ticket));
     if (ticket->done) ticket->done(ticket->ctx, status, outcome);
     ticket_free(lead, ticket);
 }

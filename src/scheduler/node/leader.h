@@ -116,6 +116,8 @@ int leader_propose(struct leader *lead, const char *principal, const struct comm
                    void *ctx);
 /* Returns 0, or the first of those errors but the last three. It proposes nothing. */
 int leader_would_propose(struct leader *lead, const struct command *command);
+/* Whether a command with this idempotency key was proposed, and is neither applied nor dropped yet. */
+bool leader_is_proposing(const struct leader *lead, const uint8_t key_id[16]);
 /* Ends a proposal that was applied, or dropped (status), and calls its `done`. The replica gives `ticket` back. */
 void leader_proposed(struct leader *lead, struct ticket *ticket, int status, const struct outcome *outcome);
 /* Returns the window that counts every command with a principal until it is applied (write_window.h). */

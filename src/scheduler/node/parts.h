@@ -29,6 +29,7 @@ struct tallies {
     uint64_t subscribes_new, subscribes_again; /* without and with the id of a framework */
     uint64_t reports, reports_invalid;         /* status updates that were applied, and those of them in vain */
     uint64_t requests_refused;                 /* with 401 or 403, before their handler */
+    uint64_t responses_repeated;               /* to resent changes */
 };
 
 struct master_parts {

@@ -12,15 +12,17 @@
 #define SPEC_TIMES  8u    /* a version is also kept parsed, where each short text takes a block of the heap */
 
 enum size_class {
-    SIZE_SMALL, /* counted in BOUNDS_UNIT, and as at least TASK_LEAST */
-    SIZE_LARGE, /* counted in whole KiB */
-    SIZE_PARSED /* likewise, after multiplying by SPEC_TIMES */
+    SIZE_SMALL,  /* counted in BOUNDS_UNIT, and as at least TASK_LEAST */
+    SIZE_LARGE,  /* counted in whole KiB */
+    SIZE_PARSED, /* likewise, after multiplying by SPEC_TIMES */
+    SIZE_EXEMPT  /* not counted: the table has its own limit, and must not take space from workloads */
 };
 
 #define SIZE_CLASS(number, name, fields, type, size, ...) [number] = SIZE_##size,
 static const enum size_class size_classes[RECORD_LAST + 1] = {RECORDS(SIZE_CLASS)};
 
 uint32_t bounds_count(enum record_kind kind, uint64_t len) {
+    if (size_classes[kind] == SIZE_EXEMPT) return 0;
     bool small = size_classes[kind] == SIZE_SMALL;
     if (size_classes[kind] == SIZE_PARSED) len *= SPEC_TIMES;
     uint64_t count = (len + OTHER_LEAST - 1) / OTHER_LEAST * OTHER_LEAST;

@@ -6,6 +6,7 @@
 #include "scheduler/state/snapshot.h"
 
 #include "base/check.h"
+#include "scheduler/state/bounds.h"
 #include "scheduler/state/state_private.h"
 
 static void record_append(struct buf *ret, enum record_kind kind, const uint8_t *data, size_t len) {
@@ -61,16 +62,17 @@ int state_snapshot(const struct state *state, struct buf *ret) {
 void state_snapshot_begin(struct state *state) {
     struct epoch *e = &state->epoch;
     CHECK(!e->active && state->touched_count == 0);
-    uint64_t round = e->round + 1;
+    uint64_t round = e->round + 1, exempt_bytes = 0;
     *e = (struct epoch){.active = true, .round = round, .kind = RECORD_AGENT, .hash = state_hash(state)};
     for (enum record_kind kind = RECORD_AGENT; kind <= RECORD_LAST; kind = record_table_after(kind)) {
         e->end[kind] = table_end(state, kind);
         e->records += slab_count(table_of(state, kind));
+        if (bounds_count(kind, 1) == 0) exempt_bytes += slab_count(table_of(state, kind)) * SNAPSHOT_RECORD_MAX;
     }
     buf_init(&e->ready, SIZE_MAX / 2);
     e->written = begin_append(state, &e->ready);
-    /* Each record is written once, and has at most the bytes that it counts for (bounds.h). */
-    e->ready.max = e->ready.len + state->bytes + e->records * SNAPSHOT_RECORD_BYTES;
+    /* Each record is written once, and has at most the bytes that it counts for (bounds.h), unless it is exempt. */
+    e->ready.max = e->ready.len + state->bytes + exempt_bytes + e->records * SNAPSHOT_RECORD_BYTES;
     e->records += e->written;
 }
 

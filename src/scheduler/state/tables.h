@@ -7,7 +7,7 @@
  *   number   the record kind in snapshots; use the next free number
  *   FIELDS   names the kind RECORD_FIELDS, and the module's field list FIELDS_RECORD (records.h)
  *   type     a struct that starts with those fields, of which the first is `number`, and has a `tally`
- *   size     how a record counts against the limits: SMALL, LARGE or PARSED (bounds.c)
+ *   size     how a record counts against the limits: SMALL, LARGE, PARSED or EXEMPT (bounds.c)
  *   summary  the fields that `conclave state show` prints in a list
  *   member   the name of the table in struct state
  *   last     the member of struct state that holds the highest record number in use so far
@@ -80,7 +80,24 @@
     TABLE(28, image, IMAGE, struct image, LARGE, "role name digest bytes", images, image_last, .check = images_fault)  \
     TABLE(33, pulled_tag, PULLED_TAG, struct pulled_tag, LARGE, "role stack image digest", pulled_tags,                \
           pulled_tag_last, .check = pulled_tags_fault)                                                                 \
-    COUNTER(713, pulled_tag_last, U64)
+    COUNTER(713, pulled_tag_last, U64)                                                                                 \
+    TABLE(34, idempotency_key, IDEMPOTENCY_KEY, struct idempotency_key, EXEMPT, "user created_ms", idempotency_keys,   \
+          idempotency_key_last, .release = idempotency_key_release, .link = idempotency_keys_link,                     \
+          .check = idempotency_keys_fault)                                                                             \
+    INDEX(idempotency_ids)                                                                                             \
+    INDEX(idempotency_users) /* the oldest key of each user */                                                         \
+    COUNTER(910, idempotency_key_last, U64)                                                                            \
+    COUNTER(911, idempotency_bytes, U64)                                                                               \
+    COUNTER(912, idempotency_evictions, U64)                                                                           \
+    COUNTER(913, idempotency_complete_ms, U64) /* no key from this cluster time on has expired or was ignored */       \
+    TABLE(35, retired_service, RETIRED_SERVICE, struct retired_name, EXEMPT, "name revision", retired_services,        \
+          retired_name_last, .link = retired_names_link)                                                               \
+    TABLE(36, retired_stack, RETIRED_STACK, struct retired_name, EXEMPT, "role name revision", retired_stacks,         \
+          retired_name_last, NO_HOOKS)                                                                                 \
+    INDEX(retired_names)                                                                                               \
+    COUNTER(914, retired_name_last, U64)                                                                               \
+    COUNTER(915, service_revision_floor, U64)                                                                          \
+    COUNTER(916, stack_revision_floor, U64)
 
 #define TABLES_SKIP(...)
 #define TABLES(X)         STATE_TABLES(X, TABLES_SKIP, TABLES_SKIP)
@@ -98,6 +115,8 @@
 #include "scheduler/state/networks.h"
 #include "scheduler/state/notices.h"
 #include "scheduler/state/principals.h"
+#include "scheduler/state/requests/idempotency.h"
+#include "scheduler/state/requests/retired_names.h"
 #include "scheduler/state/secrets.h"
 #include "scheduler/state/services/locks.h"
 #include "scheduler/state/services/pulled_tags.h"

@@ -34,6 +34,7 @@ REASONS = {
     "It needs an agent that has the image. It walks at most 2,000 images, and a removal the versions too.": """
         command:image_put command:image_use command:image_remove""",
     "It needs an agent that has pulled the image. It walks at most 4,000 tags.": "command:tag_pulled",
+    "It has no fields, and stores one idempotency key.": "command:request_record",
 }
 
 

@@ -263,6 +263,7 @@ static const struct service *service_make(struct apply *a, const Conclave__Log__
     if (!framework) return NULL;
     struct service *service = service_put(a->state, ++a->state->service_last);
     text_set(&service->name, c->name);
+    service->revision = retired_revision(a->state, (struct object_name){RECORD_RETIRED_SERVICE, "", c->name});
     service->framework = framework;
     service->job = c->spec->schedule != NULL;
     service->count = service->job ? 0 : 1;

@@ -66,12 +66,17 @@ static void version_reference(struct state *state, const struct version *known, 
 
 /* ---- revisions ---- */
 
+static struct object_name name_of(const struct stack_record *stack) {
+    return (struct object_name){RECORD_RETIRED_STACK, stack->role, stack->name};
+}
+
 struct revision *revision_add(struct state *state, const struct stack_record *known) {
     struct stack_record *stack = stack_change(state, known);
     struct revision *revision = record_put(state, RECORD_REVISION, ++state->revision_last);
     CHECK(stack->revision_count < STACK_REVISIONS + 2);
     revision->stack = stack->number;
-    revision->ordinal = stack->revision_count ? stack_latest(stack)->ordinal + 1 : 1;
+    revision->ordinal =
+        1 + (stack->revision_count ? stack_latest(stack)->ordinal : retired_revision(state, name_of(stack)));
     stack->revisions[stack->revision_count++] = revision;
     stack->edited = false;
     return revision;
@@ -130,6 +135,7 @@ void stack_trim(struct state *state, const struct stack_record *stack) {
 }
 
 void stack_drop(struct state *state, const struct stack_record *stack) {
+    name_retire(state, name_of(stack), stack_latest(stack)->ordinal);
     while (stack->revision_count)
         revision_drop(state, stack, stack->revision_count - 1);
     CHECK(map_drop(&state->stack_names, stack_key_hash(stack->role, stack->name), stack->number));

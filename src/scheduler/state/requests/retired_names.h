@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The last revisions of deleted services and stacks. A new object with the same name continues after that revision, so
+ * that a stale `if_revision` never matches it.
+ *
+ * When a table is full, its oldest record is merged into a floor that applies to every name without a record. */
+#ifndef CONCLAVE_SCHEDULER_STATE_REQUESTS_RETIRED_NAMES_H
+#define CONCLAVE_SCHEDULER_STATE_REQUESTS_RETIRED_NAMES_H
+
+#include "scheduler/state/state.h"
+
+#define RETIRED_NAMES_LEVEL 5
+#define RETIRED_NAMES_MAX   4000 /* in each of the two tables */
+
+#define RETIRED_SERVICE_RECORD(X)                                                                                      \
+    X(1, number, U64)                                                                                                  \
+    X(2, role, TEXT) /* "" for a service, because all roles share the names of services */                             \
+    X(3, name, TEXT)                                                                                                   \
+    X(4, revision, U64)
+#define RETIRED_STACK_RECORD RETIRED_SERVICE_RECORD
+
+struct retired_name {
+    RETIRED_SERVICE_RECORD(RECORD_FIELD_MEMBER)
+    struct record_tally tally; /* private */
+};
+
+struct object_name {
+    enum record_kind table; /* RECORD_RETIRED_SERVICE or RECORD_RETIRED_STACK */
+    const char *role, *name;
+};
+
+/* Returns a revision that no deleted object of that name has exceeded. It is 0 below RETIRED_NAMES_LEVEL. */
+uint64_t retired_revision(struct state *state, struct object_name object);
+/* Records the last revision of an object that is being deleted. It does nothing below RETIRED_NAMES_LEVEL. */
+void name_retire(struct state *state, struct object_name object, uint64_t revision);
+/* Indexes both tables of a snapshot. */
+const char *retired_names_link(struct state *state);
+
+#endif
