@@ -40,6 +40,13 @@ mount -t devpts -o newinstance,ptmxmode=0666,mode=620 devpts dev/pts
 ln -s pts/ptmx dev/ptmx
 ln -s /proc/self/fd dev/fd
 eval "$devices"
+if [ -n "${REPLAY_RECORDING:-}" ]; then       # ./dev replay record
+    unit=run/systemd/system/conclave-master.service.d
+    mkdir -p run/recording "$unit"
+    mount --bind "$REPLAY_RECORDING" run/recording
+    install -D "$LD_PRELOAD" "./$LD_PRELOAD"
+    { echo "[Service]"; echo "Environment=LD_PRELOAD=$LD_PRELOAD REPLAY_RECORDING=/run/recording"; } >"$unit/record.conf"
+fi
 [ -n "$address" ] || rm -f etc/systemd/system/multi-user.target.wants/ssh.service       # its port would be the test's
 exec unshare --cgroup sh -euc '
     version=$1 name=$2

@@ -11,6 +11,7 @@ sim | flaky) runner=("tools/dev/$1.py") ;;
 bench | calls | differential | scale) runner=("tests/$1/$1.py") ;;
 campaign) runner=(tests/campaigns/campaign.py) ;;
 frameworks) runner=(examples/run.py) ;;
+replay) exec bash tools/dev/replay.sh --help ;;
 slurm) runner=(tests/slurm/agree.py) ;;
 containers) [[ ${2:-} != @(crash_matrix|failover|shop) ]] || runner=("tests/containers/$2.py") ;;
 hosts)

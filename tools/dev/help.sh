@@ -55,6 +55,10 @@ Fault injection and fuzzing:
   ./dev campaign convert      convert clusters created by release 5b80e55 and compare every record
   ./dev fuzz [SECONDS]        build the fuzz targets and run each for SECONDS (default: 60)
   ./dev calls [ARG...]        send 1,000,000 generated calls to a cluster under ASan and UBSan (resumable)
+  ./dev replay MODE [ARG...]  send the same API requests to two binaries and compare the responses
+                                record            record the requests of the integration tests
+                                compare OLD NEW   replay the recorded requests
+                                sweep OLD NEW     try every path, method and parameter in the OpenAPI file
   ./dev kernels NAME          test replicated volumes under User-Mode Linux (CONCLAVE_KERNEL: 6.1 or 6.12)
                                 life, sides       volume lifecycle, and replica management on the agent
                                 failover          time power cuts of a stack with x-failover

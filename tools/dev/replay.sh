@@ -1,0 +1,6 @@
+# SPDX-License-Identifier: Apache-2.0
+# ./dev replay MODE [ARG...]: sends the same API requests to two binaries, and compares their responses.
+set -euo pipefail
+export PYTHONPATH=$CONCLAVE_TOP/tests/lib:$CONCLAVE_TOP/tests/access:$CONCLAVE_TOP/tools/dev
+export CONCLAVE_BIN=$CONCLAVE_TOP/build/dev/conclave
+exec python3 -B tests/replay/replay.py "$@"
