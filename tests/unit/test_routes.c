@@ -2,6 +2,7 @@
  * Which handler a path leads to, and the right that each request needs. */
 #include "../lib/cmocka_all.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "scheduler/api/handlers.h"
@@ -20,10 +21,10 @@ static void test_paths(void **state) {
         {"/state-summary", api_state_summary},
         {"/metrics", api_metrics},
         {"/metrics/snapshot", api_metrics_snapshot},
-        {"/conclave/v1/tasks", admin_tasks},
-        {"/conclave/v1/frameworks", admin_frameworks},
-        {"/conclave/v1/commands/agent_gone", admin_command},
-        {"/conclave/v1/tasks/", admin_tasks},
+        {"/conclave/v1/tasks", serve_list_tasks},
+        {"/conclave/v1/frameworks", serve_list_frameworks},
+        {"/conclave/v1/commands/agent_gone", serve_command},
+        {"/conclave/v1/tasks/", serve_list_tasks},
         {"/tasks", api_tasks},
         {"/nothing", NULL},
         {"/statement", NULL},
@@ -35,7 +36,7 @@ static void test_paths(void **state) {
     };
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        const struct route *route = route_find(cases[i].path);
+        const struct route *route = route_find("POST", cases[i].path);
         if ((route ? route->handler : NULL) != cases[i].handler) fail_msg("%s", cases[i].path);
     }
 }
@@ -45,10 +46,21 @@ static void test_every_route_has_its_right(void **state) {
     size_t n = 0;
     (void)state;
     for (; (route = route_nth(n)); n++) {
-        if (route->read == RIGHT_NONE || !route->handler || route_find(route->path) != route)
+        if (route->read == RIGHT_NONE || !route->handler != route_is_of_api(route) ||
+            route_find("PATCH", route->path) != route)
             fail_msg("%s", route->path);
-        bool token_in_body = !strcmp(route->path, "/conclave/v1/join");
-        if (route->change == RIGHT_ANYBODY && !token_in_body) fail_msg("anybody may change %s", route->path);
+        if (route->change == RIGHT_ANYBODY) fail_msg("anybody may change %s", route->path);
+    }
+    for (const struct api_operation *op = api_operations; op < api_operations + API_OPERATION_COUNT; op++) {
+        char path[100];
+        (void)snprintf(path, sizeof path, API_PREFIX "%s", op->path);
+        route = route_find(op->method, path);
+        assert_non_null(route);
+        assert_ptr_equal(route_operation(route, op->method), op);
+        assert_int_not_equal(route_right(route, op->method), RIGHT_NONE);
+        assert_false(route_is_of_mesos(route));
+        bool is_public = op->id == API_get_ca_bundle || op->id == API_join_cluster; /* Its body has a token. */
+        assert_int_equal(route_right(route, op->method) == RIGHT_ANYBODY, is_public);
     }
     assert_true(n > 0);
 }
@@ -74,7 +86,7 @@ static void test_rights(void **state) {
     };
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        const struct route *route = route_find(cases[i].path);
+        const struct route *route = route_find(cases[i].method, cases[i].path);
         assert_non_null(route);
         if (route_right(route, cases[i].method) != cases[i].right ||
             route_changes(route, cases[i].method) != cases[i].changes)

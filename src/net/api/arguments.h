@@ -18,11 +18,11 @@ struct api_choice {
 #define API_MEMBER_BOOL            bool
 #define API_MEMBER_CHOICE(choices) struct api_choice
 
-/* One member FIELD and one member has_FIELD for each parameter in operations.def.
+/* Two members for each parameter in operations.def: its value, such as `role`, and its presence, such as `has_role`.
  *
- * After parsing, has_FIELD tells whether the request had the parameter. A missing one has its declared default, or else
- * is 0 or "". A client sends the members that are not 0, NULL or "", and those whose has_FIELD is set. */
-struct api_args { /* NOLINT(clang-analyzer-optin.performance.Padding): the table is in alphabetical order */
+ * After parsing, a missing parameter has its declared default, or else is 0 or "". A client sends the values that are
+ * not 0, NULL or "", and those that are marked as present. */
+struct api_args {
 #define PARAMETER(field, name, type, description) API_MEMBER_##type field;
 #include "net/api/operations.def"
 #define PARAMETER(field, ...) bool has_##field;
@@ -35,7 +35,7 @@ size_t api_args_size(const char *path, const char *query);
 /* Parses a request whose decoded path matches the operation. `ret` must have api_args_size bytes.
  *
  * Returns ERR_INVALID for an invalid query. The variables of the path name objects, so their handlers validate them:
- * a text can have any length, and has_FIELD is false for a malformed number. */
+ * a text can have any length, and a malformed number counts as missing. */
 int api_args_parse(const struct api_operation *operation, const char *path, const char *query, struct api_args *ret,
                    struct err *err);
 /* Returns whether the query asks for a dry run of a change that does not support one. */

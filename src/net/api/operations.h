@@ -49,7 +49,7 @@ struct api_parameter {
     enum api_type type;
     size_t max;                  /* bytes of an API_TEXT */
     const char *choices;         /* of an API_CHOICE, as "a|b" */
-    size_t offset, given_offset; /* of FIELD and has_FIELD in struct api_args */
+    size_t offset, given_offset; /* of its two members in struct api_args */
 };
 
 /* A query parameter of one operation. */

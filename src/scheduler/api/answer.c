@@ -2,6 +2,7 @@
 #include "scheduler/api/answer.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -178,4 +179,32 @@ static void on_idle_closed(uv_handle_t *handle) {
 
 void answers_close(struct answers *a) {
     uv_close((uv_handle_t *)&a->idle, on_idle_closed);
+}
+
+struct question *call_question(const struct call *call, enum question_kind kind, struct question *ret) {
+    const struct api_args *args = call->args;
+    *ret = (struct question){.kind = kind,
+                             .by_agent = *args->agent || *args->machine,
+                             .by_framework = *args->framework != '\0',
+                             .by_task = *args->task != '\0',
+                             .live = args->live,
+                             .order = args->machine_order.index,
+                             .sort = args->kind.index,
+                             .copies = args->copies || args->waiting,
+                             .offset = args->offset,
+                             .limit = args->limit};
+    (void)snprintf(ret->agent, sizeof ret->agent, "%s", *args->agent ? args->agent : args->machine);
+    (void)snprintf(ret->framework, sizeof ret->framework, "%s", args->framework);
+    (void)snprintf(ret->task, sizeof ret->task, "%s", args->task);
+    (void)snprintf(ret->search, sizeof ret->search, "%s", args->search);
+    (void)snprintf(ret->service, sizeof ret->service, "%s", args->service);
+    (void)snprintf(ret->role, sizeof ret->role, "%s", args->role);
+    (void)snprintf(ret->source, sizeof ret->source, "%s", args->source);
+    (void)snprintf(ret->zone, sizeof ret->zone, "%s", args->zone);
+    return ret;
+}
+
+void call_answer_kind(struct call *call, enum question_kind kind) {
+    struct question q;
+    call_answer(call, call_question(call, kind, &q));
 }

@@ -12,6 +12,10 @@ struct answers; /* those that are being sent */
 int answers_new(uv_loop_t *loop, struct answers **ret);
 void answers_close(struct answers *answers); /* behind the server: no client is left */
 
+/* Fills a question with the filters and the page in the operation's arguments. Returns `ret`. */
+struct question *call_question(const struct call *call, enum question_kind kind, struct question *ret);
+/* Answers such a question unchanged. */
+void call_answer_kind(struct call *call, enum question_kind kind);
 /* Answers the call, now or later. */
 void call_answer(struct call *call, const struct question *question);
 

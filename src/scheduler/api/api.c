@@ -19,6 +19,7 @@
 #include "scheduler/api/aside.h"
 #include "scheduler/api/api_diff.h"
 #include "scheduler/api/api_masters.h"
+#include "scheduler/api/dispatch.h"
 #include "scheduler/api/event_streams.h"
 #include "scheduler/api/file_reads.h"
 #include "scheduler/api/marathon.h"
@@ -62,8 +63,8 @@ struct api {
 
 /* The files of --webui-dir belong to the route "/". */
 static const struct route *route_of(const struct api *api, const struct http_request *r) {
-    const struct route *route = route_find(r->path);
-    return !route && webui_has(api->lead->config->webui, r->path) ? route_find("/") : route;
+    const struct route *route = route_find(r->method, r->path);
+    return !route && webui_has(api->lead->config->webui, r->path) ? route_find(r->method, "/") : route;
 }
 
 enum gate { GATE_OPEN, GATE_REDIRECT, GATE_WAIT };
@@ -117,7 +118,8 @@ static void request_answer(struct api *api, const struct http_request *r, const 
                         .index = how.index,
                         .stale = how.stale,
                         .server = api->server,
-                        .modules = &api->modules};
+                        .modules = &api->modules,
+                        .operation = route_operation(route, r->method)};
     arena_init(&arena, CALL_ANSWER_MAX);
     if (how.member && r->local)
         relay_local(&call, how.member);
@@ -126,7 +128,7 @@ static void request_answer(struct api *api, const struct http_request *r, const 
     else if (how.leader)
         relay_change(&call, how.leader);
     else
-        route->handler(&call);
+        dispatch(&call, route);
     arena_done(&arena);
 }
 
@@ -283,6 +285,9 @@ static const struct route *request_admit(struct api *api, const struct http_requ
     const struct route *route = route_of(api, r);
     struct refusal refusal;
     bool known = access_identify(api->parts, r, route && route_is_of_mesos(route), &refusal);
+    /* The guard rejects this too, but does not know the methods for the Allow header. */
+    if (route && !strcmp(r->method, "OPTIONS") && !http_request_header(r, "Origin") && !dispatch_admits(r, route))
+        return NULL;
     if (!http_guard_admits(r, guard_fill, &(struct arrival){api->lead, *access_caller(r)->name != '\0'})) return NULL;
     if (!route) {
         http_set_error_cause(r->exchange, ERR_CAUSE_UNKNOWN_ROUTE);
@@ -325,7 +330,7 @@ static void on_request(void *ctx, const struct http_request *r) {
         return;
     }
     const struct route *route = request_admit(api, r);
-    if (!route) return;
+    if (!route || !dispatch_admits(r, route)) return;
     if (!access_connection_take(r)) {
         reply_overloaded(r->exchange, "You have too many open connections to this master: close some, and try again");
         return;

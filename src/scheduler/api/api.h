@@ -2,6 +2,7 @@
  * The master's HTTP server. A file calls only those below it:
  *
  *   api.c               requests arrive, wait for a leader, and go to their handler or to the leader
+ *   dispatch.c          the rules for every operation in net/api/operations.def
  *   routes.c            which handler, and the right that it takes
  *   api_*.c, metrics.c  the handlers
  *   answer.c, call.c    their answers

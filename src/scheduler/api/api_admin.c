@@ -31,10 +31,8 @@
 #include "wire/health/master_rows.h"
 #include "wire/json.h"
 
-#define LOG_COUNT_MAX       1000
-#define LOG_BYTES_MAX       (1u << 20) /* of a page: one to two milliseconds of the state thread */
-#define MACHINES_DEFAULT    200
-#define ADMIN_TASKS_DEFAULT 1000
+#define LOG_COUNT_MAX 1000
+#define LOG_BYTES_MAX (1u << 20) /* of a page: one to two milliseconds of the state thread */
 
 static char *arena_text(struct arena *arena, const char *text) {
     return arena_strndup(arena, text, strlen(text));
@@ -208,12 +206,10 @@ static void status_of_other(struct call *call, uint64_t id) {
     call_reply_text(call, 404, "Master ID not found: see conclave members ls");
 }
 
-void admin_status(struct call *call) {
+void serve_get_status(struct call *call) {
     Conclave__Admin__Status s;
-    uint64_t other = 0;
-    if (!call_query_u64(call, "master", &other)) return;
-    if (other)
-        status_of_other(call, other);
+    if (call->args->master)
+        status_of_other(call, call->args->master);
     else if (admin_status_make(call, &s))
         reply_unavailable(call->x, "Out of memory");
     else
@@ -222,13 +218,13 @@ void admin_status(struct call *call) {
 
 /* ---- hash, log ---- */
 
-void admin_hash(struct call *call) {
+void serve_get_state_hash(struct call *call) {
     struct leader *lead = call->lead;
     uint64_t applied = call->parts->applied.entry, index = applied, oldest = applied;
     struct hash128 hash;
     while (applied_hash_at(&call->parts->applied, oldest - 1, &hash))
         oldest--;
-    if (!call_query_u64(call, "index", &index)) return;
+    if (call->args->has_index) index = call->args->index;
     if (!applied_hash_at(&call->parts->applied, index, &hash)) {
         call_reply_text(call, 404,
                         index > applied ? "This master has not applied the requested log entry yet"
@@ -274,15 +270,14 @@ static void log_entry(void *ctx, uint64_t index, uint64_t term, int type, const 
     g->log->entries[g->log->n_entries++] = e;
 }
 
-void admin_log(struct call *call) {
+void serve_read_log(struct call *call) {
     struct arena *arena = call->arena;
     struct leader *lead = call->lead;
     struct replica_status r;
-    uint64_t count = 100, first = 0;
+    uint64_t count = call->args->count, first = 0;
     struct err err = {0};
     replica_status(lead->replica, &r);
-    uint64_t from = r.first_index;
-    if (!call_query_u64(call, "from", &from) || !call_query_u64(call, "count", &count)) return;
+    uint64_t from = call->args->has_from ? call->args->from : r.first_index;
     if (count > LOG_COUNT_MAX) count = LOG_COUNT_MAX;
     Conclave__Admin__Log out = CONCLAVE__ADMIN__LOG__INIT;
     out.first = r.first_index;
@@ -299,107 +294,54 @@ void admin_log(struct call *call) {
 
 /* ---- agents, tasks ---- */
 
-/* Reads an id, or the text that stands for one. False: the call is answered, because a list of everything would pass
- * for what was asked. */
-static bool query_id(struct call *call, const char *name, char ret[STATE_ID_MAX + 1], bool *ret_given) {
-    int rc = http_query_get(call->request->query, name, ret, STATE_ID_MAX + 1);
-    if (rc == ERR_NOT_FOUND) return true;
-    *ret_given = true;
-    if (rc == 0 && *ret) return true;
-    char text[64];
-    (void)snprintf(text, sizeof text, "%s: must be 1 to %d bytes long", name, STATE_ID_MAX);
-    call_reply_text(call, 400, text);
-    return false;
-}
-
-/* Reads what the lists have in common, and answers. `id` and *ret_by are those of the question. */
-static void rows_answer(struct call *call, struct question *q, char id[STATE_ID_MAX + 1], bool *ret_by) {
-    uint64_t live = 0;
-    if (!query_id(call, "find", id, &q->find)) return;
-    *ret_by |= q->find;
-    if (!call_query_page(call, q) || !call_query_u64(call, "live", &live)) return;
-    q->live = live != 0;
+/* `id` and `by_id` are the members of the question to which find= applies. */
+static void rows_answer(struct call *call, struct question *q, char id[STATE_ID_MAX + 1], bool *by_id) {
+    if (call->args->has_find) {
+        q->find = *by_id = true;
+        (void)snprintf(id, STATE_ID_MAX + 1, "%s", call->args->find);
+    }
     call_answer(call, q);
 }
 
-void admin_agents(struct call *call) {
-    struct question q = {.kind = QUESTION_AGENT_ROWS, .limit = UINT64_MAX};
-    rows_answer(call, &q, q.agent, &q.by_agent);
+void serve_list_agents(struct call *call) {
+    struct question q;
+    rows_answer(call, call_question(call, QUESTION_AGENT_ROWS, &q), q.agent, &q.by_agent);
 }
 
-void admin_frameworks(struct call *call) {
-    struct question q = {.kind = QUESTION_FRAMEWORK_ROWS, .limit = UINT64_MAX};
-    rows_answer(call, &q, q.framework, &q.by_framework);
+void serve_list_frameworks(struct call *call) {
+    struct question q;
+    rows_answer(call, call_question(call, QUESTION_FRAMEWORK_ROWS, &q), q.framework, &q.by_framework);
 }
 
-void admin_tasks(struct call *call) {
-    struct question q = {.kind = QUESTION_TASK_ROWS, .limit = ADMIN_TASKS_DEFAULT};
-    unsigned newest = 0;
-    if (!call_query_choice(call, "order", "oldest|newest", &newest) || !query_id(call, "agent", q.agent, &q.by_agent))
-        return;
-    q.order = newest ? ORDER_NEWEST : ORDER_USUAL;
-    if (query_id(call, "task", q.task, &q.by_task) && query_id(call, "framework", q.framework, &q.by_framework))
-        rows_answer(call, &q, q.task, &q.by_task);
+void serve_list_tasks(struct call *call) {
+    struct question q;
+    call_question(call, QUESTION_TASK_ROWS, &q);
+    if (!strcmp(call->args->task_order.word, "newest")) q.order = ORDER_NEWEST;
+    rows_answer(call, &q, q.task, &q.by_task);
 }
 
-static void machines_here(struct call *call) {
-    struct question q = {.kind = QUESTION_MACHINES, .limit = MACHINES_DEFAULT};
-    if (call_query_page(call, &q) && query_id(call, "agent", q.agent, &q.by_agent) &&
-        call_query_choice(call, "order", "trouble|name|cpus|mem", &q.order))
-        call_answer(call, &q);
+void serve_list_machines(struct call *call) {
+    call_answer_kind(call, QUESTION_MACHINES);
 }
 
-void admin_machines(struct call *call) {
-    relay_read(call, machines_here);
-}
-
-static void survival_here(struct call *call) {
-    struct question q = {.kind = QUESTION_SURVIVAL, .limit = MACHINES_DEFAULT};
-    if (!call_query_page(call, &q) || !call_query_text(call, "machine", q.agent, sizeof q.agent)) return;
-    if (!call_query_text(call, "zone", q.zone, sizeof q.zone)) return;
-    q.by_agent = *q.agent != '\0';
-    if (q.by_agent && *q.zone)
+void serve_get_survival(struct call *call) {
+    if (*call->args->machine && *call->args->zone)
         call_reply_text(call, 400, "Specify either machine or zone, not both");
     else if (call->lead->current)
-        call_answer(call, &q);
+        call_answer_kind(call, QUESTION_SURVIVAL);
     else
         reply_unavailable(call->x, "Cannot determine which masters and agents are running because no leader is "
                                    "responding; check the masters with conclave status");
 }
 
-void admin_survival(struct call *call) {
-    relay_read(call, survival_here);
-}
-
-static void demand_here(struct call *call) {
+void serve_get_demand(struct call *call) {
     call_answer(call, &(struct question){.kind = QUESTION_DEMAND, .limit = UINT64_MAX});
 }
 
-void admin_demand(struct call *call) {
-    relay_read(call, demand_here);
+void serve_list_roles(struct call *call) {
+    call_answer_kind(call, QUESTION_ROLE_SHARES);
 }
 
-static void roles_here(struct call *call) {
-    struct question q = {.kind = QUESTION_ROLE_SHARES};
-    bool given = false;
-    uint64_t waiting = 0;
-    if (!query_id(call, "role", q.role, &given) || !call_query_u64(call, "waiting", &waiting)) return;
-    q.copies = waiting != 0;
-    call_answer(call, &q);
-}
-
-void admin_roles(struct call *call) {
-    if (strcmp(call->request->method, "GET") != 0 && strcmp(call->request->method, "HEAD") != 0)
-        roles_change(call);
-    else
-        relay_read(call, roles_here);
-}
-
-static void framework_why_here(struct call *call) {
-    struct question q = {.kind = QUESTION_FRAMEWORK_WHY};
-    if (query_id(call, "framework", q.framework, &q.by_framework)) call_answer(call, &q);
-}
-
-void admin_framework_why(struct call *call) {
-    relay_read(call, framework_why_here);
+void serve_explain_framework(struct call *call) {
+    call_answer_kind(call, QUESTION_FRAMEWORK_WHY);
 }

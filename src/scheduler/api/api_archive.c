@@ -78,15 +78,14 @@ static void read_done(uv_work_t *work, int status) {
     free(r);
 }
 
-void admin_archive(struct call *call) {
+void serve_read_archive(struct call *call) {
     struct archive_read wanted = {.reads = call->modules->file_reads,
                                   .x = call->x,
                                   .data_dir = call->lead->config->replica.data_dir,
-                                  .led_since_ms = state_leader(call->lead->state)->wall_ms};
-    char name[DISK_NAME_MAX];
-    int rc = http_query_get(call->request->query, "file", name, sizeof name);
-    if (!call_query_u64(call, "offset", &wanted.offset)) return;
-    if (rc != ERR_NOT_FOUND && (rc != 0 || !archived_file_parse(name, &wanted.file) || wanted.offset > INT64_MAX / 2)) {
+                                  .led_since_ms = state_leader(call->lead->state)->wall_ms,
+                                  .offset = call->args->offset};
+    if (call->args->has_file &&
+        (!archived_file_parse(call->args->file, &wanted.file) || wanted.offset > INT64_MAX / 2)) {
         call_reply_text(call, 400,
                         "file: specify a file name from GET /conclave/v1/archive and an offset in that file");
         return;

@@ -92,7 +92,7 @@ static void read_linearizable(struct call *call) {
     replica_read(call->lead->replica, read_done, read);
 }
 
-static void config_get(struct call *call) {
+void serve_get_config(struct call *call) {
     const char *want = http_request_header(call->request, "Conclave-Read");
     if (!want || !strcmp(want, "local"))
         reply_config(call->lead, call->x);
@@ -260,21 +260,16 @@ static bool change_allowed(struct call *call, const Conclave__Log__Config *confi
 }
 
 static void config_put(struct call *call, ProtobufCMessage *message) {
-    char expected[48], force[8] = "";
+    const struct api_args *args = call->args;
     Conclave__Log__Position position = CONCLAVE__LOG__POSITION__INIT;
-    int has_if = http_query_get(call->request->query, "if", expected, sizeof expected);
-    if (has_if != ERR_NOT_FOUND && (has_if || !position_parse(expected, &position))) {
+    if (args->has_if_changed && !position_parse(args->if_changed, &position)) {
         call_reply_text(call, 400, "if: expected INDEX.N, the log position of the last change");
         return;
     }
-    int has_force = http_query_get(call->request->query, "force", force, sizeof force);
-    if (has_force != ERR_NOT_FOUND && (has_force || (strcmp(force, "true") && strcmp(force, "false")))) {
-        call_reply_text(call, 400, "force: must be true or false");
-        return;
-    }
     Conclave__Log__Config *config = (Conclave__Log__Config *)message;
-    if (!change_allowed(call, config, !strcmp(force, "true"))) return;
-    const struct command *command = COMMAND(config_set, .config = config, .if_changed = has_if == 0 ? &position : NULL);
+    if (!change_allowed(call, config, args->force_level)) return;
+    const struct command *command =
+        COMMAND(config_set, .config = config, .if_changed = args->has_if_changed ? &position : NULL);
     struct config_change *change = malloc(sizeof *change);
     if (change) *change = (struct config_change){.parts = call->parts, .x = call->x};
     int rc = change ? leader_propose(call->lead, call->principal, command, change_done, change) : ERR_NOMEM;
@@ -282,12 +277,6 @@ static void config_put(struct call *call, ProtobufCMessage *message) {
     if (rc) call_reply_not_proposed(call, rc);
 }
 
-void admin_config(struct call *call) {
-    const char *method = call->request->method;
-    if (!strcmp(method, "GET"))
-        config_get(call);
-    else if (!strcmp(method, "PUT") || !strcmp(method, "POST"))
-        call_parse_json(call, &conclave__log__config__descriptor, false, config_put);
-    else
-        call_reply_text(call, 405, "Use GET, or PUT with a JSON Config body");
+void serve_update_config(struct call *call) {
+    call_parse_json(call, false, config_put);
 }

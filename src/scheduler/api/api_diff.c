@@ -30,7 +30,6 @@
 #define LOOK_MS       10
 #define PIECE_BYTES   65536
 #define OUTPUT_BYTES  (2u << 20)
-#define LIMIT_DEFAULT 1000
 #define MOMENT_BYTES  64
 #define STATE_COPIES  6 /* of its encoded size: the snapshot, the state at three times that, and two lists of records */
 #define SPARE_BYTES   (64u << 20)
@@ -177,9 +176,7 @@ static bool child_start(struct comparison *c) {
 }
 
 /* Reads a moment as the command wants it. Only digits and dots pass, so no client can give the child a flag. */
-static bool moment_read(const struct call *call, const char *name, const char *wall_name, char ret[MOMENT_BYTES]) {
-    uint64_t wall_ms = UINT64_MAX;
-    if (!call_query_text(call, name, ret, MOMENT_BYTES) || !call_query_u64(call, wall_name, &wall_ms)) return false;
+static bool moment_read(const struct call *call, const char *name, uint64_t wall_ms, char ret[MOMENT_BYTES]) {
     if (wall_ms < YEAR_10000_MS) {
         const time_t seconds = (time_t)(wall_ms / 1000);
         struct tm tm;
@@ -188,8 +185,8 @@ static bool moment_read(const struct call *call, const char *name, const char *w
         return true;
     }
     if (wall_ms != UINT64_MAX || !*ret || ret[strspn(ret, "0123456789.")]) {
-        call_reply_format(call, 400, "Specify %s as INDEX or INDEX.N, or %s as a Unix timestamp in milliseconds", name,
-                          wall_name);
+        call_reply_format(
+            call, 400, "Specify %s as INDEX or INDEX.N, or %s_wall_ms as a Unix timestamp in milliseconds", name, name);
         return false;
     }
     char *last = strrchr(ret, '.');
@@ -197,12 +194,15 @@ static bool moment_read(const struct call *call, const char *name, const char *w
     return true;
 }
 
-void admin_diff(struct call *call) {
-    struct comparison wanted = {.call = *call, .limit = LIMIT_DEFAULT, .end_ms = clock_mono_ms() + RUN_MS};
+void serve_diff_state(struct call *call) {
+    const struct api_args *args = call->args;
+    struct comparison wanted = {.call = *call, .limit = args->limit, .end_ms = clock_mono_ms() + RUN_MS};
     struct state_counts counts;
     (void)snprintf(wanted.to, sizeof wanted.to, "%" PRIu64, call->index);
-    if (!moment_read(call, "from", "from_wall_ms", wanted.from) || !moment_read(call, "to", "to_wall_ms", wanted.to) ||
-        !call_query_u64(call, "limit", &wanted.limit))
+    if (args->has_to_position) (void)snprintf(wanted.to, sizeof wanted.to, "%s", args->to_position);
+    (void)snprintf(wanted.from, sizeof wanted.from, "%s", args->from_position);
+    if (!moment_read(call, "from", args->has_from_wall_ms ? args->from_wall_ms : UINT64_MAX, wanted.from) ||
+        !moment_read(call, "to", args->has_to_wall_ms ? args->to_wall_ms : UINT64_MAX, wanted.to))
         return;
     if (call->modules->diffs->running) {
         reply_unavailable(call->x, "Another comparison is in progress on this master: try again");

@@ -57,7 +57,7 @@ static void read_done(void *ctx, int status) {
     free(w);
 }
 
-void admin_read(struct call *call) {
+void serve_get_read_index(struct call *call) {
     struct read_wait *w = malloc(sizeof *w);
     if (!w) {
         reply_unavailable(call->x, "Out of memory");
@@ -175,20 +175,17 @@ static void file_queue(struct call *call, const struct file_read *wanted) {
     if (uv_queue_work(call->parts->loop, &f->work, file_work, file_done)) file_done(&f->work, 0);
 }
 
-void admin_snapshots(struct call *call) {
+void serve_list_snapshots(struct call *call) {
     static const struct file_read wanted = {.list = true};
     file_queue(call, &wanted);
 }
 
-void admin_snapshot(struct call *call) {
-    struct file_read wanted = {0};
-    if (!call_query_u64(call, "index", &wanted.index) || !call_query_u64(call, "term", &wanted.term) ||
-        !call_query_u64(call, "offset", &wanted.offset))
-        return;
-    if (strcmp(call->request->method, "POST") != 0) {
-        file_queue(call, &wanted);
-        return;
-    }
-    replica_snapshot_wanted(call->lead->replica, wanted.index);
+void serve_read_snapshot(struct call *call) {
+    const struct api_args *args = call->args;
+    file_queue(call, &(struct file_read){.index = args->index, .term = args->term, .offset = args->offset});
+}
+
+void serve_create_snapshot(struct call *call) {
+    replica_snapshot_wanted(call->lead->replica, call->args->index);
     call_reply_text(call, 202, "This master will write a snapshot when it applies the next log entry");
 }

@@ -29,7 +29,7 @@ struct joiner { /* whose token was accepted */
     struct join_origin origin;
 };
 
-void admin_ca(struct call *call) {
+void serve_get_ca_bundle(struct call *call) {
     const struct http_field type = {"Content-Type", "application/x-pem-file"};
     const struct tls_authority *ca = call->parts->issuer.ca;
     if (ca)
@@ -244,13 +244,9 @@ static int joiner_read(const struct call *call, struct joiner *ret, struct err *
     return 0;
 }
 
-void admin_join(struct call *call) {
+void serve_join_cluster(struct call *call) {
     struct joiner j;
     struct err err;
-    if (strcmp(call->request->method, "POST") != 0) {
-        call_reply_text(call, 405, "Use POST with a JSON conclave.join.Request body");
-        return;
-    }
     int rc = joiner_read(call, &j, &err);
     if (rc == 0) {
         log_event(LOG_INFO, "join_request", "token=%" PRIu64 " name=%s from=%s", j.token->number, j.identity.name,

@@ -108,20 +108,15 @@ static void token_create(struct call *call, ProtobufCMessage *message) {
     }
 }
 
-static void token_revoke(struct call *call) {
-    uint64_t id = 0;
-    if (call_query_u64(call, "id", &id))
-        propose(call, COMMAND(join_token_revoke, .id = id), &(struct token_call){.lead = call->lead, .x = call->x});
+void serve_list_join_tokens(struct call *call) {
+    tokens_reply(call->x, call->lead->state);
 }
 
-void admin_join_tokens(struct call *call) {
-    const char *method = call->request->method;
-    if (!strcmp(method, "GET"))
-        tokens_reply(call->x, call->lead->state);
-    else if (!strcmp(method, "POST"))
-        call_parse_json(call, &conclave__join__token_request__descriptor, true, token_create);
-    else if (!strcmp(method, "DELETE"))
-        token_revoke(call);
-    else
-        call_reply_text(call, 405, "Use GET, POST with a JSON TokenRequest body, or DELETE with ?id=");
+void serve_create_join_token(struct call *call) {
+    call_parse_json(call, true, token_create);
+}
+
+void serve_revoke_join_token(struct call *call) {
+    propose(call, COMMAND(join_token_revoke, .id = call->args->id),
+            &(struct token_call){.lead = call->lead, .x = call->x});
 }

@@ -14,8 +14,6 @@
 #include "scheduler/state/maintenance.h"
 #include "scheduler/state/sight.h"
 
-#define ROUTE "/conclave/v1/maintenance"
-
 static int machine_order(const void *left, const void *right) {
     const struct scheduled_agent *a = left, *b = right;
     if (a->machine != b->machine) return a->machine > b->machine ? 1 : -1;
@@ -91,7 +89,7 @@ static const struct scheduled_agent *machine_write(struct message_writer *w, con
     return end;
 }
 
-static void list_reply(struct call *call) {
+void serve_list_maintenance(struct call *call) {
     const struct scheduled_agent *agents = scheduled_agents(call->lead->state, call->arena);
     struct message_writer w;
     struct buf body;
@@ -106,26 +104,4 @@ static void list_reply(struct call *call) {
     message_end(&w);
     call_reply_json(call, &body);
     buf_done(&body);
-}
-
-void admin_maintenance(struct call *call) {
-    static const struct {
-        const char *verb;
-        enum command_type command;
-    } verbs[] = {{"/schedule", COMMAND_maintenance_schedule},
-                 {"/cancel", COMMAND_maintenance_cancel},
-                 {"/down", COMMAND_maintenance_down},
-                 {"/up", COMMAND_maintenance_up}};
-    const char *verb = strstr(call->request->path, ROUTE) + strlen(ROUTE);
-    for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++) {
-        if (strcmp(verb, verbs[i].verb) != 0) continue;
-        command_serve(call, verbs[i].command);
-        return;
-    }
-    if (*verb)
-        call_reply_text(call, 404, "Invalid action: must be schedule, cancel, down or up");
-    else if (strcmp(call->request->method, "GET") != 0)
-        call_reply_text(call, 405, "Use GET to read the schedule, or POST to the schedule, cancel, down or up subpath");
-    else
-        list_reply(call);
 }

@@ -221,7 +221,7 @@ static void on_closed(void *ctx) {
     free(waiter);
 }
 
-void admin_masters(struct call *call) {
+void serve_check_masters(struct call *call) {
     struct surveys *surveys = call->modules->surveys;
     struct waiter *waiter = malloc(sizeof *waiter);
     if (waiter && !surveys->current) surveys->current = survey_new(call->parts, &surveys->current);

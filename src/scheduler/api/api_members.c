@@ -238,7 +238,7 @@ static Conclave__Admin__Member *member_row(const struct replica_status *r, unsig
     return out;
 }
 
-static void members_get(struct call *call) {
+void serve_list_members(struct call *call) {
     struct arena *arena = call->arena;
     struct leader *lead = call->lead;
     struct replica_status r;
@@ -272,11 +272,6 @@ static void members_get(struct call *call) {
     reply_message(call->x, &out.base);
 }
 
-void admin_members(struct call *call) {
-    if (!strcmp(call->request->method, "GET"))
-        members_get(call);
-    else if (!strcmp(call->request->method, "POST"))
-        call_parse_json(call, &conclave__admin__member_change__descriptor, false, members_post);
-    else
-        call_reply_text(call, 405, "Use GET, or POST with a JSON MemberChange body");
+void serve_change_members(struct call *call) {
+    call_parse_json(call, false, members_post);
 }

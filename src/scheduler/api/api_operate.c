@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * POST /conclave/v1/commands/NAME: the commands that operators give (OPERATOR_COMMANDS in state/command.h).
+ * Operations whose request is a command of the log, such as POST /conclave/v1/commands/task_kill.
  *
  * The body is the command's message in JSON, and a field that it does not have is refused. The answer comes once the
  * command is applied here: 200 with its position, 404 when it names something that is not there, 409 when it is
@@ -16,23 +16,6 @@
 #include "scheduler/agents/agents.h"
 #include "scheduler/api/maintenance.h"
 #include "scheduler/api/call_parse.h"
-
-static const struct operator_command {
-    const char *name;
-    enum command_type type;
-} commands[] = {
-#define OPERATOR_ROW(field, ...) {#field, COMMAND_##field},
-    OPERATOR_COMMANDS(OPERATOR_ROW)
-#undef OPERATOR_ROW
-};
-
-/* The command that the last part of the path names, or NULL. */
-static const struct operator_command *command_find(const char *path) {
-    const char *slash = strrchr(path, '/');
-    for (size_t i = 0; slash && i < sizeof commands / sizeof *commands; i++)
-        if (!strcmp(slash + 1, commands[i].name)) return &commands[i];
-    return NULL;
-}
 
 struct operation { /* until its command is applied */
     const struct leader *lead;
@@ -82,32 +65,13 @@ static void command_parsed(struct call *call, ProtobufCMessage *body) {
     operation_begin(call, &(struct command){.type = kind, .message = &message});
 }
 
-void command_serve(struct call *call, enum command_type type) {
-    if (strcmp(call->request->method, "POST"))
-        call_reply_text(call, 405, "Use POST with the command's fields in a JSON body");
-    else
-        call_parse_json(call, field_of(type)->descriptor, true, command_parsed);
-}
-
-void admin_command(struct call *call) {
-    const struct operator_command *known = command_find(call->request->path);
-    if (!known) {
-        call_reply_text(call, 404,
-                        "Invalid operator command: expected NOUN_VERB, such as agent_gone; see conclave --help");
-        return;
-    }
-    command_serve(call, known->type);
+void serve_command(struct call *call) {
+    call_parse_json(call, true, command_parsed);
 }
 
 /* The brake is the leader's own, so its release is no command. */
-void admin_brake(struct call *call) {
+void serve_release_brake(struct call *call) {
     Conclave__Admin__BrakeReleased answer = CONCLAVE__ADMIN__BRAKE_RELEASED__INIT;
-    if (strcmp(call->request->method, "POST")) {
-        call_reply_text(
-            call, 405,
-            "Use POST to release the rescheduling brake; the AGENTS_BRAKE alarm shows whether it is engaged");
-        return;
-    }
     if (!call->lead->current) {
         call_reply_not_proposed(call, ERR_NOT_LEADER);
         return;

@@ -190,20 +190,14 @@ static bool body_fits(const struct call *call) {
     return false;
 }
 
-void roles_change(struct call *call) {
-    const struct http_request *r = call->request;
-    ProtobufCMessage *message = NULL;
+void serve_update_roles(struct call *call) {
     struct err err;
-    if (strcmp(r->method, "POST") != 0) {
-        operator_reply_method(r, "GET, POST");
-        return;
-    }
     if (!body_fits(call)) return;
-    int rc = json_parse_exact(&conclave__roles__change__descriptor, r->body, r->body_len, call->arena, &message, &err);
-    const Conclave__Roles__Change *c = (const Conclave__Roles__Change *)message;
-    Conclave__Log__RoleSet *set = set_begin(call, rc ? 0 : c->n_roles, !rc && c->force);
+    const Conclave__Roles__Change *c = call_body(call, &err);
+    int rc = c ? 0 : err.code;
+    Conclave__Log__RoleSet *set = set_begin(call, c ? c->n_roles : 0, c && c->force);
     if (!set) return;
-    for (size_t i = 0; i < set->n_roles && rc == 0; i++) {
+    for (size_t i = 0; c && i < set->n_roles && rc == 0; i++) {
         const Conclave__Roles__Terms *from = c->roles[i];
         Conclave__Log__RoleTerms *to = set->roles[i];
         to->role = from->role;

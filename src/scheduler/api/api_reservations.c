@@ -12,7 +12,6 @@
 #include "wire/resources_operation.h"
 #include "wire/utf8.h"
 
-#define LIST_DEFAULT  1000
 #define SUMMARY_BYTES 300
 
 struct conversion_call {
@@ -241,19 +240,16 @@ struct wanted {
 };
 
 static int wanted_read(const struct call *call, struct wanted *w, struct err *err) {
-    const struct http_request *r = call->request;
-    ProtobufCMessage *parsed = NULL;
-    if (r->body_len > OPERATOR_CALL_BYTES_MAX) return err_set(err, ERR_LIMIT, "The request body is too large");
-    int rc = json_parse_exact(&conclave__catalog__reservation_change__descriptor, r->body, r->body_len, call->arena,
-                              &parsed, err);
-    if (rc) return rc;
-    const Conclave__Catalog__ReservationChange *body = w->body = (Conclave__Catalog__ReservationChange *)parsed;
+    if (call->request->body_len > OPERATOR_CALL_BYTES_MAX)
+        return err_set(err, ERR_LIMIT, "The request body is too large");
+    const Conclave__Catalog__ReservationChange *body = w->body = call_body(call, err);
+    if (!body) return err->code == ERR_LIMIT ? ERR_LIMIT : ERR_INVALID;
     if (!role_valid(body->role) || !strcmp(body->role, "*"))
         return err_set(err, ERR_INVALID, "role: must be a valid role name other than *");
     if (body->n_labels > RESERVATION_LABELS_MAX) return err_set(err, ERR_INVALID, "labels: at most 32 are allowed");
     if (body->from && !w->adds)
         return err_set(err, ERR_INVALID, "from: this field is only valid when adding a reservation");
-    if (body->resources && (rc = resources_parse_text(body->resources, &w->amounts, err))) return rc;
+    if (body->resources && resources_parse_text(body->resources, &w->amounts, err)) return err->code;
     if (resources_empty(&w->amounts) && (w->adds || body->resources))
         return err_set(err, ERR_INVALID, "resources: required; use the same format as the agent's --resources flag");
     w->reservation.role = body->role;
@@ -353,7 +349,8 @@ static void wanted_serve(const struct call *call, const struct wanted *w, struct
         propose(call, c, false);
 }
 
-static void change_serve(const struct call *call, bool adds) {
+void serve_reservation_action(struct call *call) {
+    bool adds = call->operation->id == API_add_reservation;
     struct wanted w = {.adds = adds, .reservation = CONCLAVE__LOG__RESERVATION__INIT};
     struct conversion_call c = {.type = adds ? CONVERSION_RESERVE : CONVERSION_UNRESERVE};
     struct err err = {0};
@@ -366,25 +363,6 @@ static void change_serve(const struct call *call, bool adds) {
     resources_done(&c.to);
 }
 
-static void list_serve(struct call *call) {
-    struct question q = {.kind = QUESTION_RESERVATIONS, .limit = LIST_DEFAULT};
-    if (!call_query_page(call, &q) || !call_query_text(call, "role", q.role, sizeof q.role) ||
-        !call_query_text(call, "machine", q.agent, sizeof q.agent))
-        return;
-    q.by_agent = *q.agent != '\0';
-    call_answer(call, &q);
-}
-
-void admin_reservations(struct call *call) {
-    const char *method = call->request->method;
-    const char *verb = strstr(call->request->path, "/reservations") + strlen("/reservations");
-    verb += *verb == '/';
-    if (!*verb && (!strcmp(method, "GET") || !strcmp(method, "HEAD")))
-        list_serve(call);
-    else if (!strcmp(method, "POST") && (!strcmp(verb, "add") || !strcmp(verb, "release")))
-        change_serve(call, !strcmp(verb, "add"));
-    else
-        call_reply_text(call, 405,
-                        "Use GET reservations to list reservations, or POST to reservations/add or "
-                        "reservations/release to change them");
+void serve_list_reservations(struct call *call) {
+    call_answer_kind(call, QUESTION_RESERVATIONS);
 }

@@ -16,7 +16,6 @@
 #include "wire/nested_call.h"
 #include "wire/protobuf.h"
 
-#define PATH_BYTES       3000
 #define STATUS_ARENA_MAX (4u << 20)
 #define TARGET_BYTES     16384
 #define SEARCHED_MAX     5000 /* frameworks in which a task is looked for */
@@ -34,15 +33,6 @@ static const struct task *task_find(const struct call *call, const char *framewo
     return newest;
 }
 
-/* Hands a value of the query on to the agent, which checks it. */
-static bool value_pass(const struct call *call, const char *name, struct buf *target) {
-    char value[32] = "";
-    if (!call_query_text(call, name, value, sizeof value)) return false;
-    (void)buf_printf(target, "&%s=", name);
-    url_component(value, target);
-    return true;
-}
-
 static const char *file_name(const char *task, const char *path, char ret[128]) {
     const char *slash = strrchr(path, '/');
     (void)snprintf(ret, 128, "%.60s-%.58s", task, slash ? slash + 1 : path);
@@ -51,11 +41,8 @@ static const char *file_name(const char *task, const char *path, char ret[128]) 
 
 /* Returns the task that the query names, whose agent is known. Otherwise the call is answered. */
 static const struct task *task_asked(const struct call *call) {
-    char id[STATE_ID_MAX + 1] = "", framework[STATE_ID_MAX + 1] = "";
-    if (!call_query_text(call, "task", id, sizeof id) ||
-        !call_query_text(call, "framework", framework, sizeof framework))
-        return NULL;
-    const struct task *task = task_find(call, framework, id);
+    const char *id = call->args->task;
+    const struct task *task = task_find(call, call->args->framework, id);
     if (task && !task->is_executor && state_agent(call->lead->state, task->agent)) return task;
     call_reply_format(call, 404, "Task '%s' not found on any machine: check the task= and framework= parameters", id);
     return NULL;
@@ -64,18 +51,13 @@ static const struct task *task_asked(const struct call *call) {
 struct sandbox { /* or those of a framework on a machine, if `task` is empty */
     const struct framework *framework;
     const struct agent *agent;
-    char task[STATE_ID_MAX + 1];
+    const char *task;
 };
 
 /* The agent has the files of a task for longer than the masters remember it. Then the query names its machine. */
 static bool sandbox_on_machine(const struct call *call, struct sandbox *ret) {
-    char framework[STATE_ID_MAX + 1] = "", agent[STATE_ID_MAX + 1] = "";
-    if (!call_query_text(call, "task", ret->task, sizeof ret->task) ||
-        !call_query_text(call, "framework", framework, sizeof framework) ||
-        !call_query_text(call, "agent", agent, sizeof agent))
-        return false;
-    ret->framework = state_framework_by_id(call->lead->state, framework);
-    ret->agent = state_agent_by_id(call->lead->state, agent);
+    ret->framework = state_framework_by_id(call->lead->state, call->args->framework);
+    ret->agent = state_agent_by_id(call->lead->state, call->args->agent);
     if (ret->framework && caller_sees_framework(call->caller, ret->framework) && ret->agent) return true;
     call_reply_text(call, 404, "Framework or agent not found: specify their IDs in framework= and agent=");
     return false;
@@ -83,15 +65,12 @@ static bool sandbox_on_machine(const struct call *call, struct sandbox *ret) {
 
 /* False: the caller may not read it, or there is none. The call is answered then. */
 static bool sandbox_asked(const struct call *call, bool of_task, struct sandbox *ret) {
-    char agent[STATE_ID_MAX + 1] = "";
-    *ret = (struct sandbox){0};
-    if (!call_query_text(call, "agent", agent, sizeof agent)) return false;
-    if (of_task && !*agent) {
+    *ret = (struct sandbox){.task = call->args->task};
+    if (of_task && !*call->args->agent) {
         const struct task *task = task_asked(call);
         if (!task) return false;
         ret->framework = state_framework(call->lead->state, task->framework);
         ret->agent = state_agent(call->lead->state, task->agent);
-        (void)snprintf(ret->task, sizeof ret->task, "%s", task->id);
     } else if (!sandbox_on_machine(call, ret)) {
         return false;
     }
@@ -115,64 +94,44 @@ static void target_relay(const struct call *call, const struct agent *agent, str
     buf_done(target);
 }
 
-static void sandbox_ask(const struct call *call, const char *verb) {
-    static const char *const passed[] = {"offset", "length", "limit", "since_wall_ms", "until_wall_ms"};
-    char path[PATH_BYTES] = "", name[128];
+void serve_sandbox_file(struct call *call) {
+    const char *verb = api_verb(call->operation), *path = call->args->path;
+    char name[128];
     struct sandbox s;
     struct buf target;
-    if (!call_query_text(call, "path", path, sizeof path) || !sandbox_asked(call, true, &s)) return;
+    if (!sandbox_asked(call, true, &s)) return;
     const char *const parts[] = {"/frameworks/", s.framework->id, "/executors/", s.task, "/runs/latest/", path};
     buf_init(&target, TARGET_BYTES);
     (void)buf_printf(&target, "/files/%s?path=", verb);
     for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
         url_component(parts[i], &target);
-    for (size_t i = 0; i < sizeof passed / sizeof *passed; i++)
-        if (!value_pass(call, passed[i], &target)) {
-            buf_done(&target);
-            return;
-        }
-    target_relay(call, s.agent, &target, !strcmp(verb, "download") ? file_name(s.task, path, name) : NULL);
+    if (!call_query_forward(call, &target))
+        buf_done(&target);
+    else
+        target_relay(call, s.agent, &target, !strcmp(verb, "download") ? file_name(s.task, path, name) : NULL);
 }
 
-void sandbox_read(struct call *call) {
-    sandbox_ask(call, "read");
-}
-
-void sandbox_browse(struct call *call) {
-    sandbox_ask(call, "browse");
-}
-
-void sandbox_download(struct call *call) {
-    sandbox_ask(call, "download");
-}
-
-void sandbox_times(struct call *call) {
-    sandbox_ask(call, "times");
-}
-
-void sandbox_tasks(struct call *call) {
-    char prefix[STATE_ID_MAX + 1] = "";
+void serve_list_sandboxes(struct call *call) {
     struct sandbox s;
     struct buf target;
-    if (!call_query_text(call, "prefix", prefix, sizeof prefix) || !sandbox_asked(call, false, &s)) return;
+    if (!sandbox_asked(call, false, &s)) return;
     buf_init(&target, TARGET_BYTES);
     (void)buf_append_str(&target, "/files/tasks?path=/frameworks/");
     url_component(s.framework->id, &target);
     (void)buf_append_str(&target, "&prefix=");
-    url_component(prefix, &target);
+    url_component(call->args->prefix, &target);
     target_relay(call, s.agent, &target, NULL);
 }
 
-void sandbox_usage(struct call *call) {
-    char service[STATE_ID_MAX + 1] = "";
+void serve_get_service_usage(struct call *call) {
     struct sandbox s = {0};
     struct buf target;
-    if (!call_query_text(call, "service", service, sizeof service) || !sandbox_on_machine(call, &s)) return;
+    if (!sandbox_on_machine(call, &s)) return;
     buf_init(&target, TARGET_BYTES);
     (void)buf_append_str(&target, "/monitor/service?framework_id=");
     url_component(s.framework->id, &target);
     (void)buf_append_str(&target, "&service=");
-    url_component(service, &target);
+    url_component(call->args->service, &target);
     target_relay(call, s.agent, &target, NULL);
 }
 
@@ -183,7 +142,7 @@ static Mesos__V1__ContainerID *container_of_task(const struct call *call, const 
     return status && status->container_status ? status->container_status->container_id : NULL;
 }
 
-void sandbox_stats(struct call *call) {
+void serve_get_task_statistics(struct call *call) {
     const struct task *task = task_asked(call);
     struct arena arena;
     struct buf target;
@@ -222,7 +181,7 @@ static void exec_pass(const struct call *call, const struct task *task, Mesos__V
     buf_done(&body);
 }
 
-void sandbox_exec(struct call *call) {
+void serve_exec_in_task(struct call *call) {
     const struct task *task = task_asked(call);
     if (!task) return;
     Mesos__V1__ContainerID *container = container_of_task(call, task, call->arena);

@@ -23,13 +23,11 @@
 #include "wire/web_url.h"
 
 #define USERS_SHOWN 100
-#define NAME_BYTES  130 /* a longer name stays too long */
 
 typedef Conclave__Secrets__Secret Row;
 
-struct asked {
-    char name[NAME_BYTES], role[STATE_ID_MAX + 1];
-    uint64_t dry_run;
+struct asked { /* borrows from the call's arguments */
+    char *name, *role;
 };
 
 static void *memory(struct arena *arena, size_t size) {
@@ -98,7 +96,8 @@ static void value_add(const struct call *call, const struct secret *secret, Row 
     row->has_value = keys_open(keyring_keys(call->lead->keyring), secret, row->value.data) == 0;
 }
 
-static void list_serve(const struct call *call, const struct asked *a) {
+void serve_list_secrets(struct call *call) {
+    const struct api_args *a = call->args;
     const struct state *state = call->lead->state;
     Conclave__Secrets__Secrets out = CONCLAVE__SECRETS__SECRETS__INIT;
     struct slab_table rows;
@@ -322,69 +321,57 @@ static void put_serve(struct change *c, bool may_wait) {
         call_reply_not_proposed(&c->call, rc);
     else if (!same && volume_quota_check_secret(c->call.lead->state, &set, &err))
         call_reply_text(&c->call, 409, err.text);
-    else if (same || c->asked.dry_run)
+    else if (same || c->call.args->dry_run)
         changed_reply(c, !same);
     else
         seal_and_propose(c, &put, &set, may_wait);
 }
 
-/* A mistyped dry_run or role must not make a change that nobody meant. */
-static bool query_is_known(const char *at) {
-    for (; at && *at; at += strcspn(at, "&"), at += *at == '&')
-        if (*at != '&' && strncmp(at, "role=", 5) && strncmp(at, "dry_run=", 8)) return false;
-    return true;
+static struct asked secret_asked(const struct call *call) {
+    return (struct asked){.name = (char *)call->args->name, .role = (char *)call->args->role};
 }
 
-void admin_secrets(struct call *call) {
-    const char *method = call->request->method, *name = strstr(call->request->path, "/secrets") + strlen("/secrets");
-    bool puts = !strcmp(method, "PUT"), removes = !strcmp(method, "DELETE");
-    struct change c = {.call = *call};
-    struct asked *a = &c.asked;
-    struct err err;
-    (void)snprintf(a->name, sizeof a->name, "%s", name + (*name == '/'));
-    if (*a->name) *a->role = '*';
-    if (!call_query_text(call, "role", a->role, sizeof a->role) || !call_query_u64(call, "dry_run", &a->dry_run))
-        return;
-    if (*a->name && (!secret_name_valid(a->name) || !*a->role))
-        call_reply_text(call, 400, *a->role ? "The name of a secret " SECRET_NAME_RULE : "role: must not be empty");
-    else if (!strcmp(method, "GET") || !strcmp(method, "HEAD"))
-        list_serve(call, a);
-    else if (!*a->name || !(puts || removes))
-        call_reply_text(call, 405,
-                        "Use GET secrets to list secrets, or GET, PUT or DELETE on secrets/NAME to manage a secret");
-    else if (!query_is_known(call->request->query) || (removes && a->dry_run))
-        call_reply_text(call, 400, "Unknown query parameter: only role=ROLE and, for PUT, dry_run=1 are supported");
-    else if (!caller_runs(call->caller, a->role, NULL))
+/* Checks the name, the role and the permission for it. Returns false after an error response. */
+static bool secret_admit(const struct call *call) {
+    const char *role = call->args->role;
+    if (!*role)
+        call_reply_text(call, 400, "role: must not be empty");
+    else if (!secret_name_valid(call->args->name))
+        call_reply_text(call, 400, "The name of a secret " SECRET_NAME_RULE);
+    else if (!api_method_reads(call->operation->method) && !caller_runs(call->caller, role, NULL))
         call_reply_format(call, 403, "User '%s' lacks the 'run %.50s' permission: choose a permitted role (--role)",
-                          call->principal, a->role);
-    else if (puts)
-        put_serve(&c, true);
-    else if (batches_secret_remove_check(call->lead->state, a->role, a->name, &err))
+                          call->principal, role);
+    else
+        return true;
+    return false;
+}
+
+void serve_get_secret(struct call *call) {
+    if (secret_admit(call)) serve_list_secrets(call);
+}
+
+void serve_put_secret(struct call *call) {
+    if (secret_admit(call)) put_serve(&(struct change){.call = *call, .asked = secret_asked(call)}, true);
+}
+
+void serve_delete_secret(struct call *call) {
+    const struct change c = {.call = *call, .asked = secret_asked(call)};
+    struct err err;
+    if (!secret_admit(call)) return;
+    if (batches_secret_remove_check(call->lead->state, c.asked.role, c.asked.name, &err))
         call_reply_text(call, 409, err.text);
     else
-        propose(&c, COMMAND(secret_remove, .role = a->role, .name = a->name));
+        propose(&c, COMMAND(secret_remove, .role = c.asked.role, .name = c.asked.name));
 }
 
-void admin_config_url(struct call *call) {
-    const char *method = call->request->method;
-    const struct state *state = call->lead->state;
-    struct change c = {.call = *call, .asked.role = SECRET_OF_CLUSTER};
-    struct asked *a = &c.asked;
-    (void)snprintf(a->name, sizeof a->name, "%s",
-                   strstr(call->request->path, WEBHOOK_URL) ? WEBHOOK_URL : HEARTBEAT_URL);
-    if (strcmp(method, "PUT") && strcmp(method, "DELETE"))
-        call_reply_text(
-            call, 405,
-            "This URL setting is write-only. Use PUT or DELETE to change it, or GET config to check whether it is set");
-    else if (call->request->query && *call->request->query)
-        call_reply_text(call, 400, "Query parameters are not supported: send the URL in the body as {\"text\": URL}");
-    else if (state_config(state)->level < NOTICES_LEVEL)
-        call_reply_cause(call, 409, ERR_CAUSE_LEVEL_TOO_LOW,
-                         "This setting requires feature level 3: see conclave upgrade check");
-    else if (!strcmp(method, "PUT"))
+/* The URL is stored as a secret of the cluster, under the name of its setting. */
+void serve_notification_url(struct call *call) {
+    const struct asked asked = {.name = (char *)api_verb(call->operation), .role = (char *)SECRET_OF_CLUSTER};
+    struct change c = {.call = *call, .asked = asked};
+    if (!strcmp(call->operation->method, "PUT"))
         put_serve(&c, true);
-    else if (state_secret(state, a->role, a->name, 0))
-        propose(&c, COMMAND(secret_remove, .role = a->role, .name = a->name));
+    else if (state_secret(call->lead->state, asked.role, asked.name, 0))
+        propose(&c, COMMAND(secret_remove, .role = asked.role, .name = asked.name));
     else
         changed_reply(&c, false);
 }

@@ -22,7 +22,7 @@ static Conclave__Admin__Principal principal_row(const struct principal *p) {
     return row;
 }
 
-void admin_whoami(struct call *call) {
+void serve_get_current_user(struct call *call) {
     const struct principal *p = state_principal(call->lead->state, call->principal);
     Conclave__Admin__Principal row = CONCLAVE__ADMIN__PRINCIPAL__INIT;
     if (p) row = principal_row(p);
@@ -31,7 +31,7 @@ void admin_whoami(struct call *call) {
     reply_message(call->x, &row.base);
 }
 
-static void users_list(const struct call *call) {
+void serve_list_users(struct call *call) {
     const struct state *state = call->lead->state;
     Conclave__Admin__Principals out = CONCLAVE__ADMIN__PRINCIPALS__INIT;
     Conclave__Admin__Principal *list[STATE_PRINCIPALS_MAX],
@@ -51,31 +51,16 @@ static void users_list(const struct call *call) {
     reply_message(call->x, &out.base);
 }
 
-static enum command_type command_of(const char *name) {
-    static const enum command_type types[] = {COMMAND_principal_add, COMMAND_principal_rights, COMMAND_principal_secret,
-                                              COMMAND_principal_remove, COMMAND_principals_confirm};
-    for (size_t i = 0; i < sizeof types / sizeof *types; i++)
-        if (!strcmp(name, command_name(types[i]))) return types[i];
-    return COMMAND_NONE;
-}
-
-void admin_users(struct call *call) {
-    const char *last = strrchr(call->request->path, '/') + 1;
-    enum command_type type = command_of(last);
-    if (!strcmp(last, "users") && !strcmp(call->request->method, "GET"))
-        users_list(call);
-    else if (type == COMMAND_NONE)
-        call_reply_text(call, 404,
-                        "Use GET users to list users, or POST to users/COMMAND, such as users/principal_add");
-    else if (!call->parts->tls)
+void serve_user_command(struct call *call) {
+    if (!call->parts->tls)
         call_reply_cause(call, 409, ERR_CAUSE_TLS_NOT_CONFIGURED,
                          RELEASED_TLS_NOT_CONFIGURED ": start masters and agents with --tls-ca, --tls-cert and "
                                                      "--tls-key, or create the cluster with conclave init");
     else
-        command_serve(call, type);
+        serve_command(call);
 }
 
-void admin_audit(struct call *call) {
+void serve_get_audit_log(struct call *call) {
     Conclave__Admin__Audit out = CONCLAVE__ADMIN__AUDIT__INIT;
     Conclave__Admin__AuditEntry *list[STATE_AUDITS_MAX],
         *row = arena_alloc(call->arena, STATE_AUDITS_MAX * sizeof *row);

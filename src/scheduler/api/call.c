@@ -122,41 +122,32 @@ bool call_query_text(const struct call *call, const char *name, char *ret, size_
     return false;
 }
 
-bool call_query_choice(const struct call *call, const char *name, const char *choices, unsigned *ret) {
-    char word[32] = "";
-    unsigned place = 0;
-    if (!call_query_text(call, name, word, sizeof word)) return false;
-    if (!*word) return true;
-    for (const char *at = choices; *at; place++) {
-        size_t len = strcspn(at, "|");
-        if (len == strlen(word) && !memcmp(at, word, len)) {
-            *ret = place;
-            return true;
-        }
-        at += len + (at[len] == '|');
+bool call_query_forward(const struct call *call, struct buf *target) {
+    for (size_t i = 0; i < call->operation->query_count; i++) {
+        const struct api_use *use = &call->operation->query[i];
+        char value[256] = "";
+        if (!use->raw) continue;
+        if (!call_query_text(call, use->parameter->name, value, sizeof value)) return false;
+        if (*value) (void)buf_printf(target, "&%s=", use->parameter->name);
+        url_component(value, target);
     }
-    call_reply_format(call, 400, "%s: must be one of %s", name, choices);
-    return false;
-}
-
-bool call_query_page(const struct call *call, struct question *ret) {
-    return call_query_text(call, "search", ret->search, sizeof ret->search) &&
-           call_query_u64(call, "offset", &ret->offset) && call_query_u64(call, "limit", &ret->limit);
-}
-
-bool call_query_u64(const struct call *call, const char *name, uint64_t *ret) {
-    char text[24], *end;
-    int rc = http_query_get(call->request->query, name, text, sizeof text);
-    if (rc == ERR_NOT_FOUND) return true;
-    uint64_t value = rc ? 0 : strtoull(text, &end, 10);
-    if (rc || text[0] < '0' || text[0] > '9' || *end) {
-        char why[100];
-        (void)snprintf(why, sizeof why, "Query parameter %.40s must be a number", name);
-        call_reply_text(call, 400, why);
-        return false;
-    }
-    *ret = value;
     return true;
+}
+
+const void *call_body(const struct call *call, struct err *err) {
+    const struct api_operation *operation = call->operation;
+    const void *text = call->request->body;
+    size_t len = call->request->body_len;
+    ProtobufCMessage *message = NULL;
+    if (operation->request_max && len > operation->request_max) {
+        (void)err_set(err, ERR_LIMIT, "The request body exceeds %zu bytes", operation->request_max);
+        return NULL;
+    }
+    if (len == 0 && operation->request_optional) {
+        text = "{}";
+        len = strlen(text);
+    }
+    return json_parse_exact(operation->request, text, len, call->arena, &message, err) ? NULL : message;
 }
 
 void reply_proposal_refused(struct http_exchange *x, int rc) {

@@ -4,6 +4,7 @@
 #define CONCLAVE_SCHEDULER_API_CALL_H
 
 #include "base/queue.h"
+#include "net/api/arguments.h"
 #include "net/http.h"
 #include "net/http_accept.h"
 #include "net/operator/files.h"
@@ -46,6 +47,8 @@ struct call {
     bool stale;     /* with an index: this master may have missed changes (freshness.h) */
     struct http_server *server;
     const struct api_modules *modules;
+    const struct api_operation *operation; /* NULL outside /conclave/v1 */
+    const struct api_args *args;           /* of the operation; valid until the call is answered */
 };
 
 void call_reply_text(const struct call *call, int status, const char *text);
@@ -57,14 +60,13 @@ void call_reply_body(const struct call *call, const char *type, const struct buf
 void call_reply_not_proposed(const struct call *call, int rc);
 /* 307 to the leader, or 503 while none is known. */
 void call_reply_elsewhere(const struct call *call);
-/* Leaves *ret alone when the query has no `name`; false, answered with 400, when it is not a number. */
-bool call_query_u64(const struct call *call, const char *name, uint64_t *ret);
-/* The same for a text, which must fit into `size` bytes. */
+/* Reads a query parameter that the router has not parsed, and leaves *ret unchanged if it is missing. Returns false
+ * after a 400 response if it does not fit into `size` bytes. */
 bool call_query_text(const struct call *call, const char *name, char *ret, size_t size);
-/* The same for one of the words in `choices` ("a|b"); *ret is its place there, from 0. */
-bool call_query_choice(const struct call *call, const char *name, const char *choices, unsigned *ret);
-/* The same for what lists have in common: search, offset and limit. */
-bool call_query_page(const struct call *call, struct question *ret);
+/* Appends "&NAME=VALUE" for each raw parameter of the operation, for an agent to validate. Returns false likewise. */
+bool call_query_forward(const struct call *call, struct buf *target);
+/* Parses the body as the operation's request message into the call's arena. Unknown fields are an error. */
+const void *call_body(const struct call *call, struct err *err);
 
 /* Replies with an error that has a specific enum err_cause. */
 void call_reply_cause(const struct call *call, int status, int cause, const char *text);

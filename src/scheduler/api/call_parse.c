@@ -105,11 +105,10 @@ static void body_finish(struct aside *aside) {
         b->on_parsed(&aside->call, b->message);
 }
 
-void call_parse_json(const struct call *call, const ProtobufCMessageDescriptor *type, bool exact,
-                     body_parsed on_parsed) {
+void call_parse_json(const struct call *call, bool exact, body_parsed on_parsed) {
     struct body *b = aside_new(call, sizeof *b, BODY_ARENA_MAX);
     if (!b) return;
-    b->type = type;
+    b->type = call->operation->request;
     b->exact = exact;
     b->on_parsed = on_parsed;
     aside_run(&b->aside, call_is_large(call), body_parse, body_finish);

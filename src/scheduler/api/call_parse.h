@@ -21,9 +21,8 @@ bool call_is_large(const struct call *call);
 void call_continue(struct call *call, void (*next)(struct call *call, void *ctx), void (*release)(void *ctx),
                    void *ctx);
 
-/* The same as call_parse for a body in JSON of an operator. With `exact` an unknown field is refused. */
+/* The same as call_parse for the request message of an operation. With `exact` an unknown field is refused. */
 typedef void (*body_parsed)(struct call *call, ProtobufCMessage *message);
-void call_parse_json(const struct call *call, const ProtobufCMessageDescriptor *type, bool exact,
-                     body_parsed on_parsed);
+void call_parse_json(const struct call *call, bool exact, body_parsed on_parsed);
 
 #endif

@@ -126,15 +126,12 @@ static void stream_open(struct event_streams *all, const struct call *call, cons
     http_stream_begin(s->x, 200, fields, sizeof fields / sizeof *fields);
 }
 
-void admin_events(struct call *call) {
-    static const struct http_field allow = {"Allow", "GET"};
+void serve_stream_events(struct call *call) {
     struct event_streams *all = call->modules->event_streams;
     unsigned max = call_streams_max(call, EVENT_STREAMS_MAX);
     struct event_query query;
     struct err err;
-    if (strcmp(call->request->method, "GET") != 0)
-        http_reply(call->x, 405, &allow, 1, NULL, 0);
-    else if (event_query_parse(call->request->query, http_query_get, &query, &err) != 0)
+    if (event_query_parse(call->request->query, http_query_get, &query, &err) != 0)
         call_reply_text(call, 400, err.text);
     else if (all->stopped || call->parts->applied.entry == 0)
         reply_unavailable(call->x, "This master is starting or stopping: try another master");

@@ -207,13 +207,17 @@ bool relay_brought(const struct http_request *request) {
     return http_request_header(request, FORWARDED) != NULL;
 }
 
+static bool has_flag(const struct call *call, enum route_flags flag) {
+    return call->operation && (call->operation->flags & flag);
+}
+
 void relay_change(const struct call *call, const char *leader) {
     const struct http_request *r = call->request;
-    bool marathon = !strncmp(r->path, "/v2/", 4);  /* its errors are JSON too, and it has a limit of its own */
-    bool members = strstr(r->path, "/v1/members"); /* such a change may itself end in another leader */
+    bool marathon = !strncmp(r->path, "/v2/", 4); /* its errors are JSON too, and it has a limit of its own */
+    bool slow = has_flag(call, ROUTE_SLOW);
     const struct relay relay = {.call = *call,
                                 .kind = RELAY_CHANGES,
-                                .leader_id = members ? 0 : call->lead->leader_id,
+                                .leader_id = slow ? 0 : call->lead->leader_id,
                                 .failed = change_failed,
                                 .typed = marathon};
     const struct http_client_request request = {.address = leader,
@@ -223,12 +227,11 @@ void relay_change(const struct call *call, const char *leader) {
                                                 .field_n = 2,
                                                 .body = r->body,
                                                 .body_len = r->body_len,
-                                                .timeout_ms = members ? LONG_MS : PATIENCE_MS,
+                                                .timeout_ms = slow ? LONG_MS : PATIENCE_MS,
                                                 .answer_bytes_max = CHANGE_MAX};
     if (relay_brought(r))
         reply_no_leader(call->x);
-    else if (r->body_len > CHANGE_MAX && !marathon &&
-             !strstr(r->path, "/v1/secrets/")) /* that route has a limit of its own */
+    else if (r->body_len > CHANGE_MAX && !marathon && !has_flag(call, ROUTE_LARGE))
         call_reply_text(call, 413, "The request is larger than 256 KiB");
     else if (!relay_start(&relay, &request))
         reply_unavailable(call->x, "Too many write requests are waiting for the leader: try again");
@@ -337,8 +340,9 @@ bool relay_is_available(const struct call *call) {
            freshness_holds(&call->parts->freshness, call->lead, clock_mono_ms());
 }
 
-static bool opens_stream(const struct http_request *r) {
-    return !strcmp(r->path, "/conclave/v1/events") ||
+static bool opens_stream(const struct call *call) {
+    const struct http_request *r = call->request;
+    return has_flag(call, ROUTE_STREAM) ||
            (!strcmp(r->path, "/api/v1/scheduler") && !http_request_header(r, "Mesos-Stream-Id"));
 }
 
@@ -347,7 +351,7 @@ void relay_targeted(const struct call *call, const char *target) {
         reply_unreachable(call->x, "the address does not belong to a master of this cluster");
     else if (!relay_is_available(call))
         reply_unreachable(call->x, "the relaying master is not in contact with a leader");
-    else if (!verbatim_start(call, target, opens_stream(call->request) ? RELAY_TARGETED_STREAMS : RELAY_TARGETED))
+    else if (!verbatim_start(call, target, opens_stream(call) ? RELAY_TARGETED_STREAMS : RELAY_TARGETED))
         reply_overloaded(call->x, "This master is relaying too many requests: try again, or connect to the leader");
     else
         http_exchange_watch_peer(call->x);

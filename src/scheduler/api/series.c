@@ -89,12 +89,11 @@ void series_tick(struct series *s, uint64_t now_ms) {
     if (!s->client) point_add(s, use_message(agents_use_sum(parts->agents), &use));
 }
 
-void admin_series(struct call *call) {
+void serve_get_series(struct call *call) {
     const struct series *s = call->modules->series;
-    uint64_t since = 0;
+    uint64_t since = call->args->since_wall_ms;
     struct buf body;
     struct json_writer w;
-    if (!call_query_u64(call, "since_wall_ms", &since)) return;
     buf_init(&body, CALL_ANSWER_MAX);
     json_writer_init(&w, &body);
     json_begin_object(&w);

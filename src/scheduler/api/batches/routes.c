@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The paths below /conclave/v1/batches, and the questions that their reads ask. */
+ * The operations below /conclave/v1/batches, and the questions that their reads ask. */
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "base/number.h"
 #include "scheduler/api/answer.h"
@@ -8,24 +9,29 @@
 #include "scheduler/api/handlers.h"
 #include "scheduler/reader/batches/answers.h"
 
-#define PAGE_DEFAULT 100
-#define SHUNNED_MAX  10000
-#define TASKS_MAX    1000 /* of a page; each may have 10 KiB of line and output */
+#define SHUNNED_MAX 10000
+#define TASKS_MAX   1000 /* of a page; each may have 10 KiB of line and output */
 
-static bool is_method(const struct call *call, const char *method) {
-    return !strcmp(call->request->method, method);
+void serve_list_batches(struct call *call) {
+    struct question q;
+    call_question(call, QUESTION_BATCHES, &q);
+    q.batch.state = call->args->batch_state.index;
+    (void)snprintf(q.batch.name, sizeof q.batch.name, "%s", call->args->name);
+    call_answer(call, &q);
 }
 
-static void list_serve(struct call *call) {
-    struct question q = {.kind = QUESTION_BATCHES, .limit = PAGE_DEFAULT};
-    if (call_query_page(call, &q) && call_query_choice(call, "state", "all|active|ended", &q.batch.state) &&
-        call_query_text(call, "role", q.role, sizeof q.role) &&
-        call_query_text(call, "name", q.batch.name, sizeof q.batch.name))
-        call_answer(call, &q);
+/* Returns the batch that the path names, or NULL after an error response. */
+static const struct batch *batch_asked(const struct call *call) {
+    if (!call->args->has_number) {
+        call_reply_text(call, 400, "The path must contain a batch number: look it up with GET batches?name=NAME");
+        return NULL;
+    }
+    const struct batch *batch = batch_in_sight(call->lead->state, call->caller, call->args->number);
+    if (!batch) call_reply_format(call, 404, "Batch %" PRIu64 " not found: see conclave batch ls", call->args->number);
+    return batch;
 }
 
-/* These two return false when they have answered the call. */
-
+/* Returns false after an error response. */
 static bool place_read(const struct call *call, const struct batch *batch, const char *text, uint32_t *ret) {
     uint64_t index;
     *ret = number_parse(text, strlen(text), UINT32_MAX, &index) ? batch_place(batch, (uint32_t)index) : BATCH_NO_PLACE;
@@ -34,16 +40,6 @@ static bool place_read(const struct call *call, const struct batch *batch, const
                       "Batch %" PRIu64 ": invalid task index '%.24s' (valid range: %" PRIu32 " to %" PRIu32 ")",
                       batch->number, text, batch_index(batch, 0), batch_index(batch, batch->count - 1));
     return false;
-}
-
-static bool tasks_query_read(const struct call *call, const struct batch *batch, struct question *q) {
-    char from[24] = "";
-    q->limit = PAGE_DEFAULT;
-    if (!call_query_u64(call, "limit", &q->limit) || !call_query_text(call, "from", from, sizeof from) ||
-        !call_query_choice(call, "state", "all|waiting|running|succeeded|failed|kept", &q->batch.state))
-        return false;
-    if (q->limit > TASKS_MAX) q->limit = TASKS_MAX;
-    return !*from || place_read(call, batch, from, &q->batch.place);
 }
 
 static void shunned_count(const struct call *call, struct batch_question *q) {
@@ -62,75 +58,44 @@ static void failing_find(const struct call *call, struct batch_question *q) {
     }
 }
 
-static void read_serve(struct call *call, const struct batch *batch, const char *verb) {
-    struct question q = {.batch.number = batch->number};
-    uint64_t brief = 0;
-    if (!*verb) {
-        q.kind = QUESTION_BATCH;
-        if (!call_query_u64(call, "brief", &brief)) return;
-        q.batch.brief = brief != 0;
-        if (!brief) failing_find(call, &q.batch);
-    } else if (!strcmp(verb, "why")) {
-        q.kind = QUESTION_BATCH_WHY;
-        shunned_count(call, &q.batch);
-    } else if (!strcmp(verb, "tasks")) {
-        q.kind = QUESTION_BATCH_TASKS;
-        if (!tasks_query_read(call, batch, &q)) return;
-    } else if (!strncmp(verb, "tasks/", strlen("tasks/"))) {
-        q.kind = QUESTION_BATCH_TASK;
-        if (!place_read(call, batch, verb + strlen("tasks/"), &q.batch.place)) return;
-    } else {
-        call_reply_text(call, 404,
-                        "Invalid path: GET supports only /why, /tasks and /tasks/INDEX; use POST to modify a batch");
-        return;
-    }
+void serve_get_batch(struct call *call) {
+    struct question q = {.kind = QUESTION_BATCH, .batch = {.number = call->args->number, .brief = call->args->brief}};
+    if (!batch_asked(call)) return;
+    if (!q.batch.brief) failing_find(call, &q.batch);
     call_answer(call, &q);
 }
 
-static void change_serve(const struct call *call, const struct batch *batch, const char *verb) {
-    if (!is_method(call, *verb ? "POST" : "DELETE"))
-        call_reply_text(call, 405,
-                        "Use DELETE batches/NUMBER to remove a batch, or POST to batches/NUMBER/VERB to modify it");
-    else if (!*verb)
-        batch_change_serve(call, batch, "remove");
-    else if (!strcmp(verb, "lines"))
-        batch_lines_serve(call, batch);
-    else if (!strcmp(verb, "hold") || !strcmp(verb, "release") || !strcmp(verb, "cancel") || !strcmp(verb, "retry"))
-        batch_change_serve(call, batch, verb);
-    else
-        call_reply_text(call, 404, "Invalid action: must be lines, hold, release, cancel or retry");
+void serve_explain_batch(struct call *call) {
+    struct question q = {.kind = QUESTION_BATCH_WHY, .batch.number = call->args->number};
+    if (!batch_asked(call)) return;
+    shunned_count(call, &q.batch);
+    call_answer(call, &q);
 }
 
-/* `path` is NUMBER or NUMBER/VERB. */
-static void one_serve(struct call *call, const char *path, bool reads) {
-    size_t len = strcspn(path, "/");
-    const char *verb = path + len + (path[len] == '/');
-    uint64_t number;
-    if (!number_parse(path, len, UINT64_MAX, &number)) {
-        call_reply_text(call, 400, "The path must contain a batch number: look it up with GET batches?name=NAME");
-        return;
-    }
-    const struct batch *batch = batch_in_sight(call->lead->state, call->caller, number);
-    if (!batch)
-        call_reply_format(call, 404, "Batch %" PRIu64 " not found: see conclave batch ls", number);
-    else if (reads)
-        read_serve(call, batch, verb);
-    else
-        change_serve(call, batch, verb);
+void serve_list_batch_tasks(struct call *call) {
+    const struct api_args *args = call->args;
+    struct question q = {.kind = QUESTION_BATCH_TASKS,
+                         .limit = args->limit < TASKS_MAX ? args->limit : TASKS_MAX,
+                         .batch = {.number = args->number, .state = args->task_state.index}};
+    const struct batch *batch = batch_asked(call);
+    char from[24] = "";
+    if (!batch || !call_query_text(call, "from", from, sizeof from)) return;
+    if (!*from || place_read(call, batch, from, &q.batch.place)) call_answer(call, &q);
 }
 
-void admin_batches(struct call *call) {
-    const char *path = strstr(call->request->path, "/batches") + strlen("/batches"), *query = call->request->query;
-    bool reads = is_method(call, "GET") || is_method(call, "HEAD");
-    path += *path == '/';
-    if (!reads && query && *query) /* or a dry_run=1, which services have, would make the change */
-        call_reply_text(call, 400, "Query parameters are not supported when modifying batches: use the request body");
-    else if (*path)
-        one_serve(call, path, reads);
-    else if (reads)
-        list_serve(call);
-    else if (is_method(call, "POST"))
-        batch_put_serve(call);
-    else
-        call_reply_text(call, 405, "Use POST to create a batch, or batches/NUMBER to modify an existing batch");
+void serve_get_batch_task(struct call *call) {
+    struct question q = {.kind = QUESTION_BATCH_TASK, .batch.number = call->args->number};
+    const struct batch *batch = batch_asked(call);
+    if (batch && place_read(call, batch, call->args->last_variable, &q.batch.place)) call_answer(call, &q);
+}
+
+void serve_add_batch_lines(struct call *call) {
+    const struct batch *batch = batch_asked(call);
+    if (batch) batch_lines_serve(call, batch);
+}
+
+void serve_batch_action(struct call *call) {
+    const struct batch *batch = batch_asked(call);
+    const char *what = call->operation->id == API_delete_batch ? "remove" : api_verb(call->operation);
+    if (batch) batch_change_serve(call, batch, what);
 }

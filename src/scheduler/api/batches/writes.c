@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/hash.h"
+#include "scheduler/api/handlers.h"
 #include "services/body/batch.h"
 #include "conclave/batch_api.pb-c.h"
 #include "scheduler/api/confinement.h"
@@ -15,8 +16,6 @@
 #include "scheduler/state/batches/environment.h"
 #include "wire/json.h"
 #include "wire/secrets/environment.h"
-
-#define CHANGE_BYTES 8192 /* of the body of a verb */
 
 struct change {
     const struct leader *lead;
@@ -200,7 +199,7 @@ static void put_serve(const struct call *call, bool may_wait) {
     arena_done(&arena);
 }
 
-void batch_put_serve(const struct call *call) {
+void serve_create_batch(struct call *call) {
     put_serve(call, true);
 }
 
@@ -208,22 +207,15 @@ void batch_put_serve(const struct call *call) {
 
 /* Only a caller that could have made the batch, if only confined, may change it. Lines are the caller's own commands,
  * so they need the rights with which the batch runs. Returns NULL if the call is answered. */
-static const void *change_read(const struct call *call, const struct batch *batch,
-                               const ProtobufCMessageDescriptor *type, size_t bytes_max) {
-    const struct http_request *r = call->request;
-    ProtobufCMessage *body = NULL;
+static const void *change_read(const struct call *call, const struct batch *batch) {
     struct err err = {0};
     const char *role = batch_role(call->lead->state, batch);
-    int rc = type == &conclave__batch_api__lines__descriptor
+    int rc = call->operation->id == API_add_batch_lines
                  ? rights_check(call, role, batch->parsed->spec, &err)
                  : run_rights_stored(call->caller, role, batch->parsed->spec, &err);
-    if (rc == 0 && r->body_len > bytes_max)
-        rc = err_set(&err, ERR_LIMIT, "The request body exceeds %zu bytes", bytes_max);
-    if (rc == 0)
-        rc = json_parse_exact(type, r->body_len ? r->body : (const uint8_t *)"{}", r->body_len ? r->body_len : 2,
-                              call->arena, &body, &err);
-    if (rc) call_reply_text(call, err_http_status(rc), err.text);
-    return rc ? NULL : body;
+    const void *body = rc ? NULL : call_body(call, &err);
+    if (!body) call_reply_text(call, err_http_status(rc ? rc : err.code), err.text);
+    return body;
 }
 
 /* A client that goes on with an upload must have the lines with which that began. */
@@ -241,8 +233,7 @@ static int line_check(const struct batch *batch, uint64_t place, const char *lin
 }
 
 void batch_lines_serve(const struct call *call, const struct batch *batch) {
-    const Conclave__BatchApi__Lines *body =
-        change_read(call, batch, &conclave__batch_api__lines__descriptor, BATCH_INPUT_MAX);
+    const Conclave__BatchApi__Lines *body = change_read(call, batch);
     struct err err = {0};
     struct buf text;
     if (!body) return;
@@ -271,8 +262,7 @@ void batch_lines_serve(const struct call *call, const struct batch *batch) {
 }
 
 void batch_change_serve(const struct call *call, const struct batch *batch, const char *what) {
-    const Conclave__BatchApi__Change *body =
-        change_read(call, batch, &conclave__batch_api__change__descriptor, CHANGE_BYTES);
+    const Conclave__BatchApi__Change *body = change_read(call, batch);
     if (body)
         propose(call, batch->number,
                 COMMAND(batch_change, .batch = batch->number, .what = (char *)what,

@@ -7,7 +7,6 @@
 #include "scheduler/api/call.h"
 #include "scheduler/state/batches/batches.h"
 
-void batch_put_serve(const struct call *call);
 /* The caller may see the batch. `what` is as in a BatchChange. */
 void batch_lines_serve(const struct call *call, const struct batch *batch);
 void batch_change_serve(const struct call *call, const struct batch *batch, const char *what);

@@ -14,33 +14,25 @@
 #define TARGET_BYTES 2048
 
 static void upload_pass(const struct call *call, const struct agent *agent, const char *role) {
-    static const char *const passed[] = {"upload", "blob", "offset", "unpacked"};
+    const struct api_args *args = call->args;
     struct buf target;
-    bool good = true;
     buf_init(&target, TARGET_BYTES);
     (void)buf_append_str(&target, PUSHED_UPLOAD_PATH "?role=");
     url_component(role, &target);
-    for (size_t i = 0; good && i < sizeof passed / sizeof *passed; i++) {
-        uint64_t value = 0;
-        good = call_query_u64(call, passed[i], &value);
-        (void)buf_printf(&target, "&%s=%" PRIu64, passed[i], value);
-    }
-    if (good && buf_append_byte(&target, '\0'))
+    (void)buf_printf(&target, "&upload=%" PRIu64 "&blob=%" PRIu64 "&offset=%" PRIu64 "&unpacked=%" PRIu64, args->upload,
+                     args->blob, args->offset, args->unpacked);
+    if (buf_append_byte(&target, '\0'))
         reply_unavailable(call->x, "Out of memory");
-    else if (good)
+    else
         relay_image(call, agent, (const char *)target.data);
     buf_done(&target);
 }
 
-void admin_image_upload(struct call *call) {
-    char role[STATE_ID_MAX + 1] = "*", id[STATE_ID_MAX + 1] = "";
-    if (!call_query_text(call, "role", role, sizeof role) || !call_query_text(call, "agent", id, sizeof id) ||
-        !image_change_admit(call, role))
-        return;
+void serve_upload_image(struct call *call) {
+    const char *role = call->args->role, *id = call->args->agent;
+    if (!image_change_admit(call, role)) return;
     const struct agent *agent = state_agent_by_id(call->lead->state, id);
-    if (strcmp(call->request->method, "POST") != 0)
-        call_reply_text(call, 405, "Use POST to upload an image's blob list or a blob chunk");
-    else if (call->stale && *call->principal && !call->request->local)
+    if (call->stale && *call->principal && !call->request->local)
         reply_unavailable(call->x, "This master cannot reach the leader to verify your permissions: try again");
     else if (!agent)
         call_reply_format(call, 404, "Agent '%.100s' not found: set agent= to an ID from conclave agent ls", id);

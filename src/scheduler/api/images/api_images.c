@@ -79,20 +79,16 @@ static void usage_list(const struct call *call, const char *role, Conclave__Imag
     }
 }
 
-static void list_serve(struct call *call) {
+void serve_list_images(struct call *call) {
     Conclave__Images__Images out = CONCLAVE__IMAGES__IMAGES__INIT;
     Conclave__Images__Image *rows[PUSHED_IMAGES_MAX];
-    char role[ROLE_BYTES] = "", name[PUSHED_NAME_MAX + 1] = "";
-    uint64_t target = 0;
+    const char *role = call->args->role, *name = call->args->name;
     struct arena arena;
     if (!call->lead->current) {
         reply_unavailable(call->x, "Cannot reach the leader");
         return;
     }
-    if (!call_query_text(call, "role", role, sizeof role) || !call_query_text(call, "name", name, sizeof name) ||
-        !call_query_u64(call, "target", &target))
-        return;
-    if (target) {
+    if (call->args->target) {
         target_serve(call, *role ? role : "*", name);
         return;
     }
@@ -146,17 +142,15 @@ static void propose(const struct image_change *c, const struct command *command)
     call_reply_not_proposed(&c->call, rc);
 }
 
-static void put_serve(const struct call *call) {
+void serve_register_image(struct call *call) {
     struct image_change c = {.call = *call};
-    ProtobufCMessage *message = NULL;
     struct err err;
     uint64_t bytes = 0;
-    if (json_parse_exact(&conclave__images__put__descriptor, call->request->body, call->request->body_len, call->arena,
-                         &message, &err)) {
+    const Conclave__Images__Put *put = call_body(call, &err);
+    if (!put) {
         call_reply_format(call, 400, "The request body must contain role, name, digest and agent: %s", err.text);
         return;
     }
-    const Conclave__Images__Put *put = (const Conclave__Images__Put *)message;
     if (!image_change_admit(call, put->role)) return;
     const char *fault = image_fields_fault(put->role, put->name, put->digest);
     const struct agent *agent = state_agent_by_id(call->lead->state, put->agent);
@@ -176,15 +170,12 @@ static void put_serve(const struct call *call) {
 }
 
 /* The record with just that tag goes first, if a build has several. */
-static void remove_serve(const struct call *call) {
+void serve_delete_image(struct call *call) {
     const struct state *state = call->lead->state;
-    char role[ROLE_BYTES] = "*", text[PUSHED_REFERENCE_BYTES] = "";
+    const char *role = call->args->role, *text = call->args->name;
+    bool force = call->args->force, unused = call->args->unused;
     struct pushed_reference reference;
-    uint64_t force = 0, unused = 0;
-    if (!call_query_text(call, "role", role, sizeof role) || !call_query_text(call, "name", text, sizeof text) ||
-        !call_query_u64(call, "force", &force) || !call_query_u64(call, "unused", &unused) ||
-        !image_change_admit(call, role))
-        return;
+    if (!image_change_admit(call, role)) return;
     if (!pushed_reference_read(text, &reference)) {
         call_reply_text(call, 400, "name: " PUSHED_NAME_RULE ", and may end in @DIGEST");
         return;
@@ -200,16 +191,4 @@ static void remove_serve(const struct call *call) {
     else
         propose(&(struct image_change){.call = *call},
                 COMMAND(image_remove, .image = image->number, .has_force = forced, .force = forced));
-}
-
-void admin_images(struct call *call) {
-    const char *method = call->request->method;
-    if (!strcmp(method, "GET") || !strcmp(method, "HEAD"))
-        relay_read(call, list_serve);
-    else if (!strcmp(method, "POST"))
-        put_serve(call);
-    else if (!strcmp(method, "DELETE"))
-        remove_serve(call);
-    else
-        call_reply_text(call, 405, "Use GET to list images, POST to register an image, or DELETE to remove an image");
 }

@@ -4,50 +4,26 @@
 #include <string.h>
 
 #include "base/name_set.h"
-#include "base/number.h"
 #include "scheduler/api/run_rights.h"
 #include "scheduler/state/services/stacks.h"
 #include "wire/utf8.h"
 
-#define REPLACES_BYTES 8192
-
-struct query {
-    const char *text;
-    struct arena *arena;
-    struct err *err;
-    unsigned found;
-    int rc;
-};
-
-static char *text_read(struct query *q, const char *key, size_t max) {
-    char value[REPLACES_BYTES + 1];
-    int rc = q->rc ? ERR_NOT_FOUND : http_query_get(q->text, key, value, max + 1);
-    if (rc == ERR_NOT_FOUND) return NULL;
-    char *kept = rc ? NULL : arena_strndup(q->arena, value, strlen(value));
-    if (kept)
-        (void)utf8_repair(kept);
-    else
-        q->rc = err_set(q->err, ERR_INVALID, "%s: must be a valid percent-encoded string (max %zu bytes)", key, max);
-    q->found++;
-    return kept;
+/* Copies an argument as valid UTF-8, or sets *ret to NULL if it was not given. Returns false if the arena is full. */
+static bool text_copy(struct arena *arena, bool given, const char *text, char **ret) {
+    *ret = given ? arena_strndup(arena, text, strlen(text)) : NULL;
+    if (*ret) (void)utf8_repair(*ret);
+    return *ret || !given;
 }
 
-static uint64_t number_read(struct query *q, const char *key) {
-    const char *text = text_read(q, key, 20);
-    uint64_t value = 0;
-    if (text && !number_parse(text, strlen(text), UINT64_MAX, &value))
-        q->rc = err_set(q->err, ERR_INVALID, "%s: must be a number", key);
-    return value;
-}
-
-static int replaces_read(const struct call *call, const struct query *q, char *names, Conclave__Log__Deployment *d) {
+static int replaces_read(const struct call *call, struct arena *arena, char *names, Conclave__Log__Deployment *d,
+                         struct err *err) {
     char *rest = NULL;
-    d->replaces = arena_alloc(q->arena, (strlen(names) / 2 + 1) * sizeof *d->replaces);
-    if (!d->replaces) return err_set(q->err, ERR_LIMIT, "The request is too large");
+    d->replaces = arena_alloc(arena, (strlen(names) / 2 + 1) * sizeof *d->replaces);
+    if (!d->replaces) return err_set(err, ERR_LIMIT, "The request is too large");
     for (char *name = strtok_r(names, ",", &rest); name; name = strtok_r(NULL, ",", &rest)) {
         const struct service *service = state_service_by_name(call->lead->state, name);
         if (!service || service->removed) continue;
-        if (run_rights_service(call->caller, call->lead->state, service, false, q->err)) return q->err->code;
+        if (run_rights_service(call->caller, call->lead->state, service, false, err)) return err->code;
         d->replaces[d->n_replaces++] = name;
     }
     return 0;
@@ -55,22 +31,25 @@ static int replaces_read(const struct call *call, const struct query *q, char *n
 
 int deployment_query_read(const struct call *call, struct arena *arena, Conclave__Log__Deployment **ret,
                           struct err *err) {
-    struct query q = {.text = call->request->query, .arena = arena, .err = err};
+    const struct api_args *args = call->args;
     Conclave__Log__Deployment d = CONCLAVE__LOG__DEPLOYMENT__INIT;
-    d.ticket = number_read(&q, "ticket");
-    d.has_atomic = d.atomic = number_read(&q, "atomic") != 0;
-    d.has_more = d.more = number_read(&q, "more") != 0;
-    d.message = text_read(&q, "message", REVISION_TEXT_MAX);
-    d.commit = text_read(&q, "commit", REVISION_TEXT_MAX);
-    d.repository = text_read(&q, "repository", REVISION_TEXT_MAX);
-    char *names = text_read(&q, "replaces", REPLACES_BYTES);
+    char *names = NULL;
     *ret = NULL;
-    if (q.rc || !q.found) return q.rc;
+    if (!text_copy(arena, args->has_message, args->message, &d.message) ||
+        !text_copy(arena, args->has_commit, args->commit, &d.commit) ||
+        !text_copy(arena, args->has_repository, args->repository, &d.repository) ||
+        !text_copy(arena, args->has_replaces, args->replaces, &names))
+        return err_set(err, ERR_LIMIT, "The request is too large");
+    if (!(args->has_ticket || args->has_atomic || args->has_more || d.message || d.commit || d.repository || names))
+        return 0;
+    d.ticket = args->ticket;
+    d.has_atomic = d.atomic = args->atomic;
+    d.has_more = d.more = args->more;
     if (!d.ticket)
         return err_set(
             err, ERR_INVALID,
             "ticket: this parameter is required for a deployment; get one with POST /conclave/v1/deployments");
-    if (names && replaces_read(call, &q, names, &d)) return err->code;
+    if (names && replaces_read(call, arena, names, &d, err)) return err->code;
     *ret = arena_message(arena, sizeof d, &d);
     return *ret ? 0 : err_set(err, ERR_LIMIT, "The request is too large");
 }
@@ -89,29 +68,25 @@ static bool skips_dependencies(const struct state *state, const struct map *name
     return spec->n_depends_on && !awaits_put;
 }
 
-static int start_options_attach(const struct call *call, struct arena *arena, Conclave__Log__ServicePut *const *puts,
-                                size_t count, struct err *err) {
-    struct query q = {.text = call->request->query, .arena = arena, .err = err};
-    bool no_deps = number_read(&q, "no_deps") != 0, no_start = number_read(&q, "no_start") != 0;
-    bool no_fallback = number_read(&q, "no_fallback") != 0;
+static void start_options_attach(const struct call *call, Conclave__Log__ServicePut *const *puts, size_t count) {
+    bool no_deps = call->args->no_deps;
     struct map names = {0};
     for (size_t i = 0; no_deps && i < count; i++)
         (void)name_set_add(&names, puts[i]->name);
     for (size_t i = 0; i < count; i++) {
-        puts[i]->has_no_fallback = puts[i]->no_fallback = no_fallback;
-        puts[i]->has_no_start = puts[i]->no_start = no_start;
+        puts[i]->has_no_fallback = puts[i]->no_fallback = call->args->no_fallback;
+        puts[i]->has_no_start = puts[i]->no_start = call->args->no_start;
         puts[i]->has_no_deps = puts[i]->no_deps =
             no_deps && skips_dependencies(call->lead->state, &names, puts[i]->spec);
     }
     map_done(&names);
-    return q.rc;
 }
 
 int deployment_query_attach(const struct call *call, struct arena *arena, Conclave__Log__ServicePut *const *puts,
                             size_t count, struct err *err) {
     Conclave__Log__Deployment *whole = NULL;
     int rc = deployment_query_read(call, arena, &whole, err);
-    if (rc == 0) rc = start_options_attach(call, arena, puts, count, err);
+    if (rc == 0) start_options_attach(call, puts, count);
     if (rc || !whole) return rc;
     Conclave__Log__Deployment *brief = ARENA_MESSAGE(arena, Conclave__Log__Deployment, CONCLAVE__LOG__DEPLOYMENT__INIT);
     if (!brief) return err_set(err, ERR_LIMIT, "The request is too large");

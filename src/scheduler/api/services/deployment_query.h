@@ -5,10 +5,6 @@
 
 #include "scheduler/api/call.h"
 
-#define DEPLOYMENT_QUERY_KEYS                                                                                          \
-    "ticket=", "message=", "commit=", "repository=", "atomic=", "more=", "replaces=", "no_deps=", "no_start=",         \
-        "no_fallback="
-
 /* Sets *ret to NULL if the request has no ticket. Checks that the caller may remove the replaced services. */
 int deployment_query_read(const struct call *call, struct arena *arena, Conclave__Log__Deployment **ret,
                           struct err *err);

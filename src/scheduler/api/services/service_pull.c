@@ -1,6 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
-#include "scheduler/api/services/service_pull.h"
-
+/* SPDX-License-Identifier: Apache-2.0
+ * POST services/NAME/pull has an agent pull the image of the service in the request body, and records the digest for
+ * the service's stack (pulled_tags.h). The caller needs the permissions to deploy that service, which is not
+ * changed. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,6 +10,7 @@
 #include "base/hash.h"
 #include "conclave/images.pb-c.h"
 #include "scheduler/agents/images.h"
+#include "scheduler/api/handlers.h"
 #include "scheduler/api/services/service_writes.h"
 #include "scheduler/planner/prepulls.h"
 #include "scheduler/state/services/pulled_tags.h"
@@ -98,23 +100,19 @@ static void progress_serve(const struct call *call, struct user_pull *wanted, bo
         reply_message(call->x, &out.base);
 }
 
-void service_pull_serve(const struct call *call, const char *name) {
-    uint64_t attempt = 0, dry_run = 0, cached = 0;
+void serve_pull_service_image(struct call *call) {
+    const struct api_args *args = call->args;
+    char name[SERVICE_NAME_MAX + 1];
     struct user_pull wanted = {0};
     struct err err = {0};
-    if (!call_query_u64(call, "attempt", &attempt) || !call_query_u64(call, "dry_run", &dry_run) ||
-        !call_query_u64(call, "cached", &cached))
-        return;
+    if (!call_service_name(call, name)) return;
     if (body_read(call, name, &wanted, &err)) {
         call_reply_text(call, err_http_status(err.code), err.text);
-    } else if (state_config(call->lead->state)->level < PULLED_TAGS_LEVEL) {
-        call_reply_cause(call, 409, ERR_CAUSE_LEVEL_TOO_LOW,
-                         "Pulling without deploying requires feature level 4: see conclave upgrade check");
     } else {
         /* Only identical requests of one role share a pull. */
-        const uint64_t parts[] = {attempt, cached, hash64_of(wanted.role, strlen(wanted.role)),
+        const uint64_t parts[] = {args->attempt, args->cached, hash64_of(wanted.role, strlen(wanted.role)),
                                   hash64_of(call->request->body, call->request->body_len)};
         wanted.id = hash64_of(parts, sizeof parts);
-        progress_serve(call, &wanted, dry_run != 0, cached != 0);
+        progress_serve(call, &wanted, args->dry_run, args->cached);
     }
 }

@@ -10,6 +10,7 @@
 #include "conclave/catalog.pb-c.h"
 #include "scheduler/api/aside.h"
 #include "scheduler/api/confinement.h"
+#include "scheduler/api/handlers.h"
 #include "scheduler/api/services/copy_kills.h"
 #include "scheduler/api/services/deployment_query.h"
 #include "scheduler/api/services/failover_check.h"
@@ -20,7 +21,6 @@
 #include "scheduler/api/services/put_links.h"
 #include "scheduler/api/services/relaunch.h"
 #include "scheduler/api/services/route_claims.h"
-#include "scheduler/api/services/service_pull.h"
 #include "scheduler/api/services/stack_overlaps.h"
 #include "scheduler/api/services/storage_rights.h"
 #include "scheduler/api/services/volume_quota.h"
@@ -45,23 +45,25 @@
 #include "wire/json.h"
 #include "wire/utf8.h"
 
-#define CHANGE_BYTES   1024 /* of the body of a verb */
 #define ENVELOPE_BYTES 1024 /* that leader_propose may add to a command */
 _Static_assert(COMPOSE_FILE_SERVICES <= SERVICE_PUTS_MAX, "a file is one command");
 
-struct put_options { /* query parameters that both PUT routes accept */
-    uint64_t take_route;
-    bool has_shown_notes;
-    char shown_notes[SHOWN_NOTES_MAX + 1];
-};
+bool call_service_name(const struct call *call, char ret[SERVICE_NAME_MAX + 1]) {
+    char name[SERVICE_NAME_MAX + 2]; /* a longer name stays too long */
+    struct err err;
+    (void)snprintf(name, sizeof name, "%s", call->args->name);
+    if (service_name_check(name, &err)) {
+        call_reply_text(call, 400, err.text);
+        return false;
+    }
+    memcpy(ret, name, strlen(name) + 1);
+    return true;
+}
 
 /* False: the call is answered. */
-static bool put_options_read(const struct call *call, struct put_options *ret) {
-    ret->has_shown_notes = http_query_get(call->request->query, "shown_notes", (char[1]){0}, 1) != ERR_NOT_FOUND;
-    if (!call_query_u64(call, "take_route", &ret->take_route) ||
-        !call_query_text(call, "shown_notes", ret->shown_notes, sizeof ret->shown_notes))
-        return false;
-    if (!ret->shown_notes[strspn(ret->shown_notes, "0123456789abcdef")]) return true;
+static bool shown_notes_check(const struct call *call) {
+    const char *notes = call->args->shown_notes;
+    if (!notes[strspn(notes, "0123456789abcdef")]) return true;
     call_reply_text(call, 400, "shown_notes: must consist of lowercase hexadecimal digits");
     return false;
 }
@@ -70,12 +72,12 @@ struct change {
     const struct leader *lead;
     struct http_exchange *x;
     char name[SERVICE_NAME_MAX + 1];
-    uint64_t if_revision, dry_run, pull, rebalance;
+    uint64_t if_revision;
+    bool dry_run;
     bool conditional; /* it has if_revision */
     bool runs;        /* it may start a run of a job */
-    bool port_unoffered, take_route;
-    bool has_grace, kills_replaced;
-    uint64_t grace_ms;
+    bool port_unoffered;
+    bool kills_replaced;
     enum relaunch relaunch; /* replaces the restart command */
     struct volume_notes notes, warnings;
 };
@@ -246,9 +248,10 @@ static int change_propose(const struct call *call, struct change *kept, const st
     const struct service *known = kept->relaunch ? state_service_by_name(call->lead->state, kept->name) : NULL;
     if (known) return relaunch_propose(call->lead, call->principal, known, kept->relaunch, on_applied, kept);
     /* The kills follow the stop in the same turn, so the planner neither replaces the copies nor kills them first. */
-    const struct service *killed = kept->has_grace ? state_service_by_name(call->lead->state, kept->name) : NULL;
+    const struct service *killed =
+        call->args->has_grace_ms ? state_service_by_name(call->lead->state, kept->name) : NULL;
     bool kills = killed && (!kept->conditional || kept->if_revision == killed->revision);
-    uint64_t grace_ms = kept->grace_ms;
+    uint64_t grace_ms = call->args->grace_ms;
     int rc = leader_propose(call->lead, call->principal, command, on_applied, kept);
     if (rc == 0 && kills) copy_kills_propose(call, killed, grace_ms, false);
     return rc;
@@ -299,7 +302,7 @@ static void submit(const struct call *call, struct change *c, const struct comma
     }
     const struct service *updated = c->kills_replaced ? state_service_by_name(call->lead->state, c->name) : NULL;
     if (updated) {
-        copy_kills_propose(call, updated, c->grace_ms, true);
+        copy_kills_propose(call, updated, call->args->grace_ms, true);
         changed_reply(c, false);
         return;
     }
@@ -313,7 +316,7 @@ static void submit(const struct call *call, struct change *c, const struct comma
 
 static int routes_check(const struct call *call, struct change *c, const struct command *command, struct err *err) {
     Conclave__Log__ServicePut *put = command->message->service_put;
-    if (put) return route_claims_check_puts(call, &put, 1, c->take_route, &c->warnings, err);
+    if (put) return route_claims_check_puts(call, &put, 1, call->args->take_route, &c->warnings, err);
     return route_claims_check_change(call, c->name, command->message, &c->warnings, err);
 }
 
@@ -372,17 +375,25 @@ int service_defaults_settle(const struct state *state, const char *name, Conclav
     return 0;
 }
 
-static void put(const struct call *call, struct change *c) {
-    char role[STATE_ID_MAX + 1] = "", source[SERVICE_SOURCE_MAX + 1] = "";
+/* False: the call is answered. */
+static bool change_begin(const struct call *call, struct change *ret) {
+    const struct api_args *args = call->args;
+    *ret = (struct change){.lead = call->lead,
+                           .x = call->x,
+                           .if_revision = args->if_revision,
+                           .conditional = args->has_if_revision,
+                           .dry_run = args->dry_run};
+    return call_service_name(call, ret->name);
+}
+
+void serve_put_service(struct call *call) {
+    const struct api_args *args = call->args;
+    char *role = (char *)args->role, *source = (char *)args->source, *digest = (char *)args->digest;
+    struct change change, *c = &change;
     struct compose_service s = {0};
-    struct put_options options = {0};
     struct arena arena;
     struct err err = {0};
-    if (!call_query_text(call, "role", role, sizeof role) || !call_query_text(call, "source", source, sizeof source))
-        return;
-    char digest[IMAGE_DIGEST_TEXT] = "";
-    if (!put_options_read(call, &options) || !call_query_text(call, "digest", digest, sizeof digest)) return;
-    c->take_route = options.take_route != 0;
+    if (!change_begin(call, c) || !shown_notes_check(call)) return;
     arena_init(&arena, COMPOSE_BODY_ARENA);
     int rc = compose_body_read(call->request->body, call->request->body_len, &arena, &s, &err);
     if (rc == 0 && *role && s.role && strcmp(role, s.role) != 0)
@@ -399,9 +410,9 @@ static void put(const struct call *call, struct change *c) {
         c->runs = s.spec->schedule && !s.spec->schedule->cron;
         propose(call, c,
                 COMMAND(service_put, OF(c), .spec = s.spec, .source = *source ? source : NULL, .has_count = s.has_count,
-                        .count = s.count, .has_pull = c->pull != 0, .pull = c->pull != 0, .role = (char *)s.role,
-                        .digest = *digest ? digest : NULL,
-                        .shown_notes = options.has_shown_notes ? options.shown_notes : NULL));
+                        .count = s.count, .has_pull = call->args->pull, .pull = call->args->pull,
+                        .role = (char *)s.role, .digest = *digest ? digest : NULL,
+                        .shown_notes = args->has_shown_notes ? (char *)args->shown_notes : NULL));
     }
     arena_done(&arena);
 }
@@ -417,11 +428,13 @@ static int one_off_definition_check(const struct call *call, Conclave__Log__Serv
 }
 
 /* The notes of a put are about a service that stays, so a one-off job has its own. */
-static void one_off_serve(const struct call *call, struct change *c) {
+void serve_create_one_off(struct call *call) {
+    struct change change, *c = &change;
     Conclave__Log__ServicePut job;
     const struct command *command = COMMAND_OF(service_put, &job);
     struct err err = {0};
     bool is_defined = false;
+    if (!change_begin(call, c)) return;
     if (one_off_put_make(call, c->name, &job, &is_defined, &c->notes, &err) ||
         rights_check(call, job.name, command, &err) || quota_check(call->lead->state, c, command, &err) ||
         (is_defined && one_off_definition_check(call, &job, &err))) {
@@ -433,17 +446,18 @@ static void one_off_serve(const struct call *call, struct change *c) {
     submit(call, c, command);
 }
 
-static int body_read(const struct call *call, const char *verb, Conclave__Catalog__Change *ret, struct err *err) {
-    const struct http_request *r = call->request;
-    ProtobufCMessage *parsed = NULL;
-    if (r->body_len > CHANGE_BYTES) return err_set(err, ERR_LIMIT, "The request body exceeds %d bytes", CHANGE_BYTES);
-    int rc = r->body_len ? json_parse_exact(ret->base.descriptor, r->body, r->body_len, call->arena, &parsed, err) : 0;
-    if (rc) return rc;
-    if (parsed) *ret = *(Conclave__Catalog__Change *)parsed;
-    if (ret->has_count != !strcmp(verb, "scale"))
+static int action_read(const struct call *call, Conclave__Catalog__Change *ret, struct err *err) {
+    enum api_id id = call->operation->id;
+    if (id == API_kill_replaced_copies && !call->args->has_grace_ms)
+        return err_set(err, ERR_INVALID,
+                       "grace_ms: required for kill-replaced, optional for stop, and not allowed elsewhere");
+    const Conclave__Catalog__Change *body = call->request->body_len ? call_body(call, err) : ret;
+    if (!body) return err->code;
+    *ret = *body;
+    if (ret->has_count != (id == API_scale_service))
         return err_set(err, ERR_INVALID,
                        "count: this field is required for the scale action and not allowed for other actions");
-    if (ret->has_version && strcmp(verb, "rollback") != 0)
+    if (ret->has_version && id != API_roll_back_service)
         return err_set(err, ERR_INVALID, "version: this field is only valid for the rollback action");
     return 0;
 }
@@ -452,14 +466,14 @@ static int body_read(const struct call *call, const char *verb, Conclave__Catalo
  * keeps its build. A setup step may need a put too (setup_steps.h). */
 static void restart_serve(const struct call *call, struct change *c, const struct service *known) {
     const struct state *state = call->lead->state;
-    bool confines = c->pull && known && !known->removed && confinement_awaits(call->caller, state, known);
+    bool confines = call->args->pull && known && !known->removed && confinement_awaits(call->caller, state, known);
     bool is_step = known && !known->stopped &&
                    setup_step_needs_condition(state, known, state_version(state, known->version)->parsed);
     if (!is_step && (!confines || known->job)) {
-        bool keeps = !c->pull || confines;
+        bool keeps = !call->args->pull || confines;
         propose(call, c,
                 COMMAND(service_restart, OF(c), .has_keep_build = keeps, .keep_build = keeps,
-                        .has_rebalance = c->rebalance != 0, .rebalance = c->rebalance != 0));
+                        .has_rebalance = call->args->rebalance, .rebalance = call->args->rebalance));
         return;
     }
     Conclave__Services__Spec *spec = app_spec_copy(state_version(state, known->version)->parsed, call->arena);
@@ -468,17 +482,21 @@ static void restart_serve(const struct call *call, struct change *c, const struc
     if (is_step) spec->restart->condition = (char *)"on-failure";
     if (!c->conditional) c->if_revision = known->revision;
     c->conditional = true;
-    propose(call, c, COMMAND(service_put, OF(c), .spec = spec, .has_pull = c->pull != 0, .pull = c->pull != 0));
+    propose(call, c, COMMAND(service_put, OF(c), .spec = spec, .has_pull = call->args->pull, .pull = call->args->pull));
 }
 
-static void verb_serve(const struct call *call, struct change *c, const char *verb) {
+void serve_service_action(struct call *call) {
+    enum api_id id = call->operation->id;
+    struct change change, *c = &change;
     Conclave__Catalog__Change body = CONCLAVE__CATALOG__CHANGE__INIT;
     struct err err = {0};
-    int rc = body_read(call, verb, &body, &err);
+    if (!change_begin(call, c)) return;
+    int rc = action_read(call, &body, &err);
+    c->kills_replaced = id == API_kill_replaced_copies;
     if (body.has_if_revision) c->if_revision = body.if_revision;
     c->conditional |= body.has_if_revision;
-    c->runs = !strcmp(verb, "run");
-    if (!strcmp(verb, "retry")) c->relaunch = RELAUNCH_UNSUCCESSFUL;
+    c->runs = id == API_run_job;
+    if (id == API_retry_service) c->relaunch = RELAUNCH_UNSUCCESSFUL;
     const struct service *known = state_service_by_name(c->lead->state, c->name);
     if (rc == 0 && body.has_count && known && service_is_global(c->lead->state, known))
         rc = err_set(&err, ERR_EXISTS,
@@ -486,74 +504,24 @@ static void verb_serve(const struct call *call, struct change *c, const char *ve
                      c->name);
     if (rc)
         call_reply_text(call, err_http_status(rc), err.text);
-    else if (!*verb)
+    else if (id == API_delete_service)
         propose(call, c, COMMAND(service_remove, OF(c)));
-    else if (!strcmp(verb, "scale"))
+    else if (id == API_scale_service)
         propose(call, c, COMMAND(service_scale, OF(c), .count = body.count));
-    else if (!strcmp(verb, "restart"))
+    else if (id == API_restart_service)
         restart_serve(call, c, known);
     else if (c->relaunch)
         propose(call, c, COMMAND(service_restart, OF(c)));
-    else if (!strcmp(verb, "rollback"))
+    else if (id == API_roll_back_service)
         propose(call, c, COMMAND(service_rollback, OF(c), .has_version = body.has_version, .version = body.version));
     else if (c->kills_replaced && !known)
         call_reply_text(call, 404, "Service not found: see conclave ps");
-    else if (!strcmp(verb, "stop") || c->kills_replaced) /* both need the same permissions */
+    else if (id == API_stop_service || c->kills_replaced) /* both need the same permissions */
         propose(call, c, COMMAND(service_stop, OF(c)));
     else if (c->runs)
         propose(call, c, COMMAND(job_trigger, OF(c)));
     else
-        call_reply_text(call, 404,
-                        "Invalid action: must be scale, restart, retry, rollback, pull, kill-replaced, stop or run");
-}
-
-bool query_has_only(const char *at, const char *const *keys) {
-    for (; at && *at; at += strcspn(at, "&"), at += *at == '&') {
-        const char *const *key = keys;
-        while (*key && strncmp(at, *key, strlen(*key)) != 0)
-            key++;
-        if (*at != '&' && !*key) return false;
-    }
-    return true;
-}
-
-/* False: the call is answered. */
-static bool grace_read(const struct call *call, const char *verb, struct change *c) {
-    c->has_grace = http_query_get(call->request->query, "grace_ms", (char[1]){0}, 1) != ERR_NOT_FOUND;
-    c->kills_replaced = !strcmp(verb, "kill-replaced");
-    if (!call_query_u64(call, "grace_ms", &c->grace_ms)) return false;
-    if (c->has_grace == c->kills_replaced || !strcmp(verb, "stop")) return true;
-    call_reply_text(call, 400, "grace_ms: required for kill-replaced, optional for stop, and not allowed elsewhere");
-    return false;
-}
-
-void service_change_serve(struct call *call, const char *name, const char *verb) {
-    static const char *const keys[] = {
-        "role=",       "source=",      "dry_run=", "if_revision=",        "pull=", "rebalance=", "grace_ms=",
-        "take_route=", "shown_notes=", "digest=",  DEPLOYMENT_QUERY_KEYS, NULL};
-    const char *method = call->request->method;
-    struct change c = {.lead = call->lead, .x = call->x, .pull = !strcmp(verb, "restart")};
-    (void)snprintf(c.name, sizeof c.name, "%s", name);
-    c.conditional = http_query_get(call->request->query, "if_revision", (char[1]){0}, 1) != ERR_NOT_FOUND;
-    if (!call_query_u64(call, "if_revision", &c.if_revision) || !call_query_u64(call, "dry_run", &c.dry_run) ||
-        !call_query_u64(call, "pull", &c.pull) || !call_query_u64(call, "rebalance", &c.rebalance) ||
-        !grace_read(call, verb, &c))
-        return;
-    if (!strcmp(verb, "pull") && !strcmp(method, "POST"))
-        service_pull_serve(call, name);
-    else if (!query_has_only(call->request->query, keys))
-        call_reply_text(
-            call, 400,
-            "Unknown query parameter: supported parameters are role=ROLE, source=FILE, pull=0|1, digest=DIGEST, "
-            "rebalance=1, take_route=1, shown_notes=HEX, dry_run=1 and if_revision=N");
-    else if (!*verb && !strcmp(method, "PUT"))
-        put(call, &c);
-    else if (!strcmp(verb, "one-off") && !strcmp(method, "POST"))
-        one_off_serve(call, &c);
-    else if (!strcmp(method, *verb ? "POST" : "DELETE"))
-        verb_serve(call, &c, verb);
-    else
-        call_reply_text(call, 405, "Use PUT or DELETE on services/NAME, or POST to services/NAME/VERB");
+        call_reply_text(call, 501, "This operation is declared but not implemented");
 }
 
 /* ---- several services in one command ---- */
@@ -641,9 +609,6 @@ int service_put_make(const struct call *call, const struct compose_service *s, c
 
 struct bodies {
     struct aside aside;
-    char source[SERVICE_SOURCE_MAX + 1];
-    bool dry_run;
-    struct put_options options;
     struct compose_file file;
     Conclave__Log__ServicePut *puts[SERVICE_PUTS_MAX];
     struct prepared_puts *prepared; /* of a dry run */
@@ -684,34 +649,35 @@ static int roles_keep(struct bodies *b) {
 static void bodies_propose(struct aside *aside) {
     struct bodies *b = (struct bodies *)aside;
     const struct call *call = &aside->call;
+    const struct api_args *args = call->args;
     Conclave__Log__ServicePut **puts = b->puts;
     size_t count = b->file.count;
     int rc = b->rc;
-    if (rc == 0) rc = nested_layouts_restore(call, b->source, b->file.services, count, &aside->arena, NULL, &b->err);
+    if (rc == 0) rc = nested_layouts_restore(call, args->source, b->file.services, count, &aside->arena, NULL, &b->err);
     for (size_t i = 0; i < count && rc == 0; i++) {
         puts[i] = arena_alloc(call->arena, sizeof **puts);
-        rc = puts[i] ? service_put_make(call, &b->file.services[i], b->source, puts[i], &b->err)
+        rc = puts[i] ? service_put_make(call, &b->file.services[i], (char *)args->source, puts[i], &b->err)
                      : err_set(&b->err, ERR_LIMIT, "The request body is too large");
     }
     if (rc == 0) rc = deployment_query_attach(call, &aside->arena, puts, count, &b->err);
     if (rc == 0) rc = volume_puts_check(call->lead->state, puts, count, &b->err);
     if (rc == 0) rc = lost_volumes_check(call->parts->agents, puts, count, &b->err);
     if (rc == 0) rc = failover_check_puts(call->lead->state, puts, count, &b->err);
-    if (rc == 0) rc = volume_quota_check_puts(call->lead->state, puts, count, b->dry_run, &b->err);
+    if (rc == 0) rc = volume_quota_check_puts(call->lead->state, puts, count, args->dry_run, &b->err);
     for (size_t i = 0; i < count && rc == 0; i++)
-        put_secrets_settle(call->lead->state, puts[i], b->dry_run);
+        put_secrets_settle(call->lead->state, puts[i], args->dry_run);
     if (rc == 0) rc = port_claims_check(call->lead, puts, count, &b->err);
-    if (rc == 0) rc = route_claims_check_puts(call, puts, count, b->options.take_route != 0, NULL, &b->err);
-    for (size_t i = 0; i < count && rc == 0 && b->options.has_shown_notes; i++) /* one service stores them for all */
-        puts[i]->shown_notes = i ? (char *)"" : b->options.shown_notes;
+    if (rc == 0) rc = route_claims_check_puts(call, puts, count, args->take_route, NULL, &b->err);
+    for (size_t i = 0; i < count && rc == 0 && args->has_shown_notes; i++) /* one service stores them for all */
+        puts[i]->shown_notes = (char *)(i ? "" : args->shown_notes);
     if (rc == 0) puts_ports_settle(call->lead->state, puts, count);
     for (size_t i = 0; i < count && rc == 0; i++)
         names_settle(call->lead->state, puts[i], NULL);
     if (rc == 0) rc = puts_order_check(call->lead->state, puts, count, &b->err);
-    if (rc == 0 && b->dry_run) rc = roles_keep(b);
+    if (rc == 0 && args->dry_run) rc = roles_keep(b);
     if (rc) {
         call_reply_text(call, err_http_status(rc), b->err.text);
-    } else if (b->dry_run) {
+    } else if (args->dry_run) {
         b->prepared = prepared_puts_new(puts, count);
         aside->release = bodies_release;
         aside_run(aside, true, bodies_prepare, bodies_judge);
@@ -721,24 +687,7 @@ static void bodies_propose(struct aside *aside) {
 }
 
 /* Even a short body is read aside, because its aliases may stand for much. */
-void services_put_serve(struct call *call) {
-    static const char *const keys[] = {"source=", "dry_run=", "take_route=", "shown_notes=", DEPLOYMENT_QUERY_KEYS,
-                                       NULL};
-    char source[SERVICE_SOURCE_MAX + 1] = "";
-    uint64_t dry_run = 0;
-    if (!call_query_text(call, "source", source, sizeof source) || !call_query_u64(call, "dry_run", &dry_run)) return;
-    if (!query_has_only(call->request->query, keys)) {
-        call_reply_text(call, 400,
-                        "Unknown query parameter: supported parameters are take_route=1, shown_notes=HEX, source=FILE "
-                        "and dry_run=1");
-        return;
-    }
-    struct put_options options = {0};
-    if (!put_options_read(call, &options)) return;
-    struct bodies *b = aside_new(call, sizeof *b, COMPOSE_FILE_ARENA);
-    if (!b) return;
-    memcpy(b->source, source, sizeof source);
-    b->dry_run = dry_run != 0;
-    b->options = options;
-    aside_run(&b->aside, true, bodies_read, bodies_propose);
+void serve_put_services(struct call *call) {
+    struct bodies *b = shown_notes_check(call) ? aside_new(call, sizeof *b, COMPOSE_FILE_ARENA) : NULL;
+    if (b) aside_run(&b->aside, true, bodies_read, bodies_propose);
 }

@@ -18,8 +18,6 @@
 #include "scheduler/api/services/volume_quota.h"
 #include "scheduler/state/services/stack_plan.h"
 
-#define BODY_BYTES 1024
-
 /* ---- responses ---- */
 
 struct response { /* begun before the proposal, and completed with its outcome */
@@ -74,16 +72,11 @@ static void propose(const struct call *call, struct response *r, const struct co
 }
 
 /* NULL: the call is answered. */
-static const void *body_read(const struct call *call, const ProtobufCMessageDescriptor *type) {
-    const struct http_request *r = call->request;
-    const void *text = r->body_len ? (const void *)r->body : "{}";
-    ProtobufCMessage *parsed = NULL;
+static const void *body_read(const struct call *call) {
     struct err err;
-    int rc = r->body_len > BODY_BYTES
-                 ? err_set(&err, ERR_LIMIT, "The request body exceeds %d bytes", BODY_BYTES)
-                 : json_parse_exact(type, text, r->body_len ? r->body_len : 2, call->arena, &parsed, &err);
-    if (rc) call_reply_text(call, err_http_status(rc), err.text);
-    return rc ? NULL : parsed;
+    const void *body = call_body(call, &err);
+    if (!body) call_reply_text(call, err_http_status(err.code), err.text);
+    return body;
 }
 
 /* ---- rollback ---- */
@@ -170,7 +163,7 @@ static void rollback_plan(const struct call *call, const struct revision *target
 }
 
 void stack_rollback_serve(const struct call *call, const struct stack_record *stack) {
-    const Conclave__Stacks__Rollback *body = body_read(call, &conclave__stacks__rollback__descriptor);
+    const Conclave__Stacks__Rollback *body = body_read(call);
     if (!body) return;
     const struct revision *target =
         body->has_to ? stack_revision(stack, body->to) : stack_rollback_target(call->lead->state, stack);
@@ -194,7 +187,7 @@ void stack_rollback_serve(const struct call *call, const struct stack_record *st
 
 /* An abort can roll back services that the caller may not deploy, so it is reserved for the deployment's author. */
 void stack_abort_serve(const struct call *call, const struct stack_record *stack) {
-    const Conclave__Stacks__Abort *body = body_read(call, &conclave__stacks__abort__descriptor);
+    const Conclave__Stacks__Abort *body = body_read(call);
     const struct revision *latest = stack_latest(stack);
     if (!body) return;
     if (latest->action != REVISION_UP || !body->ticket || latest->ticket != body->ticket)

@@ -12,7 +12,6 @@
 #include "scheduler/api/answer.h"
 #include "scheduler/api/handlers.h"
 
-#define PREFIX     "/unknown-replicas"
 #define LISTED_MAX 2000
 
 struct row {
@@ -36,7 +35,7 @@ static void row_make(const struct agent *agent, const struct unknown_replica *re
     m->removing = replica->removing;
 }
 
-static void list_serve(const struct call *call) {
+void serve_list_unknown_replicas(struct call *call) {
     Conclave__Catalog__UnknownReplicas out = CONCLAVE__CATALOG__UNKNOWN_REPLICAS__INIT;
     Conclave__Catalog__UnknownReplica *rows[LISTED_MAX];
     struct unknown_replica replicas[REPLICA_PORTS];
@@ -84,10 +83,10 @@ static const struct agent *id_resolve(const struct state *state, const char *id,
 }
 
 /* Clients repeat the request until it fails with 404, so that status must mean that the data is gone. */
-static void delete_serve(const struct call *call, const char *id) {
+void serve_delete_unknown_replica(struct call *call) {
     struct unknown_replica replicas[REPLICA_PORTS];
     uint8_t mark[16];
-    const struct agent *agent = id_resolve(call->lead->state, id, mark);
+    const struct agent *agent = id_resolve(call->lead->state, call->args->replica, mark);
     if (!agent || agents_replica_is_gone(call->parts->agents, agent, mark)) {
         call_reply_text(call, 404, "Replica not found: list replicas with conclave volume ls --unknown");
         return;
@@ -101,17 +100,4 @@ static void delete_serve(const struct call *call, const char *id) {
     call_reply_text(call, 409,
                     "Cannot delete the replica, because its agent is disconnected or a volume now uses it: "
                     "see conclave volume ls");
-}
-
-void admin_unknown_replicas(struct call *call) {
-    const char *method = call->request->method, *id = strstr(call->request->path, PREFIX) + strlen(PREFIX);
-    id += *id == '/';
-    if (!*id && (!strcmp(method, "GET") || !strcmp(method, "HEAD")))
-        list_serve(call);
-    else if (!*id || strcmp(method, "DELETE") != 0)
-        call_reply_text(call, 405, "Use GET unknown-replicas, or DELETE unknown-replicas/ID");
-    else if (call->request->query && *call->request->query)
-        call_reply_text(call, 400, "Query parameters are not supported when deleting a replica");
-    else
-        delete_serve(call, id);
 }

@@ -3,7 +3,7 @@
  * the request on. The log has no part in it, so any master serves it.
  *
  * The client names an agent and never an address, so a master asks only its own agents. */
-#include <string.h>
+#include <stdio.h>
 
 #include "scheduler/api/access.h"
 #include "scheduler/api/handlers.h"
@@ -13,34 +13,24 @@
 #include "scheduler/state/volumes/volumes.h"
 
 #define TARGET_BYTES 8192
-#define VALUE_BYTES  256
-
-/* Hands a value of the query on to the agent, which checks it. */
-static bool value_pass(const struct call *call, const char *name, struct buf *target) {
-    char value[VALUE_BYTES] = "";
-    if (!call_query_text(call, name, value, sizeof value)) return false;
-    if (*value) (void)buf_printf(target, "&%s=", name);
-    url_component(value, target);
-    return true;
-}
+#define NAME_BYTES   256
 
 /* Only who may run as root in the role could leave a set-user-ID program in its volumes by a task. */
 static void archive_pass(const struct call *call, const struct agent *agent, const char *role) {
-    static const char *const passed[] = {"name", "live", "load", "offset", "last", "hash", "compare"};
-    char name[VALUE_BYTES] = "volume";
+    char name[NAME_BYTES];
     bool privileges = caller_may(call->caller, RIGHT_ADMIN) || caller_runs(call->caller, role, "root");
-    bool good = call_query_text(call, "name", name, sizeof name - strlen(".tar"));
     struct buf target;
     buf_init(&target, TARGET_BYTES);
     (void)buf_printf(&target, "/volumes/archive?privileges=%s&role=", privileges ? "true" : "false");
     url_component(role, &target);
-    for (size_t i = 0; good && i < sizeof passed / sizeof *passed; i++)
-        good = value_pass(call, passed[i], &target);
-    memcpy(name + strlen(name), ".tar", sizeof ".tar");
+    (void)buf_append_str(&target, "&name=");
+    url_component(call->args->name, &target);
+    (void)snprintf(name, sizeof name, "%s.tar", call->args->name);
+    bool good = call_query_forward(call, &target);
     if (good && buf_append_byte(&target, '\0'))
         reply_unavailable(call->x, "Out of memory");
     else if (good)
-        relay_volume(call, agent, (const char *)target.data, strcmp(call->request->method, "GET") ? NULL : name);
+        relay_volume(call, agent, (const char *)target.data, call->operation->id == API_export_volume ? name : NULL);
     buf_done(&target);
 }
 
@@ -48,10 +38,9 @@ static void archive_pass(const struct call *call, const struct agent *agent, con
  * volume only when the directory exists. */
 static bool load_check(const struct call *call, const struct agent *agent, const char *role) {
     const struct state *state = call->lead->state;
-    char name[VALUE_BYTES] = "";
-    if (!volume_target_check(call, agent, role) || !call_query_text(call, "name", name, sizeof name)) return false;
+    if (!volume_target_check(call, agent, role)) return false;
     const struct role *full = access_is_limited(call->caller) ? quota_volumes_full(state, role, 1) : NULL;
-    if (!full || state_volume_at(state, role, name, agent->uuid)) return true;
+    if (!full || state_volume_at(state, role, call->args->name, agent->uuid)) return true;
     call_reply_format(call, 409,
                       "Role %.64s has reached its volume limit: remove a volume, or ask an operator to raise "
                       "--max-volumes",
@@ -59,14 +48,11 @@ static bool load_check(const struct call *call, const struct agent *agent, const
     return false;
 }
 
-void admin_volume_files(struct call *call) {
-    char role[VALUE_BYTES] = "*", id[VALUE_BYTES] = "";
-    const char *method = call->request->method;
-    if (!call_query_text(call, "role", role, sizeof role) || !call_query_text(call, "agent", id, sizeof id)) return;
+void serve_volume_archive(struct call *call) {
+    const char *role = call->args->role, *id = call->args->agent;
+    bool imports = call->operation->id == API_import_volume;
     const struct agent *agent = state_agent_by_id(call->lead->state, id);
-    if (strcmp(method, "GET") != 0 && strcmp(method, "POST") != 0 && strcmp(method, "DELETE") != 0)
-        call_reply_text(call, 405, "Use GET to save a volume, POST to upload a chunk, or DELETE to cancel an upload");
-    else if (!caller_may(call->caller, RIGHT_ADMIN) && !caller_runs(call->caller, role, NULL))
+    if (!caller_may(call->caller, RIGHT_ADMIN) && !caller_runs(call->caller, role, NULL))
         call_reply_format(call, 403,
                           "%.64s cannot access the files in this volume: the 'run %s' permission is required",
                           call->principal, role);
@@ -78,9 +64,9 @@ void admin_volume_files(struct call *call) {
         call_reply_format(call, 409,
                           "%.64s does not report volumes: check for outdated versions with conclave upgrade check",
                           agent->hostname);
-    else if (agent->ephemeral && !strcmp(method, "POST"))
+    else if (agent->ephemeral && imports)
         call_reply_format(call, 409, "%.64s is ephemeral and cannot store persistent volumes: choose another machine",
                           agent->hostname);
-    else if (strcmp(method, "POST") != 0 || load_check(call, agent, role))
+    else if (!imports || load_check(call, agent, role))
         archive_pass(call, agent, role);
 }

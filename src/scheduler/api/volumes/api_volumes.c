@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  * /conclave/v1/volumes: the list, and the changes of one volume, which is named by its number. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/number.h"
 #include "conclave/catalog.pb-c.h"
 #include "scheduler/api/answer.h"
 #include "scheduler/api/handlers.h"
@@ -11,20 +11,11 @@
 #include "scheduler/planner/replica_plan.h"
 #include "scheduler/reader/misfits.h"
 #include "scheduler/state/volumes/replicas.h"
-#include "wire/json.h"
 
-#define LIST_DEFAULT 1000
-#define CHANGE_BYTES 1024
-
-static void list_serve(struct call *call) {
-    struct question q = {.kind = QUESTION_VOLUMES, .limit = LIST_DEFAULT};
-    if (!call_query_page(call, &q) || !call_query_text(call, "name", q.volume, sizeof q.volume) ||
-        !call_query_text(call, "role", q.role, sizeof q.role) ||
-        !call_query_text(call, "service", q.service, sizeof q.service) ||
-        !call_query_text(call, "source", q.source, sizeof q.source) ||
-        !call_query_text(call, "machine", q.agent, sizeof q.agent))
-        return;
-    q.by_agent = *q.agent != '\0';
+void serve_list_volumes(struct call *call) {
+    struct question q;
+    call_question(call, QUESTION_VOLUMES, &q);
+    (void)snprintf(q.volume, sizeof q.volume, "%s", call->args->name);
     call_answer(call, &q);
 }
 
@@ -121,90 +112,71 @@ static void repair_serve(const struct call *call, const struct volume *volume, b
                         .has_repair = true, .repair = true));
 }
 
-static int body_read(const struct call *call, const char *verb, Conclave__Catalog__VolumeChange *ret, struct err *err) {
-    const struct http_request *r = call->request;
-    ProtobufCMessage *parsed = NULL;
-    if (r->body_len > CHANGE_BYTES) return err_set(err, ERR_LIMIT, "The request body exceeds %d bytes", CHANGE_BYTES);
-    if (r->query && *r->query)
-        return err_set(err, ERR_INVALID, "Query parameters are not supported when modifying a volume");
-    int rc = r->body_len ? json_parse_exact(ret->base.descriptor, r->body, r->body_len, call->arena, &parsed, err) : 0;
-    if (rc) return rc;
-    if (parsed) *ret = *(Conclave__Catalog__VolumeChange *)parsed;
-    if ((ret->machine != NULL) != !strcmp(verb, "move"))
+static int body_read(const struct call *call, enum api_id id, Conclave__Catalog__VolumeChange *ret, struct err *err) {
+    const Conclave__Catalog__VolumeChange *body = call->request->body_len ? call_body(call, err) : ret;
+    if (!body) return err->code;
+    *ret = *body;
+    if ((ret->machine != NULL) != (id == API_move_volume))
         return err_set(err, ERR_INVALID,
                        "machine: this field is required for the move action and not allowed for other actions");
-    if (ret->service && strcmp(verb, "choose") != 0)
+    if (ret->service && id != API_choose_volume)
         return err_set(err, ERR_INVALID, "service: this field is only valid for the choose action");
     if (ret->side &&
-        (strcmp(verb, "choose") != 0 || (strcmp(ret->side, "primary") != 0 && choice_of(ret) == CHOICE_PRIMARY)))
+        (id != API_choose_volume || (strcmp(ret->side, "primary") != 0 && choice_of(ret) == CHOICE_PRIMARY)))
         return err_set(
             err, ERR_INVALID,
             "side: this field is only valid for the choose action, and must be primary, secondary or previous");
-    if (ret->has_repair && strcmp(verb, "verify") != 0)
+    if (ret->has_repair && id != API_verify_volume)
         return err_set(err, ERR_INVALID, "repair: this field is only valid for the verify action");
     return 0;
 }
 
 /* An operator may move or verify anybody's volume. What can lose data is for the role's owners. */
-static bool may_change(const struct caller *caller, const struct volume *volume, const char *verb) {
-    bool is_safe = !strcmp(verb, "move") || !strcmp(verb, "cancel") || !strcmp(verb, "verify");
+static bool may_change(const struct caller *caller, const struct volume *volume, enum api_id id) {
+    bool is_safe = id == API_move_volume || id == API_cancel_volume_move || id == API_verify_volume;
     return caller_may(caller, is_safe ? RIGHT_OPERATE : RIGHT_ADMIN) || caller_runs(caller, volume->role, NULL);
 }
 
-static void change_serve(const struct call *call, const struct volume *volume, const char *verb) {
+static void change_serve(const struct call *call, const struct volume *volume, enum api_id id) {
     Conclave__Catalog__VolumeChange body = CONCLAVE__CATALOG__VOLUME_CHANGE__INIT;
     struct err err = {0};
     uint64_t number = volume->number;
-    int rc = body_read(call, verb, &body, &err);
-    if (!may_change(call->caller, volume, body.repair ? "repair" : verb))
+    int rc = body_read(call, id, &body, &err);
+    if (!may_change(call->caller, volume, body.repair ? API_repair_volume : id))
         call_reply_format(call, 403, "%.64s cannot modify this volume: the 'run %s' permission is required",
                           call->principal, volume->role);
     else if (rc)
         call_reply_text(call, err_http_status(err.code), err.text);
-    else if (!*verb)
+    else if (id == API_delete_volume)
         propose(call, volume, COMMAND(volume_remove, .volume = number));
-    else if (!strcmp(verb, "move"))
+    else if (id == API_move_volume)
         move_serve(call, volume, body.machine);
-    else if (!strcmp(verb, "cancel"))
+    else if (id == API_cancel_volume_move)
         propose(call, volume,
                 COMMAND(volume_stay, .volume = number, .move = volume->move, .why = (char *)"it was cancelled"));
-    else if (!volume_replicated(volume) && (choice_of(&body) != CHOICE_PRIMARY || !strcmp(verb, "verify")))
+    else if (!volume_replicated(volume) && (choice_of(&body) != CHOICE_PRIMARY || id == API_verify_volume))
         call_reply_format(call, 409, "%.100s is not a replicated volume and has no secondary replica", volume->name);
-    else if (!volume_replicated(volume) && !strcmp(verb, "repair"))
+    else if (!volume_replicated(volume) && id == API_repair_volume)
         call_reply_format(call, 409,
                           "%.100s is not replicated; file system repair is only supported for replicated volumes",
                           volume->name);
-    else if (body.repair || !strcmp(verb, "repair"))
+    else if (body.repair || id == API_repair_volume)
         repair_serve(call, volume, body.repair);
-    else if (!strcmp(verb, "verify"))
+    else if (id == API_verify_volume)
         propose(call, volume,
                 COMMAND(replica_step, .volume = number, .epoch = volume->epoch, .what = REPLICA_STEP(VERIFY)));
-    else if (!strcmp(verb, "choose"))
+    else if (id == API_choose_volume)
         choose_serve(call, volume, &body);
-    else if (!strcmp(verb, "abandon"))
+    else if (id == API_abandon_volume)
         propose(call, volume, COMMAND(volume_abandon, .volume = number));
     else
-        call_reply_text(call, 404, "Invalid action: must be move, cancel, choose, abandon, verify or repair");
+        call_reply_text(call, 501, "This operation is declared but not implemented");
 }
 
-void admin_volumes(struct call *call) {
-    const char *method = call->request->method, *at = strstr(call->request->path, "/volumes") + strlen("/volumes");
-    at += *at == '/';
-    size_t len = strcspn(at, "/");
-    const char *verb = at + len + (at[len] == '/');
-    uint64_t number = 0;
-    if (!*at && (!strcmp(method, "GET") || !strcmp(method, "HEAD"))) {
-        list_serve(call);
-        return;
-    }
-    if (!*at || strcmp(method, *verb ? "POST" : "DELETE") != 0) {
-        call_reply_text(call, 405, "Use GET volumes?name=NAME, DELETE volumes/NUMBER, or POST to volumes/NUMBER/VERB");
-        return;
-    }
-    const struct volume *volume =
-        number_parse(at, len, UINT64_MAX, &number) ? state_volume(call->lead->state, number) : NULL;
+void serve_volume_action(struct call *call) {
+    const struct volume *volume = call->args->has_number ? state_volume(call->lead->state, call->args->number) : NULL;
     if (volume && caller_sees_role(call->caller, volume->role))
-        change_serve(call, volume, verb);
+        change_serve(call, volume, call->operation->id);
     else
         call_reply_text(call, 404, "Volume not found: list volumes with GET /conclave/v1/volumes");
 }

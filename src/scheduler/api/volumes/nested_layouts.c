@@ -231,11 +231,8 @@ int nested_layouts_restore(const struct call *call, const char *stack, const str
                            size_t count, struct arena *arena, struct volume_notes *notes, struct err *err) {
     const struct state *state = call->lead->state;
     struct restoration r = {.call = call, .state = state, .stack = stack, .arena = arena, .notes = notes};
-    char ticket[24];
     /* A client that takes a deployment ticket knows nested mounts, and may keep two paths apart on purpose. */
-    if (state_config(state)->level < SUBPATHS_LEVEL ||
-        http_query_get(call->request->query, "ticket", ticket, sizeof ticket) != ERR_NOT_FOUND)
-        return 0;
+    if (state_config(state)->level < SUBPATHS_LEVEL || call->args->has_ticket) return 0;
     for (const struct compose_service *s = services; s < services + count; s++) {
         if (!s->spec->stack || strcmp(s->spec->stack, stack) != 0 || s->spec->n_subpaths || s->spec->global) continue;
         const struct service *known = state_service_by_name(state, s->name);

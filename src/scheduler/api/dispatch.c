@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/api/dispatch.h"
+
+#include <ctype.h>
+#include <fnmatch.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/array.h"
+#include "base/err_cause.h"
+#include "base/released_text.h"
+#include "scheduler/api/relay.h"
+
+/* Programs may rely on what releases return for these methods, even where no operation has them. */
+static bool has_released_status(const char *method) {
+    return api_method_reads(method) || !strcmp(method, "POST");
+}
+
+/* A request without an operation gets 405 if its path exists, and 404 otherwise, except where releases differ. */
+static int unmatched_status(const char *method, const char *path, bool path_exists) {
+    static const struct {
+        const char *pattern;
+        int read_status, post_status;
+    } released[] = {
+        {"/batches/*/?*", 404, 404},  {"/reservations*", 405, 405}, {"/secrets/?*/*", 400, 400},
+        {"/services/*/?*", 404, 404}, {"/stacks/?*", 404, 404},     {"/users", 404, 404},
+        {"/volumes/*/?*", 405, 404},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(released) && has_released_status(method); i++)
+        if (fnmatch(released[i].pattern, path + strlen(API_PREFIX), 0) == 0)
+            return api_method_reads(method) ? released[i].read_status : released[i].post_status;
+    return path_exists ? 405 : 404;
+}
+
+static void reply_unmatched(const struct http_request *r) {
+    const char *path = route_path(r->path);
+    char allowed[API_ALLOW_BYTES], text[200] = "Invalid path: see the API reference for the supported operations";
+    api_allowed_methods(path, allowed);
+    int status = unmatched_status(r->method, path, *allowed != '\0');
+    const struct http_field fields[] = {{"Content-Type", "text/plain"}, {"Allow", allowed}};
+    if (*allowed) (void)snprintf(text, sizeof text, "This path does not support %.20s: use %s", r->method, allowed);
+    http_reply(r->exchange, status, fields, status == 405 ? 2 : 1, text, strlen(text));
+}
+
+bool dispatch_admits(const struct http_request *request, const struct route *route) {
+    const struct api_operation *operation = route_operation(route, request->method);
+    if (!operation && !has_released_status(request->method) && api_next_on_path(route_path(request->path), NULL)) {
+        reply_unmatched(request);
+        return false;
+    }
+    if (operation && api_dry_run_unsupported(operation, request->query)) {
+        http_reply_text(request->exchange, 400,
+                        "dry_run: this operation does not support a dry run, and nothing was changed; remove the "
+                        "parameter to apply the change");
+        return false;
+    }
+    return true;
+}
+
+static void reply_level_too_low(const struct call *call, uint32_t level) {
+    const struct api_operation *operation = call->operation;
+    http_set_error_cause(call->x, ERR_CAUSE_LEVEL_TOO_LOW);
+    call_reply_format(call, 409,
+                      "Cannot %c%s: this" RELEASED_LEVEL_TOO_LOW "%u, the cluster has %u: run conclave upgrade check, "
+                      "then conclave config set level %u",
+                      tolower((unsigned char)*operation->summary), operation->summary + 1, operation->level, level,
+                      operation->level);
+}
+
+static void operation_dispatch(struct call *call, const struct route *route) {
+    const struct http_request *r = call->request;
+    const char *path = route_path(r->path);
+    uint32_t level = state_config(call->lead->state)->level;
+    struct api_args *args = http_request_arguments(r, api_args_size(path, r->query));
+    struct err err;
+    call->args = args;
+    if (!args)
+        reply_unavailable(call->x, "Out of memory");
+    else if (api_args_parse(call->operation, path, r->query, args, &err))
+        call_reply_text(call, 400, err.text);
+    else if (call->operation->level > 1 && level < call->operation->level)
+        reply_level_too_low(call, level);
+    else if (route->flags & ROUTE_ASKS_LEADER)
+        relay_read(call, route->handler);
+    else
+        route->handler(call);
+}
+
+void dispatch(struct call *call, const struct route *route) {
+    if (call->operation)
+        operation_dispatch(call, route);
+    else if (route_is_of_api(route))
+        reply_unmatched(call->request);
+    else
+        route->handler(call);
+}
