@@ -9,27 +9,26 @@
 #include "base/err_cause.h"
 #include "base/number.h"
 #include "cli/access/commands.h"
+#include "cli/client/api.h"
 #include "cli/term/list.h"
 #include "cli/term/print.h"
 
-#define PATH       "/conclave/v1/join-tokens"
 #define TIMEOUT_MS 10000
 
 int join_token_create(const struct options *o, enum join_token_use use, uint64_t valid_ms, struct arena *arena,
                       Conclave__Join__Token **ret, struct err *err) {
-    char body[96], valid[48] = "";
-    ProtobufCMessage *message = NULL;
-    if (valid_ms) (void)snprintf(valid, sizeof valid, ",\"valid_ms\":%" PRIu64, valid_ms);
-    (void)snprintf(body, sizeof body, "{\"agent\":%s%s%s}", use == TOKEN_FOR_MASTER ? "false" : "true",
-                   use == TOKEN_FOR_USER_DATA ? ",\"user_data\":true" : "", valid);
-    const struct request request = {.method = "POST", .path = PATH, .body = body, .timeout_ms = TIMEOUT_MS};
-    int rc = client_ask_message(o, &request, &conclave__join__token__descriptor, arena, &message, err);
+    Conclave__Join__TokenRequest body = CONCLAVE__JOIN__TOKEN_REQUEST__INIT;
+    body.has_agent = true;
+    body.agent = use != TOKEN_FOR_MASTER;
+    body.has_user_data = body.user_data = use == TOKEN_FOR_USER_DATA;
+    body.has_valid_ms = valid_ms != 0;
+    body.valid_ms = valid_ms;
+    int rc = api_change(o, API_BODY(create_join_token, &body, ret), arena, err);
     if (rc && use == TOKEN_FOR_USER_DATA && err->cause == ERR_CAUSE_LEVEL_TOO_LOW)
         return err_set(err, ERR_FORBIDDEN,
                        "the masters are too old to generate user data, which requires feature level 2: see conclave "
                        "upgrade check");
     if (rc) return rc;
-    *ret = (Conclave__Join__Token *)message;
     if (!(*ret)->token || !(*ret)->host) return err_set(err, ERR_PARSE, "the master's response contains no token");
     char *port = strrchr((*ret)->host, ':');
     if (port && strtol(port + 1, NULL, 10) == MASTER_HTTP_PORT) *port = '\0';
@@ -45,16 +44,16 @@ static const struct column columns[] = {
     {0},
 };
 
-/* Both requests are answered with the tokens that there are. */
-static int tokens_ask(const struct options *o, const char *method, const char *path, bool print) {
-    const struct request request = {
-        .method = method, .path = path, .headers = {"Conclave-Read: linearizable"}, .timeout_ms = TIMEOUT_MS};
-    ProtobufCMessage *message = NULL;
+/* Lists the tokens, after revoking one unless `revoked` is NULL. */
+static int tokens_ask(const struct options *o, const uint64_t *revoked, bool print) {
+    const struct request how = {.headers = {READ_LINEARIZABLE}, .timeout_ms = TIMEOUT_MS};
+    const Conclave__Join__Tokens *all = NULL;
+    const struct api_call *call =
+        revoked ? API(revoke_join_token, &all, .id = *revoked, .has_id = true) : API(list_join_tokens, &all);
     struct arena arena;
     struct err err;
     arena_init(&arena, CLIENT_ANSWER_MAX);
-    int rc = client_ask_message(o, &request, &conclave__join__tokens__descriptor, &arena, &message, &err);
-    const Conclave__Join__Tokens *all = (const Conclave__Join__Tokens *)message;
+    int rc = api_ask(o, call, &how, &arena, &err);
     if (rc == 0 && print) list_print(o->output, columns, all->tokens, all->n_tokens, NULL);
     arena_done(&arena);
     return rc ? fail(&err) : 0;
@@ -64,14 +63,13 @@ int join_token_ls_main(int argc, char **argv) {
     struct options o = {0};
     const struct flag table[] = {OPTION_FLAGS(o), {0}};
     int rest, code;
-    return options_parse(table, &o, argc, argv, &rest, &code) ? code : tokens_ask(&o, "GET", PATH, true);
+    return options_parse(table, &o, argc, argv, &rest, &code) ? code : tokens_ask(&o, NULL, true);
 }
 
 int join_token_revoke_main(int argc, char **argv) {
     struct options o = {0};
     const struct flag table[] = {OPTION_FLAGS(o), {0}};
     struct err err;
-    char path[64];
     uint64_t id;
     int rest, code;
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
@@ -79,8 +77,7 @@ int join_token_revoke_main(int argc, char **argv) {
         (void)err_set(&err, ERR_INVALID, "specify the token number shown by conclave join-token ls");
         return usage_error(&err);
     }
-    (void)snprintf(path, sizeof path, PATH "?id=%" PRIu64, id);
-    code = tokens_ask(&o, "DELETE", path, o.output != OUTPUT_TABLE);
+    code = tokens_ask(&o, &id, o.output != OUTPUT_TABLE);
     if (code == 0 && o.output == OUTPUT_TABLE)
         printf("Token %" PRIu64 " is revoked. Hosts that have joined with it stay.\n", id);
     return code;

@@ -5,12 +5,11 @@
 
 #include "base/hex.h"
 #include "cli/client/ca_fetch.h"
-#include "cli/client/client.h"
+#include "cli/client/api.h"
 #include "cli/access/commands.h"
 #include "cli/client/connection.h"
 #include "cli/client/contexts.h"
 #include "cli/term/print.h"
-#include "conclave/admin.pb-c.h"
 
 /* A secret is never an argument, because every user of the host can read those. */
 static int secret_read(struct login *login, struct err *err) {
@@ -30,12 +29,9 @@ static void master_add(struct options *o, const char *address) {
 
 /* Lists all masters, so that commands go on when the one that was named is down. Behind a proxy it stays at that. */
 static void masters_list(struct options *o, struct arena *arena, char *ret, size_t size) {
-    const struct request request = {.method = "GET", .path = "/conclave/v1/status", .timeout_ms = 5000};
-    ProtobufCMessage *message = NULL;
+    const Conclave__Admin__Status *status = NULL;
     struct err err;
-    if (*connection_get()->ca &&
-        client_ask_message(o, &request, &conclave__admin__status__descriptor, arena, &message, &err) == 0) {
-        const Conclave__Admin__Status *status = (const Conclave__Admin__Status *)message;
+    if (*connection_get()->ca && api_read(o, API(get_status, &status), 5000, arena, &err) == 0) {
         for (size_t i = 0; i < status->n_members; i++)
             if (status->members[i]->http) master_add(o, status->members[i]->http);
     }
@@ -78,22 +74,20 @@ static void connection_prepare(const struct options *o, const char *token) {
 }
 
 static int log_in(struct options *o, struct arena *arena, struct err *err) {
-    const struct request request = {.method = "GET", .path = "/conclave/v1/whoami", .timeout_ms = 5000};
-    ProtobufCMessage *message = NULL;
+    const Conclave__Admin__Principal *self = NULL;
     struct login login;
     int rc = o->context ? context_name_check(o->context, err) : 0;
     if (rc == 0) rc = secret_read(&login, err);
     if (rc) return rc;
     connection_prepare(o, login.token);
-    rc = client_ask_message(o, &request, &conclave__admin__principal__descriptor, arena, &message, err);
+    rc = api_read(o, API(get_current_user, &self), 5000, arena, err);
     if (rc) return rc;
-    const Conclave__Admin__Principal *self = (const Conclave__Admin__Principal *)message;
     if (!*self->name) return err_set(err, ERR_EXISTS, "no login is required because this cluster has no users");
     masters_list(o, arena, login.masters, sizeof login.masters);
     rc = login_store(o, &login, err);
     if (rc == 0 && o->output == OUTPUT_TABLE)
         printf("You are logged in at %s as %s, with the rights: %s\n", o->masters[0], self->name, self->rights);
-    if (rc == 0 && o->output != OUTPUT_TABLE) print_row(message);
+    if (rc == 0 && o->output != OUTPUT_TABLE) print_row(&self->base);
     return rc;
 }
 

@@ -4,54 +4,40 @@
 #include <stdio.h>
 
 #include "base/hex.h"
-#include "cli/client/client.h"
+#include "cli/client/api.h"
 #include "cli/access/commands.h"
 #include "net/join_token.h"
 #include "scheduler/state/command.h"
 #include "scheduler/state/principals.h"
-#include "wire/json.h"
 
 #define EXPIRES_FLAG(target)                                                                                           \
     {                                                                                                                  \
         "expires", FLAG_TIME, &(target), 1, SECRET_LIFETIME_MS_MAX, false, "TIME",                                     \
             "lifetime of the API token, such as 90d (default: no expiration)"                                          \
     }
-#define SEND(o, err, field, ...) command_send((o), #field, &COMMAND(field, __VA_ARGS__)->message->field->base, (err))
+#define SEND(o, err, id, field, ...)                                                                                   \
+    command_send((o), API_BODY(id, COMMAND(field, __VA_ARGS__)->message->field, NULL), (err))
 
 /* Waits a moment for all masters to apply the change, so that the next command finds it wherever it asks. */
 static void masters_await(const struct options *o) {
-    const struct request request = {
-        .method = "GET", .path = "/conclave/v1/users", .headers = {"Conclave-Read: linearizable"}, .timeout_ms = 1000};
+    const struct request how = {.headers = {READ_LINEARIZABLE}, .timeout_ms = 1000};
     struct answer answers[MASTERS_MAX];
-    client_request_all(o, &request, answers);
+    api_send_all(o, API(list_users, NULL), &how, answers);
     for (size_t i = 0; i < o->master_count; i++)
         answer_done(&answers[i]);
 }
 
-static int command_send(const struct options *o, const char *name, const ProtobufCMessage *command, struct err *err) {
-    char path[64];
-    struct buf body;
-    struct answer answer;
-    (void)snprintf(path, sizeof path, "/conclave/v1/users/%s", name);
-    buf_init(&body, 65536);
-    int rc = json_print(command, 0, &body) || buf_append_byte(&body, '\0')
-                 ? err_set(err, ERR_INVALID, "the name is too long")
-                 : 0;
-    const struct request request = {
-        .method = "POST", .path = path, .body = (const char *)body.data, .timeout_ms = 15000};
-    if (rc == 0) rc = client_ask(o, &request, &answer, err);
-    buf_done(&body);
-    if (rc) return rc;
-    answer_done(&answer);
-    masters_await(o);
-    return 0;
+static int command_send(const struct options *o, const struct api_call *call, struct err *err) {
+    int rc = api_ask(o, call, &(struct request){.timeout_ms = 15000}, NULL, err);
+    if (rc == 0) masters_await(o);
+    return rc;
 }
 
 int user_add(const struct options *o, const char *name, const char *kind, const char *rights, const char *secret,
              uint64_t lifetime_ms, struct err *err) {
     uint8_t hash[16];
     credential_hash(name, secret, hash);
-    return SEND(o, err, principal_add, .name = (char *)name, .kind = (char *)kind, .rights = (char *)rights,
+    return SEND(o, err, add_user, principal_add, .name = (char *)name, .kind = (char *)kind, .rights = (char *)rights,
                 .secret_hash = {sizeof hash, hash}, .has_lifetime_ms = lifetime_ms > 0, .lifetime_ms = lifetime_ms);
 }
 
@@ -62,7 +48,7 @@ int user_create(const struct options *o, const char *name, const char *kind, con
 }
 
 int users_confirm(const struct options *o, uint32_t incarnation, struct err *err) {
-    return SEND(o, err, principals_confirm, .incarnation = incarnation);
+    return SEND(o, err, confirm_users, principals_confirm, .incarnation = incarnation);
 }
 
 int user_rights_join(int argc, char **argv, char ret[RIGHTS_BYTES], struct err *err) {
@@ -99,12 +85,11 @@ static void power_warn(const char *list) {
 
 /* Prints the command with which the holder of a secret logs in from any host, if the masters give out their CA. */
 static void login_tell(const struct options *o) {
-    const struct request request = {.method = "GET", .path = "/conclave/v1/ca", .timeout_ms = 3000};
     struct answer answer;
     struct err err;
     uint8_t hash[16];
     char digits[33];
-    if (o->output != OUTPUT_TABLE || client_ask(o, &request, &answer, &err)) return;
+    if (o->output != OUTPUT_TABLE || api_read(o, API(get_ca_bundle, &answer), 3000, NULL, &err)) return;
     if (buf_append_byte(&answer.body, '\0') == 0) {
         join_hash((const char *)answer.body.data, hash);
         hex16_text(hash, digits);
@@ -155,7 +140,7 @@ int user_token_main(int argc, char **argv) {
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
     credential_generate(argv[rest], secret);
     credential_hash(argv[rest], secret, hash);
-    if (SEND(&o, &err, principal_secret, .name = argv[rest], .secret_hash = {sizeof hash, hash},
+    if (SEND(&o, &err, rotate_token, principal_secret, .name = argv[rest], .secret_hash = {sizeof hash, hash},
              .has_lifetime_ms = lifetime_ms > 0, .lifetime_ms = lifetime_ms, .has_keep_old_ms = keep_ms > 0,
              .keep_old_ms = keep_ms))
         return fail(&err);
@@ -181,7 +166,8 @@ static int rights_main(bool grant, int argc, char **argv) {
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
     char *name = argv[rest++];
     if (user_rights_join(argc - rest, argv + rest, rights, &err) ||
-        SEND(&o, &err, principal_rights, .name = name, .grant = grant ? rights : NULL, .revoke = grant ? NULL : rights))
+        SEND(&o, &err, change_permissions, principal_rights, .name = name, .grant = grant ? rights : NULL,
+             .revoke = grant ? NULL : rights))
         return fail(&err);
     if (grant) power_warn(rights);
     return done_tell(&o, name, grant ? "now has: " : "no longer has: ", rights);
@@ -201,6 +187,6 @@ int user_rm_main(int argc, char **argv) {
     struct err err = {0};
     int rest, code;
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
-    if (SEND(&o, &err, principal_remove, .name = argv[rest])) return fail(&err);
+    if (SEND(&o, &err, remove_user, principal_remove, .name = argv[rest])) return fail(&err);
     return done_tell(&o, argv[rest], "is removed; its services run on, and its frameworks are disconnected", "");
 }

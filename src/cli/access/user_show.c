@@ -5,17 +5,11 @@
 #include "base/clock.h"
 #include "cli/access/commands.h"
 #include "cli/access/user.h"
-#include "cli/client/client.h"
+#include "cli/client/api.h"
 #include "cli/term/list.h"
 #include "cli/term/print.h"
-#include "conclave/admin.pb-c.h"
 
-static int ask(const struct options *o, const char *path, const ProtobufCMessageDescriptor *type, struct arena *arena,
-               ProtobufCMessage **ret, struct err *err) {
-    const struct request request = {
-        .method = "GET", .path = path, .headers = {"Conclave-Read: linearizable"}, .timeout_ms = 10000};
-    return client_ask_message(o, &request, type, arena, ret, err);
-}
+static const struct request fresh_read = {.headers = {READ_LINEARIZABLE}, .timeout_ms = 10000};
 
 static const char *name_cell(const void *row, char ret[CELL_BYTES]) {
     const Conclave__Admin__Principal *p = row;
@@ -62,12 +56,12 @@ int user_ls_main(int argc, char **argv) {
         {0}};
     struct err err = {0};
     struct arena arena;
-    ProtobufCMessage *message = NULL;
+    const Conclave__Admin__Principals *all = NULL;
     int rest, code;
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
     arena_init(&arena, CLIENT_ANSWER_MAX);
-    int rc = ask(&o, "/conclave/v1/users", &conclave__admin__principals__descriptor, &arena, &message, &err);
-    if (rc == 0) rc = list_show(&o, (const Conclave__Admin__Principals *)message, confirm, &err);
+    int rc = api_ask(&o, API(list_users, &all), &fresh_read, &arena, &err);
+    if (rc == 0) rc = list_show(&o, all, confirm, &err);
     arena_done(&arena);
     return rc ? fail(&err) : 0;
 }
@@ -75,13 +69,11 @@ int user_ls_main(int argc, char **argv) {
 /* All principals may ask who they are; only administrators may read the list. */
 static int principal_find(const struct options *o, const char *name, struct arena *arena,
                           Conclave__Admin__Principal **ret, struct err *err) {
-    ProtobufCMessage *message = NULL;
-    int rc = ask(o, "/conclave/v1/whoami", &conclave__admin__principal__descriptor, arena, &message, err);
-    *ret = (Conclave__Admin__Principal *)message;
+    const Conclave__Admin__Principals *all = NULL;
+    int rc = api_ask(o, API(get_current_user, ret), &fresh_read, arena, err);
     if (rc || !name || !strcmp(name, (*ret)->name)) return rc;
-    rc = ask(o, "/conclave/v1/users", &conclave__admin__principals__descriptor, arena, &message, err);
+    rc = api_ask(o, API(list_users, &all), &fresh_read, arena, err);
     if (rc) return rc;
-    const Conclave__Admin__Principals *all = (const Conclave__Admin__Principals *)message;
     for (size_t i = 0; i < all->n_principals; i++) {
         *ret = all->principals[i];
         if (!strcmp(name, (*ret)->name)) return 0;
@@ -133,12 +125,12 @@ int audit_main(int argc, char **argv) {
     const struct flag table[] = {OPTION_FLAGS(o), {0}};
     struct err err = {0};
     struct arena arena;
-    ProtobufCMessage *message = NULL;
+    Conclave__Admin__Audit *audit = NULL;
     int rest, code;
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
     arena_init(&arena, CLIENT_ANSWER_MAX);
-    int rc = ask(&o, "/conclave/v1/audit", &conclave__admin__audit__descriptor, &arena, &message, &err);
-    if (rc == 0) audit_print(&o, (Conclave__Admin__Audit *)message, rest < argc ? argv[rest] : NULL);
+    int rc = api_ask(&o, API(get_audit_log, &audit), &fresh_read, &arena, &err);
+    if (rc == 0) audit_print(&o, audit, rest < argc ? argv[rest] : NULL);
     arena_done(&arena);
     return rc ? fail(&err) : 0;
 }

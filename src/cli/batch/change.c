@@ -8,7 +8,6 @@
 #include "cli/batch/cancel.h"
 #include "cli/batch/commands.h"
 #include "cli/batch/show.h"
-#include "wire/json_write.h"
 
 static bool would_change(const char *verb, const char *state) {
     if (!strcmp(state, "cancelling")) return false;
@@ -18,8 +17,8 @@ static bool would_change(const char *verb, const char *state) {
 /* A name stands for one batch, though its user may think of all that have it. */
 static void namesakes_report(struct batch_client *c, const Batch *batch, const char *verb) {
     if (strcmp(c->word, batch->name) != 0 || !c->word[strspn(c->word, "0123456789")]) return;
-    const Conclave__BatchApi__Batches *list =
-        batch_ask(c, &conclave__batch_api__batches__descriptor, "?state=active&name=%s", batch_escaped(c, c->word));
+    const Conclave__BatchApi__Batches *list = NULL;
+    (void)batch_call(c, API(list_batches, &list, .batch_state.word = "active", .name = c->word));
     for (size_t i = 0; list && i < list->n_batches; i++) {
         const Batch *other = list->batches[i];
         if (other->number == batch->number || !would_change(verb, other->state)) continue;
@@ -31,37 +30,23 @@ static void namesakes_report(struct batch_client *c, const Batch *batch, const c
     }
 }
 
-/* A retry names the revision, or its repetition could run a task that fails at once a second time. */
-static void body_write(const Batch *batch, bool retries, struct buf *ret) {
-    struct json_writer w;
-    json_writer_init(&w, ret);
-    json_begin_object(&w);
-    if (retries) member_u64(&w, "if_revision", batch->revision);
-    json_end_object(&w);
-    CHECK(json_writer_finish(&w) == 0 && buf_append_byte(ret, '\0') == 0);
-}
-
 static int one_change(struct batch_client *c, const Batch *batch, const void *ctx) {
-    const char *verb = ctx;
+    const struct api_operation *action = ctx;
     BatchChanged done = CONCLAVE__BATCH_API__CHANGED__INIT;
-    bool retries = !strcmp(verb, "retry");
-    struct buf body;
-    buf_init(&body, 64);
-    body_write(batch, retries, &body);
-    const BatchChanged *answer = batch_send(c, batch->number, verb, (const char *)body.data);
-    buf_done(&body);
+    bool retries = action->id == API_retry_batch, removes = action->id == API_delete_batch;
+    const BatchChanged *answer = batch_send(c, action->id, batch);
     if (!answer && c->unsure) {
         const struct err refusal = c->err;
         done.number = batch->number;
         done.batch = retries && refusal.code == ERR_EXISTS ? batch_get(c, batch->number, true) : NULL;
-        done.changed = done.batch ? done.batch->revision > batch->revision : !*verb && refusal.code == ERR_NOT_FOUND;
+        done.changed = done.batch ? done.batch->revision > batch->revision : removes && refusal.code == ERR_NOT_FOUND;
         if (done.changed) answer = &done;
         c->err = refusal;
     }
     if (!answer) return c->err.code;
     if (c->o.output != OUTPUT_TABLE) return print_row(&answer->base), 0;
-    if (*verb && !answer->changed && !c->unsure)
-        fprintf(stderr, "conclave: note: batch %" PRIu64 " had nothing to %s\n", batch->number, verb);
+    if (!removes && !answer->changed && !c->unsure)
+        fprintf(stderr, "conclave: note: batch %" PRIu64 " had nothing to %s\n", batch->number, api_verb(action));
     if (answer->batch)
         batch_summary_print(answer->batch);
     else
@@ -69,18 +54,18 @@ static int one_change(struct batch_client *c, const Batch *batch, const void *ct
     return 0;
 }
 
-static int active_change(struct batch_client *c, const Batch *batch, const void *verb) {
-    int rc = one_change(c, batch, verb);
-    if (rc == 0) namesakes_report(c, batch, verb);
+static int active_change(struct batch_client *c, const Batch *batch, const void *action) {
+    int rc = one_change(c, batch, action);
+    if (rc == 0) namesakes_report(c, batch, api_verb(action));
     return rc;
 }
 
 int batch_hold_main(int argc, char **argv) {
-    return batches_main(argc, argv, active_change, "hold");
+    return batches_main(argc, argv, active_change, &api_operations[API_hold_batch]);
 }
 
 int batch_release_main(int argc, char **argv) {
-    return batches_main(argc, argv, active_change, "release");
+    return batches_main(argc, argv, active_change, &api_operations[API_release_batch]);
 }
 
 static int tasks_cancel(struct batch_client *c, const Batch *batch, const void *indices) {
@@ -98,7 +83,7 @@ static int tasks_cancel(struct batch_client *c, const Batch *batch, const void *
 static int word_cancel(struct batch_client *c, char *word) {
     size_t digits = strspn(word, "0123456789");
     if (digits == 0 || word[digits] != '_' || batch_find(c, word) || c->err.code != ERR_NOT_FOUND)
-        return batches_each(c, &word, 1, active_change, "cancel");
+        return batches_each(c, &word, 1, active_change, &api_operations[API_cancel_batch]);
     word[digits] = '\0';
     return batches_each(c, &word, 1, tasks_cancel, word + digits + 1);
 }
@@ -149,9 +134,10 @@ int batch_retry_main(int argc, char **argv) {
     int rest, code;
     if (batch_client_begin(&c, table, argc, argv, &rest, &code)) return code;
     int rc = oldest_first(&c, argv + rest, (size_t)(argc - rest));
-    return rc ? batch_client_end(&c, rc) : batches_each(&c, argv + rest, argc - rest, one_change, "retry");
+    return rc ? batch_client_end(&c, rc)
+              : batches_each(&c, argv + rest, argc - rest, one_change, &api_operations[API_retry_batch]);
 }
 
 int batch_rm_main(int argc, char **argv) {
-    return batches_main(argc, argv, one_change, "");
+    return batches_main(argc, argv, one_change, &api_operations[API_delete_batch]);
 }

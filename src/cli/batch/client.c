@@ -1,24 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/batch/client.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
-#include "base/check.h"
 #include "base/clock.h"
 #include "base/err_cause.h"
 #include "base/number.h"
 #include "cli/term/interrupt.h"
 #include "scheduler/state/batches/batches.h"
 
-#define BATCHES_PATH "/conclave/v1/batches"
-#define PATH_BYTES   4096
-#define READ_MS      65000 /* a master answers a long read within a minute, or says why not */
-#define CHANGE_MS    15000
-#define LEADER_MS    30000
-#define PATIENT_MS   3600000
-#define NOTE_MS      5000 /* an election is over sooner, and is not worth a word */
-#define SLOW_MS      1000
+#define READ_MS    65000 /* a master answers a long read within a minute, or says why not */
+#define CHANGE_MS  15000
+#define LEADER_MS  30000
+#define PATIENT_MS 3600000
+#define NOTE_MS    5000 /* an election is over sooner, and is not worth a word */
+#define SLOW_MS    1000
 
 int batch_client_begin(struct batch_client *c, const struct flag *table, int argc, char **argv, int *ret_rest,
                        int *ret_exit) {
@@ -44,67 +40,47 @@ static void on_pause(void *ctx, const struct err *why) {
     c->noted = true;
 }
 
-static void *ask(struct batch_client *c, struct request request, const ProtobufCMessageDescriptor *type) {
+int batch_call(struct batch_client *c, const struct api_call *call) {
     struct leader_wait wait = {.pause_ms = 100, .repeatable = true, .on_pause = on_pause, .ctx = c};
-    ProtobufCMessage *message = NULL;
+    struct options watched = c->o;
+    bool reads = api_method_reads(call->operation->method);
+    const struct request how = {
+        .timeout_ms = reads ? READ_MS : CHANGE_MS, .watched = reads ? &watched : NULL, .wait = &wait};
     if (!c->reached) c->reached = client_leader_first(&c->o) || client_any_answers(&c->o);
     if (c->reached && c->patience != PATIENCE_NONE)
         wait.limit_ms = c->patience == PATIENCE_LONG ? PATIENT_MS : LEADER_MS;
     c->asked_ms = clock_mono_ms();
     c->noted = false;
-    request.wait = &wait;
-    int rc = client_ask_message(&c->o, &request, type, &c->arena, &message, &c->err);
+    int rc = api_ask(&c->o, call, &how, &c->arena, &c->err);
     c->unsure = wait.unsure;
     if (rc && c->err.cause == ERR_CAUSE_UNKNOWN_ROUTE)
-        (void)err_set(&c->err, ERR_LEVEL,
-                      "the masters run a version that does not support batches; upgrade them first");
+        return err_set(&c->err, ERR_LEVEL,
+                       "the masters run a version that does not support batches; upgrade them first");
     if (rc == 0 && clock_mono_ms() - c->asked_ms > SLOW_MS) (void)client_leader_first(&c->o); /* the first may hang */
-    return rc ? NULL : message;
-}
-
-void *batch_ask_path(struct batch_client *c, const ProtobufCMessageDescriptor *type, const char *path) {
-    struct options watched = c->o;
-    return ask(c, (struct request){.method = "GET", .path = path, .timeout_ms = READ_MS, .watched = &watched}, type);
-}
-
-void *batch_ask(struct batch_client *c, const ProtobufCMessageDescriptor *type, const char *fmt, ...) {
-    char path[PATH_BYTES] = BATCHES_PATH;
-    va_list ap;
-    va_start(ap, fmt);
-    (void)vsnprintf(path + strlen(BATCHES_PATH), sizeof path - strlen(BATCHES_PATH), fmt, ap);
-    va_end(ap);
-    return batch_ask_path(c, type, path);
+    return rc;
 }
 
 Batch *batch_get(struct batch_client *c, uint64_t number, bool brief) {
-    return batch_ask(c, &conclave__batch_api__batch__descriptor, "/%" PRIu64 "?brief=%d", number, brief);
+    Batch *batch = NULL;
+    return batch_call(c, API(get_batch, &batch, .number = number, .brief = brief)) ? NULL : batch;
 }
 
-BatchChanged *batch_send(struct batch_client *c, uint64_t number, const char *verb, const char *body) {
-    char path[PATH_BYTES] = BATCHES_PATH;
-    if (number) (void)snprintf(path, sizeof path, BATCHES_PATH "/%" PRIu64 "%s%s", number, *verb ? "/" : "", verb);
-    const struct request request = {
-        .method = number && !*verb ? "DELETE" : "POST", .path = path, .body = body, .timeout_ms = CHANGE_MS};
-    return ask(c, request, &conclave__batch_api__changed__descriptor);
-}
-
-const char *batch_escaped(struct batch_client *c, const char *text) {
-    struct buf escaped;
-    buf_init(&escaped, PATH_BYTES);
-    url_component(text ? text : "", &escaped);
-    const char *kept = escaped.len ? arena_strndup(&c->arena, (const char *)escaped.data, escaped.len) : "";
-    CHECK(kept);
-    buf_done(&escaped);
-    return kept;
+/* A retry names the revision, or its repetition could run a task that fails at once a second time. */
+BatchChanged *batch_send(struct batch_client *c, enum api_id action, const Batch *batch) {
+    Conclave__BatchApi__Change body = CONCLAVE__BATCH_API__CHANGE__INIT;
+    BatchChanged *changed = NULL;
+    body.has_if_revision = action == API_retry_batch;
+    body.if_revision = batch->revision;
+    (void)batch_call(c, api_variant(action, API_BODY(retry_batch, &body, &changed, .number = batch->number)));
+    return changed;
 }
 
 Batch *batch_find(struct batch_client *c, const char *text) {
     uint64_t number;
     if (number_parse(text, strlen(text), UINT64_MAX, &number)) return batch_get(c, number, true);
     if (*text && strlen(text) <= BATCH_TEXT_MAX) { /* an empty name would find any batch */
-        const Conclave__BatchApi__Batches *list =
-            batch_ask(c, &conclave__batch_api__batches__descriptor, "?limit=1&name=%s", batch_escaped(c, text));
-        if (!list) return NULL;
+        const Conclave__BatchApi__Batches *list = NULL;
+        if (batch_call(c, API(list_batches, &list, .limit = 1, .name = text))) return NULL;
         if (list->n_batches) return list->batches[0];
     }
     size_t digits = strspn(text, "0123456789");
@@ -140,16 +116,16 @@ int batches_main(int argc, char **argv, batch_action each, const void *ctx) {
 
 int batch_tasks_each(struct batch_client *c, uint64_t number, const char *state,
                      int (*each)(const BatchTask *task, void *ctx), void *ctx) {
-    for (char from[16] = "";;) {
+    const Conclave__BatchApi__Tasks *page = NULL;
+    struct api_call *call = API(list_batch_tasks, &page, .number = number, .task_state.word = state);
+    for (;;) {
         arena_done(&c->arena);
-        const Conclave__BatchApi__Tasks *page =
-            batch_ask(c, &conclave__batch_api__tasks__descriptor, "/%" PRIu64 "/tasks?state=%s&from=%s", number,
-                      batch_escaped(c, state), from);
-        if (!page) return c->err.code;
-        int rc = 0;
+        int rc = batch_call(c, call);
+        if (rc) return rc;
         for (size_t i = 0; i < page->n_tasks && rc == 0; i++)
             rc = each(page->tasks[i], ctx);
         if (rc || !page->has_next) return rc;
-        (void)snprintf(from, sizeof from, "%" PRIu32, page->next);
+        call->args.from = page->next;
+        call->args.has_from = true;
     }
 }

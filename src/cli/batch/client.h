@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Asks /conclave/v1/batches. Every request outlasts an election, so each must be harmless when it is repeated. */
+ * Calls the batch operations. Every request outlasts an election, so each must be harmless when it is repeated. */
 #ifndef CONCLAVE_CLI_BATCH_CLIENT_H
 #define CONCLAVE_CLI_BATCH_CLIENT_H
 
-#include "cli/client/client.h"
-#include "conclave/batch_api.pb-c.h"
+#include "cli/client/api.h"
 
 typedef Conclave__BatchApi__Batch Batch;
 typedef Conclave__BatchApi__Task BatchTask;
@@ -28,21 +27,16 @@ int batch_client_begin(struct batch_client *c, const struct flag *table, int arg
 /* Returns the exit status for `rc`. A negative one is the client's error, which is printed. */
 int batch_client_end(struct batch_client *c, int rc);
 
+/* Reads the response into the client's arena. An error is also stored in the client. */
+int batch_call(struct batch_client *c, const struct api_call *call);
+
 /* These return NULL with the client's error set. */
 
-/* Reads any path of the API. */
-void *batch_ask_path(struct batch_client *c, const ProtobufCMessageDescriptor *type, const char *path);
-/* Reads the path that follows /conclave/v1/batches. */
-void *batch_ask(struct batch_client *c, const ProtobufCMessageDescriptor *type, const char *fmt, ...)
-    __attribute__((format(printf, 3, 4)));
 Batch *batch_get(struct batch_client *c, uint64_t number, bool brief);
 /* Returns in brief the batch of that number, or the newest of that name. */
 Batch *batch_find(struct batch_client *c, const char *text);
-/* The number 0 makes a batch, and the verb "" removes one. */
-BatchChanged *batch_send(struct batch_client *c, uint64_t number, const char *verb, const char *body);
-
-/* Returns the text as a value of a query, in the arena. NULL is "". */
-const char *batch_escaped(struct batch_client *c, const char *text);
+/* Holds, releases, cancels, retries or deletes a whole batch. */
+BatchChanged *batch_send(struct batch_client *c, enum api_id action, const Batch *batch);
 
 typedef int (*batch_action)(struct batch_client *c, const Batch *batch, const void *ctx);
 /* Calls `each` for every batch that the words name, also after an error, which it prints. Returns the exit status of

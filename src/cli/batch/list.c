@@ -71,11 +71,10 @@ int batch_ls_main(int argc, char **argv) {
         return usage_error(&c.err);
     }
     bool narrows = strcmp(group, state) != 0;
-    Conclave__BatchApi__Batches *list =
-        batch_ask(&c, &conclave__batch_api__batches__descriptor,
-                  "?limit=%" PRIu64 "&offset=%" PRIu64 "&state=%s&role=%s&name=%s", narrows ? STATE_BATCHES_MAX : limit,
-                  narrows ? 0 : offset, group, batch_escaped(&c, role), batch_escaped(&c, name));
-    if (!list) return batch_client_end(&c, c.err.code);
+    Conclave__BatchApi__Batches *list = NULL;
+    int rc = batch_call(&c, API(list_batches, &list, .limit = narrows ? STATE_BATCHES_MAX : limit,
+                                .offset = narrows ? 0 : offset, .batch_state.word = group, .role = role, .name = name));
+    if (rc) return batch_client_end(&c, rc);
     if (narrows) page_keep(list, state, offset, limit);
     list_print(c.o.output, columns, list->batches, list->n_batches, &list->base);
     (void)fflush(stdout);
@@ -91,7 +90,8 @@ void batch_names_each(const struct options *o, void (*each)(void *ctx, const cha
     struct batch_client c = {.o = *o, .patience = PATIENCE_NONE};
     char number[CELL_BYTES];
     arena_init(&c.arena, CLIENT_ANSWER_MAX);
-    const Conclave__BatchApi__Batches *list = batch_ask(&c, &conclave__batch_api__batches__descriptor, "?state=all");
+    const Conclave__BatchApi__Batches *list = NULL;
+    (void)batch_call(&c, API(list_batches, &list, .batch_state.word = "all"));
     for (size_t i = 0; list && i < list->n_batches; i++) {
         const Batch *batch = list->batches[i];
         each(ctx, cell_printf(number, "%" PRIu64, batch->number), batch->state);

@@ -30,7 +30,8 @@ struct copied { /* of one attempt */
 };
 
 static const BatchTask *task_get(struct batch_client *c, uint64_t number, uint64_t index) {
-    return batch_ask(c, &conclave__batch_api__task__descriptor, "/%" PRIu64 "/tasks/%" PRIu64, number, index);
+    const BatchTask *task = NULL;
+    return batch_call(c, API(get_batch_task, &task, .number = number, .index = index)) ? NULL : task;
 }
 
 static bool has_ended(const BatchTask *task) {

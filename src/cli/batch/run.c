@@ -274,7 +274,8 @@ static const BatchChanged *put_send(struct run *r) {
     json_writer_init(&w, &body);
     compose_batch_print(&w, &r->batch);
     CHECK(buf_append_byte(&body, '\0') == 0);
-    const BatchChanged *made = batch_send(&r->client, 0, "", (const char *)body.data);
+    const BatchChanged *made = NULL;
+    (void)batch_call(&r->client, API_JSON(create_batch, (const char *)body.data, &made));
     buf_done(&body);
     if (!made && r->client.unsure)
         fprintf(stderr,
@@ -291,8 +292,11 @@ static const BatchChanged *lines_send(struct run *r, const BatchChanged *answer)
     buf_init(&body, BATCH_INPUT_MAX);
     while (answer && lines_part_next(&r->lines, &at, &body)) {
         CHECK(!body.failed);
-        if (interrupted()) (void)err_set(&c->err, ERR_CLOSED, "interrupted while uploading the input lines");
-        answer = interrupted() ? NULL : batch_send(c, answer->number, "lines", (const char *)body.data);
+        int rc =
+            interrupted()
+                ? err_set(&c->err, ERR_CLOSED, "interrupted while uploading the input lines")
+                : batch_call(c, API_JSON(add_batch_lines, (const char *)body.data, &answer, .number = answer->number));
+        if (rc) answer = NULL;
         buf_clear(&body);
     }
     buf_done(&body);
@@ -307,13 +311,13 @@ static int upload_abandon(struct batch_client *c, uint64_t number, bool own) {
                 "conclave: batch %" PRIu64
                 " will run only if all input lines were received; check its state with conclave batch show\n",
                 number);
-    else if (own && status != EXIT_NO_QUORUM && batch_send(c, number, "", "{}"))
+    else if (own && status != EXIT_NO_QUORUM && batch_call(c, API(delete_batch, NULL, .number = number)) == 0)
         fputs("conclave: no tasks were started\n", stderr);
     return interrupted() ? EXIT_INTERRUPTED : status;
 }
 
 static int run_cancel(struct batch_client *c, uint64_t number) {
-    if (batch_send(c, number, "cancel", "{}"))
+    if (batch_call(c, API(cancel_batch, NULL, .number = number)) == 0)
         fprintf(stderr,
                 "conclave: batch %" PRIu64
                 " is cancelled; to run the remaining tasks, use conclave batch retry %" PRIu64 "\n",
@@ -330,8 +334,8 @@ static int run_cancel(struct batch_client *c, uint64_t number) {
 static void misfit_report(struct batch_client *c, uint64_t number) {
     (void)fflush(stdout);
     c->patience = PATIENCE_NONE;
-    const Conclave__BatchApi__Why *why =
-        batch_ask(c, &conclave__batch_api__why__descriptor, "/%" PRIu64 "/why", number);
+    const Conclave__BatchApi__Why *why = NULL;
+    (void)batch_call(c, API(explain_batch, &why, .number = number));
     if (!why || (strcmp(why->kind, "no-machine") != 0 && strcmp(why->kind, "over-limit") != 0)) return;
     text_plain(why->reason);
     fprintf(stderr, "conclave: note: batch %" PRIu64 " is waiting: %s\n", number, why->reason);

@@ -136,16 +136,13 @@ static void use_print(const Batch *b) {
     if (a->started && !b->ended) say("progress   %s", progress_text(b, b->rate, 0, (char[PROGRESS_BYTES]){0}));
 }
 
-static const Conclave__BatchApi__Why *why_get(struct batch_client *c, const Batch *batch) {
-    return batch_ask(c, &conclave__batch_api__why__descriptor, "/%" PRIu64 "/why", batch->number);
-}
-
 static int one_show(struct batch_client *c, const Batch *brief, const void *ctx) {
     const Batch *batch = batch_get(c, brief->number, false);
     (void)ctx;
     if (!batch) return c->err.code;
     if (c->o.output != OUTPUT_TABLE) return print_row(&batch->base), 0;
-    const Conclave__BatchApi__Why *why = batch->waiting && !batch->ended ? why_get(c, batch) : NULL;
+    const Conclave__BatchApi__Why *why = NULL;
+    if (batch->waiting && !batch->ended) (void)batch_call(c, API(explain_batch, &why, .number = batch->number));
     batch_summary_print(batch);
     terms_print(c, batch);
     use_print(batch);
@@ -156,9 +153,9 @@ static int one_show(struct batch_client *c, const Batch *brief, const void *ctx)
 }
 
 static int one_explain(struct batch_client *c, const Batch *batch, const void *ctx) {
-    const Conclave__BatchApi__Why *why = why_get(c, batch);
+    const Conclave__BatchApi__Why *why = NULL;
     (void)ctx;
-    if (!why) return c->err.code;
+    if (batch_call(c, API(explain_batch, &why, .number = batch->number))) return c->err.code;
     if (c->o.output != OUTPUT_TABLE) return print_row(&why->base), 0;
     batch_summary_print(why->batch);
     say("%s", why->reason);

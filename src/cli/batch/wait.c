@@ -50,8 +50,8 @@ static void standstill_explain(struct batch_client *c, struct display *d, const 
     d->started = batch->attempts->started;
     if (now_ms < d->explain_ms) return;
     d->explain_ms = now_ms + within(now_ms - d->begun_ms, EXPLAIN_MS, EXPLAIN_AGAIN_MS);
-    const Conclave__BatchApi__Why *why =
-        batch_ask(c, &conclave__batch_api__why__descriptor, "/%" PRIu64 "/why", batch->number);
+    const Conclave__BatchApi__Why *why = NULL;
+    (void)batch_call(c, API(explain_batch, &why, .number = batch->number));
     if (!why || !strcmp(why->kind, d->kind) || !strcmp(why->kind, "none") || !strcmp(why->kind, "starting")) return;
     (void)snprintf(d->kind, sizeof d->kind, "%s", why->kind);
     bar_erase(d);

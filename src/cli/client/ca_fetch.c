@@ -7,12 +7,11 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "cli/client/client.h"
+#include "cli/client/api.h"
 #include "cli/client/connection.h"
 #include "net/join_token.h"
 
-static const struct request request = {
-    .method = "GET", .path = "/conclave/v1/ca", .timeout_ms = 10000, .unverified = true, .direct = true};
+static const struct request how = {.timeout_ms = 10000, .unverified = true, .direct = true};
 
 /* The file is in memory, and stays open until the process ends. */
 static int trust(const char *bundle, struct err *err) {
@@ -29,7 +28,7 @@ int ca_fetch(const char *host_port, const uint8_t hash[16], char ret_bundle[TLS_
     struct answer answer;
     uint8_t found[16];
     connection_set(&(struct connection){.https = true});
-    int rc = client_request(host_port, &request, &answer);
+    int rc = api_send(host_port, API(get_ca_bundle, NULL), &how, &answer);
     (void)snprintf(ret_bundle, TLS_PEM_MAX, "%.*s", (int)answer.body.len,
                    answer.body.len ? (const char *)answer.body.data : "");
     answer_done(&answer);
@@ -51,6 +50,8 @@ int ca_fetch(const char *host_port, const uint8_t hash[16], char ret_bundle[TLS_
 
 const char *ca_source_choose(const struct options *o) {
     connection_set(&(struct connection){.https = true});
-    size_t first = o->master_count > 1 ? client_first_responding(o, &request) : 0;
+    struct api_encoded probe = api_encode(API(get_ca_bundle, NULL), &how);
+    size_t first = o->master_count > 1 ? client_first_responding(o, &probe.request) : 0;
+    api_encoded_done(&probe);
     return o->masters[first < o->master_count ? first : 0];
 }

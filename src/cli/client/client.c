@@ -15,6 +15,7 @@
 #include "cli/client/transfer.h"
 #include "cli/term/interrupt.h"
 #include "conclave/admin.pb-c.h"
+#include "net/api/arguments.h"
 #include "wire/json.h"
 
 #define LEADER_MS         2000         /* for an answer that needs no work */
@@ -227,7 +228,6 @@ static bool leader_has_contact(const Conclave__Admin__Status *status, const char
 
 /* A silent master that is in contact with the leader is only slow, so requests to it get their full timeout. */
 static void slow_members_restore(void) {
-    const struct request request = {.method = "GET", .path = "/conclave/v1/status", .timeout_ms = LEADER_MS};
     struct master_routes *routes = master_routes();
     struct endpoint *silent[ENDPOINTS_MAX];
     size_t count = 0;
@@ -239,7 +239,12 @@ static void slow_members_restore(void) {
     struct arena arena;
     struct err err;
     arena_init(&arena, CLIENT_ANSWER_MAX);
+    struct buf target;
+    buf_init(&target, LINE_BYTES);
+    const struct request request = {
+        .method = "GET", .path = api_target(&api_operations[API_get_status], NULL, &target), .timeout_ms = LEADER_MS};
     bool leader_is_slow = request_once(routes->leader->address, &request, &answer) == ERR_TIMEOUT;
+    buf_done(&target);
     bool has_status = answer_message(&answer, &conclave__admin__status__descriptor, &arena, &status, &err) == 0;
     for (size_t i = 0; i < count; i++) {
         bool has_contact =
@@ -469,8 +474,8 @@ int client_ask(const struct options *o, const struct request *r, struct answer *
     return leader_wait_run(&(struct leader_wait){.limit_ms = LEADER_MS}, question_attempt, &question, err);
 }
 
-int client_ask_message(const struct options *o, const struct request *r, const ProtobufCMessageDescriptor *type,
-                       struct arena *arena, ProtobufCMessage **ret, struct err *err) {
+static int client_ask_message(const struct options *o, const struct request *r, const ProtobufCMessageDescriptor *type,
+                              struct arena *arena, ProtobufCMessage **ret, struct err *err) {
     struct answer answer = {0};
     int rc = client_ask(o, r, &answer, err);
     if (rc) return rc;

@@ -42,7 +42,7 @@ struct body_sink {
 
 struct request {
     const char *method; /* "GET" */
-    const char *path;   /* "/conclave/v1/status" */
+    const char *path;   /* with the query; api.h fills in the first three members for Conclave's own API */
     const char *body;   /* JSON, or NULL */
     const void *bytes;  /* a body of another type, which `headers` must name; or NULL */
     size_t byte_count;
@@ -90,9 +90,6 @@ bool client_any_answers(const struct options *o);
  *   ERR_NO_QUORUM                        no master leads, or none answers
  *   ERR_UNKNOWN_OUTCOME                  the change may have been made */
 int client_ask(const struct options *o, const struct request *request, struct answer *ret, struct err *err);
-/* Asks as client_ask does, and reads the answer's body as a message into the arena. */
-int client_ask_message(const struct options *o, const struct request *request, const ProtobufCMessageDescriptor *type,
-                       struct arena *arena, ProtobufCMessage **ret, struct err *err);
 
 /* Reads a message from the leader, because any other master may be behind. ERR_NO_QUORUM: no master leads. Then *ret is
  * what some master still knows, or NULL if none answers. */

@@ -6,22 +6,26 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "cli/client/api.h"
 #include "cli/term/plain.h"
-#include "conclave/admin.pb-c.h"
 
 /* Which rows are asked for. An error has room for four candidates. */
-#define FEW_LIVE   "live=1&limit=4"
-#define FEW_OF_ALL "limit=4"
-#define MANY_LIVE  "live=1&limit=1000"
+struct scope {
+    bool live;
+    unsigned limit;
+};
+static const struct scope few_live = {true, 4}, few_of_all = {false, 4}, many_live = {true, 1000};
+
+#define TEXT_MAX 1024 /* fits into a URL; the masters have a lower limit */
 
 static const struct kind {
     const char *noun;
-    const ProtobufCMessageDescriptor *list;
+    enum api_id list;
     const char *shown[2]; /* fields that people know a row by, beside its id */
     const char *over;     /* what is said of one that is over */
-} kinds[] = {{"agent", &conclave__admin__agents__descriptor, {"hostname", "status"}, "was marked gone"},
-             {"framework", &conclave__admin__frameworks__descriptor, {"name", "status"}, "was removed"},
-             {"task", &conclave__admin__tasks__descriptor, {"framework", "state"}, "has ended"}};
+} kinds[] = {{"agent", API_list_agents, {"hostname", "status"}, "was marked gone"},
+             {"framework", API_list_frameworks, {"name", "status"}, "was removed"},
+             {"task", API_list_tasks, {"framework", "state"}, "has ended"}};
 
 struct found { /* rows of one answer */
     ProtobufCMessage **rows;
@@ -38,26 +42,20 @@ const char *lookup_text(const ProtobufCMessage *row, const char *field) {
 
 /* `text` is NULL for any of them. */
 static int rows_ask(const struct options *o, const struct kind *kind, const char *text, const char *framework,
-                    const char *which, struct arena *arena, struct found *ret, struct err *err) {
-    struct buf path;
+                    struct scope which, struct arena *arena, struct found *ret, struct err *err) {
+    const struct api_operation *operation = &api_operations[kind->list];
+    const struct api_args args = {.live = which.live,
+                                  .limit = which.limit,
+                                  .find = text,
+                                  .framework = framework,
+                                  .has_framework = framework != NULL};
     ProtobufCMessage *list = NULL;
-    buf_init(&path, 4096);
-    (void)buf_printf(&path, "/conclave/v1/%ss?%s", kind->noun, which);
-    if (text) {
-        (void)buf_append_str(&path, "&find=");
-        url_component(text, &path);
-    }
-    if (framework) {
-        (void)buf_append_str(&path, "&framework=");
-        url_component(framework, &path);
-    }
-    (void)buf_append_byte(&path, '\0');
-    int rc = path.failed ? err_set(err, ERR_INVALID, "the %s ID is too long", kind->noun)
-                         : client_ask_leader(o, (char *)path.data, kind->list, arena, &list, err);
-    buf_done(&path);
+    if (text && strlen(text) > TEXT_MAX) return err_set(err, ERR_INVALID, "the %s ID is too long", kind->noun);
+    int rc = api_read_leader(o, &(struct api_call){operation, args, .result = &list, .type = operation->response},
+                             arena, err);
     if (rc) return rc;
     /* All three lists have their rows first, and then how many more there are. */
-    const ProtobufCFieldDescriptor *rows = &kind->list->fields[0], *more = &kind->list->fields[1];
+    const ProtobufCFieldDescriptor *rows = &operation->response->fields[0], *more = &operation->response->fields[1];
     *ret =
         (struct found){*(ProtobufCMessage ***)((char *)list + rows->offset),
                        *(size_t *)((char *)list + rows->quantifier_offset), *(uint64_t *)((char *)list + more->offset)};
@@ -92,11 +90,11 @@ static int nobody(const struct options *o, const struct kind *kind, const char *
                   struct arena *arena, struct err *err) {
     struct found all = {0};
     char names[180];
-    int rc = rows_ask(o, kind, text, framework, FEW_OF_ALL, arena, &all, err);
+    int rc = rows_ask(o, kind, text, framework, few_of_all, arena, &all, err);
     if (rc == 0 && all.n == 1)
         return err_set(err, ERR_NOT_FOUND, "%s %.80s %s already", kind->noun, lookup_text(all.rows[0], "id"),
                        kind->over);
-    if (rc == 0) rc = rows_ask(o, kind, NULL, framework, FEW_LIVE, arena, &all, err);
+    if (rc == 0) rc = rows_ask(o, kind, NULL, framework, few_live, arena, &all, err);
     if (rc) return rc;
     if (all.n == 0) return err_set(err, ERR_NOT_FOUND, "%s %.60s not found; the cluster has none", kind->noun, text);
     candidates_print(kind, &all, names, sizeof names);
@@ -114,7 +112,7 @@ bool lookup_has_name(const Conclave__Admin__Agent *agent, const char *name) {
 static int named_ask(const struct options *o, const struct kind *kind, const char *name, struct arena *arena,
                      struct found *ret, struct err *err) {
     struct found all = {0};
-    int rc = rows_ask(o, kind, NULL, NULL, MANY_LIVE, arena, &all, err);
+    int rc = rows_ask(o, kind, NULL, NULL, many_live, arena, &all, err);
     struct found named = {.rows = all.rows};
     for (size_t i = 0; i < all.n && !all.left_out; i++)
         if (lookup_has_name((const Conclave__Admin__Agent *)all.rows[i], name)) named.rows[named.n++] = all.rows[i];
@@ -122,7 +120,7 @@ static int named_ask(const struct options *o, const struct kind *kind, const cha
     return rc;
 }
 
-static int one_find(const char *which, const struct options *o, const char *noun, const char *text,
+static int one_find(struct scope which, const struct options *o, const char *noun, const char *text,
                     const char *framework, struct arena *arena, ProtobufCMessage **ret, struct err *err) {
     const struct kind *kind = kinds;
     struct found found = {0};
@@ -143,12 +141,12 @@ static int one_find(const char *which, const struct options *o, const char *noun
 
 int lookup(const struct options *o, const char *noun, const char *text, const char *framework, struct arena *arena,
            ProtobufCMessage **ret, struct err *err) {
-    return one_find(FEW_LIVE, o, noun, text, framework, arena, ret, err);
+    return one_find(few_live, o, noun, text, framework, arena, ret, err);
 }
 
 int lookup_among_all(const struct options *o, const char *noun, const char *text, const char *framework,
                      struct arena *arena, ProtobufCMessage **ret, struct err *err) {
-    return one_find(FEW_OF_ALL, o, noun, text, framework, arena, ret, err);
+    return one_find(few_of_all, o, noun, text, framework, arena, ret, err);
 }
 
 void lookup_each(const struct options *o, const char *noun, const char *begun,
@@ -161,7 +159,7 @@ void lookup_each(const struct options *o, const char *noun, const char *begun,
         arena_init(&arena, CLIENT_ANSWER_MAX);
         bool hosts =
             !strcmp(kind->shown[0], "hostname"); /* the leader finds only whole host names, so all are asked for */
-        if (rows_ask(o, kind, *begun && !hosts ? begun : NULL, NULL, MANY_LIVE, &arena, &found, &err) == 0 &&
+        if (rows_ask(o, kind, *begun && !hosts ? begun : NULL, NULL, many_live, &arena, &found, &err) == 0 &&
             !found.left_out)
             for (size_t i = 0; i < found.n; i++) {
                 each(ctx, lookup_text(found.rows[i], "id"), state_text(kind, found.rows[i]));

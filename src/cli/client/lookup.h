@@ -4,8 +4,7 @@
 #ifndef CONCLAVE_CLI_CLIENT_LOOKUP_H
 #define CONCLAVE_CLI_CLIENT_LOOKUP_H
 
-#include "conclave/admin.pb-c.h"
-#include "cli/client/client.h"
+#include "cli/client/api.h"
 
 /* `noun` is "agent", "task" or "framework". Tasks and frameworks that are over are left out. `framework` is the id of a
  * task's framework, or NULL. Returns 0 with a row of admin.proto in the arena: Agent, Task or Framework. ERR_NOT_FOUND

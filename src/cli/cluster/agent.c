@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "base/crc32c.h"
-#include "cli/client/client.h"
+#include "cli/client/api.h"
 #include "cli/client/lookup.h"
 #include "cli/cluster/agent_drain.h"
 #include "cli/cluster/commands.h"
@@ -13,8 +13,6 @@
 #include "cli/term/list.h"
 #include "cli/term/plain.h"
 #include "cli/term/print.h"
-#include "conclave/admin.pb-c.h"
-#include "conclave/catalog.pb-c.h"
 
 #define DRAIN_LOOK_MS 500   /* between two looks */
 #define MOVE_LOOKS    6     /* looks without a move, and two more for each volume, after which no machine takes them */
@@ -72,12 +70,11 @@ int agent_ls_main(int argc, char **argv) {
     const struct flag table[] = {OPTION_FLAGS(o), {0}};
     struct err err = {0};
     struct arena arena;
-    ProtobufCMessage *message = NULL;
+    const Conclave__Admin__Agents *all = NULL;
     int rest, code;
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
     arena_init(&arena, CLIENT_ANSWER_MAX);
-    int rc = client_ask_leader(&o, "/conclave/v1/agents", &conclave__admin__agents__descriptor, &arena, &message, &err);
-    const Conclave__Admin__Agents *all = (const Conclave__Admin__Agents *)message;
+    int rc = api_read_leader(&o, API(list_agents, &all), &arena, &err);
     if (rc == 0) list_print(o.output, columns, all->agents, all->n_agents, NULL);
     arena_done(&arena);
     return rc ? fail(&err) : 0;
@@ -86,13 +83,12 @@ int agent_ls_main(int argc, char **argv) {
 /* ---- draining ---- */
 
 void last_agent_warn(const struct options *o, const char *way_back) {
-    ProtobufCMessage *message = NULL;
+    const Conclave__Catalog__Overview *overview = NULL;
     struct arena arena;
     struct err err;
     arena_init(&arena, CLIENT_ANSWER_MAX);
-    int rc = client_ask_leader(o, "/conclave/v1/overview?limit=1", &conclave__catalog__overview__descriptor, &arena,
-                               &message, &err);
-    const Conclave__Catalog__Overview__Machines *m = rc ? NULL : ((Conclave__Catalog__Overview *)message)->machines;
+    int rc = api_read_leader(o, API_AS(get_overview, conclave__catalog__overview, &overview, .limit = 1), &arena, &err);
+    const Conclave__Catalog__Overview__Machines *m = rc ? NULL : overview->machines;
     if (m && m->has_active && m->active == m->drained)
         fprintf(stderr,
                 "conclave: warning: no active machines remain, so tasks cannot start or be rescheduled; add a machine, "

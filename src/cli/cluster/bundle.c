@@ -13,12 +13,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/client/client.h"
+#include "cli/client/api.h"
 #include "cli/cluster/commands.h"
 #include "cli/cluster/doctor.h"
 #include "cli/term/print.h"
 #include "cli/term/program.h"
-#include "conclave/tools.pb-c.h"
 #include "wire/json.h"
 
 #define BUNDLE_NAME "conclave-bundle"
@@ -67,20 +66,25 @@ static void strings_empty(struct buf *json, const char *key) {
 }
 
 static void lists_add(struct bundle *b, const char *master) {
-    static const struct {
-        const char *file, *path, *emptied[2];
+    const struct request how = {.timeout_ms = ANSWER_MS};
+    const struct request metrics = {.method = "GET", .path = "/metrics/services", .timeout_ms = ANSWER_MS};
+    const struct {
+        const char *file;
+        const struct api_call *call; /* NULL for the metrics */
+        const char *emptied[2];
     } lists[] = {
-        {"config.json", "/conclave/v1/config", {NULL}},
-        {"agents.json", "/conclave/v1/agents?limit=100000", {NULL}},
-        {"frameworks.json", "/conclave/v1/frameworks", {NULL}},
-        {"tasks.json", "/conclave/v1/tasks?limit=10000", {"\"message\":\"", "\"name\":\""}},
-        {"services.metrics", "/metrics/services", {NULL}},
-        {"events.jsonl", "/conclave/v1/events?follow=0&last=10000", {"\"text\":\""}},
+        {"config.json", API(get_config, NULL), {NULL}},
+        {"agents.json", API(list_agents, NULL, .limit = 100000), {NULL}},
+        {"frameworks.json", API(list_frameworks, NULL), {NULL}},
+        {"tasks.json", API(list_tasks, NULL, .limit = 10000), {"\"message\":\"", "\"name\":\""}},
+        {"services.metrics", NULL, {NULL}},
+        {"events.jsonl", API(stream_events, NULL, .follow = false, .has_follow = true, .last = 10000), {"\"text\":\""}},
     };
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) {
-        const struct request request = {.method = "GET", .path = lists[i].path, .timeout_ms = ANSWER_MS};
         struct answer answer;
-        if (client_request(master, &request, &answer) == 0 && answer.status == 200) {
+        int rc =
+            lists[i].call ? api_send(master, lists[i].call, &how, &answer) : client_request(master, &metrics, &answer);
+        if (rc == 0 && answer.status == 200) {
             for (size_t k = 0; k < 2 && lists[i].emptied[k]; k++)
                 strings_empty(&answer.body, lists[i].emptied[k]);
             file_add(b, lists[i].file, answer.body.data, answer.body.len);

@@ -5,18 +5,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/check.h"
 #include "base/number.h"
 #include "base/size.h"
-#include "cli/client/client.h"
+#include "cli/client/api.h"
 #include "cli/cluster/commands.h"
 #include "cli/cluster/config.h"
 #include "cli/cluster/config_url.h"
 #include "cli/term/list.h"
 #include "cli/term/print.h"
-#include "conclave/admin.pb-c.h"
 #include "scheduler/state/config.h"
 #include "scheduler/state/notices.h"
+#include "wire/json_write.h"
 
 /* The keys are CONFIG_KEYS, and some that are no number or have rules of their own. */
 static const struct key {
@@ -113,20 +112,15 @@ int config_get_main(int argc, char **argv) {
     const struct flag table[] = {OPTION_FLAGS(o), {0}};
     struct err err = {0};
     struct arena arena;
-    ProtobufCMessage *message = NULL;
+    const Conclave__Admin__ClusterConfig *c = NULL;
     int rest, code;
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
     const char *key = rest < argc ? key_find(argv[rest]) : NULL;
     if (rest < argc && !key) return EXIT_USAGE;
     arena_init(&arena, CLIENT_ANSWER_MAX);
-    const struct request request = {.method = "GET",
-                                    .path = "/conclave/v1/config",
-                                    .headers = {"Conclave-Read: linearizable"},
-                                    .timeout_ms = 5000,
-                                    .follow = true};
-    int rc = client_ask_message(&o, &request, &conclave__admin__cluster_config__descriptor, &arena, &message, &err);
+    const struct request how = {.headers = {READ_LINEARIZABLE}, .timeout_ms = 5000, .follow = true};
+    int rc = api_ask(&o, API(get_config, &c), &how, &arena, &err);
     if (rc == 0) {
-        const Conclave__Admin__ClusterConfig *c = (const Conclave__Admin__ClusterConfig *)message;
         char value[STATE_HTTP_NAMES_MAX];
         if (key) key_value(c, key, value);
         if (key)
@@ -134,7 +128,7 @@ int config_get_main(int argc, char **argv) {
         else if (o.output == OUTPUT_TABLE)
             config_print(c);
         else
-            print_row(message);
+            print_row(&c->base);
     }
     arena_done(&arena);
     return rc ? fail(&err) : 0;
@@ -151,8 +145,8 @@ static bool number_read(const char *key, const char *value, uint64_t *ret) {
     return number_parse(value, strlen(value), UINT64_MAX, ret);
 }
 
-/* Writes the body that sets `key`. Returns false after an error message if the key cannot have this value. */
-static bool body_make(const char *key, const char *value, struct buf *ret) {
+/* Writes the member that sets `key`. Returns false after an error message if the key cannot have this value. */
+static bool setting_write(const char *key, const char *value, struct json_writer *w) {
     if (!strcmp(key, "http_names")) {
         if (!config_names_sound(value)) {
             fprintf(stderr,
@@ -161,10 +155,12 @@ static bool body_make(const char *key, const char *value, struct buf *ret) {
                     CONFIG_HTTP_NAMES_MAX, value);
             return false;
         }
-        (void)buf_append_str(ret, "{\"http_names\":[\"");
-        for (const char *p = value; *p; p++)
-            (void)buf_append_str(ret, *p == ',' ? "\",\"" : (char[]){*p, '\0'});
-        (void)buf_append_str(ret, "\"]}");
+        member_array(w, key);
+        do { /* A single empty name clears the list. */
+            json_string_len(w, value, strcspn(value, ","));
+            value += strcspn(value, ",");
+        } while (*value++);
+        json_end_array(w);
         return true;
     }
     /* An empty variable would open all ports, and 0.0.0.0 would close them. */
@@ -182,7 +178,8 @@ static bool body_make(const char *key, const char *value, struct buf *ret) {
             (void)fail(&err);
             return false;
         }
-        return buf_printf(ret, "{\"%s\":\"%s\"}", key, value) == 0;
+        member_string(w, key, value);
+        return true;
     }
     uint64_t number;
     if (!number_read(key, value, &number)) {
@@ -190,7 +187,7 @@ static bool body_make(const char *key, const char *value, struct buf *ret) {
                 strcmp(key, "encryption") ? "a whole number" : "on or off", value);
         return false;
     }
-    (void)buf_printf(ret, "{\"%s\":%" PRIu64 "}", key, number);
+    member_u64(w, key, number);
     return true;
 }
 
@@ -214,7 +211,8 @@ int config_set_main(int argc, char **argv) {
         {0}};
     struct err err = {0};
     struct answer answer;
-    struct buf path, body;
+    struct json_writer w;
+    struct buf body;
     int rest, code;
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
     const char *key = key_find(argv[rest]), *value = argv[rest + 1];
@@ -223,25 +221,17 @@ int config_set_main(int argc, char **argv) {
         return expected ? usage_error(&err) : config_url_set(&o, key, value);
     }
     buf_init(&body, 4096);
-    if (!key || !body_make(key, value, &body)) {
+    json_writer_init(&w, &body);
+    json_begin_object(&w);
+    if (!key || !setting_write(key, value, &w)) {
         buf_done(&body);
         return EXIT_USAGE;
     }
+    json_end_object(&w);
     (void)buf_append_byte(&body, '\0');
-    buf_init(&path, 1024);
-    (void)buf_printf(&path, "/conclave/v1/config?force=%s", force ? "true" : "false");
-    if (expected) {
-        (void)buf_append_str(&path, "&if=");
-        url_component(expected, &path);
-    }
-    (void)buf_append_byte(&path, '\0');
-    const struct request request = {.method = "PUT",
-                                    .path = (const char *)path.data,
-                                    .body = (const char *)body.data,
-                                    .timeout_ms = 10000,
-                                    .follow = true};
-    int rc = client_ask(&o, &request, &answer, &err);
-    buf_done(&path);
+    const struct api_call *call = API_JSON(update_config, (const char *)body.data, &answer, .force_level = force,
+                                           .if_changed = expected, .has_if_changed = expected != NULL);
+    int rc = api_change(&o, call, NULL, &err);
     buf_done(&body);
     if (rc) return fail(&err);
     if (o.output == OUTPUT_TABLE && !strcmp(key, "public_addresses") && !strstr(value, "0.0.0.0/0"))

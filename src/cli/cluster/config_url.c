@@ -4,26 +4,22 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/client/api.h"
 #include "wire/json_write.h"
 #include "wire/web_url.h"
 
-#define ANSWER_MS 10000
-
 /* An empty `url` removes it. */
 static int url_send(struct options *o, const char *key, const char *url, struct answer *ret, struct err *err) {
-    char path[64];
+    bool is_webhook = !strcmp(key, "webhook_url");
+    if (!*url)
+        return api_change(o, is_webhook ? API(delete_webhook_url, ret) : API(delete_heartbeat_url, ret), NULL, err);
     struct buf body;
-    (void)snprintf(path, sizeof path, "/conclave/v1/config/%s", key);
     buf_init(&body, 3 * WEB_URL_MAX);
     (void)buf_append_str(&body, "{\"text\":");
     (void)json_append_string(&body, url, strlen(url));
     (void)buf_append(&body, "}", sizeof "}");
-    const struct request request = {.method = *url ? "PUT" : "DELETE",
-                                    .path = path,
-                                    .body = *url ? (const char *)body.data : NULL,
-                                    .timeout_ms = ANSWER_MS,
-                                    .follow = true};
-    int rc = client_ask(o, &request, ret, err);
+    struct api_call *call = API_JSON(set_webhook_url, (const char *)body.data, ret);
+    int rc = api_change(o, is_webhook ? call : api_variant(API_set_heartbeat_url, call), NULL, err);
     buf_done(&body);
     return rc;
 }

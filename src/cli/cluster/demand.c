@@ -3,11 +3,10 @@
  * machines. */
 #include <stdio.h>
 
-#include "cli/client/client.h"
+#include "cli/client/api.h"
 #include "cli/cluster/commands.h"
 #include "cli/term/list.h"
 #include "cli/term/print.h"
-#include "conclave/admin.pb-c.h"
 
 static const char *needs_cell(const void *row, char ret[CELL_BYTES]) {
     const Conclave__Admin__Waiting *w = row;
@@ -51,13 +50,13 @@ int agent_demand_main(int argc, char **argv) {
     const struct flag table[] = {OPTION_FLAGS(o), {0}};
     struct err err = {0};
     struct arena arena;
-    ProtobufCMessage *message = NULL;
+    const Conclave__Admin__Demand *demand = NULL;
     int rest, code;
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
     arena_init(&arena, CLIENT_ANSWER_MAX);
-    int rc = client_ask_leader(&o, "/conclave/v1/demand", &conclave__admin__demand__descriptor, &arena, &message, &err);
-    if (rc == 0 && o.output == OUTPUT_TABLE) tables_print((const Conclave__Admin__Demand *)message);
-    if (rc == 0 && o.output != OUTPUT_TABLE) print_row(message);
+    int rc = api_read_leader(&o, API(get_demand, &demand), &arena, &err);
+    if (rc == 0 && o.output == OUTPUT_TABLE) tables_print(demand);
+    if (rc == 0 && o.output != OUTPUT_TABLE) print_row(&demand->base);
     arena_done(&arena);
     return rc ? fail(&err) : 0;
 }

@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  * conclave framework ls shows who has tasks here, and who has gone. */
-#include "cli/client/client.h"
+#include "cli/client/api.h"
 #include "cli/cluster/commands.h"
 #include "cli/term/list.h"
 #include "cli/term/print.h"
-#include "conclave/admin.pb-c.h"
 
 static const struct column columns[] = {
     {"FRAMEWORK", .field = "id"},
@@ -23,13 +22,11 @@ int framework_ls_main(int argc, char **argv) {
         OPTION_FLAGS(o), {"all,a", FLAG_BOOL, &all, 0, 0, false, "", "include removed frameworks"}, {0}};
     struct err err = {0};
     struct arena arena;
-    ProtobufCMessage *message = NULL;
+    const Conclave__Admin__Frameworks *list = NULL;
     int rest, code;
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
     arena_init(&arena, CLIENT_ANSWER_MAX);
-    int rc = client_ask_leader(&o, all ? "/conclave/v1/frameworks" : "/conclave/v1/frameworks?live=1",
-                               &conclave__admin__frameworks__descriptor, &arena, &message, &err);
-    const Conclave__Admin__Frameworks *list = (const Conclave__Admin__Frameworks *)message;
+    int rc = api_read_leader(&o, API(list_frameworks, &list, .live = !all), &arena, &err);
     if (rc == 0) list_print(o.output, columns, list->frameworks, list->n_frameworks, NULL);
     arena_done(&arena);
     return rc ? fail(&err) : 0;

@@ -6,11 +6,10 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "cli/client/client.h"
+#include "cli/client/api.h"
 #include "cli/cluster/commands.h"
 #include "cli/term/list.h"
 #include "cli/term/print.h"
-#include "conclave/admin.pb-c.h"
 #include "wire/health/cluster.h"
 
 #define HASH_ROUNDS 5 /* a master may not have a position yet, or no longer, when it is asked */
@@ -25,18 +24,12 @@ struct hash_query {
 static size_t hash_ask(const struct hash_query *q, uint64_t index, Conclave__Admin__Hash *ret[MASTERS_MAX],
                        char error[MASTERS_MAX][160]) {
     struct answer answers[MASTERS_MAX];
-    char path[64] = "/conclave/v1/hash";
     size_t answered = 0;
-    if (index) (void)snprintf(path, sizeof path, "/conclave/v1/hash?index=%" PRIu64, index);
-    const struct request request = {.method = "GET", .path = path, .timeout_ms = 2000};
-    client_request_all(q->o, &request, answers);
+    api_send_all(q->o, API(get_state_hash, NULL, .index = index), &(struct request){.timeout_ms = 2000}, answers);
     for (size_t i = 0; i < q->o->master_count; i++) {
-        ProtobufCMessage *message = NULL;
         struct err err = answers[i].err;
         ret[i] = NULL;
-        if (answers[i].status == 200 &&
-            answer_message(&answers[i], &conclave__admin__hash__descriptor, q->arena, &message, &err) == 0) {
-            ret[i] = (Conclave__Admin__Hash *)message;
+        if (answers[i].status == 200 && api_parse(API(get_state_hash, &ret[i]), &answers[i], q->arena, &err) == 0) {
             answered++;
         } else if (answers[i].status && !answer_refused(&answers[i], &err)) {
             (void)err_set(&err, ERR_NOT_FOUND, "HTTP %d: %.*s", answers[i].status,

@@ -7,19 +7,14 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "cli/client/client.h"
+#include "cli/client/api.h"
 #include "cli/client/lookup.h"
 #include "cli/cluster/agent_drain.h"
 #include "cli/cluster/commands.h"
 #include "cli/log/moment.h"
 #include "cli/term/list.h"
-#include "conclave/admin.pb-c.h"
-#include "conclave/maintenance.pb-c.h"
-#include "wire/json_write.h"
 #include "wire/networks.h"
 
-#define ROUTE         "/conclave/v1/maintenance"
-#define BODY_MAX      (1u << 20)
 #define NS_PER_MS     UINT64_C(1000000)
 #define TIME_MS_MAX   (INT64_MAX / NS_PER_MS)
 #define NOT_GIVEN     UINT64_MAX
@@ -29,6 +24,7 @@
 
 typedef Conclave__Maintenance__Machine Machine;
 typedef Conclave__Maintenance__Machines Machines;
+typedef Conclave__Log__MachineName MachineName;
 
 struct job {
     struct options o;
@@ -38,19 +34,14 @@ struct job {
     bool adds, wait, force;
     struct arena arena, hosts_arena;
     const Machines *schedule;
-    struct json_writer w;
-    struct buf body;
     struct err err;
 };
 
 static int schedule_read(void *ctx, struct err *err) {
     struct job *j = ctx;
-    ProtobufCMessage *message = NULL;
     arena_done(&j->arena);
     arena_init(&j->arena, CLIENT_ANSWER_MAX);
-    int rc = client_ask_leader(&j->o, ROUTE, &conclave__maintenance__machines__descriptor, &j->arena, &message, err);
-    j->schedule = (const Machines *)message;
-    return rc;
+    return api_read_leader(&j->o, API(list_maintenance, &j->schedule), &j->arena, err);
 }
 
 /* False: the command is over, with *ret_code. */
@@ -68,15 +59,12 @@ static bool job_begin(struct job *j, const struct flag *table, int argc, char **
     }
     arena_init(&j->arena, CLIENT_ANSWER_MAX);
     arena_init(&j->hosts_arena, CLIENT_ANSWER_MAX);
-    buf_init(&j->body, BODY_MAX);
-    json_writer_init(&j->w, &j->body);
     return true;
 }
 
 static int job_end(struct job *j, int rc) {
     arena_done(&j->arena);
     arena_done(&j->hosts_arena);
-    buf_done(&j->body);
     return rc ? fail(&j->err) : 0;
 }
 
@@ -183,66 +171,62 @@ static int host_find(const Conclave__Admin__Agents *all, bool adds, const char *
 
 /* Reads the schedule, and finds the hosts. */
 static int machines_read(struct job *j) {
-    ProtobufCMessage *agents = NULL;
+    const Conclave__Admin__Agents *agents = NULL;
     j->hosts = arena_alloc(&j->hosts_arena, (size_t)j->count * sizeof *j->hosts);
     CHECK(j->hosts);
     int rc = schedule_read(j, &j->err);
     for (int i = 0; rc == 0 && i < j->count; i++) {
         j->hosts[i] = j->names[i];
         if (machine_find(j, j->hosts[i])) continue;
-        if (!agents)
-            rc = client_ask_leader(&j->o, "/conclave/v1/agents", &conclave__admin__agents__descriptor, &j->hosts_arena,
-                                   &agents, &j->err);
-        if (rc == 0) rc = host_find((const Conclave__Admin__Agents *)agents, j->adds, &j->hosts[i], &j->err);
+        if (!agents) rc = api_read_leader(&j->o, API(list_agents, &agents), &j->hosts_arena, &j->err);
+        if (rc == 0) rc = host_find(agents, j->adds, &j->hosts[i], &j->err);
     }
     return rc;
-}
-
-static void name_write(struct json_writer *w, const char *hostname, const char *ip) {
-    json_begin_object(w);
-    if (hostname) member_string(w, "hostname", hostname);
-    if (ip) member_string(w, "ip", ip);
-    json_end_object(w);
 }
 
 /* A machine of the schedule keeps the name that it has there. */
-static void machines_write(struct job *j) {
-    member_array(&j->w, "machines");
+static MachineName **machine_names(struct job *j) {
+    MachineName **all = arena_alloc(&j->hosts_arena, (size_t)j->count * sizeof(MachineName *));
+    MachineName *names = arena_alloc(&j->hosts_arena, (size_t)j->count * sizeof *names);
+    CHECK(all && names);
     for (int i = 0; i < j->count; i++) {
-        const char *name = j->hosts[i];
-        const Machine *known = machine_find(j, name);
-        if (known)
-            name_write(&j->w, known->hostname, known->ip);
-        else
-            name_write(&j->w, is_address(name) ? NULL : name, is_address(name) ? name : NULL);
+        const Machine *known = machine_find(j, j->hosts[i]);
+        all[i] = &names[i];
+        conclave__log__machine_name__init(all[i]);
+        if (known) {
+            names[i].hostname = known->hostname;
+            names[i].ip = known->ip;
+        } else if (is_address(j->hosts[i])) {
+            names[i].ip = (char *)j->hosts[i];
+        } else {
+            names[i].hostname = (char *)j->hosts[i];
+        }
     }
-    json_end_array(&j->w);
+    return all;
 }
 
-/* Sends the body, whose outermost object is still open. */
-static int change_post(struct job *j, const char *verb) {
-    char path[64];
-    struct answer answer;
-    json_end_object(&j->w);
-    if (buf_append_byte(&j->body, '\0')) return err_set(&j->err, ERR_INVALID, "too many machines specified");
-    (void)snprintf(path, sizeof path, ROUTE "/%s", verb);
-    const struct request request = {
-        .method = "POST", .path = path, .body = (const char *)j->body.data, .timeout_ms = 10000, .follow = true};
-    int rc = client_ask(&j->o, &request, &answer, &j->err);
-    if (rc == 0 && j->o.output != OUTPUT_TABLE) printf("%.*s\n", (int)answer.body.len, (const char *)answer.body.data);
-    if (rc == 0) answer_done(&answer);
-    return rc;
+/* `answer` is the result of the call. */
+static int change_post(struct job *j, const struct api_call *call, struct answer *answer) {
+    int rc = api_change(&j->o, call, NULL, &j->err);
+    if (rc) return rc;
+    if (j->o.output != OUTPUT_TABLE) printf("%.*s\n", (int)answer->body.len, (const char *)answer->body.data);
+    answer_done(answer);
+    return 0;
 }
 
-static int machines_change(struct job *j, const char *verb, const char *result) {
+static int machines_change(struct job *j, enum api_id action, const char *result) {
     for (int i = 0; i < j->count; i++)
         if (!machine_find(j, j->hosts[i]))
             return err_set(&j->err, ERR_NOT_FOUND,
                            "The machine '%.100s' is not in the schedule: run conclave maintenance %s", j->names[i],
-                           strcmp(verb, "down") ? "ls to list scheduled machines" : "add first");
-    json_begin_object(&j->w);
-    machines_write(j);
-    int rc = change_post(j, verb);
+                           action != API_start_maintenance ? "ls to list scheduled machines" : "add first");
+    Conclave__Log__MaintenanceDown body = CONCLAVE__LOG__MAINTENANCE_DOWN__INIT;
+    struct answer answer;
+    body.machines = machine_names(j);
+    body.n_machines = (size_t)j->count;
+    struct api_call *call = API_BODY(start_maintenance, &body, &answer);
+    call->operation = &api_operations[action]; /* The three messages have the same fields. */
+    int rc = change_post(j, call, &answer);
     for (int i = 0; rc == 0 && j->o.output == OUTPUT_TABLE && i < j->count; i++)
         printf("%s: %s\n", j->names[i], result);
     return rc;
@@ -302,16 +286,19 @@ int maintenance_add_main(int argc, char **argv) {
     }
     int rc = machines_read(&j);
     if (rc) return job_end(&j, rc);
-    json_begin_object(&j.w);
-    member_array(&j.w, "windows");
-    json_begin_object(&j.w);
-    machines_write(&j);
-    member_u64(&j.w, "start_ns", start_ms * NS_PER_MS);
-    if (for_ms != NOT_GIVEN) member_u64(&j.w, "duration_ns", for_ms * NS_PER_MS);
-    if (lead_ms != NOT_GIVEN) member_u64(&j.w, "lead_ms", lead_ms);
-    json_end_object(&j.w);
-    json_end_array(&j.w);
-    rc = change_post(&j, "schedule");
+    Conclave__Log__MaintenanceWindow window = CONCLAVE__LOG__MAINTENANCE_WINDOW__INIT, *windows = &window;
+    Conclave__Log__MaintenanceSchedule body = CONCLAVE__LOG__MAINTENANCE_SCHEDULE__INIT;
+    struct answer answer;
+    window.machines = machine_names(&j);
+    window.n_machines = (size_t)j.count;
+    window.start_ns = (int64_t)(start_ms * NS_PER_MS);
+    window.has_duration_ns = for_ms != NOT_GIVEN;
+    window.duration_ns = window.has_duration_ns ? (int64_t)(for_ms * NS_PER_MS) : 0;
+    window.has_lead_ms = lead_ms != NOT_GIVEN;
+    window.lead_ms = lead_ms;
+    body.windows = &windows;
+    body.n_windows = 1;
+    rc = change_post(&j, API_BODY(schedule_maintenance, &body, &answer), &answer);
     if (rc == 0 && schedule_read(&j, &j.err) == 0) added_tell(&j);
     return job_end(&j, rc);
 }
@@ -362,7 +349,7 @@ int maintenance_down_main(int argc, char **argv) {
     if (!job_begin(&j, table, argc, argv, &code)) return code;
     int rc = machines_read(&j);
     if (rc == 0) rc = idle_await(&j);
-    if (rc == 0) rc = machines_change(&j, "down", "is down, until conclave maintenance up");
+    if (rc == 0) rc = machines_change(&j, API_start_maintenance, "is down, until conclave maintenance up");
     for (int i = 0; rc == 0 && i < j.count; i++) {
         const Machine *m = machine_find(&j, j.hosts[i]);
         if (m && m->n_agents == 0)
@@ -375,19 +362,19 @@ int maintenance_down_main(int argc, char **argv) {
     return job_end(&j, rc);
 }
 
-static int leave_main(const char *verb, const char *result, int argc, char **argv) {
+static int leave_main(enum api_id action, const char *result, int argc, char **argv) {
     struct job j = {0};
     const struct flag table[] = {OPTION_FLAGS(j.o), {0}};
     int code;
     if (!job_begin(&j, table, argc, argv, &code)) return code;
     int rc = machines_read(&j);
-    return job_end(&j, rc ? rc : machines_change(&j, verb, result));
+    return job_end(&j, rc ? rc : machines_change(&j, action, result));
 }
 
 int maintenance_up_main(int argc, char **argv) {
-    return leave_main("up", "takes tasks again", argc, argv);
+    return leave_main(API_finish_maintenance, "takes tasks again", argc, argv);
 }
 
 int maintenance_cancel_main(int argc, char **argv) {
-    return leave_main("cancel", "has no maintenance any more", argc, argv);
+    return leave_main(API_cancel_maintenance, "has no maintenance any more", argc, argv);
 }

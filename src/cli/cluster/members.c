@@ -10,20 +10,16 @@
 #include "base/clock.h"
 #include "base/err_cause.h"
 #include "base/number.h"
-#include "cli/client/client.h"
+#include "cli/client/api.h"
 #include "cli/cluster/commands.h"
 #include "cli/cluster/member_start.h"
 #include "cli/term/list.h"
 #include "cli/term/print.h"
-#include "conclave/admin.pb-c.h"
 #include "net/address.h"
-#include "wire/json.h"
 
 #define MEMBERS_POLL_MS  200
 #define MEMBERS_TELL_MS  5000  /* between two reasons to wait */
 #define MEMBERS_RETRY_MS 15000 /* while there is no leader, or another change is in progress */
-
-static const char members_path[] = "/conclave/v1/members";
 
 struct member_options {
     struct options o;
@@ -34,12 +30,10 @@ struct member_options {
 
 /* Reads the members from the leader, or from any master if `any`. The memory is the arena's. */
 static Conclave__Admin__Members *members_get(const struct options *o, bool any, struct arena *arena, struct err *err) {
-    const struct request request = {.method = "GET", .path = members_path, .timeout_ms = 2000};
     struct options asked = *o;
-    ProtobufCMessage *message = NULL;
+    Conclave__Admin__Members *m = NULL;
     (void)client_leader_first(&asked);
-    if (client_ask_message(&asked, &request, &conclave__admin__members__descriptor, arena, &message, err)) return NULL;
-    Conclave__Admin__Members *m = (Conclave__Admin__Members *)message;
+    if (api_read(&asked, API(list_members, &m), 2000, arena, err)) return NULL;
     if (any || (m->has_leader && m->leader == m->node)) return m;
     (void)err_set(err, ERR_NO_QUORUM,
                   "the cluster has no leader; check which masters are running with conclave status");
@@ -63,26 +57,8 @@ static int change_post(struct member_options *p, const Conclave__Admin__MemberCh
                        struct arena *arena, Conclave__Admin__MemberChanged **ret, struct err *err) {
     /* An unknown outcome is tried again too, because a change that was made is refused the second time. */
     struct leader_wait wait = {.limit_ms = patience_ms, .repeatable = true};
-    ProtobufCMessage *message = NULL;
-    struct buf body;
-    buf_init(&body, 4096);
-    int rc = json_print(&change->base, 0, &body);
-    if (rc == 0) rc = buf_append_byte(&body, 0);
-    if (rc) {
-        buf_done(&body);
-        return err_set(err, rc, "the request is too large");
-    }
-    const struct request request = {.method = "POST",
-                                    .path = members_path,
-                                    .body = (const char *)body.data,
-                                    .timeout_ms = 60000,
-                                    .follow = true,
-                                    .wait = &wait};
-    rc = client_ask_message(&p->o, &request, &conclave__admin__member_changed__descriptor, arena, &message, err);
-    buf_done(&body);
-    if (rc) return rc;
-    *ret = (Conclave__Admin__MemberChanged *)message;
-    return 0;
+    const struct request how = {.timeout_ms = 60000, .follow = true, .wait = &wait};
+    return api_ask(&p->o, API_BODY(change_members, change, ret), &how, arena, err);
 }
 
 /* ---- ls ---- */

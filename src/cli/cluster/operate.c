@@ -4,13 +4,14 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/check.h"
+#include "cli/client/api.h"
 #include "cli/cluster/agent_drain.h"
 #include "cli/cluster/commands.h"
 #include "cli/client/lookup.h"
 #include "cli/cluster/status.h"
 #include "cli/service/names.h"
 #include "cli/service/volume_notes.h"
-#include "conclave/admin.pb-c.h"
 #include "wire/json_write.h"
 
 #define BODY_MAX  4096
@@ -106,17 +107,22 @@ static const char *result_text(const struct operation *op, const struct given *g
                : "it gets SIGTERM, and SIGKILL after its grace period";
 }
 
+/* The path of the operation ends with the name of its command. */
+static const struct api_operation *api_operation_of(const struct operation *op) {
+    const struct api_operation *found = api_operations;
+    while (strcmp(api_verb(found), op->field) != 0)
+        CHECK(++found < api_operations + API_OPERATION_COUNT);
+    return found;
+}
+
 static int command_post(const struct options *o, const struct operation *op, const struct given *given,
                         const ProtobufCMessage *row, struct err *err) {
-    char path[128];
     struct answer answer;
     struct buf body;
     buf_init(&body, BODY_MAX);
     body_print(op, given, row, &body);
-    (void)snprintf(path, sizeof path, "/conclave/v1/commands/%s", op->field);
-    const struct request request = {
-        .method = "POST", .path = path, .body = (const char *)body.data, .timeout_ms = 10000, .follow = true};
-    int rc = body.failed ? err_set(err, ERR_INVALID, "the ID is too long") : client_ask(o, &request, &answer, err);
+    const struct api_call call = {api_operation_of(op), .json = (const char *)body.data, .result = &answer};
+    int rc = body.failed ? err_set(err, ERR_INVALID, "the ID is too long") : api_change(o, &call, NULL, err);
     buf_done(&body);
     if (rc) return rc;
     if (op->command == COMMAND_agent_drain) {

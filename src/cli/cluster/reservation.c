@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "cli/client/client.h"
+#include "cli/client/api.h"
 #include "cli/client/lookup.h"
 #include "cli/cluster/commands.h"
 #include "cli/cluster/resource_typos.h"
@@ -11,13 +11,8 @@
 #include "cli/service/role_hints.h"
 #include "cli/term/list.h"
 #include "cli/term/print.h"
-#include "conclave/catalog.pb-c.h"
-#include "wire/json.h"
 #include "wire/names.h"
 #include "wire/resources.h"
-
-#define ROUTE      "/conclave/v1/reservations"
-#define BODY_BYTES (64u << 10)
 
 static const struct column columns[] = {
     {"MACHINE", .field = "machine"},   {"ROLE", .field = "role"},
@@ -26,12 +21,6 @@ static const struct column columns[] = {
     {"FROM", .field = "refined_from"}, {"PRINCIPAL", .field = "principal"},
     {"LABELS", .field = "labels"},     {0},
 };
-
-static void query_add(struct buf *path, const char *name, const char *value) {
-    if (!value) return;
-    (void)buf_printf(path, "&%s=", name);
-    url_component(value, path);
-}
 
 /* The masters know ids and host names. Returns the id of the agent with this attribute `name`, or else the text. */
 static const char *machine_named(const struct options *o, const char *text, struct arena *arena) {
@@ -52,24 +41,17 @@ int reservation_ls_main(int argc, char **argv) {
         {0}};
     struct err err = {0};
     struct arena arena;
-    struct buf path;
-    ProtobufCMessage *message = NULL;
+    const Conclave__Catalog__Reservations *list = NULL;
     int rest, code;
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
     arena_init(&arena, CLIENT_ANSWER_MAX);
-    buf_init(&path, 4096);
-    (void)buf_append_str(&path, ROUTE "?limit=100000");
-    query_add(&path, "role", role);
-    query_add(&path, "machine", machine_named(&o, machine, &arena));
-    (void)buf_append_byte(&path, '\0');
-    int rc = client_ask_leader(&o, (const char *)path.data, &conclave__catalog__reservations__descriptor, &arena,
-                               &message, &err);
-    const Conclave__Catalog__Reservations *list = (const Conclave__Catalog__Reservations *)message;
+    machine = machine_named(&o, machine, &arena);
+    int rc = api_read_leader(&o, API(list_reservations, &list, .limit = 100000, .role = role, .machine = machine),
+                             &arena, &err);
     if (rc == 0) list_print(o.output, columns, list->reservations, list->n_reservations, &list->base);
     if (rc == 0 && list->left_out)
         (void)fprintf(stderr, "%" PRIu64 " more reservations are not shown: filter with --role or --machine\n",
                       list->left_out);
-    buf_done(&path);
     arena_done(&arena);
     return rc ? fail(&err) : 0;
 }
@@ -77,29 +59,17 @@ int reservation_ls_main(int argc, char **argv) {
 static int change_send(const struct options *o, bool adds, const Conclave__Catalog__ReservationChange *change,
                        struct err *err) {
     struct arena arena;
-    struct buf body;
-    ProtobufCMessage *message = NULL;
+    const Conclave__Catalog__ReservationChanged *changed = NULL;
     arena_init(&arena, CLIENT_ANSWER_MAX);
-    buf_init(&body, BODY_BYTES);
     Conclave__Catalog__ReservationChange sent = *change;
     sent.machine = (char *)machine_named(o, change->machine, &arena);
-    int rc = json_print(&sent.base, JSON_ONLY_SET, &body) || buf_append_byte(&body, '\0')
-                 ? err_set(err, ERR_INVALID, "the resource list and labels exceed the maximum length")
-                 : 0;
-    const struct request request = {.method = "POST",
-                                    .path = adds ? ROUTE "/add" : ROUTE "/release",
-                                    .body = (const char *)body.data,
-                                    .timeout_ms = 10000,
-                                    .follow = true};
-    if (rc == 0)
-        rc =
-            client_ask_message(o, &request, &conclave__catalog__reservation_changed__descriptor, &arena, &message, err);
-    if (rc == 0 && o->output != OUTPUT_TABLE) print_row(message);
+    int rc = api_change(
+        o, adds ? API_BODY(add_reservation, &sent, &changed) : API_BODY(release_reservation, &sent, &changed), &arena,
+        err);
+    if (rc == 0 && o->output != OUTPUT_TABLE) print_row(&changed->base);
     if (rc == 0 && o->output == OUTPUT_TABLE)
-        (void)printf("%s: %s %s\n", change->machine, adds ? "reserved" : "released",
-                     ((const Conclave__Catalog__ReservationChanged *)message)->resources);
+        (void)printf("%s: %s %s\n", change->machine, adds ? "reserved" : "released", changed->resources);
     if (rc == 0 && adds) guarantees_note(o);
-    buf_done(&body);
     arena_done(&arena);
     return rc;
 }

@@ -4,14 +4,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/check.h"
-#include "cli/client/client.h"
+#include "cli/client/api.h"
 #include "cli/cluster/commands.h"
 #include "cli/service/framework_why.h"
 #include "cli/service/role_hints.h"
 #include "cli/term/list.h"
 #include "cli/term/plain.h"
-#include "conclave/roles.pb-c.h"
 #include "scheduler/state/state.h"
 
 static const char *role_share_cell(const void *row, char ret[CELL_BYTES]) {
@@ -104,8 +102,7 @@ static int roles_main(bool one, int argc, char **argv) {
     const struct flag table[] = {OPTION_FLAGS(o), {0}};
     struct err err = {0};
     struct arena arena;
-    struct buf path;
-    ProtobufCMessage *message = NULL;
+    const Conclave__Roles__Roles *list = NULL;
     int rest, code;
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
     if (one && (!*argv[rest] || strlen(argv[rest]) > STATE_ID_MAX)) {
@@ -113,16 +110,10 @@ static int roles_main(bool one, int argc, char **argv) {
         return usage_error(&err);
     }
     arena_init(&arena, CLIENT_ANSWER_MAX);
-    buf_init(&path, 4096);
-    (void)buf_append_str(&path, one ? "/conclave/v1/roles?waiting=1&role=" : "/conclave/v1/roles?waiting=1");
-    if (one) url_component(argv[rest], &path);
-    CHECK(buf_append_byte(&path, '\0') == 0);
     int rc =
-        client_ask_leader(&o, (const char *)path.data, &conclave__roles__roles__descriptor, &arena, &message, &err);
-    const Conclave__Roles__Roles *list = (const Conclave__Roles__Roles *)message;
+        api_read_leader(&o, API(list_roles, &list, .waiting = true, .role = one ? argv[rest] : NULL), &arena, &err);
     if (rc == 0 && one && list->n_roles == 0) rc = unused_tell(&o, argv[rest], &err);
     if (rc == 0) roles_print(&o, list, one);
-    buf_done(&path);
     arena_done(&arena);
     return rc ? fail(&err) : 0;
 }

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/client/client.h"
+#include "cli/client/api.h"
 #include "wire/resources_compose.h"
 #include "wire/resources_use.h"
 
@@ -15,11 +15,8 @@ typedef Conclave__Roles__Role Role;
 typedef Conclave__Roles__Roles Roles;
 
 const Roles *roles_ask(const struct options *o, struct arena *arena) {
-    const struct request request = {.method = "GET", .path = "/conclave/v1/roles", .timeout_ms = ASK_MS};
-    ProtobufCMessage *message = NULL;
-    struct err err;
-    int rc = client_ask_message(o, &request, &conclave__roles__roles__descriptor, arena, &message, &err);
-    return rc ? NULL : (const Roles *)message;
+    const Roles *all = NULL;
+    return api_read(o, API(list_roles, &all), ASK_MS, arena, &(struct err){0}) ? NULL : all;
 }
 
 const Role *roles_find(const Roles *all, const char *name) {

@@ -4,21 +4,18 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/client/client.h"
+#include "cli/client/api.h"
 #include "cli/cluster/commands.h"
 #include "cli/cluster/resource_typos.h"
 #include "cli/cluster/role_notes.h"
 #include "cli/service/role_hints.h"
 #include "cli/term/print.h"
-#include "conclave/roles.pb-c.h"
 #include "scheduler/state/quota.h"
 #include "scheduler/state/volumes/volumes.h"
-#include "wire/json.h"
 
 #define NOT_GIVEN     UINT64_MAX
 #define LEADERLESS_MS 10000
 #define LIST_BYTES    4097
-#define BODY_BYTES    (32u << 10)
 
 /* Joins the values of a flag in `scratch`. *text is NULL without any. A typo such as "memory" would make a limit that
  * binds nothing, and an unset variable of the shell would take the limit away. */
@@ -82,26 +79,12 @@ static void change_tell(const char *name, const Conclave__Roles__Roles *before, 
 
 static int terms_post(const struct options *o, Conclave__Roles__Terms *terms, bool force, struct err *err) {
     Conclave__Roles__Change change = CONCLAVE__ROLES__CHANGE__INIT;
-    struct answer answer;
-    struct buf body;
     change.n_roles = 1;
     change.roles = &terms;
     change.has_force = change.force = force;
-    buf_init(&body, BODY_BYTES);
-    int rc = json_print(&change.base, 0, &body);
-    if (rc || buf_append_byte(&body, '\0'))
-        rc = err_set(err, ERR_INVALID, "the role settings exceed the maximum length");
     struct leader_wait wait = {.limit_ms = LEADERLESS_MS, .repeatable = true};
-    const struct request request = {.method = "POST",
-                                    .path = "/conclave/v1/roles",
-                                    .body = (const char *)body.data,
-                                    .timeout_ms = 10000,
-                                    .follow = true,
-                                    .wait = &wait};
-    if (rc == 0) rc = client_ask(o, &request, &answer, err);
-    if (rc == 0) answer_done(&answer);
-    buf_done(&body);
-    return rc;
+    const struct request how = {.timeout_ms = 10000, .follow = true, .wait = &wait};
+    return api_ask(o, API_BODY(update_roles, &change, NULL), &how, NULL, err);
 }
 
 static int terms_send(const struct options *o, Conclave__Roles__Terms *terms, bool force) {

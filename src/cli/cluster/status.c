@@ -6,12 +6,11 @@
 #include <string.h>
 
 #include "base/err_cause.h"
-#include "cli/client/client.h"
+#include "cli/client/api.h"
 #include "cli/client/master_routes.h"
 #include "cli/cluster/commands.h"
 #include "cli/term/list.h"
 #include "cli/term/print.h"
-#include "conclave/catalog.pb-c.h"
 #include "wire/health/cluster.h"
 #include "scheduler/state/state.h"
 
@@ -28,7 +27,7 @@ struct gathering {
 static int view_take(struct gathering *g, const char *http, const struct answer *answer, struct arena *arena,
                      struct err *err) {
     struct views *v = &g->views;
-    ProtobufCMessage *message = NULL;
+    Conclave__Admin__Status *view = NULL;
     if (answer->cause == ERR_CAUSE_TOO_MANY_CONNECTIONS) {
         v->full[v->n_full++] = http;
         return err_set(err, ERR_BUSY,
@@ -39,9 +38,8 @@ static int view_take(struct gathering *g, const char *http, const struct answer 
     if (answer->status == 404)
         return err_set(err, ERR_NOT_FOUND, "%s responded but is not a master; masters usually listen on port %d", http,
                        MASTER_HTTP_PORT);
-    int rc = answer_message(answer, &conclave__admin__status__descriptor, arena, &message, err);
+    int rc = api_parse(API(get_status, &view), answer, arena, err);
     if (rc) return rc;
-    Conclave__Admin__Status *view = (Conclave__Admin__Status *)message;
     if (master_is_relayed(http))
         fprintf(stderr,
                 "conclave: note: master %" PRIu64 " (%s) is unreachable from this host, and was queried through %s\n",
@@ -68,7 +66,7 @@ static void others_ask(const struct options *o, struct gathering *g, const Concl
         struct answer answer;
         struct err err;
         if (!http || is_asked(o, http)) continue;
-        if (client_request(http, request, &answer) == 0 && v->n_full < MASTERS_MAX)
+        if (api_send(http, API(get_status, NULL), request, &answer) == 0 && v->n_full < MASTERS_MAX)
             (void)view_take(g, http, &answer, arena, &err);
         answer_done(&answer);
     }
@@ -87,17 +85,9 @@ static bool has_refused(const struct gathering *g, const Conclave__Admin__Member
 static void refusing_ask(struct gathering *g, const Conclave__Admin__Status *best, unsigned timeout_ms,
                          struct arena *arena) {
     for (size_t i = 0; i < best->n_members && g->views.count < MASTERS_MAX; i++) {
-        char path[64];
-        const struct request request = {.method = "GET", .path = path, .timeout_ms = timeout_ms};
-        ProtobufCMessage *message = NULL;
-        struct answer answer;
-        struct err err;
+        Conclave__Admin__Status *view = NULL;
         if (!has_refused(g, best->members[i])) continue;
-        (void)snprintf(path, sizeof path, "/conclave/v1/status?master=%" PRIu64, best->members[i]->id);
-        if (client_request(g->accepting, &request, &answer) == 0)
-            (void)answer_message(&answer, &conclave__admin__status__descriptor, arena, &message, &err);
-        answer_done(&answer);
-        Conclave__Admin__Status *view = (Conclave__Admin__Status *)message;
+        api_read_from(g->accepting, API(get_status, &view, .master = best->members[i]->id), timeout_ms, arena);
         /* An older master does not know the parameter, and answers for itself. */
         if (view && view->node == best->members[i]->id) g->views.items[g->views.count++] = view;
     }
@@ -107,11 +97,11 @@ Conclave__Admin__Status *status_gather(const struct options *given, unsigned tim
                                        struct err *err) {
     struct answer answers[MASTERS_MAX];
     struct gathering g = {.n_refusing = 0};
-    const struct request request = {.method = "GET", .path = "/conclave/v1/status", .timeout_ms = timeout_ms};
+    const struct request request = {.timeout_ms = timeout_ms};
     struct options members = *given;
     const struct options *o = &members;
     client_members_use(&members);
-    client_request_all(o, &request, answers);
+    api_send_all(o, API(get_status, NULL), &request, answers);
     (void)masters_silent(o, "", err);
     for (size_t i = 0; i < o->master_count; i++) {
         if (answers[i].status || answers[i].err.code == ERR_FORBIDDEN)
@@ -199,16 +189,10 @@ static void reachable_print(uint64_t reachable, const Conclave__Catalog__Overvie
 
 /* Asks the leader what is drained or in trouble. Without an answer, only the counts are shown. */
 static void status_print_work(const Conclave__Admin__Status *s, struct arena *arena) {
-    const struct request request = {.method = "GET", .path = "/conclave/v1/overview?limit=3", .timeout_ms = 1500};
-    ProtobufCMessage *message = NULL;
-    if (status_exit(s) != EXIT_NO_QUORUM && leader_answered(s) && s->leader->http) {
-        struct answer answer;
-        struct err err;
-        if (client_request(s->leader->http, &request, &answer) == 0)
-            (void)answer_message(&answer, &conclave__catalog__overview__descriptor, arena, &message, &err);
-        answer_done(&answer);
-    }
-    const Conclave__Catalog__Overview *all = (const Conclave__Catalog__Overview *)message;
+    const Conclave__Catalog__Overview *all = NULL;
+    if (status_exit(s) != EXIT_NO_QUORUM && leader_answered(s) && s->leader->http)
+        api_read_from(s->leader->http, API_AS(get_overview, conclave__catalog__overview, &all, .limit = 3), 1500,
+                      arena);
     if (s->agents) {
         reachable_print(s->agents->active, all ? all->machines : NULL);
         printf(" (%" PRIu64 " connected), %u unreachable, %u gone", s->agents_back, s->agents->unreachable,

@@ -9,7 +9,7 @@
 
 #include "base/clock.h"
 #include "base/ipv4.h"
-#include "cli/client/client.h"
+#include "cli/client/api.h"
 #include "cli/client/connection.h"
 #include "cli/client/master_routes.h"
 #include "cli/cluster/status.h"
@@ -37,18 +37,6 @@ static void metrics_ask(struct surveyed *node, const char *master, const char *p
         node->why = arena_strndup(arena, answer.err.text, strlen(answer.err.text));
     if (!node->metrics && !node->why) node->why = "the response is too large";
     answer_done(&answer);
-}
-
-static const void *message_ask(const char *http, const char *path, const ProtobufCMessageDescriptor *type,
-                               struct arena *arena) {
-    const struct request request = {.method = "GET", .path = path, .timeout_ms = ANSWER_MS};
-    ProtobufCMessage *message = NULL;
-    struct answer answer;
-    struct err err;
-    int rc = client_request(http, &request, &answer);
-    if (rc == 0) rc = answer_message(&answer, type, arena, &message, &err);
-    answer_done(&answer);
-    return rc == 0 ? message : NULL;
 }
 
 static bool port_accepts(const char *host_port) {
@@ -82,7 +70,7 @@ static void masters_ask(struct survey *s) {
         else
             node->why = "no HTTP address is available";
         if (!node->metrics) continue;
-        node->status = message_ask(node->http, "/conclave/v1/status", &conclave__admin__status__descriptor, &s->arena);
+        api_read_from(node->http, API(get_status, &node->status), ANSWER_MS, &s->arena);
         node->indirect = master_is_indirect(node->http) && endpoint_has_failed(endpoint_find(node->http));
         node->link_closed = !node->indirect && node->member->link && !port_accepts(node->member->link);
     }
@@ -92,8 +80,7 @@ static void masters_ask(struct survey *s) {
 static void agents_ask(struct survey *s, size_t most) {
     unsigned silent = 0;
     if (!s->status->leader || !s->status->leader->http) return;
-    s->agents = message_ask(s->status->leader->http, "/conclave/v1/agents?limit=100000",
-                            &conclave__admin__agents__descriptor, &s->arena);
+    api_read_from(s->status->leader->http, API(list_agents, &s->agents, .limit = 100000), ANSWER_MS, &s->arena);
     for (size_t i = 0; s->agents && i < s->agents->n_agents; i++) {
         const Conclave__Admin__Agent *agent = s->agents->agents[i];
         if (s->count - s->masters == most || silent == SILENT_AGENTS_MAX) return;
@@ -111,9 +98,8 @@ static void agents_ask(struct survey *s, size_t most) {
 static void work_ask(struct survey *s) {
     const char *leader = s->agents ? s->status->leader->http : NULL;
     if (!leader) return;
-    s->config = message_ask(leader, "/conclave/v1/config", &conclave__admin__cluster_config__descriptor, &s->arena);
-    s->stacks =
-        message_ask(leader, "/conclave/v1/stacks?limit=10000", &conclave__catalog__stacks__descriptor, &s->arena);
+    api_read_from(leader, API(get_config, &s->config), ANSWER_MS, &s->arena);
+    api_read_from(leader, API(list_stacks, &s->stacks, .limit = 10000), ANSWER_MS, &s->arena);
 }
 
 struct entrance { /* where the proxy accepts HTTP or HTTPS */
@@ -137,12 +123,10 @@ static void entrance_offer(struct survey *s, const CopyRow *copy, struct public_
 }
 
 static void proxy_ask(struct survey *s, const ServiceRow *row, struct entrance entrances[2]) {
-    char path[300];
+    const ServiceView *view = NULL;
     bool likely = strstr(row->name, "traefik") || (row->image && strstr(row->image, "traefik"));
     if (!row->ready || (!row->n_public_ports && !likely)) return;
-    (void)snprintf(path, sizeof path, SERVICES_PATH "/%.200s", row->name);
-    const ServiceView *view =
-        message_ask(s->status->leader->http, path, &conclave__catalog__services__descriptor, &s->arena);
+    api_read_from(s->status->leader->http, API(get_service, &view, .name = row->name), ANSWER_MS, &s->arena);
     for (size_t i = 0; view && i < view->n_copies; i++) {
         const CopyRow *copy = view->copies[i];
         const VersionRow *version = service_version(view, copy->version);
@@ -159,8 +143,8 @@ static void proxy_ask(struct survey *s, const ServiceRow *row, struct entrance e
 
 static void sites_ask(struct survey *s) {
     struct entrance entrances[2] = {{.scheme = "http://", .port = 80}, {.scheme = "https://", .port = 443}};
-    const ServiceView *all = message_ask(s->status->leader->http, SERVICES_PATH "?limit=10000",
-                                         &conclave__catalog__services__descriptor, &s->arena);
+    const ServiceView *all = NULL;
+    api_read_from(s->status->leader->http, API(list_services, &all, .limit = SERVICE_ROWS_MAX), ANSWER_MS, &s->arena);
     uint64_t deadline_ms = clock_mono_ms() + SITES_MS;
     size_t urls = 0;
     for (size_t i = 0; all && i < all->n_services; i++)
@@ -186,11 +170,7 @@ static void sites_ask(struct survey *s) {
 
 /* Without the right to view the whole cluster, every host would look unreachable. */
 static bool right_missing(const struct options *o, struct err *err) {
-    const struct request request = {.method = "GET", .path = "/conclave/v1/members", .timeout_ms = ANSWER_MS};
-    struct answer answer;
-    int rc = client_ask(o, &request, &answer, err);
-    if (rc == 0) answer_done(&answer);
-    return rc == ERR_FORBIDDEN;
+    return api_read(o, API(list_members, NULL), ANSWER_MS, NULL, err) == ERR_FORBIDDEN;
 }
 
 int survey_take(const struct options *o, size_t agents_max, struct survey *ret, struct err *err) {

@@ -4,13 +4,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/check.h"
-#include "cli/client/client.h"
+#include "cli/client/api.h"
 #include "cli/cluster/status.h"
 #include "cli/term/list.h"
-#include "conclave/catalog.pb-c.h"
 
-#define PATH_BYTES    1024
 #define SECONDS_BELOW 180
 #define IF_PULLED     ", but only while the images can be pulled"
 
@@ -106,23 +103,14 @@ static int zone_answer_check(const Conclave__Catalog__Survival *survival, const 
 }
 
 static int survival_get(const struct options *o, const char *machine, const char *zone, struct arena *arena,
-                        ProtobufCMessage **ret, struct err *err) {
-    struct buf path;
-    buf_init(&path, PATH_BYTES);
-    (void)buf_printf(&path, "/conclave/v1/survival?limit=%" PRIu32 "%s", UINT32_MAX, machine ? "&machine=" : "");
-    if (machine) url_component(machine, &path);
-    if (zone) {
-        (void)buf_append_str(&path, "&zone=");
-        url_component(zone, &path);
-    }
-    CHECK(buf_append_byte(&path, '\0') == 0); /* the flag bounds the value */
-    int rc = client_ask_leader(o, (const char *)path.data, &conclave__catalog__survival__descriptor, arena, ret, err);
-    buf_done(&path);
+                        const Conclave__Catalog__Survival **ret, struct err *err) {
+    int rc =
+        api_read_leader(o, API(get_survival, ret, .limit = UINT32_MAX, .machine = machine, .zone = zone), arena, err);
     if (rc == ERR_NOT_FOUND)
         return err_set(err, ERR_INCOMPATIBLE,
                        "--survives requires master version 0.3.0 or later; see conclave upgrade check");
-    if (rc == 0 && zone) return zone_answer_check((const Conclave__Catalog__Survival *)*ret, zone, err);
-    if (rc == 0 && machine && ((const Conclave__Catalog__Survival *)*ret)->n_machines == 0)
+    if (rc == 0 && zone) return zone_answer_check(*ret, zone, err);
+    if (rc == 0 && machine && (*ret)->n_machines == 0)
         return err_set(
             err, ERR_NOT_FOUND,
             "no active machine found with name, address or agent ID '%.100s'; list machines with conclave agent ls",
@@ -133,11 +121,10 @@ static int survival_get(const struct options *o, const char *machine, const char
 int survival_show(const struct options *o, const char *machine, const char *zone) {
     struct err err = {0};
     struct arena arena;
-    ProtobufCMessage *message = NULL;
+    const Conclave__Catalog__Survival *survival = NULL;
     size_t fatal = 0;
     arena_init(&arena, CLIENT_ANSWER_MAX);
-    int rc = survival_get(o, machine, zone, &arena, &message, &err);
-    const Conclave__Catalog__Survival *survival = (const Conclave__Catalog__Survival *)message;
+    int rc = survival_get(o, machine, zone, &arena, &survival, &err);
     for (size_t i = 0; rc == 0 && i < survival->n_machines; i++)
         fatal += !survival->machines[i]->survives;
     if (rc == 0 && o->output == OUTPUT_TABLE && zone)
@@ -145,7 +132,7 @@ int survival_show(const struct options *o, const char *machine, const char *zone
     else if (rc == 0 && o->output == OUTPUT_TABLE)
         losses_print(survival, fatal);
     else if (rc == 0)
-        list_print(o->output, (const struct column[]){{0}}, survival->machines, survival->n_machines, message);
+        list_print(o->output, (const struct column[]){{0}}, survival->machines, survival->n_machines, &survival->base);
     arena_done(&arena);
     return rc ? fail(&err) : fatal ? EXIT_DEGRADED : 0;
 }

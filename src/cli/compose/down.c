@@ -43,13 +43,12 @@ static int deletion_confirm(struct compose *c, const VolumeList *list) {
 static int image_remove(struct compose *c, const char *role, const char *name) {
     struct service_client *client = &c->client;
     const Conclave__Images__Images *list = NULL;
-    int rc = images_ask(&client->o, "GET", (const char *const[6]){"role", role, "name", name}, NULL,
-                        &conclave__images__images__descriptor, &client->arena, &list, &client->err);
+    int rc = images_ask(&client->o, API(list_images, &list, .role = role, .name = name), &client->arena, &client->err);
     for (size_t i = 0; rc == 0 && i < list->n_images; i++) {
         if (c->dry_run)
             service_say(client, "image %s: would be removed", name);
         else
-            rc = image_build_remove(&client->o, list->images[i], "force", &client->arena, &client->err);
+            rc = image_build_remove(&client->o, list->images[i], IMAGE_REMOVE_FORCE, &client->arena, &client->err);
         if (rc != ERR_EXISTS) continue;
         stack_report("note: %s", client->err.text);
         rc = 0;

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/compose/image_choice.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 
 #include "base/check.h"
@@ -21,23 +20,22 @@
 #define STATUS(name) CONCLAVE__IMAGES__PULL_STATUS__STATE__##name
 
 /* The request and the response are freed, because a pull may be polled for hours. */
-static int pull_request(struct service_client *c, const struct image_choice *choice, const char *query,
+static int pull_request(struct service_client *c, const struct image_choice *choice, uint32_t attempt, bool dry_run,
                         Conclave__Images__Pull *ret) {
     struct compose_service service = *choice->image.service;
     Conclave__Services__Spec spec = *service.spec;
-    ProtobufCMessage *message = NULL;
+    const Conclave__Images__Pull *pull = NULL;
     struct arena lasting = c->arena;
-    bool unsure = false;
     spec.image = (char *)choice->name;
     service.spec = &spec;
     service.role = choice->image.role;
     arena_init(&c->arena, CLIENT_ANSWER_MAX);
-    const struct request request = {.method = "POST",
-                                    .path = word_format(&c->arena, SERVICES_PATH "/%s/pull?%s", service.name, query),
-                                    .body = service_json(c, &service)};
-    int rc = service_post(c, &request, &conclave__images__pull__descriptor, &message, &unsure);
+    const struct api_call *call =
+        API_JSON(pull_service_image, service_json(c, &service), &pull, .name = service.name, .attempt = attempt,
+                 .dry_run = dry_run, .cached = dry_run || choice->pull == PULL_CACHED);
+    int rc = service_post(c, call, NULL);
     if (rc == 0) {
-        *ret = *(Conclave__Images__Pull *)message;
+        *ret = *pull;
         ret->digest = ret->digest && image_digest_valid(ret->digest) ? word_format(&lasting, "%s", ret->digest) : NULL;
         ret->message = word_format(&lasting, "%s", ret->message ? ret->message : "");
         text_plain(ret->message);
@@ -55,7 +53,7 @@ static int last_pull_find(struct service_client *c, struct image_choice *choice)
     const char *old = deployed ? service_wanted(deployed).spec->image : NULL;
     const char *running = old && !strcmp(old, choice->name) ? deployed->services[0]->digest : NULL;
     Conclave__Images__Pull last = CONCLAVE__IMAGES__PULL__INIT;
-    int rc = pull_request(c, choice, "dry_run=1&cached=1", &last);
+    int rc = pull_request(c, choice, 0, true, &last);
     bool is_rejected =
         rc == ERR_INVALID || rc == ERR_NOT_FOUND || rc == ERR_EXISTS || rc == ERR_FORBIDDEN || rc == ERR_LEVEL;
     if (rc && !is_rejected) return rc;
@@ -77,10 +75,10 @@ static int last_pull_find(struct service_client *c, struct image_choice *choice)
 static int last_push_find(struct service_client *c, struct image_choice *choice,
                           const struct pushed_reference *wanted) {
     const struct service_image *image = &choice->image;
-    const char *const query[6] = {"role", image->role, "name", *wanted->digest ? NULL : wanted->name};
+    const char *name = *wanted->digest ? NULL : wanted->name;
     const Conclave__Images__Images *list = NULL;
     const Conclave__Images__Image *last = NULL;
-    int rc = images_ask(&c->o, "GET", query, NULL, &conclave__images__images__descriptor, &c->arena, &list, &c->err);
+    int rc = images_ask(&c->o, API(list_images, &list, .role = image->role, .name = name), &c->arena, &c->err);
     if (rc) return rc == ERR_LEVEL ? 0 : rc;
     for (size_t i = 0; i < list->n_images; i++) {
         const Conclave__Images__Image *row = list->images[i];
@@ -164,9 +162,7 @@ static void success_share(struct image_choice *all, size_t count, const struct i
 static int pull_poll(struct service_client *c, struct image_choice *all, size_t count, struct image_choice *choice,
                      uint32_t attempt) {
     Conclave__Images__Pull status = {.state = STATUS(SKIPPED), .message = (char *)choice->obstacle};
-    char query[64];
-    (void)snprintf(query, sizeof query, "attempt=%" PRIu32 "&cached=%d", attempt, choice->pull == PULL_CACHED);
-    int rc = choice->obstacle ? 0 : pull_request(c, choice, query, &status);
+    int rc = choice->obstacle ? 0 : pull_request(c, choice, attempt, false, &status);
     if (rc) return err_wrap(&c->err, "%s", choice->image.service->name);
     choice->failure = status.message;
     if (status.state == STATUS(READY)) success_share(all, count, choice, status.digest);

@@ -60,12 +60,8 @@ static const char *status_of(struct arena *arena, ServiceRow *const *services, s
 
 static int ls(struct service_client *c, const struct ls_options *o) {
     struct listing listing = {fields, "{{.Name}}\t{{.Status}}\t{{.ConfigFiles}}", .is_array = true};
-    const char *path = listing_text(&c->arena, SERVICES_PATH "?limit=%d", SERVICE_ROWS_MAX);
-    ProtobufCMessage *message = NULL;
-    if (filters_match(&o->filters, "", &c->err) < 0 ||
-        service_get(c, path, &conclave__catalog__services__descriptor, &c->arena, &message))
-        return c->err.code;
-    ServiceView *all = (ServiceView *)message;
+    ServiceView *all = NULL;
+    if (filters_match(&o->filters, "", &c->err) < 0 || services_all(c, &all)) return c->err.code;
     if (all->n_services) qsort(all->services, all->n_services, sizeof(ServiceRow *), by_stack);
     for (size_t begin = 0, end = 0; begin < all->n_services; begin = end) {
         const ServiceRow *first = all->services[begin];

@@ -129,20 +129,18 @@ static int roles_check(struct compose *c, const VolumeList *list) {
 int compose_volumes_select(struct compose *c, struct deployed_services services, enum volume_scope scope,
                            VolumeList **ret) {
     struct service_client *client = &c->client;
-    ProtobufCMessage *all = NULL;
-    char path[64];
+    ServiceView *all = NULL;
     size_t count = 0;
     if (c->has_file && c->project.stack.mistakes.count)
         return err_set(&client->err, ERR_PARSE,
                        "cannot tell which volumes to delete, because the file has errors; see conclave compose config");
-    (void)snprintf(path, sizeof path, SERVICES_PATH "?limit=%d", SERVICE_ROWS_MAX);
-    int rc = service_get(client, path, &conclave__catalog__services__descriptor, &client->arena, &all);
+    int rc = services_all(client, &all);
     if (rc == 0) rc = volumes_get(client, &(struct volume_query){0}, &client->arena, ret);
     if (rc) return rc;
     for (size_t i = 0; i < (*ret)->n_volumes; i++) {
         VolumeRow *volume = (*ret)->volumes[i];
         if (!is_in_scope(c, services, scope, volume)) continue;
-        const char *user = remaining_user((const ServiceView *)all, services, volume);
+        const char *user = remaining_user(all, services, volume);
         const char *owner = foreign_owner(c, volume);
         if (user)
             service_say(client, "volume %s is kept, because %s uses it", volume->name, user);

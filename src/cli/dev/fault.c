@@ -9,37 +9,26 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/check.h"
 #include "base/clock.h"
-#include "cli/client/client.h"
+#include "cli/client/api.h"
 #include "cli/dev/dev.h"
 #include "cli/term/list.h"
 #include "cli/term/print.h"
 #include "cli/cluster/status.h"
-#include "conclave/admin.pb-c.h"
 
 #define FAULT_POLL_MS 2
 
-/* Reads one master's answer into the arena. Returns NULL if it gives none. */
-static ProtobufCMessage *message_get(const char *master, const char *path, unsigned timeout_ms,
-                                     const ProtobufCMessageDescriptor *type, struct arena *arena) {
-    struct answer answer;
-    struct err err;
-    ProtobufCMessage *message = NULL;
-    const struct request request = {.method = "GET", .path = path, .timeout_ms = timeout_ms};
-    if (client_request(master, &request, &answer) == 0) (void)answer_message(&answer, type, arena, &message, &err);
-    answer_done(&answer);
-    return message;
-}
-
+/* These two return NULL if the master does not respond. */
 static Conclave__Admin__Tasks *tasks_get(const char *master, struct arena *arena) {
-    return (Conclave__Admin__Tasks *)message_get(master, "/conclave/v1/tasks?limit=1000000", 10000,
-                                                 &conclave__admin__tasks__descriptor, arena);
+    Conclave__Admin__Tasks *tasks = NULL;
+    api_read_from(master, API(list_tasks, &tasks, .limit = 1000000), 10000, arena);
+    return tasks;
 }
 
 static Conclave__Admin__Status *status_get(const char *master, struct arena *arena) {
-    return (Conclave__Admin__Status *)message_get(master, "/conclave/v1/status", 300,
-                                                  &conclave__admin__status__descriptor, arena);
+    Conclave__Admin__Status *status = NULL;
+    api_read_from(master, API(get_status, &status), 300, arena);
+    return status;
 }
 
 static int task_order(const void *a, const void *b) {
@@ -116,8 +105,7 @@ static int64_t since(const struct fault *f) {
 /* Tries a durable write. An empty change of the configuration is one, and changes nothing. */
 static bool commit_try(const char *master) {
     struct answer answer;
-    const struct request request = {.method = "POST", .path = "/conclave/v1/config", .body = "{}", .timeout_ms = 1000};
-    int rc = client_request(master, &request, &answer);
+    int rc = api_send(master, API(update_config, NULL), &(struct request){.timeout_ms = 1000}, &answer);
     bool ok = rc == 0 && answer.status == 200;
     answer_done(&answer);
     return ok;

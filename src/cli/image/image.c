@@ -135,8 +135,7 @@ static int row_compare(const void *a, const void *b) {
 
 static int images_list(struct options *o, const char *role, struct arena *arena, Conclave__Images__Images **ret,
                        struct err *err) {
-    return images_ask(o, "GET", (const char *const[6]){"role", role}, NULL, &conclave__images__images__descriptor,
-                      arena, ret, err);
+    return images_ask(o, API(list_images, ret, .role = role), arena, err);
 }
 
 int image_ls_main(int argc, char **argv) {
@@ -216,13 +215,13 @@ static bool is_meant(const Row *image, const char *word) {
     return !strcmp(image->digest, reference.digest) && pushed_names_akin(image->name, reference.name);
 }
 
-/* `mode` is "force", "unused" or NULL. */
-int image_build_remove(struct options *o, const Row *image, const char *mode, struct arena *arena, struct err *err) {
-    ProtobufCMessage *changed = NULL;
+int image_build_remove(struct options *o, const Row *image, enum image_removal mode, struct arena *arena,
+                       struct err *err) {
     char name[PUSHED_REFERENCE_BYTES];
     (void)snprintf(name, sizeof name, "%s@%s", image->name, image->digest);
-    int rc = images_ask(o, "DELETE", (const char *const[6]){"role", image->role, "name", name, mode, "1"}, NULL,
-                        &conclave__images__changed__descriptor, arena, &changed, err);
+    const struct api_call *call = API(delete_image, NULL, .role = image->role, .name = name,
+                                      .force = mode == IMAGE_REMOVE_FORCE, .unused = mode == IMAGE_REMOVE_UNUSED);
+    int rc = images_ask(o, call, arena, err);
     text_plain(name);
     if (rc) return err_wrap(err, "%.*s", (int)(strcspn(name, "@") + strlen("@sha256:") + SHORT_DIGITS), name);
     if (o->output == OUTPUT_TABLE)
@@ -252,7 +251,7 @@ static int word_remove(struct options *o, const char *role, const char *word, bo
     for (size_t i = 0; i < all->n_images && (rc == 0 || rc == ERR_EXISTS); i++) {
         struct err own = {0};
         if (!is_meant(all->images[i], word) ||
-            image_build_remove(o, all->images[i], force ? "force" : NULL, arena, &own) == 0)
+            image_build_remove(o, all->images[i], force ? IMAGE_REMOVE_FORCE : IMAGE_REMOVE, arena, &own) == 0)
             continue;
         text_plain(err->text);
         if (rc) fprintf(stderr, "conclave: %s\n", err->text);
@@ -298,7 +297,7 @@ static int role_prune(struct options *o, const char *role, const Conclave__Image
     size_t removed = 0, kept = 0;
     for (size_t i = 0; i < all->n_images; i++) {
         if (!role_within(all->images[i]->role, role)) continue;
-        int rc = image_build_remove(o, all->images[i], "unused", arena, err);
+        int rc = image_build_remove(o, all->images[i], IMAGE_REMOVE_UNUSED, arena, err);
         if (rc && rc != ERR_EXISTS && rc != ERR_NOT_FOUND) return rc;
         removed += rc == 0;
         if (rc != ERR_EXISTS) continue;

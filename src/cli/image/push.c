@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/image/push.h"
 
-#include <inttypes.h>
 #include <lz4.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,14 +8,13 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/err_cause.h"
+#include "cli/client/api.h"
 #include "cli/image/push_limits.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/print.h"
 #include "cli/term/transfer_progress.h"
-#include "wire/json.h"
 #include "wire/protobuf.h"
 
-#define PATH_BYTES      4096
 #define LEADER_MS       30000
 #define ANSWER_MS       15000
 #define PIECE_ANSWER_MS 150000 /* longer than a master waits for the agent, so that its reason arrives */
@@ -35,29 +33,14 @@ static void on_leaderless(void *ctx, const struct err *why) {
 }
 
 /* Only a cluster that has answered once is worth waiting for. */
-int images_ask(struct options *o, const char *method, const char *const query[6], const char *body,
-               const ProtobufCMessageDescriptor *type, struct arena *arena, void *ret_message, struct err *err) {
+int images_ask(struct options *o, const struct api_call *call, struct arena *arena, struct err *err) {
     static bool answered;
     if (!answered) answered = client_leader_first(o) || client_any_answers(o);
     struct leader_wait wait = {.limit_ms = answered ? LEADER_MS : 0,
-                               .repeatable = strcmp(method, "DELETE") != 0,
+                               .repeatable = call->operation->id != API_delete_image,
                                .on_pause = on_leaderless,
                                .ctx = o};
-    struct buf path;
-    char separator = '?';
-    buf_init(&path, PATH_BYTES);
-    (void)buf_append_str(&path, IMAGES_PATH);
-    for (size_t i = 0; query && i < 6; i += 2) {
-        if (!query[i] || !query[i + 1]) continue;
-        (void)buf_printf(&path, "%c%s=", separator, query[i]);
-        url_component(query[i + 1], &path);
-        separator = '&';
-    }
-    CHECK(buf_append_byte(&path, '\0') == 0); /* Flags and names have their bounds. */
-    const struct request request = {
-        .method = method, .path = (const char *)path.data, .body = body, .timeout_ms = ANSWER_MS, .wait = &wait};
-    int rc = client_ask_message(o, &request, type, arena, ret_message, err);
-    buf_done(&path);
+    int rc = api_ask(o, call, &(struct request){.timeout_ms = ANSWER_MS, .wait = &wait}, arena, err);
     if (rc && err->cause == ERR_CAUSE_UNKNOWN_ROUTE)
         return err_set(err, ERR_LEVEL,
                        "the masters run a version that does not support image storage: see conclave upgrade check");
@@ -66,10 +49,10 @@ int images_ask(struct options *o, const char *method, const char *const query[6]
 
 /* A new leader hears from the agents only after a moment. */
 int push_target(const struct push *p, const Conclave__Images__Images **ret, struct err *err) {
-    const char *const query[6] = {"role", p->role, "name", p->name, "target", "1"};
     for (unsigned attempt = 0; attempt < ATTEMPTS && !interrupted(); attempt++) {
         if (attempt) interrupt_sleep_ms(PAUSE_MS);
-        int rc = images_ask(p->o, "GET", query, NULL, &conclave__images__images__descriptor, p->arena, ret, err);
+        int rc =
+            images_ask(p->o, API(list_images, ret, .role = p->role, .name = p->name, .target = true), p->arena, err);
         if (rc || (*ret)->target) return rc;
     }
     return err_set(err, ERR_EXISTS, "no connected agent can store images: see conclave status");
@@ -89,26 +72,16 @@ struct upload {
 };
 
 /* Of the refusals, only a size over a limit and a lack of rights would meet each attempt. */
-static int upload_send(struct upload *u, const char *more, const void *data, size_t len, struct answer *ret,
-                       struct err *err) {
+static int upload_send(struct upload *u, struct api_call *call, const void *data, size_t len, struct err *err) {
     struct leader_wait wait = {.limit_ms = LEADER_MS, .on_pause = on_leaderless, .ctx = u->push->o};
-    struct buf path;
-    buf_init(&path, PATH_BYTES);
-    (void)buf_append_str(&path, "/conclave/v1" PUSHED_UPLOAD_PATH "?agent=");
-    url_component(u->agent, &path);
-    (void)buf_append_str(&path, "&role=");
-    url_component(u->push->role, &path);
-    (void)buf_printf(&path, "%s%c", more, '\0');
-    CHECK(!path.failed);
-    const struct request request = {.method = "POST",
-                                    .path = (const char *)path.data,
-                                    .headers = {"Content-Type: " PUSHED_BODY_TYPE, "Expect:"},
-                                    .bytes = data,
-                                    .byte_count = len,
-                                    .timeout_ms = PIECE_ANSWER_MS,
-                                    .wait = &wait};
-    int rc = client_ask(u->push->o, &request, ret, err);
-    buf_done(&path);
+    call->args.agent = u->agent;
+    call->args.role = u->push->role;
+    const struct request how = {.headers = {"Content-Type: " PUSHED_BODY_TYPE, "Expect:"},
+                                .bytes = data,
+                                .byte_count = len,
+                                .timeout_ms = PIECE_ANSWER_MS,
+                                .wait = &wait};
+    int rc = api_ask(u->push->o, call, &how, u->push->arena, err);
     u->push->sent += len;
     bool limit = rc && (err->cause == ERR_CAUSE_TOO_LARGE || err->cause == ERR_CAUSE_DISK_FULL);
     u->may_pass = rc && !limit && rc != ERR_FORBIDDEN && rc != ERR_INVALID && rc != ERR_NO_QUORUM;
@@ -117,17 +90,15 @@ static int upload_send(struct upload *u, const char *more, const void *data, siz
 
 static int piece_send(struct upload *u, const struct local_blob *blob, uint32_t place, uint64_t offset, size_t len,
                       struct err *err) {
-    struct answer answer;
-    char more[128];
     uint64_t began_ms = clock_mono_ms();
     int rc = local_blob_read(blob, offset, u->plain, len, err);
     if (rc) return rc;
     int packed = LZ4_compress_default(u->plain, u->packed, (int)len, (int)len - 1); /* 0: it would not shrink */
-    (void)snprintf(more, sizeof more, "&upload=%" PRIu64 "&blob=%" PRIu32 "&offset=%" PRIu64 "&unpacked=%zu", u->id,
-                   place, offset, packed ? len : 0);
-    rc = upload_send(u, more, packed ? u->packed : u->plain, packed ? (size_t)packed : len, &answer, err);
+    struct api_call *call =
+        API(upload_image, NULL, .upload = u->id, .has_upload = true, .blob = place, .has_blob = true, .offset = offset,
+            .has_offset = true, .unpacked = packed ? len : 0, .has_unpacked = true);
+    rc = upload_send(u, call, packed ? u->packed : u->plain, packed ? (size_t)packed : len, err);
     if (rc) return rc;
-    answer_done(&answer);
     size_t max = clock_mono_ms() - began_ms >= PIECE_MS ? u->piece_max / 2
                  : len < u->piece_max                   ? u->piece_max
                                                         : 2 * len;
@@ -136,10 +107,10 @@ static int piece_send(struct upload *u, const struct local_blob *blob, uint32_t 
     return interrupted() ? err_set(err, ERR_CLOSED, "the upload was interrupted") : 0;
 }
 
-static int upload_begin(struct upload *u, const struct local_image *image, ProtobufCMessage **ret, struct err *err) {
+static int upload_begin(struct upload *u, const struct local_image *image, const Conclave__Images__Begun **ret,
+                        struct err *err) {
     static Conclave__Images__Contents__Blob blobs[PUSHED_BLOBS_MAX], *list[PUSHED_BLOBS_MAX];
     Conclave__Images__Contents contents = CONCLAVE__IMAGES__CONTENTS__INIT;
-    struct answer answer;
     struct buf body;
     for (size_t i = 0; i < image->blob_count; i++) {
         conclave__images__contents__blob__init(list[i] = &blobs[i]);
@@ -150,19 +121,15 @@ static int upload_begin(struct upload *u, const struct local_image *image, Proto
     contents.n_blobs = image->blob_count;
     buf_init(&body, PUSHED_PIECE_MAX);
     CHECK(protobuf_print(&contents.base, &body) == 0);
-    int rc = upload_send(u, "", body.data, body.len, &answer, err);
+    int rc = upload_send(u, API(upload_image, ret), body.data, body.len, err);
     buf_done(&body);
-    if (rc) return rc;
-    rc = answer_message(&answer, &conclave__images__begun__descriptor, u->push->arena, ret, err);
-    answer_done(&answer);
     return rc;
 }
 
 static int blobs_send(struct upload *u, const struct local_image *image, struct err *err) {
-    ProtobufCMessage *message = NULL;
-    int rc = upload_begin(u, image, &message, err);
+    const Conclave__Images__Begun *begun = NULL;
+    int rc = upload_begin(u, image, &begun, err);
     if (rc) return rc;
-    const Conclave__Images__Begun *begun = (const Conclave__Images__Begun *)message;
     u->id = begun->upload;
     u->done = 0;
     u->progress = (struct progress){.name = u->push->name, .verb = "sent", .exact = true, .begun_ms = clock_mono_ms()};
@@ -186,18 +153,12 @@ static int blobs_send(struct upload *u, const struct local_image *image, struct 
 static int record(struct upload *u, const char *digest, struct err *err) {
     const struct push *p = u->push;
     Conclave__Images__Put put = CONCLAVE__IMAGES__PUT__INIT;
-    ProtobufCMessage *changed = NULL;
-    struct buf body;
     int rc = ERR_NOT_FOUND;
     put.role = (char *)p->role, put.name = (char *)p->name, put.digest = (char *)digest, put.agent = (char *)u->agent;
-    buf_init(&body, PATH_BYTES);
-    CHECK(json_print(&put.base, 0, &body) == 0 && buf_append_byte(&body, '\0') == 0);
     for (uint64_t end_ms = clock_mono_ms() + ANSWER_MS; clock_mono_ms() < end_ms; interrupt_sleep_ms(LOOK_MS)) {
-        rc = images_ask(p->o, "POST", NULL, (const char *)body.data, &conclave__images__changed__descriptor, p->arena,
-                        &changed, err);
+        rc = images_ask(p->o, API_BODY(register_image, &put, NULL), p->arena, err);
         if (rc != ERR_NOT_FOUND || interrupted()) break;
     }
-    buf_done(&body);
     u->may_pass = rc == ERR_NOT_FOUND;
     return rc;
 }
@@ -237,11 +198,10 @@ static int attempts_run(struct upload *u, const struct local_image *image, struc
 /* ---- the copies ---- */
 
 static int copies_await(struct push *p, const char *digest, struct err *err) {
-    const char *const query[6] = {"role", p->role, "name", p->name};
     uint64_t began_ms = clock_mono_ms();
     for (unsigned pause_ms = LOOK_MS / 4;; pause_ms += pause_ms < PAUSE_MS ? pause_ms / 4 : 0) {
         const Conclave__Images__Images *list = NULL;
-        int rc = images_ask(p->o, "GET", query, NULL, &conclave__images__images__descriptor, p->arena, &list, err);
+        int rc = images_ask(p->o, API(list_images, &list, .role = p->role, .name = p->name), p->arena, err);
         if (rc) return err_wrap(err, "the image is stored, but its replication status is unavailable");
         p->row = NULL;
         for (size_t i = 0; i < list->n_images; i++)

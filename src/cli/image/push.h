@@ -4,11 +4,10 @@
 #ifndef CONCLAVE_CLI_IMAGE_PUSH_H
 #define CONCLAVE_CLI_IMAGE_PUSH_H
 
-#include "cli/client/client.h"
+#include "cli/client/api.h"
 #include "cli/image/local_image.h"
-#include "conclave/images.pb-c.h"
 
-#define IMAGES_PATH "/conclave/v1/images"
+enum image_removal { IMAGE_REMOVE, IMAGE_REMOVE_FORCE, IMAGE_REMOVE_UNUSED }; /* see delete_image in operations.def */
 
 struct push {
     struct options *o;
@@ -19,12 +18,11 @@ struct push {
     const Conclave__Images__Image *row; /* as the leader has it now */
 };
 
-/* Sends a request about images, and waits for a leader if need be. Each of `query` but NULL is a key and its value. */
-int images_ask(struct options *o, const char *method, const char *const query[6], const char *body,
-               const ProtobufCMessageDescriptor *type, struct arena *arena, void *ret_message, struct err *err);
-/* Removes one build of an image, and prints that. `mode` is a further switch of the request, such as "force". */
-int image_build_remove(struct options *o, const Conclave__Images__Image *image, const char *mode, struct arena *arena,
-                       struct err *err);
+/* Sends a call about images, and waits for a leader if necessary. */
+int images_ask(struct options *o, const struct api_call *call, struct arena *arena, struct err *err);
+/* Removes one build of an image, and prints that. */
+int image_build_remove(struct options *o, const Conclave__Images__Image *image, enum image_removal mode,
+                       struct arena *arena, struct err *err);
 /* Asks where the image is to go, and which processors the agents have. So it fails early for want of a right. */
 int push_target(const struct push *p, const Conclave__Images__Images **ret, struct err *err);
 /* Returns when the image has all the copies that it can have, or after a time that is ample for its size. */

@@ -7,9 +7,8 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "cli/client/client.h"
+#include "cli/client/api.h"
 #include "cli/log/snapshot_fetch.h"
-#include "conclave/tools.pb-c.h"
 
 #define LIST_MS 3000
 
@@ -27,17 +26,15 @@ static void files_take(struct archive_source *a, const Conclave__Tools__ArchiveF
 
 /* A master that has applied the same election as the first one has the same history. Any other is left out. */
 static int masters_list(struct archive_source *a, struct err *err) {
-    const struct request request = {.method = "GET", .path = "/conclave/v1/archive", .timeout_ms = LIST_MS};
     struct answer answers[MASTERS_MAX];
     uint64_t led_since_ms = 0;
     int rc = 0;
-    client_request_all(&a->o, &request, answers);
+    api_send_all(&a->o, API(read_archive, NULL), &(struct request){.timeout_ms = LIST_MS}, answers);
     for (size_t i = 0; i < a->o.master_count; i++) {
         struct arena arena;
-        ProtobufCMessage *message = NULL;
+        const Conclave__Tools__ArchiveFiles *list = NULL;
         arena_init(&arena, CLIENT_ANSWER_MAX);
-        if (answer_message(&answers[i], &conclave__tools__archive_files__descriptor, &arena, &message, NULL) == 0) {
-            const Conclave__Tools__ArchiveFiles *list = (const Conclave__Tools__ArchiveFiles *)message;
+        if (api_parse(API(read_archive, &list), &answers[i], &arena, NULL) == 0) {
             if (i == 0) led_since_ms = list->led_since_ms;
             if (rc == 0 && list->led_since_ms == led_since_ms) files_take(a, list, i);
         } else if (i == 0) {
@@ -72,14 +69,12 @@ struct local_file {
 
 static int local_open(const struct archive_source *a, const struct archived_file *file, struct local_file *ret,
                       struct err *err) {
-    char target[DISK_NAME_MAX + 32];
     ret->fd = -1;
     if (a->o.data_dir) {
         (void)log_archive_path(a->o.data_dir, file->name, ret->path);
         return 0;
     }
-    (void)snprintf(target, sizeof target, "/conclave/v1/archive?file=%s", file->name);
-    ret->fd = file_fetch(a->o.masters[file->owner], target, file->bytes, err);
+    ret->fd = file_fetch(a->o.masters[file->owner], API(read_archive, NULL, .file = file->name), file->bytes, err);
     (void)snprintf(ret->path, sizeof ret->path, "/proc/self/fd/%d", ret->fd);
     return ret->fd < 0 ? ret->fd : 0;
 }

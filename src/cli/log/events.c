@@ -2,34 +2,32 @@
  * conclave events tells what happened, one sentence an event. Ids are the same at every master. So when a master dies,
  * the command goes on at the next one and shows each event once. Masters keep only recent events. Older ones
  * are found by replaying the archive and the log. */
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/clock.h"
 #include "base/check.h"
-#include "cli/client/client.h"
+#include "base/number.h"
+#include "cli/client/api.h"
 #include "cli/client/discovery.h"
 #include "cli/client/master_routes.h"
 #include "cli/log/commands.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/print.h"
 #include "cli/log/replay.h"
-#include "conclave/tools.pb-c.h"
 #include "net/http.h"
 #include "scheduler/events/query.h"
 #include "wire/json.h"
 
-#define SILENCE_MS   7000 /* a master sends a line every 2 s */
-#define RETRY_MS     200
-#define TARGET_BYTES 8192
-#define LINE_BYTES   (1u << 20)
+#define SILENCE_MS 7000 /* a master sends a line every 2 s */
+#define RETRY_MS   200
+#define LINE_BYTES (1u << 20)
 
 struct events {
     struct options o;
-    struct buf filter;        /* as a query, with a terminator */
-    struct event_query query; /* the same, parsed */
-    const char *from;         /* a moment, or NULL */
+    const struct api_call *filter; /* without a starting position */
+    struct event_query query;      /* the same, parsed */
+    const char *from;              /* a moment, or NULL */
     uint64_t count;
     bool follow;
     struct rows rows;
@@ -105,16 +103,19 @@ static bool on_line(void *ctx, const char *json, size_t len) {
 }
 
 static int master_read(struct events *e, const char *master, struct err *err) {
-    char target[TARGET_BYTES], begin[EVENT_ID_BYTES + 32];
-    if (!*e->position)
-        (void)snprintf(begin, sizeof begin, "last=%" PRIu64, e->count);
-    else if (!e->has_incarnation)
-        (void)snprintf(begin, sizeof begin, "after=%s", e->position);
-    else
-        (void)snprintf(begin, sizeof begin, "after=%s&incarnation=%" PRIu32, e->position, e->incarnation);
-    (void)snprintf(target, sizeof target, "/conclave/v1/events?%s&%s", begin, (const char *)e->filter.data);
-    const struct request request = {.method = "GET", .path = target, .timeout_ms = SILENCE_MS};
-    return client_lines(master, &request, on_line, e, err);
+    struct api_call call = *e->filter;
+    if (*e->position) {
+        call.args.after = e->position;
+        call.args.has_incarnation = e->has_incarnation;
+        call.args.incarnation = e->has_incarnation ? e->incarnation : 0;
+    } else {
+        call.args.has_last = true;
+        call.args.last = e->count;
+    }
+    struct api_encoded encoded = api_encode(&call, &(struct request){.timeout_ms = SILENCE_MS});
+    int rc = client_lines(master, &encoded.request, on_line, e, err);
+    api_encoded_done(&encoded);
+    return rc;
 }
 
 /* The masters take turns, except for those that are known to be unreachable. */
@@ -175,10 +176,12 @@ static int history_read(struct events *e, struct err *err) {
     return rc == 0 && e->follow ? masters_read(e, err) : rc;
 }
 
-static void filter_add(struct buf *filter, const char *name, const char *value) {
-    if (!value) return;
-    (void)buf_printf(filter, "&%s=", name);
-    url_component(value, filter);
+/* Uses the masters' parser, so that a filter selects the same events from a log as from a master. */
+static int filter_parse(struct events *e, struct err *err) {
+    struct api_encoded encoded = api_encode(e->filter, &(struct request){0});
+    int rc = event_query_parse(strchr(encoded.request.path, '?') + 1, http_query_get, &e->query, err);
+    api_encoded_done(&encoded);
+    return rc;
 }
 
 int events_main(int argc, char **argv) {
@@ -196,7 +199,7 @@ int events_main(int argc, char **argv) {
         LOG_SOURCE_FLAGS(e.o),
         {"service", FLAG_STRING, &service, 0, 255, false, "SERVICE",
          "show only events for this service and its copies"},
-        {"batch", FLAG_STRING, &batch, 0, 20, false, "NUMBER", "show only events for this batch and its tasks"},
+        {"batch", FLAG_STRING, &batch, 1, 20, false, "NUMBER", "show only events for this batch and its tasks"},
         {"task", FLAG_STRING, &task, 0, 255, false, "TASK", "show only events for this task ID"},
         {"agent", FLAG_STRING, &agent, 0, 255, false, "AGENT", "show only events for this agent (ID or host name)"},
         {"framework", FLAG_STRING, &framework, 0, 255, false, "FRAMEWORK", "show only events for this framework ID"},
@@ -208,17 +211,14 @@ int events_main(int argc, char **argv) {
     int rest, code;
     if (options_parse(table, &e.o, argc, argv, &rest, &code)) return code;
     if (rest < argc) *(strchr(argv[rest], '.') ? &task : &service) = argv[rest];
-    buf_init(&e.filter, TARGET_BYTES / 2);
-    (void)buf_printf(&e.filter, "follow=%d&level=%s", e.follow, warnings ? "warning" : "info");
-    filter_add(&e.filter, "service", service);
-    filter_add(&e.filter, "batch", batch);
-    filter_add(&e.filter, "task", task);
-    filter_add(&e.filter, "agent", agent);
-    filter_add(&e.filter, "framework", framework);
-    filter_add(&e.filter, "type", type);
-    int rc = buf_append_byte(&e.filter, 0)
-                 ? err_set(&err, ERR_NOMEM, "out of memory")
-                 : event_query_parse((const char *)e.filter.data, http_query_get, &e.query, &err);
+    uint64_t number = 0;
+    if (batch && !number_parse(batch, strlen(batch), UINT64_MAX, &number)) number = 0; /* matches no batch */
+    e.filter =
+        API(stream_events, NULL, .follow = e.follow, .has_follow = true, .level.word = warnings ? "warning" : "info",
+            .service = service, .has_service = service != NULL, .batch = number, .has_batch = batch != NULL,
+            .task = task, .has_task = task != NULL, .agent = agent, .has_agent = agent != NULL, .framework = framework,
+            .has_framework = framework != NULL, .type = type, .has_type = type != NULL);
+    int rc = filter_parse(&e, &err);
     if (rc == 0 && after && !event_id_parse(after, UINT32_MAX, &e.query.after))
         rc = err_set(&err, ERR_INVALID, "--after: invalid event ID '%.40s'; expected an ID such as 812.0.0", after);
     if (rc == 0) {
@@ -228,7 +228,6 @@ int events_main(int argc, char **argv) {
         rc = e.from || e.o.data_dir || e.o.export_file ? history_read(&e, &err) : masters_read(&e, &err);
         if (e.o.output != OUTPUT_TABLE) rows_end(&e.rows);
     }
-    buf_done(&e.filter);
     if (rc == 0 && service && !e.any && !e.follow && e.o.output == OUTPUT_TABLE)
         fprintf(stderr, "conclave: no events found for this service; check the name with conclave ps, or search "
                         "further back with --from 7d\n");

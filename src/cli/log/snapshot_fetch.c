@@ -9,9 +9,8 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "cli/client/client.h"
+#include "cli/client/api.h"
 #include "cli/term/interrupt.h"
-#include "conclave/tools.pb-c.h"
 
 #define FETCH_MS       20000
 #define FETCH_BUSY     50 /* tries for a page while the master is busy */
@@ -20,12 +19,13 @@
 #define FRESH_PAUSE_MS 1000
 #define ARENA_BYTES    (4u << 20)
 
+static const struct request how = {.timeout_ms = FETCH_MS};
+
 static int rows_take(const struct answer *answer, struct archive_row *ret, size_t *ret_n, struct err *err) {
     struct arena arena;
-    ProtobufCMessage *message = NULL;
+    const Conclave__Tools__SnapshotFiles *files = NULL;
     arena_init(&arena, ARENA_BYTES);
-    int rc = answer_message(answer, &conclave__tools__snapshot_files__descriptor, &arena, &message, err);
-    const Conclave__Tools__SnapshotFiles *files = (const Conclave__Tools__SnapshotFiles *)message;
+    int rc = api_parse(API(list_snapshots, &files), answer, &arena, err);
     for (size_t i = 0; rc == 0 && i < files->n_snapshots && i < ARCHIVE_DIRECTORY_FILES; i++) {
         const Conclave__Tools__SnapshotFile *f = files->snapshots[i];
         ret[i] = (struct archive_row){.index = f->index, .term = f->term, .bytes = f->bytes};
@@ -38,12 +38,11 @@ static int rows_take(const struct answer *answer, struct archive_row *ret, size_
 
 int snapshots_fetch(const struct options *o, struct archive_row ret[ARCHIVE_DIRECTORY_FILES], size_t *ret_n,
                     size_t *ret_master, struct err *err) {
-    const struct request request = {.method = "GET", .path = "/conclave/v1/snapshots", .timeout_ms = FETCH_MS};
     *ret_n = 0;
     int rc = masters_silent(o, "", err);
     for (size_t i = 0; i < o->master_count; i++) {
         struct answer answer;
-        if (client_request(o->masters[i], &request, &answer) == 0 && answer.status == 200) {
+        if (api_send(o->masters[i], API(list_snapshots, NULL), &how, &answer) == 0 && answer.status == 200) {
             *ret_master = i;
             rc = rows_take(&answer, ret, ret_n, err);
         } else if (answer_refused(&answer, err)) {
@@ -62,11 +61,10 @@ int snapshots_fetch(const struct options *o, struct archive_row ret[ARCHIVE_DIRE
 }
 
 /* Fetches one page into the file. *ret_len is 0 at the end of the snapshot. */
-static int page_fetch(const char *host, const char *path, int fd, size_t *ret_len, struct err *err) {
-    const struct request request = {.method = "GET", .path = path, .timeout_ms = FETCH_MS};
+static int page_fetch(const char *host, const struct api_call *call, int fd, size_t *ret_len, struct err *err) {
     for (int i = 0; i < FETCH_BUSY && !interrupted(); i++) {
         struct answer answer;
-        int rc = client_request(host, &request, &answer);
+        int rc = api_send(host, call, &how, &answer);
         int status = rc ? 0 : answer.status;
         if (rc) (void)err_set(err, ERR_NO_QUORUM, "%s", answer.err.text);
         if (status == 200) {
@@ -100,14 +98,13 @@ static int temporary_file(struct err *err) {
     return fd >= 0 ? fd : err_sys(err, errno, "creating a temporary file in %.100s", dir);
 }
 
-int file_fetch(const char *host, const char *target, uint64_t bytes, struct err *err) {
-    char path[192];
+int file_fetch(const char *host, struct api_call *call, uint64_t bytes, struct err *err) {
     int fd = temporary_file(err), rc = 0;
     if (fd < 0) return fd;
     for (uint64_t offset = 0; rc == 0 && offset < bytes;) {
         size_t len = 0;
-        (void)snprintf(path, sizeof path, "%s&offset=%" PRIu64, target, offset);
-        rc = page_fetch(host, path, fd, &len, err);
+        call->args.offset = offset;
+        rc = page_fetch(host, call, fd, &len, err);
         if (rc == 0 && (len == 0 || len > bytes - offset))
             rc = err_set(err, ERR_IO, "the file changed while it was being read: try again");
         offset += len;
@@ -121,8 +118,9 @@ int snapshot_fetch(const struct options *o, size_t master, const struct archive_
     char path[128];
     uint8_t cluster[16];
     struct fault fault;
-    (void)snprintf(path, sizeof path, "/conclave/v1/snapshot?index=%" PRIu64 "&term=%" PRIu64, row->index, row->term);
-    int fd = file_fetch(o->masters[master], path, row->bytes, err);
+    struct api_call *call =
+        API(read_snapshot, NULL, .index = row->index, .has_index = true, .term = row->term, .has_term = true);
+    int fd = file_fetch(o->masters[master], call, row->bytes, err);
     if (fd < 0) return fd;
     (void)snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
     int rc = archive_file_read(path, cluster, ret, &fault, err);
@@ -133,12 +131,9 @@ int snapshot_fetch(const struct options *o, size_t master, const struct archive_
 
 /* A master begins a snapshot only when it applies an entry, and an empty change of the configuration is one. */
 static int snapshot_order(const struct options *o, size_t master, uint64_t index, struct err *err) {
-    char path[64];
-    (void)snprintf(path, sizeof path, "/conclave/v1/snapshot?index=%" PRIu64, index);
-    struct request request = {.method = "POST", .path = path, .body = "{}", .timeout_ms = FETCH_MS};
     struct answer answer;
     int rc = 0;
-    if (client_request(o->masters[master], &request, &answer))
+    if (api_send(o->masters[master], API(create_snapshot, NULL, .index = index, .has_index = true), &how, &answer))
         rc = err_set(err, ERR_NO_QUORUM, "%s", answer.err.text);
     else if (answer_refused(&answer, err))
         rc = ERR_FORBIDDEN;
@@ -146,9 +141,9 @@ static int snapshot_order(const struct options *o, size_t master, uint64_t index
         rc = err_set(err, ERR_IO, "%s failed to create a snapshot: HTTP %d", o->masters[master], answer.status);
     answer_done(&answer);
     if (rc) return rc;
-    request = (struct request){
-        .method = "PUT", .path = "/conclave/v1/config", .body = "{}", .timeout_ms = FETCH_MS, .follow = true};
-    (void)client_request(o->masters[master], &request, &answer); /* the caller tries again, until its time is up */
+    /* After a failure the caller tries again, until its time is up. */
+    (void)api_send(o->masters[master], API(update_config, NULL),
+                   &(struct request){.timeout_ms = FETCH_MS, .follow = true}, &answer);
     answer_done(&answer);
     return 0;
 }
@@ -168,14 +163,13 @@ int snapshot_fetch_fresh(const struct options *o, uint64_t index, struct archive
 }
 
 int read_index_fetch(const struct options *o, uint64_t *ret_index, uint64_t *ret_node, struct err *err) {
-    const struct request request = {.method = "GET", .path = "/conclave/v1/read", .timeout_ms = 5000, .follow = true};
     struct arena arena;
-    ProtobufCMessage *message = NULL;
+    const Conclave__Tools__ReadIndex *read = NULL;
     arena_init(&arena, ARENA_BYTES);
-    int rc = client_ask_message(o, &request, &conclave__tools__read_index__descriptor, &arena, &message, err);
+    int rc = api_ask(o, API(get_read_index, &read), &(struct request){.timeout_ms = 5000, .follow = true}, &arena, err);
     if (rc == 0) {
-        *ret_index = ((const Conclave__Tools__ReadIndex *)message)->index;
-        *ret_node = ((const Conclave__Tools__ReadIndex *)message)->node;
+        *ret_index = read->index;
+        *ret_node = read->node;
     }
     arena_done(&arena);
     return rc;

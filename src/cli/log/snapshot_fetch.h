@@ -4,7 +4,7 @@
 #ifndef CONCLAVE_CLI_LOG_SNAPSHOT_FETCH_H
 #define CONCLAVE_CLI_LOG_SNAPSHOT_FETCH_H
 
-#include "cli/client/options.h"
+#include "cli/client/api.h"
 #include "consensus/log/archive.h"
 
 /* Lists the snapshots of the first master that answers; *ret_master is its number in the options. */
@@ -19,8 +19,8 @@ int snapshot_fetch_fresh(const struct options *o, uint64_t index, struct archive
 /* Asks the leader for a position that is not before anything acknowledged so far (ReadIndex). */
 int read_index_fetch(const struct options *o, uint64_t *ret_index, uint64_t *ret_node, struct err *err);
 
-/* Copies a file of a master, page by page. `target` is a path with a query. Returns the descriptor of a temporary file,
- * or an error. */
-int file_fetch(const char *host, const char *target, uint64_t bytes, struct err *err);
+/* Copies a file of a master, page by page, by setting the call's offset. Returns the descriptor of a temporary file, or
+ * an error. */
+int file_fetch(const char *host, struct api_call *call, uint64_t bytes, struct err *err);
 
 #endif

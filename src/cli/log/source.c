@@ -9,11 +9,10 @@
 
 #include "base/clock.h"
 #include "base/hex.h"
-#include "cli/client/client.h"
+#include "cli/client/api.h"
 #include "cli/log/old_log.h"
 #include "cli/log/export_file.h"
 #include "cli/term/interrupt.h"
-#include "conclave/admin.pb-c.h"
 #include "consensus/log/archive.h"
 #include "consensus/log/disk_file.h"
 #include "consensus/log/identity.h"
@@ -38,28 +37,20 @@ struct log_source {
 /* ---- live ---- */
 
 /* Stays with the master that answers. So a master that is off costs its time limit once, not at each request. */
-static int live_ask(struct log_source *s, const struct request *request, const ProtobufCMessageDescriptor *type,
-                    struct arena *arena, ProtobufCMessage **ret, struct err *err) {
+static int live_ask(struct log_source *s, const struct api_call *call, struct arena *arena, struct err *err) {
     struct options first = s->o;
     if (first.master_count > 1) first.master_count = 1;
-    int rc = client_ask_message(&first, request, type, arena, ret, err);
+    int rc = api_read(&first, call, PAGE_MS, arena, err);
     if (rc != ERR_NO_QUORUM || s->o.master_count < 2) return rc;
     size_t last = s->o.master_count - 1;
     memmove(s->o.masters[0], s->o.masters[1], last * sizeof s->o.masters[0]);
     memcpy(s->o.masters[last], first.masters[0], sizeof s->o.masters[0]);
-    return client_ask_message(&s->o, request, type, arena, ret, err);
+    return api_read(&s->o, call, PAGE_MS, arena, err);
 }
 
 static int live_page(struct log_source *s, uint64_t from, unsigned count, struct arena *arena,
                      const Conclave__Admin__Log **ret, struct err *err) {
-    ProtobufCMessage *message = NULL;
-    char path[96];
-    int n = snprintf(path, sizeof path, "/conclave/v1/log?count=%u", count);
-    if (from) (void)snprintf(path + n, sizeof path - (size_t)n, "&from=%" PRIu64, from);
-    const struct request request = {.method = "GET", .path = path, .timeout_ms = PAGE_MS};
-    int rc = live_ask(s, &request, &conclave__admin__log__descriptor, arena, &message, err);
-    *ret = (const Conclave__Admin__Log *)message;
-    return rc;
+    return live_ask(s, API(read_log, ret, .from = from, .count = count, .has_count = true), arena, err);
 }
 
 /* A master that is cut off from the others still answers, but its log does not grow. So when there is nothing new, the
@@ -239,11 +230,10 @@ const struct options *log_source_options(const struct log_source *s) {
 
 static int live_cluster_id(struct log_source *s, uint8_t ret[16], struct err *err) {
     struct arena arena;
-    ProtobufCMessage *message = NULL;
-    const struct request request = {.method = "GET", .path = "/conclave/v1/status", .timeout_ms = PAGE_MS};
+    const Conclave__Admin__Status *status = NULL;
     arena_init(&arena, CLIENT_ANSWER_MAX);
-    int rc = live_ask(s, &request, &conclave__admin__status__descriptor, &arena, &message, err);
-    const char *text = rc ? NULL : ((const Conclave__Admin__Status *)message)->cluster_id;
+    int rc = live_ask(s, API(get_status, &status), &arena, err);
+    const char *text = rc ? NULL : status->cluster_id;
     if (rc == 0 && (!text || !hex16_parse(text, ret)))
         rc = err_set(err, ERR_IO, "a master reported an invalid cluster ID");
     arena_done(&arena);

@@ -2,6 +2,7 @@
  * conclave import mesos shows what the set-up of a host of Mesos means in Conclave. With --write it puts the settings
  * into this host's file, and with --apply the keys, weights and users into the cluster. Both can be repeated. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -10,7 +11,7 @@
 #include "base/settings.h"
 #include "base/whole_file.h"
 #include "cli/access/user_import.h"
-#include "cli/client/client.h"
+#include "cli/client/api.h"
 #include "cli/client/settings.h"
 #include "cli/mesos/commands.h"
 #include "cli/mesos/etc.h"
@@ -108,20 +109,9 @@ static int settings_write(const struct import *import, struct err *err) {
 
 /* ---- the cluster ---- */
 
-static int body_send(const struct options *o, const char *path, struct buf *body, struct err *err) {
+static int change_send(const struct options *o, const struct api_call *call, struct err *err) {
     struct leader_wait wait = {.limit_ms = LEADERLESS_MS, .repeatable = true};
-    struct answer answer;
-    int rc = buf_append_byte(body, '\0') ? err_set(err, ERR_LIMIT, "the request is too large") : 0;
-    const struct request request = {.method = "POST",
-                                    .path = path,
-                                    .body = (const char *)body->data,
-                                    .timeout_ms = 10000,
-                                    .follow = true,
-                                    .wait = &wait};
-    if (rc == 0) rc = client_ask(o, &request, &answer, err);
-    if (rc == 0) answer_done(&answer);
-    buf_clear(body);
-    return rc;
+    return api_ask(o, call, &(struct request){.timeout_ms = 10000, .follow = true, .wait = &wait}, NULL, err);
 }
 
 static int keys_apply(const struct options *o, const struct translation *master, struct err *err) {
@@ -129,15 +119,24 @@ static int keys_apply(const struct options *o, const struct translation *master,
     int rc = 0;
     buf_init(&body, 4096);
     for (size_t i = 0; rc == 0 && i < master->keys.count; i++) {
-        (void)buf_printf(&body, "{\"%s\":%s}", master->keys.items[i].name, master->keys.items[i].value);
-        rc = body_send(o, "/conclave/v1/config", &body, err);
+        struct json_writer w;
+        buf_clear(&body);
+        json_writer_init(&w, &body);
+        json_begin_object(&w);
+        member_u64(&w, master->keys.items[i].name, strtoull(master->keys.items[i].value, NULL, 10));
+        json_end_object(&w);
+        (void)buf_append_byte(&body, '\0');
+        rc = change_send(o, API_JSON(update_config, (const char *)body.data, NULL), err);
     }
     for (size_t i = 0; rc == 0 && i < master->weights.count; i++) {
-        const struct pair *weight = &master->weights.items[i];
-        (void)buf_append_str(&body, "{\"roles\":[{\"role\":");
-        (void)json_append_string(&body, weight->name, strlen(weight->name));
-        (void)buf_printf(&body, ",\"weight\":%s}]}", weight->value);
-        rc = body_send(o, "/conclave/v1/roles", &body, err);
+        Conclave__Roles__Terms terms = CONCLAVE__ROLES__TERMS__INIT, *roles = &terms;
+        Conclave__Roles__Change change = CONCLAVE__ROLES__CHANGE__INIT;
+        terms.role = (char *)master->weights.items[i].name;
+        terms.has_weight = true;
+        terms.weight = strtod(master->weights.items[i].value, NULL);
+        change.roles = &roles;
+        change.n_roles = 1;
+        rc = change_send(o, API_BODY(update_roles, &change, NULL), err);
     }
     buf_done(&body);
     return rc;

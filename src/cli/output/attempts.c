@@ -4,11 +4,10 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "conclave/admin.pb-c.h"
-#include "conclave/output.pb-c.h"
+#include "cli/client/api.h"
 
-#define MACHINES_MAX "200" /* that are asked, one after the other */
-#define TASKS_MAX    "10000"
+#define MACHINES_MAX 200 /* that are asked, one after the other */
+#define TASKS_MAX    10000
 #define MASTER_MS    30000
 #define MACHINE_MS   5000
 
@@ -19,63 +18,37 @@ struct search {
     struct buf found; /* of struct attempt */
 };
 
-static int ask(const struct search *s, struct buf *path, unsigned timeout_ms, const ProtobufCMessageDescriptor *type,
-               ProtobufCMessage **ret, struct err *err) {
-    CHECK(buf_append_byte(path, '\0') == 0);
-    const struct request request = {.method = "GET", .path = (const char *)path->data, .timeout_ms = timeout_ms};
-    int rc = client_ask_message(s->o, &request, type, s->arena, ret, err);
-    buf_done(path);
-    return rc;
-}
-
-/* `route` ends with the name of the parameter that takes the prefix. */
-static void path_begin(const struct search *s, const char *route, struct buf *ret) {
-    buf_init(ret, CLIENT_ANSWER_MAX);
-    (void)buf_printf(ret, "/conclave/v1/%s=", route);
-    url_component(s->prefix, ret);
-    (void)buf_append_str(ret, "&framework=");
-    url_component(s->framework, ret);
-}
-
 static void found_add(struct search *s, const char *task, const char *agent) {
     if (!strncmp(task, s->prefix, strlen(s->prefix)))
         (void)buf_append(&s->found, &(struct attempt){task, agent}, sizeof(struct attempt));
 }
 
 static int masters_ask(struct search *s, struct err *err) {
-    ProtobufCMessage *message = NULL;
-    struct buf path;
-    path_begin(s, "tasks?order=newest&limit=" TASKS_MAX "&search", &path);
-    int rc = ask(s, &path, MASTER_MS, &conclave__admin__tasks__descriptor, &message, err);
-    const Conclave__Admin__Tasks *tasks = (const Conclave__Admin__Tasks *)message;
+    const Conclave__Admin__Tasks *tasks = NULL;
+    const struct api_call *call = API(list_tasks, &tasks, .task_order.word = "newest", .limit = TASKS_MAX,
+                                      .search = s->prefix, .framework = s->framework);
+    int rc = api_read(s->o, call, MASTER_MS, s->arena, err);
     for (size_t i = 0; rc == 0 && i < tasks->n_tasks; i++)
         found_add(s, tasks->tasks[i]->id, NULL);
     return rc;
 }
 
 static bool machine_ask(struct search *s, const Conclave__Admin__Agent *agent) {
-    ProtobufCMessage *message = NULL;
-    struct buf path;
+    const Conclave__Output__Tasks *tasks = NULL;
     struct err err;
     if (strcmp(agent->status, "active") != 0 || (agent->has_connected && !agent->connected)) return false;
-    path_begin(s, "files/tasks?prefix", &path);
-    (void)buf_append_str(&path, "&agent=");
-    url_component(agent->id, &path);
-    if (ask(s, &path, MACHINE_MS, &conclave__output__tasks__descriptor, &message, &err)) return false;
-    const Conclave__Output__Tasks *tasks = (const Conclave__Output__Tasks *)message;
+    const struct api_call *call =
+        API(list_sandboxes, &tasks, .prefix = s->prefix, .framework = s->framework, .agent = agent->id);
+    if (api_read(s->o, call, MACHINE_MS, s->arena, &err)) return false;
     for (size_t i = 0; i < tasks->n_tasks; i++)
         found_add(s, tasks->tasks[i], agent->id);
     return true;
 }
 
 static int machines_ask(struct search *s, size_t *ret_unasked, struct err *err) {
-    ProtobufCMessage *message = NULL;
-    struct buf path;
-    buf_init(&path, CLIENT_ANSWER_MAX);
-    (void)buf_append_str(&path, "/conclave/v1/agents?live=1&limit=" MACHINES_MAX);
-    int rc = ask(s, &path, MASTER_MS, &conclave__admin__agents__descriptor, &message, err);
+    const Conclave__Admin__Agents *agents = NULL;
+    int rc = api_read(s->o, API(list_agents, &agents, .live = true, .limit = MACHINES_MAX), MASTER_MS, s->arena, err);
     if (rc) return rc;
-    const Conclave__Admin__Agents *agents = (const Conclave__Admin__Agents *)message;
     *ret_unasked = agents->left_out;
     for (size_t i = 0; i < agents->n_agents; i++)
         *ret_unasked += !machine_ask(s, agents->agents[i]);

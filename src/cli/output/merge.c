@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/output/merge.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/check.h"
@@ -36,20 +35,17 @@ static uint64_t least(uint64_t a, uint64_t b) {
 
 static int times_ask(struct cursor *c) {
     const struct output_wish *wish = c->stream.wish;
-    char query[128];
+    bool ends = wish->until_wall_ms < UINT64_MAX;
     struct answer answer;
-    ProtobufCMessage *message = NULL;
-    int len =
-        snprintf(query, sizeof query, "&offset=%" PRIu64 "&since_wall_ms=%" PRIu64, c->offset, wish->since_wall_ms);
-    if (wish->until_wall_ms < UINT64_MAX)
-        (void)snprintf(query + len, sizeof query - (size_t)len, "&until_wall_ms=%" PRIu64, wish->until_wall_ms);
-    int rc = output_stream_ask(&c->stream, "times", query, NULL, &answer);
+    struct api_call *call = API(get_log_timestamps, &answer, .offset = c->offset, .since_wall_ms = wish->since_wall_ms,
+                                .until_wall_ms = ends ? wish->until_wall_ms : 0, .has_until_wall_ms = ends);
+    int rc = output_stream_ask(&c->stream, call, NULL);
     if (rc) return rc;
     arena_done(&c->arena);
     arena_init(&c->arena, CLIENT_ANSWER_MAX);
-    rc = answer_message(&answer, &conclave__output__times__descriptor, &c->arena, &message, &c->stream.source->err);
+    c->times = NULL;
+    rc = api_parse(API(get_log_timestamps, &c->times), &answer, &c->arena, &c->stream.source->err);
     answer_done(&answer);
-    c->times = (const Times *)message;
     c->mark = 0;
     if (rc == 0 && c->times->n_offsets != c->times->n_wall_us)
         rc = err_set(&c->stream.source->err, ERR_PARSE,

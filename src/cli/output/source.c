@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/number.h"
+#include "cli/client/api.h"
 #include "cli/term/interrupt.h"
 #include "services/body/tree.h"
 
@@ -26,41 +27,27 @@ void output_stream_close(struct output_stream *s, uint64_t offset, int rc) {
     s->source->offsets[s->index] = offset - log_lines_done(&s->lines, s->wish->follow && (!s->source->ended || rc));
 }
 
-int output_stream_ask(const struct output_stream *s, const char *verb, const char *query, const struct body_sink *sink,
-                      struct answer *ret) {
+int output_stream_ask(const struct output_stream *s, struct api_call *call, const struct body_sink *sink) {
     struct output_source *source = s->source;
-    struct buf path;
-    buf_init(&path, CLIENT_ANSWER_MAX);
-    (void)buf_printf(&path, "/conclave/v1/files/%s?path=%s%s&task=", verb, names[s->index], query);
-    url_component(source->task, &path);
-    (void)buf_append_str(&path, "&framework=");
-    url_component(source->framework, &path);
-    if (source->agent) {
-        (void)buf_append_str(&path, "&agent=");
-        url_component(source->agent, &path);
-    }
-    CHECK(buf_append_byte(&path, '\0') == 0);
-    const struct request request = {.method = "GET",
-                                    .path = (const char *)path.data,
-                                    .timeout_ms = source->silent ? SILENT_ASK_MS : ASK_MS,
-                                    .sink = sink,
-                                    .watched = s->wish->o};
+    call->args.path = names[s->index];
+    call->args.task = source->task;
+    call->args.framework = source->framework;
+    call->args.agent = source->agent;
+    const struct request how = {
+        .timeout_ms = source->silent ? SILENT_ASK_MS : ASK_MS, .sink = sink, .watched = s->wish->o};
     struct options asked = *s->wish->o;
     if (source->silent) asked.master_count = 1;
-    int rc = client_ask(&asked, &request, ret, &source->err);
+    int rc = api_ask(&asked, call, &how, NULL, &source->err);
     if (rc && rc != ERR_NOT_FOUND && source->silent)
         rc = err_set(&source->err, ERR_IO, "the task's machine is not responding; see conclave agent ls");
-    buf_done(&path);
     return rc;
 }
 
 /* An older agent does not know the limit, and sends more. */
 int output_stream_download(const struct output_stream *s, uint64_t offset, uint64_t until, const struct body_sink *sink,
                            struct answer *ret) {
-    char query[64];
-    int len = snprintf(query, sizeof query, "&offset=%" PRIu64, offset);
-    if (until > offset) (void)snprintf(query + len, sizeof query - (size_t)len, "&limit=%" PRIu64, until - offset);
-    int rc = output_stream_ask(s, "download", query, sink, ret);
+    uint64_t limit = until > offset ? until - offset : 0;
+    int rc = output_stream_ask(s, API(download_file, ret, .offset = offset, .has_offset = true, .limit = limit), sink);
     s->source->found |= rc == 0;
     return rc;
 }
@@ -158,7 +145,7 @@ static int size_ask(const struct output_stream *s, uint64_t *ret) {
     const struct tree *json = NULL;
     struct answer answer;
     struct arena arena;
-    int rc = output_stream_ask(s, "read", "&offset=-1", NULL, &answer);
+    int rc = output_stream_ask(s, API(read_file, &answer), NULL); /* Without an offset, it returns the size. */
     if (rc) return rc;
     s->source->found = true;
     arena_init(&arena, CLIENT_ANSWER_MAX);

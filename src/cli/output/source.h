@@ -9,6 +9,7 @@
 #ifndef CONCLAVE_CLI_OUTPUT_SOURCE_H
 #define CONCLAVE_CLI_OUTPUT_SOURCE_H
 
+#include "cli/client/api.h"
 #include "cli/client/task_output.h"
 #include "cli/output/lines.h"
 #include "wire/names.h"
@@ -57,9 +58,8 @@ void output_stream_open(struct output_stream *s, const struct output_wish *wish,
 /* Notes in the source that all before `offset` is printed, but for an unfinished line. `rc` is that of the reading. */
 void output_stream_close(struct output_stream *s, uint64_t offset, int rc);
 
-/* Asks for files/VERB of the stream. `query` has the further parameters, each after an '&'. */
-int output_stream_ask(const struct output_stream *s, const char *verb, const char *query, const struct body_sink *sink,
-                      struct answer *ret);
+/* Adds the stream's task and file to a call whose result is a struct answer, and sends it. */
+int output_stream_ask(const struct output_stream *s, struct api_call *call, const struct body_sink *sink);
 /* Downloads from `offset` up to `until`, or to the end if that is 0. */
 int output_stream_download(const struct output_stream *s, uint64_t offset, uint64_t until, const struct body_sink *sink,
                            struct answer *ret);

@@ -22,7 +22,7 @@
 #include "base/number.h"
 #include "base/released_text.h"
 #include "base/rng.h"
-#include "cli/client/client.h"
+#include "cli/client/api.h"
 #include "cli/client/discovery.h"
 #include "cli/client/master_routes.h"
 #include "cli/run/commands.h"
@@ -36,7 +36,6 @@
 #include "cli/service/role_hints.h"
 #include "cli/task/logs.h"
 #include "cli/service/volume_notes.h"
-#include "conclave/admin.pb-c.h"
 #include "mesos/v1/scheduler.pb-c.h"
 #include "wire/json.h"
 #include "wire/recordio.h"
@@ -111,11 +110,10 @@ static bool host_shortage(const struct run *r, const struct options *leader, str
 
 /* Asks the leader for its agents, and finds the reason in them. */
 static void shortage_ask(struct run *r) {
-    const struct request request = {.method = "GET", .path = "/conclave/v1/agents", .timeout_ms = 2000};
     struct options leader = {.master_count = 1};
     struct arena arena;
     struct buf text;
-    ProtobufCMessage *message = NULL;
+    const Conclave__Admin__Agents *agents = NULL;
     memcpy(leader.masters[0], r->task.leader, sizeof leader.masters[0]);
     arena_init(&arena, CLIENT_ANSWER_MAX);
     buf_init(&text, sizeof r->why - 1);
@@ -123,8 +121,8 @@ static void shortage_ask(struct run *r) {
     bool room = false;
     if (r->host)
         room = host_shortage(r, &leader, &arena, &text);
-    else if (client_ask_message(&leader, &request, &conclave__admin__agents__descriptor, &arena, &message, &err) == 0)
-        room = shortage_tell((const Conclave__Admin__Agents *)message, &r->need, &text);
+    else if (api_read(&leader, API(list_agents, &agents), 2000, &arena, &err) == 0)
+        room = shortage_tell(agents, &r->need, &text);
     if (room) (void)buf_printf(&text, ", and conclave why %s for role limits and guarantees", r->task.name);
     if (room && !r->room_seen) /* an offer is on its way, so there is nothing to tell yet */
         r->why[0] = '\0';

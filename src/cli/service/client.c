@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/service/client.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/check.h"
@@ -95,8 +94,11 @@ static void on_leaderless(void *ctx, const struct err *why) {
 }
 
 /* Repeats a request until a leader answers. Sets *ret_unsure if an earlier attempt may have been carried out. */
-static int ask(struct service_client *c, struct request request, struct answer *ret, bool *ret_unsure) {
-    struct asking a = {.c = c, .request = request, .begin_ms = clock_mono_ms()};
+static int ask(struct service_client *c, const struct api_call *call, const struct request *how, struct arena *arena,
+               bool *ret_unsure) {
+    struct api_encoded encoded = api_encode(call, how);
+    struct asking a = {.c = c, .request = encoded.request, .begin_ms = clock_mono_ms()};
+    struct answer answer;
     bool led = c->answered || client_leader_first(&c->o);
     c->answered = led || client_any_answers(&c->o);
     if (c->answered && c->o.masters_by == MASTERS_BY_DEV)
@@ -106,47 +108,37 @@ static int ask(struct service_client *c, struct request request, struct answer *
     a.request.timeout_ms = ANSWER_MS;
     a.request.wait = &wait;
     attempt_prepare(&a, led);
-    int rc = client_ask(&a.masters, &a.request, ret, &c->err);
+    int rc = client_ask(&a.masters, &a.request, &answer, &c->err);
+    api_encoded_done(&encoded);
     if (clock_mono_ms() - a.begin_ms >= NOTE_MS) (void)client_leader_first(&c->o); /* for the next request */
-    *ret_unsure |= wait.unsure;
-    return rc;
+    if (ret_unsure) *ret_unsure |= wait.unsure;
+    return rc ? rc : api_finish(call, &answer, arena, &c->err);
 }
 
-int service_get(struct service_client *c, const char *path, const ProtobufCMessageDescriptor *type, struct arena *arena,
-                ProtobufCMessage **ret) {
-    const struct request request = {.method = "GET",
-                                    .path = path,
-                                    .headers = {"Conclave-Read: linearizable"},
-                                    .keep_alive = true,
-                                    .watched = &c->o};
-    struct answer answer;
-    bool unsure = false;
-    int rc = ask(c, request, &answer, &unsure);
-    if (rc) return rc;
-    rc = answer_message(&answer, type, arena, ret, &c->err);
-    answer_done(&answer);
-    return rc;
+int service_get_in(struct service_client *c, const struct api_call *call, struct arena *arena) {
+    const struct request how = {.headers = {READ_LINEARIZABLE}, .keep_alive = true, .watched = &c->o};
+    return ask(c, call, &how, arena, NULL);
 }
 
-int service_post(struct service_client *c, const struct request *request, const ProtobufCMessageDescriptor *type,
-                 ProtobufCMessage **ret, bool *ret_unsure) {
-    struct answer answer;
-    int rc = ask(c, *request, &answer, ret_unsure);
-    if (rc) return rc;
-    rc = answer_message(&answer, type, &c->arena, ret, &c->err);
-    answer_done(&answer);
-    return rc;
+int service_get(struct service_client *c, const struct api_call *call) {
+    return service_get_in(c, call, &c->arena);
+}
+
+int service_post(struct service_client *c, const struct api_call *call, bool *ret_unsure) {
+    return ask(c, call, &(struct request){0}, &c->arena, ret_unsure);
+}
+
+int services_all(struct service_client *c, ServiceView **ret) {
+    return service_get(c, API(list_services, ret, .limit = SERVICE_ROWS_MAX));
 }
 
 void service_each(const struct options *o, bool jobs, void (*each)(void *ctx, const char *name, const char *status),
                   void *ctx) {
-    ProtobufCMessage *message = NULL;
+    const ServiceView *all = NULL;
     struct arena arena;
     struct err err;
     arena_init(&arena, CLIENT_ANSWER_MAX);
-    (void)client_ask_leader(o, jobs ? SERVICES_PATH "?kind=job" : SERVICES_PATH,
-                            &conclave__catalog__services__descriptor, &arena, &message, &err);
-    const ServiceView *all = (const ServiceView *)message;
+    (void)api_read_leader(o, API(list_services, &all, .kind.word = jobs ? "job" : NULL), &arena, &err);
     for (size_t i = 0; all && i < all->n_services; i++)
         each(ctx, all->services[i]->name, all->services[i]->status);
     arena_done(&arena);
@@ -165,12 +157,10 @@ const VersionRow *service_version(const ServiceView *view, uint64_t version) {
 }
 
 int service_look(struct service_client *c, const char *name, struct arena *arena, ServiceView **ret) {
-    ProtobufCMessage *message = NULL;
-    char path[200];
-    (void)snprintf(path, sizeof path, SERVICES_PATH "/%.100s?limit=%d", name, SERVICE_ROWS_MAX);
+    ServiceView *view = NULL;
     int rc = service_name_check(name, &c->err);
-    if (rc == 0) rc = service_get(c, path, &conclave__catalog__services__descriptor, arena, &message);
-    ServiceView *view = *ret = (ServiceView *)message;
+    if (rc == 0) rc = service_get_in(c, API(get_service, &view, .name = name, .limit = SERVICE_ROWS_MAX), arena);
+    *ret = view;
     if (view && (view->n_services != 1 || !service_version(view, view->services[0]->version)))
         return err_set(&c->err, ERR_PARSE, "the master returned an incomplete response for %s", name);
     return rc == ERR_NOT_FOUND ? 0 : rc;
@@ -178,17 +168,10 @@ int service_look(struct service_client *c, const char *name, struct arena *arena
 
 /* Masters of 0.1.0 pass over the filter. */
 int services_of_source(struct service_client *c, const char *source, ServiceView **ret) {
-    ProtobufCMessage *message = NULL;
-    struct buf path;
     size_t kept = 0;
-    buf_init(&path, CLIENT_ANSWER_MAX);
-    (void)buf_printf(&path, SERVICES_PATH "?limit=%d&source=", SERVICE_ROWS_MAX);
-    url_component(source, &path);
-    CHECK(buf_append_byte(&path, '\0') == 0);
-    int rc = service_get(c, (const char *)path.data, &conclave__catalog__services__descriptor, &c->arena, &message);
-    buf_done(&path);
+    int rc = service_get(c, API(list_services, ret, .limit = SERVICE_ROWS_MAX, .source = source));
     if (rc) return rc;
-    ServiceView *all = *ret = (ServiceView *)message;
+    ServiceView *all = *ret;
     for (size_t i = 0; i < all->n_services; i++) {
         const char *own = all->services[i]->stack ? all->services[i]->stack : all->services[i]->source;
         if (own && !strcmp(own, source) && service_role_meant(c, all->services[i]->role))
@@ -238,25 +221,41 @@ static const char *change_name(const struct service_change *change) {
     return change->put ? change->put->name : change->before->services[0]->name;
 }
 
-/* Writes the body of any change but CHANGE_PUT, and a NUL. */
-static void body_write(const struct service_change *change, struct buf *ret) {
-    struct json_writer w;
-    json_writer_init(&w, ret);
-    json_begin_object(&w);
-    if (change->kind == CHANGE_SCALE)
-        member_u64(&w, "count", change->number);
-    else if (change->number)
-        member_u64(&w, "version", change->number);
-    json_end_object(&w);
-    CHECK(json_writer_finish(&w) == 0 && buf_append_byte(ret, '\0') == 0);
+/* Returns the arguments that the puts of one and of several services have in common. */
+static struct api_args put_arguments(const struct service_client *c, const struct service_change *change) {
+    struct api_args args = c->deployment ? *c->deployment : (struct api_args){0};
+    args.source = change->source;
+    args.dry_run = change->dry_run;
+    args.take_route = change->take_route;
+    args.no_deps = change->no_deps;
+    args.no_fallback = change->no_fallback;
+    args.no_start = change->no_start;
+    args.shown_notes = change->shown_notes;
+    args.has_shown_notes = change->shown_notes != NULL;
+    return args;
 }
 
-static void put_options_append(const struct service_change *change, struct buf *path) {
-    if (change->take_route) (void)buf_append_str(path, "&take_route=1");
-    if (change->no_deps) (void)buf_append_str(path, "&no_deps=1");
-    if (change->no_fallback) (void)buf_append_str(path, "&no_fallback=1");
-    if (change->no_start) (void)buf_append_str(path, "&no_start=1");
-    if (change->shown_notes) (void)buf_printf(path, "&shown_notes=%s", change->shown_notes);
+static struct api_args change_arguments(const struct service_client *c, const struct service_change *change) {
+    struct api_args args = {0};
+    if (change->put) {
+        args = put_arguments(c, change);
+        args.digest = change->put->digest;
+    } else if (change->kind == CHANGE_REMOVE && c->deployment) {
+        args = *c->deployment;
+    }
+    args.name = change_name(change);
+    args.dry_run = change->dry_run;
+    args.if_revision = revision_of(change->before);
+    args.has_if_revision = true;
+    args.grace_ms = change->has_grace ? change->grace_ms : 0;
+    args.has_grace_ms = change->has_grace;
+    bool has_level_2 = change->before && change->before->pins_images;
+    if (has_level_2 && (change->put || change->kind == CHANGE_RESTART)) {
+        args.pull = change->pull;
+        args.has_pull = change->pull || change->keep_build;
+        args.rebalance = change->rebalance;
+    }
+    return args;
 }
 
 /* `up` prints these after its dry run. For an unchanged service it omits the notes that it could not filter. */
@@ -273,47 +272,19 @@ static void remarks_print(struct service_client *c, const struct service_change 
 
 static int change_send(struct service_client *c, const struct service_change *change, uint64_t *ret_version,
                        bool *ret_unsure) {
-    static const char *const routes[][2] = {
-        [CHANGE_PUT] = {"PUT", ""},
-        [CHANGE_SCALE] = {"POST", "/scale"},
-        [CHANGE_RESTART] = {"POST", "/restart"},
-        [CHANGE_ROLLBACK] = {"POST", "/rollback"},
-        [CHANGE_STOP] = {"POST", "/stop"},
-        [CHANGE_RUN] = {"POST", "/run"},
-        [CHANGE_REMOVE] = {"DELETE", ""},
-        [CHANGE_RETRY] = {"POST", "/retry"},
-        [CHANGE_KILL_REPLACED] = {"POST", "/kill-replaced"},
-    };
-    struct buf body;
-    struct buf path;
-    ProtobufCMessage *changed = NULL;
-    buf_init(&path, CLIENT_ANSWER_MAX);
-    (void)buf_printf(&path, SERVICES_PATH "/%s%s?if_revision=%" PRIu64 "%s", change_name(change),
-                     routes[change->kind][1], revision_of(change->before), change->dry_run ? "&dry_run=1" : "");
-    if ((change->pull || change->keep_build) && change->before && change->before->pins_images)
-        (void)buf_printf(&path, "&pull=%d", change->pull);
-    if (change->put && change->put->digest) (void)buf_printf(&path, "&digest=%s", change->put->digest);
-    if (change->rebalance && change->before && change->before->pins_images) /* both came with feature level 2 */
-        (void)buf_append_str(&path, "&rebalance=1");
-    if (change->has_grace) (void)buf_printf(&path, "&grace_ms=%" PRIu64, change->grace_ms);
-    put_options_append(change, &path);
-    if (c->deployment && (change->put || change->kind == CHANGE_REMOVE)) (void)buf_append_str(&path, c->deployment);
-    if (change->source) {
-        (void)buf_append_str(&path, "&source=");
-        url_component(change->source, &path);
-    }
-    CHECK(buf_append_byte(&path, '\0') == 0);
-    buf_init(&body, 64);
-    body_write(change, &body);
-    const struct request request = {.method = routes[change->kind][0],
-                                    .path = (const char *)path.data,
-                                    .body = change->put ? service_json(c, change->put) : (const char *)body.data};
-    int rc = service_post(c, &request, &conclave__catalog__changed__descriptor, &changed, ret_unsure);
-    buf_done(&path);
-    buf_done(&body);
+    Conclave__Catalog__Change body = CONCLAVE__CATALOG__CHANGE__INIT;
+    const Conclave__Catalog__Changed *answer = NULL;
+    body.has_count = change->kind == CHANGE_SCALE;
+    body.count = (uint32_t)change->number;
+    body.has_version = !body.has_count && change->number;
+    body.version = change->number;
+    struct api_call *call = change->put
+                                ? API_JSON(put_service, service_json(c, change->put), &answer)
+                                : api_variant((enum api_id)change->kind, API_BODY(scale_service, &body, &answer));
+    call->args = change_arguments(c, change);
+    int rc = service_post(c, call, ret_unsure);
     c->sent |= !change->dry_run && (rc == 0 || *ret_unsure);
     if (rc) return rc;
-    const Conclave__Catalog__Changed *answer = (const Conclave__Catalog__Changed *)changed;
     *ret_version = answer->version;
     if (change->ret_port_unoffered) *change->ret_port_unoffered = answer->port_unoffered;
     remarks_print(c, change, answer);
@@ -465,23 +436,16 @@ static int puts_show(struct service_client *c, const struct service_change *chan
 
 int service_send_all(struct service_client *c, const struct service_change *changes, size_t count,
                      uint64_t *ret_versions, bool *ret_together) {
-    ProtobufCMessage *message = NULL;
-    struct buf path, body;
+    const Conclave__Catalog__ChangedAll *answer = NULL;
+    struct buf body;
     bool unsure = false;
-    buf_init(&path, CLIENT_ANSWER_MAX);
     buf_init(&body, COMPOSE_FILE_MAX);
-    (void)buf_printf(&path, SERVICES_PATH "?dry_run=%d%s", changes->dry_run, changes->source ? "&source=" : "");
-    if (changes->source) url_component(changes->source, &path);
-    put_options_append(changes, &path);
-    if (c->deployment) (void)buf_append_str(&path, c->deployment);
-    CHECK(buf_append_byte(&path, '\0') == 0);
     puts_print(changes, count, &body);
-    const struct request request = {.method = "PUT", .path = (const char *)path.data, .body = (const char *)body.data};
+    struct api_call *call = API_JSON(put_services, (const char *)body.data, &answer);
+    call->args = put_arguments(c, changes);
     int rc = body.failed ? err_set(&c->err, ERR_IO, "the service definitions exceed the maximum request size")
-                         : service_post(c, &request, &conclave__catalog__changed_all__descriptor, &message, &unsure);
-    buf_done(&path);
+                         : service_post(c, call, &unsure);
     buf_done(&body);
-    const Conclave__Catalog__ChangedAll *answer = (const Conclave__Catalog__ChangedAll *)message;
     *ret_together = rc == 0 && answer->together;
     if (changes->dry_run) return rc == ERR_IO ? 0 : rc; /* too large, or the masters have no such route */
     c->sent |= rc == 0 || unsure;

@@ -4,11 +4,9 @@
 #ifndef CONCLAVE_CLI_SERVICE_CLIENT_H
 #define CONCLAVE_CLI_SERVICE_CLIENT_H
 
-#include "cli/client/client.h"
-#include "conclave/catalog.pb-c.h"
+#include "cli/client/api.h"
 #include "services/body/compose.h"
 
-#define SERVICES_PATH    "/conclave/v1/services"
 #define SERVICE_ROWS_MAX 10000 /* services or slots that one command reads */
 
 typedef Conclave__Catalog__Service ServiceRow;
@@ -35,9 +33,9 @@ struct service_client {
     bool meant_a_stack;         /* service_need has refused a name that only a stack's file has */
     bool sent;                  /* a change was made, or may have been */
     struct note_filter *notes;  /* note_filter.h; NULL: every note is printed */
-    const char *deployment;     /* query parameters for puts and removals (deployment.h), or NULL */
-    struct arena arena;         /* for what lives as long as the command */
-    struct err err;             /* of each function that takes a client */
+    const struct api_args *deployment; /* arguments of puts and removals (deployment.h), or NULL */
+    struct arena arena;                /* for what lives as long as the command */
+    struct err err;                    /* of each function that takes a client */
 };
 
 #define SHOW_VALUES_FLAG(c)                                                                                            \
@@ -65,12 +63,14 @@ void service_say(const struct service_client *c, const char *fmt, ...) __attribu
 /* Prints each line of a text in the same way, indented. */
 void service_say_lines(const struct service_client *c, const struct buf *text);
 
-int service_get(struct service_client *c, const char *path, const ProtobufCMessageDescriptor *type, struct arena *arena,
-                ProtobufCMessage **ret);
-/* Sends a change that may be repeated, and reads its answer into the client's arena. *ret_unsure: an
- * earlier attempt may have been carried out. */
-int service_post(struct service_client *c, const struct request *request, const ProtobufCMessageDescriptor *type,
-                 ProtobufCMessage **ret, bool *ret_unsure);
+/* Reads the response into the client's arena, or into another one. */
+int service_get(struct service_client *c, const struct api_call *call);
+int service_get_in(struct service_client *c, const struct api_call *call, struct arena *arena);
+/* Sends a change that may be repeated, and reads its response into the client's arena. Sets *ret_unsure, which may be
+ * NULL, if an earlier attempt may have been applied. */
+int service_post(struct service_client *c, const struct api_call *call, bool *ret_unsure);
+/* Lists the services of all roles. */
+int services_all(struct service_client *c, ServiceView **ret);
 /* Sets *ret to NULL if there is no such service. */
 int service_look(struct service_client *c, const char *name, struct arena *arena, ServiceView **ret);
 /* Reads the rows of the services that a file or a stack has applied in the roles that are meant, into the client's
@@ -99,16 +99,16 @@ bool specs_differ(Conclave__Services__Spec *a, Conclave__Services__Spec *b);
 /* Returns the service as JSON in the client's arena. */
 const char *service_json(struct service_client *c, const struct compose_service *service);
 
-enum change_kind {
-    CHANGE_PUT,
-    CHANGE_SCALE,
-    CHANGE_RESTART,
-    CHANGE_ROLLBACK,
-    CHANGE_STOP,
-    CHANGE_RUN,
-    CHANGE_REMOVE,
-    CHANGE_RETRY,
-    CHANGE_KILL_REPLACED
+enum change_kind { /* the operations that change one service */
+                   CHANGE_PUT = API_put_service,
+                   CHANGE_SCALE = API_scale_service,
+                   CHANGE_RESTART = API_restart_service,
+                   CHANGE_ROLLBACK = API_roll_back_service,
+                   CHANGE_STOP = API_stop_service,
+                   CHANGE_RUN = API_run_job,
+                   CHANGE_REMOVE = API_delete_service,
+                   CHANGE_RETRY = API_retry_service,
+                   CHANGE_KILL_REPLACED = API_kill_replaced_copies,
 };
 
 struct service_change {

@@ -5,12 +5,14 @@
 #include <libgen.h>
 
 #include "base/check.h"
+#include "cli/image/words.h"
 #include "cli/service/stack_client.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/plain.h"
 
 #define VERDICT_MS     1500 /* for the leader to reach the conclusion that this client has reached */
-#define REPLACED_BYTES 4000 /* in a URL; the client removes further services itself */
+#define REPLACED_BYTES 4600 /* in a URL, with the other texts; the client removes further services itself */
+#define ESCAPE_BYTES   3    /* of a percent-encoded character */
 
 static struct stack_ref stack_of(const struct deployment *d, size_t role) {
     struct service_client *c = d->project->client;
@@ -36,11 +38,9 @@ static int flags_check(const struct deployment *d) {
 
 static int ticket_take(struct deployment *d) {
     struct service_client *c = d->project->client;
-    const struct request request = {.method = "POST", .path = "/conclave/v1/deployments", .body = "{}"};
-    ProtobufCMessage *message = NULL;
-    bool unsure = false;
-    int rc = service_post(c, &request, &conclave__stacks__ticket__descriptor, &message, &unsure);
-    if (rc == 0) d->ticket = ((const Conclave__Stacks__Ticket *)message)->ticket;
+    const Conclave__Stacks__Ticket *ticket = NULL;
+    int rc = service_post(c, API(begin_deployment, &ticket), NULL);
+    if (rc == 0) d->ticket = ticket->ticket;
     if (rc == 0 || (rc != ERR_NOT_FOUND && !revisions_unsupported(c))) return rc;
     if (d->atomic) return err_set(&c->err, ERR_EXISTS, "--atomic requires feature level 4; see conclave upgrade check");
     if (d->message) stack_report("note: --message is ignored below feature level 4; see conclave upgrade check");
@@ -75,27 +75,29 @@ int deployment_begin(struct deployment *d, bool plan_only) {
     return rc;
 }
 
-static void parameter_append(struct buf *query, const char *key, const char *value) {
-    if (!value) return;
-    (void)buf_printf(query, "&%s=", key);
-    url_component(value, query);
-}
-
 void deployment_announce(const struct deployment *d, bool more, const char *const *replaced, size_t count) {
     struct service_client *c = d->project->client;
-    struct buf query;
     if (!d->ticket) return;
-    buf_init(&query, CLIENT_ANSWER_MAX);
-    (void)buf_printf(&query, "&ticket=%" PRIu64 "%s%s", d->ticket, d->atomic ? "&atomic=1" : "", more ? "&more=1" : "");
-    parameter_append(&query, "message", d->message);
-    parameter_append(&query, "repository", d->origin.repository);
-    parameter_append(&query, "commit", d->origin.commit);
-    if (d->origin.commit && d->origin.dirty) (void)buf_append_str(&query, "-dirty");
-    for (size_t i = 0; i < count && query.len < REPLACED_BYTES; i++)
-        (void)buf_printf(&query, "%s%s", i ? "," : "&replaces=", replaced[i]);
-    c->deployment = arena_strndup(&c->arena, (const char *)query.data, query.len);
-    CHECK(c->deployment);
-    buf_done(&query);
+    struct api_args *args = arena_alloc(&c->arena, sizeof *args);
+    struct buf names;
+    CHECK(args);
+    *args = (struct api_args){.ticket = d->ticket,
+                              .atomic = d->atomic,
+                              .more = more,
+                              .message = d->message,
+                              .repository = d->origin.repository};
+    if (d->origin.commit)
+        args->commit = word_format(&c->arena, "%s%s", d->origin.commit, d->origin.dirty ? "-dirty" : "");
+    size_t used =
+        ESCAPE_BYTES * (strlen(args->message ? args->message : "") + strlen(args->repository ? args->repository : ""));
+    buf_init(&names, CLIENT_ANSWER_MAX);
+    for (size_t i = 0; i < count && used < REPLACED_BYTES; i++) {
+        (void)buf_printf(&names, "%s%s", i ? "," : "", replaced[i]);
+        used += ESCAPE_BYTES + strlen(replaced[i]);
+    }
+    if (names.len) args->replaces = word_format(&c->arena, "%.*s", (int)names.len, (const char *)names.data);
+    buf_done(&names);
+    c->deployment = args;
 }
 
 /* ---- afterwards ---- */
@@ -112,13 +114,12 @@ static int verdict_await(const struct deployment *d, const struct stack_ref *sta
                          StackHistory **history) {
     const RevisionRow *own = revision_of(d, *history, "up");
     if (!revision_is_pending(own)) return 0;
-    bool aborts = failed && (d->atomic || !strcmp(own->status, "submitting")), unsure = false;
+    bool aborts = failed && (d->atomic || !strcmp(own->status, "submitting"));
     int rc = revision_await(stack, own->revision, d->atomic && !failed ? UINT64_MAX : VERDICT_MS, history);
     if (rc || !aborts || !revision_is_pending(revision_of(d, *history, "up"))) return rc;
     Conclave__Stacks__Abort body = CONCLAVE__STACKS__ABORT__INIT;
-    Conclave__Stacks__Changed *changed = NULL;
     body.ticket = d->ticket;
-    rc = stack_send(stack, "POST", "abort", &body.base, &changed, &unsure);
+    rc = stack_send(stack, API_BODY(abort_deployment, &body, NULL), NULL);
     return rc && rc != ERR_EXISTS ? rc : stack_history_get(stack, &stack->client->arena, history);
 }
 

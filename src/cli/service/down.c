@@ -60,9 +60,7 @@ int services_remove(struct service_client *c, const struct waiting *how, const c
 static int history_purge(struct service_client *c, const char *name) {
     for (size_t i = 0; i == 0 || i < c->roles.count; i++) {
         const struct stack_ref stack = {c, name, c->roles.count ? c->roles.items[i] : c->role};
-        Conclave__Stacks__Changed *changed = NULL;
-        bool unsure = false;
-        int rc = stack_send(&stack, "DELETE", "history", NULL, &changed, &unsure);
+        int rc = stack_send(&stack, API(purge_stack, NULL), NULL);
         if (rc && rc != ERR_NOT_FOUND && !revisions_unsupported(c)) return rc;
         if (rc == 0) service_say(c, "stack %s: history deleted", name);
     }

@@ -5,8 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/check.h"
-#include "conclave/roles.pb-c.h"
+#include "cli/client/api.h"
 
 #define RUN_PREFIX "run-"
 #define RUN_DIGITS 8
@@ -56,21 +55,13 @@ static void leaf_say(struct service_client *c, const Conclave__Roles__Leaf *leaf
 }
 
 bool framework_why(struct service_client *c, const char *text) {
-    ProtobufCMessage *message = NULL;
+    const Conclave__Roles__Why *why = NULL;
     struct err err = {0};
-    struct buf path;
-    if (strlen(text) > 255) return false;
-    buf_init(&path, 4096);
-    (void)buf_append_str(&path, "/conclave/v1/frameworks/why?framework=");
-    url_component(text, &path);
-    CHECK(buf_append_byte(&path, '\0') == 0);
-    int rc =
-        client_ask_leader(&c->o, (const char *)path.data, &conclave__roles__why__descriptor, &c->arena, &message, &err);
-    buf_done(&path);
-    const Conclave__Roles__Why *why = (const Conclave__Roles__Why *)message;
+    if (!*text || strlen(text) > 255) return false;
+    int rc = api_read_leader(&c->o, API(explain_framework, &why, .framework = text), &c->arena, &err);
     if (rc || why->n_leaves == 0) return false;
     if (c->o.output != OUTPUT_TABLE) {
-        print_row(message);
+        print_row(&why->base);
         return true;
     }
     if (why->n_leaves == 1 && is_run(why->leaves[0])) {

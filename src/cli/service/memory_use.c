@@ -4,8 +4,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/check.h"
 #include "base/clock.h"
+#include "cli/client/api.h"
 #include "cli/client/lookup.h"
 #include "mesos/v1/mesos.pb-c.h"
 
@@ -23,17 +23,8 @@ static void statistics_take(CopyRow *copy, const Mesos__V1__ResourceStatistics *
 
 int task_statistics_ask(const struct options *o, const char *task, unsigned timeout_ms, struct arena *arena,
                         const Mesos__V1__ResourceStatistics **ret, struct err *err) {
-    ProtobufCMessage *message = NULL;
-    struct buf path;
-    buf_init(&path, CLIENT_ANSWER_MAX);
-    (void)buf_append_str(&path, "/conclave/v1/stats?task=");
-    url_component(task, &path);
-    CHECK(buf_append_byte(&path, '\0') == 0);
-    const struct request request = {.method = "GET", .path = (char *)path.data, .timeout_ms = timeout_ms};
-    int rc = client_ask_message(o, &request, &mesos__v1__resource_statistics__descriptor, arena, &message, err);
-    buf_done(&path);
-    *ret = (const Mesos__V1__ResourceStatistics *)message;
-    return rc;
+    return api_read(o, API_AS(get_task_statistics, mesos__v1__resource_statistics, ret, .task = task), timeout_ms,
+                    arena, err);
 }
 
 static void copy_ask(struct service_client *c, const struct options *leader, CopyRow *copy) {

@@ -7,9 +7,10 @@
 
 #include "base/check.h"
 #include "base/nearest.h"
+#include "base/number.h"
+#include "cli/client/api.h"
 #include "cli/client/lookup.h"
 #include "cli/service/project.h"
-#include "conclave/batch_api.pb-c.h"
 #include "services/marathon/app.h"
 
 #define HINT_MS     10000
@@ -71,19 +72,14 @@ static int beside_find(struct service_client *c, const char *key, ServiceView **
     return rc;
 }
 
-/* `name` is a valid key of a stack or name of a service, so it needs no escapes. */
 static bool is_batch(struct service_client *c, const char *name) {
-    bool number = !name[strspn(name, "0123456789")];
-    char path[256];
-    ProtobufCMessage *message = NULL;
+    const Conclave__BatchApi__Batches *list = NULL;
     struct err ignored;
-    (void)snprintf(path, sizeof path,
-                   number ? "/conclave/v1/batches/%s?brief=1" : "/conclave/v1/batches?limit=1&name=%s", name);
-    const struct request request = {.method = "GET", .path = path, .timeout_ms = HINT_MS};
-    const ProtobufCMessageDescriptor *type =
-        number ? &conclave__batch_api__batch__descriptor : &conclave__batch_api__batches__descriptor;
-    if (client_ask_message(&c->o, &request, type, &c->arena, &message, &ignored)) return false;
-    return number || ((const Conclave__BatchApi__Batches *)message)->n_batches > 0;
+    uint64_t number;
+    if (number_parse(name, strlen(name), UINT64_MAX, &number))
+        return api_read(&c->o, API(get_batch, NULL, .number = number, .brief = true), HINT_MS, NULL, &ignored) == 0;
+    int rc = api_read(&c->o, API(list_batches, &list, .limit = 1, .name = name), HINT_MS, &c->arena, &ignored);
+    return rc == 0 && list->n_batches > 0;
 }
 
 /* A script that says db never meant the db of somebody's stack, so only a command that changes nothing may guess. */
@@ -91,15 +87,6 @@ static int guess_refuse(struct service_client *c, const char *name, const Servic
     c->meant_a_stack = true;
     return err_set(&c->err, ERR_NOT_FOUND, "service or job %.60s not found; for the service in stack %.60s, use %s",
                    name, found->stack, found->name);
-}
-
-static int services_all(struct service_client *c, ServiceView **ret) {
-    ProtobufCMessage *message = NULL;
-    char path[100];
-    (void)snprintf(path, sizeof path, SERVICES_PATH "?limit=%d", SERVICE_ROWS_MAX);
-    int rc = service_get(c, path, &conclave__catalog__services__descriptor, &c->arena, &message);
-    *ret = (ServiceView *)message;
-    return rc;
 }
 
 static int anywhere_find(struct service_client *c, const char *name, ServiceView **ret) {

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/saved_text.h"
+#include "cli/client/api.h"
 #include "cli/client/connection.h"
 #include "cli/service/app_files.h"
 #include "cli/service/note_filter.h"
@@ -18,7 +19,6 @@
 #include "cli/service/stack_values.h"
 #include "cli/service/volume_find.h"
 #include "cli/term/plain.h"
-#include "conclave/admin.pb-c.h"
 #include "services/body/tree.h"
 #include "services/marathon/file.h"
 
@@ -386,12 +386,10 @@ int project_role_apply(struct project *p) {
 
 /* A user who may not read the configuration gets the notes for its default. */
 static enum stack_note_scope cluster_scope(struct service_client *c) {
-    const struct request request = {.method = "GET", .path = "/conclave/v1/config", .timeout_ms = 5000, .follow = true};
-    ProtobufCMessage *message;
-    struct err err = {0};
-    if (client_ask_message(&c->o, &request, &conclave__admin__cluster_config__descriptor, &c->arena, &message, &err))
-        return STACK_NOTE_WITHOUT_IPV6;
-    const char *addresses = ((Conclave__Admin__ClusterConfig *)message)->public_ipv6_addresses;
+    const struct request how = {.timeout_ms = 5000, .follow = true};
+    const Conclave__Admin__ClusterConfig *config = NULL;
+    if (api_ask(&c->o, API(get_config, &config), &how, &c->arena, &(struct err){0})) return STACK_NOTE_WITHOUT_IPV6;
+    const char *addresses = config->public_ipv6_addresses;
     return addresses && *addresses ? STACK_NOTE_WITH_IPV6 : STACK_NOTE_WITHOUT_IPV6;
 }
 

@@ -5,9 +5,8 @@
 #include <string.h>
 
 #include "base/nearest.h"
-#include "cli/client/client.h"
+#include "cli/client/api.h"
 #include "cli/term/plain.h"
-#include "conclave/roles.pb-c.h"
 
 #define ASK_MS 2000
 
@@ -19,16 +18,14 @@ static unsigned distance_of(const char *typed, const char *role) {
 }
 
 enum role_use role_use_ask(const struct options *o, const char *role, char ret_near[ID_BYTES_MAX + 1]) {
-    const struct request request = {.method = "GET", .path = "/conclave/v1/roles", .timeout_ms = ASK_MS};
-    ProtobufCMessage *message = NULL;
+    const Conclave__Roles__Roles *all = NULL;
     unsigned best = NEAREST_FAR;
     struct arena arena;
     struct err err;
     *ret_near = '\0';
     if (!role_valid(role)) return ROLE_UNKNOWN;
     arena_init(&arena, CLIENT_ANSWER_MAX);
-    int rc = client_ask_message(o, &request, &conclave__roles__roles__descriptor, &arena, &message, &err);
-    const Conclave__Roles__Roles *all = (const Conclave__Roles__Roles *)message;
+    int rc = api_read(o, API(list_roles, &all), ASK_MS, &arena, &err);
     for (size_t i = 0; rc == 0 && i < all->n_roles; i++) {
         unsigned distance = distance_of(role, all->roles[i]->name);
         if (distance >= best) continue;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "cli/client/api.h"
 #include "cli/service/volume_find.h"
 #include "cli/term/plain.h"
 #include "services/spec/spec_secrets.h"
@@ -11,8 +12,7 @@
 #include "wire/secrets/tree.h"
 #include "wire/volume_stream.h"
 
-#define ASK_MS     10000
-#define PATH_BYTES 4096
+#define ASK_MS 10000
 
 static bool is_directory(const struct stack_value *value) {
     return !strcmp(value->kind, SECRET_KIND_DIRECTORY);
@@ -36,23 +36,15 @@ static ProtobufCBinaryData tree_of(struct service_client *c, const struct stack_
 /* Returns the agent's answer, or NULL with an error. */
 static const char *agent_ask(struct service_client *c, const VolumeRow *v, ProtobufCBinaryData tree, struct err *err) {
     struct answer answer;
-    struct buf path;
     if (!v->agent_id)
         return (void)err_set(err, ERR_NOT_FOUND, "the machine is no longer registered with the cluster"), NULL;
-    buf_init(&path, PATH_BYTES);
-    (void)buf_append_str(&path, VOLUMES_PATH "/archive?compare=true&agent=");
-    url_component(v->agent_id, &path);
-    (void)buf_append_str(&path, "&role=");
-    url_component(v->role, &path);
-    CHECK(buf_printf(&path, "&name=%s%c", v->name, '\0') == 0);
-    const struct request request = {.method = "POST",
-                                    .path = (const char *)path.data,
-                                    .bytes = tree.data,
-                                    .byte_count = tree.len,
-                                    .headers = {"Content-Type: " VOLUME_STREAM_TYPE},
-                                    .timeout_ms = ASK_MS};
-    int rc = client_ask(&c->o, &request, &answer, err);
-    buf_done(&path);
+    const struct api_call *call =
+        API(import_volume, &answer, .compare = true, .agent = v->agent_id, .role = v->role, .name = v->name);
+    const struct request how = {.bytes = tree.data,
+                                .byte_count = tree.len,
+                                .headers = {"Content-Type: " VOLUME_STREAM_TYPE},
+                                .timeout_ms = ASK_MS};
+    int rc = api_ask(&c->o, call, &how, NULL, err);
     if (rc == ERR_INVALID)
         (void)err_set(err, rc, "a master or the volume's agent must be upgraded; see conclave upgrade check");
     if (rc) return NULL;

@@ -314,15 +314,11 @@ static void left_out_tell(const ServiceView *view) {
 }
 
 static int list_show(struct service_client *c, bool jobs) {
-    ProtobufCMessage *message = NULL;
+    ServiceView *view = NULL;
     bool table = c->o.output == OUTPUT_TABLE;
-    const char *path = CELL(SERVICES_PATH "?limit=%d%s", SERVICE_ROWS_MAX,
-                            jobs    ? "&kind=job"
-                            : table ? ""
-                                    : "&copies=1");
-    int rc = service_get(c, path, &conclave__catalog__services__descriptor, &c->arena, &message);
+    int rc = service_get(c, API(list_services, &view, .limit = SERVICE_ROWS_MAX, .kind.word = jobs ? "job" : NULL,
+                                .copies = !jobs && !table));
     if (rc) return rc;
-    ServiceView *view = (ServiceView *)message;
     size_t kept = 0;
     for (size_t i = 0; i < view->n_services; i++)
         if (service_role_meant(c, view->services[i]->role)) view->services[kept++] = view->services[i];
@@ -334,7 +330,7 @@ static int list_show(struct service_client *c, bool jobs) {
             fprintf(stderr, "conclave: no services found; create a service with conclave run --name, list batches with "
                             "conclave batch ls, or list framework tasks with conclave task ls\n");
     } else if (!jobs) {
-        print_row(message);
+        print_row(&view->base);
         left_out_tell(view);
     }
     return 0;
@@ -564,9 +560,8 @@ int why_run(int argc, char **argv, bool (*other)(const struct options *o, const 
         {"limit", FLAG_U64, &limit, 1, SERVICE_ROWS_MAX, false, "N", "show at most N machines (default: 20)"},
         {"offset", FLAG_U64, &offset, 0, UINT32_MAX, false, "N", "skip the first N machines"},
         {0}};
-    ProtobufCMessage *why = NULL;
+    Conclave__Catalog__Why *why = NULL;
     ServiceView *view = NULL;
-    struct buf path;
     int rest, code;
     if (service_client_begin(&c, table, argc, argv, &rest, &code)) return code;
     int rc = service_need_of(&c, argv[rest], &view);
@@ -574,15 +569,10 @@ int why_run(int argc, char **argv, bool (*other)(const struct options *o, const 
         return service_client_end(&c, 0);
     if (rc == ERR_NOT_FOUND || rc == ERR_INVALID) rc = role_point_to(&c, argv[rest], rc);
     if (rc) return service_client_end(&c, rc);
-    buf_init(&path, 4096);
-    (void)buf_printf(&path, SERVICES_PATH "/%s/why?limit=%" PRIu64 "&offset=%" PRIu64 "%s", view->services[0]->name,
-                     limit, offset, machine ? "&machine=" : "");
-    url_component(machine ? machine_named(&c, machine) : "", &path);
-    CHECK(buf_append_byte(&path, '\0') == 0);
-    rc = service_get(&c, (const char *)path.data, &conclave__catalog__why__descriptor, &c.arena, &why);
-    buf_done(&path);
-    if (rc == 0) why_memory_add(&c, view, (Conclave__Catalog__Why *)why);
-    if (rc == 0 && c.o.output == OUTPUT_TABLE) why_print(&c, view, (const Conclave__Catalog__Why *)why);
-    if (rc == 0 && c.o.output != OUTPUT_TABLE) print_row(why);
+    rc = service_get(&c, API(explain_service, &why, .name = view->services[0]->name, .limit = limit, .offset = offset,
+                             .machine = machine ? machine_named(&c, machine) : NULL));
+    if (rc == 0) why_memory_add(&c, view, why);
+    if (rc == 0 && c.o.output == OUTPUT_TABLE) why_print(&c, view, why);
+    if (rc == 0 && c.o.output != OUTPUT_TABLE) print_row(&why->base);
     return service_client_end(&c, rc);
 }

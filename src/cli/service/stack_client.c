@@ -10,7 +10,6 @@
 #include "cli/service/stack_roles.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/plain.h"
-#include "wire/json.h"
 
 #define POLL_MS 100
 
@@ -36,13 +35,6 @@ bool revisions_unsupported(const struct service_client *c) {
     return c->err.cause == ERR_CAUSE_LEVEL_TOO_LOW || c->err.cause == ERR_CAUSE_UNKNOWN_ROUTE;
 }
 
-static void path_write(const struct stack_ref *stack, const char *verb, struct buf *ret) {
-    buf_init(ret, CLIENT_ANSWER_MAX);
-    (void)buf_printf(ret, "/conclave/v1/stacks/%s/%s%s", stack->name, verb, stack->role ? "?role=" : "");
-    if (stack->role) url_component(stack->role, ret);
-    CHECK(buf_append_byte(ret, '\0') == 0);
-}
-
 static int error_explain(struct service_client *c, int rc) {
     if (rc == 0 || !revisions_unsupported(c)) return rc;
     return err_with_cause(
@@ -51,31 +43,17 @@ static int error_explain(struct service_client *c, int rc) {
 }
 
 int stack_history_get(const struct stack_ref *stack, struct arena *arena, StackHistory **ret) {
-    ProtobufCMessage *message = NULL;
-    struct buf path;
-    path_write(stack, "history", &path);
     int rc =
-        service_get(stack->client, (const char *)path.data, &conclave__stacks__history__descriptor, arena, &message);
-    buf_done(&path);
-    *ret = (StackHistory *)message;
+        service_get_in(stack->client, API(get_stack_history, ret, .name = stack->name, .role = stack->role), arena);
     if (rc == 0 && (*ret)->n_revisions == 0)
         return err_set(&stack->client->err, ERR_PARSE, "the master returned an incomplete history for %s", stack->name);
     return error_explain(stack->client, rc);
 }
 
-int stack_send(const struct stack_ref *stack, const char *method, const char *verb, const ProtobufCMessage *body,
-               Conclave__Stacks__Changed **ret, bool *ret_unsure) {
-    ProtobufCMessage *message = NULL;
-    struct buf path, json;
-    path_write(stack, verb, &path);
-    buf_init(&json, CLIENT_ANSWER_MAX);
-    CHECK((body ? json_print(body, 0, &json) : buf_append_str(&json, "{}")) == 0 && buf_append_byte(&json, '\0') == 0);
-    const struct request request = {.method = method, .path = (const char *)path.data, .body = (const char *)json.data};
-    int rc = service_post(stack->client, &request, &conclave__stacks__changed__descriptor, &message, ret_unsure);
-    buf_done(&path);
-    buf_done(&json);
-    *ret = (Conclave__Stacks__Changed *)message;
-    return error_explain(stack->client, rc);
+int stack_send(const struct stack_ref *stack, struct api_call *call, bool *ret_unsure) {
+    call->args.name = stack->name;
+    call->args.role = stack->role;
+    return error_explain(stack->client, service_post(stack->client, call, ret_unsure));
 }
 
 const RevisionRow *history_revision(const StackHistory *history, uint64_t revision) {

@@ -22,9 +22,8 @@ bool revisions_unsupported(const struct service_client *c);
 
 /* The result has at least one revision. */
 int stack_history_get(const struct stack_ref *stack, struct arena *arena, StackHistory **ret);
-/* Sends METHOD stacks/NAME/VERB. `body` may be NULL. */
-int stack_send(const struct stack_ref *stack, const char *method, const char *verb, const ProtobufCMessage *body,
-               Conclave__Stacks__Changed **ret, bool *ret_unsure);
+/* Adds the stack's name and role to a change, and sends it as service_post does. */
+int stack_send(const struct stack_ref *stack, struct api_call *call, bool *ret_unsure);
 
 const RevisionRow *history_revision(const StackHistory *history, uint64_t revision); /* or NULL */
 bool revision_is_pending(const RevisionRow *revision);

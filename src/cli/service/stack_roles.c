@@ -34,10 +34,9 @@ static int members_get(struct service_client *c, const char *stack, ServiceView 
 
 /* If the masters do not say, the caller counts as an administrator, for whom the least is taken for granted. */
 static struct caller caller_ask(struct service_client *c) {
-    ProtobufCMessage *message = NULL;
+    const Conclave__Admin__Principal *self = NULL;
     struct caller ret = caller_unchecked;
-    if (service_get(c, "/conclave/v1/whoami", &conclave__admin__principal__descriptor, &c->arena, &message)) return ret;
-    const Conclave__Admin__Principal *self = (const Conclave__Admin__Principal *)message;
+    if (service_get(c, API(get_current_user, &self))) return ret;
     if (self->rights) caller_init(&ret, "", self->rights);
     return ret;
 }

@@ -32,7 +32,7 @@ static int rollback_send(const struct rollback *r, const Plan *plan, Plan **ret,
     body.has_dry_run = body.dry_run = !plan;
     body.has_if_revision = plan != NULL;
     body.if_revision = plan ? plan->revision : 0;
-    return stack_send(&r->stack, "POST", "rollback", &body.base, ret, ret_unsure);
+    return stack_send(&r->stack, API_BODY(roll_back_stack, &body, ret), ret_unsure);
 }
 
 static void correction_note(const struct stack_value *value, const char *role, const char *situation) {

@@ -61,13 +61,11 @@ static void stacks_print(const struct service_client *c, Conclave__Catalog__Stac
 int stack_ls_main(int argc, char **argv) {
     struct service_client c = {.shows_only = true};
     const struct flag table[] = {OPTION_FLAGS(c.o), STACK_ROLE_FLAG(c), {0}};
-    ProtobufCMessage *message = NULL;
+    Conclave__Catalog__Stacks *all = NULL;
     int rest, code;
     if (service_client_begin(&c, table, argc, argv, &rest, &code)) return code;
-    int rc =
-        service_get(&c, "/conclave/v1/stacks?limit=10000", &conclave__catalog__stacks__descriptor, &c.arena, &message);
+    int rc = service_get(&c, API(list_stacks, &all, .limit = 10000));
     if (rc) return service_client_end(&c, rc);
-    Conclave__Catalog__Stacks *all = (Conclave__Catalog__Stacks *)message;
     stacks_print(&c, all);
     for (size_t i = 0; i < all->n_stacks && c.o.output == OUTPUT_TABLE && all->stacks[i]->trouble; i++) {
         if (i == 0) (void)putchar('\n');

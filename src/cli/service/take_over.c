@@ -151,9 +151,8 @@ static bool is_pinned(const Conclave__Services__Spec *spec, struct machine to) {
 
 /* Who may not list the agents has to write the constraint. */
 static bool is_only_machine(struct service_client *c, struct machine machine) {
-    ProtobufCMessage *message = NULL;
-    if (service_get(c, "/conclave/v1/agents", &conclave__admin__agents__descriptor, &c->arena, &message)) return false;
-    const Conclave__Admin__Agents *all = (const Conclave__Admin__Agents *)message;
+    const Conclave__Admin__Agents *all = NULL;
+    if (service_get(c, API(list_agents, &all))) return false;
     return all->n_agents == 1 && !strcmp(all->agents[0]->hostname, machine.host);
 }
 

@@ -273,8 +273,7 @@ static bool image_is_missing(struct service_client *c, const struct service_chan
     if (image_is_built(put) || !image_is_pushed(put->spec->image) || (put->has_count && !put->count)) return false;
     if (old && !strcmp(old, put->spec->image)) return false;
     if (!pushed_reference_read(put->spec->image, &reference) || *reference.digest) return false;
-    const char *const query[6] = {"name", reference.name, "role", put->role};
-    int rc = images_ask(&c->o, "GET", query, NULL, &conclave__images__images__descriptor, &c->arena, &list, &ignored);
+    int rc = images_ask(&c->o, API(list_images, &list, .name = reference.name, .role = put->role), &c->arena, &ignored);
     return rc == 0 && list->n_images == 0;
 }
 

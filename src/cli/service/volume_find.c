@@ -5,17 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/check.h"
 #include "cli/client/lookup.h"
 #include "scheduler/state/volumes/volumes.h"
-
-#define PATH_BYTES 8192
-
-static void parameter_add(struct buf *path, const char *key, const char *value) {
-    if (!value) return;
-    (void)buf_printf(path, "&%s=", key);
-    url_component(value, path);
-}
 
 struct machine {
     const char *asked; /* what the masters are asked for */
@@ -80,23 +71,14 @@ static const char *path_tidy(const char *path, char ret[HOST_PATH_BYTES]) {
 }
 
 int volumes_get(struct service_client *c, const struct volume_query *q, struct arena *arena, VolumeList **ret) {
-    ProtobufCMessage *message = NULL;
-    struct buf path;
     char tidy[HOST_PATH_BYTES];
     if (q->name && !volume_name_valid(q->name) && !(is_host_path(q->name) && strlen(q->name) < HOST_PATH_BYTES))
         return err_set(&c->err, ERR_INVALID, "invalid volume name '%.60s'; see conclave volume ls", q->name);
-    buf_init(&path, PATH_BYTES);
-    (void)buf_printf(&path, VOLUMES_PATH "?limit=%d", STATE_VOLUMES_MAX);
-    parameter_add(&path, "name", q->name && is_host_path(q->name) ? path_tidy(q->name, tidy) : q->name);
-    parameter_add(&path, "role", q->role);
-    parameter_add(&path, "service", q->service);
-    parameter_add(&path, "source", q->source);
+    const char *name = q->name && is_host_path(q->name) ? path_tidy(q->name, tidy) : q->name;
     const struct machine machine = machine_resolve(c, q->machine, arena);
-    parameter_add(&path, "machine", machine.asked);
-    CHECK(buf_append_byte(&path, '\0') == 0); /* the flags bound each value */
-    int rc = service_get(c, (const char *)path.data, &conclave__catalog__volumes__descriptor, arena, &message);
-    buf_done(&path);
-    *ret = (VolumeList *)message;
+    const struct api_call *call = API(list_volumes, ret, .limit = STATE_VOLUMES_MAX, .name = name, .role = q->role,
+                                      .service = q->service, .source = q->source, .machine = machine.asked);
+    int rc = service_get_in(c, call, arena);
     if (rc == ERR_NOT_FOUND || (rc == 0 && !(*ret)->kept))
         return err_set(&c->err, ERR_INCOMPATIBLE,
                        "persistent volumes require feature level 2; see conclave upgrade check");
@@ -152,26 +134,17 @@ VolumeRow *volume_of_number(const VolumeList *list, uint64_t number) {
     return NULL;
 }
 
-int volume_send(struct service_client *c, const VolumeRow *volume, const char *verb, const struct volume_body *members,
-                Conclave__Catalog__VolumeChanged **ret, bool *ret_unsure) {
-    ProtobufCMessage *message = NULL;
-    struct json_writer w;
-    struct buf body;
-    char path[96];
-    (void)snprintf(path, sizeof path, VOLUMES_PATH "/%" PRIu64 "%s%s", volume->number, *verb ? "/" : "", verb);
-    buf_init(&body, PATH_BYTES);
-    json_writer_init(&w, &body);
-    json_begin_object(&w);
-    if (members && members->machine) member_string(&w, "machine", members->machine);
-    if (members && members->service) member_string(&w, "service", members->service);
-    if (members && members->side) member_string(&w, "side", members->side);
-    if (members && members->repair) member_bool(&w, "repair", true);
-    json_end_object(&w);
-    CHECK(buf_append_byte(&body, '\0') == 0);
-    const struct request request = {.method = *verb ? "POST" : "DELETE", .path = path, .body = (const char *)body.data};
-    int rc = service_post(c, &request, &conclave__catalog__volume_changed__descriptor, &message, ret_unsure);
-    buf_done(&body);
+int volume_send(struct service_client *c, const VolumeRow *volume, enum api_id action,
+                const struct volume_body *members, Conclave__Catalog__VolumeChanged **ret, bool *ret_unsure) {
+    Conclave__Catalog__VolumeChange body = CONCLAVE__CATALOG__VOLUME_CHANGE__INIT;
+    if (members) {
+        body.machine = (char *)members->machine;
+        body.service = (char *)members->service;
+        body.side = (char *)members->side;
+        body.has_repair = body.repair = members->repair;
+    }
+    int rc =
+        service_post(c, api_variant(action, API_BODY(move_volume, &body, ret, .number = volume->number)), ret_unsure);
     c->sent |= rc == 0 || *ret_unsure;
-    *ret = (Conclave__Catalog__VolumeChanged *)message;
     return rc;
 }

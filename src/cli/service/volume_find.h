@@ -6,8 +6,6 @@
 #include "cli/service/client.h"
 #include "cli/term/print.h"
 
-#define VOLUMES_PATH "/conclave/v1/volumes"
-
 typedef Conclave__Catalog__Volume VolumeRow;
 typedef Conclave__Catalog__Volumes VolumeList;
 
@@ -47,8 +45,8 @@ struct volume_body { /* NULL: the member is left out */
     const char *machine, *service, *side;
     bool repair;
 };
-/* Sends POST volumes/NUMBER/VERB, or DELETE for the verb "". `members` may be NULL. */
-int volume_send(struct service_client *c, const VolumeRow *volume, const char *verb, const struct volume_body *members,
-                Conclave__Catalog__VolumeChanged **ret, bool *ret_unsure);
+/* Sends one of the operations that take a VolumeChange. `members` may be NULL. */
+int volume_send(struct service_client *c, const VolumeRow *volume, enum api_id action,
+                const struct volume_body *members, Conclave__Catalog__VolumeChanged **ret, bool *ret_unsure);
 
 #endif

@@ -7,6 +7,7 @@
 #include "base/hex.h"
 #include "base/owner.h"
 #include "base/rng.h"
+#include "cli/client/api.h"
 #include "cli/setup/commands.h"
 #include "cli/access/join_tokens.h"
 #include "cli/setup/this_host.h"
@@ -62,10 +63,9 @@ static int ca_make(const struct this_host *h, bool begins, struct err *err) {
  * begun it, so it gets encryption too. */
 static int first_user_make(const struct options *o, struct arena *arena, char ret_secret[CREDENTIAL_SECRET_BYTES],
                            struct err *err) {
-    const struct request request = {.method = "GET", .path = "/conclave/v1/users", .timeout_ms = 10000};
-    ProtobufCMessage *message = NULL;
-    int rc = client_ask_message(o, &request, &conclave__admin__principals__descriptor, arena, &message, err);
-    if (rc || ((const Conclave__Admin__Principals *)message)->n_principals) return rc;
+    const Conclave__Admin__Principals *users = NULL;
+    int rc = api_read(o, API(list_users, &users), 10000, arena, err);
+    if (rc || users->n_principals) return rc;
     tunnel_encryption_begin(o);
     return user_create(o, FIRST_USER, "person", "admin", ret_secret, err);
 }

@@ -9,13 +9,12 @@
 #include "base/hex.h"
 #include "base/owner.h"
 #include "base/whole_file.h"
+#include "cli/client/api.h"
 #include "cli/client/ca_fetch.h"
 #include "cli/setup/commands.h"
 #include "cli/setup/this_host.h"
 #include "cli/setup/tunnel_setup.h"
-#include "conclave/join.pb-c.h"
 #include "net/tls_cert.h"
-#include "wire/json.h"
 
 #define ASK_MS   30000
 #define VOTE_MS  10000
@@ -59,23 +58,20 @@ static int operands_take(struct join *j, char *host, char *token, struct err *er
 
 struct posting {
     struct join *j;
-    const char *body;
-    ProtobufCMessage **message;
+    const struct api_call *call;
     bool noted;
 };
 
 /* ERR_NO_QUORUM: it may work in a moment. */
 static int post(void *ctx, struct err *err) {
     const struct posting *p = ctx;
-    const struct request request = {
-        .method = "POST", .path = "/conclave/v1/join", .body = p->body, .timeout_ms = 15000, .follow = true};
     struct answer answer;
-    int rc = client_request(p->j->master_text, &request, &answer);
+    int rc = api_send(p->j->master_text, p->call, &(struct request){.timeout_ms = 15000, .follow = true}, &answer);
     if (rc)
         rc = err_set(err, ERR_NO_QUORUM, "%.160s; check this host's clock and its connectivity to all masters",
                      answer.err.text);
     else if (answer.status == 200)
-        rc = answer_message(&answer, &conclave__join__answer__descriptor, &p->j->arena, p->message, err);
+        rc = api_parse(p->call, &answer, &p->j->arena, err);
     else
         rc = err_set(err, answer.status == 503 ? ERR_NO_QUORUM : ERR_FORBIDDEN, "%.*s", (int)answer.body.len,
                      answer.body.len ? (const char *)answer.body.data : "");
@@ -90,8 +86,8 @@ static void on_leaderless(void *ctx, const struct err *why) {
 }
 
 /* The request may be repeated, because the cluster knows this host by its secret. ERR_BUSY: it was tried in vain. */
-static int post_patiently(struct join *j, const char *body, ProtobufCMessage **ret, struct err *err) {
-    struct posting p = {.j = j, .body = body, .message = ret};
+static int post_patiently(struct join *j, const struct api_call *call, struct err *err) {
+    struct posting p = {.j = j, .call = call};
     struct leader_wait wait = {.limit_ms = ASK_MS, .on_pause = on_leaderless, .ctx = &p};
     int rc = leader_wait_run(&wait, post, &p, err);
     if (rc == ERR_NO_QUORUM) rc = err->code = ERR_BUSY;
@@ -99,19 +95,13 @@ static int post_patiently(struct join *j, const char *body, ProtobufCMessage **r
 }
 
 static int ask(struct join *j, Conclave__Join__Request request, const Conclave__Join__Answer **ret, struct err *err) {
-    ProtobufCMessage *message = NULL;
-    struct buf body;
+    const Conclave__Join__Answer *answer = NULL;
     uint8_t id[16];
     request.token = j->token;
     request.host_secret = j->host.secret;
     request.cluster_id = *j->host.cluster_id ? j->host.cluster_id : NULL;
-    buf_init(&body, TLS_PEM_MAX);
-    (void)json_print(&request.base, 0, &body);
-    int rc = buf_append_byte(&body, '\0') ? err_set(err, ERR_NOMEM, "out of memory")
-                                          : post_patiently(j, (const char *)body.data, &message, err);
-    buf_done(&body);
+    int rc = post_patiently(j, API_BODY(join_cluster, &request, &answer), err);
     if (rc) return rc;
-    const Conclave__Join__Answer *answer = (const Conclave__Join__Answer *)message;
     if (!hex16_parse(answer->cluster_id, id) ||
         (!j->host.open && !(j->parts.agent ? answer->certificate : answer->ca_key)))
         return err_set(err, ERR_PARSE, "the master's response is incomplete");

@@ -17,6 +17,7 @@
 #include "base/hex.h"
 #include "base/number.h"
 #include "base/whole_file.h"
+#include "cli/client/api.h"
 #include "cli/client/connection.h"
 #include "cli/setup/unit.h"
 #include "consensus/log/disk_file.h"
@@ -386,11 +387,7 @@ int this_host_connect(const struct this_host *h, struct options *o, struct err *
 }
 
 int this_host_members(const struct options *o, struct arena *arena, Conclave__Admin__Members **ret, struct err *err) {
-    const struct request request = {.method = "GET", .path = "/conclave/v1/members", .timeout_ms = 10000};
-    ProtobufCMessage *message = NULL;
-    int rc = client_ask_message(o, &request, &conclave__admin__members__descriptor, arena, &message, err);
-    if (rc == 0) *ret = (Conclave__Admin__Members *)message;
-    return rc;
+    return api_read(o, API(list_members, ret), 10000, arena, err);
 }
 
 bool this_host_is_agent(const struct this_host *h, const char *id) {

@@ -12,32 +12,25 @@
 #include "agent/network/kernel/netlink.h"
 #include "agent/network/wireguard/device.h"
 #include "base/number.h"
-#include "conclave/admin.pb-c.h"
+#include "cli/client/api.h"
 #include "net/own_address.h"
 
-#define CONFIG_PATH "/conclave/v1/config"
-#define ASK_MS      10000
+#define ASK_MS 10000
 
 void tunnel_encryption_begin(const struct options *o) {
-    const struct request request = {
-        .method = "PUT", .path = CONFIG_PATH, .body = "{\"encryption\":1}", .timeout_ms = ASK_MS, .follow = true};
-    struct answer answer;
+    Conclave__Log__Config config = CONCLAVE__LOG__CONFIG__INIT;
     struct err err = {0};
-    if (!wireguard_in_kernel()) return;
-    if (client_ask(o, &request, &answer, &err) == 0)
-        answer_done(&answer);
-    else
+    config.has_encryption = true;
+    config.encryption = 1;
+    if (wireguard_in_kernel() && api_change(o, API_BODY(update_config, &config, NULL), NULL, &err))
         fprintf(stderr, "conclave: warning: could not enable encryption: %s\n", err.text);
 }
 
 struct tunnel_terms tunnel_terms_ask(const struct options *o, struct arena *arena) {
-    const struct request request = {.method = "GET", .path = CONFIG_PATH, .timeout_ms = ASK_MS};
-    ProtobufCMessage *message = NULL;
+    const Conclave__Admin__ClusterConfig *config = NULL;
     struct err err = {0};
     uint64_t port = 0;
-    if (client_ask_message(o, &request, &conclave__admin__cluster_config__descriptor, arena, &message, &err))
-        return (struct tunnel_terms){0};
-    const Conclave__Admin__ClusterConfig *config = (Conclave__Admin__ClusterConfig *)message;
+    if (api_read(o, API(get_config, &config), ASK_MS, arena, &err)) return (struct tunnel_terms){0};
     if (config->tunnel_port) (void)number_parse(config->tunnel_port, strlen(config->tunnel_port), UINT16_MAX, &port);
     return (struct tunnel_terms){(uint32_t)port, config->encryption != 0};
 }

@@ -166,10 +166,14 @@ static int job_tell(struct job_walk *w, const char *indices, const BatchTask *ta
     return w->failed ? slurm_fail("%s", w->batch_client.err.text) : rc;
 }
 
-static Conclave__BatchApi__Tasks *page_get(struct job_walk *w, const char *state, const char *from, unsigned limit) {
+/* Begins with the first task if `from` is NULL. */
+static Conclave__BatchApi__Tasks *page_get(struct job_walk *w, const char *state, const uint32_t *from,
+                                           unsigned limit) {
+    Conclave__BatchApi__Tasks *page = NULL;
     arena_done(&w->page_client.arena);
-    return batch_ask(&w->page_client, &conclave__batch_api__tasks__descriptor,
-                     "/%" PRIu64 "/tasks?state=%s&from=%s&limit=%u", w->batch->number, state, from, limit);
+    (void)batch_call(&w->page_client, API(list_batch_tasks, &page, .number = w->batch->number, .task_state.word = state,
+                                          .from = from ? *from : 0, .has_from = from != NULL, .limit = limit));
+    return page;
 }
 
 static int page_fail(const struct job_walk *w) {
@@ -180,7 +184,7 @@ static int page_fail(const struct job_walk *w) {
 static int whole_tell(struct job_walk *w) {
     const Batch *b = w->batch;
     if (!b->attempts->started) return job_tell(w, NULL, NULL, state_of(b, NULL));
-    const Conclave__BatchApi__Tasks *page = page_get(w, "all", "", BATCH_GANG_MAX);
+    const Conclave__BatchApi__Tasks *page = page_get(w, "all", NULL, BATCH_GANG_MAX);
     const BatchTask *speaker = NULL;
     if (!page) return page_fail(w);
     for (size_t i = 0; i < page->n_tasks; i++) {
@@ -222,8 +226,8 @@ static int task_tell(struct job_walk *w, const BatchTask *task) {
 static int tasks_tell(struct job_walk *w, const char *state) {
     const Conclave__Batches__Terms *asked = w->asked;
     bool one = asked && asked->n_array == 1 && asked->array[0]->first == asked->array[0]->last;
-    char from[NUMBER_DIGITS_MAX + 1] = "";
-    if (one) (void)number_print(asked->array[0]->first, from);
+    const uint32_t *from = one ? &asked->array[0]->first : NULL;
+    uint32_t next;
     for (int rc = 0;;) {
         const Conclave__BatchApi__Tasks *page = page_get(w, state, from, one ? 1 : 1000);
         if (!page) return page_fail(w);
@@ -231,7 +235,8 @@ static int tasks_tell(struct job_walk *w, const char *state) {
             rc = task_tell(w, page->tasks[i]);
         if (rc || one || !page->has_next || (asked && page->next > asked->array[asked->n_array - 1]->last)) return rc;
         if (w->folded_count >= FOLDED_MAX && !strcmp(state, "waiting")) return 0;
-        from[number_print(page->next, from)] = '\0';
+        next = page->next;
+        from = &next;
     }
 }
 
@@ -291,9 +296,9 @@ static int named_tell(struct job_walk *w, struct batch_client *c) {
 static int listed_tell(struct job_walk *w, struct batch_client *c) {
     const char *names = w->query->names;
     bool one_name = names && !strchr(names, ',') && strlen(names) <= BATCH_TEXT_MAX;
-    const Conclave__BatchApi__Batches *list =
-        batch_ask(c, &conclave__batch_api__batches__descriptor, "?limit=%d&state=%s&name=%s", STATE_BATCHES_MAX,
-                  w->query->states & ~JOBS_ACTIVE ? "all" : "active", batch_escaped(c, one_name ? names : NULL));
+    const Conclave__BatchApi__Batches *list = NULL;
+    (void)batch_call(c, API(list_batches, &list, .limit = STATE_BATCHES_MAX, .name = one_name ? names : NULL,
+                            .batch_state.word = w->query->states & ~JOBS_ACTIVE ? "all" : "active"));
     int rc = list ? 0 : slurm_fail("%s", c->err.text);
     for (size_t i = list ? list->n_batches : 0; i > 0 && rc == 0; i--)
         rc = batch_tell(w, list->batches[i - 1]);

@@ -93,7 +93,8 @@ static void cancel(struct scancel *s, uint64_t number, const char *indices) {
     if (s->verbose)
         fprintf(stderr, "scancel: Terminating job %" PRIu64 "%s%s\n", number, indices ? "_" : "",
                 indices ? indices : "");
-    bool done = indices ? batch_indices_cancel(c, number, indices) : batch_send(c, number, "cancel", "{}");
+    bool done = indices ? batch_indices_cancel(c, number, indices) != NULL
+                        : batch_call(c, API(cancel_batch, NULL, .number = number)) == 0;
     if (!done && !(s->quiet && c->err.code == ERR_NOT_FOUND))
         s->status = slurm_fail("Kill job error on job id %" PRIu64 ": %s", number, c->err.text);
     arena_done(&c->arena);

@@ -95,7 +95,7 @@ static int config_show(void) {
 
 static int job_change(struct batch_client *c, const struct job_id *id, const char *verb) {
     bool requeues = !strcmp(verb, "requeue");
-    char body[48] = "{}";
+    enum api_id action = strcmp(verb, "hold") ? API_release_batch : API_hold_batch;
     if (id->indices)
         return slurm_fail("cannot %s individual array tasks from outside the job; use job ID %" PRIu64
                           " for the whole array",
@@ -105,8 +105,7 @@ static int job_change(struct batch_client *c, const struct job_id *id, const cha
     if (requeues && (!batch->ended || batch->succeeded == batch->count))
         return slurm_fail("job %" PRIu64 " is %s; only failed or cancelled jobs can be requeued from outside the job",
                           id->batch, batch->state);
-    if (requeues) (void)snprintf(body, sizeof body, "{\"if_revision\":%" PRIu64 "}", batch->revision);
-    return batch_send(c, id->batch, requeues ? "retry" : verb, body) ? 0 : slurm_fail("%s", c->err.text);
+    return batch_send(c, requeues ? API_retry_batch : action, batch) ? 0 : slurm_fail("%s", c->err.text);
 }
 
 static int jobs_change(struct batch_client *c, const char *verb, char *const *words, int count) {
@@ -140,7 +139,7 @@ static int command_run(struct batch_client *c, char *const *words, int count, bo
     if (strcmp(verb, "ping") != 0 || what)
         return slurm_fail("Conclave supports only show job, show hostnames, show config, hold, release, requeue and "
                           "ping, so nothing was done");
-    if (!batch_ask(c, &conclave__batch_api__batches__descriptor, "?limit=1")) return slurm_fail("%s", c->err.text);
+    if (batch_call(c, API(list_batches, NULL, .limit = 1))) return slurm_fail("%s", c->err.text);
     return puts("Slurmctld(primary) at " SLURM_CLUSTER " is UP"), 0;
 }
 

@@ -121,9 +121,8 @@ static int node_compare(const void *left, const void *right) {
 }
 
 static int nodes_fetch(struct sinfo *s, struct batch_client *c) {
-    const Conclave__Admin__Agents *list =
-        batch_ask_path(c, &conclave__admin__agents__descriptor, "/conclave/v1/agents");
-    if (!list) return c->err.code;
+    const Conclave__Admin__Agents *list = NULL;
+    if (batch_call(c, API(list_agents, &list))) return c->err.code;
     s->nodes = arena_alloc(&c->arena, (list->n_agents + 1) * sizeof *s->nodes);
     CHECK(s->nodes);
     for (size_t i = 0; i < list->n_agents; i++) {

@@ -301,7 +301,8 @@ static int srun_run(struct submit *r, int argc, char **argv) {
     int status = copied ? 1 : job_await(number);
     if (!copied && !interrupted()) return status;
     if (slurm_client_begin(&c)) return 1;
-    if (!batch_send(&c, number, "cancel", "{}")) (void)slurm_fail("job %s may still be running: %s", id, c.err.text);
+    if (batch_call(&c, API(cancel_batch, NULL, .number = number)))
+        (void)slurm_fail("job %s may still be running: %s", id, c.err.text);
     arena_done(&c.arena);
     return interrupted() ? EXIT_INTERRUPTED : 1;
 }

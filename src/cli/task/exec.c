@@ -7,9 +7,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/client/api.h"
 #include "cli/task/commands.h"
 #include "cli/service/names.h"
-#include "conclave/admin.pb-c.h"
 
 #define LEADER_MS 3000
 
@@ -17,18 +17,13 @@
 int exec_enter(const struct options *o, const char *task, const char *framework, struct exec_wish wish,
                int (*session)(const struct exec_wish *wish, struct err *err), struct err *err) {
     char leader[HOST_PORT_MAX];
-    struct buf path;
     if (o->master_count > 1 && client_leader(o, LEADER_MS, leader, err)) return err->code;
-    buf_init(&path, 4096);
-    (void)buf_append_str(&path, "/conclave/v1/exec?task=");
-    url_component(task, &path);
-    (void)buf_append_str(&path, "&framework=");
-    url_component(framework, &path);
-    (void)buf_append_byte(&path, '\0');
+    struct api_encoded encoded =
+        api_encode(API(exec_in_task, NULL, .task = task, .framework = framework), &(struct request){0});
     wish.master = o->master_count > 1 ? leader : o->masters[0];
-    wish.path = (const char *)path.data;
-    int rc = path.failed ? err_set(err, ERR_INVALID, "the ID is too long") : session(&wish, err);
-    buf_done(&path);
+    wish.path = encoded.request.path;
+    int rc = session(&wish, err);
+    api_encoded_done(&encoded);
     return rc;
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * One request to /conclave/v1/exec of a master. Several are under way at once, and they reuse their connections.
+ * One exec_in_task request to a master. Several are under way at once, and they reuse their connections.
  * A 503 means that nothing was done, so the call is repeated for some seconds. */
 #ifndef CONCLAVE_CLI_TASK_EXEC_CALL_H
 #define CONCLAVE_CLI_TASK_EXEC_CALL_H

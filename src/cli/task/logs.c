@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "cli/client/client.h"
+#include "cli/client/api.h"
 #include "cli/task/commands.h"
 #include "cli/client/connection.h"
 #include "cli/term/interrupt.h"
@@ -16,11 +16,10 @@
 #include "cli/term/plain.h"
 #include "cli/cluster/status.h"
 #include "cli/service/names.h"
-#include "conclave/admin.pb-c.h"
 
-#define LIMIT_ALL        "10000000" /* the newest task of an id is the last one of the list */
-#define COPY_MS          200        /* between looks for new output, with --follow */
-#define STATE_MS         1000       /* between looks whether the task has ended */
+#define LIMIT_ALL        10000000 /* the newest task of an id is the last one of the list */
+#define COPY_MS          200      /* between looks for new output, with --follow */
+#define STATE_MS         1000     /* between looks whether the task has ended */
 #define AGENT_CONNECT_MS 1000
 #define LEADER_MS        3000
 #define SILENT_MS        30000 /* without an answer of its agent, until it gives up */
@@ -34,27 +33,30 @@ struct copying {
     bool has_fallback, connected;
 };
 
+/* An agent has only Mesos' route, which identifies the task by the path of its sandbox. */
+static int agent_download(const struct copying *c, uint64_t offset, struct request request, struct answer *ret) {
+    struct buf path;
+    buf_init(&path, CLIENT_ANSWER_MAX);
+    (void)buf_append_str(&path, "/files/download?path=/frameworks/");
+    url_component(c->framework_id, &path);
+    (void)buf_append_str(&path, "/executors/");
+    url_component(c->task_id, &path);
+    CHECK(buf_printf(&path, "/runs/latest/%s&offset=%" PRIu64 "%c", c->file, offset, '\0') == 0);
+    request.method = "GET";
+    request.path = (const char *)path.data;
+    int rc = client_request(c->server, &request, ret);
+    buf_done(&path);
+    return rc;
+}
+
 /* Uses the download endpoint, because /files/read answers text only. */
 static int download(void *ctx, uint64_t offset, const struct body_sink *sink, struct answer *ret) {
     struct copying *c = ctx;
-    struct buf path;
-    bool direct = c->direct;
-    buf_init(&path, 8192);
-    (void)buf_append_str(&path,
-                         direct ? "/files/download?path=/frameworks/" : "/conclave/v1/files/download?framework=");
-    url_component(c->framework_id, &path);
-    (void)buf_append_str(&path, direct ? "/executors/" : "&task=");
-    url_component(c->task_id, &path);
-    (void)buf_printf(&path, "%s%s&offset=%" PRIu64, direct ? "/runs/latest/" : "&path=", c->file, offset);
-    (void)buf_append_byte(&path, '\0');
-    const struct request request = {.method = "GET",
-                                    .path = (char *)path.data,
-                                    .timeout_ms = 10000,
-                                    .connect_ms = c->has_fallback ? AGENT_CONNECT_MS : 0,
-                                    .sink = sink};
-    int rc = path.failed ? ERR_LIMIT : client_request(c->server, &request, ret);
-    buf_done(&path);
-    if (rc == ERR_LIMIT) return err_set(c->err, ERR_INVALID, "the task or framework ID is too long");
+    const struct api_call *call = API(download_file, NULL, .framework = c->framework_id, .task = c->task_id,
+                                      .path = c->file, .offset = offset, .has_offset = true);
+    const struct request how = {
+        .timeout_ms = 10000, .connect_ms = c->has_fallback ? AGENT_CONNECT_MS : 0, .sink = sink};
+    int rc = c->direct ? agent_download(c, offset, how, ret) : api_send(c->server, call, &how, ret);
     c->connected = ret->sent;
     c->at->missing = ret->status == 404;
     if (ret->status == 200) return 0;
@@ -130,25 +132,14 @@ int task_logs_copy(const char *master, const char *agent_http, const char *frame
 /* Finds the newest task of that id, or the one whose id begins so. `framework` may be NULL. */
 static int task_lookup(const struct options *o, const char *task_id, const char *framework, struct arena *arena,
                        Conclave__Admin__Task **ret, struct err *err) {
-    struct buf path;
-    ProtobufCMessage *message = NULL;
-    buf_init(&path, 4096);
-    (void)buf_append_str(&path, "/conclave/v1/tasks?limit=" LIMIT_ALL "&task=");
-    url_component(task_id, &path);
-    if (framework) {
-        (void)buf_append_str(&path, "&framework=");
-        url_component(framework, &path);
-    }
-    (void)buf_append_byte(&path, '\0');
-    int rc = path.failed
-                 ? err_set(err, ERR_INVALID, "the ID is too long")
-                 : client_ask_leader(o, (char *)path.data, &conclave__admin__tasks__descriptor, arena, &message, err);
-    buf_done(&path);
-    CHECK(message || rc);
-    if (!message) return rc;
-    Conclave__Admin__Tasks *tasks = (Conclave__Admin__Tasks *)message;
+    Conclave__Admin__Tasks *tasks = NULL;
+    const struct api_call *call = API(list_tasks, &tasks, .limit = LIMIT_ALL, .task = task_id, .has_task = true,
+                                      .framework = framework, .has_framework = framework != NULL);
+    int rc = api_read_leader(o, call, arena, err);
+    CHECK(tasks || rc);
+    if (!tasks) return rc;
     if (rc && tasks->n_tasks == 0) return rc;
-    message = tasks->n_tasks ? &tasks->tasks[tasks->n_tasks - 1]->base : NULL;
+    ProtobufCMessage *message = tasks->n_tasks ? &tasks->tasks[tasks->n_tasks - 1]->base : NULL;
     rc = message ? 0 : lookup_among_all(o, "task", task_id, framework, arena, &message, err);
     if (rc == ERR_NOT_FOUND)
         return err_set(err, ERR_NOT_FOUND, "task %.80s not found; see conclave task ls --all", task_id);

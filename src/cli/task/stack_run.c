@@ -21,7 +21,6 @@
 #include "cli/term/interrupt.h"
 #include "cli/term/plain.h"
 #include "services/spec/spec_one_off.h"
-#include "wire/json.h"
 
 #define POLL_MS         100
 #define EXPLAIN_MS      2000 /* without a start, until it says why */
@@ -29,18 +28,9 @@
 #define EXIT_CANNOT_RUN 127
 
 static int job_make(struct stack_run *r, const char *service) {
-    char path[sizeof SERVICES_PATH "//one-off" + SERVICE_NAME_MAX];
-    ProtobufCMessage *message = NULL;
-    struct buf body;
+    const Conclave__Catalog__Changed *changed = NULL;
     bool unsure = false;
-    (void)snprintf(path, sizeof path, SERVICES_PATH "/%s/one-off", service);
-    buf_init(&body, CLIENT_ANSWER_MAX);
-    int rc = json_print(&r->asked.base, 0, &body) || buf_append_byte(&body, '\0')
-                 ? err_set(&r->client->err, ERR_INVALID, "the command or an environment variable is not valid UTF-8")
-                 : service_post(r->client, &(struct request){.method = "POST", .path = path, .body = (char *)body.data},
-                                &conclave__catalog__changed__descriptor, &message, &unsure);
-    buf_done(&body);
-    const Conclave__Catalog__Changed *changed = (const Conclave__Catalog__Changed *)message;
+    int rc = service_post(r->client, API_BODY(create_one_off, &r->asked, &changed, .name = service), &unsure);
     for (size_t i = 0; rc == 0 && i < changed->n_notes; i++)
         fprintf(stderr, "conclave: note: %s\n", changed->notes[i]);
     if (rc == ERR_NOT_FOUND) return err_wrap(&r->client->err, "this command may require a newer master version");
@@ -97,12 +87,7 @@ static int job_follow(struct stack_run *r) {
 
 /* It waits until the job is gone, so that the next command does not find a writer of its volumes. */
 static void job_remove(struct stack_run *r) {
-    char path[sizeof SERVICES_PATH "/" + SERVICE_NAME_MAX];
-    ProtobufCMessage *message;
-    bool unsure;
-    (void)snprintf(path, sizeof path, SERVICES_PATH "/%s", r->job);
-    bool there = service_post(r->client, &(struct request){.method = "DELETE", .path = path},
-                              &conclave__catalog__changed__descriptor, &message, &unsure) == 0;
+    bool there = service_post(r->client, API(delete_service, NULL, .name = r->job), NULL) == 0;
     for (uint64_t until_ms = clock_mono_ms() + REMOVAL_MS; there && clock_mono_ms() < until_ms;) {
         ServiceView *view = NULL;
         there = service_look(r->client, r->job, &r->client->arena, &view) == 0 && view;

@@ -4,15 +4,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/check.h"
-#include "cli/client/client.h"
+#include "cli/client/api.h"
 #include "cli/cluster/status.h"
 #include "cli/service/names.h"
 #include "cli/task/commands.h"
 #include "cli/term/list.h"
 #include "cli/term/plain.h"
 #include "cli/term/print.h"
-#include "conclave/admin.pb-c.h"
 #include "mesos/v1/mesos.pb-c.h"
 
 static const char *state_cell(const void *row, char ret[CELL_BYTES]) {
@@ -48,22 +46,14 @@ int task_ls_main(int argc, char **argv) {
         {0}};
     struct err err = {0};
     struct arena arena;
-    ProtobufCMessage *message = NULL;
-    struct buf path;
+    const Conclave__Admin__Tasks *tasks = NULL;
     int rest, code;
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
     arena_init(&arena, CLIENT_ANSWER_MAX);
-    buf_init(&path, 4096);
-    (void)buf_printf(&path, "/conclave/v1/tasks?limit=%" PRIu64 "%s", limit, all ? "" : "&live=1");
-    if (framework) {
-        (void)buf_append_str(&path, "&framework=");
-        url_component(framework, &path);
-    }
-    (void)buf_append_byte(&path, '\0');
-    int rc = client_ask_leader(&o, (char *)path.data, &conclave__admin__tasks__descriptor, &arena, &message, &err);
-    buf_done(&path);
+    const struct api_call *call = API(list_tasks, &tasks, .limit = limit, .live = !all, .framework = framework,
+                                      .has_framework = framework != NULL);
+    int rc = api_read_leader(&o, call, &arena, &err);
     if (rc == 0) {
-        const Conclave__Admin__Tasks *tasks = (const Conclave__Admin__Tasks *)message;
         list_print(o.output, columns, tasks->tasks, tasks->n_tasks, NULL);
         if (o.output == OUTPUT_TABLE && !all && tasks->n_tasks == 0 && print_width())
             printf("No tasks are running. Use --all to include completed tasks.\n");
@@ -110,25 +100,16 @@ static void bytes_print(const char *name, uint64_t used, uint64_t asked) {
 }
 
 static int stats(const struct options *o, const Conclave__Admin__Task *task, struct arena *arena, struct err *err) {
-    ProtobufCMessage *message = NULL;
-    struct buf path;
-    buf_init(&path, 4096);
-    (void)buf_append_str(&path, "/conclave/v1/stats?task=");
-    url_component(task->id, &path);
-    (void)buf_append_str(&path, "&framework=");
-    url_component(task->framework, &path);
-    int rc = buf_append_byte(&path, '\0')
-                 ? err_set(err, ERR_INVALID, "the task ID is too long")
-                 : client_ask_leader(o, (char *)path.data, &mesos__v1__resource_statistics__descriptor, arena, &message,
-                                     err);
-    buf_done(&path);
+    const Mesos__V1__ResourceStatistics *s = NULL;
+    const struct api_call *call =
+        API_AS(get_task_statistics, mesos__v1__resource_statistics, &s, .task = task->id, .framework = task->framework);
+    int rc = api_read_leader(o, call, arena, err);
     if (rc) return rc;
-    const Mesos__V1__ResourceStatistics *s = (const Mesos__V1__ResourceStatistics *)message;
     if (!s || !s->has_processes)
         return err_set(err, ERR_NOT_FOUND,
                        "the task has no running container; check its state with conclave task show");
     if (o->output != OUTPUT_TABLE) {
-        print_row(message);
+        print_row(&s->base);
         return 0;
     }
     printf("processes  %u\nthreads    %u\ncpu        %.2f s user, %.2f s system\n", s->processes, s->threads,

@@ -21,12 +21,12 @@ struct change {
     VolumeRow *volume;
 };
 
-static int change_send(struct service_client *c, const VolumeRow *volume, const char *verb,
+static int change_send(struct service_client *c, const VolumeRow *volume, enum api_id action,
                        const struct volume_body *body) {
     Conclave__Catalog__VolumeChanged *changed = NULL;
     bool unsure = false;
-    int rc = volume_send(c, volume, verb, body, &changed, &unsure);
-    if (rc == ERR_NOT_FOUND && unsure && !*verb) return 0; /* the first attempt has removed it */
+    int rc = volume_send(c, volume, action, body, &changed, &unsure);
+    if (rc == ERR_NOT_FOUND && unsure && action == API_delete_volume) return 0; /* the first attempt has removed it */
     if (rc == 0 && c->o.output != OUTPUT_TABLE) print_row(&changed->base);
     return rc;
 }
@@ -58,7 +58,7 @@ static int removal_look(struct service_client *c, const VolumeRow *v) {
 }
 
 int volume_remove(struct service_client *c, const VolumeRow *v) {
-    int rc = change_send(c, v, "", NULL);
+    int rc = change_send(c, v, API_delete_volume, NULL);
     if (rc) return rc;
     for (uint64_t end_ms = clock_mono_ms() + REMOVAL_MS; (rc = removal_look(c, v)) == 1; interrupt_sleep_ms(LOOK_MS))
         if (!v->reachable || clock_mono_ms() >= end_ms) {
@@ -157,7 +157,7 @@ int volume_choose_main(int argc, char **argv) {
     if (rest + 1 < argc) ch.query.machine = argv[rest + 1];
     int rc = volume_find(c, &ch.query, &ch.volume);
     if (rc == 0 && ch.volume->replication) rc = side_find(&ch);
-    if (rc == 0) rc = change_send(c, ch.volume, "choose", &ch.body);
+    if (rc == 0) rc = change_send(c, ch.volume, API_choose_volume, &ch.body);
     if (rc == 0) chosen_tell(&ch);
     return service_client_end(c, rc);
 }
@@ -170,7 +170,7 @@ int volume_abandon_main(int argc, char **argv) {
     if (service_client_begin(c, table, argc, argv, &rest, &code)) return code;
     ch.query.name = argv[rest];
     int rc = volume_find(c, &ch.query, &ch.volume);
-    if (rc == 0) rc = change_send(c, ch.volume, "abandon", &ch.body);
+    if (rc == 0) rc = change_send(c, ch.volume, API_abandon_volume, &ch.body);
     if (rc == 0 && *ch.volume->name == '/')
         service_say(c, "%s on %s: abandoned; its copies may start on any machine, and its files stay where they are",
                     ch.volume->name, ch.volume->machine);

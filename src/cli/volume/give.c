@@ -74,7 +74,7 @@ static int original_set_aside(struct service_client *c, const VolumeRow *v) {
     int rc = volumes_get(c, &(struct volume_query){.name = v->name, .role = v->role}, &c->arena, &list);
     const VolumeRow *now = rc ? NULL : volume_of_number(list, v->number);
     if (now) rc = source_check(now, &c->err);
-    if (rc == 0) rc = volume_send(c, v, "abandon", NULL, &changed, &unsure);
+    if (rc == 0) rc = volume_send(c, v, API_abandon_volume, NULL, &changed, &unsure);
     if (rc) return err_wrap(&c->err, "the files were copied, but the original was not set aside");
     if (c->o.output != OUTPUT_TABLE) print_row(&changed->base);
     return 0;

@@ -2,7 +2,6 @@
  * conclave volume load sends a tar to an agent in pieces. The agent installs it only when it is whole. */
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,6 +13,7 @@
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/rng.h"
+#include "cli/client/api.h"
 #include "cli/volume/commands.h"
 #include "cli/term/interrupt.h"
 #include "cli/client/lookup.h"
@@ -60,23 +60,25 @@ static int piece_read(struct load *l, size_t max, size_t *ret_len) {
     return interrupted() ? EXIT_INTERRUPTED : 0;
 }
 
-static int request_send(struct load *l, const char *method, size_t len, struct err *err) {
+static void import_cancel(const struct load *l) {
+    const struct api_call *call = API(cancel_volume_import, NULL, .agent = l->agent_id, .role = l->query.role,
+                                      .name = l->query.name, .load = l->id);
+    const struct request how = {.headers = {"Content-Type: " VOLUME_STREAM_TYPE}, .timeout_ms = PIECE_MS};
+    (void)api_ask(&l->client.o, call, &how, NULL, &(struct err){0});
+}
+
+static int request_send(struct load *l, size_t len, struct err *err) {
     struct answer answer;
-    struct buf path;
     char hash[33];
     hash128_hex(hash_stream_sum(l->hash), hash);
-    transfer_path(l->agent_id, l->query.role, l->query.name, &path);
-    (void)buf_printf(&path, "&load=%s&offset=%" PRIu64, l->id, l->sent);
-    if (l->at_end) (void)buf_printf(&path, "&last=true&hash=%s", hash);
-    CHECK(buf_append_byte(&path, '\0') == 0);
-    const struct request request = {.method = method,
-                                    .path = (const char *)path.data,
-                                    .headers = {"Content-Type: " VOLUME_STREAM_TYPE, "Expect:"},
-                                    .bytes = l->piece,
-                                    .byte_count = len,
-                                    .timeout_ms = strcmp(method, "POST") ? PIECE_MS : TRANSFER_SILENCE_MS};
-    int rc = client_ask(&l->client.o, &request, &answer, err);
-    buf_done(&path);
+    const struct api_call *call =
+        API(import_volume, &answer, .agent = l->agent_id, .role = l->query.role, .name = l->query.name, .load = l->id,
+            .offset = l->sent, .has_offset = true, .last_chunk = l->at_end, .hash = l->at_end ? hash : NULL);
+    const struct request how = {.headers = {"Content-Type: " VOLUME_STREAM_TYPE, "Expect:"},
+                                .bytes = l->piece,
+                                .byte_count = len,
+                                .timeout_ms = TRANSFER_SILENCE_MS};
+    int rc = api_ask(&l->client.o, call, &how, NULL, err);
     if (rc) return err->code = rc == ERR_INVALID ? ERR_IO : rc; /* A bad archive is no mistake of usage. */
     l->empty = answer.body.len && memmem(answer.body.data, answer.body.len, "\"empty\"", 7);
     l->replaces = answer.body.len && memmem(answer.body.data, answer.body.len, "\"replaced\"", 10);
@@ -96,7 +98,7 @@ static void upload_begin(struct load *l) {
 static int piece_send(struct load *l, size_t len) {
     uint64_t began_ms = clock_mono_ms();
     hash_stream_add(l->hash, l->piece, len);
-    int rc = request_send(l, "POST", len, &l->client.err);
+    int rc = request_send(l, len, &l->client.err);
     l->piece_max = clock_mono_ms() - began_ms < PIECE_MS ? l->piece_max * 2 : l->piece_max / 2;
     if (l->piece_max < PIECE_LEAST) l->piece_max = PIECE_LEAST;
     if (l->piece_max > VOLUME_PIECE_MAX) l->piece_max = VOLUME_PIECE_MAX;
@@ -113,7 +115,7 @@ static int pieces_send(struct load *l) {
         progress_show(&l->progress, l->sent);
     }
     progress_clear(&l->progress);
-    if (rc) (void)request_send(l, "DELETE", 0, &(struct err){0});
+    if (rc) import_cancel(l);
     return rc;
 }
 
@@ -214,7 +216,7 @@ int volume_copy_to_role(const struct options *o, const VolumeRow *volume, const 
     l->is_copy = true;
     upload_begin(l);
     int rc = copy_send(l, volume);
-    if (rc) (void)request_send(l, "DELETE", 0, &(struct err){0});
+    if (rc) import_cancel(l);
     if (rc == 0 && !l->empty) rc = listed_await(l);
     *err = l->client.err;
     hash_stream_free(l->hash);

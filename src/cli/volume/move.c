@@ -129,7 +129,7 @@ static int move_begin(struct move *m, const char *machine, bool detach) {
     m->target_id = lookup_text(agent, "id");
     m->target = lookup_text(agent, "hostname");
     m->begun_ms = clock_mono_ms();
-    rc = volume_send(c, m->source, "move", &(struct volume_body){.machine = m->target_id}, &changed, &unsure);
+    rc = volume_send(c, m->source, API_move_volume, &(struct volume_body){.machine = m->target_id}, &changed, &unsure);
     if (rc == ERR_EXISTS && unsure) return move_follow(m); /* the first attempt may have moved it already */
     if (rc) return rc;
     m->id = changed->move;
@@ -143,7 +143,7 @@ static int move_begin(struct move *m, const char *machine, bool detach) {
 static int move_cancel(struct move *m) {
     Conclave__Catalog__VolumeChanged *changed = NULL;
     bool unsure = false;
-    int rc = volume_send(&m->client, m->source, "cancel", NULL, &changed, &unsure);
+    int rc = volume_send(&m->client, m->source, API_cancel_volume_move, NULL, &changed, &unsure);
     if (rc) return rc;
     if (m->client.o.output != OUTPUT_TABLE) print_row(&changed->base);
     service_say(&m->client,

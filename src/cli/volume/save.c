@@ -3,7 +3,6 @@
  * tar only then, and after a failure something that every reader of tars refuses. */
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
@@ -14,6 +13,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "cli/client/api.h"
 #include "cli/volume/commands.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/print.h"
@@ -104,18 +104,15 @@ static bool on_data(void *ctx, const uint8_t *data, size_t len) {
 /* Another master is asked only as long as nothing has been written. */
 static int stream_get(struct save *s, const VolumeRow *v, struct err *err) {
     const struct options *o = &s->client.o;
-    struct buf path;
-    transfer_path(v->agent_id, v->role, v->name, &path);
-    if (s->live) (void)buf_append_str(&path, "&live=true");
-    CHECK(buf_append_byte(&path, '\0') == 0);
-    const struct request request = {
-        .method = "GET", .path = (const char *)path.data, .timeout_ms = TRANSFER_SILENCE_MS};
+    const struct api_call *call =
+        API(export_volume, NULL, .agent = v->agent_id, .role = v->role, .name = v->name, .while_in_use = s->live);
+    struct api_encoded encoded = api_encode(call, &(struct request){.timeout_ms = TRANSFER_SILENCE_MS});
     int rc = ERR_CLOSED;
     for (size_t i = 0; i < o->master_count && !s->begun && !interrupted(); i++) {
-        rc = client_bytes(o->masters[i], &request, on_data, s, err);
+        rc = client_bytes(o->masters[i], &encoded.request, on_data, s, err);
         if (rc != ERR_CLOSED && rc != ERR_TIMEOUT && rc != ERR_NO_QUORUM) break;
     }
-    buf_done(&path);
+    api_encoded_done(&encoded);
     progress_clear(&s->progress);
     if (s->sys) return err_sys(err, s->sys, "cannot write %.150s", s->file);
     if (rc && !s->begun) return rc;

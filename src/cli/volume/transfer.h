@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * What conclave volume save and load share: the path of their requests, and the line of progress. */
+ * What conclave volume save, load and give share. */
 #ifndef CONCLAVE_CLI_VOLUME_TRANSFER_H
 #define CONCLAVE_CLI_VOLUME_TRANSFER_H
 
@@ -9,9 +9,6 @@
 #include "cli/term/transfer_progress.h"
 
 #define TRANSFER_SILENCE_MS 150000 /* longer than a master waits for the agent, so that its reason arrives */
-
-/* Makes `ret` the path with its query, without a terminator, so that more can follow. */
-void transfer_path(const char *agent_id, const char *role, const char *name, struct buf *ret);
 
 /* Writes a volume as a tar archive (save.c). The archive is complete only if this returns 0. */
 int volume_download(const struct options *o, const VolumeRow *volume, FILE *out, struct err *err);

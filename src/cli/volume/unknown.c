@@ -8,7 +8,6 @@
 #include "cli/term/interrupt.h"
 #include "cli/term/list.h"
 
-#define PATH       "/conclave/v1/unknown-replicas"
 #define POLL_MS    200
 #define REMOVAL_MS 30000
 
@@ -22,13 +21,12 @@ static bool is_selected(struct service_client *c, const struct volume_query *q, 
 }
 
 static int replicas_get(struct service_client *c, const struct volume_query *q, ReplicaList **ret) {
-    ProtobufCMessage *message = NULL;
-    int rc = service_get(c, PATH, &conclave__catalog__unknown_replicas__descriptor, &c->arena, &message);
+    ReplicaList *list = NULL;
+    int rc = service_get(c, API(list_unknown_replicas, &list));
     if (rc == ERR_NOT_FOUND)
         return err_set(&c->err, ERR_INCOMPATIBLE,
                        "--unknown requires master version 0.5.0 or later; see conclave upgrade check");
     if (rc) return rc;
-    ReplicaList *list = (ReplicaList *)message;
     size_t kept = 0;
     for (size_t i = 0; i < list->n_replicas; i++)
         if (is_selected(c, q, list->replicas[i])) list->replicas[kept++] = list->replicas[i];
@@ -60,13 +58,8 @@ int unknown_replicas_print(struct service_client *c, const struct volume_query *
 
 /* A removal does not survive a leader change, so the request is repeated until the agent no longer has the replica. */
 static int removal_await(struct service_client *c, const Replica *r) {
-    char path[sizeof PATH + 64];
-    (void)snprintf(path, sizeof path, PATH "/%.60s", r->id);
-    const struct request request = {.method = "DELETE", .path = path};
     for (uint64_t end_ms = clock_mono_ms() + REMOVAL_MS; clock_mono_ms() < end_ms; interrupt_sleep_ms(POLL_MS)) {
-        ProtobufCMessage *message = NULL;
-        bool unsure = false;
-        int rc = service_post(c, &request, &conclave__catalog__unknown_replica__descriptor, &message, &unsure);
+        int rc = service_post(c, API(delete_unknown_replica, NULL, .replica = r->id), NULL);
         if (rc) return rc == ERR_NOT_FOUND ? 0 : rc;
         c->sent = true;
     }

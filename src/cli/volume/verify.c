@@ -37,12 +37,12 @@ static int check_poll(struct check *check, check_result *result) {
     return rc;
 }
 
-static int check_run(struct check *check, const char *verb, const char *activity, check_result *result) {
+static int check_run(struct check *check, enum api_id action, const char *activity, check_result *result) {
     struct service_client *c = &check->client;
     Conclave__Catalog__VolumeChanged *changed = NULL;
     const char *name = check->volume->name;
     bool unsure = false;
-    int rc = volume_send(c, check->volume, verb, &check->body, &changed, &unsure);
+    int rc = volume_send(c, check->volume, action, &check->body, &changed, &unsure);
     if (rc) return rc;
     if (check->detach && c->o.output != OUTPUT_TABLE) print_row(&changed->base);
     service_say(c, "%s: %s%s", name, activity, check->detach ? "; conclave volume show has the result" : "");
@@ -51,8 +51,8 @@ static int check_run(struct check *check, const char *verb, const char *activity
     while ((rc = check_poll(check, result)) == PENDING && !interrupted())
         interrupt_sleep_ms(POLL_MS);
     if (rc != PENDING) return rc;
-    fprintf(stderr, "conclave: the %s continues in the background; for the result, run conclave volume show %s\n", verb,
-            name);
+    fprintf(stderr, "conclave: the %s continues in the background; for the result, run conclave volume show %s\n",
+            api_verb(&api_operations[action]), name);
     return EXIT_INTERRUPTED;
 }
 
@@ -117,7 +117,7 @@ int volume_verify_main(int argc, char **argv) {
     if (rc) return service_client_end(&check.client, rc);
     check.least = check.volume->replication->verified + 1;
     return service_client_end(&check.client,
-                              check_run(&check, "verify", "its sides are being compared", verify_result));
+                              check_run(&check, API_verify_volume, "its sides are being compared", verify_result));
 }
 
 /* ---- repair ---- */
@@ -146,7 +146,7 @@ static int sides_compare(struct check *check) {
     bool detach = check->detach;
     check->detach = false;
     check->least = check->volume->replication->verified + 1;
-    int rc = check_run(check, "verify", "its sides are being compared first", comparison_result);
+    int rc = check_run(check, API_verify_volume, "its sides are being compared first", comparison_result);
     check->detach = detach;
     return rc;
 }
@@ -164,5 +164,5 @@ int volume_repair_main(int argc, char **argv) {
     if (rc) return service_client_end(&check.client, rc);
     check.least = check.volume->replication->repaired + 1;
     return service_client_end(&check.client,
-                              check_run(&check, "repair", "its file system is being checked", repair_result));
+                              check_run(&check, API_repair_volume, "its file system is being checked", repair_result));
 }
