@@ -17,7 +17,7 @@ add_custom_target(commit BYPRODUCTS "${version_file}" COMMENT "Looking up the co
   COMMAND "${CMAKE_COMMAND}" "-Dsource=${PROJECT_SOURCE_DIR}" "-Dfile=${version_file}" -P "${PROJECT_SOURCE_DIR}/cmake/Commit.cmake")
 
 add_executable(conclave main.c "${version_file}")
-target_link_libraries(conclave PRIVATE conclave_cli conclave_file_calls)
+target_link_libraries(conclave PRIVATE conclave_commands conclave_file_calls)
 set_target_properties(conclave PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
 add_custom_target(install_targets DEPENDS conclave COMMENT "all that is installed")
 install(TARGETS conclave RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})

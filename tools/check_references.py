@@ -40,7 +40,7 @@ POINTING = ("src/", "web/", "packaging/", "proto/", "java/", "docs/alerts.yml", 
 GLOSSARY = "docs/internals/GLOSSARY.md"
 ALARM = re.compile(r'\balarms?_add\([^"();]*"([A-Z_]+)"|\{"(AGENT_[A-Z_]+)",|\.code = "([A-Z_]+)"')
 KEYS = re.compile(r"#define CONFIG_(?:KEYS|TEXTS)\(X\)((?:.*\\\n)*.*)")
-VERB = re.compile(r'\{"([a-z]+)", (?:"([a-z]+)"|NULL), \w+_main,')
+VERB = re.compile(r'CLI_COMMAND\(\s*"([a-z]+)", (?:"([a-z]+)"|NULL), \w+_main,')
 OPERATOR = re.compile(r'X\(\w+, ([a-z]+), ([a-z]+), "')
 OPERATOR_TIME = re.compile(r'X\(\w+, ([a-z]+), "')
 FLAG = re.compile(r'"([a-z][a-z-]*)(?:,[a-zA-Z])?",[\s\\]+(?:FLAG_|"[^"]*", FOR_)')     # the second form: service/flags.c
@@ -247,7 +247,8 @@ def main() -> int:
     for name in sorted(to_explain(texts)):
         page = ALARMS if name.isupper() else SETTINGS
         faults += [f"{page}: does not explain {name}"] if f"`{name}`" not in texts.get(page, "") else []
-    verbs = set(VERB.findall(texts["src/cli/command.c"]) + OPERATOR.findall(texts["src/scheduler/state/command.h"]))
+    verbs = {verb for name, text in texts.items() if name.startswith("src/cli/") for verb in VERB.findall(text)}
+    verbs |= set(OPERATOR.findall(texts["src/scheduler/state/command.h"]))
     flags = {flag for name, text in texts.items() if name.startswith("src/") for flag in FLAG.findall(text)} | {"help", "version"}
     flags |= set(OPERATOR_TIME.findall(texts["src/scheduler/state/command.h"]))
     program = {name: text for name, text in texts.items() if name.startswith(("src/", "proto/")) and not name.endswith(".md")}

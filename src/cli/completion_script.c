@@ -41,6 +41,9 @@ static const char zsh[] =
     "}\n"
     "if [[ $zsh_eval_context[-1] == loadautofunc ]]; then _conclave \"$@\"; else compdef _conclave conclave; fi\n";
 
+CLI_COMMAND("completion", NULL, completion_main, "bash|zsh",
+            .help = "print a shell completion script for commands, flags and IDs",
+            .about = "To enable completion in the current shell: source <(conclave completion bash)");
 int completion_main(int argc, char **argv) {
     const struct flag none[] = {{0}};
     struct err err = {0};

@@ -1,6 +1,6 @@
 # The program with planted bugs; see program.c.
 add_executable(conclave_mutant "${PROJECT_SOURCE_DIR}/src/main.c" program.c program_services.c)
-target_link_libraries(conclave_mutant PRIVATE conclave_cli conclave_replica_mutants)
+target_link_libraries(conclave_mutant PRIVATE conclave_commands conclave_replica_mutants)
 target_link_options(conclave_mutant PRIVATE
   LINKER:--wrap=fence_judge,--wrap=hello_make,--wrap=replica_read,--wrap=state_admit,--wrap=state_apply
   LINKER:--wrap=replica_clock_agreed,--wrap=services_begin_incarnation,--wrap=dns_cache_get,--wrap=spec_read

@@ -11,7 +11,6 @@
 #include "base/clock.h"
 #include "base/flags.h"
 #include "base/hex.h"
-#include "cli/access/commands.h"
 #include "cli/client/options.h"
 #include "cli/term/print.h"
 #include "cli/term/usage.h"
@@ -64,6 +63,8 @@ static int sign(const struct cert_flags *f, const char *name, const struct tls_i
     return 0;
 }
 
+CLI_COMMAND("cert", "ca", cert_ca_main, .help = "create a certificate authority for a cluster",
+            .about = "Copy DIR/ca.pem to every host, and keep DIR/ca.key secret.");
 int cert_ca_main(int argc, char **argv) {
     struct cert_flags f = {.days = CA_DAYS};
     const struct flag table[] = {CERT_FLAGS(f), {0}};
@@ -80,6 +81,8 @@ int cert_ca_main(int argc, char **argv) {
     return 0;
 }
 
+CLI_COMMAND("cert", "master", cert_master_main, .help = "create a master certificate",
+            .about = "Creates DIR/master-ID.pem and DIR/master-ID.key.");
 int cert_master_main(int argc, char **argv) {
     struct cert_flags f = {.days = LEAF_DAYS};
     const struct flag table[] = {CERT_FLAGS(f),
@@ -101,6 +104,8 @@ int cert_master_main(int argc, char **argv) {
     return sign(&f, name, &identity);
 }
 
+CLI_COMMAND("cert", "agent", cert_agent_main, .help = "create an agent certificate",
+            .about = "Creates DIR/NAME.pem and DIR/NAME.key.");
 int cert_agent_main(int argc, char **argv) {
     struct cert_flags f = {.days = LEAF_DAYS};
     const struct flag table[] = {
@@ -147,6 +152,8 @@ static void show_json(const struct tls_cert_info *info, const char *begins, cons
     buf_done(&out);
 }
 
+CLI_COMMAND("cert", "show", cert_show_main, "FILE", .help = "show a certificate's identity and expiration date",
+            .about = "Exits with 1 if the certificate has expired.");
 int cert_show_main(int argc, char **argv) {
     struct options o = {0};
     const struct flag table[] = {OPTION_FLAGS(o), {0}};

@@ -45,6 +45,7 @@ static const struct column columns[] = {
     {0},
 };
 
+CLI_COMMAND("context", "ls", context_ls_main, .help = "list saved logins", .like = "contexts context-show");
 int context_ls_main(int argc, char **argv) {
     struct options o = {.manages_contexts = true};
     const struct flag table[] = {OPTION_FLAGS(o), {0}};
@@ -73,6 +74,8 @@ int context_ls_main(int argc, char **argv) {
     return 0;
 }
 
+CLI_COMMAND("context", "use", context_use_main, "CONTEXT", .help = "select the cluster for later commands",
+            .like = "use-context switch", .examples = "conclave context use staging\n");
 int context_use_main(int argc, char **argv) {
     struct options o = {.manages_contexts = true};
     const struct flag table[] = {OPTION_FLAGS(o), {0}};
@@ -85,6 +88,8 @@ int context_use_main(int argc, char **argv) {
     return 0;
 }
 
+CLI_COMMAND("context", "rm", context_rm_main, "CONTEXT [CONTEXT...]", .help = "remove a saved login",
+            .about = "The API token remains valid. To revoke it, use conclave user token or conclave user rm.");
 int context_rm_main(int argc, char **argv) {
     struct options o = {.manages_contexts = true};
     const struct flag table[] = {OPTION_FLAGS(o), {0}};

@@ -8,7 +8,6 @@
 
 #include "base/err_cause.h"
 #include "base/number.h"
-#include "cli/access/commands.h"
 #include "cli/client/api.h"
 #include "cli/term/list.h"
 #include "cli/term/print.h"
@@ -59,6 +58,7 @@ static int tokens_ask(const struct options *o, const uint64_t *revoked, bool pri
     return rc ? fail(&err) : 0;
 }
 
+CLI_COMMAND("join-token", "ls", join_token_ls_main, .help = "list join tokens", .like = "tokens");
 int join_token_ls_main(int argc, char **argv) {
     struct options o = {0};
     const struct flag table[] = {OPTION_FLAGS(o), {0}};
@@ -66,6 +66,7 @@ int join_token_ls_main(int argc, char **argv) {
     return options_parse(table, &o, argc, argv, &rest, &code) ? code : tokens_ask(&o, NULL, true);
 }
 
+CLI_COMMAND("join-token", "revoke", join_token_revoke_main, "NUMBER", .help = "revoke a join token");
 int join_token_revoke_main(int argc, char **argv) {
     struct options o = {0};
     const struct flag table[] = {OPTION_FLAGS(o), {0}};

@@ -91,6 +91,11 @@ static int log_in(struct options *o, struct arena *arena, struct err *err) {
     return rc;
 }
 
+CLI_COMMAND("login", NULL, login_main, "[HOST]", .help = "log in to a cluster",
+            .about = "Prompts for an API token, or reads it from standard input, and saves it for later "
+                     "commands.\nScripts can set CONCLAVE_TOKEN instead.\nThe login becomes the current context. It is "
+                     "named after HOST unless you pass --context.",
+            .like = "auth signin context-create");
 int login_main(int argc, char **argv) {
     struct options o = {.manages_contexts = true};
     const char *ca_hash = NULL;
@@ -114,6 +119,8 @@ int login_main(int argc, char **argv) {
     return rc ? fail(&err) : 0;
 }
 
+CLI_COMMAND("logout", NULL, logout_main, .help = "log out and remove the saved API token",
+            .about = "Removes the context in use. No other context becomes current.");
 int logout_main(int argc, char **argv) {
     struct options o = {.manages_contexts = true};
     const struct flag table[] = {OPTION_FLAGS(o), {0}};

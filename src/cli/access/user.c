@@ -98,6 +98,10 @@ static void login_tell(const struct options *o) {
     answer_done(&answer);
 }
 
+CLI_COMMAND("user", "add", user_add_main, "NAME [RIGHT...]",
+            .help = "create a user for a person or framework, and print its API token",
+            .about = RIGHTS "\nOnce the first user is created, all requests require authentication.",
+            .examples = "conclave user add alice view 'run web in images'\n");
 int user_add_main(int argc, char **argv) {
     struct options o = {0};
     const char *kind = "person";
@@ -125,6 +129,7 @@ int user_add_main(int argc, char **argv) {
     return 0;
 }
 
+CLI_COMMAND("user", "token", user_token_main, "NAME", .help = "rotate a user's API token and print the new token");
 int user_token_main(int argc, char **argv) {
     struct options o = {0};
     uint64_t lifetime_ms = 0, keep_ms = 0;
@@ -173,14 +178,20 @@ static int rights_main(bool grant, int argc, char **argv) {
     return done_tell(&o, name, grant ? "now has: " : "no longer has: ", rights);
 }
 
+CLI_COMMAND("user", "grant", user_grant_main, "NAME RIGHT [RIGHT...]", .help = "grant permissions to a user",
+            .about = RIGHTS);
 int user_grant_main(int argc, char **argv) {
     return rights_main(true, argc, argv);
 }
 
+CLI_COMMAND("user", "revoke", user_revoke_main, "NAME RIGHT [RIGHT...]", .help = "revoke permissions from a user",
+            .about = "'run ROLE' revokes the permission to run as any Unix user in that role. The user's open streams "
+                     "are closed,\nincluding framework subscriptions.");
 int user_revoke_main(int argc, char **argv) {
     return rights_main(false, argc, argv);
 }
 
+CLI_COMMAND("user", "rm", user_rm_main, "NAME", .help = "remove a user");
 int user_rm_main(int argc, char **argv) {
     struct options o = {0};
     const struct flag table[] = {OPTION_FLAGS(o), {0}};

@@ -85,6 +85,9 @@ static int import_all(const struct options *o, const Mesos__V1__Credentials *all
     return status;
 }
 
+CLI_COMMAND("user", "import", user_import_main, "FILE [RIGHT...]", .help = "import users from a Mesos credentials file",
+            .about = "All imported users receive the same permissions. Secrets shorter than 20 characters are replaced "
+                     "with new\nAPI tokens, which are printed.\n" RIGHTS);
 int user_import_main(int argc, char **argv) {
     static char text[FILE_BYTES];
     struct options o = {0};

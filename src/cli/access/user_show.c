@@ -47,6 +47,7 @@ static int list_show(const struct options *o, const Conclave__Admin__Principals 
     return confirm ? users_confirm(o, all->incarnation, err) : 0;
 }
 
+CLI_COMMAND("user", "ls", user_ls_main, .help = "list users and their permissions", .like = "users principals");
 int user_ls_main(int argc, char **argv) {
     struct options o = {0};
     bool confirm = false;
@@ -81,6 +82,8 @@ static int principal_find(const struct options *o, const char *name, struct aren
     return err_set(err, ERR_NOT_FOUND, "user '%.64s' not found; list users with conclave user ls", name);
 }
 
+CLI_COMMAND("user", "show", user_show_main, "[NAME]", .help = "show details of a user, or of the current user",
+            .like = "whoami");
 int user_show_main(int argc, char **argv) {
     struct options o = {0};
     const struct flag table[] = {OPTION_FLAGS(o), {0}};
@@ -120,6 +123,8 @@ static void audit_print(const struct options *o, Conclave__Admin__Audit *audit, 
     list_print(o->output, audit_columns, audit->entries, n, NULL);
 }
 
+CLI_COMMAND("audit", NULL, audit_main, "[PRINCIPAL]", .help = "show the audit log of the last 1,000 changes",
+            .about = "A cluster without users has no audit log; use conclave events instead.");
 int audit_main(int argc, char **argv) {
     struct options o = {0};
     const struct flag table[] = {OPTION_FLAGS(o), {0}};

@@ -12,7 +12,6 @@
 
 #include "base/check.h"
 #include "base/hex.h"
-#include "cli/backup/commands.h"
 #include "cli/backup/directory_swap.h"
 #include "cli/backup/incarnation.h"
 #include "cli/backup/plan_file.h"
@@ -158,6 +157,8 @@ static void report(const struct options *o, const Conclave__Tools__RecoverPlan *
            "masters.\n");
 }
 
+CLI_COMMAND("recover", "apply", recover_apply_main, "PLAN", .help = "apply a plan to recover from quorum loss",
+            .about = "The data directories must not have changed since the plan was created.");
 int recover_apply_main(int argc, char **argv) {
     static struct applying applying; /* large */
     struct options o = {0};

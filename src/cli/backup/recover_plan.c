@@ -11,7 +11,6 @@
 
 #include "base/clock.h"
 #include "base/hex.h"
-#include "cli/backup/commands.h"
 #include "cli/term/interrupt.h"
 #include "cli/backup/incarnation.h"
 #include "cli/backup/plan_file.h"
@@ -226,6 +225,8 @@ static int dirs_take(struct planning *p, int argc, char **argv, struct err *err)
     return n;
 }
 
+CLI_COMMAND("recover", "plan", recover_plan_main, .help = "create a plan to recover from quorum loss",
+            .about = "Writes a recovery plan without changing any data. Pass --data-dir for each surviving master.");
 int recover_plan_main(int argc, char **argv) {
     static struct planning planning; /* too large for the stack */
     struct options o = {0};

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "cli/backup/commands.h"
 #include "cli/backup/dropped.h"
 #include "cli/backup/secret_key.h"
 #include "cli/backup/snapshot_info.h"
@@ -141,6 +140,11 @@ static int save(const struct options *o, bool before_damage, const char *file, s
     return rc;
 }
 
+CLI_COMMAND("snapshot", "save", snapshot_save_main, "FILE", .help = "back up the cluster to a file",
+            .about = "The backup includes all changes acknowledged so far. With --index, it contains an earlier state, "
+                     "and the command lists what a restore would drop.",
+            .like = "backup save",
+            .examples = "conclave snapshot save cluster.backup\nconclave snapshot save earlier.backup --index 30m\n");
 int snapshot_save_main(int argc, char **argv) {
     struct options o = {0};
     bool before_damage = false;
@@ -189,6 +193,7 @@ static void rows_out(const struct options *o, struct archive_row *rows, size_t n
     list_print(o->output, columns, pointers, n, NULL);
 }
 
+CLI_COMMAND("snapshot", "ls", snapshot_ls_main, .help = "list the snapshots in a data directory or on a master");
 int snapshot_ls_main(int argc, char **argv) {
     struct options o = {0};
     const struct flag table[] = {OPTION_FLAGS(o),
@@ -274,10 +279,13 @@ static int inspect(int argc, char **argv, bool verdict) {
     return EXIT_BAD_DATA;
 }
 
+CLI_COMMAND("snapshot", "inspect", snapshot_inspect_main, "FILE", .help = "show the contents of a snapshot file");
 int snapshot_inspect_main(int argc, char **argv) {
     return inspect(argc, argv, false);
 }
 
+CLI_COMMAND("snapshot", "verify", snapshot_verify_main, "FILE", .help = "verify the integrity of a snapshot file",
+            .about = "Exits with 4 if the file is damaged.");
 int snapshot_verify_main(int argc, char **argv) {
     return inspect(argc, argv, true);
 }

@@ -8,7 +8,6 @@
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/number.h"
-#include "cli/backup/commands.h"
 #include "cli/backup/incarnation.h"
 #include "cli/backup/secret_key.h"
 #include "cli/client/options.h"
@@ -179,6 +178,13 @@ static int restore(const char *file, struct restore *r, struct incarnation *next
     return rc;
 }
 
+CLI_COMMAND("snapshot", "restore", snapshot_restore_main, "FILE [ID=DIR...]",
+            .help = "restore a backup into the data directories of a new cluster",
+            .about = "Specify one directory with --node and --data-dir, or several with ID=DIR. Never restart the old "
+                     "masters.\nOmit --incarnation on the first master. The output includes the commands for the "
+                     "remaining masters, which\nmust use the same incarnation. If the restore is interrupted, run it "
+                     "again.\nThe restored cluster kills any tasks that were started after the backup.",
+            .like = "restore");
 int snapshot_restore_main(int argc, char **argv) {
     struct options o = {0};
     struct restore r = {0};

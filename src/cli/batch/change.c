@@ -60,10 +60,14 @@ static int active_change(struct batch_client *c, const Batch *batch, const void 
     return rc;
 }
 
+CLI_COMMAND("batch", "hold", batch_hold_main, "BATCH [BATCH...]",
+            .help = "pause a batch and let its running tasks finish", .about = A_BATCH, .like = "batch-pause");
 int batch_hold_main(int argc, char **argv) {
     return batches_main(argc, argv, active_change, &api_operations[API_hold_batch]);
 }
 
+CLI_COMMAND("batch", "release", batch_release_main, "BATCH [BATCH...]", .help = "resume a held batch", .about = A_BATCH,
+            .like = "batch-resume");
 int batch_release_main(int argc, char **argv) {
     return batches_main(argc, argv, active_change, &api_operations[API_release_batch]);
 }
@@ -88,6 +92,11 @@ static int word_cancel(struct batch_client *c, char *word) {
     return batches_each(c, &word, 1, tasks_cancel, word + digits + 1);
 }
 
+CLI_COMMAND("batch", "cancel", batch_cancel_main, "BATCH [BATCH...]",
+            .help = "cancel a batch's running and pending tasks",
+            .about = A_BATCH "\nTo cancel individual tasks, append their indices: 17_4 is task 4 of batch 17, and "
+                             "17_4-9,12 selects seven tasks.",
+            .like = "scancel qdel batch-stop batch-kill");
 int batch_cancel_main(int argc, char **argv) {
     struct batch_client c = {0};
     const struct flag table[] = {OPTION_FLAGS(c.o), {0}};
@@ -128,6 +137,8 @@ static int oldest_first(struct batch_client *c, char **words, size_t count) {
     return 0;
 }
 
+CLI_COMMAND("batch", "retry", batch_retry_main, "BATCH [BATCH...]", .help = "rerun failed or skipped tasks",
+            .about = A_BATCH);
 int batch_retry_main(int argc, char **argv) {
     struct batch_client c = {0};
     const struct flag table[] = {OPTION_FLAGS(c.o), {0}};
@@ -138,6 +149,7 @@ int batch_retry_main(int argc, char **argv) {
               : batches_each(&c, argv + rest, argc - rest, one_change, &api_operations[API_retry_batch]);
 }
 
+CLI_COMMAND("batch", "rm", batch_rm_main, "BATCH [BATCH...]", .help = "remove a finished batch", .about = A_BATCH);
 int batch_rm_main(int argc, char **argv) {
     return batches_main(argc, argv, one_change, &api_operations[API_delete_batch]);
 }

@@ -6,21 +6,14 @@
 #include "cli/client/options.h"
 
 int batch_run_main(int argc, char **argv);
-int batch_ls_main(int argc, char **argv);
-int batch_show_main(int argc, char **argv);
-int batch_tasks_main(int argc, char **argv);
-int batch_why_main(int argc, char **argv);
-int batch_wait_main(int argc, char **argv);
 int batch_logs_main(int argc, char **argv);
-int batch_hold_main(int argc, char **argv);
-int batch_release_main(int argc, char **argv);
-int batch_cancel_main(int argc, char **argv);
-int batch_retry_main(int argc, char **argv);
-int batch_rm_main(int argc, char **argv);
 
 /* For conclave why. False: there is no such batch, and nothing was printed. */
 bool batch_explain(const struct options *o, const char *text);
 /* For completion: calls `each` with the numbers and names of the newest batches. */
 void batch_names_each(const struct options *o, void (*each)(void *ctx, const char *name, const char *state), void *ctx);
+
+/* For the help of several commands. */
+#define A_BATCH "BATCH is a batch number or name. A name refers to the most recent batch with that name."
 
 #endif

@@ -40,6 +40,7 @@ static void page_keep(Conclave__BatchApi__Batches *list, const char *state, uint
     list->n_batches = kept;
 }
 
+CLI_COMMAND("batch", "ls", batch_ls_main, .help = "list batches, newest first", .like = "batches squeue qstat");
 int batch_ls_main(int argc, char **argv) {
     static const struct column columns[] = {{"BATCH", .field = "number"},
                                             {"NAME", .cell = name_cell},
@@ -125,6 +126,8 @@ static int task_print(const BatchTask *task, void *ctx) {
     return ferror(stdout) != 0;
 }
 
+CLI_COMMAND("batch", "tasks", batch_tasks_main, "BATCH",
+            .help = "list a batch's tasks with their input lines and failure causes", .about = A_BATCH);
 int batch_tasks_main(int argc, char **argv) {
     struct batch_client c = {0};
     const char *state = "all";

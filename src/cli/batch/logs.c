@@ -131,6 +131,10 @@ static int logs_copy(struct batch_client *c, struct logs *l, const char *index_t
     return task ? task_copy(task, l) : c->err.code;
 }
 
+CLI_COMMAND(
+    "batch", "logs", batch_logs_main, "BATCH [INDEX]", .help = "show the output of a batch's tasks in index order",
+    .about = A_BATCH
+    "\nThe tasks' stdout and stderr streams are kept separate. Exits with 1 if some output is no longer available.");
 int batch_logs_main(int argc, char **argv) {
     struct batch_client c = {0};
     struct logs l = {0};

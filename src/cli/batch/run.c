@@ -403,6 +403,15 @@ static int run_whole(int argc, char **argv, const struct slurm_submission *submi
     }
 }
 
+CLI_COMMAND(
+    "batch", "run", batch_run_main, "[COMMAND [ARG...]]", .help = "run a command as a batch of parallel tasks",
+    .about = "A single argument is run by the shell; multiple arguments are executed directly. Flags must come "
+             "first.\nEach task receives its index in $CONCLAVE_INDEX and its input line in $CONCLAVE_LINE, so use "
+             "single quotes.\nA script that contains #SBATCH directives is uploaded, and the directives are applied as "
+             "flags.\nExits with 0 if all tasks succeed, and 1 otherwise. Ctrl-C cancels the batch and exits with 130.",
+    .like = "sbatch qsub xargs parallel batch-submit",
+    .examples = "conclave batch run --array 1-10 'echo $CONCLAVE_INDEX'\n"
+                "conclave batch run --lines files.txt 'gzip \"$CONCLAVE_LINE\"'\n");
 int batch_run_main(int argc, char **argv) {
     uint64_t number;
     return run_whole(argc, argv, NULL, &number);

@@ -178,10 +178,15 @@ bool batch_explain(const struct options *o, const char *text) {
     return explained;
 }
 
+CLI_COMMAND("batch", "show", batch_show_main, "BATCH [BATCH...]",
+            .help = "show a batch's progress, failures, run time and memory usage", .about = A_BATCH,
+            .like = "sacct seff batch-status");
 int batch_show_main(int argc, char **argv) {
     return batches_main(argc, argv, one_show, NULL);
 }
 
+CLI_COMMAND("batch", "why", batch_why_main, "BATCH [BATCH...]", .help = "explain why a batch's tasks are waiting",
+            .about = A_BATCH);
 int batch_why_main(int argc, char **argv) {
     return batches_main(argc, argv, one_explain, NULL);
 }

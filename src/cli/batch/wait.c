@@ -118,6 +118,9 @@ static int one_wait(struct batch_client *c, const Batch *batch, const void *ctx)
     return batch_wait(c, batch->number, ctx);
 }
 
+CLI_COMMAND("batch", "wait", batch_wait_main, "BATCH [BATCH...]", .help = "wait for batches to finish",
+            .about = A_BATCH "\nExits with 0 if all batches succeed, 124 if --timeout expires, and 1 "
+                             "otherwise.\nCtrl-C stops waiting but does not cancel the batches.");
 int batch_wait_main(int argc, char **argv) {
     struct batch_client c = {0};
     struct batch_waiting how = {0};

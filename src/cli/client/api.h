@@ -4,7 +4,7 @@
  *     Conclave__Admin__Tasks *tasks = NULL;
  *     int rc = api_read_leader(&o, API(list_tasks, &tasks, .live = true, .limit = 10), &arena, &err);
  *
- * The compiler checks the types of the body and the result, and `tools/lint calls` checks the names of the arguments. */
+ * The compiler checks the types of the body and the result, and `tools/lint calls` checks the argument names. */
 #ifndef CONCLAVE_CLI_CLIENT_API_H
 #define CONCLAVE_CLI_CLIENT_API_H
 
@@ -24,7 +24,7 @@ struct api_call {
 };
 
 /* Describes a call, which lives until the end of the enclosing block. The arguments are members of struct api_args; set
- * has_FIELD to send a 0 or an empty text. `ret` is one of:
+ * a flag such as has_limit to send a 0 or an empty text. `ret` is one of:
  *   the address of a pointer to the response message, which is NULL after a failure
  *   a struct answer *, for the unparsed response, which the caller frees after a success
  *   NULL, to discard the response */
@@ -90,8 +90,9 @@ int api_finish(const struct api_call *call, struct answer *answer, struct arena 
     typedef API_TYPE_##response api_response_##id;
 #include "net/api/operations.def"
 
-#define API_RESULT(T, descriptor, ret)                                                                                 \
-    .result = (ret), .type = _Generic((ret), T **: (descriptor), const T **: (descriptor), struct answer *: NULL, void *: NULL)
+#define API_RESULT_TYPE(T, type, ret)                                                                                  \
+    _Generic((ret), T * * : (type), const T ** : (type), struct answer * : NULL, void * : NULL)
+#define API_RESULT(T, descriptor, ret) .result = (ret), .type = API_RESULT_TYPE(T, descriptor, ret)
 #define API_CALL(id, ret, ...)                                                                                         \
     (&(struct api_call){&api_operations[API_##id], __VA_ARGS__,                                                        \
                         API_RESULT(api_response_##id, api_operations[API_##id].response, ret)})

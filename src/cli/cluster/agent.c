@@ -8,7 +8,6 @@
 #include "cli/client/api.h"
 #include "cli/client/lookup.h"
 #include "cli/cluster/agent_drain.h"
-#include "cli/cluster/commands.h"
 #include "cli/service/volume_notes.h"
 #include "cli/term/list.h"
 #include "cli/term/plain.h"
@@ -65,6 +64,8 @@ static const struct column columns[] = {
     {0},
 };
 
+CLI_COMMAND("agent", "ls", agent_ls_main, .help = "list agents and their resources",
+            .like = "agents node nodes host hosts machines sinfo slaves zone zones region regions");
 int agent_ls_main(int argc, char **argv) {
     struct options o = {0};
     const struct flag table[] = {OPTION_FLAGS(o), {0}};

@@ -4,9 +4,14 @@
 #include <stdio.h>
 
 #include "cli/client/api.h"
-#include "cli/cluster/commands.h"
 #include "cli/term/print.h"
 
+CLI_COMMAND(
+    "agent", "release-brake", agent_release_brake_main,
+    .help = "allow tasks to be rescheduled after a mass agent outage",
+    .about = "When most agents stop responding, the masters assume a network problem, stop marking agents as "
+             "unreachable\nand raise the AGENTS_BRAKE alarm. Release the brake if you know that the machines are lost.",
+    .like = "brake");
 int agent_release_brake_main(int argc, char **argv) {
     struct options o = {0};
     const struct flag table[] = {OPTION_FLAGS(o), {0}};

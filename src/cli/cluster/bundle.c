@@ -14,7 +14,6 @@
 #include <unistd.h>
 
 #include "cli/client/api.h"
-#include "cli/cluster/commands.h"
 #include "cli/cluster/doctor.h"
 #include "cli/term/print.h"
 #include "cli/term/program.h"
@@ -194,6 +193,9 @@ static void result_print(struct bundle *b, const struct options *o, const char *
         print_line_end((size_t)printf("missing: "), line);
 }
 
+CLI_COMMAND("bundle", NULL, bundle_main, "[FILE]",
+            .help = "create a diagnostic archive for bug reports, excluding secrets",
+            .about = "FILE defaults to conclave-bundle.tar.gz and must not already exist.", .like = "debug sosreport");
 int bundle_main(int argc, char **argv) {
     struct options o = {0};
     const struct flag table[] = {OPTION_FLAGS(o), {0}};

@@ -8,7 +8,6 @@
 #include "base/number.h"
 #include "base/size.h"
 #include "cli/client/api.h"
-#include "cli/cluster/commands.h"
 #include "cli/cluster/config.h"
 #include "cli/cluster/config_url.h"
 #include "cli/term/list.h"
@@ -107,6 +106,7 @@ static void config_print(const Conclave__Admin__ClusterConfig *c) {
     if (c->changed) printf("\nlast changed at %s\n", c->changed);
 }
 
+CLI_COMMAND("config", "get", config_get_main, "[KEY]", .help = "show the cluster's configuration");
 int config_get_main(int argc, char **argv) {
     struct options o = {0};
     const struct flag table[] = {OPTION_FLAGS(o), {0}};
@@ -199,6 +199,10 @@ static const char *empty_means(const char *key) {
     return "empty";
 }
 
+CLI_COMMAND(
+    "config", "set", config_set_main, "KEY VALUE", .help = "set a configuration key, or raise the feature level",
+    .about =
+        "For webhook_url and heartbeat_url, use - as VALUE to read the URL from standard input, or '' to remove it.");
 int config_set_main(int argc, char **argv) {
     struct options o = {0};
     const char *expected = NULL;

@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "cli/client/api.h"
-#include "cli/cluster/commands.h"
 #include "cli/term/list.h"
 #include "cli/term/print.h"
 
@@ -45,6 +44,8 @@ static void tables_print(const Conclave__Admin__Demand *demand) {
         printf("No machine is empty.\n");
 }
 
+CLI_COMMAND("agent", "demand", agent_demand_main, .help = "show pending workloads and idle machines",
+            .like = "autoscale autoscaler");
 int agent_demand_main(int argc, char **argv) {
     struct options o = {0};
     const struct flag table[] = {OPTION_FLAGS(o), {0}};

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/version.h"
-#include "cli/cluster/commands.h"
 #include "cli/cluster/controllers.h"
 #include "cli/cluster/survival.h"
 #include "wire/prometheus.h"
@@ -286,6 +285,10 @@ const struct check doctor_checks[] = {
     {"ipv6", doctor_ipv6},         {0},
 };
 
+CLI_COMMAND("doctor", NULL, doctor_main, .help = "check clocks, disks, ports, versions and limits on all hosts",
+            .about = "Exits with 2 if a problem is found, or 3 if the cluster has no leader.\nWith --survives, any "
+                     "machine that is a single point of failure counts as a problem.",
+            .like = "diagnose preflight");
 int doctor_main(int argc, char **argv) {
     struct options o = {0};
     const char *machine = NULL;

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * conclave framework ls shows who has tasks here, and who has gone. */
 #include "cli/client/api.h"
-#include "cli/cluster/commands.h"
 #include "cli/term/list.h"
 #include "cli/term/print.h"
 
@@ -15,6 +14,8 @@ static const struct column columns[] = {
     {0},
 };
 
+CLI_COMMAND("framework", "ls", framework_ls_main, .help = "list frameworks and their task counts",
+            .like = "frameworks schedulers");
 int framework_ls_main(int argc, char **argv) {
     struct options o = {0};
     bool all = false;

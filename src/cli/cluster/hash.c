@@ -7,7 +7,6 @@
 
 #include "base/check.h"
 #include "cli/client/api.h"
-#include "cli/cluster/commands.h"
 #include "cli/term/list.h"
 #include "cli/term/print.h"
 #include "wire/health/cluster.h"
@@ -89,6 +88,7 @@ static void hash_print(const Conclave__Admin__HashReport *r) {
     printf("\n%s at position %" PRIu64 "\n", r->verdict, r->position);
 }
 
+CLI_COMMAND("hash", NULL, hash_main, .help = "compare the masters' state hashes at the same log position");
 int hash_main(int argc, char **argv) {
     struct options o = {0};
     struct arena arena;

@@ -10,7 +10,6 @@
 #include "cli/client/api.h"
 #include "cli/client/lookup.h"
 #include "cli/cluster/agent_drain.h"
-#include "cli/cluster/commands.h"
 #include "cli/log/moment.h"
 #include "cli/term/list.h"
 #include "wire/networks.h"
@@ -112,6 +111,7 @@ static const struct column columns[] = {
     {"ANSWERS", .cell = answers_cell}, {0},
 };
 
+CLI_COMMAND("maintenance", "ls", maintenance_ls_main, .help = "list machines with scheduled or active maintenance");
 int maintenance_ls_main(int argc, char **argv) {
     struct job j = {0};
     const struct flag table[] = {OPTION_FLAGS(j.o), {0}};
@@ -264,6 +264,11 @@ static void added_tell(const struct job *j) {
     }
 }
 
+CLI_COMMAND(
+    "maintenance", "add", maintenance_add_main, "MACHINE [MACHINE...]", .help = "schedule a maintenance window",
+    .about = "MACHINE is a host name, address or agent ID. Frameworks are notified immediately, and services are "
+             "moved\noff the machine before the window starts. The machine is not taken down automatically.",
+    .like = "schedule");
 int maintenance_add_main(int argc, char **argv) {
     struct job j = {.adds = true};
     const char *at = NULL;
@@ -337,6 +342,8 @@ static int idle_await(struct job *j) {
     return 0;
 }
 
+CLI_COMMAND("maintenance", "down", maintenance_down_main, "MACHINE [MACHINE...]",
+            .help = "start maintenance: stop a machine's tasks and block new ones");
 int maintenance_down_main(int argc, char **argv) {
     struct job j = {0};
     const struct flag table[] = {
@@ -371,10 +378,14 @@ static int leave_main(enum api_id action, const char *result, int argc, char **a
     return job_end(&j, rc ? rc : machines_change(&j, action, result));
 }
 
+CLI_COMMAND("maintenance", "up", maintenance_up_main, "MACHINE [MACHINE...]",
+            .help = "return a machine to service after maintenance");
 int maintenance_up_main(int argc, char **argv) {
     return leave_main(API_finish_maintenance, "takes tasks again", argc, argv);
 }
 
+CLI_COMMAND("maintenance", "cancel", maintenance_cancel_main, "MACHINE [MACHINE...]",
+            .help = "cancel a maintenance window");
 int maintenance_cancel_main(int argc, char **argv) {
     return leave_main(API_cancel_maintenance, "has no maintenance any more", argc, argv);
 }

@@ -11,7 +11,6 @@
 #include "base/err_cause.h"
 #include "base/number.h"
 #include "cli/client/api.h"
-#include "cli/cluster/commands.h"
 #include "cli/cluster/member_start.h"
 #include "cli/term/list.h"
 #include "cli/term/print.h"
@@ -86,6 +85,8 @@ static void members_print(const Conclave__Admin__Members *m, enum output output)
         printf("\nin progress for %" PRId64 " ms: %s of master %" PRIu64 "\n", m->change_ms, m->change, m->change_id);
 }
 
+CLI_COMMAND("members", "ls", members_ls_main, .help = "list masters with their roles and replication lag",
+            .like = "member masters peers server-members");
 int members_ls_main(int argc, char **argv) {
     struct options o = {0};
     const struct flag table[] = {OPTION_FLAGS(o), {0}};
@@ -371,9 +372,20 @@ static int change_main(int argc, char **argv, const char *verb) {
     int members_##verb##_main(int argc, char **argv) {                                                                 \
         return change_main(argc, argv, #verb);                                                                         \
     }
+CLI_COMMAND("members", "add", members_add_main,
+            .help = "add a non-voting master (learner), and print its start command",
+            .about = "--peer HOST[:PORT] is required.");
 CHANGE_MAIN(add)
+CLI_COMMAND("members", "promote", members_promote_main, "ID", .help = "promote a learner to a voter");
 CHANGE_MAIN(promote)
+CLI_COMMAND("members", "demote", members_demote_main, "ID", .help = "demote a voter to a learner");
 CHANGE_MAIN(demote)
+CLI_COMMAND("members", "remove", members_remove_main, "ID", .help = "permanently remove a master");
 CHANGE_MAIN(remove)
+CLI_COMMAND("members", "transfer", members_transfer_main, "[ID]", .help = "transfer leadership to another master");
 CHANGE_MAIN(transfer)
+CLI_COMMAND(
+    "members", "replace", members_replace_main, "ID", .help = "add a new master, then remove an old one",
+    .about =
+        "ID is the master to replace. --peer HOST[:PORT] is required and specifies the address of the new master.");
 CHANGE_MAIN(replace)

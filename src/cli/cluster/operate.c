@@ -7,11 +7,11 @@
 #include "base/check.h"
 #include "cli/client/api.h"
 #include "cli/cluster/agent_drain.h"
-#include "cli/cluster/commands.h"
 #include "cli/client/lookup.h"
 #include "cli/cluster/status.h"
 #include "cli/service/names.h"
 #include "cli/service/volume_notes.h"
+#include "scheduler/state/command.h"
 #include "wire/json_write.h"
 
 #define BODY_MAX  4096
@@ -223,7 +223,17 @@ static int operate(const struct operation *op, int argc, char **argv) {
     return code;
 }
 
-#define OPERATOR_MAIN(field, noun, verb, ...)                                                                          \
+/* By the noun of OPERATOR_COMMANDS: what they are about. */
+#define OPERAND_agent     "AGENT"
+#define OPERAND_framework "FRAMEWORK"
+#define OPERAND_task      "TASK [TASK...]"
+/* By the same noun: the words of other tools. Tasks have only one such command, kill. */
+#define LIKE_agent     NULL
+#define LIKE_framework NULL
+#define LIKE_task      "cancel scancel alloc-stop"
+
+#define OPERATOR_MAIN(field, noun, verb, text)                                                                         \
+    CLI_COMMAND(#noun, #verb, noun##_##verb##_main, OPERAND_##noun, .help = text, .like = LIKE_##noun);                \
     int noun##_##verb##_main(int argc, char **argv) {                                                                  \
         static const struct operation op = {COMMAND_##field, #field, #noun, #noun " " #verb};                          \
         return operate(&op, argc, argv);                                                                               \

@@ -5,7 +5,6 @@
 
 #include "cli/client/api.h"
 #include "cli/client/lookup.h"
-#include "cli/cluster/commands.h"
 #include "cli/cluster/resource_typos.h"
 #include "cli/cluster/role_notes.h"
 #include "cli/service/role_hints.h"
@@ -30,6 +29,8 @@ static const char *machine_named(const struct options *o, const char *text, stru
     return lookup_has_name((const Conclave__Admin__Agent *)agent, text) ? lookup_text(agent, "id") : text;
 }
 
+CLI_COMMAND("reservation", "ls", reservation_ls_main, .help = "list resources reserved for roles",
+            .like = "reservations");
 int reservation_ls_main(int argc, char **argv) {
     struct options o = {0};
     const char *role = NULL, *machine = NULL;
@@ -115,10 +116,19 @@ static int change_main(bool adds, int argc, char **argv) {
     return change_send(&o, adds, &change, &err) ? fail(&err) : 0;
 }
 
+CLI_COMMAND("reservation", "add", reservation_add_main, "AGENT ROLE RESOURCES",
+            .help = "reserve resources on a machine for a role",
+            .about = "RESOURCES has the same format as the agent's --resources flag. Reserved resources are available "
+                     "only to\nthe role and its child roles.",
+            .like = "reserve");
 int reservation_add_main(int argc, char **argv) {
     return change_main(true, argc, argv);
 }
 
+CLI_COMMAND("reservation", "release", reservation_release_main, "AGENT ROLE [RESOURCES]",
+            .help = "release reserved resources",
+            .about = "If RESOURCES is omitted, all reserved resources not in use by a task or volume are released.",
+            .like = "unreserve");
 int reservation_release_main(int argc, char **argv) {
     return change_main(false, argc, argv);
 }

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "cli/client/api.h"
-#include "cli/cluster/commands.h"
 #include "cli/service/framework_why.h"
 #include "cli/service/role_hints.h"
 #include "cli/term/list.h"
@@ -118,10 +117,12 @@ static int roles_main(bool one, int argc, char **argv) {
     return rc ? fail(&err) : 0;
 }
 
+CLI_COMMAND("role", "ls", role_ls_main, .help = "list roles and their shares of the cluster", .like = "roles shares");
 int role_ls_main(int argc, char **argv) {
     return roles_main(false, argc, argv);
 }
 
+CLI_COMMAND("role", "show", role_show_main, "ROLE", .help = "show a role's resource usage and pending demand");
 int role_show_main(int argc, char **argv) {
     return roles_main(true, argc, argv);
 }

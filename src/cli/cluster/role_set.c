@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "cli/client/api.h"
-#include "cli/cluster/commands.h"
 #include "cli/cluster/resource_typos.h"
 #include "cli/cluster/role_notes.h"
 #include "cli/service/role_hints.h"
@@ -118,6 +117,11 @@ static int terms_send(const struct options *o, Conclave__Roles__Terms *terms, bo
     return rc ? fail(&err) : 0;
 }
 
+CLI_COMMAND(
+    "role", "set", role_set_main, "ROLE", .help = "set a role's weight, guarantee or limit",
+    .about = "These settings apply to frameworks, services and jobs. Guarantees and limits include child roles, such "
+             "as\nROLE/web. Settings that you do not specify are unchanged. Running tasks are not stopped.",
+    .like = "quota weights");
 int role_set_main(int argc, char **argv) {
     struct options o = {0};
     static struct flag_list guarantees, limits, mounts;
@@ -168,6 +172,7 @@ int role_set_main(int argc, char **argv) {
     return terms_send(&o, &terms, force);
 }
 
+CLI_COMMAND("role", "reset", role_reset_main, "ROLE", .help = "reset a role to the default settings");
 int role_reset_main(int argc, char **argv) {
     struct options o = {0};
     const struct flag table[] = {OPTION_FLAGS(o), {0}};

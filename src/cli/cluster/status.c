@@ -8,7 +8,6 @@
 #include "base/err_cause.h"
 #include "cli/client/api.h"
 #include "cli/client/master_routes.h"
-#include "cli/cluster/commands.h"
 #include "cli/term/list.h"
 #include "cli/term/print.h"
 #include "wire/health/cluster.h"
@@ -252,6 +251,10 @@ static void status_print(const Conclave__Admin__Status *s, struct arena *arena) 
                s->warnings[i]->next);
 }
 
+CLI_COMMAND("status", NULL, status_main, .help = "show cluster status: leader, masters, tasks and alarms",
+            .like = "info health cluster leader endpoint", .surplus = "; to show a service, run conclave ps SERVICE",
+            .examples = "conclave status\n"
+                        "conclave status --master 10.0.0.1 --json\n");
 int status_main(int argc, char **argv) {
     struct options o = {0};
     const struct flag table[] = {OPTION_FLAGS(o), {0}};

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/version.h"
-#include "cli/cluster/commands.h"
 #include "cli/cluster/doctor.h"
 #include "scheduler/state/level.h"
 
@@ -77,6 +76,9 @@ static void step_check(const struct survey *s, struct findings *f) {
     findings_add(f, VERDICT_OK, NULL, "nothing is left to upgrade: all masters and agents run %s", conclave_version);
 }
 
+CLI_COMMAND(
+    "upgrade", "check", upgrade_check_main, .help = "check whether it is safe to upgrade, and show the next step",
+    .about = "Run this command with the new binary. Exits with 2 if it is not currently safe to restart a master.");
 int upgrade_check_main(int argc, char **argv) {
     static const struct check checks[] = {{"alarms", alarms_check}, {"quorum", quorum_check},
                                           {"level", level_check},   {"versions", doctor_versions},

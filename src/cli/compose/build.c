@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "cli/compose/commands.h"
 #include "cli/compose/image_policy.h"
 #include "cli/image/build_job.h"
 #include "cli/image/words.h"
@@ -65,6 +64,8 @@ static int build(struct compose *c, const struct build_flags *flags) {
     return image_builds_run(&c->client, &how, services, built);
 }
 
+CLI_COMMAND("compose", "build", compose_build_main, "[SERVICE...]",
+            .help = "build images and store them in the cluster");
 int compose_build_main(int argc, char **argv) {
     struct compose c = {0};
     struct build_flags flags = {0};

@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include "base/hash.h"
-#include "cli/compose/commands.h"
 #include "cli/compose/compose.h"
 #include "cli/compose/listing.h"
 #include "cli/compose/model_text.h"
@@ -181,6 +180,7 @@ static int config(struct compose *c, struct config_options *o) {
 
 #define NO_DIGESTS "the agents resolve tags when they deploy; to see the digests, run conclave compose images"
 
+CLI_COMMAND("compose", "config", compose_config_main, "[SERVICE...]", .help = "validate and print the resolved files");
 int compose_config_main(int argc, char **argv) {
     struct compose c = {.client.shows_only = true};
     struct config_options o = {.extras.wants_model = true, .format = "yaml"};

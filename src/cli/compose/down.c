@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "cli/compose/commands.h"
 #include "cli/compose/copies.h"
 #include "cli/compose/stop.h"
 #include "cli/compose/volumes.h"
@@ -99,6 +98,7 @@ static int down(struct compose *c, const struct down *d) {
     return rc || !d->images ? rc : images_remove(c, c->has_file && !strcmp(d->images, "all"));
 }
 
+CLI_COMMAND("compose", "down", compose_down_main, "[SERVICE...]", .help = "stop and remove services");
 int compose_down_main(int argc, char **argv) {
     struct compose c = {0};
     struct down d = {.timeout_s = NO_TIMEOUT, .remove_orphans = compose_variable_is_true("COMPOSE_REMOVE_ORPHANS")};
@@ -134,6 +134,7 @@ static int stopped_remove(struct compose *c, bool stop, bool force, bool with_vo
     return rc ? rc : compose_volumes_delete(c, volumes);
 }
 
+CLI_COMMAND("compose", "rm", compose_rm_main, "[SERVICE...]", .help = "remove stopped services");
 int compose_rm_main(int argc, char **argv) {
     struct compose c = {0};
     bool stop = false, force = false, volumes = false;

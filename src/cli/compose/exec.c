@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
  * conclave compose exec and cp. */
-#include "cli/compose/commands.h"
 #include "cli/compose/containers.h"
 #include "cli/compose/session.h"
 #include "cli/task/cp.h"
@@ -18,6 +17,8 @@ static int exec(struct compose *c, const struct session_flags *flags, struct fla
                       flags->detach ? exec_session_detach : exec_session_run, &c->client.err);
 }
 
+CLI_COMMAND("compose", "exec", compose_exec_main, "SERVICE COMMAND [ARG...]",
+            .help = "run a command in a running container");
 int compose_exec_main(int argc, char **argv) {
     struct compose c = {0};
     struct session_flags flags = SESSION_DEFAULTS;
@@ -49,6 +50,7 @@ static int cp(struct compose *c, struct file_copy *copy, uint64_t index, bool al
     return rc;
 }
 
+CLI_COMMAND("compose", "cp", compose_cp_main, "SOURCE DESTINATION", .help = "copy files to or from SERVICE:PATH");
 int compose_cp_main(int argc, char **argv) {
     struct compose c = {0};
     struct file_copy copy = {0};

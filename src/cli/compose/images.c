@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
  * conclave compose images. The ID of an image is the digest that its copies are pinned to. */
-#include "cli/compose/commands.h"
 #include "cli/compose/containers.h"
 #include "cli/compose/listing.h"
 
@@ -45,6 +44,7 @@ static int images(struct compose *c, const char *format, bool quiet) {
     return quiet ? 0 : listing_print(&listing, format, stdout, &c->client.err);
 }
 
+CLI_COMMAND("compose", "images", compose_images_main, "[SERVICE...]", .help = "list the images of containers");
 int compose_images_main(int argc, char **argv) {
     struct compose c = {.client.shows_only = true};
     const char *format = NULL;

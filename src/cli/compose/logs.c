@@ -8,7 +8,6 @@
 #include "base/clock.h"
 #include "base/exit_status.h"
 #include "base/number.h"
-#include "cli/compose/commands.h"
 #include "cli/compose/containers.h"
 #include "cli/compose/listing.h"
 #include "cli/service/logs.h"
@@ -129,6 +128,7 @@ static int logs(struct compose *c, struct logs_options *o) {
     return interrupted() ? EXIT_INTERRUPTED : rc;
 }
 
+CLI_COMMAND("compose", "logs", compose_logs_main, "[SERVICE...]", .help = "show the output of containers");
 int compose_logs_main(int argc, char **argv) {
     struct compose c = {.client.shows_only = true};
     struct logs_options o = {0};

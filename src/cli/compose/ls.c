@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "base/array.h"
-#include "cli/compose/commands.h"
 #include "cli/compose/containers.h"
 #include "cli/compose/listing.h"
 
@@ -75,6 +74,7 @@ static int ls(struct service_client *c, const struct ls_options *o) {
     return listing_print(&listing, o->quiet ? "{{.Name}}" : o->format, stdout, &c->err);
 }
 
+CLI_COMMAND("compose", "ls", compose_ls_main, .help = "list projects");
 int compose_ls_main(int argc, char **argv) {
     struct compose c = {.client.shows_only = true};
     struct ls_options o = {0};

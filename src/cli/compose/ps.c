@@ -8,7 +8,6 @@
 #include "base/clock.h"
 #include "base/ipv4.h"
 #include "base/number.h"
-#include "cli/compose/commands.h"
 #include "cli/compose/containers.h"
 #include "cli/compose/listing.h"
 #include "services/spec/spec_networks.h"
@@ -290,6 +289,7 @@ static int ps(struct compose *c, const struct ps_options *o) {
     return listing_print(&listing, o->quiet ? "{{.ID}}" : o->format, stdout, &c->client.err);
 }
 
+CLI_COMMAND("compose", "ps", compose_ps_main, "[SERVICE...]", .help = "list containers");
 int compose_ps_main(int argc, char **argv) {
     struct compose c = {.client.shows_only = true};
     struct ps_options o = {.orphans = true};
@@ -326,6 +326,7 @@ static int port_print(struct compose *c, uint64_t index, const char *protocol) {
     return 0;
 }
 
+CLI_COMMAND("compose", "port", compose_port_main, "SERVICE PORT", .help = "print the address of a published port");
 int compose_port_main(int argc, char **argv) {
     struct compose c = {.client.shows_only = true};
     const char *protocol = "tcp";

@@ -2,7 +2,6 @@
  * conclave compose pull resolves image tags for the next `up`, and changes no service. */
 #include <stdio.h>
 
-#include "cli/compose/commands.h"
 #include "cli/compose/image_choice.h"
 #include "cli/compose/image_policy.h"
 
@@ -58,6 +57,8 @@ static int pull(struct compose *c, const struct pull_flags *flags) {
     return failures && !flags->ignore_failures ? 1 : 0;
 }
 
+CLI_COMMAND("compose", "pull", compose_pull_main, "[SERVICE...]",
+            .help = "pull images for the next conclave compose up");
 int compose_pull_main(int argc, char **argv) {
     struct compose c = {0};
     struct pull_flags flags = {0};

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "cli/compose/commands.h"
 #include "cli/compose/containers.h"
 #include "cli/compose/image_policy.h"
 #include "cli/compose/listing.h"
@@ -257,6 +256,8 @@ static int run(struct compose_run *r) {
     return rc ? rc : service_run(r, key);
 }
 
+CLI_COMMAND("compose", "run", compose_run_main, "SERVICE [COMMAND...]",
+            .help = "run a one-off command in a new container");
 int compose_run_main(int argc, char **argv) {
     struct compose_run r = {.job = {.client = &r.c.client, .asked = CONCLAVE__CATALOG__ONE_OFF__INIT},
                             .session = SESSION_DEFAULTS};

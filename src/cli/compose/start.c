@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
  * conclave compose start and restart. Neither applies changes of the file or pulls an image. */
-#include "cli/compose/commands.h"
 #include "cli/compose/copies.h"
 #include "cli/compose/local_edits.h"
 #include "cli/compose/startup.h"
@@ -53,6 +52,7 @@ static int services_start(struct startup *s, enum startup_action action, bool no
     return c->dry_run ? 0 : service_wait(&c->client, &how, awaited, s->count);
 }
 
+CLI_COMMAND("compose", "start", compose_start_main, "[SERVICE...]", .help = "start stopped services");
 int compose_start_main(int argc, char **argv) {
     struct compose c = {0};
     struct startup s = {.compose = &c, .timeout_s = NO_TIMEOUT};
@@ -62,6 +62,7 @@ int compose_start_main(int argc, char **argv) {
     return compose_end(&c, services_start(&s, STARTUP_START, false));
 }
 
+CLI_COMMAND("compose", "restart", compose_restart_main, "[SERVICE...]", .help = "restart services with the same image");
 int compose_restart_main(int argc, char **argv) {
     struct compose c = {0};
     struct startup s = {.compose = &c, .timeout_s = NO_TIMEOUT, .unordered = true};

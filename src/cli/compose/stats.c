@@ -5,7 +5,6 @@
 
 #include "base/array.h"
 #include "base/check.h"
-#include "cli/compose/commands.h"
 #include "cli/compose/containers.h"
 #include "cli/compose/listing.h"
 #include "cli/service/memory_use.h"
@@ -109,6 +108,7 @@ static int stats(struct compose *c, const struct stats_options *o) {
     return rc;
 }
 
+CLI_COMMAND("compose", "stats", compose_stats_main, "[SERVICE]", .help = "show the resource usage of containers");
 int compose_stats_main(int argc, char **argv) {
     struct compose c = {.client.shows_only = true};
     struct stats_options o = {0};

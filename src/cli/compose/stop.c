@@ -6,7 +6,6 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "cli/compose/commands.h"
 #include "cli/compose/copies.h"
 #include "cli/service/wait.h"
 #include "cli/task/exec.h"
@@ -84,6 +83,7 @@ int compose_stop(struct compose *c, struct deployed_services services, uint64_t 
     return rc;
 }
 
+CLI_COMMAND("compose", "stop", compose_stop_main, "[SERVICE...]", .help = "stop services without removing them");
 int compose_stop_main(int argc, char **argv) {
     struct compose c = {0};
     struct deployed_services services;
@@ -119,6 +119,7 @@ static int services_kill(struct compose *c, const char *name, bool with_orphans)
     return rc;
 }
 
+CLI_COMMAND("compose", "kill", compose_kill_main, "[SERVICE...]", .help = "kill services, or send them a signal");
 int compose_kill_main(int argc, char **argv) {
     struct compose c = {0};
     const char *name = "SIGKILL";

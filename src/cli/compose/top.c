@@ -7,7 +7,6 @@
 
 #include "agent/common/spec.h"
 #include "base/array.h"
-#include "cli/compose/commands.h"
 #include "cli/compose/containers.h"
 #include "cli/compose/listing.h"
 #include "cli/task/exec.h"
@@ -57,6 +56,7 @@ static int top(struct compose *c) {
     return any && listing_print(&listing, NULL, stdout, &c->client.err) ? c->client.err.code : rc;
 }
 
+CLI_COMMAND("compose", "top", compose_top_main, "[SERVICE...]", .help = "list the processes of containers");
 int compose_top_main(int argc, char **argv) {
     struct compose c = {.client.shows_only = true};
     const struct flag table[] = {{0}};

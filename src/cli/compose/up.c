@@ -8,7 +8,6 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/number.h"
-#include "cli/compose/commands.h"
 #include "cli/compose/copies.h"
 #include "cli/compose/foreground.h"
 #include "cli/compose/image_policy.h"
@@ -283,6 +282,10 @@ static int project_up(struct compose_up *u) {
         COMPOSE_LIST("scale", (u)->scales, "SERVICE=COUNT", "override the number of replicas"),                        \
         COMPOSE_SWITCH("yes,y", (u)->up.deployment.confirmed, "do not ask for confirmation"), UP_FLAGS((u)->up)
 
+CLI_COMMAND("compose", "up", compose_up_main, "[SERVICE...]", .help = "create, update and start services",
+            .about = "Without -d, follows the logs. Ctrl-C then stops only the services that this command started.",
+            .examples = "conclave compose up -d --build\n"
+                        "conclave compose up --exit-code-from tests\n");
 int compose_up_main(int argc, char **argv) {
     struct compose c = {0};
     struct compose_up *u = up_new(&c);
@@ -317,6 +320,7 @@ int compose_up_main(int argc, char **argv) {
     return code;
 }
 
+CLI_COMMAND("compose", "create", compose_create_main, "[SERVICE...]", .help = "create services without starting them");
 int compose_create_main(int argc, char **argv) {
     struct compose c = {0};
     struct compose_up *u = up_new(&c);
@@ -345,6 +349,7 @@ static int project_scale(struct compose_up *u) {
     return project_up(u);
 }
 
+CLI_COMMAND("compose", "scale", compose_scale_main, "SERVICE=COUNT...", .help = "set the number of replicas");
 int compose_scale_main(int argc, char **argv) {
     struct compose c = {0};
     struct compose_up *u = up_new(&c);

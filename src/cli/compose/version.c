@@ -2,7 +2,6 @@
  * conclave compose version. */
 #include <stdio.h>
 
-#include "cli/compose/commands.h"
 #include "cli/compose/compose.h"
 
 static int version_print(const char *format, bool is_short) {
@@ -15,6 +14,7 @@ static int version_print(const char *format, bool is_short) {
     return 0;
 }
 
+CLI_COMMAND("compose", "version", compose_version_main, .help = "print the version");
 int compose_version_main(int argc, char **argv) {
     struct compose c = {.client.shows_only = true};
     const char *format = "pretty";

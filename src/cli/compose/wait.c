@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
  * conclave compose wait blocks until copies exit, and returns their exit status. */
-#include "cli/compose/commands.h"
 #include "cli/compose/copies.h"
 #include "cli/compose/down.h"
 #include "cli/term/interrupt.h"
@@ -58,6 +57,8 @@ static int services_await(struct compose *c, bool down) {
     return rc ? rc : status;
 }
 
+CLI_COMMAND("compose", "wait", compose_wait_main, "SERVICE...",
+            .help = "wait for services to exit, and return their status");
 int compose_wait_main(int argc, char **argv) {
     struct compose c = {0};
     bool down = false;

@@ -7,7 +7,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/convert/commands.h"
 #include "cli/convert/convert.h"
 #include "cli/term/interrupt.h"
 #include "consensus/log/identity.h"
@@ -34,6 +33,13 @@ static int convert(const struct convert *c, struct err *err) {
     return err_set(err, ERR_NOT_FOUND, "%.150s is not a master data directory or an agent work directory", c->from);
 }
 
+CLI_COMMAND("upgrade", "convert", upgrade_convert_main, "OLD NEW",
+            .help = "convert a backup or directory from release 5b80e55",
+            .about = "A backup or a stopped master's data directory is converted to a backup for conclave snapshot "
+                     "restore.\nA stopped agent's work directory is converted to a new directory with the same "
+                     "identity and sandboxes.\nAny tasks still running on the agent are stopped and listed. NEW must "
+                     "not exist. The original files are\nnot modified.",
+            .like = "migrate");
 int upgrade_convert_main(int argc, char **argv) {
     struct options o = {0};
     struct convert c = {.grace_s = GRACE_S_DEFAULT};

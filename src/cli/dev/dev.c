@@ -21,7 +21,6 @@
 #include "cli/client/client.h"
 #include "cli/client/connection.h"
 #include "cli/cluster/status.h"
-#include "cli/dev/commands.h"
 #include "cli/term/list.h"
 #include "cli/term/print.h"
 #include "wire/resources_reserved.h"
@@ -422,16 +421,30 @@ static int dev_verb(int (*run)(struct dev *d, const char *node), int argc, char 
     return run(&d, rest < argc ? argv[rest] : NULL);
 }
 
+#define DEV_NODE "NODE is leader, m1 to m3, or a1 to a3."
+
 #define DEV_MAIN(name, run)                                                                                            \
     int name(int argc, char **argv) {                                                                                  \
         return dev_verb(run, argc, argv);                                                                              \
     }
+CLI_COMMAND("dev", NULL, dev_main, .help = "run a development cluster in the foreground until Ctrl-C");
 DEV_MAIN(dev_main, dev_foreground)
+CLI_COMMAND("dev", "up", dev_up_main, .help = "start a local development cluster, or restart its stopped nodes");
 DEV_MAIN(dev_up_main, dev_up)
+CLI_COMMAND("dev", "status", dev_status_main, .help = "list the development cluster's masters and agents");
 DEV_MAIN(dev_status_main, dev_status)
+CLI_COMMAND("dev", "kill", dev_kill_main, "NODE", .help = "kill a node and measure the recovery time",
+            .about = DEV_NODE);
 DEV_MAIN(dev_kill_main, dev_kill)
+CLI_COMMAND("dev", "stop", dev_stop_main, "NODE", .help = "stop a node gracefully and measure the recovery time",
+            .about = DEV_NODE);
 DEV_MAIN(dev_stop_main, dev_stop)
+CLI_COMMAND("dev", "pause", dev_pause_main, "NODE",
+            .help = "suspend a node to simulate a hang and measure the recovery time", .about = DEV_NODE);
 DEV_MAIN(dev_pause_main, dev_pause)
+CLI_COMMAND("dev", "resume", dev_resume_main, "NODE", .help = "resume or restart a node", .about = DEV_NODE);
 DEV_MAIN(dev_resume_main, dev_resume)
+CLI_COMMAND("dev", "down", dev_down_main, .help = "stop the development cluster, leaving tasks running");
 DEV_MAIN(dev_down_main, dev_down)
+CLI_COMMAND("dev", "clean", dev_clean_main, .help = "stop and delete the development cluster, including its volumes");
 DEV_MAIN(dev_clean_main, dev_clean)

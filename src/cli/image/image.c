@@ -8,7 +8,6 @@
 #include "agent/common/tree.h"
 #include "base/exit_status.h"
 #include "cli/image/builder.h"
-#include "cli/image/commands.h"
 #include "cli/image/push.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/list.h"
@@ -71,6 +70,12 @@ static int push_tell(const struct push *p, struct err *err) {
                    "the image is stored but not fully replicated yet: see the agent logs for details");
 }
 
+CLI_COMMAND("image", "push", image_push_main, "SOURCE [NAME]",
+            .help = "upload an image to the cluster without a registry",
+            .about = "SOURCE is a local Docker, Podman or Buildah image, an archive saved by one of these tools, or an "
+                     "OCI layout.\nOnly missing layers are uploaded. The command prints the name to use for the image "
+                     "in services and batches.\nOnly tasks in the image's role can run it.",
+            .like = "push", .examples = "conclave image push myapp:1.0\n");
 int image_push_main(int argc, char **argv) {
     struct options o = {0};
     struct arena arena;
@@ -138,6 +143,8 @@ static int images_list(struct options *o, const char *role, struct arena *arena,
     return images_ask(o, API(list_images, ret, .role = role), arena, err);
 }
 
+CLI_COMMAND("image", "ls", image_ls_main, .help = "list pushed images and the machines that store them",
+            .like = "images");
 int image_ls_main(int argc, char **argv) {
     static const struct column columns[] = {{"NAME", .field = "name"},
                                             {"ROLE", .field = "role"},
@@ -181,6 +188,7 @@ static const char *limit_cell(const void *row, char ret[CELL_BYTES]) {
     return size_text(((const Conclave__Images__Usage *)row)->limit_bytes, ret);
 }
 
+CLI_COMMAND("image", "df", image_df_main, .help = "show each role's image storage usage and limit");
 int image_df_main(int argc, char **argv) {
     static const struct column columns[] = {{"ROLE", .field = "role"},
                                             {"USED", .cell = used_cell},
@@ -261,6 +269,10 @@ static int word_remove(struct options *o, const char *role, const char *word, bo
     return rc;
 }
 
+CLI_COMMAND("image", "rm", image_rm_main, "IMAGE [IMAGE...]",
+            .help = "remove a pushed image that no service or batch uses",
+            .about = "Specify NAME[:TAG] to remove all builds with that name, or a digest to remove a single build.",
+            .like = "rmi");
 int image_rm_main(int argc, char **argv) {
     struct options o = {0};
     const char *role = NULL;
@@ -313,6 +325,8 @@ static int role_prune(struct options *o, const char *role, const Conclave__Image
     return 0;
 }
 
+CLI_COMMAND("image", "prune", image_prune_main, .help = "remove a role's unused images and those of its old versions",
+            .about = "To roll back to a version whose image was removed, you must push that build again.");
 int image_prune_main(int argc, char **argv) {
     struct options o = {0};
     const char *role = NULL;

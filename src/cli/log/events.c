@@ -11,7 +11,6 @@
 #include "cli/client/api.h"
 #include "cli/client/discovery.h"
 #include "cli/client/master_routes.h"
-#include "cli/log/commands.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/print.h"
 #include "cli/log/replay.h"
@@ -184,6 +183,11 @@ static int filter_parse(struct events *e, struct err *err) {
     return rc;
 }
 
+CLI_COMMAND(
+    "events", NULL, events_main, "[SERVICE]", .help = "show recent cluster events, or follow them with -f",
+    .about =
+        "Warnings are marked with !. With -f, the command reconnects to another master if the current master fails.",
+    .like = "watch event");
 int events_main(int argc, char **argv) {
     struct events e = {.count = 20};
     const char *task = NULL, *service = NULL, *agent = NULL, *framework = NULL, *type = NULL, *after = NULL;

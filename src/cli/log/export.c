@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "base/rng.h"
-#include "cli/log/commands.h"
 #include "cli/log/export_file.h"
 #include "cli/term/interrupt.h"
 #include "cli/log/lookup.h"
@@ -89,6 +88,8 @@ static int export_file(struct log_source *source, const struct log_filter *filte
     return rc;
 }
 
+CLI_COMMAND("log", "export", log_export_main, "FILE", .help = "export log entries to a JSON Lines file",
+            .about = "Use - as FILE for standard output.");
 int log_export_main(int argc, char **argv) {
     struct options o = {0};
     struct log_filter filter = {.recent = true};

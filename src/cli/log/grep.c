@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "cli/log/bounded_regex.h"
-#include "cli/log/commands.h"
 #include "cli/term/interrupt.h"
 #include "cli/log/lookup.h"
 #include "cli/log/rows.h"
@@ -47,6 +46,8 @@ static void digit_escape_tell(const char *pattern) {
     }
 }
 
+CLI_COMMAND("log", "grep", log_grep_main, "PATTERN", .help = "search the replicated log for a pattern",
+            .about = "Exits with 1 if nothing matches.");
 int log_grep_main(int argc, char **argv) {
     struct options o = {0};
     struct log_filter filter = {0};

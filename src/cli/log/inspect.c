@@ -7,7 +7,6 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "cli/log/commands.h"
 #include "cli/log/replay.h"
 #include "cli/service/project.h"
 #include "scheduler/state/secrets.h"
@@ -149,6 +148,11 @@ static int inspect_earlier(struct service_client *c, const char *index, const ch
     return rc;
 }
 
+CLI_COMMAND("inspect", NULL, inspect_main, "SERVICE",
+            .help = "print a service definition in the format used by conclave up",
+            .about = "With --index, the definition is read from the log, so the service may have been changed or "
+                     "removed since. This requires the admin permission.",
+            .examples = "conclave inspect web > web.yaml\nconclave inspect --index 2h web > web.yaml\n");
 int inspect_main(int argc, char **argv) {
     struct service_client c = {.shows_only = true};
     const char *index = NULL;

@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "cli/log/commands.h"
 #include "cli/term/interrupt.h"
 #include "cli/log/lookup.h"
 #include "cli/log/rows.h"
@@ -25,6 +24,10 @@ static bool on_ls_item(void *ctx, const struct log_item *item) {
     return --ls->left > 0;
 }
 
+CLI_COMMAND(
+    "log", "ls", log_ls_main, .help = "list logged commands from a cluster, data directory or export",
+    .about = "The log includes rejected commands; use conclave events to see the changes that were applied.\nIn a "
+             "development cluster, conclave dev sends empty config_set commands to measure the recovery time.");
 int log_ls_main(int argc, char **argv) {
     struct options o = {0};
     struct log_filter filter = {0};
@@ -67,6 +70,7 @@ static bool on_show_item(void *ctx, const struct log_item *item) {
     return true;
 }
 
+CLI_COMMAND("log", "show", log_show_main, "INDEX[.N]", .help = "show details of a log entry or command");
 int log_show_main(int argc, char **argv) {
     struct options o = {0};
     struct log_filter filter = {0};
@@ -138,6 +142,7 @@ static void verify_print_json(const struct verify_report *r, const char *dir) {
     print_row(&out.base);
 }
 
+CLI_COMMAND("log", "verify", log_verify_main, .help = "verify the checksums in a data directory");
 int log_verify_main(int argc, char **argv) {
     struct options o = {0};
     const struct flag table[] = {

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "cli/log/commands.h"
 #include "cli/log/lookup.h"
 #include "cli/log/source.h"
 #include "cli/term/interrupt.h"
@@ -184,6 +183,7 @@ static void stat_print(const Conclave__Tools__LogStat *out) {
                out->largest[i]->bytes);
 }
 
+CLI_COMMAND("log", "stat", log_stat_main, .help = "count commands and bytes by type and framework");
 int log_stat_main(int argc, char **argv) {
     static struct stat stat = {.largest_wanted = 5}; /* too large for the stack */
     struct options o = {0};

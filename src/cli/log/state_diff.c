@@ -7,7 +7,6 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "cli/log/commands.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/print.h"
 #include "cli/log/record_changes.h"
@@ -214,6 +213,9 @@ static int indexes_to_operands(int argc, char **argv) {
     return n;
 }
 
+CLI_COMMAND("state", "diff", state_diff_main, "FROM TO", .help = "show state changes between two log positions",
+            .about = "FROM and TO can each be a log position (INDEX or INDEX.N), a UTC time such as 2026-12-18T10:30, "
+                     "a relative\ntime such as 3d, or now.");
 int state_diff_main(int argc, char **argv) {
     struct options o = {0};
     const struct flag table[] = {OPTION_FLAGS(o), LOG_SOURCE_FLAGS(o), {0}};

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "cli/log/commands.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/print.h"
 #include "cli/log/records.h"
@@ -92,6 +91,8 @@ static int show_state(const struct options *o, struct moment *at, struct show *s
     return rc;
 }
 
+CLI_COMMAND("state", "show", state_show_main, "[KIND [ID]]", .help = "show the cluster state at a log position",
+            .about = "KIND is globals, leader, config, member, agent, framework, role or task.");
 int state_show_main(int argc, char **argv) {
     struct options o = {0};
     const char *index = NULL;

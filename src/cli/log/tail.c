@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "cli/log/commands.h"
 #include "cli/term/interrupt.h"
 #include "cli/log/lookup.h"
 #include "cli/log/rows.h"
@@ -75,6 +74,8 @@ static int follow(struct log_source *source, const struct log_filter *filter, st
     return 0;
 }
 
+CLI_COMMAND("log", "tail", log_tail_main, .help = "show the latest logged commands, or follow them with -f",
+            .like = "tail");
 int log_tail_main(int argc, char **argv) {
     struct options o = {0};
     struct log_filter filter = {.recent = true};

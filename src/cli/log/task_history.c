@@ -10,7 +10,6 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "cli/log/commands.h"
 #include "cli/term/interrupt.h"
 #include "cli/client/lookup.h"
 #include "cli/term/print.h"
@@ -263,6 +262,7 @@ static int history_of_prefix(const struct options *o, struct history *h, struct 
     return rc;
 }
 
+CLI_COMMAND("task", "history", task_history_main, "TASK", .help = "show the log entries that changed a task");
 int task_history_main(int argc, char **argv) {
     static struct history history; /* too large for the stack */
     static struct task_name name = {.shows_only = true};

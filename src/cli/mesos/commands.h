@@ -22,6 +22,4 @@
 bool mesos_program_is(const char *path);
 int mesos_program_main(int argc, char **argv);
 
-int import_mesos_main(int argc, char **argv);
-
 #endif

@@ -13,7 +13,6 @@
 #include "cli/access/user_import.h"
 #include "cli/client/api.h"
 #include "cli/client/settings.h"
-#include "cli/mesos/commands.h"
 #include "cli/mesos/etc.h"
 #include "cli/mesos/given.h"
 #include "cli/mesos/report.h"
@@ -191,6 +190,12 @@ static int import_run(const struct import_flags *w, struct import *import, struc
     return rc;
 }
 
+CLI_COMMAND(
+    "import", "mesos", import_mesos_main, "[COMMAND [ARG...]]",
+    .help = "convert Mesos flags, credentials and ACLs to settings and users",
+    .about = "Reads /etc/mesos* and /etc/default/mesos* by default. If you pass a mesos-master or mesos-agent command "
+             "line\nas COMMAND, its flags and the MESOS_ environment variables are read instead. Nothing is changed "
+             "unless you\npass --write or --apply. Exits with 1 if a flag is rejected. See FROM-MESOS.md.");
 int import_mesos_main(int argc, char **argv) {
     static struct import import;
     struct import_flags w = {.from = ""};

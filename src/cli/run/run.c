@@ -25,7 +25,6 @@
 #include "cli/client/api.h"
 #include "cli/client/discovery.h"
 #include "cli/client/master_routes.h"
-#include "cli/run/commands.h"
 #include "cli/client/connection.h"
 #include "cli/client/dev_file.h"
 #include "cli/term/interrupt.h"
@@ -538,6 +537,18 @@ static void unread_input_tell(void) {
         fprintf(stderr, "conclave: note: standard input is not forwarded to the command\n");
 }
 
+CLI_COMMAND(
+    "run", NULL, run_main, "[COMMAND [ARG...]]", .help = "run a one-off command, or start a service with --name",
+    .about = "A single argument is run by the shell; multiple arguments are executed directly. Flags must come "
+             "first.\nThe command runs in an empty directory on an agent, without your local files and without "
+             "standard input.\nIts output is passed through unchanged, regardless of --output.\nExits with the "
+             "command's status, 128+N if it was killed by signal N, 124 if --timeout expired, or 125 if\nthe command "
+             "did not start or its machine was lost.\nWith --name, conclave waits until the copies (replicas) are up, "
+             "or prints the reason and exits with 1.\nEach copy receives its port in $PORT, so put the command in "
+             "single quotes.\nWith -d and no name, the command runs once in the background.",
+    .like = "srun start submit service-create",
+    .examples = "conclave run echo hello\n"
+                "conclave run --name web --replicas 3 --image nginx:1.25\n");
 int run_main(int argc, char **argv) {
     static struct run r = {.seconds = 86400, .exit_status = -1, .explain_pause_ms = 3000, .ask_ms = RUN_ASK_MS};
     uint32_t random;

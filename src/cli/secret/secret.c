@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "cli/secret/commands.h"
 #include "cli/service/project.h"
 #include "cli/service/secret_client.h"
 #include "cli/service/wait.h"
@@ -40,6 +39,8 @@ static int row_compare(const void *a, const void *b) {
     return strcmp(x->name, y->name) ? strcmp(x->name, y->name) : strcmp(x->role, y->role);
 }
 
+CLI_COMMAND("secret", "ls", secret_ls_main, .help = "list secrets and configs, and where they are used",
+            .like = "secrets configs");
 int secret_ls_main(int argc, char **argv) {
     static const struct column columns[] = {{"NAME", .field = "name"},
                                             {"ROLE", .field = "role"},
@@ -135,6 +136,10 @@ static int set(struct setting *s, const char *name, const char *path) {
     return updates_wait(s, changed);
 }
 
+CLI_COMMAND(
+    "secret", "set", secret_set_main, "NAME [FILE]", .help = "store a secret, and update the services that mount it",
+    .about = "The value is read verbatim from FILE or standard input. On a terminal, you are prompted for the value.",
+    .like = "secret-create", .examples = "conclave secret set db_password password.txt\n");
 int secret_set_main(int argc, char **argv) {
     static struct setting s;
     const struct flag table[] = {
@@ -175,6 +180,8 @@ static int value_print(struct service_client *c, const SecretRow *row) {
     return tree ? 0 : err_set(&c->err, ERR_PARSE, "%s: malformed file list", row->name);
 }
 
+CLI_COMMAND("secret", "show", secret_show_main, "NAME", .help = "print a config (secret values cannot be displayed)",
+            .like = "secret-inspect");
 int secret_show_main(int argc, char **argv) {
     static struct service_client c;
     const char *role = NULL;
@@ -191,6 +198,7 @@ int secret_show_main(int argc, char **argv) {
     return service_client_end(&c, 0);
 }
 
+CLI_COMMAND("secret", "rm", secret_rm_main, "NAME [NAME...]", .help = "remove an unused secret or config");
 int secret_rm_main(int argc, char **argv) {
     static struct service_client c;
     const char *role = NULL;

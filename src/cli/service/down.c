@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "cli/service/commands.h"
 #include "cli/service/down_notes.h"
 #include "cli/service/names.h"
 #include "cli/service/namesakes.h"
@@ -98,6 +97,14 @@ static int down(struct project *p, const struct waiting *how, bool purge, char *
     return rc >= 0 && purge && stack && history_purge(c, stack) ? c->err.code : rc;
 }
 
+CLI_COMMAND(
+    "down", NULL, down_main, "[FILE|SERVICE...]", .help = "stop and remove services or jobs",
+    .about =
+        "An argument that contains a dot or slash is treated as a Compose file. The default is compose.yaml.\nNamed "
+        "volumes are not removed. For 24 hours, conclave stack rollback can restore a removed stack.",
+    .like = "rm delete stack-rm",
+    .examples = "conclave down web\n"
+                "conclave down -p shop\n");
 int down_main(int argc, char **argv) {
     static struct service_client c;
     static struct project p = {.client = &c};

@@ -150,22 +150,36 @@ static int operate(enum change_kind kind, bool if_unbalanced, int argc, char **a
     return service_client_end(&c, rc ? rc : service_wait(&c, &waiting, awaited, names.count));
 }
 
+CLI_COMMAND("scale", NULL, scale_main, "SERVICE [COUNT]", .help = "set the number of copies (replicas) of a service",
+            .about = "The form SERVICE=COUNT is also accepted.", .examples = "conclave scale web 5\n");
 int scale_main(int argc, char **argv) {
     return operate(CHANGE_SCALE, false, argc, argv);
 }
 
+CLI_COMMAND("restart", NULL, restart_main, "[SERVICE...]", .help = "restart a service, or start a stopped service",
+            .about = OF_THE_FILE, .like = "start", .examples = "conclave restart web\n");
 int restart_main(int argc, char **argv) {
     return operate(CHANGE_RESTART, false, argc, argv);
 }
 
+CLI_COMMAND("rebalance", NULL, rebalance_main, "[SERVICE...]",
+            .help = "redistribute a service's copies across machines",
+            .about = "All copies of an unbalanced service are replaced one at a time, as in a restart. Other services "
+                     "are not affected.\n" OF_THE_FILE);
 int rebalance_main(int argc, char **argv) {
     return operate(CHANGE_RESTART, true, argc, argv);
 }
 
+CLI_COMMAND("rollback", NULL, rollback_main, "SERVICE", .help = "roll a service back to an earlier version",
+            .like = "revert undo", .surplus = "; use --to VERSION to select a version",
+            .examples = "conclave rollback web\n"
+                        "conclave rollback web --to 3\n");
 int rollback_main(int argc, char **argv) {
     return operate(CHANGE_ROLLBACK, false, argc, argv);
 }
 
+CLI_COMMAND("stop", NULL, stop_main, "[SERVICE...]", .help = "stop a service or job without removing it",
+            .about = OF_THE_FILE, .like = "cancel", .examples = "conclave stop web\n");
 int stop_main(int argc, char **argv) {
     return operate(CHANGE_STOP, false, argc, argv);
 }

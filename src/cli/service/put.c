@@ -3,7 +3,6 @@
 
 #include "base/rng.h"
 #include "cli/service/app_files.h"
-#include "cli/service/commands.h"
 #include "cli/service/derived_keys.h"
 #include "cli/service/names.h"
 #include "cli/service/namesakes.h"
@@ -157,6 +156,12 @@ static int job_trigger(struct service_put *p, const char *name) {
     return 0;
 }
 
+CLI_COMMAND("job", "run", job_run_main, "[COMMAND|JOB [ARG...]]", .help = "create a scheduled job, or run a job now",
+            .about = "To create a job, specify --name, --cron and a command. To run an existing job now, specify only "
+                     "its name.\nconclave logs, update, stop and down also work with jobs.",
+            .like = "cron schedule",
+            .examples = "conclave job run --name nightly --cron '0 3 * * *' /usr/local/bin/backup\n"
+                        "conclave job run nightly\n");
 int job_run_main(int argc, char **argv) {
     static struct service_put p;
     struct flag table[FLAGS_MAX] = {
@@ -213,6 +218,13 @@ static int update(struct service_put *p) {
     return rc ? rc : service_wait(c, &p->waiting, &awaited, 1);
 }
 
+CLI_COMMAND("update", NULL, update_main, "SERVICE [COMMAND...]", .help = "update a service or job, one copy at a time",
+            .about = "Flags must come before the command. Settings that you do not specify are unchanged. --env and "
+                     "--label add\nto the existing values; --port, --volume and --constraint replace them.\nIf the new "
+                     "version fails, the command exits with 1 and a running service is rolled back automatically.",
+            .like = "edit",
+            .examples = "conclave update web --image nginx:1.27\n"
+                        "conclave update web --env LOG_LEVEL=debug\n");
 int update_main(int argc, char **argv) {
     static struct service_put p;
     struct flag table[FLAGS_MAX] = {

@@ -453,18 +453,26 @@ static int show_main(int (*show)(struct service_client *c, ServiceView *view), i
     return service_client_end(&c, rc ? rc : show(&c, view));
 }
 
+CLI_COMMAND("ps", NULL, ps_main, "[SERVICE]", .help = "list services and jobs, or the copies of a service",
+            .like = "service services apps",
+            .examples = "conclave ps\n"
+                        "conclave ps web\n");
 int ps_main(int argc, char **argv) {
     return show_main(ps_show, argc, argv);
 }
 
+CLI_COMMAND("history", NULL, history_main, "SERVICE",
+            .help = "show the version history of a service, with authors and changes");
 int history_main(int argc, char **argv) {
     return show_main(history_show, argc, argv);
 }
 
+CLI_COMMAND("job", "ls", job_ls_main, .help = "list jobs with their last and next runs", .like = "jobs");
 int job_ls_main(int argc, char **argv) {
     return show_main(jobs_show, argc, argv);
 }
 
+CLI_COMMAND("job", "history", job_history_main, "JOB", .help = "list a job's runs, including missed runs");
 int job_history_main(int argc, char **argv) {
     return show_main(runs_show, argc, argv);
 }

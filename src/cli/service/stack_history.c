@@ -2,7 +2,6 @@
  * conclave stack history lists the revisions of a stack. */
 #include <inttypes.h>
 
-#include "cli/service/commands.h"
 #include "cli/service/show.h"
 #include "cli/service/stack_client.h"
 #include "cli/term/list.h"
@@ -55,6 +54,9 @@ static void details_print(const struct service_client *c, const StackHistory *hi
                     service_time_text(history->expires_wall_ms, expires));
 }
 
+CLI_COMMAND("stack", "history", stack_history_main, "[STACK]", .help = "list a stack's last 10 revisions",
+            .about = "STACK defaults to the stack defined in compose.yaml. Each conclave up that changes the stack "
+                     "records a revision.");
 int stack_history_main(int argc, char **argv) {
     static struct service_client c = {.shows_only = true};
     static struct project p = {.client = &c};

@@ -2,7 +2,6 @@
  * conclave stack rollback shows the masters' plan for restoring a revision, submits it and waits for their verdict. */
 #include <inttypes.h>
 
-#include "cli/service/commands.h"
 #include "cli/service/stack_client.h"
 #include "cli/service/stack_values.h"
 #include "cli/service/wait.h"
@@ -156,6 +155,11 @@ static int rollback(struct rollback *r, const char *operand) {
     return 0;
 }
 
+CLI_COMMAND("stack", "rollback", stack_rollback_main, "[STACK]", .help = "restore an earlier revision of a whole stack",
+            .about = "By default, this undoes the last deployment, or restores a stack that was removed in the last 24 "
+                     "hours.\nIt does not rerun jobs, delete volumes or undo changes to data.",
+            .examples = "conclave stack rollback\n"
+                        "conclave stack rollback shop --to 3 --plan\n");
 int stack_rollback_main(int argc, char **argv) {
     static struct rollback r = {.project.client = &r.client};
     const struct flag table[] = {

@@ -3,7 +3,6 @@
 
 #include <stdio.h>
 
-#include "cli/service/commands.h"
 #include "cli/service/project.h"
 #include "cli/service/stack_roles.h"
 #include "cli/service/volume_find.h"
@@ -58,6 +57,8 @@ static void stacks_print(const struct service_client *c, Conclave__Catalog__Stac
     list_print(c->o.output, columns, all->stacks, all->n_stacks, NULL);
 }
 
+CLI_COMMAND("stack", "ls", stack_ls_main, .help = "list stacks with their published ports and volumes",
+            .like = "stacks");
 int stack_ls_main(int argc, char **argv) {
     struct service_client c = {.shows_only = true};
     const struct flag table[] = {OPTION_FLAGS(c.o), STACK_ROLE_FLAG(c), {0}};
@@ -177,6 +178,10 @@ int stack_print(struct service_client *c, const char *name) {
     return 0;
 }
 
+CLI_COMMAND("stack", "show", stack_show_main, "[STACK]", .help = "show a stack's services, startup order and volumes",
+            .about = "STACK defaults to the stack defined in compose.yaml. Create a stack with conclave up, and remove "
+                     "it with\nconclave down -p STACK.",
+            .like = "stack-ps stack-services port");
 int stack_show_main(int argc, char **argv) {
     static struct service_client c = {.shows_only = true};
     static struct project p = {.client = &c};

@@ -7,7 +7,6 @@
 
 #include "base/check.h"
 #include "cli/image/push.h"
-#include "cli/service/commands.h"
 #include "cli/service/down.h"
 #include "cli/service/names.h"
 #include "cli/service/plan_notes.h"
@@ -417,6 +416,14 @@ static int up(struct up *u, struct stack_texts names) {
     return rc ? rc : up_await(u);
 }
 
+CLI_COMMAND("up", NULL, up_main, "[FILE] [SERVICE...]", .help = "create or update services from a Compose file",
+            .about = "FILE defaults to compose.yaml; use - for standard input. Services that are not in the file are "
+                     "unchanged.\nAn argument without a dot or slash selects one service from the file.\nThe file is "
+                     "deployed as a stack, with Compose semantics, if you pass -p or if it uses images and a key "
+                     "such\nas depends_on. FILE can also be a Marathon app or group definition in JSON.",
+            .like = "apply deploy stack-deploy",
+            .examples = "conclave up\n"
+                        "conclave up --plan production.yaml\n");
 int up_main(int argc, char **argv) {
     static struct service_client client;
     static struct project project = {.client = &client};

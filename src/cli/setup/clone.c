@@ -75,6 +75,9 @@ static int agent_exclude(struct cloned_host *h, struct err *err) {
     return h->lock_fd < 0 ? err_sys(err, errno, "opening %.200s/meta/lock", h->work) : directory_lock(h, err);
 }
 
+CLI_COMMAND("clone", "adopt", clone_adopt_main, .help = "mark this host as the original machine rather than a clone",
+            .about = "First shut down the other machine that has the same agent identity. The leader rejects this host "
+                     "as long\nas that machine's agent is responding.");
 int clone_adopt_main(int argc, char **argv) {
     static struct cloned_host h;
     const struct flag table[] = {WORK_DIR_FLAG(h), {0}};
@@ -156,6 +159,11 @@ static int token_take(char *operand, char *ret, size_t size, struct err *err) {
     return err_set(err, ERR_INVALID, "invalid agent join token; create one with conclave join-token create --agent");
 }
 
+CLI_COMMAND("clone", "reset", clone_reset_main, "[HOST [TOKEN]]",
+            .help = "assign a new agent identity to a cloned host",
+            .about = "Stops the host's tasks, moves the contents of the work directory into a subdirectory, and joins "
+                     "the cluster\nas a new agent. No volume data is deleted. HOST is a master's address and TOKEN is "
+                     "an agent join token.\nOmit both if you pass --work-dir.");
 int clone_reset_main(int argc, char **argv) {
     static struct cloned_host h;
     const char *advertise = NULL;

@@ -4,13 +4,6 @@
 #ifndef CONCLAVE_CLI_SETUP_COMMANDS_H
 #define CONCLAVE_CLI_SETUP_COMMANDS_H
 
-int init_main(int argc, char **argv);
 int join_main(int argc, char **argv);
-int join_token_create_main(int argc, char **argv);
-int clone_adopt_main(int argc, char **argv);
-int clone_reset_main(int argc, char **argv);
-int config_check_main(int argc, char **argv);
-int release_networks_main(int argc, char **argv);
-int stop_tasks_main(int argc, char **argv);
 
 #endif

@@ -14,7 +14,6 @@
 #include "base/check.h"
 #include "base/settings.h"
 #include "cli/client/settings.h"
-#include "cli/setup/commands.h"
 #include "cli/client/options.h"
 #include "cli/setup/this_host.h"
 #include "consensus/log/disk_file.h"
@@ -117,6 +116,9 @@ static int client_check(char *path, struct err *err) {
     return rc == 0 && c.ca ? tls_cert_info(c.ca, &info, err) : rc;
 }
 
+CLI_COMMAND(
+    "config", "check", config_check_main, "[FILE]", .help = "check this host's configuration file",
+    .about = "FILE defaults to /etc/conclave/conclave.conf. Certificates referenced by the file are also checked.");
 int config_check_main(int argc, char **argv) {
     static const struct {
         const char *name;

@@ -8,7 +8,6 @@
 #include "base/owner.h"
 #include "base/rng.h"
 #include "cli/client/api.h"
-#include "cli/setup/commands.h"
 #include "cli/access/join_tokens.h"
 #include "cli/setup/this_host.h"
 #include "cli/setup/tunnel_setup.h"
@@ -128,6 +127,11 @@ static int init(struct this_host *h, struct arena *arena, struct err *err) {
     return rc;
 }
 
+CLI_COMMAND("init", NULL, init_main, .help = "create a cluster with a master and an agent on this host",
+            .about = "Creates the CA and the admin user, writes /etc/conclave/conclave.conf, starts the systemd units "
+                     "and prints\nthe command for joining other hosts. An existing data directory is reused.\nIf the "
+                     "command is interrupted, run it again.",
+            .like = "setup bootstrap install", .examples = "conclave init --advertise 10.0.0.1\n");
 int init_main(int argc, char **argv) {
     static struct this_host host;
     const struct flag table[] = {

@@ -224,6 +224,12 @@ static void predecessors_print(const struct join *j) {
     }
 }
 
+CLI_COMMAND("join", NULL, join_main, "HOST TOKEN", .help = "join this host to a cluster as a master and an agent",
+            .about = "HOST is the address of any master. conclave join-token create prints the full command. Use - as "
+                     "TOKEN to read\nthe token from standard input, which keeps it out of sudo logs and shell "
+                     "history.\nIf the command is interrupted, run it again.",
+            .examples = "conclave join 10.0.0.1 - < master-token.txt\n"
+                        "conclave join --agent 10.0.0.1 - < agent-token.txt\n");
 int join_main(int argc, char **argv) {
     static struct join j;
     const struct flag table[] = {

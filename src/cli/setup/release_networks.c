@@ -8,8 +8,9 @@
 #include "base/exit_status.h"
 #include "base/settings.h"
 #include "cli/client/settings.h"
-#include "cli/setup/commands.h"
+#include "cli/term/usage.h"
 
+CLI_COMMAND("release-networks", NULL, release_networks_main, .help = NULL); /* for the removal of the package */
 int release_networks_main(int argc, char **argv) {
     static struct settings file;
     struct err err = {0};

@@ -5,8 +5,11 @@
 #include "base/settings.h"
 #include "cli/client/options.h"
 #include "cli/client/settings.h"
-#include "cli/setup/commands.h"
 
+CLI_COMMAND("stop-tasks", NULL, stop_tasks_main, .help = "stop all tasks on this host, for example before a shutdown",
+            .about = "Each task is stopped with its configured signal and grace period and is reported as interrupted. "
+                     "The agent\ndoes not need to be running. systemd runs this command automatically. With other init "
+                     "systems, run it with\n--shutdown before stopping the agent.");
 int stop_tasks_main(int argc, char **argv) {
     static struct settings file;
     const char *work = NULL, *id = NULL;

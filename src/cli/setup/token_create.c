@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "cli/access/join_tokens.h"
-#include "cli/setup/commands.h"
 #include "cli/setup/user_data.h"
 #include "cli/term/print.h"
 
@@ -61,6 +60,12 @@ static int token_print(const struct order *order, enum output output, Conclave__
     return rc;
 }
 
+CLI_COMMAND(
+    "join-token", "create", join_token_create_main, .help = "create a token for joining hosts to the cluster",
+    .about =
+        "With --cloud-init, the command prints user data that installs Conclave on new VMs and joins them as "
+        "agents.\nAny number of VMs can use it. The JOIN_TOKEN_ENDS alarm fires before the embedded token expires.",
+    .like = "token cloud-init user-data");
 int join_token_create_main(int argc, char **argv) {
     struct options o = {0};
     struct order order = {0};

@@ -10,7 +10,6 @@
 
 #include "agent/common/spec.h"
 #include "agent/volumes/copier.h"
-#include "cli/task/commands.h"
 
 /* Returns the path of CONTAINER:PATH, or NULL for a local path. */
 static const char *container_path(const char *operand) {
@@ -91,6 +90,10 @@ int file_copy_run(const struct options *o, const struct file_copy *copy, const c
     return failure_explain(copy->uploads ? remote : local, err);
 }
 
+CLI_COMMAND("cp", NULL, cp_main, "SOURCE DESTINATION", .help = "copy files to or from a running container",
+            .about = "One operand is TASK:PATH. The other is a local path, or - for a tar stream.\nPaths follow the "
+                     "rules of docker cp.",
+            .examples = "conclave cp web:/etc/nginx ./nginx\n");
 int cp_main(int argc, char **argv) {
     struct options o = {0};
     struct file_copy copy = {0};

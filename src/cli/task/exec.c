@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "cli/client/api.h"
-#include "cli/task/commands.h"
 #include "cli/service/names.h"
 
 #define LEADER_MS 3000
@@ -67,6 +66,13 @@ static int find_and_enter(const struct options *o, struct task_name *name, const
     return rc < 0 ? fail(&err) : rc;
 }
 
+CLI_COMMAND("exec", NULL, task_exec_main, "TASK [COMMAND...]", .help = "run a command or a shell in a service or task",
+            .about = "Same as conclave task exec.", .examples = "conclave exec -u root web sh\n");
+CLI_COMMAND("task", "exec", task_exec_main, "TASK [COMMAND...]",
+            .help = "run a command or a shell inside a running task",
+            .about = "The command shares the task's files, network, user and limits. conclave exits with the command's "
+                     "status.\nA single argument that contains spaces is run by the shell.",
+            .like = "ssh shell alloc-exec");
 int task_exec_main(int argc, char **argv) {
     struct options o = {0};
     struct flag_list env = {0};
@@ -111,6 +117,8 @@ int task_exec_main(int argc, char **argv) {
     return find_and_enter(&o, &name, framework, wish, detach);
 }
 
+CLI_COMMAND("task", "attach", task_attach_main, "TASK", .help = "attach to a task that was started with a terminal",
+            .about = "Press Ctrl-P Ctrl-Q to detach and leave the task running.");
 int task_attach_main(int argc, char **argv) {
     struct options o = {0};
     struct exec_wish wish = {.terminal = true};

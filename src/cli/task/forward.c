@@ -17,7 +17,6 @@
 
 #include "base/number.h"
 #include "cli/service/client.h"
-#include "cli/task/commands.h"
 #include "cli/task/exec.h"
 #include "cli/term/interrupt.h"
 
@@ -141,6 +140,10 @@ static int forward(struct forward *f, const char *service) {
     return 0;
 }
 
+CLI_COMMAND(
+    "forward", NULL, forward_main, "SERVICE [LOCAL:]PORT", .help = "forward a local port on 127.0.0.1 to a service",
+    .about = "SERVICE can also be a single copy, such as web.2. LOCAL defaults to PORT; use 0 to pick a free port.",
+    .like = "port-forward tunnel", .examples = "conclave forward web 8080:80\n");
 int forward_main(int argc, char **argv) {
     struct forward f = {0};
     const struct flag table[] = {OPTION_FLAGS(f.c.o), STACK_FLAG(f.c, "project-name,p"), STACK_ROLE_FLAG(f.c), {0}};

@@ -8,7 +8,6 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "cli/client/api.h"
-#include "cli/task/commands.h"
 #include "cli/client/connection.h"
 #include "cli/term/interrupt.h"
 #include "cli/client/lookup.h"
@@ -204,6 +203,8 @@ static void nothing_tell(const struct following *f) {
             *message ? ": " : "", message);
 }
 
+CLI_COMMAND("task", "logs", task_logs_main, "TASK", .help = "show a task's stdout or stderr",
+            .about = "You can abbreviate the task ID to any unique prefix.", .like = "cat alloc-logs");
 int task_logs_main(int argc, char **argv) {
     struct options o = {0};
     struct task_name name = {.shows_only = true};

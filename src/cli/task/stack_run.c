@@ -15,7 +15,6 @@
 #include "base/exit_status.h"
 #include "base/rng.h"
 #include "cli/service/client.h"
-#include "cli/task/commands.h"
 #include "cli/task/console.h"
 #include "cli/task/exec.h"
 #include "cli/term/interrupt.h"
@@ -144,6 +143,11 @@ static int deployed_run(struct stack_run *r, const char *service) {
     return EXIT_NO_STATUS;
 }
 
+CLI_COMMAND("stack", "run", stack_run_main, "SERVICE [COMMAND...]",
+            .help = "run a one-off command in a new container for a service",
+            .about = "The container uses the service's image, environment variables, secrets, volumes and networks, "
+                     "and stops\nwhen conclave exits. conclave exits with the command's status.\nVolumes that a "
+                     "running copy writes to are mounted read-only.");
 int stack_run_main(int argc, char **argv) {
     struct service_client c = {0};
     struct stack_run r = {.client = &c, .asked = CONCLAVE__CATALOG__ONE_OFF__INIT};

@@ -7,7 +7,6 @@
 #include "cli/client/api.h"
 #include "cli/cluster/status.h"
 #include "cli/service/names.h"
-#include "cli/task/commands.h"
 #include "cli/term/list.h"
 #include "cli/term/plain.h"
 #include "cli/term/print.h"
@@ -33,6 +32,7 @@ static const struct column columns[] = {
     {0},
 };
 
+CLI_COMMAND("task", "ls", task_ls_main, .help = "list tasks and their states", .like = "top queue");
 int task_ls_main(int argc, char **argv) {
     struct options o = {0};
     const char *framework = NULL;
@@ -144,10 +144,14 @@ static int one_task_main(int argc, char **argv,
     return rc ? fail(&err) : 0;
 }
 
+CLI_COMMAND("task", "show", task_show_main, "TASK", .help = "show a task's state and its progress or exit reason",
+            .like = "alloc-status");
 int task_show_main(int argc, char **argv) {
     return one_task_main(argc, argv, show);
 }
 
+CLI_COMMAND("task", "stats", task_stats_main, "TASK",
+            .help = "show a task's processes and its CPU, memory and disk usage");
 int task_stats_main(int argc, char **argv) {
     return one_task_main(argc, argv, stats);
 }

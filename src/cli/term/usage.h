@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * What the table of commands (command.c) says of each command. Help, errors and the number of operands follow from it,
- * together with the command's table of flags. */
+ * The declaration of a command. Help, errors and the number of operands follow from it, together with
+ * the command's table of flags. */
 #ifndef CONCLAVE_CLI_TERM_USAGE_H
 #define CONCLAVE_CLI_TERM_USAGE_H
 
@@ -26,6 +26,17 @@ struct verb {
     const char *surplus;  /* follows the error about one argument too many; or NULL */
     const char *examples; /* command lines of at most 78 columns, each ending in a newline; or NULL */
 };
+
+/* Declares a command and its function, and adds it to the program (cli/command_list.h). The arguments are the members
+ * of struct verb. The function gets what follows the command's words in argv[1..argc), and returns an exit status. */
+#define CLI_COMMAND(noun, name, function, ...)                                                                         \
+    int function(int argc, char **argv);                                                                               \
+    static const struct verb *const CLI_COMMAND_ID(__COUNTER__) __attribute__((used, section("conclave_commands"))) =  \
+        &(const struct verb) {                                                                                         \
+        noun, name, function, __VA_ARGS__                                                                              \
+    }
+#define CLI_COMMAND_ID(number)    CLI_COMMAND_PASTE(number)
+#define CLI_COMMAND_PASTE(number) declared_command_##number
 
 /* Writes "members add". */
 void verb_name(const struct verb *command, char ret[VERB_NAME_MAX]);

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "cli/volume/commands.h"
 #include "cli/volume/remove.h"
 #include "cli/volume/unknown.h"
 #include "cli/term/interrupt.h"
@@ -74,6 +73,7 @@ int volume_remove(struct service_client *c, const VolumeRow *v) {
     return rc;
 }
 
+CLI_COMMAND("volume", "rm", volume_rm_main, "VOLUME [VOLUME...]", .help = "delete a volume that no service uses");
 int volume_rm_main(int argc, char **argv) {
     static struct change ch;
     bool unknown = false;
@@ -143,6 +143,14 @@ static void chosen_tell(const struct change *ch) {
             v->name, v->machine);
 }
 
+CLI_COMMAND(
+    "volume", "choose", volume_choose_main, "VOLUME [AGENT]",
+    .help = "select the machine with the authoritative data for a volume",
+    .about =
+        "Use this command when a volume exists on several machines, or when you have replaced its "
+        "directory.\nSingle-copy services and jobs use the selected directory, and are restarted if they are running "
+        "elsewhere.\nFor a local volume, nothing is deleted, and you can select a different directory later.\nFor a "
+        "replicated volume, the replica on AGENT becomes the primary and overwrites the other replica.");
 int volume_choose_main(int argc, char **argv) {
     static struct change ch = {.query.any_side = true};
     struct service_client *c = &ch.client;
@@ -162,6 +170,9 @@ int volume_choose_main(int argc, char **argv) {
     return service_client_end(c, rc);
 }
 
+CLI_COMMAND("volume", "abandon", volume_abandon_main, "VOLUME",
+            .help = "abandon a lost volume so that services start with an empty one",
+            .about = "No data is deleted. To use the original volume again, run conclave volume choose.");
 int volume_abandon_main(int argc, char **argv) {
     static struct change ch;
     struct service_client *c = &ch.client;

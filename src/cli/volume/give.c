@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "cli/term/interrupt.h"
-#include "cli/volume/commands.h"
 #include "cli/volume/transfer.h"
 #include "wire/names.h"
 
@@ -108,6 +107,10 @@ static int volumes_give(struct gift *g, char **names, int count) {
     return rc;
 }
 
+CLI_COMMAND("volume", "give", volume_give_main, "VOLUME... ROLE", .help = "hand volumes over to another role",
+            .about =
+                "Remove the services that use the volumes first. The files are copied to the new role on the same\n"
+                "machine, and the originals are set aside until you delete them.");
 int volume_give_main(int argc, char **argv) {
     static struct gift g;
     const struct flag table[] = {

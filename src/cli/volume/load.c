@@ -14,7 +14,6 @@
 #include "base/hex.h"
 #include "base/rng.h"
 #include "cli/client/api.h"
-#include "cli/volume/commands.h"
 #include "cli/term/interrupt.h"
 #include "cli/client/lookup.h"
 #include "cli/term/print.h"
@@ -265,6 +264,10 @@ static int volume_load(struct load *l) {
     return rc ? rc : listed_await(l);
 }
 
+CLI_COMMAND("volume", "load", volume_load_main, "VOLUME FILE",
+            .help = "create a volume from a tar archive on the specified --machine",
+            .about = "Use - as FILE for standard input. The archive can be compressed with gzip, bzip2, xz or "
+                     "zstd.\nExisting files are never overwritten.");
 int volume_load_main(int argc, char **argv) {
     static struct load l;
     const struct flag table[] = {

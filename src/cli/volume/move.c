@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "cli/volume/commands.h"
 #include "cli/term/interrupt.h"
 #include "cli/client/lookup.h"
 #include "cli/term/print.h"
@@ -152,6 +151,13 @@ static int move_cancel(struct move *m) {
     return 0;
 }
 
+CLI_COMMAND(
+    "volume", "move", volume_move_main, "VOLUME [AGENT]",
+    .help = "move a volume and the tasks that use it to another machine",
+    .about =
+        "The tasks that use the volume are stopped, the files are copied and verified, and the tasks restart on "
+        "the\nnew machine. Volumes mounted by the same task move together. If the move fails, the tasks restart on "
+        "the\noriginal machine. With a replicated volume, tasks keep running until the new secondary is in sync.");
 int volume_move_main(int argc, char **argv) {
     static struct move m;
     struct service_client *c = &m.client;

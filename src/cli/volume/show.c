@@ -7,7 +7,6 @@
 #include "cli/service/volume_find.h"
 #include "cli/term/list.h"
 #include "cli/term/print.h"
-#include "cli/volume/commands.h"
 #include "cli/volume/unknown.h"
 
 #define USERS_BYTES 200
@@ -150,10 +149,14 @@ static int list_main(int argc, char **argv, bool details) {
     return service_client_end(&c, unknown ? unknown_replicas_print(&c, &q) : volumes_print(&c, &q, details));
 }
 
+CLI_COMMAND("volume", "ls", volume_ls_main, .help = "list named volumes with their machines, sizes and users",
+            .like = "volumes");
 int volume_ls_main(int argc, char **argv) {
     return list_main(argc, argv, false);
 }
 
+CLI_COMMAND("volume", "show", volume_show_main, "VOLUME", .help = "show a volume's data directories and health",
+            .like = "volume-inspect");
 int volume_show_main(int argc, char **argv) {
     return list_main(argc, argv, true);
 }

@@ -7,7 +7,6 @@
 #include "cli/service/volume_find.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/print.h"
-#include "cli/volume/commands.h"
 
 #define POLL_MS 200
 #define PENDING (-1000)
@@ -103,6 +102,8 @@ static int verify_result(struct check *check, const VolumeRow *v) {
     return 0;
 }
 
+CLI_COMMAND("volume", "verify", volume_verify_main, "VOLUME", .help = "compare the two replicas of a replicated volume",
+            .about = "Services keep running during the comparison. Exits with 1 if any blocks differ.");
 int volume_verify_main(int argc, char **argv) {
     static struct check check;
     const struct flag table[] = {
@@ -151,6 +152,8 @@ static int sides_compare(struct check *check) {
     return rc;
 }
 
+CLI_COMMAND("volume", "repair", volume_repair_main, "VOLUME", .help = "repair the file system of a replicated volume",
+            .about = "Runs e2fsck -f -y, which may remove damaged files. Stop the services that use the volume first.");
 int volume_repair_main(int argc, char **argv) {
     static struct check check;
     const struct flag table[] = {OPTION_FLAGS(check.client.o),
