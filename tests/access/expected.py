@@ -72,7 +72,7 @@ owner        200 DELETE services/victim-web?dry_run=1
 owner        200 POST   services/victim-web/scale?dry_run=1 {"count": 2}
 owner        200 POST   services/victim-web/restart?dry_run=1,services/victim-web/rollback?dry_run=1
 owner        200 POST   services/victim-web/kill-replaced?grace_ms=0
-owner        200 POST   services/victim-web/stop?dry_run=1,services/victim-web/run?dry_run=1
+owner        200 POST   services/victim-web/stop?dry_run=1,services/victim-web/run?dry_run=1,services/victim-web/retry?dry_run=1
 owner        200 POST   services/victim-web/one-off?dry_run=1 {"id": "0000abcd"}
 owner        200 POST   services/victim-web/one-off?dry_run=1 {"id": "0000abcd", "definition": "command: id\\nuser: $user", "detached": true}
 inside       200 POST   services/victim-web/pull?dry_run=1 {"image": "app", "user": "$user", "x-stack": "victim", "x-stack-service": "web"}
@@ -102,6 +102,7 @@ own-inside   409 DELETE stacks/victim-stack/history
 runner       200 POST   deployments
 inside       404 GET    volumes/archive?role=private&name=v&agent=none
 inside       404 POST   volumes/archive?role=private&name=v&agent=none&load=1
+inside       404 DELETE volumes/archive?role=private&name=v&agent=none&load=1
 principal    404 DELETE volumes/999
 principal    404 POST   volumes/999/move,volumes/999/cancel,volumes/999/choose,volumes/999/abandon,volumes/999/verify
 principal    404 POST   volumes/999/repair

@@ -18,6 +18,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
+import api_table  # noqa: E402
 import expected  # noqa: E402
 from certificates import Certificates  # noqa: E402
 from claims import check, equal, run_on  # noqa: E402
@@ -157,9 +158,9 @@ class Matrix:
         equal(set(table) - self._covered(table, asked), set(), "routes without a row")
         changes = self._covered(table, [one for one in asked if one[0] != "GET"])
         equal({route for route, right in table.items() if right != "RIGHT_NONE"} - changes, set(), "changes without a row")
-        verbs = (in_source("scheduler/state/command.h", r'X\((\w+), [a-z]+, [a-z]+, "') + in_source("scheduler/api/api_users.c", r"COMMAND_([a-z_]+)") +
-                 in_source("scheduler/api/services/service_writes.c", r'strcmp\(verb, "(\w+)"') + in_source("scheduler/api/services/api_services.c", r'strcmp\(verb, "(\w+)"'))
-        equal(set(verbs) - {path.split("/")[-1] for _, path in asked}, set(), "commands without a row")
+        missing = {f"{method} {pattern}" for method, pattern, _ in api_table.OPERATIONS
+                   if not any(method == one and api_table.matches(pattern, path) for one, path in asked)}
+        equal(missing, set(), "operations without a row")
 
     def every_route_of_an_agent_has_a_row(self):
         table = in_source("agent/api/api.c", r'\{"(/[^"]*)",')

@@ -113,8 +113,8 @@ def test_a_standard_validator_accepts_the_file():
 
 
 def test_every_route_is_described():
-    routes = re.findall(rf'"({PREFIX}/[^"]+)"', (TOP / "src/scheduler/api/routes.c").read_text())
-    assert set(routes) - DOCUMENT["paths"].keys() == {f"{PREFIX}/commands"}  # This route has only subpaths.
+    rows = re.findall(r'^OPERATION\(\w+, (\w+), "([^"]+)"', (TOP / "src/net/api/operations.def").read_text(), re.M)
+    assert {(method, PREFIX + path) for method, path in rows} == {entry[:2] for entry in OPERATIONS.values()}
     assert f"{PREFIX}/commands/task_kill" in DOCUMENT["paths"]
 
 

@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Finds the commands and routes that the next release would offer without a line of surface.py.
 
-The routes are those of the tables in the source. What a handler tells apart itself, such as the verbs below
-`services/NAME/`, is in no table, so its probe has to be remembered."""
+The routes are those of the tables in the source. A collection such as `services` counts as one route, so the probe of a
+new verb below it has to be remembered."""
 
 import re
 
+from api_table import route_prefixes
 from claims import check
 from cluster import TOP
 
@@ -31,7 +32,7 @@ def routes_of(role: str) -> set[str]:
     named = re.findall(r"(?:^    \{|request->path, )(\w+_PATH)\b", text, re.M)
     rows = set(re.findall(r'^    \{"(/[^"]*)",', text, re.M))
     check("/health" in rows, f"{TABLES[role]} has no table of routes")
-    return rows | {macros[name] for name in named}
+    return rows | {macros[name] for name in named} | (route_prefixes() if role == "master" else set())
 
 
 def routes_without_line(role: str, lines: set[str]) -> set[str]:

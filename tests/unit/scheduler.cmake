@@ -23,3 +23,4 @@ conclave_test(test_agent_verdict SOURCES test_agent_verdict.c LIBS conclave_wire
 conclave_test(test_masters_health SOURCES test_masters_health.c LIBS conclave_wire)
 conclave_test(test_alarm_levels SOURCES test_alarm_levels.c LIBS conclave_state_world conclave_scheduler)
 conclave_test(test_fair_admission SOURCES test_fair_admission.c LIBS conclave_scheduler conclave_state_world)
+conclave_test(test_api_arguments SOURCES test_api_arguments.c LIBS conclave_scheduler)

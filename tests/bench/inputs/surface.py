@@ -3,6 +3,7 @@
 
 import re
 
+from api_table import route_prefixes
 from machine import TOP
 
 TABLES = {  # kind: the file below src/scheduler, and what a row looks like
@@ -40,7 +41,8 @@ REASONS = {
 
 def names(kind: str) -> list[str]:
     path, row = TABLES[kind]
-    return sorted(set(re.findall(row, (TOP / "src" / "scheduler" / path).read_text(), re.MULTILINE)))
+    rows = set(re.findall(row, (TOP / "src" / "scheduler" / path).read_text(), re.MULTILINE))
+    return sorted(rows | route_prefixes() if kind == "route" else rows)
 
 
 def faults(cases: list) -> list[str]:

@@ -1,0 +1,121 @@
+# SPDX-License-Identifier: Apache-2.0
+"""No undeclared method and no dry run changes the state, for any operation in the table."""
+
+import json
+
+import pytest
+from api_table import OPERATIONS, PATHS, PREFIX
+from cluster import Cluster, request, wait_until
+
+PATIENCE = 60
+CHANGES = [entry for entry in OPERATIONS if entry[0] != "GET"]
+METHODS = {"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "TRACE"}
+DEFINITION = {"command": "sleep 602", "x-stack": "shop", "x-stack-service": "web"}
+
+
+class Site:
+    """A cluster with one object of each kind. It is idle, so only requests change its state."""
+
+    def __init__(self, cluster):
+        self.host = cluster.leading().host
+        self.follower = next(master.host for master in cluster.masters if master.host != self.host)
+        cluster.conclave("run", "--name", "db", "--volume", "data:/mnt", "sleep 600", timeout=PATIENCE, status=0)
+        cluster.conclave("job", "run", "--name", "yearly", "--cron", "0 0 1 1 *", "true", status=0)
+        for seconds in (600, 601):
+            self.must("PUT", "services/shop?source=shop", {**DEFINITION, "command": f"sleep {seconds}",
+                                                           "deploy": {"replicas": 0}})
+        self.must("PUT", "secrets/shop", {"text": "value"})
+        self.batch = self.must("POST", "batches", {"task": {"command": "true"}, "array": "1-2", "held": True})["number"]
+        [self.volume] = wait_until("the volume", PATIENCE, lambda: self.must("GET", "volumes").get("volumes"))
+        wait_until("the verdict on the stack", PATIENCE,
+                   lambda: "deploying" not in json.dumps(self.must("GET", "stacks/shop/history")))
+        cluster.inventories_logged()
+        [task] = self.must("GET", "tasks?live=1")["tasks"]
+        agent = {"agent_id": task["agent"]}
+        self.bodies = {
+            "putServices": {"services": {"other": {"command": "sleep 600"}}},
+            "putService": DEFINITION,
+            "pullServiceImage": {**DEFINITION, "image": "localhost:1/web:1"},
+            "createOneOff": {"id": "0000abcd"},
+            "scaleService": {"count": 2},
+            "rollBackService": {"version": 1},
+            "createBatch": {"task": {"command": "true"}},
+            "killTask": {"framework_id": task["framework"], "task_id": task["id"]},
+            "drainAgent": agent,
+            "markAgentGone": agent,
+            "putSecret": {"text": "another value"},
+            "updateRoles": {"roles": [{"role": "shop", "weight": 2}]},
+            "updateConfig": {"history_tasks": 500},
+            "scheduleMaintenance": {"windows": [{"machines": [{"hostname": "other"}], "start_ns": 2**62}]},
+        }
+
+    def must(self, method, path, body=None):
+        status, _, text = request(self.host, method, f"{PREFIX}/{path}", body and json.dumps(body), timeout=PATIENCE)
+        assert status == 200, text
+        return json.loads(text)
+
+    def send(self, host, method, path, operation, query):
+        """Sends the operation's arguments with any method, and checks that the state stays the same."""
+        name = "yearly" if operation["operationId"] == "runJob" else "shop"
+        number = self.volume["number"] if "/volumes/" in path else self.batch
+        target = f"{path.format(name=name, number=number, index=1, replica='none')}?{query}"
+        body = json.dumps(self.bodies.get(operation["operationId"], {}))
+        before = self.must("GET", "hash")["hash"]
+        status, headers, text = request(host, method, target, body, timeout=PATIENCE)
+        assert self.must("GET", "hash")["hash"] == before, (method, target, status, text)
+        return status, headers, text
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory):
+    cluster = Cluster(tmp_path_factory.mktemp("router") / "c", masters=3, agents=1)
+    try:
+        cluster.start()
+        cluster.ready(PATIENCE)
+        yield Site(cluster)
+    finally:
+        print(cluster.tails())
+        cluster.stop()
+
+
+def honors_dry_run(operation):
+    return any(parameter["name"] == "dry_run" for parameter in operation["parameters"])
+
+
+def test_undeclared_methods_change_nothing(site):
+    for declared, path, operation in OPERATIONS:
+        allowed = {method.upper() for method in PATHS[path]}
+        for method in sorted(METHODS - allowed):
+            if (method, path) == ("POST", f"{PREFIX}/config"):
+                continue  # The table declares it as an alias of PUT.
+            status, headers, text = site.send(site.host, method, path, operation, "")
+            if method not in ("GET", "HEAD", "POST"):
+                assert status == 405, (method, path, text)
+                assert set(headers["Allow"].split(", ")) - {"HEAD"} == allowed
+            elif declared != "GET" and "GET" not in allowed:
+                assert status in (404, 405), (method, path, text)
+
+
+def test_dry_runs_change_nothing(site):
+    for method, path, operation in OPERATIONS:
+        extra = {"killReplacedCopies": "&grace_ms=0", "streamEvents": "&follow=0"}.get(operation["operationId"], "")
+        for host in (site.host, site.follower):
+            status, _, text = site.send(host, method, path, operation, f"dry_run=1{extra}")
+            if honors_dry_run(operation):
+                assert status == 200, (method, path, text)
+            else:
+                assert (status == 400 and b"dry_run" in text) == (method != "GET"), (method, path, text)
+
+
+@pytest.mark.parametrize("query", ["dry_run", "dry_run=true", "dry_run=All", "dry_run=0&dry_run=1", "dry%5Frun=1"])
+def test_every_spelling_of_a_dry_run_is_rejected_where_it_is_unsupported(site, query):
+    for method, path, operation in [*CHANGES, ("POST", f"{PREFIX}/config", PATHS[f"{PREFIX}/config"]["put"])]:
+        if not honors_dry_run(operation):
+            assert site.send(site.host, method, path, operation, query)[0] == 400, path
+
+
+def test_requests_that_releases_applied_are_still_applied(site):
+    for value, query in enumerate(["dry_run=0", "dry_run=False", "dry_run=", "no_dry_run=1", "trace=dry_run"], 600):
+        site.must("POST" if value % 2 else "PUT", f"config?{query}", {"history_tasks": value})
+        assert site.must("GET", "config")["history_tasks"] == value
+    assert site.must("POST", "tasks?dry_run=1")["tasks"]
