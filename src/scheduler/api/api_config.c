@@ -22,6 +22,7 @@
 #include "scheduler/api/access.h"
 #include "scheduler/agents/agents.h"
 #include "scheduler/api/call_parse.h"
+#include "scheduler/api/changes/proposal.h"
 #include "scheduler/node/exposure.h"
 #include "scheduler/node/keyring.h"
 #include "scheduler/state/config.h"
@@ -106,31 +107,9 @@ void serve_get_config(struct call *call) {
 
 /* ---- changing ---- */
 
-struct config_change {
-    struct master_parts *parts;
-    struct http_exchange *x;
-};
-
-static void change_done(void *ctx, int status, const struct outcome *outcome) {
-    const struct config_change change = *(struct config_change *)ctx;
-    const struct leader *lead = change.parts->lead;
-    struct http_exchange *x = change.x;
-    const struct http_field type = {"Content-Type", "application/json"};
-    char text[128];
-    free(ctx);
-    if (status) {
-        reply_outcome_unknown(x);
-    } else if (outcome->code == OUTCOME_OK) {
-        if (lead->current) agents_names_changed(change.parts->agents);
-        const struct config_record *c = state_config(lead->state);
-        int n = c->changed_index
-                    ? snprintf(text, sizeof text, "{\"applied\":%" PRIu64 ",\"changed\":\"%" PRIu64 ".%" PRIu32 "\"}",
-                               state_applied_index(lead->state), c->changed_index, c->changed_n)
-                    : snprintf(text, sizeof text, "{\"applied\":%" PRIu64 "}", state_applied_index(lead->state));
-        http_reply(x, 200, &type, 1, text, (size_t)n);
-    } else {
-        http_reply_text(x, outcome->code == OUTCOME_CONFLICT ? 412 : 409, outcome->reason);
-    }
+static void on_changed(struct master_parts *parts, const Conclave__Log__Command *command) {
+    (void)command;
+    agents_names_changed(parts->agents);
 }
 
 /* Whether a raised level would stop a member. The text names each of them for the operator. */
@@ -270,11 +249,7 @@ static void config_put(struct call *call, ProtobufCMessage *message) {
     if (!change_allowed(call, config, args->force_level)) return;
     const struct command *command =
         COMMAND(config_set, .config = config, .if_changed = args->has_if_changed ? &position : NULL);
-    struct config_change *change = malloc(sizeof *change);
-    if (change) *change = (struct config_change){.parts = call->parts, .x = call->x};
-    int rc = change ? leader_propose(call->lead, call->principal, command, change_done, change) : ERR_NOMEM;
-    if (rc) free(change);
-    if (rc) call_reply_not_proposed(call, rc);
+    call_propose_with(call, command, (struct proposal_options){.on_changed = on_changed});
 }
 
 void serve_update_config(struct call *call) {

@@ -8,6 +8,7 @@
 
 #include "conclave/roles.pb-c.h"
 #include "mesos/v1/master.pb-c.h"
+#include "scheduler/api/changes/proposal.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/state/holdings.h"
 #include "scheduler/state/images.h"
@@ -68,6 +69,8 @@ static void set_propose(const struct call *call, Conclave__Log__RoleSet *set, pr
                         const struct err *err) {
     if (rc)
         call_reply_text(call, 400, err->text);
+    else if (call->operation)
+        call_propose(call, COMMAND_OF(role_set, set), NULL);
     else if ((rc = leader_propose(call->lead, call->principal, COMMAND_OF(role_set, set), done, call->x)))
         call_reply_not_proposed(call, rc);
 }

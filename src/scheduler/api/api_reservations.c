@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Operators change reservations and persistent volumes: by the calls of Mesos, at its older addresses, and at
  * /conclave/v1/reservations. Each becomes one AgentOperate, and is answered when that is applied. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "conclave/catalog.pb-c.h"
 #include "mesos/v1/master.pb-c.h"
 #include "scheduler/api/answer.h"
+#include "scheduler/api/changes/proposal.h"
 #include "scheduler/api/handlers.h"
 #include "wire/json.h"
 #include "wire/resources_operation.h"
@@ -20,27 +20,13 @@ struct conversion_call {
     struct resources from, to;
 };
 
-struct proposed { /* until its command is applied */
-    const struct leader *lead;
-    struct http_exchange *x;
-    bool of_mesos;
-    char summary[SUMMARY_BYTES];
-};
-
-static void on_applied(void *ctx, int status, const struct outcome *outcome) {
-    struct proposed *p = ctx;
-    Conclave__Catalog__ReservationChanged out = CONCLAVE__CATALOG__RESERVATION_CHANGED__INIT;
-    out.resources = p->summary;
-    out.applied = state_applied_index(p->lead->state);
+static void mesos_applied(void *x, int status, const struct outcome *outcome) {
     if (status)
-        reply_outcome_unknown(p->x);
+        reply_outcome_unknown(x);
     else if (outcome->code != OUTCOME_OK)
-        http_reply_text(p->x, 409, outcome->reason);
-    else if (p->of_mesos)
-        http_reply_text(p->x, 202, NULL);
+        http_reply_text(x, 409, outcome->reason);
     else
-        reply_message(p->x, &out.base);
-    free(p);
+        http_reply_text(x, 202, NULL);
 }
 
 static void summary_write(const struct conversion_call *c, char ret[SUMMARY_BYTES]) {
@@ -58,19 +44,18 @@ static void summary_write(const struct conversion_call *c, char ret[SUMMARY_BYTE
 static void propose(const struct call *call, const struct conversion_call *c, bool of_mesos) {
     Conclave__Log__Resources *from = resources_to_log(&c->from, &call->arena->allocator);
     Conclave__Log__Resources *to = resources_to_log(&c->to, &call->arena->allocator);
-    struct proposed *p = from && to ? malloc(sizeof *p) : NULL;
-    int rc = ERR_NOMEM;
-    if (p) {
-        *p = (struct proposed){.lead = call->lead, .x = call->x, .of_mesos = of_mesos};
-        summary_write(c, p->summary);
-        rc = leader_propose(call->lead, call->principal,
-                            COMMAND(agent_operate, .agent_id = c->agent->id, .type = c->type, .from = from, .to = to,
-                                    .summary = p->summary),
-                            on_applied, p);
-    }
-    if (rc == 0) return;
-    free(p);
-    call_reply_not_proposed(call, rc);
+    Conclave__Catalog__ReservationChanged draft = CONCLAVE__CATALOG__RESERVATION_CHANGED__INIT;
+    char summary[SUMMARY_BYTES];
+    summary_write(c, summary);
+    draft.resources = summary;
+    const struct command *command =
+        COMMAND(agent_operate, .agent_id = c->agent->id, .type = c->type, .from = from, .to = to, .summary = summary);
+    int rc = from && to ? 0 : ERR_NOMEM;
+    if (rc == 0 && of_mesos)
+        rc = leader_propose(call->lead, call->principal, command, mesos_applied, call->x);
+    else if (rc == 0)
+        call_propose(call, command, &draft.base);
+    if (rc) call_reply_not_proposed(call, rc);
 }
 
 /* ---- the calls of Mesos ---- */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * /conclave/v1/secrets: GET lists secrets and configs, PUT sets one, and DELETE removes one (secrets.proto).
  * /conclave/v1/config/webhook_url and heartbeat_url: PUT and DELETE do the same for the cluster's two URLs. */
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,6 +9,8 @@
 #include "base/slab.h"
 #include "conclave/secrets.pb-c.h"
 #include "scheduler/api/batches/secret_users.h"
+#include "scheduler/api/changes/proposal.h"
+#include "scheduler/api/changes/response_formats.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/confinement.h"
 #include "scheduler/api/services/volume_quota.h"
@@ -125,50 +126,26 @@ struct change {
     struct key_waiter waiter;
     struct call call; /* without its arena */
     struct asked asked;
-    uint64_t version;
-    bool updates;
-    bool again; /* the newest version has this value already */
 };
 
-/* Whether the service is on its way to its wanted version, or has failed on it. */
-static bool is_unsettled(const struct state *state, const struct service *s) {
-    const struct version *wanted = state_version(state, s->version);
-    return s->phase != SERVICE_STEADY || (spec_is_awaited(wanted->parsed) && !wanted->succeeded);
+static Conclave__Secrets__Changed draft_of(const struct change *c, const struct command *command) {
+    Conclave__Secrets__Changed draft = CONCLAVE__SECRETS__CHANGED__INIT;
+    draft.name = c->asked.name;
+    if (command->message->secret_set) draft.version = command->message->secret_set->version;
+    return draft;
 }
 
-static void changed_reply(const struct change *c, bool changed) {
-    const struct state *state = c->call.lead->state;
-    Conclave__Secrets__Changed out = CONCLAVE__SECRETS__CHANGED__INIT;
-    Conclave__Secrets__Updated *rows = calloc(SERVICE_PUTS_MAX, sizeof *rows), *list[SERVICE_PUTS_MAX];
-    CHECK(rows);
-    out.name = (char *)c->asked.name;
-    out.changed = changed;
-    out.version = c->version;
-    out.applied = state_applied_index(state);
-    out.services = list;
-    for (const struct service *s = NULL; c->updates && (s = state_service_next(state, s ? s->number : 0));) {
-        if (out.n_services == SERVICE_PUTS_MAX || !service_follows_secret(state, s, c->asked.role, c->asked.name))
-            continue;
-        if (c->again && !is_unsettled(state, s) && !service_lacks_secret(state, s, c->asked.name, c->version)) continue;
-        Conclave__Secrets__Updated *row = list[out.n_services] = &rows[out.n_services];
+void secret_response_complete(const Conclave__Log__ChangeResult *result, struct arena *arena,
+                              ProtobufCMessage *message) {
+    Conclave__Secrets__Changed *out = (Conclave__Secrets__Changed *)message;
+    out->n_services = result->n_services;
+    out->services = memory(arena, out->n_services * sizeof *out->services);
+    for (size_t i = 0; i < out->n_services; i++) {
+        Conclave__Secrets__Updated *row = out->services[i] = memory(arena, sizeof *row);
         conclave__secrets__updated__init(row);
-        row->name = s->name;
-        row->version = s->stopped ? 0 : state_version(state, s->version)->ordinal;
-        out.n_services++;
+        row->name = result->services[i]->name;
+        row->version = result->services[i]->version;
     }
-    reply_message(c->call.x, &out.base);
-    free(rows);
-}
-
-static void on_applied(void *ctx, int status, const struct outcome *outcome) {
-    struct change *c = ctx;
-    if (status)
-        reply_outcome_unknown(c->call.x);
-    else if (outcome->code == OUTCOME_OK || outcome->code == OUTCOME_NO_CHANGE)
-        changed_reply(c, outcome->code == OUTCOME_OK);
-    else
-        http_reply_text(c->call.x, outcome->code == OUTCOME_NOT_FOUND ? 404 : 409, outcome->reason);
-    free(c);
 }
 
 static struct change *change_keep(const struct change *c) {
@@ -180,11 +157,14 @@ static struct change *change_keep(const struct change *c) {
 }
 
 static void propose(const struct change *c, const struct command *command) {
-    struct change *kept = change_keep(c);
-    int rc = leader_propose(c->call.lead, c->call.principal, command, on_applied, kept);
-    if (rc == 0) return;
-    free(kept);
-    call_reply_not_proposed(&c->call, rc);
+    const Conclave__Secrets__Changed draft = draft_of(c, command);
+    call_propose(&c->call, command, &draft.base);
+}
+
+static void succeed_without(const struct change *c, const struct command *command, bool would_change) {
+    Conclave__Secrets__Changed draft = draft_of(c, command);
+    draft.changed = would_change;
+    call_succeed_without(&c->call, command, &draft.base);
 }
 
 /* A new version of a service needs the rights that its copies run with. */
@@ -297,32 +277,32 @@ static void put_serve(struct change *c, bool may_wait) {
     Conclave__Log__SecretSet set = CONCLAVE__LOG__SECRET_SET__INIT;
     struct err err;
     int rc = put_read(c, before, &put, &err);
-    c->updates = !put.has_update || put.update;
-    if (rc == 0 && c->updates && !caller_may(c->call.caller, RIGHT_ADMIN)) rc = followers_check(c, &err);
+    bool updates = !put.has_update || put.update;
+    if (rc == 0 && updates && !caller_may(c->call.caller, RIGHT_ADMIN)) rc = followers_check(c, &err);
     if (rc == 0) rc = batches_secret_set_check(c->call.lead->state, c->call.caller, c->asked.role, c->asked.name, &err);
     if (rc) {
         call_reply_text(&c->call, rc == ERR_EXISTS ? 409 : err_http_status(rc), err.text);
         return;
     }
     bool same = is_same(&c->call, before, &put);
-    bool lacked = same && c->updates && is_lacked(c->call.lead->state, before);
+    bool lacked = same && updates && is_lacked(c->call.lead->state, before);
     /* Below that level only a new version updates services, and then all that mount it. */
-    c->again = same && (!lacked || state_config(c->call.lead->state)->level >= SECRET_AGAIN_LEVEL);
+    bool again = same && (!lacked || state_config(c->call.lead->state)->level >= SECRET_AGAIN_LEVEL);
     same &= !lacked;
-    c->version = set.version = (before ? before->version : 0) + !c->again;
-    set.has_again = set.again = c->again;
+    set.version = (before ? before->version : 0) + !again;
+    set.has_again = set.again = again;
     set.role = c->asked.role;
     set.name = c->asked.name;
     set.kind = put.kind;
     set.has_of_file = set.of_file = put.of_file;
-    set.has_update = set.update = c->updates;
+    set.has_update = set.update = updates;
     rc = same ? 0 : leader_would_propose(c->call.lead, COMMAND_OF(secret_set, &set));
     if (rc)
         call_reply_not_proposed(&c->call, rc);
     else if (!same && volume_quota_check_secret(c->call.lead->state, &set, &err))
         call_reply_text(&c->call, 409, err.text);
     else if (same || c->call.args->dry_run)
-        changed_reply(c, !same);
+        succeed_without(c, COMMAND_OF(secret_set, &set), !same);
     else
         seal_and_propose(c, &put, &set, may_wait);
 }
@@ -373,5 +353,5 @@ void serve_notification_url(struct call *call) {
     else if (state_secret(call->lead->state, asked.role, asked.name, 0))
         propose(&c, COMMAND(secret_remove, .role = asked.role, .name = asked.name));
     else
-        changed_reply(&c, false);
+        succeed_without(&c, COMMAND(secret_remove, .role = asked.role, .name = asked.name), false);
 }

@@ -7,6 +7,8 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/hash.h"
+#include "scheduler/api/changes/proposal.h"
+#include "scheduler/api/changes/response_formats.h"
 #include "scheduler/api/handlers.h"
 #include "services/body/batch.h"
 #include "conclave/batch_api.pb-c.h"
@@ -17,13 +19,6 @@
 #include "wire/json.h"
 #include "wire/secrets/environment.h"
 
-struct change {
-    const struct leader *lead;
-    struct http_exchange *x;
-    uint64_t number;      /* 0: it is a put, */
-    struct hash128 terms; /* of these */
-};
-
 static struct hash128 terms_hash(const Conclave__Batches__Terms *terms) {
     uint8_t *packed = malloc(conclave__batches__terms__get_packed_size(terms));
     CHECK(packed);
@@ -32,14 +27,19 @@ static struct hash128 terms_hash(const Conclave__Batches__Terms *terms) {
     return hash;
 }
 
-static void changed_reply(const struct change *c, uint64_t number, bool changed) {
-    const struct call call = {.x = c->x};
-    const struct batch *batch = batch_in_sight(c->lead->state, &caller_unchecked, number);
+/* The draft of a new batch is the hash of its terms. */
+void batch_response_send(const struct call *call, const struct response *response) {
+    uint64_t number = response->result->number;
+    bool changed = response->result->code == OUTCOME_OK;
+    const struct batch *batch = batch_in_sight(call->lead->state, &caller_unchecked, number);
     struct json_writer w;
     struct buf body;
-    if (batch && !c->number && !changed && !hash128_equal(c->terms, terms_hash(batch->parsed))) {
+    struct hash128 terms = {0};
+    bool is_put = response->draft.len == sizeof terms;
+    if (is_put) memcpy(&terms, response->draft.data, sizeof terms);
+    if (batch && is_put && !changed && !hash128_equal(terms, terms_hash(batch->parsed))) {
         call_reply_format(
-            &call, 409,
+            call, 409,
             "Batch %" PRIu64 " already uses this key with a different definition or input: choose another key", number);
         return;
     }
@@ -50,37 +50,18 @@ static void changed_reply(const struct change *c, uint64_t number, bool changed)
     member_bool(&w, "changed", changed);
     if (batch) {
         member_object(&w, "batch");
-        batch_brief_write(&w, c->lead->state, batch, clock_wall_ms());
+        batch_brief_write(&w, call->lead->state, batch, clock_wall_ms());
         json_end_object(&w);
     }
     json_end_object(&w);
-    call_reply_json(&call, &body);
+    call_reply_json(call, &body);
     buf_done(&body);
 }
 
-static void on_applied(void *ctx, int status, const struct outcome *outcome) {
-    struct change *c = ctx;
-    if (status)
-        reply_outcome_unknown(c->x);
-    else if (outcome->code == OUTCOME_OK || outcome->code == OUTCOME_NO_CHANGE)
-        changed_reply(c, c->number ? c->number : outcome->batch, outcome->code == OUTCOME_OK);
-    else
-        http_reply_text(c->x,
-                        outcome->code == OUTCOME_NOT_FOUND  ? 404
-                        : outcome->code == OUTCOME_CONFLICT ? 412
-                                                            : 409,
-                        outcome->reason);
-    free(c);
-}
-
-static void propose(const struct call *call, uint64_t number, const struct command *command) {
-    struct change *c = malloc(sizeof *c);
-    if (c) *c = (struct change){.lead = call->lead, .x = call->x, .number = number};
-    if (c && command->message->batch_put) c->terms = terms_hash(command->message->batch_put->terms);
-    int rc = c ? leader_propose(call->lead, call->principal, command, on_applied, c) : ERR_NOMEM;
-    if (rc == 0) return;
-    free(c);
-    call_reply_not_proposed(call, rc);
+static void put_submit(const struct call *call, Conclave__Log__BatchPut *put) {
+    struct hash128 terms = terms_hash(put->terms);
+    call_propose_with(call, COMMAND_OF(batch_put, put),
+                      (struct proposal_options){.raw_draft = {sizeof terms, (uint8_t *)&terms}});
 }
 
 static int rights_check(const struct call *call, const char *role, const Conclave__Services__Spec *spec,
@@ -163,7 +144,7 @@ static void seal_and_propose(const struct call *call, Conclave__Log__BatchPut *p
     memcpy(put->environment.data, key->id, ENVIRONMENT_KEY_BYTES);
     key_seal(key, &(struct seal_label){put->role, put->key ? put->key : "", ENVIRONMENT_KIND, 0}, environment.data,
              environment.len, put->environment.data + ENVIRONMENT_KEY_BYTES);
-    propose(call, 0, COMMAND_OF(batch_put, put));
+    put_submit(call, put);
     free(put->environment.data);
 }
 
@@ -180,7 +161,7 @@ static void put_propose(const struct call *call, struct compose_batch *b, bool m
     if (b->environment.len)
         seal_and_propose(call, &put, b->environment, may_wait);
     else
-        propose(call, 0, COMMAND_OF(batch_put, &put));
+        put_submit(call, &put);
 }
 
 static void put_serve(const struct call *call, bool may_wait) {
@@ -255,17 +236,19 @@ void batch_lines_serve(const struct call *call, const struct batch *batch) {
     if (rc)
         call_reply_text(call, err_http_status(rc), err.text);
     else
-        propose(
-            call, batch->number,
-            COMMAND(batch_input, .batch = batch->number, .first = body->first + known, .lines = {text.len, text.data}));
+        call_propose(
+            call,
+            COMMAND(batch_input, .batch = batch->number, .first = body->first + known, .lines = {text.len, text.data}),
+            NULL);
     buf_done(&text);
 }
 
 void batch_change_serve(const struct call *call, const struct batch *batch, const char *what) {
     const Conclave__BatchApi__Change *body = change_read(call, batch);
     if (body)
-        propose(call, batch->number,
-                COMMAND(batch_change, .batch = batch->number, .what = (char *)what,
-                        .has_if_revision = body->has_if_revision, .if_revision = body->if_revision,
-                        .n_indices = body->n_indices, .indices = body->indices));
+        call_propose(call,
+                     COMMAND(batch_change, .batch = batch->number, .what = (char *)what,
+                             .has_if_revision = body->has_if_revision, .if_revision = body->if_revision,
+                             .n_indices = body->n_indices, .indices = body->indices),
+                     NULL);
 }

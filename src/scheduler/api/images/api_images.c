@@ -1,21 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0
  * /conclave/v1/images: GET lists pushed images, POST records one that an agent has got, and DELETE removes one
  * (images.proto). Only the leader knows where the copies are, so other masters hand reads on as well. */
-#include <stdlib.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "conclave/images.pb-c.h"
 #include "scheduler/agents/image_limits.h"
 #include "scheduler/agents/images.h"
+#include "scheduler/api/changes/proposal.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/images/image_rights.h"
 #include "scheduler/api/relay.h"
 #include "scheduler/state/sight.h"
 #include "wire/json.h"
 #include "wire/names.h"
-
-#define ROLE_BYTES (STATE_ID_MAX + 1)
 
 struct listed_image {
     Conclave__Images__Image row;
@@ -107,43 +106,20 @@ void serve_list_images(struct call *call) {
 
 /* ---- changes ---- */
 
-struct image_change {
-    struct call call;      /* without its arena */
-    char role[ROLE_BYTES]; /* these two are of a push */
-    struct pushed_reference reference;
-};
-
-static void on_applied(void *ctx, int status, const struct outcome *outcome) {
-    struct image_change *c = ctx;
-    const struct leader *lead = c->call.lead;
-    Conclave__Images__Changed out = CONCLAVE__IMAGES__CHANGED__INIT;
-    if (status) {
-        reply_outcome_unknown(c->call.x);
-    } else if (outcome->code != OUTCOME_OK) {
-        http_reply_text(c->call.x, outcome->code == OUTCOME_NOT_FOUND ? 404 : 409, outcome->reason);
-    } else {
-        const struct image *image = lead->current ? state_image_meant(lead->state, c->role, &c->reference) : NULL;
-        if (image) agents_image_tend(c->call.parts->agents, image);
-        if (lead->current) agents_images_refresh(c->call.parts->agents);
-        out.applied = state_applied_index(lead->state);
-        reply_message(c->call.x, &out.base);
-    }
-    free(c);
+static void on_changed(struct master_parts *parts, const Conclave__Log__Command *command) {
+    const Conclave__Log__ImagePut *put = command->image_put;
+    struct pushed_reference reference = {0};
+    if (put) (void)snprintf(reference.name, sizeof reference.name, "%s", put->name);
+    const struct image *image = put ? state_image_meant(parts->lead->state, put->role, &reference) : NULL;
+    if (image) agents_image_tend(parts->agents, image);
+    agents_images_refresh(parts->agents);
 }
 
-static void propose(const struct image_change *c, const struct command *command) {
-    struct image_change *kept = malloc(sizeof *kept);
-    CHECK(kept);
-    *kept = *c;
-    kept->call.arena = NULL;
-    int rc = leader_propose(c->call.lead, c->call.principal, command, on_applied, kept);
-    if (rc == 0) return;
-    free(kept);
-    call_reply_not_proposed(&c->call, rc);
+static void propose(const struct call *call, const struct command *command) {
+    call_propose_with(call, command, (struct proposal_options){.on_changed = on_changed});
 }
 
 void serve_register_image(struct call *call) {
-    struct image_change c = {.call = *call};
     struct err err;
     uint64_t bytes = 0;
     const Conclave__Images__Put *put = call_body(call, &err);
@@ -163,9 +139,7 @@ void serve_register_image(struct call *call) {
             call, 409,
             "The role has used its share of the cluster's image records: remove images with conclave image prune");
     } else {
-        memcpy(c.role, put->role, strlen(put->role) + 1);
-        memcpy(c.reference.name, put->name, strlen(put->name) + 1);
-        propose(&c, COMMAND(image_put, .role = put->role, .name = put->name, .digest = put->digest, .bytes = bytes));
+        propose(call, COMMAND(image_put, .role = put->role, .name = put->name, .digest = put->digest, .bytes = bytes));
     }
 }
 
@@ -189,6 +163,5 @@ void serve_delete_image(struct call *call) {
     else if (unused && agents_image_has_task(call->parts->agents, image))
         call_reply_text(call, 409, "A task uses this image, or did so in the last few seconds");
     else
-        propose(&(struct image_change){.call = *call},
-                COMMAND(image_remove, .image = image->number, .has_force = forced, .force = forced));
+        propose(call, COMMAND(image_remove, .image = image->number, .has_force = forced, .force = forced));
 }

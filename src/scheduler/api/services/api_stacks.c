@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Routes /conclave/v1/stacks and /conclave/v1/deployments. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
-#include "base/check.h"
 #include "conclave/stacks.pb-c.h"
+#include "scheduler/api/changes/proposal.h"
+#include "scheduler/api/changes/response_formats.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/services/service_writes.h"
 #include "scheduler/api/services/stack_calls.h"
@@ -69,31 +69,12 @@ void serve_abort_deployment(struct call *call) {
     stack_serve(call, stack_abort_serve);
 }
 
-struct ticket_request {
-    const struct leader *lead;
-    struct http_exchange *x;
-};
-
-static void on_ticket(void *ctx, int status, const struct outcome *outcome) {
-    struct ticket_request *r = ctx;
-    Conclave__Stacks__Ticket out = CONCLAVE__STACKS__TICKET__INIT;
-    if (status) {
-        reply_outcome_unknown(r->x);
-    } else if (outcome->code != OUTCOME_OK) {
-        reply_refusal(r->x, outcome);
-    } else {
-        out.ticket = state_last_ticket(r->lead->state);
-        reply_message(r->x, &out.base);
-    }
-    free(r);
+void ticket_response_complete(const Conclave__Log__ChangeResult *result, struct arena *arena,
+                              ProtobufCMessage *message) {
+    (void)arena;
+    ((Conclave__Stacks__Ticket *)message)->ticket = result->number;
 }
 
 void serve_begin_deployment(struct call *call) {
-    struct ticket_request *r = malloc(sizeof *r);
-    CHECK(r);
-    *r = (struct ticket_request){call->lead, call->x};
-    int rc = leader_propose(call->lead, call->principal, COMMAND(deployment_begin, ), on_ticket, r);
-    if (rc == 0) return;
-    free(r);
-    call_reply_not_proposed(call, rc);
+    call_propose(call, COMMAND(deployment_begin, ), NULL);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/api/services/relaunch.h"
 
+#include "scheduler/api/changes/proposal.h"
 #include "scheduler/state/services/builds.h"
 #include "scheduler/state/services/service_steps.h"
 
@@ -32,8 +33,10 @@ static int slots_retire(struct leader *lead, const struct service *service, uint
     return rc;
 }
 
-int relaunch_propose(struct leader *lead, const char *principal, const struct service *service, enum relaunch which,
-                     proposal_done done, void *ctx) {
+void relaunch_propose(const struct call *call, const struct service *service, enum relaunch which,
+                      const ProtobufCMessage *draft) {
+    struct leader *lead = call->lead;
+    const struct caller caller = *call->caller; /* An error response frees the original. */
     uint64_t stopped_revision = service->revision + !service->stopped;
     bool pins = state_pins_images(lead->state);
     const struct command *stop =
@@ -41,10 +44,10 @@ int relaunch_propose(struct leader *lead, const char *principal, const struct se
     const struct command *start = COMMAND(service_restart, .name = service->name, .has_if_revision = true,
                                           .if_revision = stopped_revision, .has_keep_build = pins, .keep_build = pins);
     int rc = leader_would_propose(lead, start); /* a nearly full disk admits the stop, but not the start */
-    if (rc == 0 && !service->stopped) rc = leader_propose(lead, principal, stop, NULL, NULL);
-    if (rc) return rc;
-    rc = slots_retire(lead, service, stopped_revision, which);
-    if (rc == 0) rc = leader_propose(lead, principal, start, done, ctx);
-    if (rc) (void)leader_propose(lead, principal, start, NULL, NULL); /* do not leave the service stopped */
-    return rc;
+    if (rc == 0 && !service->stopped) rc = leader_propose(lead, caller.name, stop, NULL, NULL);
+    bool is_stopped = rc == 0;
+    if (rc == 0) rc = slots_retire(lead, service, stopped_revision, which);
+    if (rc == 0 && call_propose(call, start, draft)) return;
+    if (rc) call_reply_not_proposed(call, rc);
+    if (is_stopped) (void)leader_propose(lead, caller.name, start, NULL, NULL); /* do not leave the service stopped */
 }

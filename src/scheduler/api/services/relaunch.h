@@ -7,15 +7,15 @@
 #ifndef CONCLAVE_SCHEDULER_API_SERVICES_RELAUNCH_H
 #define CONCLAVE_SCHEDULER_API_SERVICES_RELAUNCH_H
 
-#include "scheduler/node/leader.h"
+#include "scheduler/api/call.h"
 #include "scheduler/state/services/services.h"
 
 enum relaunch { RELAUNCH_NONE, RELAUNCH_ALL, RELAUNCH_UNSUCCESSFUL /* copies that failed or were lost for good */ };
 
 /* Returns the version that the copies would run. Stopping a service abandons an unfinished update. */
 const struct version *relaunch_version(const struct state *state, const struct service *service);
-/* Behaves like leader_propose. `done` receives the outcome of the last command. */
-int relaunch_propose(struct leader *lead, const char *principal, const struct service *service, enum relaunch which,
-                     proposal_done done, void *ctx);
+/* Behaves like call_propose. The response has the outcome of the last command. */
+void relaunch_propose(const struct call *call, const struct service *service, enum relaunch which,
+                      const ProtobufCMessage *draft);
 
 #endif

@@ -2,14 +2,13 @@
  * POST services/NAME/pull has an agent pull the image of the service in the request body, and records the digest for
  * the service's stack (pulled_tags.h). The caller needs the permissions to deploy that service, which is not
  * changed. */
-#include <stdlib.h>
 #include <string.h>
 
-#include "base/check.h"
 #include "base/err_cause.h"
 #include "base/hash.h"
 #include "conclave/images.pb-c.h"
 #include "scheduler/agents/images.h"
+#include "scheduler/api/changes/proposal.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/services/service_writes.h"
 #include "scheduler/planner/prepulls.h"
@@ -19,39 +18,15 @@
 
 #define STATUS(name) CONCLAVE__IMAGES__PULL_STATUS__STATE__##name
 
-struct recording {
-    struct http_exchange *x;
-    char digest[IMAGE_DIGEST_TEXT];
-};
-
-static void on_recorded(void *ctx, int status, const struct outcome *outcome) {
-    struct recording *r = ctx;
+static void digest_record(const struct call *call, const struct user_pull *wanted, char *digest) {
     Conclave__Images__Pull out = CONCLAVE__IMAGES__PULL__INIT;
     out.has_state = true;
     out.state = STATUS(READY);
-    out.digest = r->digest;
-    if (status)
-        reply_outcome_unknown(r->x);
-    else if (outcome->code != OUTCOME_OK)
-        http_reply_text(r->x, 409, outcome->reason);
-    else
-        reply_message(r->x, &out.base);
-    free(r);
-}
-
-static void digest_record(const struct call *call, const struct user_pull *wanted,
-                          const char digest[IMAGE_DIGEST_TEXT]) {
-    struct recording *r = malloc(sizeof *r);
-    CHECK(r);
-    r->x = call->x;
-    memcpy(r->digest, digest, sizeof r->digest);
-    int rc = leader_propose(call->lead, call->principal,
-                            COMMAND(tag_pulled, .role = (char *)wanted->role, .stack = wanted->spec->stack,
-                                    .image = wanted->spec->image, .digest = r->digest),
-                            on_recorded, r);
-    if (rc == 0) return;
-    free(r);
-    call_reply_not_proposed(call, rc);
+    out.digest = digest;
+    call_propose(call,
+                 COMMAND(tag_pulled, .role = (char *)wanted->role, .stack = wanted->spec->stack,
+                         .image = wanted->spec->image, .digest = digest),
+                 &out.base);
 }
 
 static int body_read(const struct call *call, const char *name, struct user_pull *ret, struct err *err) {

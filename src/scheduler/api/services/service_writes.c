@@ -9,6 +9,8 @@
 #include "base/lease.h"
 #include "conclave/catalog.pb-c.h"
 #include "scheduler/api/aside.h"
+#include "scheduler/api/changes/proposal.h"
+#include "scheduler/api/changes/response_formats.h"
 #include "scheduler/api/confinement.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/services/copy_kills.h"
@@ -69,8 +71,6 @@ static bool shown_notes_check(const struct call *call) {
 }
 
 struct change {
-    const struct leader *lead;
-    struct http_exchange *x;
     char name[SERVICE_NAME_MAX + 1];
     uint64_t if_revision;
     bool dry_run;
@@ -85,34 +85,38 @@ struct change {
 /* The fields that all these commands have. */
 #define OF(c) .name = (c)->name, .has_if_revision = (c)->conditional, .if_revision = (c)->if_revision
 
-static void changed_reply(struct change *c, bool changed) {
-    const struct state *state = c->lead->state;
-    const struct service *service = state_service_by_name(state, c->name);
-    Conclave__Catalog__Changed out = CONCLAVE__CATALOG__CHANGED__INIT;
+static void row_complete(const Conclave__Log__ServiceResult *service, Conclave__Catalog__Changed *row) {
+    row->name = service->name;
+    row->has_revision = row->has_version = service->revision != 0;
+    row->revision = service->revision;
+    row->version = service->version;
+    if (row->run) row->run = service->run;
+}
+
+void service_response_complete(const Conclave__Log__ChangeResult *result, struct arena *arena,
+                               ProtobufCMessage *message) {
+    (void)arena;
+    if (result->n_services) row_complete(result->services[0], (Conclave__Catalog__Changed *)message);
+}
+
+struct draft {
+    Conclave__Catalog__Changed message;
     char *notes[VOLUME_NOTES_MAX], *warnings[VOLUME_NOTES_MAX];
-    for (out.notes = notes; out.n_notes < c->notes.count; out.n_notes++)
-        notes[out.n_notes] = c->notes.texts[out.n_notes];
-    for (out.warnings = warnings; out.n_warnings < c->warnings.count; out.n_warnings++) {
-        warnings[out.n_warnings] = c->warnings.texts[out.n_warnings];
-        (void)utf8_repair(warnings[out.n_warnings]);
+};
+
+static void draft_make(const struct state *state, struct change *c, struct draft *ret) {
+    Conclave__Catalog__Changed out = CONCLAVE__CATALOG__CHANGED__INIT;
+    for (out.notes = ret->notes; out.n_notes < c->notes.count; out.n_notes++)
+        out.notes[out.n_notes] = c->notes.texts[out.n_notes];
+    for (out.warnings = ret->warnings; out.n_warnings < c->warnings.count; out.n_warnings++) {
+        out.warnings[out.n_warnings] = c->warnings.texts[out.n_warnings];
+        (void)utf8_repair(out.warnings[out.n_warnings]);
     }
     out.has_keeps_notes = out.keeps_notes = c->dry_run && state_config(state)->level >= SHOWN_NOTES_LEVEL;
     out.name = c->name;
     out.has_port_unoffered = out.port_unoffered = c->port_unoffered;
-    out.changed = changed;
-    out.applied = state_applied_index(state);
-    if (service) {
-        out.has_revision = out.has_version = 1;
-        out.revision = service->revision;
-        out.version = state_version(state, service->version)->ordinal;
-        if (changed && c->runs && service->slot_count) out.run = service_slot_last(service)->label;
-    }
-    reply_message(c->x, &out.base);
-}
-
-void reply_refusal(struct http_exchange *x, const struct outcome *outcome) {
-    int status = outcome->code == OUTCOME_NOT_FOUND ? 404 : outcome->code == OUTCOME_CONFLICT ? 412 : 409;
-    http_reply_text(x, status, outcome->reason);
+    out.run = c->runs ? (char *)"" : NULL; /* a placeholder for row_complete */
+    ret->message = out;
 }
 
 /* Asks all that could refuse these puts after the checks of this file. `prepared` may be NULL. False: the call is
@@ -130,20 +134,9 @@ static bool puts_would_pass(const struct call *call, Conclave__Log__ServicePut *
     CHECK(outcome);
     bool passes = (prepared ? prepared_puts_judge(call->lead->state, prepared, outcome)
                             : service_puts_judge(call->lead->state, puts, count, outcome)) == OUTCOME_OK;
-    if (!passes) reply_refusal(call->x, outcome);
+    if (!passes) reply_refusal(call, outcome->code, outcome->reason);
     free(outcome);
     return passes;
-}
-
-static void on_applied(void *ctx, int status, const struct outcome *outcome) {
-    struct change *c = ctx;
-    if (status)
-        reply_outcome_unknown(c->x);
-    else if (outcome->code == OUTCOME_OK || outcome->code == OUTCOME_NO_CHANGE)
-        changed_reply(c, outcome->code == OUTCOME_OK);
-    else
-        reply_refusal(c->x, outcome);
-    free(c);
 }
 
 /* Checks the caller's rights. A put then names the role that was checked, so apply refuses it if somebody else has
@@ -244,19 +237,6 @@ static void exclusive_note(const Conclave__Services__Spec *spec, struct volume_n
                        : ", and an update stops the old copy first");
 }
 
-static int change_propose(const struct call *call, struct change *kept, const struct command *command) {
-    const struct service *known = kept->relaunch ? state_service_by_name(call->lead->state, kept->name) : NULL;
-    if (known) return relaunch_propose(call->lead, call->principal, known, kept->relaunch, on_applied, kept);
-    /* The kills follow the stop in the same turn, so the planner neither replaces the copies nor kills them first. */
-    const struct service *killed =
-        call->args->has_grace_ms ? state_service_by_name(call->lead->state, kept->name) : NULL;
-    bool kills = killed && (!kept->conditional || kept->if_revision == killed->revision);
-    uint64_t grace_ms = call->args->grace_ms;
-    int rc = leader_propose(call->lead, call->principal, command, on_applied, kept);
-    if (rc == 0 && kills) copy_kills_propose(call, killed, grace_ms, false);
-    return rc;
-}
-
 /* At feature level 3, a restart makes the writable files of an older version count as volumes. If the role has no room
  * for them, the copy is restarted with the version that it has. */
 static bool restart_in_place(const struct state *state, struct change *c) {
@@ -294,24 +274,25 @@ static bool relaunch_may_begin(const struct call *call, const struct change *c) 
 }
 
 static void submit(const struct call *call, struct change *c, const struct command *command) {
+    const struct service *known = state_service_by_name(call->lead->state, c->name);
     Conclave__Log__ServicePut *put = command->message->service_put;
+    struct draft draft;
+    ProtobufCMessage *response = &draft.message.base;
     if (c->relaunch && !relaunch_may_begin(call, c)) return;
+    draft_make(call->lead->state, c, &draft);
     if (c->dry_run) {
-        if (!put || puts_would_pass(call, &put, 1, NULL)) changed_reply(c, false);
-        return;
+        if (!put || puts_would_pass(call, &put, 1, NULL)) call_succeed_without(call, command, response);
+    } else if (known && c->kills_replaced) {
+        copy_kills_propose(call, known, call->args->grace_ms, true);
+        call_succeed_without(call, command, response);
+    } else if (known && c->relaunch) {
+        relaunch_propose(call, known, c->relaunch, response);
+    } else {
+        /* The kills follow the stop in the same turn, so the planner neither replaces the copies nor kills them first. */
+        bool kills = known && call->args->has_grace_ms && (!c->conditional || c->if_revision == known->revision);
+        if (call_propose(call, command, response) && kills)
+            copy_kills_propose(call, known, call->args->grace_ms, false);
     }
-    const struct service *updated = c->kills_replaced ? state_service_by_name(call->lead->state, c->name) : NULL;
-    if (updated) {
-        copy_kills_propose(call, updated, call->args->grace_ms, true);
-        changed_reply(c, false);
-        return;
-    }
-    struct change *kept = malloc(sizeof *kept);
-    if (kept) *kept = *c;
-    int rc = kept ? change_propose(call, kept, command) : ERR_NOMEM;
-    if (rc == 0) return;
-    free(kept);
-    call_reply_not_proposed(call, rc);
 }
 
 static int routes_check(const struct call *call, struct change *c, const struct command *command, struct err *err) {
@@ -378,11 +359,8 @@ int service_defaults_settle(const struct state *state, const char *name, Conclav
 /* False: the call is answered. */
 static bool change_begin(const struct call *call, struct change *ret) {
     const struct api_args *args = call->args;
-    *ret = (struct change){.lead = call->lead,
-                           .x = call->x,
-                           .if_revision = args->if_revision,
-                           .conditional = args->has_if_revision,
-                           .dry_run = args->dry_run};
+    *ret = (struct change){
+        .if_revision = args->if_revision, .conditional = args->has_if_revision, .dry_run = args->dry_run};
     return call_service_name(call, ret->name);
 }
 
@@ -497,8 +475,8 @@ void serve_service_action(struct call *call) {
     c->conditional |= body.has_if_revision;
     c->runs = id == API_run_job;
     if (id == API_retry_service) c->relaunch = RELAUNCH_UNSUCCESSFUL;
-    const struct service *known = state_service_by_name(c->lead->state, c->name);
-    if (rc == 0 && body.has_count && known && service_is_global(c->lead->state, known))
+    const struct service *known = state_service_by_name(call->lead->state, c->name);
+    if (rc == 0 && body.has_count && known && service_is_global(call->lead->state, known))
         rc = err_set(&err, ERR_EXISTS,
                      "%s is a global service and runs one copy per machine: use constraints to select the machines",
                      c->name);
@@ -526,63 +504,34 @@ void serve_service_action(struct call *call) {
 
 /* ---- several services in one command ---- */
 
-struct put_group {
-    const struct leader *lead;
-    struct http_exchange *x;
-    size_t count;
-    char names[][SERVICE_NAME_MAX + 1];
-};
-
-static void batch_reply(const struct put_group *b, bool together, bool changed) {
-    const struct state *state = b->lead->state;
-    Conclave__Catalog__ChangedAll out = CONCLAVE__CATALOG__CHANGED_ALL__INIT;
-    Conclave__Catalog__Changed *rows = calloc(b->count, sizeof *rows), *list[SERVICE_PUTS_MAX];
-    CHECK(rows);
-    for (out.services = list; out.n_services < b->count; out.n_services++) {
-        Conclave__Catalog__Changed *row = list[out.n_services] = &rows[out.n_services];
-        const struct service *service = state_service_by_name(state, b->names[out.n_services]);
+void services_response_complete(const Conclave__Log__ChangeResult *result, struct arena *arena,
+                                ProtobufCMessage *message) {
+    Conclave__Catalog__ChangedAll *out = (Conclave__Catalog__ChangedAll *)message;
+    Conclave__Catalog__Changed *row = arena_alloc(arena, (result->n_services + 1) * sizeof *row);
+    out->services = arena_alloc(arena, (result->n_services + 1) * sizeof *out->services);
+    CHECK(row && out->services);
+    for (out->n_services = 0; out->n_services < result->n_services; row++) {
         conclave__catalog__changed__init(row);
-        row->name = (char *)b->names[out.n_services];
-        row->changed = changed;
-        row->applied = state_applied_index(state);
-        row->has_revision = row->has_version = service != NULL;
-        row->revision = service ? service->revision : 0;
-        row->version = service ? state_version(state, service->version)->ordinal : 0;
+        row->changed = result->code == OUTCOME_OK;
+        row->applied = result->index;
+        row_complete(result->services[out->n_services], row);
+        out->services[out->n_services++] = row;
     }
-    out.together = together;
-    reply_message(b->x, &out.base);
-    free(rows);
-}
-
-static void on_batch_applied(void *ctx, int status, const struct outcome *outcome) {
-    struct put_group *b = ctx;
-    if (status)
-        reply_outcome_unknown(b->x);
-    else if (outcome->code == OUTCOME_OK || outcome->code == OUTCOME_NO_CHANGE)
-        batch_reply(b, true, outcome->code == OUTCOME_OK);
-    else
-        reply_refusal(b->x, outcome);
-    free(b);
 }
 
 /* With `dry_run` it only says what would happen. */
 static void batch_propose(const struct call *call, Conclave__Log__ServicePut **puts, size_t count,
                           struct prepared_puts *dry_run) {
     const struct command *command = COMMAND(service_put_all, .n_puts = count, .puts = puts);
-    struct put_group *b = malloc(sizeof *b + count * sizeof *b->names);
-    CHECK(b);
-    *b = (struct put_group){.lead = call->lead, .x = call->x, .count = count};
-    for (size_t i = 0; i < count; i++)
-        (void)snprintf(b->names[i], sizeof *b->names, "%s", puts[i]->name);
-    if (dry_run && puts_would_pass(call, puts, count, dry_run)) {
+    Conclave__Catalog__ChangedAll draft = CONCLAVE__CATALOG__CHANGED_ALL__INIT;
+    draft.together = true;
+    if (!dry_run) {
+        call_propose(call, command, &draft.base);
+    } else if (puts_would_pass(call, puts, count, dry_run)) {
         bool fits = conclave__log__command__get_packed_size(command->message) + ENVELOPE_BYTES <= COMMAND_BYTES_MAX;
-        batch_reply(b, fits && leader_would_propose(call->lead, command) == 0, false);
-    } else if (!dry_run) {
-        int rc = leader_propose(call->lead, call->principal, command, on_batch_applied, b);
-        if (rc == 0) return;
-        call_reply_not_proposed(call, rc);
+        draft.together = fits && leader_would_propose(call->lead, command) == 0;
+        call_succeed_without(call, command, &draft.base);
     }
-    free(b);
 }
 
 int service_put_make(const struct call *call, const struct compose_service *s, char *source,

@@ -16,8 +16,6 @@ int service_put_make(const struct call *call, const struct compose_service *s, c
 /* Tells a new version that its maker may run as root. That matters only beside an image and a user of the agents. */
 void root_right_note(const struct call *call, const char *name, Conclave__Log__Command *command);
 
-/* Responds with the reason why apply has refused a command. */
-void reply_refusal(struct http_exchange *x, const struct outcome *outcome);
 /* Completes a definition from the stored service of that name, if any, and from the feature level. */
 int service_defaults_settle(const struct state *state, const char *name, Conclave__Services__Spec *spec,
                             struct arena *arena, struct err *err);

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Rolls back, aborts and purges stacks. Each response is a conclave.stacks.Changed. */
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "conclave/stacks.pb-c.h"
+#include "scheduler/api/changes/proposal.h"
+#include "scheduler/api/changes/response_formats.h"
 #include "scheduler/api/run_rights.h"
 #include "scheduler/api/services/label_rights.h"
 #include "scheduler/api/services/port_claims.h"
@@ -20,55 +21,44 @@
 
 /* ---- responses ---- */
 
-struct response { /* begun before the proposal, and completed with its outcome */
-    const struct leader *lead;
-    struct http_exchange *x;
-    uint64_t stack;
-    struct buf body;
+/* The draft is a JSON object without its closing brace, because a message would omit the empty lists of a plan. */
+struct draft {
+    struct buf text;
     struct json_writer w;
 };
 
-static struct response *response_begin(const struct call *call, const struct stack_record *stack) {
-    struct response *r = malloc(sizeof *r);
-    CHECK(r);
-    *r = (struct response){.lead = call->lead, .x = call->x, .stack = stack->number};
-    buf_init(&r->body, CALL_ANSWER_MAX);
-    json_writer_init(&r->w, &r->body);
-    json_begin_object(&r->w);
-    member_string(&r->w, "stack", stack->name);
-    member_string(&r->w, "role", stack->role);
-    return r;
+static struct draft *draft_begin(const struct stack_record *stack, struct draft *ret) {
+    buf_init(&ret->text, CALL_ANSWER_MAX);
+    json_writer_init(&ret->w, &ret->text);
+    json_begin_object(&ret->w);
+    member_string(&ret->w, "stack", stack->name);
+    member_string(&ret->w, "role", stack->role);
+    return ret;
 }
 
-static void response_send(struct response *r, bool changed) {
-    const struct stack_record *stack = state_stack_next(r->lead->state, r->stack - 1);
-    member_bool(&r->w, "changed", changed);
-    if (stack && stack->number == r->stack) member_u64(&r->w, "revision", stack_latest(stack)->ordinal);
-    json_end_object(&r->w);
-    call_reply_json(&(struct call){.x = r->x}, &r->body);
+/* Appends a second object to the draft, and joins the two by replacing its opening brace. */
+static void changed_reply(const struct call *call, ProtobufCBinaryData draft, bool changed, uint64_t revision) {
+    struct json_writer w;
+    struct buf body;
+    buf_init(&body, CALL_ANSWER_MAX);
+    (void)buf_append(&body, draft.data, draft.len);
+    json_writer_init(&w, &body);
+    json_begin_object(&w);
+    member_bool(&w, "changed", changed);
+    if (revision) member_u64(&w, "revision", revision);
+    json_end_object(&w);
+    if (!body.failed) body.data[draft.len] = ',';
+    call_reply_json(call, &body);
+    buf_done(&body);
 }
 
-static void response_free(struct response *r) {
-    buf_done(&r->body);
-    free(r);
+void stack_response_send(const struct call *call, const struct response *response) {
+    changed_reply(call, response->draft, response->result->code == OUTCOME_OK, response->result->number);
 }
 
-static void on_applied(void *ctx, int status, const struct outcome *outcome) {
-    struct response *r = ctx;
-    if (status)
-        reply_outcome_unknown(r->x);
-    else if (outcome->code == OUTCOME_OK || outcome->code == OUTCOME_NO_CHANGE)
-        response_send(r, outcome->code == OUTCOME_OK);
-    else
-        reply_refusal(r->x, outcome);
-    response_free(r);
-}
-
-static void propose(const struct call *call, struct response *r, const struct command *command) {
-    int rc = leader_propose(call->lead, call->principal, command, on_applied, r);
-    if (rc == 0) return;
-    response_free(r);
-    call_reply_not_proposed(call, rc);
+static void propose(const struct call *call, struct draft *draft, const struct command *command) {
+    call_propose_with(call, command, (struct proposal_options){.raw_draft = {draft->text.len, draft->text.data}});
+    buf_done(&draft->text);
 }
 
 /* NULL: the call is answered. */
@@ -148,13 +138,14 @@ static void rollback_plan(const struct call *call, const struct revision *target
     } else if (plan->obstacle_count && !body->dry_run) {
         call_reply_text(call, 409, plan->obstacles[0].text);
     } else {
-        struct response *r = response_begin(call, stack);
-        plan_write(&r->w, target, plan);
+        struct draft draft;
+        plan_write(&draft_begin(stack, &draft)->w, target, plan);
         if (body->dry_run) {
-            response_send(r, plan->changes);
-            response_free(r);
+            changed_reply(call, (ProtobufCBinaryData){draft.text.len, draft.text.data}, plan->changes,
+                          stack_latest(stack)->ordinal);
+            buf_done(&draft.text);
         } else {
-            propose(call, r,
+            propose(call, &draft,
                     COMMAND(stack_rollback, .stack = stack->name, .role = stack->role, .to = target->ordinal,
                             .latest = stack_latest(stack)->number, .has_force = body->force, .force = body->force));
         }
@@ -197,11 +188,12 @@ void stack_abort_serve(const struct call *call, const struct stack_record *stack
         call_reply_text(call, 403,
                         "Only its author or an administrator can abort a deployment: use conclave stack rollback");
     else
-        propose(call, response_begin(call, stack),
+        propose(call, draft_begin(stack, &(struct draft){0}),
                 COMMAND(stack_verdict, .stack = stack->name, .role = stack->role, .latest = latest->number,
                         .failure = (char *)"the client reported that the deployment failed"));
 }
 
 void stack_purge_serve(const struct call *call, const struct stack_record *stack) {
-    propose(call, response_begin(call, stack), COMMAND(stack_purge, .stack = stack->name, .role = stack->role));
+    propose(call, draft_begin(stack, &(struct draft){0}),
+            COMMAND(stack_purge, .stack = stack->name, .role = stack->role));
 }

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  * /conclave/v1/volumes: the list, and the changes of one volume, which is named by its number. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "conclave/catalog.pb-c.h"
 #include "scheduler/api/answer.h"
+#include "scheduler/api/changes/proposal.h"
+#include "scheduler/api/changes/response_formats.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/volumes/reserved_machines.h"
 #include "scheduler/planner/replica_plan.h"
@@ -21,37 +22,12 @@ void serve_list_volumes(struct call *call) {
 
 /* ---- changes ---- */
 
-struct change { /* until its command is applied */
-    const struct leader *lead;
-    struct http_exchange *x;
-    uint64_t volume;
-};
-
-static void on_applied(void *ctx, int status, const struct outcome *outcome) {
-    const struct change c = *(struct change *)ctx;
-    free(ctx);
-    if (status) {
-        reply_outcome_unknown(c.x);
-    } else if (outcome->code == OUTCOME_OK || outcome->code == OUTCOME_NO_CHANGE) {
-        const struct volume *volume = state_volume(c.lead->state, c.volume);
-        Conclave__Catalog__VolumeChanged out = CONCLAVE__CATALOG__VOLUME_CHANGED__INIT;
-        out.changed = outcome->code == OUTCOME_OK;
-        out.applied = state_applied_index(c.lead->state);
-        out.has_move = volume && volume->phase == VOLUME_MOVING;
-        out.move = out.has_move ? volume->move : 0;
-        reply_message(c.x, &out.base);
-    } else {
-        http_reply_text(c.x, outcome->code == OUTCOME_NOT_FOUND ? 404 : 409, outcome->reason);
-    }
-}
-
-static void propose(const struct call *call, const struct volume *volume, const struct command *command) {
-    struct change *c = malloc(sizeof *c);
-    if (c) *c = (struct change){call->lead, call->x, volume->number};
-    int rc = c ? leader_propose(call->lead, call->principal, command, on_applied, c) : ERR_NOMEM;
-    if (rc == 0) return;
-    free(c);
-    call_reply_not_proposed(call, rc);
+void volume_response_complete(const Conclave__Log__ChangeResult *result, struct arena *arena,
+                              ProtobufCMessage *message) {
+    Conclave__Catalog__VolumeChanged *out = (Conclave__Catalog__VolumeChanged *)message;
+    (void)arena;
+    out->has_move = result->number != 0;
+    out->move = result->number;
 }
 
 /* Apply refuses what is unsafe. This refuses a machine on which the volume's copies could not start. */
@@ -72,7 +48,7 @@ static void move_serve(const struct call *call, const struct volume *volume, con
         call_reply_format(call, 409, "%.64s %s: see conclave status, or choose another machine", target->hostname,
                           misfit_words(why.misfit, target));
     else if (volume_agent(state, volume) == target || volume_target_check(call, target, volume->role))
-        propose(call, volume, COMMAND(volume_move, .volume = volume->number, .agent_id = target->id));
+        call_propose(call, COMMAND(volume_move, .volume = volume->number, .agent_id = target->id), NULL);
 }
 
 static enum replica_choice choice_of(const Conclave__Catalog__VolumeChange *body) {
@@ -91,9 +67,11 @@ static void choose_serve(const struct call *call, const struct volume *volume,
         call_reply_format(call, 409, "Cannot choose %.40s for %.40s: %s; see conclave volume show", agent->hostname,
                           volume->name, refusal);
     else
-        propose(call, volume,
-                COMMAND(volume_choose, .volume = volume->number, .service = body->service, .has_secondary = secondary,
-                        .secondary = secondary, .has_previous = previous, .previous = previous));
+        call_propose(call,
+                     COMMAND(volume_choose, .volume = volume->number, .service = body->service,
+                             .has_secondary = secondary, .secondary = secondary, .has_previous = previous,
+                             .previous = previous),
+                     NULL);
 }
 
 /* `blocks`: copy differing blocks from the primary, instead of repairing the file system. */
@@ -103,13 +81,15 @@ static void repair_serve(const struct call *call, const struct volume *volume, b
     if (refusal)
         call_reply_format(call, 409, "Cannot repair %.60s: %s; see conclave volume show", volume->name, refusal);
     else if (blocks)
-        propose(call, volume,
-                COMMAND(replica_step, .volume = volume->number, .epoch = volume->epoch, .what = REPLICA_STEP(VERIFY),
-                        .has_verify_mode = true, .verify_mode = VERIFY_REPAIR));
+        call_propose(call,
+                     COMMAND(replica_step, .volume = volume->number, .epoch = volume->epoch,
+                             .what = REPLICA_STEP(VERIFY), .has_verify_mode = true, .verify_mode = VERIFY_REPAIR),
+                     NULL);
     else
-        propose(call, volume,
-                COMMAND(replica_step, .volume = volume->number, .epoch = volume->epoch, .what = REPLICA_STEP(PROGRESS),
-                        .has_repair = true, .repair = true));
+        call_propose(call,
+                     COMMAND(replica_step, .volume = volume->number, .epoch = volume->epoch,
+                             .what = REPLICA_STEP(PROGRESS), .has_repair = true, .repair = true),
+                     NULL);
 }
 
 static int body_read(const struct call *call, enum api_id id, Conclave__Catalog__VolumeChange *ret, struct err *err) {
@@ -148,12 +128,13 @@ static void change_serve(const struct call *call, const struct volume *volume, e
     else if (rc)
         call_reply_text(call, err_http_status(err.code), err.text);
     else if (id == API_delete_volume)
-        propose(call, volume, COMMAND(volume_remove, .volume = number));
+        call_propose(call, COMMAND(volume_remove, .volume = number), NULL);
     else if (id == API_move_volume)
         move_serve(call, volume, body.machine);
     else if (id == API_cancel_volume_move)
-        propose(call, volume,
-                COMMAND(volume_stay, .volume = number, .move = volume->move, .why = (char *)"it was cancelled"));
+        call_propose(call,
+                     COMMAND(volume_stay, .volume = number, .move = volume->move, .why = (char *)"it was cancelled"),
+                     NULL);
     else if (!volume_replicated(volume) && (choice_of(&body) != CHOICE_PRIMARY || id == API_verify_volume))
         call_reply_format(call, 409, "%.100s is not a replicated volume and has no secondary replica", volume->name);
     else if (!volume_replicated(volume) && id == API_repair_volume)
@@ -163,12 +144,12 @@ static void change_serve(const struct call *call, const struct volume *volume, e
     else if (body.repair || id == API_repair_volume)
         repair_serve(call, volume, body.repair);
     else if (id == API_verify_volume)
-        propose(call, volume,
-                COMMAND(replica_step, .volume = number, .epoch = volume->epoch, .what = REPLICA_STEP(VERIFY)));
+        call_propose(
+            call, COMMAND(replica_step, .volume = number, .epoch = volume->epoch, .what = REPLICA_STEP(VERIFY)), NULL);
     else if (id == API_choose_volume)
         choose_serve(call, volume, &body);
     else if (id == API_abandon_volume)
-        propose(call, volume, COMMAND(volume_abandon, .volume = number));
+        call_propose(call, COMMAND(volume_abandon, .volume = number), NULL);
     else
         call_reply_text(call, 501, "This operation is declared but not implemented");
 }
