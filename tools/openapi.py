@@ -21,6 +21,7 @@ READ_HEADER = Parameter("", "Conclave-Read", "local|linearizable",
                         "The consistency mode. A linearizable read includes all acknowledged writes.")
 KEY_HEADER = Parameter("", "Idempotency-Key", "string",
                        "A unique value. From feature level 5, a resent request with the same key is applied once.")
+AGE_HEADER = Parameter("", "Conclave-Resend-Age", "string", "In a resend, the milliseconds since the first attempt.")
 RESEND = {"SAFE": "Safe to resend.", "KEYED": "", "NEVER": "Do not resend it automatically."}
 REFERENCE_INTRODUCTION = """\
 # API operations

@@ -183,6 +183,8 @@ static const char *status_text(int status) {
         return "Range Not Satisfiable";
     case 417:
         return "Expectation Failed";
+    case 422:
+        return "Unprocessable Content";
     case 421:
         return "Misdirected Request";
     case 429:

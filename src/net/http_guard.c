@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "net/http_guard.h"
+#include "net/master_headers.h"
 
 #include <arpa/inet.h>
 #include <stdio.h>
@@ -197,10 +198,11 @@ bool http_guard_admits(const struct http_request *request, http_guard_fill fill,
     http_allow_origin(request);
     if (is_read(request) && callback_get(request, callback) == 0) http_allow_script(request, callback);
     if (strcmp(request->method, "OPTIONS") != 0) return true;
-    static const struct http_field permits[] = {
-        {"Access-Control-Allow-Methods", "GET, POST, PUT, DELETE"},
-        {"Access-Control-Allow-Headers", "Content-Type, Conclave-Read, Authorization"},
-        {"Access-Control-Max-Age", "600"}};
+    static const struct http_field permits[] = {{"Access-Control-Allow-Methods", "GET, POST, PUT, DELETE"},
+                                                {"Access-Control-Allow-Headers",
+                                                 "Content-Type, Conclave-Read, Authorization, " IDEMPOTENCY_KEY_HEADER
+                                                 ", " RESEND_AGE_HEADER},
+                                                {"Access-Control-Max-Age", "600"}};
     http_reply(request->exchange, 204, permits, sizeof permits / sizeof *permits, NULL, 0);
     return false;
 }

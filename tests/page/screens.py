@@ -102,7 +102,16 @@ class Screens:
         self.tab.click("Cancel")
         self._act("Run a command", Name="shop", Command="echo port $PORT; sleep 1000", Copies="1")
         check(self.cluster.service("shop", ready=1)["copies"][0]["ports"], "it has no port")
+        responses = []
+
+        def lose_first(route) -> None:
+            response = route.fetch()
+            responses.append(response.json())
+            route.abort() if len(responses) == 1 else route.fulfill(response=response)
+        self.page.route(re.compile("/services/shop/scale"), lose_first, times=2)
         self._act("Scale", Copies="2")
+        equal(responses[1:], responses[:1], "the response to the resent change")
+        check(responses[1]["changed"], "the resend did not get the first outcome")
         self.tab.sees("2 of 2", ".ready")
         for version, pool in ((2, 50), (3, 1)):
             self._act("Update", Definition=json.dumps(shop_spec(2, pool)))

@@ -8,6 +8,8 @@ import { changes, origin, sleep } from './stream.js';
 
 const TIMEOUT_MS = 30000;
 const PAUSE_MS = 700;
+const RESEND_MS = 15000;
+const IDEMPOTENCY_LEVEL = 5;
 
 export const url = (path, query) => `${origin.peek()}/conclave/v1/${withQuery(path, query)}`;
 // A slash or dots would lead to another path. With a mark in their place, the master says what a name may contain.
@@ -35,7 +37,8 @@ async function ask(address, options, unanswered) {
     clearTimeout(timer);
     unsubscribe();
   }
-  if (!answer.ok) throw Object.assign(new Error(text || answer.statusText), { status: answer.status });
+  const code = answer.headers.get('Conclave-Error');
+  if (!answer.ok) throw Object.assign(new Error(text || answer.statusText), { status: answer.status, code });
   const lines = answer.headers.get('Content-Type')?.includes('ndjson');
   return lines ? text.split('\n').map((line) => JSON.parse(line)) : JSON.parse(text);
 }
@@ -46,11 +49,37 @@ export async function read(path, query) {
   return data;
 }
 
-// A change is never repeated by the page, because one without an answer may have happened.
+// Below this level a master may be too old to allow the header in a cross-origin request, so no key is sent.
+let level = 0;
+async function newKey() {
+  if (level < IDEMPOTENCY_LEVEL) level = await read('status').then((status) => status.level ?? 0, () => 0);
+  return level < IDEMPOTENCY_LEVEL ? undefined : crypto.getRandomValues(new Uint32Array(4)).join('-');
+}
+
+// Resends a change until a leader responds. If none does, the first error stands: the outcome is unknown.
+async function resend(send, begun, firstError) {
+  for (const end = Date.now() + RESEND_MS; Date.now() < end; ) {
+    await sleep(PAUSE_MS);
+    try {
+      return await send({ 'Conclave-Resend-Age': String(Math.max(0, Date.now() - begun)) });
+    } catch (error) {
+      if (error.status < 500) throw error;
+    }
+  }
+  throw firstError;
+}
+
+// A change without a response may have been applied, so it is resent only with an idempotency key.
 export async function change(method, path, body = {}, query = {}) {
-  const options = { method, headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) };
+  const key = await newKey(), begun = Date.now();
+  const headers = { 'Content-Type': 'application/json', ...(key && { 'Idempotency-Key': key }) };
   const unknown = 'The master did not respond, so the outcome is unknown. Check the history before you try again.';
-  const answer = await ask(url(path, query), options, unknown);
+  const send = (more) =>
+    ask(url(path, query), { method, headers: { ...headers, ...more }, body: JSON.stringify(body) }, unknown);
+  const answer = await send().catch((error) => {
+    if (key && (!error.status || error.code === 'OUTCOME_UNKNOWN')) return resend(send, begun, error);
+    throw error;
+  });
   changes.value++;
   return answer;
 }

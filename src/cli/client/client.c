@@ -12,10 +12,12 @@
 #include "cli/client/connection.h"
 #include "cli/client/discovery.h"
 #include "cli/client/master_routes.h"
+#include "cli/client/resend.h"
 #include "cli/client/transfer.h"
 #include "cli/term/interrupt.h"
 #include "conclave/admin.pb-c.h"
 #include "net/api/arguments.h"
+#include "net/master_headers.h"
 #include "wire/json.h"
 
 #define LEADER_MS         2000         /* for an answer that needs no work */
@@ -23,7 +25,8 @@
 #define LONG_READ_MS      65000        /* a master answers a long list within a minute, or says why not */
 #define SINK_BYTES        (256L << 10) /* that are read from the socket at a time */
 #define WATCH_MS          900          /* without an answer, until other masters are asked who leads */
-#define CONTACT_MS        1400 /* less than DISCOVERY_SILENCE_MS, so the contact was made during the discovery */
+#define CONTACT_MS        1400  /* less than DISCOVERY_SILENCE_MS, so the contact was made during the discovery */
+#define RESEND_MS         10000 /* for a leader, after the response to a change was lost */
 #define OVERLOAD_MS       60000u
 #define OVERLOAD_TIMEOUTS 6u
 #define LINE_BYTES        (1u << 20)
@@ -327,6 +330,7 @@ static int answer_error(const struct answer *a, const char *host_port, struct er
         return err_set(err, ERR_NO_QUORUM,
                        "the cluster has no leader; a majority of the masters must be running (see conclave status)");
     if (a->cause == ERR_CAUSE_OVERLOADED) return err_set(err, ERR_BUSY, "%.*s", len, text);
+    if (a->cause == ERR_CAUSE_IDEMPOTENCY_KEY_EXPIRED) return err_set(err, ERR_IO, "%.*s", len, text);
     if (a->status == 503)
         return err_set(err, a->cause == ERR_CAUSE_OUTCOME_UNKNOWN ? ERR_UNKNOWN_OUTCOME : ERR_NO_QUORUM, "%.*s", len,
                        text);
@@ -452,11 +456,17 @@ struct question {
     const struct options *o;
     const struct request *request;
     struct answer *answer;
+    struct resend *resend; /* NULL unless the request has an idempotency key */
 };
 
 static int question_attempt(void *ctx, struct err *err) {
     const struct question *q = ctx;
-    return masters_ask(q->o, q->request, q->answer, err);
+    struct request request = *q->request;
+    request.resend = q->resend;
+    if (q->resend) resend_attempt(q->resend);
+    int rc = masters_ask(q->o, &request, q->answer, err);
+    if (q->resend && rc == ERR_UNKNOWN_OUTCOME) q->resend->unsure = true;
+    return rc;
 }
 
 /* Tells whether the last attempt failed only because the masters are replacing their leader. */
@@ -465,13 +475,58 @@ static bool is_electing(const struct err *err) {
     return err->cause == ERR_CAUSE_NO_LEADER || (leader && !endpoint_responding(leader));
 }
 
+static int question_ask(struct question *q, struct err *err) {
+    if (q->request->wait) return leader_wait_run(q->request->wait, question_attempt, q, err);
+    int rc = question_attempt(q, err);
+    if (rc != ERR_NO_QUORUM || !is_change(q->request) || !is_electing(err)) return rc;
+    return leader_wait_run(&(struct leader_wait){.limit_ms = LEADER_MS}, question_attempt, q, err);
+}
+
+/* The feature level never decreases, so any master can confirm it. */
+static bool cluster_remembers_keys(const struct options *o) {
+    char path[64];
+    (void)snprintf(path, sizeof path, API_PREFIX "%s", api_operations[API_get_status].path);
+    const struct request request = {.method = "GET", .path = path, .timeout_ms = LEADER_MS};
+    ProtobufCMessage *status = NULL;
+    struct answer answer;
+    struct arena arena;
+    struct err err;
+    if (masters_ask(o, &request, &answer, &err)) return false;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    bool remembers = answer_message(&answer, &conclave__admin__status__descriptor, &arena, &status, &err) == 0 &&
+                     ((const Conclave__Admin__Status *)status)->level >= IDEMPOTENCY_HEADERS_LEVEL;
+    answer_done(&answer);
+    arena_done(&arena);
+    return remembers;
+}
+
+/* Other errors occur before a leader looks up the key, so they say nothing about an earlier attempt. */
+static bool is_rejection(int rc) {
+    return rc == ERR_EXISTS || rc == ERR_NOT_FOUND || rc == ERR_INVALID;
+}
+
+/* Resends a change whose outcome is unknown. Unless that reveals the outcome, the error in *err stands. */
+static int outcome_fetch(struct question *q, struct err *err) {
+    const struct err unknown = *err;
+    int rc =
+        leader_wait_run(&(struct leader_wait){.limit_ms = RESEND_MS, .repeatable = true}, question_attempt, q, err);
+    if (rc == 0 || is_rejection(rc)) return rc;
+    *err = unknown;
+    return ERR_UNKNOWN_OUTCOME;
+}
+
 int client_ask(const struct options *o, const struct request *r, struct answer *ret, struct err *err) {
+    struct resend resend;
+    bool keyed = is_change(r) && !is_dry_run(r) && resend_begin(r->method, r->path, &resend);
+    struct question question = {o, r, ret, keyed ? &resend : NULL};
     *ret = (struct answer){0};
-    struct question question = {o, r, ret};
-    if (r->wait) return leader_wait_run(r->wait, question_attempt, &question, err);
-    int rc = masters_ask(o, r, ret, err);
-    if (rc != ERR_NO_QUORUM || !is_change(r) || !is_electing(err)) return rc;
-    return leader_wait_run(&(struct leader_wait){.limit_ms = LEADER_MS}, question_attempt, &question, err);
+    int rc = question_ask(&question, err);
+    if (rc == 0 || !keyed || !resend.unsure) return rc;
+    bool was_resent = r->wait && r->wait->repeatable;
+    if (!was_resent && !interrupted() && cluster_remembers_keys(o)) return outcome_fetch(&question, err);
+    /* With keys, a rejection is never caused by an earlier attempt, so the caller must not take it for success. */
+    if (was_resent && is_rejection(rc) && cluster_remembers_keys(o)) r->wait->unsure = false;
+    return rc;
 }
 
 static int client_ask_message(const struct options *o, const struct request *r, const ProtobufCMessageDescriptor *type,

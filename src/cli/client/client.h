@@ -61,6 +61,7 @@ struct request {
     /* How client_ask waits for a leader, or NULL if only changes wait, for one election. Each attempt reads the
      * request and the options again, so `on_pause` may change them. */
     struct leader_wait *wait;
+    const struct resend *resend; /* set by client_ask */
 };
 
 /* Sends the request to one HOST:PORT. Returns 0 when an answer of any status came. Otherwise returns the error, which
@@ -88,7 +89,9 @@ bool client_any_answers(const struct options *o);
  *   ERR_INVALID, ERR_NOT_FOUND, ERR_IO   as they say
  *   ERR_EXISTS                           the cluster is not in the state that the request expects
  *   ERR_NO_QUORUM                        no master leads, or none answers
- *   ERR_UNKNOWN_OUTCOME                  the change may have been made */
+ *   ERR_UNKNOWN_OUTCOME                  the change may have been made
+ * A change gets one idempotency key for all attempts. If its response is lost, it is resent when the cluster remembers
+ * keys, or when its wait is `repeatable`. */
 int client_ask(const struct options *o, const struct request *request, struct answer *ret, struct err *err);
 
 /* Reads a message from the leader, because any other master may be behind. ERR_NO_QUORUM: no master leads. Then *ret is

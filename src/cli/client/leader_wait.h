@@ -12,7 +12,7 @@ struct leader_wait {
     unsigned limit_ms; /* An attempt that fails after this time is the last one. With 0 there is only one. */
     unsigned pause_ms; /* The time between two attempts. 0 stands for 200. */
     /* The attempt is repeated even if it may have been carried out. Set this only for reads, and for changes that the
-     * masters refuse the second time. */
+     * masters refuse the second time even without an idempotency key. */
     bool repeatable;
     /* If it is not NULL, this is called before each pause, with the error of the attempt. */
     void (*on_pause)(void *ctx, const struct err *why);

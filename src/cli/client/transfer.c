@@ -12,6 +12,7 @@
 #include "base/released_text.h"
 #include "cli/client/connection.h"
 #include "cli/client/master_routes.h"
+#include "cli/client/resend.h"
 #include "net/master_headers.h"
 
 static size_t on_body(char *data, size_t size, size_t n, void *ctx) {
@@ -91,6 +92,7 @@ struct transfer transfer_open(const char *address, const struct request *r, stru
     curl_easy_setopt(easy, CURLOPT_POSTREDIR, (long)CURL_REDIR_POST_ALL);
     for (int i = 0; i < 4 && r->headers[i]; i++)
         headers = curl_slist_append(headers, r->headers[i]);
+    if (r->resend) headers = resend_headers(r->resend, headers);
     if (r->body) {
         headers = curl_slist_append(headers, "Content-Type: application/json");
         curl_easy_setopt(easy, CURLOPT_POSTFIELDS, r->body);

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  * /conclave/v1/join-tokens: GET lists the tokens, POST makes one, and DELETE revokes one (join.proto). */
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/err_cause.h"
 #include "conclave/join.pb-c.h"
 #include "net/join_token.h"
 #include "scheduler/api/call_parse.h"
@@ -49,6 +51,15 @@ void tokens_response_send(const struct call *call, const struct response *respon
 
 void token_response_send(const struct call *call, const struct response *response) {
     uint64_t id = response->result->number;
+    if (!response->token) {
+        http_set_error_cause(call->x, ERR_CAUSE_ALREADY_APPLIED);
+        call_reply_format(call, 409,
+                          "An earlier attempt created join token %" PRIu64
+                          ", but its value cannot be shown again: run conclave join-token revoke %" PRIu64
+                          ", and create a new token",
+                          id, id);
+        return;
+    }
     const struct join_token *token = state_join_token_next(call->lead->state, id - 1);
     CHECK(token && token->number == id);
     struct member_view views[REPLICA_MEMBERS_MAX];

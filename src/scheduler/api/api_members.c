@@ -11,7 +11,6 @@
  * runs at a time. */
 #include "scheduler/api/handlers.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -20,6 +19,8 @@
 #include "conclave/admin.pb-c.h"
 #include "net/ports.h"
 #include "scheduler/api/call_parse.h"
+#include "scheduler/api/changes/member_attempt.h"
+#include "scheduler/api/changes/proposal.h"
 #include "scheduler/frameworks/events.h"
 #include "scheduler/node/keyring.h"
 #include "scheduler/node/members.h"
@@ -29,10 +30,10 @@
 struct member_call {
     struct members *members;
     struct leader *lead;
-    struct http_exchange *x; /* outlives its connection */
-    const char *principal;
+    struct call call; /* Its exchange outlives the connection. */
     struct replica_change change;
     char address[REPLICA_ADDRESS_MAX];
+    Conclave__Log__Idempotency *attempt; /* for the first command; borrowed until that is proposed */
 };
 
 static void answer(struct http_exchange *x, int code, const char *text) {
@@ -45,6 +46,19 @@ static void answer(struct http_exchange *x, int code, const char *text) {
             x, code == ERR_NO_QUORUM || code == ERR_FORBIDDEN || code == ERR_LIMIT ? 409 : err_http_status(code), text);
 }
 
+/* After a transfer this master no longer leads, so it cannot store the response. */
+static void changed_reply(const struct call *call, const struct replica_change *change) {
+    Conclave__Admin__MemberChanged out = CONCLAVE__ADMIN__MEMBER_CHANGED__INIT;
+    out.verb = (char *)replica_change_name(change->type);
+    out.id = change->id;
+    out.has_index = true;
+    out.index = state_applied_index(call->lead->state);
+    if (change->type == REPLICA_TRANSFER || !call->lead->current)
+        reply_message(call->x, &out.base);
+    else
+        call_succeed(call, &out.base);
+}
+
 static void call_end(struct member_call *c, int code, const char *text) {
     struct replica_status r;
     members_change_end(c->members);
@@ -52,15 +66,11 @@ static void call_end(struct member_call *c, int code, const char *text) {
     bool transferred = code == 0 && c->change.type == REPLICA_TRANSFER;
     if (transferred && c->change.id == 0) c->change.id = r.leader_id; /* whoever it was */
     if (transferred && c->change.id != r.leader_id) {
-        answer(c->x, ERR_UNKNOWN_OUTCOME, "Leadership was lost: check which master is the leader, then try again");
+        answer(c->call.x, ERR_UNKNOWN_OUTCOME, "Leadership was lost: check which master is the leader, then try again");
     } else if (code == 0) {
-        char body[160];
-        const struct http_field type = {"Content-Type", "application/json"};
-        int n = snprintf(body, sizeof body, "{\"verb\":\"%s\",\"id\":%" PRIu64 ",\"index\":%" PRIu64 "}",
-                         replica_change_name(c->change.type), c->change.id, state_applied_index(c->lead->state));
-        http_reply(c->x, 200, &type, 1, body, (size_t)n);
+        changed_reply(&c->call, &c->change);
     } else {
-        answer(c->x, code, text);
+        answer(c->call.x, code, text);
     }
     free(c);
 }
@@ -98,13 +108,19 @@ static void noted(void *ctx, int status, const struct outcome *outcome) {
     }
 }
 
+static int propose(struct member_call *c, const struct command *command, proposal_done done) {
+    command->message->idempotency = c->attempt;
+    c->attempt = NULL;
+    return leader_propose(c->lead, c->call.principal, command, done, c);
+}
+
 static int note(struct member_call *c, const Conclave__Admin__MemberChange *asked, proposal_done done) {
     char *http = asked ? asked->http : NULL, *link = asked ? asked->link : NULL;
     const struct command *command = c->change.type == REPLICA_ADD
                                         ? COMMAND(member_add, .peer = c->address, .http = http, .link = link,
                                                   .highest = replica_highest_id(c->lead->replica))
                                         : COMMAND(member_remove, .id = c->change.id);
-    return leader_propose(c->lead, c->principal, command, done, c);
+    return propose(c, command, done);
 }
 
 static int change_start(struct member_call *c, const Conclave__Admin__MemberChange *asked) {
@@ -166,6 +182,17 @@ static bool type_take(const char *verb, enum replica_change_type *ret) {
     return false;
 }
 
+/* Returns true if it has responded, because an earlier attempt may have made the change. */
+static bool resend_settle(const struct call *call, struct replica_change *change, struct member_attempt *ret) {
+    enum member_verdict verdict = member_attempt_begin(call, change, ret);
+    if (verdict == MEMBER_IN_EFFECT) changed_reply(call, change);
+    if (verdict == MEMBER_OVERTAKEN)
+        call_reply_text(call, 409,
+                        "The masters have changed since the first attempt, so the change was not repeated: check "
+                        "conclave members ls, and try again");
+    return verdict != MEMBER_PROCEED;
+}
+
 static void members_post(struct call *call, ProtobufCMessage *message) {
     struct arena *arena = call->arena;
     struct err err = {0};
@@ -186,6 +213,8 @@ static void members_post(struct call *call, ProtobufCMessage *message) {
     if (add && !addresses_take(call, asked, arena)) return;
     if (add) change.id = replica_highest_id(lead->replica) + 1; /* for the check only: the log assigns the real one */
     change.address = asked->peer;
+    struct member_attempt attempt = {0};
+    if (!members_changing(call->parts->members) && resend_settle(call, &change, &attempt)) return;
     int rc = members_changing(call->parts->members)
                  ? err_set(&err, ERR_BUSY, "Another membership change is in progress: wait for it to finish")
                  : replica_change_check(lead->replica, &change, &err);
@@ -198,13 +227,12 @@ static void members_post(struct call *call, ProtobufCMessage *message) {
         return;
     }
     *c = (struct member_call){
-        .members = call->parts->members, .lead = lead, .x = call->x, .principal = call->principal, .change = change};
+        .members = call->parts->members, .lead = lead, .call = *call, .change = change, .attempt = attempt.record};
     if (add) (void)snprintf(c->address, sizeof c->address, "%s", asked->peer);
     c->change.address = add ? c->address : NULL;
     CHECK(members_change_begin(c->members));
-    if (!add && *c->principal) /* it stands in the log before the change, which may end this leadership */
-        rc = leader_propose(lead, c->principal, COMMAND(member_request, .verb = asked->verb, .id = change.id),
-                            requested, c);
+    if (!add && (*call->principal || c->attempt)) /* It precedes the change, which may end this leadership. */
+        rc = propose(c, COMMAND(member_request, .verb = asked->verb, .id = change.id), requested);
     else
         rc = change_start(c, asked);
     if (rc) call_end(c, rc == ERR_LEVEL ? ERR_FORBIDDEN : rc, rc == ERR_LEVEL ? lead->refusal : err_text(rc));

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/api/aside.h"
+#include "scheduler/api/changes/resend.h"
 #include "scheduler/api/write_gate.h"
 #include "scheduler/node/write_window.h"
 
@@ -65,12 +66,13 @@ static void on_worked(uv_work_t *request, int status) {
     window_leave(aside);
     aside->call.modules->large_calls->active--;
     begin_next(aside->call.modules->large_calls);
-    if (lead->current && !replica_handing_over(lead->replica))
-        aside->finish(aside);
-    else if (aside->redirects)
+    bool leads = lead->current && !replica_handing_over(lead->replica);
+    if (!leads && aside->redirects)
         call_reply_elsewhere(&aside->call);
-    else
+    else if (!leads)
         reply_proposal_refused(aside->call.x, ERR_NOT_LEADER);
+    else if (!resend_serve(&aside->call)) /* Another attempt may have been proposed in the meantime. */
+        aside->finish(aside);
     run_end(aside);
 }
 

@@ -9,6 +9,7 @@
 #include "base/array.h"
 #include "base/err_cause.h"
 #include "base/released_text.h"
+#include "scheduler/api/changes/resend.h"
 #include "scheduler/api/relay.h"
 
 /* Programs may rely on what releases return for these methods, even where no operation has them. */
@@ -82,7 +83,7 @@ static void operation_dispatch(struct call *call, const struct route *route) {
         reply_level_too_low(call, level);
     else if (route->flags & ROUTE_ASKS_LEADER)
         relay_read(call, route->handler);
-    else
+    else if (!resend_serve(call))
         route->handler(call);
 }
 

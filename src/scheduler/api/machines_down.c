@@ -30,6 +30,7 @@ static void part_done(void *ctx, int status, const struct outcome *outcome) {
         if (!p->refusal) p->status = ERR_UNKNOWN_OUTCOME;
     }
     if (--p->left > 0) return;
+    if (p->refusal && outcome) p->refusal->command = outcome->command; /* its own command may be freed */
     p->done(p->ctx, p->status, p->refusal ? p->refusal : outcome);
     free(p->refusal);
     free(p);
@@ -80,9 +81,10 @@ int machines_down_propose(const struct call *call, const struct command *command
     for (size_t first = 0, end = 0; rc == 0 && first < c->n_machines; first = end) {
         for (uint64_t tasks = 0; end < c->n_machines && tasks < PART_TASKS; end++)
             tasks += tasks_of(agents, agent_count, machine_of(state, c->machines[end])->number);
-        rc = leader_propose(call->lead, call->principal,
-                            COMMAND(maintenance_down, .machines = c->machines + first, .n_machines = end - first),
-                            part_done, p);
+        const struct command *part =
+            COMMAND(maintenance_down, .machines = c->machines + first, .n_machines = end - first);
+        if (end == c->n_machines) part->message->idempotency = command->message->idempotency;
+        rc = leader_propose(call->lead, call->principal, part, part_done, p);
         p->left += rc == 0;
     }
     if (p->left == 0) {

@@ -18,6 +18,7 @@
 #include "scheduler/state/batches/batches.h"
 #include "scheduler/state/maintenance.h"
 #include "scheduler/state/networks.h"
+#include "scheduler/state/requests/idempotency.h"
 #include "scheduler/state/services/locks.h"
 #include "scheduler/state/services/stacks.h"
 #include "wire/prometheus.h"
@@ -354,6 +355,12 @@ static void metrics_http(const struct metrics *m, const struct call *call) {
         (double)h.bad_requests);
     put(m, "conclave_http_denied_total", NULL, "counter", "requests denied for missing credentials or permissions",
         (double)call->parts->tallies.requests_refused);
+    const struct idempotency_stats keys = idempotency_stats(call->lead->state);
+    put(m, "conclave_idempotency_keys", NULL, "gauge", "stored idempotency keys", (double)keys.keys);
+    put(m, "conclave_idempotency_evictions_total", NULL, "counter", "idempotency keys dropped early at a limit",
+        (double)keys.evictions);
+    put(m, "conclave_idempotent_resends_total", NULL, "counter", "resent changes that got their stored response",
+        (double)call->parts->tallies.responses_repeated);
     put(m, "conclave_http_connections", NULL, "gauge", "open connections", h.connections);
     put(m, "conclave_http_streams_cut_total", NULL, "counter", "connections closed because the client read too slowly",
         (double)h.streams_cut);

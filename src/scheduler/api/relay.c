@@ -196,6 +196,14 @@ static bool relay_start(const struct relay *wanted, const struct http_client_req
 
 static const struct http_field to_leader[] = {{FORWARDED, "1"}, {"Content-Type", "application/json"}};
 
+/* Appends the idempotency headers of the request to `count` fields, and returns the new count. */
+static size_t key_fields_add(const struct http_request *r, struct http_field fields[FIELDS_MAX], size_t count) {
+    const char *key = http_request_header(r, IDEMPOTENCY_KEY_HEADER), *age = http_request_header(r, RESEND_AGE_HEADER);
+    if (key) fields[count++] = (struct http_field){IDEMPOTENCY_KEY_HEADER, key};
+    if (age) fields[count++] = (struct http_field){RESEND_AGE_HEADER, age};
+    return count;
+}
+
 static void change_failed(struct relay *r, const struct http_client_answer *answer) {
     if (answer->sent)
         reply_outcome_unknown(r->call.x);
@@ -220,11 +228,12 @@ void relay_change(const struct call *call, const char *leader) {
                                 .leader_id = slow ? 0 : call->lead->leader_id,
                                 .failed = change_failed,
                                 .typed = marathon};
+    struct http_field fields[FIELDS_MAX] = {to_leader[0], to_leader[1]};
     const struct http_client_request request = {.address = leader,
                                                 .method = r->method,
                                                 .target = r->target,
-                                                .fields = to_leader,
-                                                .field_n = 2,
+                                                .fields = fields,
+                                                .field_n = key_fields_add(r, fields, 2),
                                                 .body = r->body,
                                                 .body_len = r->body_len,
                                                 .timeout_ms = slow ? LONG_MS : PATIENCE_MS,
@@ -315,6 +324,7 @@ static bool verbatim_start(const struct call *call, const char *member, enum rel
     for (size_t i = 0; i < sizeof passed / sizeof *passed; i++)
         if (http_request_header(r, passed[i]))
             fields[request.field_n++] = (struct http_field){passed[i], http_request_header(r, passed[i])};
+    request.field_n = key_fields_add(r, fields, request.field_n);
     return relay_start(&relay, &request);
 }
 

@@ -1,0 +1,211 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A case for every command that changes a cluster. lost_responses.py runs them. The steps of a story run in order."""
+
+import dataclasses
+import re
+
+from run_cli import TOP
+
+SLURM = re.findall(r'\{"(s\w+)", \w+_main', (TOP / "src/cli/slurm_commands/commands.c").read_text())
+
+
+@dataclasses.dataclass
+class Step:
+    command: str  # loses the first response to each of its changes
+    meanwhile: str = ""  # what a colleague does before the resend; by default, an unrelated change
+    after: str = ""  # must succeed afterwards
+    before: str = ""
+    status: int = 0
+    says: str = ""
+    differs: bool = False  # the second response is documented to differ from the first
+
+
+EXEMPT = {
+    "It sends no change to the masters.": """
+        ps, logs, inspect, why, history, compose, compose ps, compose ls, compose logs, compose config, compose images,
+        compose port, compose stats, compose top, compose version, compose wait, import marathon, stack ls, stack show,
+        stack history, job ls, job history, batch ls, batch show, batch tasks, batch why, batch wait, batch logs,
+        secret ls, secret show, image ls, image df, volume ls, volume show, volume save, reservation ls, status, doctor,
+        bundle, upgrade check, events, task ls, task show, task logs, task stats, task history, agent ls, agent demand,
+        maintenance ls, framework ls, role ls, role show, join-token ls, members ls, user ls, user show, audit,
+        config get, hash, log ls, log tail, log grep, log stat, log export, log show, state show, state diff,
+        snapshot ls, squeue, sacct, sinfo""",
+    "It works on the files and processes of its own host.": """
+        master, agent, clone reset, clone adopt, stop-tasks, upgrade convert, config check, log verify, login, logout,
+        snapshot inspect, snapshot verify, snapshot restore, recover plan, recover apply, completion, manual, cert ca,
+        cert master, cert agent, cert show, context ls, context use, context rm, dev, dev up, dev status, dev kill,
+        dev stop, dev pause, dev resume, dev down, dev clean""",
+    "It streams to an agent, and the masters only relay it.": """
+        exec, cp, forward, compose exec, compose cp, task exec, task attach, volume load""",
+    "It asks one master for a snapshot, which changes no state.": "snapshot save",
+    "It needs a host with systemd. It resumes when it is run again.": "init, join",
+    "It needs DRBD. It shares its request code and handler with volume choose.": "volume verify, volume repair",
+    "It needs an image builder. Its only change is that of image push.": "compose build",
+}
+
+COMPOSE_FILE = """
+services:
+  front:
+    image: oci:${IMAGE}:base
+    x-host: true
+    command: [sleep, "999"]
+    user: root
+    environment: {V: "${V:-1}"}
+    stop_grace_period: 1s
+    x-drain: 0s
+    deploy:
+      update_config: {monitor: 0s}
+"""
+
+FUNCTIONS = """
+has() { "${@:2}" | grep -E "$1"; }
+lacks() { local output; output=$("${@:2}"); ! grep -E "$1" <<<"$output"; }
+eventually() { until "$@"; do sleep 0.1; done; }
+field() { "${@:2}" --json | grep -o "\\"$1\\": *\\"*[^,}\\"]*" | head -1 | sed 's/.*[:" ]//'; }
+create() { conclave run -d --name "$1" -u root --set x-drain=0s "${@:2}"; }
+"""
+
+RUN = "conclave run --name s -u root --set x-drain=0s --set deploy.update_config.monitor=0s 'exec sleep 999'"
+WINDOW = "conclave maintenance add a1 --in 9h --for 1h"
+
+# These need no agent.
+SHORT = {
+    "down": Step(
+        "conclave down web",
+        before="create web 'sleep 1'",
+        meanwhile="eventually lacks ^web conclave ps; create web 'sleep 2'",
+        after="has 'sleep 2' conclave inspect web",
+        status=1,
+        says="by another request",
+    ),
+    "unchanged secret": Step(
+        "echo old | conclave secret set --config motd",
+        before="echo old | conclave secret set --config motd",
+        meanwhile="echo new | conclave secret set --config motd",
+        after="has new conclave secret show motd",
+    ),
+    "config": Step(
+        "conclave config set history_tasks 771",
+        "conclave config set history_tasks 772",
+        "has 772 conclave config get history_tasks",
+    ),
+    "join token": Step(
+        "conclave join-token create --agent",
+        after="test $(conclave join-token ls | grep -c agent) = 1",
+        status=1,
+        says="cannot be shown again",
+        differs=True,
+    ),
+    "member": Step(
+        "conclave members add --peer $NET.91", "conclave members remove 4", "lacks 91:5060 conclave members ls"
+    ),
+}
+
+STORIES = {
+    "short": list(SHORT.values()),
+    "service": [
+        Step(RUN),
+        Step("conclave scale -d s 3", "conclave scale -d s 1", "test $(field count conclave ps s) = 1"),
+        Step("conclave update -d s -e A=ada", "conclave update -d s -e A=bob", "has bob conclave inspect s"),
+        Step("conclave rollback -d s"),
+        Step("conclave restart -d s"),
+        Step("conclave rebalance -d s", before="conclave agent drain a2; conclave scale s 2; conclave agent undrain a2"),
+        Step("conclave task kill $(field task conclave ps s)", before="conclave restart s"),
+        Step("conclave stop s"),
+        Step("conclave job run --name j -u root --cron '0 3 29 2 *' true"),
+        Step("conclave job run j"),
+    ],
+    "stack": [
+        Step("conclave up -p shop"),
+        Step("conclave stack run front true"),
+        Step("V=2 conclave up"),
+        Step("conclave stack rollback"),
+        Step("conclave down --purge"),
+    ],
+    "compose": [
+        Step("conclave compose create"),
+        Step("conclave compose up -d --wait"),
+        Step("conclave compose run --rm -T front true"),
+        Step("conclave compose restart"),
+        Step("conclave compose scale front=2"),
+        Step("conclave compose kill"),
+        Step("conclave compose start"),
+        Step("conclave compose stop"),
+        Step("conclave compose rm -f"),
+        Step("conclave compose down", before="conclave compose up -d --wait"),
+        Step(  # No registry listens there. Progress reports are not stored, so they may differ.
+            "conclave compose -f pull.yaml pull",
+            before="echo 'services: {app: {image: 127.0.0.1:9/app}}' >pull.yaml",
+            status=1,
+            differs=True,
+        ),
+    ],
+    "volume": [
+        Step("conclave volume choose v a1", before="conclave volume load v empty.tar --machine a1"),
+        Step("conclave volume move v a2", before="eventually has healthy conclave status"),
+        Step("conclave volume give v heir"),
+        Step("conclave volume abandon v --role heir --machine a2"),
+        Step("conclave volume rm v --role heir --machine a2"),
+    ],
+    "image": [
+        Step("conclave image push empty.tar i:1"),
+        Step("conclave image rm i:1", "conclave image push empty.tar i:1", "has i:1 conclave image ls"),
+        Step("conclave image prune"),
+    ],
+    "secret": [
+        Step("echo a | conclave secret set --config c", "echo bob | conclave secret set c", "has bob conclave secret show c"),
+        Step("conclave secret rm c", "echo bob | conclave secret set --config c", "has bob conclave secret show c"),
+        Step("conclave secret rm late", "echo bob | conclave secret set late", "has late conclave secret ls", status=1),
+    ],
+    "batch": [
+        Step("conclave batch run -d -q --hold -u root 'sleep 999'"),
+        Step("conclave batch release 1", "conclave batch hold 1", "has held conclave batch ls"),
+        Step("conclave batch hold 1", "conclave batch release 1", "lacks held conclave batch ls"),
+        Step("conclave batch cancel 1"),
+        Step("conclave batch retry 1", "conclave batch cancel 1"),
+        Step("conclave batch rm 1"),
+        Step("sbatch --hold -D /tmp --wrap 'sleep 999'"),
+        Step("scontrol release 2", "scontrol hold 2"),
+        Step("scancel 2"),
+        Step("srun -D /tmp true"),
+    ],
+    "access": [
+        Step("conclave user add eve view", "conclave user rm eve", "lacks ^eve conclave user ls"),
+        Step("conclave user import users view", before="echo eve a-long-imported-secret >users"),
+        Step("conclave user grant eve operate", "conclave user revoke eve operate", "lacks operate conclave user ls"),
+        Step("conclave user revoke eve view", "conclave user grant eve view", "has ^eve.*view conclave user ls"),
+        Step("conclave user token eve >token", after="CONCLAVE_TOKEN=$(<token) conclave ps"),
+        Step("conclave user rm eve", "conclave user add eve view", "conclave user show eve"),
+        Step("conclave join-token revoke 1", before="conclave join-token create --agent"),
+    ],
+    "roles": [
+        Step("conclave role set r --weight 2", "conclave role set r --weight 73", "has 73 conclave role show r"),
+        Step("conclave role reset r", "conclave role set r --weight 74", "has 74 conclave role show r"),
+        Step("conclave reservation add a1 r mem:1"),
+        Step("conclave reservation release a1 r", "conclave reservation add a1 r mem:2", "has a1 conclave reservation ls"),
+        Step("conclave import mesos --apply -- mesos-master --weights=w=2 --work_dir=/tmp/none"),
+        Step(
+            "conclave framework teardown $(field id conclave framework ls)",
+            before="conclave run -u root 'sleep 999' &>/dev/null & eventually has RUNNING conclave task ls",
+        ),
+    ],
+    "machines": [
+        Step("conclave agent drain a1", "conclave agent undrain a1", "lacks drain conclave agent ls"),
+        Step("conclave agent undrain a1", "conclave agent drain a1", "has drain conclave agent ls"),
+        Step("conclave agent release-brake"),
+        Step(WINDOW, "conclave maintenance cancel a1", "lacks a1 conclave maintenance ls"),
+        Step("conclave maintenance cancel a1", WINDOW, "has a1 conclave maintenance ls", before=WINDOW),
+        Step("conclave maintenance down a1"),
+        Step("conclave maintenance up a1"),
+        Step("conclave agent forget a2", status=1, says="unreachable"),
+        Step("conclave agent gone --force a2"),
+        Step("conclave agent revoke a1"),
+    ],
+    "members": [
+        Step("conclave members transfer"),
+        Step("conclave members demote 3", "eventually conclave members promote 3", "lacks learner conclave members ls"),
+        Step("conclave members promote 3", before="conclave members demote 3"),
+        Step("conclave members replace 3 --peer $NET.92 --wait 1", status=1, says="not ready"),  # Nobody starts it.
+        Step("conclave members remove 4"),
+    ],
+}

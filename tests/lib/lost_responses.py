@@ -1,0 +1,110 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the steps of lost_response_cases.py, and checks that each change is applied once."""
+
+import contextlib
+import json
+import os
+import pathlib
+import re
+import subprocess
+import time
+
+from cluster import BINARY, request, wait_until
+from images import empty_image
+from lossy_proxy import PATIENCE, Loss, LossyProxy
+from lost_response_cases import COMPOSE_FILE, FUNCTIONS, SLURM, Step
+from secured import SecuredCluster
+
+
+def comparable(loss: Loss, response: tuple[int, bytes]) -> tuple:
+    """Removes the parts that a repeated response takes from the current state."""
+    status, body = response
+    if status == 200 and "/batches" in loss.name:
+        return status, json.loads(body) | {"batch": None}
+    if status == 200 and b'"transfer"' in body:
+        return status, json.loads(body)["verb"]
+    return response
+
+
+class Site(SecuredCluster):
+    """Ada works through the proxy. The administrator is her colleague, and works directly."""
+
+    def prepare(self) -> None:
+        self.ada = self.user("ada", "admin")
+        self.proxy = LossyProxy(self, "ada")
+        self.home = self.where / "shop"
+        (self.home / "bin").mkdir(parents=True)
+        for name in "conclave", *SLURM:
+            (self.home / "bin" / name).symlink_to(BINARY)
+        (self.home / "compose.yaml").write_text(COMPOSE_FILE)
+        empty_image(self.home)
+
+    def shell(self, command: str, status: int = 0, as_ada: bool = False) -> str:
+        variables = {
+            "PATH": f"{self.home}/bin:{os.environ['PATH']}",
+            "CONCLAVE_MASTERS": self.proxy.address if as_ada else self.http,
+            "CONCLAVE_TOKEN": self.ada if as_ada else self.admin,
+            "CONCLAVE_CA": self.ca,
+            "CONCLAVE_RUN_DIR": "",
+            "XDG_CONFIG_HOME": str(self.where / "config"),
+            "IMAGE": str(self.home / "image"),
+            "NET": self._net,
+        }
+        words = ["timeout", str(PATIENCE), "bash", "-ec", f"exec 2>&1 </dev/null; {FUNCTIONS} {command}"]
+        done = subprocess.run(words, cwd=self.home, env=os.environ | variables, stdout=subprocess.PIPE, check=False)
+        output = re.sub(r"cv\w_\S+", "TOKEN", done.stdout.decode(errors="replace"))
+        assert done.returncode == status, f"{command}: exit status {done.returncode}: {output}"
+        return output
+
+    def restart_leader(self) -> None:
+        leader = self.leading()
+        leader.kill()
+        leader.reap()
+        wait_until("a new leader", PATIENCE, self.leader)
+        leader.start()
+        wait_until("the master", PATIENCE, lambda: request(leader.host, "GET", "/conclave/v1/whoami")[0] == 200)
+        wait_until("all masters know the leader", PATIENCE, self.leader)
+
+    def step(self, step: Step) -> None:
+        actions = [step.meanwhile] if step.meanwhile else []
+
+        def on_loss(loss: Loss) -> None:
+            self.restart_leader()
+            is_main = actions and "/deployments" not in loss.name
+            self.shell(actions.pop() if is_main else "conclave role set other --weight $((RANDOM + 1))")
+
+        began = time.monotonic()
+        self.shell(step.before or ":")
+        self.proxy.losses, self.proxy.errors, self.proxy.on_loss = {}, [], on_loss
+        try:
+            output = self.shell(step.command, step.status, as_ada=True)
+        finally:  # This failure explains more than a wrong exit status.
+            losses = list(self.proxy.losses.values())
+            twice = {loss.name: loss.applied_again for loss in losses if loss.applied_again}
+            assert not twice, f"applied twice: {twice}"
+        print(f"{time.monotonic() - began:5.1f} s  {len(losses)} lost  {step.command}", flush=True)
+        assert not self.proxy.errors
+        assert losses and not actions, f"{step.command} sent no change: {output}"
+        assert step.says in output, output
+        for loss in losses:
+            assert loss.second, f"{loss.name} was not resent"
+            assert step.differs or comparable(loss, loss.first) == comparable(loss, loss.second), loss
+        self.shell(step.after or ":")
+
+    def hashes_agree(self) -> bool:
+        return len(set(self.hashes(wait_until("all masters catch up", PATIENCE, self.same_applied)))) == 1
+
+
+@contextlib.contextmanager
+def running_site(where: pathlib.Path, agents: int, *master_flags: str):
+    site = Site(where, agents=agents, master_flags=master_flags)
+    try:
+        site.hold_ca_key()
+        site.start()
+        site.ready(PATIENCE)
+        site.prepare()
+        with site.proxy:
+            yield site
+            site.proxy.shutdown()
+    finally:
+        site.stop()
