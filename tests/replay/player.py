@@ -69,7 +69,8 @@ def play_until_change(client: Client, leader: str, probe: Request, requests: lis
     initial = client.send(probe, leader).body
     for request in requests:
         response = client.send(request, leader)
-        changed = client.send(probe, leader).body != initial
+        rejected_read = request.is_read and response and response.start[1].startswith("4")
+        changed = not rejected_read and client.send(probe, leader).body != initial
         if response and changed:
             response.headers["(state)"] = "changed"
         yield response
@@ -85,7 +86,7 @@ def responses_of(cluster: SteppedCluster, scenario: Scenario, requests: list[Req
         assert response and response.start[1].startswith("2"), f"setup failed: {request.target}: {response}"
     if scenario.on_follower:
         return (client.send(request, cluster.hosts[1]) for request in requests)
-    probe = Request("GET", f"{PREFIX}/hash", scenario.setup[-1].headers)
+    probe = Request("GET", f"{PREFIX}/hash", scenario.setup[-1].headers, transport="tcp")
     return play_until_change(client, cluster.hosts[0], probe, requests)
 
 

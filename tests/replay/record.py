@@ -26,6 +26,7 @@ def record(build: pathlib.Path, recording: pathlib.Path, only: re.Pattern, lane_
         directory.chmod(0o1777)     # some masters run as other users
         program.environment |= {"LD_PRELOAD": str(library), "REPLAY_RECORDING": str(directory)}
         program.cost = costs.get(f"integration/{program.name}", lanes.Cost())
+        program.timeout = max(program.timeout, lanes.LIMIT_OVER_COST * program.cost.seconds)
         program.timed = False       # a recording needs no priority over other work
     running = lanes.Lanes(lanes.ALONE)
     for number in (signal.SIGTERM, signal.SIGINT):

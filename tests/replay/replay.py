@@ -6,11 +6,13 @@ import argparse
 import collections
 import concurrent.futures
 import dataclasses
+import datetime
+import hashlib
 import os
 import pathlib
+import pickle
 import re
 import sys
-import tempfile
 
 import differences
 import player
@@ -21,6 +23,8 @@ import sweep
 from messages import OPERATIONS, Scenario
 from run_cli import TOP
 
+PLAYER_FILES = ("clock.c", "messages.py", "player.py", "stepped_agent.py", "stepped_cluster.py")
+
 
 @dataclasses.dataclass
 class Result:
@@ -30,10 +34,27 @@ class Result:
     counts: collections.Counter = dataclasses.field(default_factory=collections.Counter)
 
 
-def run_scenario(before: str, after: str, scenario: Scenario) -> Result:
+def cache_directory(before: str) -> pathlib.Path:
+    """The first binary's responses are reused on the same day, unless it or the code that plays them changes."""
+    here = pathlib.Path(__file__).parent
+    inputs = [pathlib.Path(before), *(here / name for name in PLAYER_FILES)]
+    digest = hashlib.sha256(b"".join(file.read_bytes() for file in inputs)).hexdigest()
+    return TOP / "build/replay/cache" / f"{datetime.date.today()}-{digest[:12]}"
+
+
+def play_cached(binary: str, scenario: Scenario, cache: pathlib.Path) -> list:
+    file = cache / hashlib.sha256(repr(scenario).encode()).hexdigest()
+    if not file.exists():
+        new = file.with_suffix(f".{os.getpid()}")
+        new.write_bytes(pickle.dumps(player.play(binary, scenario)))
+        new.replace(file)
+    return pickle.loads(file.read_bytes())
+
+
+def run_scenario(before: str, after: str, scenario: Scenario, cache: pathlib.Path) -> Result:
     result = Result()
     try:
-        responses = [player.play(binary, scenario) for binary in (before, after)]
+        responses = play_cached(before, scenario, cache), player.play(after, scenario)
     except RuntimeError as error:
         return Result(errors=[f"{scenario.name}: {error}"])
     for request, old, new in zip(scenario.requests, *responses, strict=True):
@@ -53,12 +74,11 @@ def run_all(args: argparse.Namespace, scenarios: list[Scenario]) -> list[Result]
         for number, request in enumerate(scenario.requests):
             if not request.is_read:
                 request.headers.setdefault("idempotency-key", f"{number:032x}")
-    with tempfile.TemporaryDirectory(prefix="replay-") as name:
-        directory = pathlib.Path(name)
-        stepped_cluster.prepare(directory, args.before)
-        with concurrent.futures.ProcessPoolExecutor(args.jobs, None, stepped_cluster.isolate, (directory,)) as pool:
-            futures = [pool.submit(run_scenario, args.before, args.after, scenario) for scenario in scenarios]
-            return [future.result() for future in futures]
+    directory = cache_directory(args.before)
+    stepped_cluster.prepare(directory, args.before)
+    with concurrent.futures.ProcessPoolExecutor(args.jobs, None, stepped_cluster.isolate, (directory,)) as pool:
+        futures = [pool.submit(run_scenario, args.before, args.after, scenario, directory) for scenario in scenarios]
+        return [future.result() for future in futures]
 
 
 def report(results: list[Result], details: pathlib.Path) -> int:
@@ -100,7 +120,7 @@ def main() -> int:
     parser.add_argument("--only", type=re.compile, default="", metavar="PATTERN",
                         help="select test programs, or scenarios of the sweep such as leader/services")
     parser.add_argument("--keys", action="store_true", help="add an Idempotency-Key to each change that has none")
-    parser.add_argument("--jobs", type=int, default=2 * len(os.sched_getaffinity(0)), help="clusters at a time")
+    parser.add_argument("--jobs", type=int, default=len(os.sched_getaffinity(0)), help="clusters at a time")
     args = parser.parse_args()
     if args.mode == "record":
         return record.record(TOP / "build/dev", args.recording.resolve(), args.only, args.jobs)

@@ -6,6 +6,7 @@ import contextlib
 import hashlib
 import json
 import re
+import select
 import socket
 import ssl
 import struct
@@ -45,6 +46,9 @@ class SteppedAgent:
         self._received, self._volumes, self._images = b"", {}, {}
         self._link = Link(master, LINK, contexts[0])
         self._link.sock.setblocking(False)
+        self._poller = select.poll()
+        for sock in (self._listener, self._link.sock):
+            self._poller.register(sock, select.POLLIN)
         resources = b"".join(message({1: resource}) for resource in RESOURCES)
         self._send("HELLO", {1: uuid_of(number), 4: hostname, 5: f"{self._host}:5051", 6: resources, 7: {1: hostname},
                              8: "0", 11: bytes(16), 15: "full", 17: PROTOCOL, 19: CAPABILITIES})
@@ -52,6 +56,9 @@ class SteppedAgent:
     def close(self) -> None:
         for resource in (self._listener, self._link.file, self._link.sock):
             resource.close()
+
+    def has_input(self) -> bool:
+        return bool(self._poller.poll(0))
 
     def poll(self):
         """Handles all input. It yields after each frame that it sends, so that the master gets them one at a time."""
@@ -106,7 +113,7 @@ class SteppedAgent:
     def _report(self, order: dict, task: bytes, state: int) -> None:
         uuid = hashlib.sha256(order[2] + bytes([state])).digest()[:16]
         health = {9: 1} if state == RUNNING else {}
-        status = {1: {1: task}, 2: state, 11: uuid}
+        status = {1: {1: task}, 2: state, 11: uuid, 13: {4: {1: order[2].hex()}}}     # 13.4 is the container ID
         self._send("REPORT", {1: order[3], 2: task, 3: order[2], 4: state, 5: state, 6: uuid, 7: status} | health)
 
     def _send_volumes(self) -> None:

@@ -31,11 +31,14 @@ CLONE_NEWNS, CLONE_NEWNET = 0x20000, 0x40000000
 
 
 def prepare(directory: pathlib.Path, binary: str) -> None:
-    """Creates the files that all clusters share."""
+    """Creates the files that all clusters share, unless an earlier run has done so."""
+    if (directory / "tls/agent.pem").exists():
+        return
+    shutil.rmtree(directory, ignore_errors=True)
+    directory.mkdir(parents=True)
     source = pathlib.Path(__file__).with_name("clock.c")
     subprocess.run(["cc", "-O1", "-shared", "-fPIC", "-o", directory / "clock.so", source], check=True)
     Certificates(binary, directory / "tls", CLUSTER_ID).agent()
-    (directory / "private").mkdir()
 
 
 def isolate(directory: pathlib.Path) -> None:
@@ -43,7 +46,7 @@ def isolate(directory: pathlib.Path) -> None:
     if ctypes.CDLL(None).unshare(CLONE_NEWNS | CLONE_NEWNET):
         raise PermissionError("cannot create namespaces; run this command as root")
     os.chdir(directory)
-    for command in ("mount --make-rprivate /", "mount -t tmpfs replay private", "ip link set lo up"):
+    for command in ("mount --make-rprivate /", "mount -t tmpfs replay /run", "ip link set lo up"):
         subprocess.run(command.split(), check=True)
 
 
@@ -62,7 +65,7 @@ class SteppedCluster:
         self._binary, self._scenario = binary, scenario
         self.hosts = ["127.0.0.11", "127.0.0.12"][:1 + scenario.on_follower]    # the leader is first
         self.agents, self._masters, self._connections, self._proc_files = [], [], {}, {}
-        self._directory = pathlib.Path("private/c").resolve()
+        self._directory = pathlib.Path("/run/cluster")
         self._start_wall_ms, self._elapsed_ms = int(os.stat("tls/agent.pem").st_mtime + 1) * 1000, 0
 
     def start(self) -> None:
@@ -158,7 +161,7 @@ class SteppedCluster:
         active = True
         while active:
             active = False
-            for agent in self.agents:
+            for agent in filter(SteppedAgent.has_input, self.agents):
                 for _ in agent.poll():
                     self._wait_idle()
                     active = True

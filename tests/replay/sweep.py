@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Generates scenarios from the API description: every path with every method, and every parameter with bad values."""
 import base64
+import collections
 import dataclasses
 import hashlib
 import json
@@ -47,7 +48,7 @@ BODIES = {
     "/services/.*/scale": {"count": 0},
     "/services/.*/rollback": {"version": 1},
     "/services/.*/pull": STACK_SERVICE | {"image": "localhost/tool:1"},
-    "/services/.*/one-off": {"id": "0123456789ab", "command": ["true"]},
+    "/services/.*/one-off": {"id": "0123abcd", "command": ["true"]},
     "/stacks/.*/abort": {"ticket": 1},
     "/batches": {"task": SERVICE, "array": "1-2"},
     "/batches/.*/lines": {"first": 0, "lines": ["a"]},
@@ -75,6 +76,8 @@ NAMES = {"/stacks.*": "shop", ".*/run": "yearly", ".*/(pull|one-off)": "shop-db"
          "/images": "tool:1", ".*": "web"}
 VALUES = {"task": "web.1.1", "service": "web", "agent": AGENT, "framework": FRAMEWORK, "path": "stdout", "role": "*",
           "machine": "a1", "source": "shop", "offset": "0", "Conclave-Read": "local"}
+# Parameters that these paths need, although the description calls them optional.
+NEEDED = {".*/kill-replaced": {"grace_ms": "1"}}
 BAD_SEGMENTS = {"missing": "999", "zero": "0", "malformed": "-%20x", "long": "9" * 300, "empty": ""}
 BAD_VALUES = {"empty": "", "malformed": "-1%20x", "undecodable": "%zz%00", "long": "9" * 3000, "zero": "0"}
 
@@ -87,10 +90,17 @@ def valid_value(path: str, name: str) -> str:
     return lookup(NAMES, path) if name == "name" else VALUES.get(name, "1")
 
 
+def related_parameters(path: str) -> set[str]:
+    """Operations below the same first segment may share a parser, and so accept each other's parameters."""
+    related = (PATHS[other] for other in PATHS if other.removeprefix(PREFIX).split("/")[1] == path.split("/")[1])
+    return {parameter["name"] for operations in related for operation in operations.values()
+            for parameter in operation["parameters"] if parameter.get("in") == "query"}
+
+
 def make_request(method: str, target: str, body) -> Request:
     headers = {"host": "localhost", "authorization": f"Bearer {TOKENS['admin']}", "content-type": "application/json"}
-    request = Request(method, target, headers)
-    request.body = b"" if request.is_read else json.dumps(body).encode()
+    request = Request(method, target, headers, transport="tcp")
+    request.body = b"" if request.is_read or method == "DELETE" else json.dumps(body).encode()
     return request
 
 
@@ -114,6 +124,7 @@ class Variants:
         operation = operations.get(method.lower()) or next(iter(operations.values()))
         self._parameters = [one for one in operation["parameters"] if one.get("in") in ("query", "header")]
         self._required = {one["name"]: valid_value(path, one["name"]) for one in self._parameters if one["required"]}
+        self._required |= lookup(NEEDED, path)
         self._segments = {name: valid_value(path, name) for name in re.findall(r"\{(\w+)\}", path)}
         self._valid_path = PREFIX + path.format(**self._segments)
         self._media_type = next(iter(operation.get("requestBody", {}).get("content", ["application/json"])))
@@ -144,7 +155,12 @@ class Variants:
             yield self._make(f"dry_run={value}", query={"dry_run": value})
 
     def of_arguments(self):
+        """Unusual values are sent as dry runs where possible, because each change costs a new cluster."""
+        names = {parameter["name"] for parameter in self._parameters}
+        dry_run = {"dry_run": "1"} if "dry_run" in names else {}
         yield self._make("unknown parameter", query={"unknown": "1"})
+        for name in sorted(related_parameters(self._path) - names - {"dry_run"}):
+            yield self._make(f"{name}:undeclared", query=dry_run | {name: valid_value(self._path, name)})
         for parameter in self._parameters:
             name, valid = parameter["name"], valid_value(self._path, parameter["name"])
             if parameter["in"] == "header":
@@ -153,20 +169,30 @@ class Variants:
                 continue
             values = BAD_VALUES | {"repeated": [valid, BAD_VALUES["malformed"]]}
             for label, value in (values | ({"absent": []} if parameter["required"] else {"valid": valid})).items():
-                yield self._make(f"{name}:{label}", query={name: value})
+                yield self._make(f"{name}:{label}", query=({} if label == "valid" else dry_run) | {name: value})
         if self._method != "GET":
             for label, body in {"empty": b"", "malformed": b"{", "unknown field": b'{"unknown":1}'}.items():
                 yield dataclasses.replace(self._make(f"body:{label}"), body=body)
 
 
 def scenarios():
+    """Starting a cluster costs more than a hundred requests, so related paths share a scenario."""
+    on_leader, on_follower, dry_runs = (collections.defaultdict(list) for _ in range(3))
     for path in (path.removeprefix(PREFIX) for path in PATHS):
-        everywhere, dry_runs, arguments = [], [], []
+        group = "reads" if PATHS[PREFIX + path].keys() == {"get"} else path.split("/")[1]
         for method in METHODS:
             variants = Variants(path, method)
-            everywhere += [*variants.of_caller(), *variants.of_path()]
+            common = [*variants.of_caller(), *variants.of_path()]
+            on_leader[group] += common
+            on_follower[group] += common
             if variants.is_declared:
-                dry_runs += variants.of_dry_run()
-                arguments += variants.of_arguments()
-        yield Scenario(f"leader{path}", everywhere + dry_runs + arguments, setup_requests())
-        yield Scenario(f"follower{path}", everywhere + dry_runs, setup_requests(), on_follower=True)
+                on_leader[group] += variants.of_arguments()
+                dry_runs[group] += variants.of_dry_run()
+    for group in on_leader:
+        # A method that only one binary serves can advance its clock, so all reads come first.
+        ordered = sorted(on_leader[group] + dry_runs[group], key=lambda request: METHODS.index(request.method))
+        yield Scenario(f"leader/{group}", ordered, setup_requests())
+        # A follower's cluster is not reset, so deletions come last.
+        for name, requests in ((group, on_follower[group]), (f"{group}/dry_run", dry_runs[group])):
+            ordered = sorted(requests, key=lambda request: request.method == "DELETE")
+            yield Scenario(f"follower/{name}", ordered, setup_requests(), on_follower=True)
