@@ -661,6 +661,8 @@ int compose_set(struct compose_service *service, const char *path, const char *c
         if (!count && (key->kind == KEY_VARIABLES || key->kind == KEY_LABELS))
             return pair_remove(&r, rest, key_place(to, key->field));
         if (!key->keys) return err_set(err, ERR_PARSE, "%s does not accept nested keys", key->name);
+        if (key->kind == KEY_RECORDS)
+            return err_set(err, ERR_PARSE, "%s is a list of mappings; change its entries in a service file", key->name);
         if (!count && key->kind == KEY_MESSAGE && !*(void **)key_place(to, key->field).value) return 0;
         to = message_below(&r, key, to);
     }

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "services/body/keys.h"
 
+#include <string.h>
+
 #include "base/check.h"
 #include "wire/resources_compose.h"
 
@@ -12,6 +14,8 @@
     { key, KEY_LIMIT, .field = name }
 #define OF_STACK(key, kind, name)                                                                                      \
     { key, kind, .field = name, .of_stack = true }
+#define DERIVED(key, kind, name)                                                                                       \
+    { key, kind, .field = name, .of_stack = true, .derived = true }
 
 static const struct compose_key probe[] = {
     {"x-http", KEY_TEXT, .field = "http"},
@@ -33,7 +37,7 @@ static const struct compose_key health[] = {
     {"timeout", KEY_TIME, .field = "timeout_ms"},
     {"start_period", KEY_TIME, .field = "start_period_ms"},
     OF_STACK("start_interval", KEY_TIME, "start_interval_ms"),
-    OF_STACK("x-image", KEY_SWITCH, "of_image"),
+    DERIVED("x-image", KEY_SWITCH, "of_image"),
     {"retries", KEY_NUMBER, .field = "retries"},
     {"disable", KEY_DISABLE, .field = NULL},
     {0},
@@ -107,7 +111,7 @@ static const struct compose_key restart[] = {
     {"max_attempts", KEY_NUMBER, .field = "max_attempts"},
     {"window", KEY_TIME, .field = "window_ms"},
     {"x-growth-percent", KEY_NUMBER, .field = "growth_percent"},
-    OF_STACK("x-implied", KEY_SWITCH, "implied"),
+    DERIVED("x-implied", KEY_SWITCH, "implied"),
     {"x-max-delay", KEY_TIME, .field = "max_delay_ms"},
     {"x-unreachable-after", KEY_TIME, .field = "unreachable_after_ms"},
     {"x-unreachable-delay", KEY_TIME, .field = "unreachable_ms"},
@@ -159,14 +163,14 @@ static const struct compose_key dependency[] = {
 
 static const struct compose_key secret_use[] = {
     {"source", KEY_TEXT, .field = "name"},
-    {"x-version", KEY_NUMBER, .field = "version"},
+    {"x-version", KEY_NUMBER, .field = "version", .derived = true},
     {"target", KEY_TEXT, .field = "target"},
     {"uid", KEY_NUMBER, .field = "uid"},
     {"gid", KEY_NUMBER, .field = "gid"},
     {"mode", KEY_TEXT, .field = "mode"},
-    {"x-writable", KEY_SWITCH, .field = "writable"},
-    {"x-seed", KEY_SWITCH, .field = "seed"},
-    {"x-variable", KEY_TEXT, .field = "variable"},
+    {"x-writable", KEY_SWITCH, .field = "writable", .derived = true},
+    {"x-seed", KEY_SWITCH, .field = "seed", .derived = true},
+    {"x-variable", KEY_TEXT, .field = "variable", .derived = true},
     {0},
 };
 
@@ -184,8 +188,8 @@ static const struct compose_key storage[] = {
 };
 
 const struct compose_key compose_keys[] = {
-    {"x-stack", KEY_TEXT, .field = "stack"},
-    OF_STACK("x-stack-service", KEY_TEXT, "stack_service"),
+    {"x-stack", KEY_TEXT, .field = "stack", .derived = true},
+    DERIVED("x-stack-service", KEY_TEXT, "stack_service"),
     {"image", KEY_TEXT, .field = "image"},
     {"entrypoint", KEY_WORDS, .field = "entrypoint"},
     {"command", KEY_COMMAND, .field = NULL},
@@ -208,27 +212,27 @@ const struct compose_key compose_keys[] = {
     {"x-role", KEY_ROLE, .field = NULL},
     {"x-schedule", KEY_MESSAGE, .field = "schedule", .keys = schedule},
     {"volumes", KEY_LIST, .field = "volumes"},
-    {"x-caches", KEY_WORDS, .field = "caches"},
-    {"x-replicated", KEY_WORDS, .field = "replicated"},
-    OF_STACK("x-per-copy", KEY_WORDS, "per_copy"),
-    OF_STACK("x-nocopy", KEY_WORDS, "no_copy"),
-    OF_STACK("x-subpaths", KEY_LIST, "subpaths"),
-    OF_STACK("x-beside", KEY_WORDS, "beside"),
+    {"x-caches", KEY_WORDS, .field = "caches", .derived = true},
+    {"x-replicated", KEY_WORDS, .field = "replicated", .derived = true},
+    DERIVED("x-per-copy", KEY_WORDS, "per_copy"),
+    DERIVED("x-nocopy", KEY_WORDS, "no_copy"),
+    DERIVED("x-subpaths", KEY_LIST, "subpaths"),
+    DERIVED("x-beside", KEY_WORDS, "beside"),
     {"x-storage", KEY_RECORDS, "storage", storage, .of_stack = true},
     OF_STACK("x-shared-paths", KEY_LIST, "shared_paths"),
-    OF_STACK("x-existing-paths", KEY_LIST, "existing_paths"),
+    DERIVED("x-existing-paths", KEY_LIST, "existing_paths"),
     {"tmpfs", KEY_WORDS, .field = "tmpfs"},
     {"read_only", KEY_SWITCH, .field = "read_only"},
     OF_STACK("tty", KEY_SWITCH, "tty"),
     OF_STACK("stdin_open", KEY_SWITCH, "stdin_open"),
     {"network_mode", KEY_TEXT, .field = "network_mode"},
     OF_STACK("networks", KEY_LIST, "networks"),
-    OF_STACK("x-aliases", KEY_LIST, "aliases"),
-    OF_STACK("x-isolated", KEY_SWITCH, "isolated"),
-    OF_STACK("x-encrypted", KEY_SWITCH, "encrypted"),
-    OF_STACK("x-dnsrr", KEY_SWITCH, "direct"),
-    OF_STACK("x-network-of", KEY_TEXT, "network_of"),
-    OF_STACK("x-public-ports", KEY_LIST, "public_ports"),
+    DERIVED("x-aliases", KEY_LIST, "aliases"),
+    DERIVED("x-isolated", KEY_SWITCH, "isolated"),
+    DERIVED("x-encrypted", KEY_SWITCH, "encrypted"),
+    DERIVED("x-dnsrr", KEY_SWITCH, "direct"),
+    DERIVED("x-network-of", KEY_TEXT, "network_of"),
+    DERIVED("x-public-ports", KEY_LIST, "public_ports"),
     OF_STACK("expose", KEY_LIST, "expose"),
     OF_STACK("links", KEY_LIST, "links"),
     OF_STACK("dns", KEY_OPTIONS, "dns"),
@@ -265,6 +269,18 @@ const struct compose_key compose_keys[] = {
     {"x-marathon", KEY_MESSAGE, .field = "app", .keys = app},
     {0},
 };
+
+const struct compose_key *compose_keys_below(const char *path) {
+    const struct compose_key *key = compose_keys;
+    while (key && *path) {
+        size_t len = strcspn(path, ".");
+        while (key->name && (strncmp(key->name, path, len) != 0 || key->name[len]))
+            key++;
+        key = key->keys;
+        path += len + (path[len] == '.');
+    }
+    return key;
+}
 
 struct key_place key_place(ProtobufCMessage *message, const char *field) {
     const ProtobufCFieldDescriptor *f = protobuf_c_message_descriptor_get_field_by_name(message->descriptor, field);

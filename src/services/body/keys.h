@@ -44,10 +44,13 @@ struct compose_key {
     const struct compose_key *keys;
     bool of_stack; /* only a service with x-stack has it */
     bool of_app;   /* or one with x-marathon */
+    bool derived;  /* a stack computes it from other keys, so its files cannot set it */
 };
 
 /* The keys are read in this order, whatever their order in the document is. */
 extern const struct compose_key compose_keys[];
+/* Returns the keys inside a mapping such as "deploy.placement", or NULL. The path "" is the service itself. */
+const struct compose_key *compose_keys_below(const char *path);
 
 /* Where a field lies in its message. */
 struct key_place {

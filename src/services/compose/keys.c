@@ -17,11 +17,6 @@
 
 static const struct stack_key health[] = {
     READ("test", stack_test_read),
-    SAME("x-http"),
-    READ("x-tcp", stack_same_switch_read),
-    READ("x-https", stack_same_switch_read),
-    SAME("x-port"),
-    SAME("x-port-index"),
     NOTED("x-also", NULL, ONLY_PLAIN),
     READ("interval", stack_timing_read),
     READ("timeout", stack_timing_read),
@@ -61,11 +56,6 @@ static const struct stack_key restart_policy[] = {
     READ("delay", stack_timing_read),
     SAME("max_attempts"),
     READ("window", stack_timing_read),
-    SAME("x-growth-percent"),
-    SAME("x-max-delay"),
-    SAME("x-unreachable-after"),
-    SAME("x-unreachable-delay"),
-    READ("x-unreachable-kept", stack_same_switch_read),
     {0},
 };
 
@@ -75,9 +65,6 @@ static const struct stack_key rollout[] = {
     SAME("monitor"),
     SAME("delay"),
     READ("failure_action", stack_failure_action_read),
-    SAME("x-deadline"),
-    SAME("x-min-healthy-percent"),
-    SAME("x-max-over-percent"),
     NOTED("max_failure_ratio", "|0|0.0|", "an update fails if any copy fails"),
     {0},
 };
@@ -98,7 +85,8 @@ static const struct stack_key deploy[] = {
 static const struct stack_key schedule[] = {SAME("cron"), SAME("zone"),    SAME("overlap"),
                                             SAME("keep"), SAME("timeout"), {0}};
 
-/* The keys are read in this order, whatever their order in the file is. */
+/* The keys are read in this order, whatever their order in the file is. Extensions of services/body/keys.c need a row
+ * here only if stacks read them differently (stack_keys_read). */
 const struct stack_key stack_service_keys[] = {
     SAME("image"),
     READ("build", stack_build_read),
@@ -142,19 +130,14 @@ const struct stack_key stack_service_keys[] = {
     LOOKED_UP("cpu_quota"),
     LOOKED_UP("mem_limit"),
     LOOKED_UP("mem_reservation"),
-    SAME("x-drain"),
-    SAME("x-stop-scope"),
     LOOKED_UP(STACK_FAILOVER_KEY),
     SAME("x-exclusive"),
-    SAME("x-exclusive-lease"),
     NOTED("x-readiness", NULL, ONLY_PLAIN),
     NOTED("x-fetch", NULL, ONLY_PLAIN),
     NOTED("x-options", NULL, ONLY_PLAIN),
     SAME("x-role"),
-    READ("x-host", stack_same_switch_read),
     READ("x-shared-paths", stack_shared_paths_read),
     READ("x-confined", stack_confined_read),
-    READ("x-all-networks", stack_same_switch_read),
     READ("x-socket-families", stack_socket_families_read),
     {"x-schedule", STACK_SUPPORTED, .read = stack_schedule_read, .keys = schedule},
 

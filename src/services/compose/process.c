@@ -14,16 +14,6 @@
 #define UNSET_NAME_MAX 64
 
 /* An empty value, as an unset variable leaves it, counts as none. */
-void stack_same_read(struct stack_reader *r, const struct tree_item *item) {
-    const char *text = stack_text(r, item);
-    if (text && (*text || !strcmp(r->path, "image"))) (void)stack_set(r, item, r->path, text);
-}
-
-void stack_same_switch_read(struct stack_reader *r, const struct tree_item *item) {
-    bool on;
-    if (stack_switch(r, item, &on) && on) (void)stack_set(r, item, r->path, "true");
-}
-
 /* Releases ignore false. Sending it would get a tenant's file rejected, or let that file end the confinement when an
  * administrator deploys it. */
 void stack_confined_read(struct stack_reader *r, const struct tree_item *item) {

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/nearest.h"
+#include "services/body/keys.h"
 #include "services/body/numbers.h"
 #include "wire/docker_parameters.h"
 
@@ -187,6 +188,28 @@ bool stack_set(struct stack_reader *r, const struct tree_item *item, const char 
     return false;
 }
 
+void stack_same_read(struct stack_reader *r, const struct tree_item *item) {
+    const char *text = stack_text(r, item);
+    if (text && (*text || !strcmp(r->path, "image"))) (void)stack_set(r, item, r->path, text);
+}
+
+void stack_same_switch_read(struct stack_reader *r, const struct tree_item *item) {
+    bool on;
+    if (stack_switch(r, item, &on) && on) (void)stack_set(r, item, r->path, "true");
+}
+
+static void same_list_read(struct stack_reader *r, const struct tree_item *item) {
+    const char **values = stack_alloc(r, (item->value->count + 1) * sizeof *values);
+    size_t count = 0;
+    struct err err;
+    for (const struct tree_item *entry = stack_list(r, item); entry; entry = entry->next) {
+        const char *text = stack_text(r, entry);
+        if (!text || !stack_spend(r, entry, strlen(text))) return;
+        values[count++] = text;
+    }
+    if (compose_set(r->service, r->path, values, count, r->arena, &err)) stack_mistake(r, item, "%s", err.text);
+}
+
 bool stack_has_image(const struct stack_reader *r) {
     return tree_find(r->definition->value, "image") || tree_find(r->definition->value, "build");
 }
@@ -211,23 +234,65 @@ static const char *place_of(const char *key) {
     return stack_is_among(key, "|x-exclusive|x-exclusive-lease|") ? "the service itself" : NULL;
 }
 
-static void key_check(struct stack_reader *r, const struct stack_key *keys, const struct tree_item *item) {
-    const char *meant = NULL;
-    unsigned best = NEAREST_FAR;
-    for (const struct stack_key *key = keys; key->name; key++) {
-        if (!strcmp(key->name, item->key)) return;
-        unsigned distance = nearest_distance(item->key, strlen(item->key), key->name, strlen(key->name));
-        if (!strncmp(key->name, "x-", 2) && !strcmp(key->name + 2, item->key)) distance = 0;
-        if (!strncmp(item->key, "x-", 2) && strlen(key->name) >= STEM_BYTES &&
-            !strncmp(key->name, item->key, STEM_BYTES) && distance > 1)
-            distance = 1;
-        if (distance < best) best = distance, meant = key->name;
+static bool has_row(const struct stack_key *key, const char *name) {
+    while (key->name && strcmp(key->name, name) != 0)
+        key++;
+    return key->name != NULL;
+}
+
+static bool is_inherited(const struct compose_key *key, const struct stack_key *keys) {
+    return !strncmp(key->name, "x-", 2) && key->kind != KEY_REFUSED && !key->derived && !key->keys &&
+           !has_row(keys, key->name);
+}
+
+static void inherited_read(struct stack_reader *r, const struct compose_key *key, const struct tree_item *item) {
+    size_t entered = stack_enter(r, key->name);
+    if (key->kind == KEY_SWITCH)
+        stack_same_switch_read(r, item);
+    else if (key->kind == KEY_LIST || key->kind == KEY_WORDS || key->kind == KEY_OPTIONS)
+        same_list_read(r, item);
+    else
+        stack_same_read(r, item);
+    stack_leave(r, entered);
+}
+
+struct suggestion {
+    const char *name;
+    unsigned distance;
+};
+
+static void suggestion_improve(struct suggestion *best, const char *written, const char *name) {
+    unsigned distance = nearest_distance(written, strlen(written), name, strlen(name));
+    if (!strncmp(name, "x-", 2) && !strcmp(name + 2, written)) distance = 0;
+    if (!strncmp(written, "x-", 2) && strlen(name) >= STEM_BYTES && !strncmp(name, written, STEM_BYTES) && distance > 1)
+        distance = 1;
+    if (distance < best->distance) *best = (struct suggestion){name, distance};
+}
+
+/* `body_keys` are the keys that the HTTP API has in the same mapping, or NULL. */
+static void key_check(struct stack_reader *r, const struct stack_key *keys, const struct compose_key *body_keys,
+                      const struct tree_item *item) {
+    struct suggestion best = {NULL, NEAREST_FAR};
+    bool is_body_key = false;
+    if (has_row(keys, item->key)) return;
+    for (const struct stack_key *key = keys; key->name; key++)
+        suggestion_improve(&best, item->key, key->name);
+    for (const struct compose_key *key = body_keys; key && key->name; key++) {
+        bool matches = !strcmp(key->name, item->key);
+        is_body_key |= matches;
+        if (!is_inherited(key, keys)) continue;
+        if (matches) return;
+        suggestion_improve(&best, item->key, key->name);
     }
+    const char *meant = best.name;
     size_t entered = stack_enter(r, item->key);
     if (!strncmp(item->key, "x-", 2)) {
         if (place_of(item->key))
             stack_note(r, item, "this key is ignored here; it belongs to %s", place_of(item->key));
-        else if (meant && best <= 1)
+        else if (is_body_key)
+            stack_note(r, item,
+                       "this key is ignored in a stack; see docs/reference/STACK-KEYS.md for the supported keys");
+        else if (meant && best.distance <= 1)
             stack_note(r, item, "this key is ignored; did you mean %s?", meant);
     } else if (meant) {
         stack_mistake(r, item, "unknown key; did you mean %s?", meant);
@@ -261,14 +326,20 @@ bool stack_keys_read(struct stack_reader *r, const struct stack_key *keys, const
         stack_mistake(r, item, "expected a mapping with keys such as %s", keys->name);
         return false;
     }
+    bool in_service = r->service && (item == r->definition || *r->path);
+    const struct compose_key *body_keys = in_service ? compose_keys_below(r->path) : NULL;
     for (const struct tree_item *inner = item->value->first; inner; inner = inner->next)
-        key_check(r, keys, inner);
+        key_check(r, keys, body_keys, inner);
     for (const struct stack_key *key = keys; key->name; key++) {
         const struct tree_item *inner = stack_find(item, key->name);
         if (!inner) continue;
         size_t entered = stack_enter(r, key->name);
         key_read(r, key, inner);
         stack_leave(r, entered);
+    }
+    for (const struct compose_key *key = body_keys; key && key->name; key++) {
+        const struct tree_item *inner = stack_find(item, key->name);
+        if (inner && is_inherited(key, keys)) inherited_read(r, key, inner);
     }
     return r->faults == before;
 }

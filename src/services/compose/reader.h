@@ -60,8 +60,9 @@ struct stack_key {
     const char *harmless;         /* NOTED and REFUSED: values that pass in silence, each between two '|' */
 };
 
-/* Checks the keys of a mapping, and reads them in the order of the table. Other keys that begin with x- are
- * ignored. Returns false after a mistake. */
+/* Checks the keys of a mapping, and reads them in the order of the table. A service also inherits the x- keys of
+ * services/body/keys.c that the table lacks. Those that are derived or nested get a note instead. Other keys that begin
+ * with x- are ignored. Returns false after a mistake. */
 bool stack_keys_read(struct stack_reader *r, const struct stack_key *keys, const struct tree_item *item);
 
 /* ---- messages ---- */
@@ -91,6 +92,9 @@ bool stack_number(struct stack_reader *r, const struct tree_item *item, uint32_t
 const struct tree_item *stack_list(struct stack_reader *r, const struct tree_item *item);
 /* Sets a key of the service in the form that the HTTP API takes (services/body/keys.c), such as "deploy.replicas". */
 bool stack_set(struct stack_reader *r, const struct tree_item *item, const char *path, const char *value);
+/* These read a key that the HTTP API has under the same path. */
+void stack_same_read(struct stack_reader *r, const struct tree_item *item);
+void stack_same_switch_read(struct stack_reader *r, const struct tree_item *item);
 /* Tells whether the service is meant to have an image, also if that has had a mistake. */
 bool stack_has_image(const struct stack_reader *r);
 /* Adds an option of docker run, such as "dns" or "add-host", to the service's container. services/body/keys.c needs a
