@@ -20,6 +20,7 @@ conclave_test(test_sessions SOURCES test_sessions.c ../lib/fake_stream.c LIBS co
 conclave_test(test_events SOURCES test_events.c LIBS conclave_scheduler conclave_state_world)
 conclave_test(test_notices SOURCES test_notices.c LIBS conclave_scheduler conclave_state_world)
 conclave_test(test_agent_verdict SOURCES test_agent_verdict.c LIBS conclave_wire)
+conclave_test(test_service_verdict SOURCES test_service_verdict.c LIBS conclave_wire)
 conclave_test(test_masters_health SOURCES test_masters_health.c LIBS conclave_wire)
 conclave_test(test_alarm_levels SOURCES test_alarm_levels.c LIBS conclave_state_world conclave_scheduler)
 conclave_test(test_fair_admission SOURCES test_fair_admission.c LIBS conclave_scheduler conclave_state_world)

@@ -100,7 +100,7 @@ static void an_answer_judges_a_bounded_number_of_machines(void **state) {
     const struct service *web = put("web", "{command: x, deploy: {resources: {reservations: {cpus: '9'}}}}");
     diagnose(&view, web, &budget, &first);
     diagnose(&view, web, &budget, &second);
-    assert_true(first.misfits && !second.misfits && second.trouble);
+    assert_true(first.misfits && !second.misfits && second.health.trouble);
     diagnosis_done(&first);
     diagnosis_done(&second);
 }

@@ -11,7 +11,7 @@ const TONES = {
   good: ['running', 'active', 'connected', 'current', 'succeeded', 'deployed'],
   busy: ['leader', 'starting', 'staging', 'updating', 'scheduled', 'receiving', 'submitting', 'deploying'],
   warn: ['waiting', 'paused', 'rolling-back', 'restarting', 'drained', 'disconnected', 'candidate', 'killing',
-    'shutting-down', 'shut-down', 'vacating', 'maintenance', 'draining', 'held', 'cancelling'],
+    'shutting-down', 'shut-down', 'vacating', 'maintenance', 'draining', 'held', 'cancelling', 'unconfirmed'],
   bad: ['failing', 'failed', 'error', 'lost', 'unhealthy', 'unreachable', 'gone', 'down', 'wiped', 'older-copy'],
 };
 export const toneOf = (word) => Object.keys(TONES).find((tone) => TONES[tone].includes(word)) ?? 'plain';

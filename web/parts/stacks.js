@@ -4,12 +4,12 @@ import { useRead } from '../lib/api.js';
 import { glued, number } from '../lib/format.js';
 import { html } from '../lib/html.js';
 import { stackLink } from '../lib/route.js';
-import { Badge, Card, PAGE_ROWS, Table } from './basics.js';
+import { Badge, Card, PAGE_ROWS, Table, toneOf } from './basics.js';
 
 /**
  * A Stack of catalog.proto.
  * @typedef {{name: string, role: string, services: number, count: number, ready: number, status: string,
- *   trouble: boolean, reason: string, volumes?: string[], public_ports?: string[]}} Stack
+ *   trouble: boolean, reason: string, unconfirmed?: number, volumes?: string[], public_ports?: string[]}} Stack
  */
 
 /** @type {(names?: string[]) => string} */
@@ -19,9 +19,11 @@ export const listed = (names = []) => names.join(', ') || '–';
 const COLUMNS = {
   Stack: (one) => html`
     <a class="name" href=${stackLink(one.name, one.role)}>${one.name}</a>${one.role !== '*' && ` (${one.role})`}`,
-  State: (one) => html`<${Badge} word=${one.status} />`,
+  State: (one) => html`
+    <${Badge} word=${one.status} tone=${one.trouble && toneOf(one.status) !== 'bad' ? 'warn' : undefined} />`,
   Services: (one) => number(one.services),
-  Ready: (one) => `${number(one.ready)} of ${number(one.count)}`,
+  Ready: (one) => `${number(one.ready)} of ${number(one.count)}`
+    + (one.unconfirmed ? ` (${number(one.unconfirmed)} unconfirmed)` : ''),
   'Public ports': (one) => listed(one.public_ports),
   Volumes: (one) => listed(one.volumes),
 };

@@ -31,7 +31,8 @@ function Copies({ service, copies, more }) {
       (task ? html`<a class="name" href=${taskLink(task, service.framework)}>${task}</a>`
         : run?.label ?? `Copy ${slot}`),
     State: (copy) => html`
-      <${Badge} word=${copy.status} />${copy.old && html`<span class="dim"> being replaced</span>`}
+      <${Badge} word=${copy.silent && copy.status === 'running' ? 'unconfirmed' : copy.status} />
+      ${copy.old && html`<span class="dim"> being replaced</span>`}
       ${copy.progress && html`<span class="dim"> ${copy.progress}</span>`}`,
     Version: (copy) => copy.version,
     Machine: (copy) => (copy.host ? html`<a href=${machineLink(copy.agent)}>${copy.host}</a>` : '–'),

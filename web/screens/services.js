@@ -24,7 +24,7 @@ export function Ready({ service: { job, ready, unconfirmed = 0, count, stopped, 
   return html`
     <span class="ready">
       <span>${number(ready)} of ${number(stopped ? 0 : count)}</span>
-      ${!stopped && (count > DOTS_MAX ? html`<${Bar} share=${percent(ready, count)} tone="good" />`
+      ${!stopped && (count > DOTS_MAX ? html`<${Bar} share=${percent(Math.max(ready - unconfirmed, 0), count)} tone="good" />`
         : html`<span class="dots" aria-hidden="true">${Array.from({ length: count }, dot)}</span>`)}
       ${unconfirmed > 0 && html`<span class="dim">${number(unconfirmed)} unconfirmed</span>`}
     </span>`;

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "cli/compose/listing.h"
 #include "services/body/tree.h"
+#include "wire/health/services.h"
 #include "wire/pushed_image.h"
 
 static const struct tree *defined_value(const struct compose *c, const char *service, const char *key) {
@@ -52,7 +53,7 @@ const char *container_image_name(struct compose *c, const struct container *cont
 
 static const char *container_state(const ServiceRow *service, const CopyRow *copy) {
     if (!copy->state) return "created";
-    if (!strcmp(copy->status, "unreachable")) return "dead";
+    if (copy_contact_of(copy->state, copy->silent) == CONTACT_UNREACHABLE) return "dead";
     if (!strcmp(copy->state, "TASK_RUNNING") || !strcmp(copy->state, "TASK_KILLING")) return "running";
     if (!service_copy_ended(copy) || copy->ends[0]->never_ran) return "created";
     return !service->stopped && !strcmp(copy->status, "restarting") ? "restarting" : "exited";

@@ -39,8 +39,8 @@ static int by_stack(const void *left, const void *right) {
 
 /* Returns a text such as "exited(1), running(2)". */
 static const char *status_of(struct arena *arena, ServiceRow *const *services, size_t count, bool all) {
-    enum { CREATED, EXITED, RESTARTING, RUNNING };
-    static const char *const names[] = {"created", "exited", "restarting", "running"};
+    enum { CREATED, DEAD, EXITED, RESTARTING, RUNNING, UNCONFIRMED };
+    static const char *const names[] = {"created", "dead", "exited", "restarting", "running", "unconfirmed"};
     unsigned counts[ARRAY_SIZE(names)] = {0};
     struct buf text;
     for (size_t i = 0; i < count; i++) {
@@ -48,8 +48,10 @@ static const char *status_of(struct arena *arena, ServiceRow *const *services, s
         unsigned wanted = s->job ? s->last_run != NULL : s->count, others = EXITED;
         if (!strcmp(s->status, "failing")) others = RESTARTING;
         if (!strcmp(s->status, "waiting") || !strcmp(s->status, "starting")) others = CREATED;
-        counts[RUNNING] += s->running;
-        if (wanted > s->running) counts[others] += wanted - s->running;
+        counts[RUNNING] += s->running - s->unconfirmed;
+        counts[UNCONFIRMED] += s->unconfirmed;
+        counts[DEAD] += s->unreachable;
+        if (wanted > s->running + s->unreachable) counts[others] += wanted - s->running - s->unreachable;
     }
     buf_init(&text, CLIENT_ANSWER_MAX);
     for (size_t i = all ? CREATED : RESTARTING; i < ARRAY_SIZE(names); i++)

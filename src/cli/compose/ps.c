@@ -11,6 +11,7 @@
 #include "cli/compose/containers.h"
 #include "cli/compose/listing.h"
 #include "services/spec/spec_networks.h"
+#include "wire/health/services.h"
 #include "wire/resources_need.h"
 
 #define COMMAND_WIDTH 20
@@ -137,8 +138,14 @@ static const char *age_of(struct arena *arena, uint64_t wall_ms) {
     return "Less than a second";
 }
 
+/* Its state stays "running", because a copy keeps serving while only its agent is down. */
+static bool is_unconfirmed(const struct container *one) {
+    return copy_contact_of(one->copy->state, one->copy->silent) == CONTACT_UNCONFIRMED;
+}
+
 static const char *health_of(const struct container *one) {
     const Conclave__Services__Health *check = one->spec->health;
+    if (is_unconfirmed(one)) return "";
     if (!one->is_running || !check || (check->of_image && one->copy->healthy && !one->copy->image_check)) return "";
     if (one->copy->has_healthy) return one->copy->healthy ? "healthy" : "unhealthy";
     return check->of_image && one->copy->ready ? "" : "starting";
@@ -152,6 +159,7 @@ static unsigned exit_status_of(const struct container *one) {
 
 static const char *status_of(struct arena *arena, const struct container *one) {
     const char *health = health_of(one), *up = age_of(arena, one->copy->started_wall_ms);
+    if (is_unconfirmed(one)) return "Unconfirmed (machine not responding)";
     if (*health) return listing_text(arena, "Up %s (%s%s)", up, one->copy->has_healthy ? "" : "health: ", health);
     if (one->is_running) return listing_text(arena, "Up %s", up);
     if (!strcmp(one->state, "created")) return "Created";

@@ -12,6 +12,7 @@
 #include "cli/service/stack_client.h"
 #include "services/body/tree.h"
 #include "services/spec/spec_order.h"
+#include "wire/health/services.h"
 
 typedef Conclave__Services__Dependency Dependency;
 
@@ -136,10 +137,23 @@ static const Conclave__Catalog__End *recent_end(const struct startup_member *m, 
     return ended || was_replaced ? copy->ends[0] : NULL;
 }
 
-/* A service that has a restart policy gets a second attempt to become healthy. */
-static bool misses_goal(const CopyRow *copy, enum condition condition, bool restarts) {
-    if (condition == CONDITION_COMPLETED) return copy_has_exited(copy) && copy_exit_status(copy->ends[0]) != 0;
-    return condition == CONDITION_HEALTHY && (copy_has_exited(copy) || copy->failures > (restarts ? 1u : 0u));
+/* `end` is the result of recent_end. */
+static struct copy_facts copy_facts_of(const CopyRow *copy, const Conclave__Catalog__End *end) {
+    struct copy_facts facts = {.failures = copy->failures};
+    if (copy_is_running(copy)) facts.conditions |= COPY_IS_RUNNING;
+    if (copy->ready) facts.conditions |= COPY_IS_READY;
+    if (!end) return facts;
+    facts.conditions |= COPY_HAS_ENDED;
+    if (end->never_ran) facts.conditions |= COPY_NEVER_STARTED;
+    if (copy_has_exited(copy))
+        facts.conditions |= COPY_STAYS_ENDED | (copy_exit_status(end) ? COPY_HAS_FAILED : COPY_HAS_FINISHED);
+    return facts;
+}
+
+static struct deployment_rules rules_of(const struct startup *s, const struct startup_member *m, struct goal goal) {
+    if (goal.condition == CONDITION_STARTED) return deployment_rules_started();
+    if (goal.condition == CONDITION_HEALTHY) return deployment_rules_healthy(startup_has_restart_policy(s, m), s->wait);
+    return deployment_rules_completed();
 }
 
 /* Under an implied restart policy, only a setup step finishes without a problem. */
@@ -152,7 +166,8 @@ static int copies_judge(const struct startup *s, const struct startup_member *m,
     struct service_client *client = &s->compose->client;
     const ServiceRow *row = view->services[0];
     const struct goal goal = goal_of(s, m);
-    uint32_t reached = 0;
+    const struct deployment_rules rules = rules_of(s, m, goal);
+    struct deployment_facts facts = {.wanted = !row->count && (row->job || row->global) ? 1 : row->count};
     if (is_completed_step(view)) return WAIT_AS_USUAL;
     for (size_t i = 0; i < view->n_copies; i++) {
         const CopyRow *copy = view->copies[i];
@@ -160,17 +175,17 @@ static int copies_judge(const struct startup *s, const struct startup_member *m,
         if (!copy_is_current(view, copy) && copy_is_running(copy) && !copy->silent && !row->job)
             return copy->ready ? WAIT_AS_USUAL : WAIT_LONGER; /* It was scaled away. */
         if (!copy_is_current(view, copy) || copy->version != row->version) continue;
-        if (end && (end->never_ran || misses_goal(copy, goal.condition, startup_has_restart_policy(s, m)))) {
+        const struct copy_facts observed = copy_facts_of(copy, end);
+        if (deployment_count(&rules, &observed, &facts) == DEPLOYMENT_FAILED && end) {
             stack_report("%s %s: %s", end->task, end->never_ran ? "could not be started" : "has exited", end->message);
             if (!end->never_ran) service_last_output(client, row, end->task, stderr);
             return end->never_ran || goal.is_required ? WAIT_FAILED : WAIT_SUCCEEDED;
         }
-        if (goal.condition == CONDITION_STARTED) reached += end || copy_is_running(copy);
-        if (goal.condition == CONDITION_HEALTHY) reached += copy->ready && !s->wait; /* --wait: it must stay up */
     }
-    if (reached < row->count || (!reached && (row->job || row->global))) return WAIT_AS_USUAL;
+    if (deployment_verdict_of(&rules, &facts) != DEPLOYMENT_SUCCEEDED) return WAIT_AS_USUAL;
+    service_doubt_warn(row);
     const char *state = m->was_active ? "running" : "started";
-    if (reached) service_say(client, "%s: %s", m->name, goal.condition == CONDITION_HEALTHY ? "healthy" : state);
+    if (facts.accepted) service_say(client, "%s: %s", m->name, goal.condition == CONDITION_HEALTHY ? "healthy" : state);
     return WAIT_SUCCEEDED;
 }
 

@@ -15,6 +15,7 @@
 #include "cli/term/list.h"
 #include "cli/term/print.h"
 #include "wire/container_values.h"
+#include "wire/health/services.h"
 #include "wire/resources_need.h"
 
 #define WAITING_SHOWN 5
@@ -115,7 +116,7 @@ static const char *zone_cell(const void *row, char ret[CELL_BYTES]) {
 
 static const struct column job_columns[] = {
     {"NAME", .field = "name"},
-    {"STATUS", .field = "status"},
+    {"STATUS", .cell = service_status_cell},
     {"LAST", .field = "last_run.result"},
     {"NEXT", .field = "next_due_wall_ms", .format = service_time_text},
     {"CRON", .field = "cron"},
@@ -142,7 +143,9 @@ static const char *copy_cell(const void *row, char ret[CELL_BYTES]) {
 static const char *status_cell(const void *row, char ret[CELL_BYTES]) {
     const CopyRow *copy = row;
     (void)ret;
-    return copy->healthy && !strcmp(copy->status, "running") ? "healthy" : copy->status;
+    if (strcmp(copy->status, "running") != 0) return copy->status;
+    if (copy_contact_of(copy->state, copy->silent) == CONTACT_UNCONFIRMED) return "unconfirmed";
+    return copy->healthy ? "healthy" : "running";
 }
 
 static const char *age_cell(const void *row, char ret[CELL_BYTES]) {
@@ -494,7 +497,7 @@ static const struct column machine_columns[] = {
 
 static void why_print(struct service_client *c, const ServiceView *view, const Conclave__Catalog__Why *why) {
     const ServiceRow *s = view->services[0];
-    service_say(c, "%s is %s%s", s->name, s->status,
+    service_say(c, "%s is %s%s", s->name, service_status_cell(s, (char[CELL_BYTES]){0}),
                 s->job ? "" : CELL("; %u of %u copies are up", s->ready, s->count));
     char next[32];
     if (s->last_run) service_say(c, "The last run, %s: %s.", s->last_run->label, s->last_run->result);

@@ -17,11 +17,20 @@ static const char *texts_cell(char *const *texts, size_t count, char ret[CELL_BY
     return count ? ret : NULL;
 }
 
+static const char *status_text(const char *status, unsigned unconfirmed, char ret[CELL_BYTES]) {
+    return unconfirmed ? cell_printf(ret, "%.20s (%u unconfirmed)", status, unconfirmed) : status;
+}
+
 /* ---- all stacks ---- */
 
 static const char *stack_up_cell(const void *row, char ret[CELL_BYTES]) {
     const StackRow *stack = row;
     return cell_printf(ret, "%u/%u", stack->ready, stack->count);
+}
+
+static const char *stack_status_cell(const void *row, char ret[CELL_BYTES]) {
+    const StackRow *stack = row;
+    return status_text(stack->status, stack->unconfirmed, ret);
 }
 
 static const char *stack_ports_cell(const void *row, char ret[CELL_BYTES]) {
@@ -48,7 +57,7 @@ static void stacks_print(const struct service_client *c, Conclave__Catalog__Stac
         {"STACK", .field = "name"},
         {"SERVICES", .field = "services"},
         {"UP", .cell = stack_up_cell},
-        {"STATUS", .field = "status"},
+        {"STATUS", .cell = stack_status_cell},
         {"PUBLIC", .cell = stack_ports_cell},
         {"VOLUMES", .cell = stack_volumes_cell},
         has_roles ? (struct column){"ROLE", .field = "role"} : (struct column){0},
@@ -119,7 +128,7 @@ static void awaited_rename(const ServiceView *view, const ServiceRow *s) {
 
 const char *service_status_cell(const void *row, char ret[CELL_BYTES]) {
     const ServiceRow *s = row;
-    return s->unconfirmed ? cell_printf(ret, "%.20s (%u unconfirmed)", s->status, s->unconfirmed) : s->status;
+    return status_text(s->status, s->unconfirmed, ret);
 }
 
 static const struct column service_columns[] = {

@@ -16,15 +16,12 @@
 #include "cli/service/show.h"
 #include "services/spec/proxy_labels.h"
 #include "services/spec/spec_order.h"
+#include "wire/health/services.h"
 
-#define WAIT_MS         10000
-#define LOOK_MS         200
-#define STEADY_MS       1000 /* the same copies must run for so long, because one that exits at once also runs first */
-#define STEADY_AGAIN_MS 3000 /* the same after a copy has failed */
-#define SURPLUS_MS      3000 /* for the leader to hear from the machines of the copies that remain */
-#define PORT_MS         8000 /* for the agent to report whether a new copy listens on its routed port */
-#define EXPLAIN_MS      1000
-#define COPIES_SHOWN    20
+#define WAIT_MS      10000
+#define LOOK_MS      200
+#define EXPLAIN_MS   1000
+#define COPIES_SHOWN 20
 
 enum outcome { GOES_ON, SUCCEEDED, FAILED };
 
@@ -124,6 +121,11 @@ static bool reason_is(const ServiceRow *s, const char *code) {
     return strcmp(released_service_reason(s->reason_code, s->reason), code) == 0;
 }
 
+void service_doubt_warn(const ServiceRow *s) {
+    if (reason_is(s, SERVICE_REASON_KEEPS_EXITING) || reason_is(s, SERVICE_REASON_MACHINE_SILENT))
+        service_warn("%s: %s", s->name, s->reason);
+}
+
 static bool is_blocked(const ServiceRow *s) {
     return reason_is(s, SERVICE_REASON_DEPENDENCY_BLOCKED) || reason_is(s, SERVICE_REASON_VOLUME_UNAVAILABLE) ||
            reason_is(s, SERVICE_REASON_UNPLACEABLE) || reason_is(s, SERVICE_REASON_QUOTA_EXCEEDED);
@@ -189,10 +191,11 @@ static const char *end_message(const ServiceView *view, const char *task) {
 static enum outcome update_judge(struct watch *w, const ServiceView *view) {
     const ServiceRow *s = view->services[0];
     const VersionRow *ours = service_version(view, w->awaited.version);
-    bool paused = !strcmp(s->phase, "paused");
+    enum update_verdict update =
+        update_verdict_of(!strcmp(s->phase, "paused"), s->version != w->awaited.version, ours && ours->failure);
     char text[sizeof w->said];
-    if (!w->update_failed && (paused || s->version != w->awaited.version)) {
-        if (!paused && !(ours && ours->failure))
+    if (!w->update_failed && update != UPDATE_IS_WANTED) {
+        if (update == UPDATE_WAS_SUPERSEDED)
             return give_up(w, "this change was superseded by version %" PRIu64, s->version);
         w->update_failed = true;
         const char *failure = ours && ours->failure ? ours->failure : s->reason;
@@ -203,7 +206,8 @@ static enum outcome update_judge(struct watch *w, const ServiceView *view) {
                       with_cause ? with_cause : failure, end && *end ? ": " : "", end ? end : "");
         service_last_output(w->c, s, ours ? ours->failed_task : NULL, stderr);
     }
-    if (paused) return give_up(w, "the update is paused; continue with conclave update or conclave rollback");
+    if (update == UPDATE_IS_PAUSED)
+        return give_up(w, "the update is paused; continue with conclave update or conclave rollback");
     if (!s->deployment)
         return give_up(w, "rolled back to version %" PRIu64 "; %u of %u copies are up", s->version, s->ready, s->count);
     const Conclave__Catalog__End *end = rollback_obstacle(view);
@@ -237,9 +241,7 @@ static enum outcome update_judge(struct watch *w, const ServiceView *view) {
 
 struct tally {
     uint32_t checksum, finished;
-    uint32_t between; /* copies of a worker that are between two pieces of work */
-    bool has_failed, gave_up;
-    bool surplus; /* a copy that was scaled away still serves */
+    struct deployment_facts facts;
 };
 
 /* A worker exits with 0 after each piece of work, so its task may never stay for long. */
@@ -247,19 +249,29 @@ static bool has_worked(const CopyRow *copy) {
     return copy->failures == 0 && copy->n_ends > 0 && !strcmp(copy->ends[0]->state, "TASK_FINISHED");
 }
 
-static struct tally copies_tally(const ServiceView *view) {
-    struct tally t = {0};
+static bool is_missed(const ServiceRow *s, const struct tally *t) {
+    return t->finished && s->trouble && reason_is(s, SERVICE_REASON_EXITED_BUT_NEEDED);
+}
+
+/* The number of ready copies comes from the service's row, because a view may omit copies. */
+static struct tally copies_tally(const ServiceView *view, const struct deployment_rules *rules) {
+    const ServiceRow *s = view->services[0];
+    const Conclave__Services__Spec *spec = service_wanted(view).spec;
+    struct tally t = {.facts = {.wanted = s->count, .accepted = s->ready, .port_pending = s->port_pending}};
     for (size_t i = 0; i < view->n_copies; i++) {
         const CopyRow *copy = view->copies[i];
-        t.surplus |= copy->slot > view->services[0]->count && copy->ready;
-        if (copy->slot > view->services[0]->count) continue;
-        bool works = has_worked(copy) && !service_wanted(view).spec->n_port_names;
+        struct copy_facts facts = {.failures = copy->failures};
+        t.facts.has_surplus |= copy->slot > s->count && copy->ready;
+        if (copy->slot > s->count) continue;
+        bool works = has_worked(copy) && !spec->n_port_names;
         if (copy->ready && copy->task && !works) t.checksum = crc32c(t.checksum, copy->task, strlen(copy->task));
-        t.between += works && !strcmp(copy->status, "restarting");
-        t.finished += !strcmp(copy->status, "finished");
-        t.gave_up |= !strcmp(copy->status, "failed");
-        t.has_failed |= copy->failures > 0;
+        if (works && !strcmp(copy->status, "restarting")) facts.conditions = COPY_IS_RESTING;
+        if (!strcmp(copy->status, "finished")) facts.conditions = COPY_HAS_FINISHED;
+        if (!strcmp(copy->status, "failed")) facts.conditions = COPY_HAS_FAILED;
+        t.finished += facts.conditions == COPY_HAS_FINISHED;
+        (void)deployment_count(rules, &facts, &t.facts);
     }
+    t.facts.needed_server_exited = is_missed(s, &t) && spec_is_server(spec);
     return t;
 }
 
@@ -268,14 +280,14 @@ static enum outcome start_give_up(const struct watch *w, const ServiceView *view
     (void)give_up(w, "%u of %u copies are up: %s", s->ready, s->count,
                   *s->reason ? s->reason : "the service is still starting");
     service_last_output(w->c, s, s->reason_task, stderr);
-    if (t->has_failed && s->count > 1 && !service_wanted(view).spec->n_port_names)
+    if (t->facts.has_restarted && s->count > 1 && !service_wanted(view).spec->n_port_names)
         (void)give_up(
             w,
             "if the command starts a server, make sure the server listens on $PORT and the command is single-quoted");
-    if (s->ready > 0 && !t->gave_up)
+    if (s->ready > 0 && !t->facts.failed)
         return give_up(w, "retrying in the background; for details, run conclave why %s", s->name);
     return give_up(w, "%s; run conclave why %s for details, or conclave down %s to remove the service",
-                   t->gave_up ? "the restart policy's attempt limit was reached" : "retrying in the background",
+                   t->facts.failed ? "the restart policy's attempt limit was reached" : "retrying in the background",
                    s->name, s->name);
 }
 
@@ -296,18 +308,14 @@ static const char *run_preparation(const ServiceView *view) {
     return NULL;
 }
 
-/* A service that is down counts as in trouble even while its copies are starting normally. */
-static bool is_only_starting(const ServiceRow *s) {
-    return reason_is(s, SERVICE_REASON_STARTING) || reason_is(s, SERVICE_REASON_LEASE_PENDING) ||
-           reason_is(s, SERVICE_REASON_DEPENDENCY_PENDING) || reason_is(s, SERVICE_REASON_MACHINE_SILENT);
-}
-
 /* Copies get as long for their pulls, downloads and health checks as they would in an update. A command of a plain file
  * is not waited for beyond its downloads. */
 static bool starts_slowly(const struct watch *w, const ServiceView *view) {
     const Conclave__Services__Spec *spec = service_wanted(view).spec;
     struct policy policy;
-    bool troubled = view->services[0]->trouble && !is_only_starting(view->services[0]) && !awaits_only_checks(view);
+    const ServiceRow *s = view->services[0];
+    bool troubled = s->trouble && problem_blocks_start(released_service_reason(s->reason_code, s->reason)) &&
+                    !awaits_only_checks(view);
     bool may_be_slow = spec->stack || spec->app || spec->image || run_preparation(view);
     if (!may_be_slow || troubled || spec_read(spec, &policy, NULL)) return false;
     uint64_t deadline_ms = policy.update.deadline_ms;
@@ -315,42 +323,45 @@ static bool starts_slowly(const struct watch *w, const ServiceView *view) {
     return clock_mono_ms() - w->begun_ms < deadline_ms;
 }
 
+static enum outcome start_report(struct watch *w, const ServiceView *view, const struct tally *t, bool succeeded) {
+    const ServiceRow *s = view->services[0];
+    if (s->port_problem) remark(w, "warning", s->port_problem);
+    if (!succeeded) {
+        (void)give_up(w, "%s", s->reason);
+        service_last_output(w->c, s, s->reason_task, stderr);
+        return FAILED;
+    }
+    if (is_missed(s, t)) progress_say(w, s->reason);
+    service_doubt_warn(s);
+    if (t->finished && !s->ready && service_wanted(view).spec->n_public_ports)
+        remark(w, "warning", "nothing serves its public ports, because its command has exited with status 0");
+    if (t->facts.has_surplus || (t->finished && s->trouble)) progress_say(w, s->reason);
+    service_say(w->c, "%s: %u of %u copies %s (%sversion %" PRIu64 "%s)", s->name, t->finished ? t->finished : s->count,
+                s->count, t->finished ? "have finished" : "are up", w->awaited.count_only ? "the update to " : "",
+                s->version, w->awaited.count_only ? " stays paused" : "");
+    return SUCCEEDED;
+}
+
 static enum outcome start_judge(struct watch *w, const ServiceView *view) {
     const ServiceRow *s = view->services[0];
-    const struct tally t = copies_tally(view);
+    bool port_matters = w->how->hands_over || spec_is_proxied(service_wanted(view).spec);
+    const struct deployment_rules rules = deployment_rules_command(port_matters && !(w->how->ms && time_over(w, 0)));
+    struct tally t = copies_tally(view, &rules);
     uint64_t now = clock_mono_ms();
-    bool all = s->ready + t.finished + t.between >= s->count;
+    bool all = t.facts.accepted >= t.facts.wanted;
     if (s->count == 0 && s->running && !s->global) return copies_end_await(w, view);
     if (w->unpinned && s->digest && !w->how->ms) w->since_ms = now; /* the other machines begin their pulls only now */
     w->unpinned = !s->digest;
-    if (!all && !t.has_failed && !w->how->ms && starts_slowly(w, view)) w->since_ms = now;
+    if (!all && !t.facts.has_restarted && !w->how->ms && starts_slowly(w, view)) w->since_ms = now;
     if (all && w->steady_ms && w->checksum == t.checksum) {
-        if (now - w->steady_ms < (t.has_failed ? STEADY_AGAIN_MS : STEADY_MS)) return GOES_ON;
-        if (t.surplus && now - w->steady_ms < SURPLUS_MS) return GOES_ON;
-        bool port_matters = w->how->hands_over || spec_is_proxied(service_wanted(view).spec);
-        if (s->port_pending && port_matters && now - w->steady_ms < PORT_MS && !(w->how->ms && time_over(w, 0)))
-            return GOES_ON;
-        if (s->port_problem) remark(w, "warning", s->port_problem);
-        bool is_missed = t.finished && s->trouble && reason_is(s, SERVICE_REASON_EXITED_BUT_NEEDED);
-        if (is_missed && spec_is_server(service_wanted(view).spec)) {
-            (void)give_up(w, "%s", s->reason);
-            service_last_output(w->c, s, s->reason_task, stderr);
-            return FAILED;
-        }
-        if (is_missed) progress_say(w, s->reason);
-        if (t.finished && !s->ready && service_wanted(view).spec->n_public_ports)
-            remark(w, "warning", "nothing serves its public ports, because its command has exited with status 0");
-        if (t.surplus || (t.finished && s->trouble)) progress_say(w, s->reason);
-        service_say(w->c, "%s: %u of %u copies %s (%sversion %" PRIu64 "%s)", s->name,
-                    t.finished ? t.finished : s->count, s->count, t.finished ? "have finished" : "are up",
-                    w->awaited.count_only ? "the update to " : "", s->version,
-                    w->awaited.count_only ? " stays paused" : "");
-        return SUCCEEDED;
+        t.facts.stable_ms = now - w->steady_ms;
+        enum deployment_verdict verdict = deployment_verdict_of(&rules, &t.facts);
+        return verdict == DEPLOYMENT_SETTLING ? GOES_ON : start_report(w, view, &t, verdict == DEPLOYMENT_SUCCEEDED);
     }
     bool may_settle = all && !w->steady_ms;
     w->steady_ms = all ? now : 0;
     w->checksum = t.checksum;
-    if (!t.gave_up && (may_settle || !time_over(w, 0))) {
+    if (!t.facts.failed && (may_settle || !time_over(w, 0))) {
         bool progresses = service_wanted(view).spec->image && (!s->trouble || awaits_only_checks(view));
         if (!all && *s->reason && (!*w->said || progresses) && now - w->begun_ms >= EXPLAIN_MS)
             progress_say(w, s->reason);
@@ -376,16 +387,24 @@ static enum outcome held_judge(struct watch *w, const ServiceRow *s) {
     return GOES_ON;
 }
 
+static unsigned run_conditions(const ServiceRow *job) {
+    const char *result = job->last_run ? job->last_run->result : "waiting";
+    /* After a rollback the last run is that of another version, and only the status tells of the wanted one. */
+    if (strcmp(result, "finished") ? !strcmp(job->status, "finished") : strcmp(job->status, "failed") != 0)
+        return COPY_HAS_FINISHED;
+    return strcmp(result, "running") != 0 && strcmp(result, "waiting") != 0 ? COPY_HAS_FAILED : 0;
+}
+
 /* Others wait for this job, so its run is followed to its end. */
 static enum outcome run_judge(struct watch *w, const ServiceView *view) {
     const ServiceRow *job = view->services[0];
-    const char *result = job->last_run ? job->last_run->result : "waiting";
-    /* After a rollback the last run is that of another version, and only the status tells of the wanted one. */
-    if (strcmp(result, "finished") ? !strcmp(job->status, "finished") : strcmp(job->status, "failed") != 0) {
+    const struct deployment_rules rules = deployment_rules_command(false);
+    enum deployment_verdict verdict = copy_verdict_of(&rules, &(struct copy_facts){.conditions = run_conditions(job)});
+    if (verdict == DEPLOYMENT_SUCCEEDED) {
         service_say(w->c, "%s: finished (version %" PRIu64 ")", job->name, job->version);
         return SUCCEEDED;
     }
-    if (strcmp(result, "running") != 0 && strcmp(result, "waiting") != 0) {
+    if (verdict == DEPLOYMENT_FAILED) {
         (void)give_up(w, "%s", *job->reason ? job->reason : "the job run did not succeed");
         service_last_output(w->c, job, job->reason_task, stderr);
         return FAILED;

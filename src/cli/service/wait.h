@@ -50,4 +50,7 @@ bool service_watch_poll(struct service_watch *all);
 /* Frees the watch. Returns 0, an error, or 1 if a service has failed. */
 int service_watch_end(struct service_watch *all);
 
+/* Warns if a service that meets a command's conditions may not be serving. */
+void service_doubt_warn(const ServiceRow *s);
+
 #endif

@@ -9,13 +9,12 @@
 #include "scheduler/state/services/port_report.h"
 #include "scheduler/state/services/service_steps.h"
 #include "scheduler/state/services/setup_steps.h"
+#include "wire/health/services.h"
 
 #define RUN_WORK      20000 /* in records examined */
 #define PROPOSAL_WORK 2000
 #define RETRY_MS      1000
-#define STEADY_MS     1000 /* a copy that exits at once is also ready at first */
 #define REPORT_MS     1000 /* for a client to read the output of a failed task before a rollback removes it */
-#define FAILURES_MAX  5    /* of one copy in a row */
 
 struct timer {
     uint64_t progress; /* a fingerprint; the deadline starts again when it changes */
@@ -59,7 +58,10 @@ static void job_review(struct review *r, const struct service *job, const struct
     const struct slot *run = service_slot_last(job);
     if (!spec_is_awaited(wanted->parsed) || spec_is_off(wanted->parsed) || wanted->succeeded || r->revision->restored)
         return;
-    if (!job->open || run->failures >= FAILURES_MAX) fail(r, job, "the job has failed");
+    const struct deployment_rules rules = deployment_rules_revision(r->revision->atomic, false, 0);
+    struct copy_facts facts = {.conditions = job->open ? 0 : COPY_HAS_FAILED, .failures = run ? run->failures : 0};
+    if (facts.failures) facts.conditions |= COPY_HAS_ENDED;
+    if (copy_verdict_of(&rules, &facts) == DEPLOYMENT_FAILED) fail(r, job, "the job has failed");
     const struct task *task = run ? state_task(r->state, run->task) : NULL;
     bool runs = task && task->state == TASK_RUNNING;
     progress_add(r, runs);
@@ -81,32 +83,42 @@ static bool awaits_port(struct review *r, const struct task *copy) {
     return copy_port_report(r->state, copy).numbers[PORT_AWAITED] && replaces_services(r);
 }
 
-static bool takes_requests(const struct version *version) {
-    return version->ingress.port_count || version->ingress.route_count;
+static struct copy_facts slot_facts(const struct review *r, const struct service *s, const struct slot *slot) {
+    struct copy_facts copy = {.failures = slot->failures};
+    if (state_version(r->state, s->version)->parsed->global && !slot->task && !slot->failures && s->counts.ready)
+        copy.conditions |= COPY_IS_SPARE;
+    if (slot->version != s->version) return copy;
+    if (!slot->task && slot->failures) copy.conditions |= COPY_HAS_ENDED;
+    if (slot->result == SLOT_FAILED) copy.conditions |= COPY_HAS_FAILED;
+    if (slot_outcome(r->state, slot) == SLOT_FINISHED) copy.conditions |= COPY_HAS_FINISHED;
+    if (slot->rested) copy.conditions |= COPY_IS_RESTING;
+    if (slot->ready_ms && !slot->old_task && r->now_ms >= slot->ready_ms) {
+        copy.conditions |= COPY_IS_READY;
+        copy.ready_ms = r->now_ms - slot->ready_ms;
+    }
+    return copy;
 }
 
 /* Returns whether every copy has stayed up for long enough, or has done its work. */
 static bool copies_review(struct review *r, const struct service *s, const struct version *wanted) {
-    uint64_t steady_ms = r->revision->atomic && wanted->policy.update.monitor_ms > STEADY_MS
-                             ? wanted->policy.update.monitor_ms
-                             : STEADY_MS;
-    bool global = wanted->parsed->global, steady = global || s->slot_count >= s->count;
+    const struct deployment_rules rules = deployment_rules_revision(
+        r->revision->atomic, ingress_is_public(&wanted->ingress), wanted->policy.update.monitor_ms);
+    struct deployment_facts facts = {0};
+    if (!wanted->parsed->global && s->count > s->slot_count) facts.wanted = s->count - s->slot_count;
     r->work += s->slot_count;
     for (const struct slot *slot = NULL; (slot = service_slot_after(s, slot));) {
         if (!slot_wanted(s, slot)) continue;
-        bool own = slot->version == s->version,
-             failed = slot->result == SLOT_FAILED || (slot->failures >= FAILURES_MAX && !slot->task);
-        if (own && failed) fail(r, s, "a copy keeps failing");
-        if (own && slot->result == SLOT_FINISHED && r->revision->atomic && takes_requests(wanted))
+        const struct copy_facts copy = slot_facts(r, s, slot);
+        enum deployment_verdict verdict = deployment_count(&rules, &copy, &facts);
+        facts.wanted++;
+        if (copy.conditions & rules.fatal & COPY_HAS_FINISHED)
             fail(r, s, "a copy exited with status 0 instead of serving its port; keep its command in the foreground");
-        if (own && (slot_outcome(r->state, slot) == SLOT_FINISHED || slot->rested)) continue;
-        if (global && !slot->task && !slot->failures && s->counts.ready) continue; /* a spare slot */
-        steady &= own && !slot->old_task && slot->ready_ms &&
-                  r->now_ms >= time_add(slot->ready_ms, slot->failures ? 3 * steady_ms : steady_ms);
-        if (steady && (wanted->ingress.count || wanted->ingress.route_count) && slot->index == 1)
-            steady = !awaits_port(r, state_task(r->state, slot->task));
+        if (verdict == DEPLOYMENT_FAILED) fail(r, s, "a copy keeps failing");
+        bool serves = verdict == DEPLOYMENT_SUCCEEDED && copy.conditions == COPY_IS_READY;
+        if (serves && (wanted->ingress.count || wanted->ingress.route_count) && slot->index == 1)
+            facts.port_pending = awaits_port(r, state_task(r->state, slot->task));
     }
-    return steady;
+    return deployment_verdict_of(&rules, &facts) == DEPLOYMENT_SUCCEEDED;
 }
 
 static void member_review(struct review *r, const struct version *version) {
@@ -114,9 +126,10 @@ static void member_review(struct review *r, const struct version *version) {
     if (!s || s->stopped) return;
     const struct version *wanted = state_version(r->state, s->version);
     const struct rollout *rollout = service_rollout(r->state, s);
-    bool reverted = wanted->number < version->number;
-    if (s->phase == SERVICE_PAUSED) fail_with_version(r, s, wanted);
-    if (reverted && *version->failure && !version->same_build) fail_with_version(r, s, version);
+    enum update_verdict update = update_verdict_of(s->phase == SERVICE_PAUSED, wanted->number < version->number,
+                                                   *version->failure && !version->same_build);
+    if (update == UPDATE_IS_PAUSED) fail_with_version(r, s, wanted);
+    if (update == UPDATE_WAS_ROLLED_BACK) fail_with_version(r, s, version);
     progress_add(r, s->revision + s->phase + wanted->cleared + wanted->succeeded);
     progress_add(r, s->job ? 0 : s->progress_ms);
     if (version_held(wanted) && !(s->job && (r->revision->restored || !spec_is_awaited(wanted->parsed)))) {
@@ -125,8 +138,8 @@ static void member_review(struct review *r, const struct version *version) {
         job_review(r, s, wanted);
     } else if (!copies_review(r, s, wanted) || s->phase != SERVICE_STEADY) {
         /* The pull and the start of a rolling update have deadlines of their own, which give a better reason. */
-        uint64_t pauses_ms = 3 * (rollout->monitor_ms + STEADY_MS) + rollout->delay_ms + wanted->policy.drain_ms +
-                             wanted->policy.stop_grace_ms;
+        uint64_t pauses_ms = deployment_settle_ms_max(rollout->monitor_ms) + rollout->delay_ms +
+                             wanted->policy.drain_ms + wanted->policy.stop_grace_ms;
         await(r, s, (s->phase == SERVICE_STEADY ? 1 : 3) * rollout->deadline_ms + pauses_ms);
     }
 }

@@ -29,12 +29,12 @@ static void service_append(struct buf *list, const struct diagnosis *d) {
     struct problem p = {d->service->job ? "job" : "service",
                         d->service->name,
                         .text = d->reason.len ? text : d->status,
-                        .severity = d->severity,
+                        .severity = d->health.severity,
                         .role = d->service->framework,
                         .delay_ms = PROBLEM_DELAY_MS};
     if (d->reason.len) (void)snprintf(text, sizeof text, "%.*s", (int)d->reason.len, (const char *)d->reason.data);
-    if (!d->trouble) p.delay_ms = d->severity == SEVERITY_DOWN ? OUTAGE_DELAY_MS : PROBLEM_NEVER;
-    if (d->severity <= SEVERITY_DEGRADED) p.cause = d->missing ? SERVICE_REASON_DEPENDENCY_DOWN : d->reason_code;
+    if (!d->health.trouble) p.delay_ms = d->health.severity == SEVERITY_DOWN ? OUTAGE_DELAY_MS : PROBLEM_NEVER;
+    if (d->health.severity <= SEVERITY_DEGRADED) p.cause = d->missing ? SERVICE_REASON_DEPENDENCY_DOWN : d->reason_code;
     if (p.cause && d->failed &&
         (!strcmp(p.cause, SERVICE_REASON_UPDATE_FAILED) || !strcmp(p.cause, SERVICE_REASON_ROLLED_BACK))) {
         (void)snprintf(version, sizeof version, "version %" PRIu64, d->failed->ordinal);
@@ -48,7 +48,7 @@ static void service_list(struct buf *list, const struct view *view, const struct
     struct diagnosis d;
     if (state_version(view->state, service->version)->parsed->one_off) return;
     diagnose(view, service, budget, &d);
-    if (d.severity != SEVERITY_NONE) service_append(list, &d);
+    if (d.health.severity != SEVERITY_NONE) service_append(list, &d);
     diagnosis_done(&d);
 }
 

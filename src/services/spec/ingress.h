@@ -20,6 +20,11 @@ struct ingress {
     uint64_t *routes; /* the keys of route_keys.h */
 };
 
+/* Whether clients outside the cluster reach the service, through a public port or a route. */
+static inline bool ingress_is_public(const struct ingress *ingress) {
+    return ingress->port_count || ingress->route_count;
+}
+
 /* Skips what is not valid. */
 void ingress_read(const Conclave__Services__Spec *spec, struct ingress *ret);
 uint64_t ingress_host_key(const char *host, size_t len);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/reason_codes.h"
+#include "scheduler/reader/proxy/routing.h"
 #include "scheduler/reader/services/port_reasons.h"
 #include "scheduler/reader/services/pull_reasons.h"
 #include "scheduler/reader/survival/risks.h"
@@ -102,31 +103,57 @@ void blocker_say(const struct view *view, struct diagnosis *d) {
     buf_done(&sentence);
 }
 
-/* It is no trouble while other copies start, because conclave up would stop waiting for them. */
-void routed_port_say(const struct view *view, struct diagnosis *d) {
+static void labels_say(const struct view *view, struct diagnosis *d) {
+    const struct site *site = routing_site(view->routing, d->service);
+    if (proxy_set_cost(&site->set) == COSTS_NOTHING) return;
+    (void)buf_printf(&d->reason, "%s%s, because %s", d->reason.len ? "; " : "",
+                     site_has_routes(site) ? "Some Traefik labels are not applied"
+                                           : "No routes are published to Traefik",
+                     site->set.notes->text);
+    if (!d->reason_code) d->reason_code = SERVICE_REASON_INVALID_LABELS;
+    d->facts.invalid_labels = true;
+}
+
+/* Losing a route is not a problem, because it is the normal state of the idle stack in a blue-green deployment. */
+static void lost_route_say(const struct view *view, struct diagnosis *d) {
+    const char *owner = routing_site(view->routing, d->service)->yields_to;
+    if (!owner) return;
+    (void)buf_printf(
+        &d->reason,
+        "%sStack %s has the same route and receives its requests; to take the route, run conclave up --take-route",
+        d->reason.len ? "; " : "", owner);
+    if (!d->reason_code) d->reason_code = SERVICE_REASON_ROUTE_TAKEN;
+}
+
+static void routed_port_say(const struct view *view, struct diagnosis *d) {
     d->port_pending = routed_port_examine(view, d->service, &d->port_problem);
     if (!d->port_problem.len) return;
     sentence_add(d, &d->port_problem, SERVICE_REASON_PORT_NOT_LISTENING);
     uint32_t routed[ROUTED_PORTS_MAX];
-    if (!proxy_routed_ports(state_version(view->state, d->service->version)->parsed, routed)) return;
-    d->trouble |= d->service->phase == SERVICE_STEADY && d->ready >= d->count;
+    d->facts.route_closed = proxy_routed_ports(state_version(view->state, d->service->version)->parsed, routed) > 0;
 }
 
-/* A service that is starting or being updated is not judged, because conclave up would stop waiting for it. A severity
- * without `trouble` keeps an open alert open meanwhile, and fires no new one. */
+void routes_say(const struct view *view, struct diagnosis *d) {
+    const struct version *wanted = state_version(view->state, d->service->version);
+    bool is_routed = view->routing && !d->service->stopped;
+    if (is_routed && wanted->parsed->n_networks) labels_say(view, d);
+    routed_port_say(view, d);
+    if (is_routed && !d->service->takes_routes && wanted->ingress.route_count) lost_route_say(view, d);
+}
+
 void failover_say(const struct view *view, struct diagnosis *d) {
     const struct service *s = d->service;
     if (s->stopped || !spec_has_failover(state_version(view->state, s->version)->parsed)) return;
-    bool in_flux = s->phase != SERVICE_STEADY || d->waits || !strcmp(d->status, "starting");
+    const struct service_health so_far = service_health_of(&d->facts);
     struct buf sentence;
     buf_init(&sentence, d->reason.max);
-    enum risk_level risk = in_flux ? RISK_EXPECTED : risk_of(view, s, &sentence);
+    enum risk_level risk = service_is_in_transition(&d->facts) ? RISK_EXPECTED : risk_of(view, s, &sentence);
     if (risk == RISK_PROBLEM)
-        sentence_join(d, &sentence, SERVICE_REASON_FAILOVER_AT_RISK, !d->trouble);
+        sentence_join(d, &sentence, SERVICE_REASON_FAILOVER_AT_RISK, !so_far.trouble);
     else if (sentence.len)
         sentence_join(d, &sentence, SERVICE_REASON_FAILOVER_NOT_READY, !d->reason.len);
     buf_done(&sentence);
-    d->trouble |= risk == RISK_PROBLEM;
-    d->failover_ready = risk == RISK_NONE && d->severity <= SEVERITY_WARNING;
-    if (risk != RISK_NONE && d->severity == SEVERITY_NONE) d->severity = SEVERITY_WARNING;
+    d->facts.failover_at_risk = risk == RISK_PROBLEM;
+    d->facts.failover_pending = risk != RISK_NONE;
+    d->failover_ready = risk == RISK_NONE && so_far.severity <= SEVERITY_WARNING;
 }

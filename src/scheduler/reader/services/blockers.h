@@ -7,8 +7,8 @@
 
 /* Adds what a replacement waits for, or why a service that also lacks capacity has no healthy copy. */
 void blocker_say(const struct view *view, struct diagnosis *d);
-/* Adds a closed port that the proxy connects to, and sets `port_problem` and `port_pending`. */
-void routed_port_say(const struct view *view, struct diagnosis *d);
+/* Adds invalid proxy labels, a closed port and a lost route, and sets `port_problem` and `port_pending`. */
+void routes_say(const struct view *view, struct diagnosis *d);
 /* Reports what keeps a service with x-failover from surviving the loss of a machine. Requires `view->risks`. */
 void failover_say(const struct view *view, struct diagnosis *d);
 

@@ -11,13 +11,13 @@
 #include "base/released_text.h"
 #include "scheduler/planner/global.h"
 #include "scheduler/reader/batches/obstacles.h"
-#include "scheduler/reader/proxy/routing.h"
 #include "scheduler/reader/quota_reasons.h"
 #include "scheduler/reader/services/blockers.h"
 #include "scheduler/reader/services/needs.h"
 #include "scheduler/reader/services/order_reasons.h"
 #include "scheduler/reader/services/pull_reasons.h"
 #include "scheduler/reader/services/spread.h"
+#include "scheduler/reader/services/uptimes.h"
 #include "scheduler/reader/volumes/volume_reasons.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/holdings.h"
@@ -29,13 +29,11 @@
 #include "scheduler/state/services/slot_phase.h"
 #include "scheduler/state/silence.h"
 
-#define REASON_BYTES   4096
-#define MESSAGE_BYTES  300
-#define LAUNCH_BYTES   1024
-#define STATUS_ARENA   (4u << 20)
-#define SETTLED_MS     60000   /* a copy that failed repeatedly has left its crash loop when it is ready for so long */
-#define ROLLED_BACK_MS 3600000 /* a failed update counts as trouble for so long */
-#define OVERDUE_S      30
+#define REASON_BYTES  4096
+#define MESSAGE_BYTES 300
+#define LAUNCH_BYTES  1024
+#define STATUS_ARENA  (4u << 20)
+#define OVERDUE_S     30
 
 struct finding { /* slots with the same symptom */
     uint32_t count;
@@ -53,10 +51,11 @@ struct exam {
     struct finding due;    /* for a launch, with or without a home */
     struct finding locked; /* it has no copy, and an exclusive one before may still run */
     struct spread spread;
+    struct exit_loop loop;
+    const struct task *last_exit;
     const struct agent *stalled; /* one that has a copy */
     bool has_home;               /* a copy on a silent machine has, so it will not start elsewhere */
     uint32_t alive, finished, resting;
-    uint32_t unstable;             /* copies that are ready, but have not left their crash loop yet */
     uint32_t unretired;            /* copies that nobody has begun to end */
     uint32_t surplus;              /* copies that were scaled away, and still serve */
     const struct slot *last_ended; /* the newest run with an end of its own */
@@ -81,7 +80,7 @@ static const struct task *halting_copy(const struct state *state, const struct s
 
 static bool is_crashing(const struct exam *e, const struct slot *slot) {
     if (!slot->ready_ms) return slot->failures > 0 && !slot->stop_ms;
-    return slot->failures > 1 && e->view->soft->cluster_ms < slot->ready_ms + SETTLED_MS;
+    return slot->failures > 1 && e->view->soft->cluster_ms < slot->ready_ms + SERVICE_SETTLED_MS;
 }
 
 uint32_t copies_without_slot(const struct service *service, uint64_t version) {
@@ -125,8 +124,13 @@ static bool awaits_lock(const struct exam *e, const struct slot *slot) {
 static void confirmation_examine(struct exam *e, const struct slot *slot) {
     const struct state *state = e->view->state;
     const struct task *task = state_task(state, slot->task);
-    const struct task *running = is_running(task) ? task : state_task(state, slot->old_task);
-    e->d->unconfirmed += is_running(running) && view_agent_silent(e->view, running->agent);
+    const struct task *old = state_task(state, slot->old_task);
+    const struct task *copy = !task || (is_running(old) && !is_running(task)) ? old : task;
+    if (!copy) return;
+    enum copy_contact contact = copy_contact_of(task_state_name(copy->state), view_agent_silent(e->view, copy->agent));
+    e->d->running += is_running(copy);
+    e->d->unconfirmed += is_running(copy) && contact == CONTACT_UNCONFIRMED;
+    e->d->unreachable += contact == CONTACT_UNREACHABLE;
     if (task && soft_agent(e->view->soft, task->agent)->stall) e->stalled = state_agent(state, task->agent);
 }
 
@@ -134,7 +138,6 @@ static void slot_examine(struct exam *e, const struct slot *slot) {
     const struct state *state = e->view->state;
     const struct task *task = state_task(state, slot->task);
     e->alive += slot->task || slot->old_task;
-    e->d->running += is_running(task) || is_running(state_task(state, slot->old_task));
     confirmation_examine(e, slot);
     if (!slot_wanted(e->service, slot)) {
         e->unretired += task && !slot->stop_ms;
@@ -179,7 +182,7 @@ static void slot_examine(struct exam *e, const struct slot *slot) {
     }
     if (halting_copy(state, slot)) finding_add(&e->halting, slot);
     if (is_crashing(e, slot)) finding_add(&e->crashing, slot);
-    e->unstable += slot->ready_ms && !slot->old_task && is_crashing(e, slot);
+    e->d->facts.unstable += slot->ready_ms && !slot->old_task && is_crashing(e, slot);
     if (is_running(task) && !slot->ready_ms && !task->kill_wanted && !task->healthy)
         finding_add(task->has_healthy ? &e->unhealthy : &e->unchecked, slot);
 }
@@ -348,7 +351,7 @@ static const char *failing_trouble(const struct exam *e) {
         say_witness(e, slot_end(state, slot, 0), e->crashing.count > 1);
         if (slot->ready_ms) {
             SAY(e, "; it is running again, but is reported as failing until it has been up for ");
-            say_seconds(e, SETTLED_MS / 1000);
+            say_seconds(e, SERVICE_SETTLED_MS / 1000);
         } else {
             SAY(e, "; %s", wait_ms ? "retrying in " : "retrying now");
             if (wait_ms) say_seconds(e, (wait_ms + 999) / 1000);
@@ -459,6 +462,17 @@ static const char *last_run_trouble(const struct exam *e) {
     return e->service->open ? "running" : e->wanted->parsed->schedule->cron ? "failing" : "failed";
 }
 
+static const char *exits_trouble(const struct exam *e) {
+    if (!e->loop.found || e->silent.count || e->locked.count) return NULL;
+    SAY(e, "The service keeps becoming unavailable, because its copies exit within ");
+    say_seconds(e, e->loop.uptime_ms / 1000 + 1);
+    SAY(e, ", most recently");
+    say_witness(e, e->last_exit, false);
+    SAY(e, "; check conclave logs %s. It is reported as failing until it has been up for ", e->service->name);
+    say_seconds(e, e->loop.steady_ms / 1000);
+    return "failing";
+}
+
 static const char *misplaced_trouble(const struct exam *e) {
     if (!e->spread.misplaced) return NULL;
     say_who(e, e->spread.misplaced, "runs on", "run on machines such as");
@@ -520,7 +534,7 @@ static const char *key_trouble(const struct exam *e) {
 static const char *job_status(const struct exam *e) {
     const struct slot *last = service_slot_last(e->service);
     bool skipped = last && last->result == SLOT_SKIPPED;
-    e->d->trouble = skipped && e->service->open; /* a run that hangs keeps all later ones away */
+    e->d->facts.run_blocks_next = skipped && e->service->open;
     if (skipped && e->wanted->policy.overlap == OVERLAP_QUEUE)
         SAY(e, "Run %s was skipped because the queue was full (max %d runs)", last->label, JOB_QUEUE_MAX);
     else if (skipped)
@@ -591,7 +605,9 @@ static const char *service_status(const struct exam *e) {
     } else if (e->d->failed && complete) {
         SAY(e, "Version %" PRIu64 " was rolled back", e->d->failed->ordinal);
         say_failure(e);
-        e->d->trouble = e->view->soft->wall_ms < e->d->failed->created_wall_ms + ROLLED_BACK_MS;
+        uint64_t now_ms = e->view->soft->wall_ms, begun_ms = e->d->failed->created_wall_ms;
+        e->d->facts.rolled_back = true;
+        e->d->facts.update_age_ms = now_ms > begun_ms ? now_ms - begun_ms : 0;
         reason_classify(e, SERVICE_REASON_ROLLED_BACK);
     } else if (!complete && e->d->ready + e->finished + e->resting >= e->d->count) {
         say_who(e, e->resting, "has exited with status 0 and will start", "have exited with status 0 and will start");
@@ -637,6 +653,7 @@ static const char *status_of(const struct exam *e) {
         {clock_trouble, SERVICE_REASON_RUN_OVERDUE},
         {last_run_trouble, SERVICE_REASON_RUN_FAILED},
         {finished_trouble, SERVICE_REASON_EXITED_BUT_NEEDED},
+        {exits_trouble, SERVICE_REASON_KEEPS_EXITING},
         {misplaced_trouble, SERVICE_REASON_CONSTRAINT_VIOLATED},
         {maintenance_trouble, SERVICE_REASON_MAINTENANCE_PENDING},
     };
@@ -649,7 +666,7 @@ static const char *status_of(const struct exam *e) {
     for (size_t i = 0; i < ARRAY_SIZE(troubles); i++) {
         const char *status = troubles[i].check(e);
         reason_classify(e, troubles[i].code);
-        e->d->trouble = status != NULL;
+        e->d->facts.has_fault = status != NULL;
         if (status) return status;
     }
     const struct order_wait wait = order_wait(e->view->state, e->wanted);
@@ -688,27 +705,6 @@ static void avoidance_say(const struct exam *e) {
         SAY(e, "; after fixing the problem, run conclave restart %s to redistribute the copies", e->service->name);
 }
 
-/* A service that only starts is not yet in trouble, or conclave up would lose its patience with it. */
-static void labels_say(const struct exam *e) {
-    if (!e->view->routing || e->service->stopped || !e->wanted->parsed->n_networks) return;
-    const struct site *site = routing_site(e->view->routing, e->service);
-    if (proxy_set_cost(&site->set) == COSTS_NOTHING) return;
-    SAY(e, "%s%s, because %s", e->d->reason.len ? "; " : "",
-        site_has_routes(site) ? "Some Traefik labels are not applied" : "No routes are published to Traefik",
-        site->set.notes->text);
-    e->d->trouble |= e->service->phase == SERVICE_STEADY && strcmp(e->d->status, "starting") != 0 && !e->d->waits;
-}
-
-/* Losing a route is not a problem, because it is the normal state of the idle stack in a blue-green deployment. */
-static void lost_route_say(const struct exam *e) {
-    if (!e->view->routing || e->service->stopped || e->service->takes_routes || !e->wanted->ingress.route_count) return;
-    const char *owner = routing_site(e->view->routing, e->service)->yields_to;
-    if (owner)
-        SAY(e,
-            "%sStack %s has the same route and receives its requests; to take the route, run conclave up --take-route",
-            e->d->reason.len ? "; " : "", owner);
-}
-
 /* Returns a slot that wants a new copy now, or NULL. */
 static const struct slot *waiting_slot(const struct exam *e) {
     const struct slot *away = e->unreachable.example;
@@ -725,23 +721,15 @@ static const struct version *failed_version(const struct service *service) {
                : NULL;
 }
 
-/* A crash loop stays one outage, although its copies are ready now and then. */
-static void health_judge(const struct exam *e) {
+static void dependency_say(const struct exam *e) {
     struct diagnosis *d = e->d;
-    const struct service_facts facts = service_facts_of(e->view, e->service);
-    const struct service_health health = service_health_of(&facts);
-    d->severity = health.severity;
-    d->trouble |= health.outage;
-    if (facts.confirmed && e->unstable) d->severity = e->unstable < facts.confirmed ? SEVERITY_DEGRADED : SEVERITY_DOWN;
-    if (d->trouble && d->severity == SEVERITY_NONE) d->severity = SEVERITY_WARNING;
-    if (!facts.confirmed || health.severity != SEVERITY_NONE || e->service->phase != SERVICE_STEADY) return;
+    if (!service_is_complete(&d->facts)) return;
     d->missing = needs_outage(e->view, e->service);
     if (!d->missing) return;
     SAY(e, "%s needs %s, which is down: run conclave why %s for details", d->reason.len ? "; it" : "It",
         d->missing->name, d->missing->name);
     reason_classify(e, SERVICE_REASON_DEPENDENCY_DOWN);
-    d->trouble = true;
-    if (d->severity < SEVERITY_DEGRADED) d->severity = SEVERITY_DEGRADED;
+    d->facts.dependency_down = true;
 }
 
 void diagnose(const struct view *view, const struct service *service, int64_t *budget, struct diagnosis *ret) {
@@ -751,16 +739,23 @@ void diagnose(const struct view *view, const struct service *service, int64_t *b
     *ret = (struct diagnosis){.service = service, .failed = failed_version(service), .count = service->count};
     buf_init(&ret->reason, REASON_BYTES);
     buf_init(&ret->port_problem, REASON_BYTES);
+    if (view->needs) ret->facts = service_facts_of(view, service);
     for (const struct slot *slot = NULL; (slot = service_slot_after(service, slot));)
         slot_examine(&e, slot);
     if (e.unplaced.example) e.unplaced.count += copies_without_slot(service, e.unplaced.example->version);
     e.spread = spread_of(view, service, budget);
     ret->unbalanced = e.spread.crowded || (e.spread.misplaced && !e.wanted->policy.writes);
     ret->unhealthy = e.unhealthy.count;
+    e.loop = exit_loop_of(view, service, &e.last_exit);
     ret->status = status_of(&e);
     ret->waits = !strcmp(ret->status, "waiting");
+    ret->facts.updating = service->phase != SERVICE_STEADY;
+    ret->facts.starting = ret->waits || !strcmp(ret->status, "starting");
+    ret->facts.all_ready = ret->ready >= ret->count;
+    ret->facts.keeps_exiting = e.loop.found;
     blocker_say(view, ret);
-    if (waiting_slot(&e) && ret->trouble && !ret->misfits) (void)cold_start_say(view, waiting_slot(&e), &ret->reason);
+    if (waiting_slot(&e) && ret->facts.has_fault && !ret->misfits)
+        (void)cold_start_say(view, waiting_slot(&e), &ret->reason);
     if (waiting_slot(&e)) batch_obstacle_say(view, waiting_slot(&e), budget, &ret->reason);
     reason_classify(&e, SERVICE_REASON_BATCHES_IN_THE_WAY);
     if (e.stalled) {
@@ -778,13 +773,10 @@ void diagnose(const struct view *view, const struct service *service, int64_t *b
         SAY(&e, " until the remaining copies are healthy and their machines are responding");
         reason_classify(&e, SERVICE_REASON_SCALING_DOWN);
     }
-    labels_say(&e);
-    reason_classify(&e, SERVICE_REASON_INVALID_LABELS);
-    routed_port_say(view, ret);
-    lost_route_say(&e);
-    reason_classify(&e, SERVICE_REASON_ROUTE_TAKEN);
-    if (view->needs) health_judge(&e);
+    routes_say(view, ret);
+    dependency_say(&e);
     if (view->risks) failover_say(view, ret);
+    ret->health = service_health_of(&ret->facts);
     if (ret->reason.len && ret->reason.data[ret->reason.len - 1] != '?') (void)buf_append_byte(&ret->reason, '.');
 }
 

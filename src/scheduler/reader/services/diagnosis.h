@@ -12,9 +12,9 @@
 
 struct diagnosis { /* borrows from the view */
     const struct service *service;
-    const char *status; /* as Service in catalog.proto lists them */
-    bool trouble;
-    enum severity severity;        /* also without `trouble`, while copies are starting; requires `view->needs` */
+    const char *status;            /* as Service in catalog.proto lists them */
+    struct service_facts facts;    /* Copies are counted only with `view->needs`. */
+    struct service_health health;  /* the verdict on those facts */
     const struct service *missing; /* a dependency that is down; NULL: none */
     bool stuck;                    /* its update or rollback has no end in sight */
     bool waits;                    /* a copy or run cannot start, whatever the status calls that */
@@ -27,6 +27,7 @@ struct diagnosis { /* borrows from the view */
     uint32_t count;                /* copies that are wanted: of a global service, one for each of its machines */
     uint32_t running, ready, unhealthy, updated;
     uint32_t unconfirmed; /* of `running`: on a silent or stalled agent */
+    uint32_t unreachable; /* slots without a running copy whose copy is unreachable */
     struct avoidance avoidance;
     struct buf port_problem; /* these two are as in catalog.proto */
     bool port_pending;

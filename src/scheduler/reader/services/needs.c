@@ -137,6 +137,7 @@ struct service_facts service_facts_of(const struct view *view, const struct serv
     struct service_facts facts = {0};
     if (service->job || service->stopped) return facts;
     facts.wanted = service->count;
+    facts.is_public = ingress_is_public(&state_version(view->state, service->version)->ingress);
     for (const struct slot *slot = NULL; (slot = service_slot_after(service, slot));) {
         const struct task *copy = slot_listed(view->state, slot);
         bool confirmed = copy && !listed_in_doubt(copy) && !view_agent_silent(view, copy->agent);

@@ -114,8 +114,9 @@ static void row_write(struct json_writer *w, const struct view *view, const stru
     member_u64(w, "running", d->running);
     member_u64(w, "ready", d->ready);
     if (d->unconfirmed) member_u64(w, "unconfirmed", d->unconfirmed);
+    if (d->unreachable) member_u64(w, "unreachable", d->unreachable);
     member_string(w, "status", d->status);
-    member_bool(w, "trouble", d->trouble);
+    member_bool(w, "trouble", d->health.trouble);
     member_text(w, "reason", &d->reason);
     if (d->reason_code) member_string(w, "reason_code", d->reason_code);
     if (d->unbalanced) member_bool(w, "unbalanced", true);
@@ -161,7 +162,8 @@ struct listing { /* the services that a question is about, the troubled ones fir
 
 static int listing_order(const void *left, const void *right) {
     const struct diagnosis *a = left, *b = right;
-    return a->trouble != b->trouble ? b->trouble - a->trouble : strverscmp(a->service->name, b->service->name);
+    return a->health.trouble != b->health.trouble ? b->health.trouble - a->health.trouble
+                                                  : strverscmp(a->service->name, b->service->name);
 }
 
 static struct listing listing_make(struct json_writer *w, const struct question *q, const struct view *view) {
@@ -174,7 +176,7 @@ static struct listing listing_make(struct json_writer *w, const struct question 
     }
     for (const struct service *s = NULL; view_goes_on(view, w) && (s = question_service_after(q, view->state, s));) {
         diagnose(view, s, &budget, &l.items[l.count]);
-        l.troubled += l.items[l.count++].trouble;
+        l.troubled += l.items[l.count++].health.trouble;
     }
     qsort(l.items, l.count, sizeof *l.items, listing_order);
     return l;
@@ -402,6 +404,7 @@ void service_metrics_write(struct json_writer *w, const struct question *q, cons
         {"conclave_service_copies_wanted", "desired number of copies; 0 for a job"},
         {"conclave_service_copies_running", "number of running copies or job runs"},
         {"conclave_service_copies_ready", "number of copies ready to receive traffic"},
+        {"conclave_service_copies_unconfirmed", "number of running copies on unresponsive or stalled agents"},
         {"conclave_service_trouble", "1 if the service needs attention; see conclave ps"},
         {"conclave_service_updating", "1 while an update or rollback is in progress"},
         {"conclave_service_version", "desired service version"}};
@@ -413,7 +416,8 @@ void service_metrics_write(struct json_writer *w, const struct question *q, cons
             const uint64_t values[] = {s->stopped ? 0 : d->count,
                                        d->running,
                                        d->ready,
-                                       d->trouble,
+                                       d->unconfirmed,
+                                       d->health.trouble,
                                        s->phase != SERVICE_STEADY,
                                        state_version(view->state, s->version)->ordinal};
             char name[160];

@@ -32,7 +32,7 @@ static int urgency(const struct diagnosis *d) {
     int rank = 0;
     while (rank < 4 && strcmp(d->status, calm[rank]) != 0)
         rank++;
-    return d->trouble ? 5 : rank;
+    return d->health.trouble ? 5 : rank;
 }
 
 static int member_order(const void *left, const void *right) {
@@ -67,9 +67,10 @@ static void volume_names_write(struct json_writer *w, const struct member *first
 
 static void row_write(struct json_writer *w, const struct member *first, const struct member *end) {
     const struct diagnosis *worst = &first->d;
-    uint64_t count = 0, ready = 0;
+    uint64_t count = 0, ready = 0, unconfirmed = 0;
     struct buf reason;
     for (const struct member *m = first; m < end; m++) {
+        unconfirmed += m->d.unconfirmed;
         if (m->d.service->job || m->d.service->stopped || !strcmp(m->d.status, "finished")) continue;
         count += m->d.count;
         ready += m->d.ready;
@@ -84,8 +85,9 @@ static void row_write(struct json_writer *w, const struct member *first, const s
     member_u64(w, "services", (uint64_t)(end - first));
     member_u64(w, "count", count);
     member_u64(w, "ready", ready);
+    if (unconfirmed) member_u64(w, "unconfirmed", unconfirmed);
     member_string(w, "status", worst->status);
-    member_bool(w, "trouble", worst->trouble);
+    member_bool(w, "trouble", worst->health.trouble);
     member_text(w, "reason", &reason);
     if (worst->reason_code) member_string(w, "reason_code", worst->reason_code);
     volume_names_write(w, first, end);
@@ -115,7 +117,7 @@ void stacks_write(struct json_writer *w, const struct question *q, const struct 
     }
     qsort(all, (size_t)(end - all), sizeof *all, member_order);
     for (struct member *m = all; m < end; m++)
-        m->stack_troubled = m->d.trouble || (m > all && m[-1].stack_troubled && stack_order(m - 1, m) == 0);
+        m->stack_troubled = m->d.health.trouble || (m > all && m[-1].stack_troubled && stack_order(m - 1, m) == 0);
     qsort(all, (size_t)(end - all), sizeof *all, member_order);
     member_array(w, "stacks");
     for (const struct member *first = all, *next; first < end; first = next) {
