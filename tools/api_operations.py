@@ -56,6 +56,7 @@ class Operation:
     query: tuple[Parameter, ...] = ()
     request_max: int = 0
     request_optional: bool = False
+    confidential: bool = False
     alias: str = ""
     ignored: str = ""
     notes: str = ""

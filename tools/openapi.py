@@ -76,6 +76,7 @@ class Generator:
         for_leader = operation.method != "GET" and not operation.has_flag("AGENT") and not operation.has_flag("LOCAL")
         conditions = {307: for_leader and not operation.has_flag("ANY"), 401: operation.permission != "ANYBODY",
                       404: "{" in operation.path, 409: for_leader or operation.level > 1}
+        conditions[422] = operation.resend == "KEYED"
         statuses = {400, 403, 503, *operation.errors, *(status for status in conditions if conditions[status])}
         for status in [*sorted(statuses), "default"]:
             responses[str(status)] = {"$ref": f"#/components/responses/{status}"}
@@ -88,7 +89,7 @@ class Generator:
         if operation.method == "GET" and (operation.has_flag("ANY") or operation.path == "/config"):
             parameters.append(self.parameter(READ_HEADER, "header"))
         if operation.resend == "KEYED":
-            parameters.append(self.parameter(KEY_HEADER, "header"))
+            parameters += [self.parameter(header, "header") for header in (KEY_HEADER, AGE_HEADER)]
         entry: Json = {
             "tags": [operation.section],
             "operationId": camel_case(operation.id),

@@ -109,7 +109,10 @@ STORIES = {
         Step("conclave update -d s -e A=ada", "conclave update -d s -e A=bob", "has bob conclave inspect s"),
         Step("conclave rollback -d s"),
         Step("conclave restart -d s"),
-        Step("conclave rebalance -d s", before="conclave agent drain a2; conclave scale s 2; conclave agent undrain a2"),
+        Step(
+            "conclave rebalance -d s",
+            before="conclave agent drain a2; conclave scale s 2; conclave agent undrain a2",
+        ),
         Step("conclave task kill $(field task conclave ps s)", before="conclave restart s"),
         Step("conclave stop s"),
         Step("conclave job run --name j -u root --cron '0 3 29 2 *' true"),
@@ -153,7 +156,11 @@ STORIES = {
         Step("conclave image prune"),
     ],
     "secret": [
-        Step("echo a | conclave secret set --config c", "echo bob | conclave secret set c", "has bob conclave secret show c"),
+        Step(
+            "echo a | conclave secret set --config c",
+            "echo bob | conclave secret set c",
+            "has bob conclave secret show c",
+        ),
         Step("conclave secret rm c", "echo bob | conclave secret set --config c", "has bob conclave secret show c"),
         Step("conclave secret rm late", "echo bob | conclave secret set late", "has late conclave secret ls", status=1),
     ],
@@ -182,7 +189,11 @@ STORIES = {
         Step("conclave role set r --weight 2", "conclave role set r --weight 73", "has 73 conclave role show r"),
         Step("conclave role reset r", "conclave role set r --weight 74", "has 74 conclave role show r"),
         Step("conclave reservation add a1 r mem:1"),
-        Step("conclave reservation release a1 r", "conclave reservation add a1 r mem:2", "has a1 conclave reservation ls"),
+        Step(
+            "conclave reservation release a1 r",
+            "conclave reservation add a1 r mem:2",
+            "has a1 conclave reservation ls",
+        ),
         Step("conclave import mesos --apply -- mesos-master --weights=w=2 --work_dir=/tmp/none"),
         Step(
             "conclave framework teardown $(field id conclave framework ls)",
@@ -190,7 +201,8 @@ STORIES = {
         ),
     ],
     "machines": [
-        Step("conclave agent drain a1", "conclave agent undrain a1", "lacks drain conclave agent ls"),
+        # The command reports that its drain was canceled.
+        Step("conclave agent drain a1", "conclave agent undrain a1", "lacks drain conclave agent ls", status=1),
         Step("conclave agent undrain a1", "conclave agent drain a1", "has drain conclave agent ls"),
         Step("conclave agent release-brake"),
         Step(WINDOW, "conclave maintenance cancel a1", "lacks a1 conclave maintenance ls"),
