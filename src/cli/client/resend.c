@@ -32,7 +32,7 @@ void resend_attempt(struct resend *resend) {
     resend->wall_ms = clock_wall_ms();
 }
 
-/* The monotonic clock stops while a laptop is suspended, and the wall clock can be set back, so the larger age counts. */
+/* The monotonic clock stops during a suspend, and the wall clock can be set back, so the larger age counts. */
 static uint64_t age_ms(const struct resend *resend) {
     uint64_t mono_age_ms = clock_mono_ms() - resend->mono_ms, wall_ms = clock_wall_ms();
     return wall_ms > resend->wall_ms + mono_age_ms ? wall_ms - resend->wall_ms : mono_age_ms;

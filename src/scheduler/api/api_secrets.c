@@ -10,7 +10,6 @@
 #include "conclave/secrets.pb-c.h"
 #include "scheduler/api/batches/secret_users.h"
 #include "scheduler/api/changes/proposal.h"
-#include "scheduler/api/changes/response_formats.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/confinement.h"
 #include "scheduler/api/services/volume_quota.h"
@@ -133,19 +132,6 @@ static Conclave__Secrets__Changed draft_of(const struct change *c, const struct 
     draft.name = c->asked.name;
     if (command->message->secret_set) draft.version = command->message->secret_set->version;
     return draft;
-}
-
-void secret_response_complete(const Conclave__Log__ChangeResult *result, struct arena *arena,
-                              ProtobufCMessage *message) {
-    Conclave__Secrets__Changed *out = (Conclave__Secrets__Changed *)message;
-    out->n_services = result->n_services;
-    out->services = memory(arena, out->n_services * sizeof *out->services);
-    for (size_t i = 0; i < out->n_services; i++) {
-        Conclave__Secrets__Updated *row = out->services[i] = memory(arena, sizeof *row);
-        conclave__secrets__updated__init(row);
-        row->name = result->services[i]->name;
-        row->version = result->services[i]->version;
-    }
 }
 
 static struct change *change_keep(const struct change *c) {

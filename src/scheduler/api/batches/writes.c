@@ -19,47 +19,8 @@
 #include "wire/json.h"
 #include "wire/secrets/environment.h"
 
-static struct hash128 terms_hash(const Conclave__Batches__Terms *terms) {
-    uint8_t *packed = malloc(conclave__batches__terms__get_packed_size(terms));
-    CHECK(packed);
-    const struct hash128 hash = hash128_of(packed, conclave__batches__terms__pack(terms, packed));
-    free(packed);
-    return hash;
-}
-
-/* The draft of a new batch is the hash of its terms. */
-void batch_response_send(const struct call *call, const struct response *response) {
-    uint64_t number = response->result->number;
-    bool changed = response->result->code == OUTCOME_OK;
-    const struct batch *batch = batch_in_sight(call->lead->state, &caller_unchecked, number);
-    struct json_writer w;
-    struct buf body;
-    struct hash128 terms = {0};
-    bool is_put = response->draft.len == sizeof terms;
-    if (is_put) memcpy(&terms, response->draft.data, sizeof terms);
-    if (batch && is_put && !changed && !hash128_equal(terms, terms_hash(batch->parsed))) {
-        call_reply_format(
-            call, 409,
-            "Batch %" PRIu64 " already uses this key with a different definition or input: choose another key", number);
-        return;
-    }
-    buf_init(&body, CALL_ANSWER_MAX);
-    json_writer_init(&w, &body);
-    json_begin_object(&w);
-    member_u64(&w, "number", number);
-    member_bool(&w, "changed", changed);
-    if (batch) {
-        member_object(&w, "batch");
-        batch_brief_write(&w, call->lead->state, batch, clock_wall_ms());
-        json_end_object(&w);
-    }
-    json_end_object(&w);
-    call_reply_json(call, &body);
-    buf_done(&body);
-}
-
 static void put_submit(const struct call *call, Conclave__Log__BatchPut *put) {
-    struct hash128 terms = terms_hash(put->terms);
+    struct hash128 terms = batch_terms_hash(put->terms);
     call_propose_with(call, COMMAND_OF(batch_put, put),
                       (struct proposal_options){.raw_draft = {sizeof terms, (uint8_t *)&terms}});
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Recognizes a resent change before its handler runs, because the handler's checks would see the change's own effect. */
+ * Recognizes a resent change before its handler runs, whose checks would see the change's own effect. */
 #ifndef CONCLAVE_SCHEDULER_API_CHANGES_RESEND_H
 #define CONCLAVE_SCHEDULER_API_CHANGES_RESEND_H
 

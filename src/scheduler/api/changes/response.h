@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Builds the response to a change from its draft (proposal.h) and its result (state/requests/change_result.h). The first
- * response and its repetitions take the same path.
+ * Builds the response to a change from its draft (proposal.h) and its result (state/requests/change_result.h).
+ * The first response and its repetitions take the same path.
  *
  * The fields `applied` and `changed` of any response message are filled in, and an operation without a response message
- * gets {"applied": INDEX}. Only a response with other fields that depend on the outcome needs a format in response.c. */
+ * gets {"applied": INDEX}. Only other fields that depend on the outcome need a format in response.c. */
 #ifndef CONCLAVE_SCHEDULER_API_CHANGES_RESPONSE_H
 #define CONCLAVE_SCHEDULER_API_CHANGES_RESPONSE_H
 

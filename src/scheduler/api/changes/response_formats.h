@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The responses that have their own fields for the outcome of a change. Each function is defined beside its handler,
- * and is only called for a successful change. */
+ * The responses that have their own fields for the outcome of a successful change. */
 #ifndef CONCLAVE_SCHEDULER_API_CHANGES_RESPONSE_FORMATS_H
 #define CONCLAVE_SCHEDULER_API_CHANGES_RESPONSE_FORMATS_H
 
@@ -13,5 +12,10 @@ typedef void response_sender(const struct call *call, const struct response *res
 response_completer service_response_complete, services_response_complete, volume_response_complete,
     secret_response_complete, ticket_response_complete;
 response_sender stack_response_send, batch_response_send, token_response_send, tokens_response_send;
+
+/* Handlers use these too, for dry runs, drafts and lists. */
+void stack_changed_reply(const struct call *call, ProtobufCBinaryData draft, bool changed, uint64_t revision);
+struct hash128 batch_terms_hash(const Conclave__Batches__Terms *terms);
+void join_tokens_reply(struct http_exchange *x, const struct state *state);
 
 #endif

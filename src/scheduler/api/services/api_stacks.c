@@ -5,7 +5,6 @@
 
 #include "conclave/stacks.pb-c.h"
 #include "scheduler/api/changes/proposal.h"
-#include "scheduler/api/changes/response_formats.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/services/service_writes.h"
 #include "scheduler/api/services/stack_calls.h"
@@ -67,12 +66,6 @@ void serve_roll_back_stack(struct call *call) {
 
 void serve_abort_deployment(struct call *call) {
     stack_serve(call, stack_abort_serve);
-}
-
-void ticket_response_complete(const Conclave__Log__ChangeResult *result, struct arena *arena,
-                              ProtobufCMessage *message) {
-    (void)arena;
-    ((Conclave__Stacks__Ticket *)message)->ticket = result->number;
 }
 
 void serve_begin_deployment(struct call *call) {

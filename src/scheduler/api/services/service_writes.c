@@ -10,7 +10,7 @@
 #include "conclave/catalog.pb-c.h"
 #include "scheduler/api/aside.h"
 #include "scheduler/api/changes/proposal.h"
-#include "scheduler/api/changes/response_formats.h"
+#include "scheduler/api/changes/response.h"
 #include "scheduler/api/confinement.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/services/copy_kills.h"
@@ -85,20 +85,6 @@ struct change {
 /* The fields that all these commands have. */
 #define OF(c) .name = (c)->name, .has_if_revision = (c)->conditional, .if_revision = (c)->if_revision
 
-static void row_complete(const Conclave__Log__ServiceResult *service, Conclave__Catalog__Changed *row) {
-    row->name = service->name;
-    row->has_revision = row->has_version = service->revision != 0;
-    row->revision = service->revision;
-    row->version = service->version;
-    if (row->run) row->run = service->run;
-}
-
-void service_response_complete(const Conclave__Log__ChangeResult *result, struct arena *arena,
-                               ProtobufCMessage *message) {
-    (void)arena;
-    if (result->n_services) row_complete(result->services[0], (Conclave__Catalog__Changed *)message);
-}
-
 struct draft {
     Conclave__Catalog__Changed message;
     char *notes[VOLUME_NOTES_MAX], *warnings[VOLUME_NOTES_MAX];
@@ -115,7 +101,7 @@ static void draft_make(const struct state *state, struct change *c, struct draft
     out.has_keeps_notes = out.keeps_notes = c->dry_run && state_config(state)->level >= SHOWN_NOTES_LEVEL;
     out.name = c->name;
     out.has_port_unoffered = out.port_unoffered = c->port_unoffered;
-    out.run = c->runs ? (char *)"" : NULL; /* a placeholder for row_complete */
+    out.run = c->runs ? (char *)"" : NULL; /* a placeholder that asks for the label */
     ret->message = out;
 }
 
@@ -288,7 +274,7 @@ static void submit(const struct call *call, struct change *c, const struct comma
     } else if (known && c->relaunch) {
         relaunch_propose(call, known, c->relaunch, response);
     } else {
-        /* The kills follow the stop in the same turn, so the planner neither replaces the copies nor kills them first. */
+        /* The kills share a turn with the stop, so the planner neither replaces the copies nor kills them first. */
         bool kills = known && call->args->has_grace_ms && (!c->conditional || c->if_revision == known->revision);
         if (call_propose(call, command, response) && kills)
             copy_kills_propose(call, known, call->args->grace_ms, false);
@@ -503,21 +489,6 @@ void serve_service_action(struct call *call) {
 }
 
 /* ---- several services in one command ---- */
-
-void services_response_complete(const Conclave__Log__ChangeResult *result, struct arena *arena,
-                                ProtobufCMessage *message) {
-    Conclave__Catalog__ChangedAll *out = (Conclave__Catalog__ChangedAll *)message;
-    Conclave__Catalog__Changed *row = arena_alloc(arena, (result->n_services + 1) * sizeof *row);
-    out->services = arena_alloc(arena, (result->n_services + 1) * sizeof *out->services);
-    CHECK(row && out->services);
-    for (out->n_services = 0; out->n_services < result->n_services; row++) {
-        conclave__catalog__changed__init(row);
-        row->changed = result->code == OUTCOME_OK;
-        row->applied = result->index;
-        row_complete(result->services[out->n_services], row);
-        out->services[out->n_services++] = row;
-    }
-}
 
 /* With `dry_run` it only says what would happen. */
 static void batch_propose(const struct call *call, Conclave__Log__ServicePut **puts, size_t count,

@@ -36,26 +36,6 @@ static struct draft *draft_begin(const struct stack_record *stack, struct draft 
     return ret;
 }
 
-/* Appends a second object to the draft, and joins the two by replacing its opening brace. */
-static void changed_reply(const struct call *call, ProtobufCBinaryData draft, bool changed, uint64_t revision) {
-    struct json_writer w;
-    struct buf body;
-    buf_init(&body, CALL_ANSWER_MAX);
-    (void)buf_append(&body, draft.data, draft.len);
-    json_writer_init(&w, &body);
-    json_begin_object(&w);
-    member_bool(&w, "changed", changed);
-    if (revision) member_u64(&w, "revision", revision);
-    json_end_object(&w);
-    if (!body.failed) body.data[draft.len] = ',';
-    call_reply_json(call, &body);
-    buf_done(&body);
-}
-
-void stack_response_send(const struct call *call, const struct response *response) {
-    changed_reply(call, response->draft, response->result->code == OUTCOME_OK, response->result->number);
-}
-
 static void propose(const struct call *call, struct draft *draft, const struct command *command) {
     call_propose_with(call, command, (struct proposal_options){.raw_draft = {draft->text.len, draft->text.data}});
     buf_done(&draft->text);
@@ -141,8 +121,8 @@ static void rollback_plan(const struct call *call, const struct revision *target
         struct draft draft;
         plan_write(&draft_begin(stack, &draft)->w, target, plan);
         if (body->dry_run) {
-            changed_reply(call, (ProtobufCBinaryData){draft.text.len, draft.text.data}, plan->changes,
-                          stack_latest(stack)->ordinal);
+            stack_changed_reply(call, (ProtobufCBinaryData){draft.text.len, draft.text.data}, plan->changes,
+                                stack_latest(stack)->ordinal);
             buf_done(&draft.text);
         } else {
             propose(call, &draft,

@@ -6,7 +6,6 @@
 #include "conclave/catalog.pb-c.h"
 #include "scheduler/api/answer.h"
 #include "scheduler/api/changes/proposal.h"
-#include "scheduler/api/changes/response_formats.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/volumes/reserved_machines.h"
 #include "scheduler/planner/replica_plan.h"
@@ -21,14 +20,6 @@ void serve_list_volumes(struct call *call) {
 }
 
 /* ---- changes ---- */
-
-void volume_response_complete(const Conclave__Log__ChangeResult *result, struct arena *arena,
-                              ProtobufCMessage *message) {
-    Conclave__Catalog__VolumeChanged *out = (Conclave__Catalog__VolumeChanged *)message;
-    (void)arena;
-    out->has_move = result->number != 0;
-    out->move = result->number;
-}
 
 /* Apply refuses what is unsafe. This refuses a machine on which the volume's copies could not start. */
 static void move_serve(const struct call *call, const struct volume *volume, const char *machine) {
