@@ -9,14 +9,13 @@
 #include "base/clock.h"
 #include "base/err_cause.h"
 #include "base/rng.h"
+#include "cli/client/api.h"
 #include "cli/client/connection.h"
 #include "cli/client/discovery.h"
 #include "cli/client/master_routes.h"
 #include "cli/client/resend.h"
 #include "cli/client/transfer.h"
 #include "cli/term/interrupt.h"
-#include "conclave/admin.pb-c.h"
-#include "net/api/arguments.h"
 #include "net/master_headers.h"
 #include "wire/json.h"
 
@@ -237,21 +236,18 @@ static void slow_members_restore(void) {
     for (struct endpoint *e = routes->endpoints; e < routes->endpoints + routes->count; e++)
         if (endpoint_is_down(e) && e->down_reason.code == ERR_TIMEOUT) silent[count++] = e;
     if (!count || !routes->leader || endpoint_is_down(routes->leader)) return;
-    ProtobufCMessage *status = NULL;
+    const Conclave__Admin__Status *status = NULL;
+    const struct api_call *call = API(get_status, &status);
+    struct api_encoded encoded = api_encode(call, &(struct request){.timeout_ms = LEADER_MS});
     struct answer answer;
     struct arena arena;
     struct err err;
     arena_init(&arena, CLIENT_ANSWER_MAX);
-    struct buf target;
-    buf_init(&target, LINE_BYTES);
-    const struct request request = {
-        .method = "GET", .path = api_target(&api_operations[API_get_status], NULL, &target), .timeout_ms = LEADER_MS};
-    bool leader_is_slow = request_once(routes->leader->address, &request, &answer) == ERR_TIMEOUT;
-    buf_done(&target);
-    bool has_status = answer_message(&answer, &conclave__admin__status__descriptor, &arena, &status, &err) == 0;
+    bool leader_is_slow = request_once(routes->leader->address, &encoded.request, &answer) == ERR_TIMEOUT;
+    api_encoded_done(&encoded);
+    bool has_status = api_parse(call, &answer, &arena, &err) == 0;
     for (size_t i = 0; i < count; i++) {
-        bool has_contact =
-            has_status && leader_has_contact((const Conclave__Admin__Status *)status, silent[i]->address);
+        bool has_contact = has_status && leader_has_contact(status, silent[i]->address);
         if (!has_contact && !leader_is_slow) continue;
         silent[i]->down_until_ms = 0;
         if (silent[i]->state == ENDPOINT_SILENT) silent[i]->state = ENDPOINT_UNKNOWN; /* It needs no relay. */
@@ -484,17 +480,17 @@ static int question_ask(struct question *q, struct err *err) {
 
 /* The feature level never decreases, so any master can confirm it. */
 static bool cluster_remembers_keys(const struct options *o) {
-    char path[64];
-    (void)snprintf(path, sizeof path, API_PREFIX "%s", api_operations[API_get_status].path);
-    const struct request request = {.method = "GET", .path = path, .timeout_ms = LEADER_MS};
-    ProtobufCMessage *status = NULL;
+    const Conclave__Admin__Status *status = NULL;
+    const struct api_call *call = API(get_status, &status);
+    struct api_encoded encoded = api_encode(call, &(struct request){.timeout_ms = LEADER_MS});
     struct answer answer;
     struct arena arena;
     struct err err;
-    if (masters_ask(o, &request, &answer, &err)) return false;
+    int rc = masters_ask(o, &encoded.request, &answer, &err);
+    api_encoded_done(&encoded);
+    if (rc) return false;
     arena_init(&arena, CLIENT_ANSWER_MAX);
-    bool remembers = answer_message(&answer, &conclave__admin__status__descriptor, &arena, &status, &err) == 0 &&
-                     ((const Conclave__Admin__Status *)status)->level >= IDEMPOTENCY_HEADERS_LEVEL;
+    bool remembers = api_parse(call, &answer, &arena, &err) == 0 && status->level >= IDEMPOTENCY_HEADERS_LEVEL;
     answer_done(&answer);
     arena_done(&arena);
     return remembers;

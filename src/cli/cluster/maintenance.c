@@ -264,11 +264,11 @@ static void added_tell(const struct job *j) {
     }
 }
 
-CLI_COMMAND(
-    "maintenance", "add", maintenance_add_main, "MACHINE [MACHINE...]", .help = "schedule a maintenance window",
-    .about = "MACHINE is a host name, address or agent ID. Frameworks are notified immediately, and services are "
-             "moved\noff the machine before the window starts. The machine is not taken down automatically.",
-    .like = "schedule");
+CLI_COMMAND("maintenance", "add", maintenance_add_main, "MACHINE [MACHINE...]", .help = "schedule a maintenance window",
+            .about =
+                "MACHINE is a host name, address or agent ID. Frameworks are notified immediately, and services are "
+                "moved\noff the machine before the window starts. The machine is not taken down automatically.",
+            .like = "schedule");
 int maintenance_add_main(int argc, char **argv) {
     struct job j = {.adds = true};
     const char *at = NULL;

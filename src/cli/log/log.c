@@ -24,10 +24,10 @@ static bool on_ls_item(void *ctx, const struct log_item *item) {
     return --ls->left > 0;
 }
 
-CLI_COMMAND(
-    "log", "ls", log_ls_main, .help = "list logged commands from a cluster, data directory or export",
-    .about = "The log includes rejected commands; use conclave events to see the changes that were applied.\nIn a "
-             "development cluster, conclave dev sends empty config_set commands to measure the recovery time.");
+CLI_COMMAND("log", "ls", log_ls_main, .help = "list logged commands from a cluster, data directory or export",
+            .about =
+                "The log includes rejected commands; use conclave events to see the changes that were applied.\nIn a "
+                "development cluster, conclave dev sends empty config_set commands to measure the recovery time.");
 int log_ls_main(int argc, char **argv) {
     struct options o = {0};
     struct log_filter filter = {0};

@@ -347,12 +347,12 @@ static int span_read(const char *since, const char *until, struct output_wish *w
     return rc;
 }
 
-CLI_COMMAND(
-    "logs", NULL, logs_main, "[SERVICE...]", .help = "show the logs of a service, or of a job's last run",
-    .about = "To select a single task, specify a copy such as SERVICE.2, or the ID of a copy or job run.\nContainer "
-             "logs are merged by timestamp. For other tasks, use conclave task logs.\n" OF_THE_FILE,
-    .examples = "conclave logs -f web\n"
-                "conclave logs web.2\n");
+CLI_COMMAND("logs", NULL, logs_main, "[SERVICE...]", .help = "show the logs of a service, or of a job's last run",
+            .about =
+                "To select a single task, specify a copy such as SERVICE.2, or the ID of a copy or job run.\nContainer "
+                "logs are merged by timestamp. For other tasks, use conclave task logs.\n" OF_THE_FILE,
+            .examples = "conclave logs -f web\n"
+                        "conclave logs web.2\n");
 int logs_main(int argc, char **argv) {
     struct service_client c = {.shows_only = true};
     struct output_wish wish = {.o = &c.o, .out = stdout, .until_wall_ms = UINT64_MAX};

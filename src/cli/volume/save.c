@@ -176,10 +176,10 @@ static int volume_save(struct save *s) {
     return rc && interrupted() && !s->sys ? EXIT_INTERRUPTED : rc;
 }
 
-CLI_COMMAND(
-    "volume", "save", volume_save_main, "VOLUME FILE", .help = "save a volume's files to a tar archive",
-    .about = "Use - as FILE for standard output. Stop the tasks that write to the volume first, or pass --live.\nAn "
-             "existing FILE is overwritten. The archive is not compressed, regardless of its file extension.");
+CLI_COMMAND("volume", "save", volume_save_main, "VOLUME FILE", .help = "save a volume's files to a tar archive",
+            .about =
+                "Use - as FILE for standard output. Stop the tasks that write to the volume first, or pass --live.\nAn "
+                "existing FILE is overwritten. The archive is not compressed, regardless of its file extension.");
 int volume_save_main(int argc, char **argv) {
     static struct save s = {.query.any_side = true}; /* A script that names a machine outlives a failover. */
     const struct flag table[] = {
