@@ -213,7 +213,7 @@ def jobs_run_by_the_clock_and_on_demand() -> None:
 
 
 class LosesAnswers(http.server.BaseHTTPRequestHandler):
-    """Passes requests on to a master, and drops the answer to each change that succeeds."""
+    """Drops the answer to each change that succeeds. It removes the key, which masters below level 5 would ignore."""
     lost = 0
 
     def do_GET(self) -> None:
@@ -221,7 +221,7 @@ class LosesAnswers(http.server.BaseHTTPRequestHandler):
             self.send_error(404)
             return
         with contextlib.closing(http.client.HTTPConnection("127.0.0.11", 5050, timeout=30)) as master:
-            headers = {name: value for name, value in self.headers.items() if name != "Host"}
+            headers = {name: value for name, value in self.headers.items() if name not in ("Host", "Idempotency-Key")}
             master.request(self.command, self.path, self.rfile.read(int(self.headers["Content-Length"] or 0)) or None, headers)
             answer = master.getresponse()
             if self.command != "GET" and answer.status == 200:

@@ -70,10 +70,13 @@ def test_malformed_headers_are_rejected(site, length, age):
     assert send(site.leading().host, "POST deployments", key="k" * length, age=age)[0] == 400
 
 
-def test_the_fingerprint_does_not_depend_on_a_secret(site):
+def test_a_secret_is_compared_with_its_sealed_version_and_not_with_a_hash(site):
     host = site.leading().host
     first = send(host, "PUT secrets/pin", {"text": "1234"}, "pin")
-    assert first[0] == 200 and send(host, "PUT secrets/pin", {"text": "5678"}, "pin") == first
+    assert first[0] == 200 and send(host, "PUT secrets/pin", {"text": "1234"}, "pin") == first
+    assert send(host, "PUT secrets/pin", {"text": "5678"}, "pin") == (422, "IDEMPOTENCY_KEY_REUSED")
+    assert send(host, "DELETE secrets/pin")[0] == 200
+    assert send(host, "PUT secrets/pin", {"text": "5678"}, "pin") == first  # Nothing is left to test a guess against.
 
 
 def test_a_stale_revision_does_not_match_a_recreated_service(site):

@@ -162,7 +162,7 @@ STORIES = {
             "has bob conclave secret show c",
         ),
         Step("conclave secret rm c", "echo bob | conclave secret set --config c", "has bob conclave secret show c"),
-        Step("conclave secret rm late", "echo bob | conclave secret set late", "has late conclave secret ls", status=1),
+        Step("conclave secret rm late", "echo bob | conclave secret set late", "has late conclave secret ls"),
     ],
     "batch": [
         Step("conclave batch run -d -q --hold -u root 'sleep 999'"),

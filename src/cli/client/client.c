@@ -520,8 +520,6 @@ int client_ask(const struct options *o, const struct request *r, struct answer *
     if (rc == 0 || !keyed || !resend.unsure) return rc;
     bool was_resent = r->wait && r->wait->repeatable;
     if (!was_resent && !interrupted() && cluster_remembers_keys(o)) return outcome_fetch(&question, err);
-    /* With keys, a rejection is never caused by an earlier attempt, so the caller must not take it for success. */
-    if (was_resent && is_rejection(rc) && cluster_remembers_keys(o)) r->wait->unsure = false;
     return rc;
 }
 

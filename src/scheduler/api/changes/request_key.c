@@ -17,13 +17,20 @@ const char *request_key_header(const struct call *call) {
     return http_request_header(call->request, IDEMPOTENCY_KEY_HEADER);
 }
 
+/* The only sealed part of a batch is its inherited environment. */
+static bool is_confidential(const struct call *call) {
+    static const char sealed[] = "inherited_environment";
+    if (call->operation->id != API_create_batch) return call->operation->confidential;
+    return memmem(call->request->body, call->request->body_len, sealed, sizeof sealed - 1) != NULL;
+}
+
 /* A client may choose a guessable key. A hash of a confidential body would then let a reader of the log test guesses of
  * the secret, so only the length of such a body counts. */
 static void fingerprint_make(const struct call *call, const char *key, uint8_t ret[16]) {
     const struct http_request *r = call->request;
     const struct hash128 parts[] = {hash128_of(r->method, strlen(r->method)),
                                     hash128_of(r->target, strlen(r->target)),
-                                    hash128_of(r->body, call->operation->confidential ? 0 : r->body_len),
+                                    hash128_of(r->body, is_confidential(call) ? 0 : r->body_len),
                                     {.lo = r->body_len}};
     char digits[33];
     hash128_hex(hash128_of(parts, sizeof parts), digits);

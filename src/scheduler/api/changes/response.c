@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/err_cause.h"
 #include "net/api/messages.h"
+#include "net/master_headers.h"
 #include "scheduler/api/changes/response_formats.h"
 #include "scheduler/state/requests/idempotency.h"
 #include "wire/json.h"
@@ -121,10 +122,27 @@ void response_send(const struct call *call, const struct response *response) {
         position_send(call, result);
 }
 
+/* The fingerprint omits the value of a secret, so that is compared with the sealed version. A declared resend is not
+ * compared, because the secret may have been recreated with the same version number. */
+static bool is_other_request(const struct call *call, const struct request_key *key,
+                             const struct idempotency_key *stored) {
+    if (memcmp(stored->fingerprint, key->fingerprint, sizeof key->fingerprint) != 0) return true;
+    bool sets_secret =
+        call->operation->confidential && call->operation->response == &conclave__secrets__changed__descriptor;
+    if (!sets_secret || http_request_header(call->request, RESEND_AGE_HEADER)) return false;
+    struct call with_arena = *call;
+    struct arena arena;
+    arena_init(&arena, CALL_ANSWER_MAX);
+    with_arena.arena = &arena;
+    bool differs = secret_request_differs(&with_arena, (ProtobufCBinaryData){stored->draft.len, stored->draft.data});
+    arena_done(&arena);
+    return differs;
+}
+
 void response_repeat(const struct call *call, const struct request_key *key) {
     const struct idempotency_key *stored = state_idempotency_key(call->lead->state, key->id);
     CHECK(stored);
-    if (memcmp(stored->fingerprint, key->fingerprint, sizeof key->fingerprint) != 0) {
+    if (is_other_request(call, key, stored)) {
         call_reply_cause(
             call, 422, ERR_CAUSE_IDEMPOTENCY_KEY_REUSED,
             "This idempotency key was already used for a different request: use a new key for each change");

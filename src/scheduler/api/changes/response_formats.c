@@ -9,9 +9,11 @@
 #include "base/clock.h"
 #include "base/err_cause.h"
 #include "net/api/messages.h"
+#include "scheduler/node/keyring.h"
 #include "scheduler/node/members.h"
 #include "scheduler/reader/batches/answers.h"
 #include "scheduler/state/join_tokens.h"
+#include "scheduler/state/notices.h"
 #include "wire/json.h"
 
 static void *memory(struct arena *arena, size_t size) {
@@ -99,6 +101,31 @@ void secret_response_complete(const Conclave__Log__ChangeResult *result, struct 
         row->name = result->services[i]->name;
         row->version = result->services[i]->version;
     }
+}
+
+static bool secret_equals(const struct call *call, const struct secret *secret, const Conclave__Secrets__Put *put) {
+    ProtobufCBinaryData given = put->text ? (ProtobufCBinaryData){strlen(put->text), (uint8_t *)put->text} : put->value;
+    if (secret_bytes(secret) != given.len) return false;
+    uint8_t *value = memory(call->arena, given.len);
+    bool equals = keys_open(keyring_keys(call->lead->keyring), secret, value) == 0 &&
+                  (given.len == 0 || memcmp(value, given.data, given.len) == 0);
+    explicit_bzero(value, given.len);
+    return equals;
+}
+
+bool secret_request_differs(const struct call *call, ProtobufCBinaryData draft) {
+    const struct http_request *r = call->request;
+    const char *role = call->operation->id == API_put_secret ? call->args->role : SECRET_OF_CLUSTER;
+    /* The comparison reveals whether a guess is right, so it requires the permission that setting the secret does. */
+    if (call->operation->id == API_put_secret && !caller_runs(call->caller, role, NULL)) return false;
+    const Conclave__Secrets__Changed *first =
+        conclave__secrets__changed__unpack(&call->arena->allocator, draft.len, draft.data);
+    const struct secret *secret = first ? state_secret(call->lead->state, role, first->name, first->version) : NULL;
+    ProtobufCMessage *put = NULL;
+    if (!secret) return false;
+    if (json_parse_exact(&conclave__secrets__put__descriptor, r->body, r->body_len, call->arena, &put, NULL))
+        return true;
+    return !secret_equals(call, secret, (const Conclave__Secrets__Put *)put);
 }
 
 struct hash128 batch_terms_hash(const Conclave__Batches__Terms *terms) {

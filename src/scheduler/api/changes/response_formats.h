@@ -13,6 +13,10 @@ response_completer service_response_complete, services_response_complete, volume
     secret_response_complete, ticket_response_complete;
 response_sender stack_response_send, batch_response_send, token_response_send, tokens_response_send;
 
+/* Whether the request sets another value than the version of the secret that the stored draft names. Returns false if
+ * that version no longer exists. */
+bool secret_request_differs(const struct call *call, ProtobufCBinaryData draft);
+
 /* Handlers use these too, for dry runs, drafts and lists. */
 void stack_changed_reply(const struct call *call, ProtobufCBinaryData draft, bool changed, uint64_t revision);
 struct hash128 batch_terms_hash(const Conclave__Batches__Terms *terms);
