@@ -6,28 +6,23 @@ declares each argument that a call names.
 """
 
 import re
-import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
+
+from api_operations import Table
 
 TOP = Path(__file__).resolve().parent.parent
 CALL = re.compile(r"\bAPI(?:_BODY|_JSON|_AS)?\(\s*(\w+),")
 PATH = re.compile(r'"[^"\n]*conclave/v1|\bAPI_PREFIX\b')
 TOKEN = re.compile(r'"(?:\\.|[^"\\])*"|,\s*\.(?:has_)?(\w+)|[(){}]')
-EXPANSION = """
-#define OPERATION(id, method, path, ...) @@ id path __VA_ARGS__
-#include "net/api/operations.def"
-"""
 
 
 def declared_arguments() -> dict[str, set[str]]:
     """Returns the path variables and query parameters of each operation."""
-    command = ["cc", "-E", "-P", "-I", str(TOP / "src"), "-"]
-    text = subprocess.run(command, input=EXPANSION, capture_output=True, text=True, check=True).stdout
-    rows = (row.split(maxsplit=2) for row in text.split("@@")[1:])
-    return {name: {*re.findall(r"{(\w+)}", path), *re.findall(r"\b(?:P|WITH)\((\w+)", rest)}
-            for name, path, rest in rows}
+    table = Table()
+    return {operation.id: {parameter.field for parameter in (*table.path_parameters(operation), *operation.query)}
+            for operation in table.operations}
 
 
 def named_arguments(text: str, start: int) -> Iterator[str]:

@@ -134,6 +134,13 @@ bool call_query_forward(const struct call *call, struct buf *target) {
     return true;
 }
 
+/* Parsing an empty object then names the missing field, which is more helpful than a syntax error. */
+static bool has_required_field(const ProtobufCMessageDescriptor *type) {
+    for (unsigned i = 0; i < type->n_fields; i++)
+        if (type->fields[i].label == PROTOBUF_C_LABEL_REQUIRED) return true;
+    return false;
+}
+
 const void *call_body(const struct call *call, struct err *err) {
     const struct api_operation *operation = call->operation;
     const void *text = call->request->body;
@@ -143,7 +150,7 @@ const void *call_body(const struct call *call, struct err *err) {
         (void)err_set(err, ERR_LIMIT, "The request body exceeds %zu bytes", operation->request_max);
         return NULL;
     }
-    if (len == 0 && operation->request_optional) {
+    if (len == 0 && (operation->request_optional || has_required_field(operation->request))) {
         text = "{}";
         len = strlen(text);
     }

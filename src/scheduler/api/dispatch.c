@@ -21,15 +21,16 @@ static bool has_released_status(const char *method) {
 static int unmatched_status(const char *method, const char *path, bool path_exists) {
     static const struct {
         const char *pattern;
-        int read_status, post_status;
+        int read_status, change_status;
     } released[] = {
-        {"/batches/*/?*", 404, 404},  {"/reservations*", 405, 405}, {"/secrets/?*/*", 400, 400},
-        {"/services/*/?*", 404, 404}, {"/stacks/?*", 404, 404},     {"/users", 404, 404},
-        {"/volumes/*/?*", 405, 404},
+        {"/batches/*/?*", 404, 404}, {"/reservations*", 405, 405}, {"/secrets/?*/*", 400, 400},
+        {"/services//?*", 400, 400}, {"/services/*/?*", 404, 404}, {"/stacks/?*", 404, 404},
+        {"/users", 404, 404},        {"/volumes/*/?*", 405, 404},
     };
-    for (size_t i = 0; i < ARRAY_SIZE(released) && has_released_status(method); i++)
+    if (path_exists && !has_released_status(method)) return 405;
+    for (size_t i = 0; i < ARRAY_SIZE(released); i++)
         if (fnmatch(released[i].pattern, path + strlen(API_PREFIX), 0) == 0)
-            return api_method_reads(method) ? released[i].read_status : released[i].post_status;
+            return api_method_reads(method) ? released[i].read_status : released[i].change_status;
     return path_exists ? 405 : 404;
 }
 
