@@ -22,6 +22,7 @@ CAPABILITIES = sum(bit for name, bit in CAPABILITY.items() if name not in ("REPL
 RESOURCES = ({1: "cpus", 2: 8000}, {1: "disk", 2: 8192000}, {1: "mem", 2: 8192000},
              {1: "ports", 3: {1: 31000, 2: 31999}})
 RUNNING, FINISHED, FAILED, KILLED = 1, 2, 3, 4      # mesos.v1.TaskState
+MAX_ENDING_TASKS = 200      # Later tasks keep running, or a huge batch would run to its end within one clock step.
 VOLUME_KEPT, VOLUME_REMOVE, PULL_READY = 2, 5, 2
 
 
@@ -39,7 +40,7 @@ def receive(sock: socket.socket) -> tuple[bytes, bool]:
 class SteppedAgent:
     def __init__(self, number: int, hostname: str, master: str, contexts: tuple):
         """`contexts` has the TLS contexts of the link and of the HTTP server, or None for each."""
-        self.id = ""
+        self.id, self._launches = "", 0
         self._host, self._server_context = f"127.0.0.{20 + number}", contexts[1]
         self._listener = socket.create_server((self._host, 5051))
         self._listener.setblocking(False)
@@ -105,7 +106,10 @@ class SteppedAgent:
             yield self._send_volumes()
         task = fields_of(launch[6])
         command = fields_of(fields_of(task[2]).get(7, b"")).get(3, b"")
-        if b"sleep" not in command and re.search(rb"exit [^0]|^false", command):
+        self._launches += 1
+        if self._launches > MAX_ENDING_TASKS:
+            yield self._report(launch, task[1], RUNNING)
+        elif b"sleep" not in command and re.search(rb"exit [^0]|^false", command):
             yield self._report(launch, task[1], FAILED)
         else:
             yield self._report(launch, task[1], FINISHED if command in (b"true", b"exit 0") else RUNNING)
