@@ -5,7 +5,7 @@
  *
  * TABLE(number, name, FIELDS, type, size, summary, member, last, hooks...)
  *   number   the record kind in snapshots; use the next free number
- *   FIELDS   names the kind RECORD_FIELDS, and the module's field list FIELDS_RECORD (records.h)
+ *   FIELDS   the name in uppercase: LOCK declares RECORD_LOCK, and uses the module's field list LOCK_RECORD
  *   type     a struct that starts with those fields, of which the first is `number`, and has a `tally`
  *   size     how a record counts against the limits: SMALL, LARGE, PARSED or EXEMPT (bounds.c)
  *   summary  the fields that `conclave state show` prints in a list
