@@ -139,7 +139,7 @@ def render(value: object, indent: str = "") -> str:
 
 
 def reference_entry(operation: Operation) -> str:
-    permission = (operation.handler_permission or operation.permission).lower().replace("_or_", " or ")
+    permission = (operation.handler_permission or operation.permission).lower().replace("_", " ")
     sentences = [f"**{operation.method} `{operation.path}`** ({permission}): {operation.summary}."]
     if operation.level > 1:
         sentences.append(f"Requires feature level {operation.level}.")

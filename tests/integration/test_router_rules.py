@@ -54,12 +54,12 @@ class Site:
         assert status == 200, text
         return json.loads(text)
 
-    def send(self, host, method, path, operation, query):
+    def send(self, host, method, path, operation, query, **fields):
         """Sends the operation's arguments with any method, and checks that the state stays the same."""
         name = "yearly" if operation["operationId"] == "runJob" else "shop"
         number = self.volume["number"] if "/volumes/" in path else self.batch
         target = f"{path.format(name=name, number=number, index=1, replica='none')}?{query}"
-        body = json.dumps(self.bodies.get(operation["operationId"], {}))
+        body = json.dumps(self.bodies.get(operation["operationId"], {}) | fields)
         before = self.must("GET", "hash")["hash"]
         status, headers, text = request(host, method, target, body, timeout=PATIENCE)
         assert self.must("GET", "hash")["hash"] == before, (method, target, status, text)
@@ -114,8 +114,18 @@ def test_every_spelling_of_a_dry_run_is_rejected_where_it_is_unsupported(site, q
             assert site.send(site.host, method, path, operation, query)[0] == 400, path
 
 
+def test_a_misplaced_or_contradicted_dry_run_changes_nothing(site):
+    for method, path, operation in CHANGES:
+        status = site.send(site.host, method, path, operation, "", dry_run=True)[0]
+        assert status >= 400 or operation["operationId"] == "rollBackStack", path
+        assert site.send(site.host, method, path, operation, "dry_run=0&dry_run=1")[0] == 400, path
+
+
 def test_requests_that_releases_applied_are_still_applied(site):
     for value, query in enumerate(["dry_run=0", "dry_run=False", "dry_run=", "no_dry_run=1", "trace=dry_run"], 600):
         site.must("POST" if value % 2 else "PUT", f"config?{query}", {"history_tasks": value})
         assert site.must("GET", "config")["history_tasks"] == value
+    assert site.must("PUT", "secrets/settings", {"text": '{"dry_run": true}'})["changed"]
+    assert site.must("PUT", "services/idle", {"command": "true", "deploy": {"replicas": 0},
+                                              "environment": {"dry_run": "true"}})["changed"]
     assert site.must("POST", "tasks?dry_run=1")["tasks"]

@@ -13,6 +13,7 @@
 #include "net/http.h"
 
 #define NUMBER_TEXT_MAX 23
+#define DRY_RUN         "dry_run"
 
 static void *member(const struct api_args *args, size_t offset) {
     return (void *)((uintptr_t)args + offset);
@@ -155,6 +156,24 @@ static int unknown_parameter(const struct api_operation *operation, struct err *
     return err_set(err, ERR_INVALID, "Unknown query parameter: supported parameters are %s", names);
 }
 
+/* Anything that is not clearly false counts as true, because the alternative is an unwanted change. */
+static bool is_false(const char *value, size_t len) {
+    static const char *const words[] = {"false", "no", "off", "f", "n", "none", "null"};
+    for (size_t i = 0; i < ARRAY_SIZE(words); i++)
+        if (strlen(words[i]) == len && !strncasecmp(value, words[i], len)) return true;
+    return strspn(value, "0") == len;
+}
+
+static bool asks_for_dry_run(const char *query) {
+    for (const char *pair = query; *pair; pair = next_pair(pair)) {
+        char name[sizeof DRY_RUN];
+        size_t len = strcspn(pair, "=&");
+        if (http_percent_decode(pair, len, true, name, sizeof name) || strcmp(name, DRY_RUN) != 0) continue;
+        if (pair[len] != '=' || !is_false(pair + len + 1, strcspn(pair + len + 1, "&"))) return true;
+    }
+    return false;
+}
+
 int api_args_parse(const struct api_operation *operation, const char *path, const char *query, struct api_args *ret,
                    struct err *err) {
     struct parser p = {ret, (char *)(ret + 1), (char *)ret + api_args_size(path, query), err};
@@ -164,6 +183,8 @@ int api_args_parse(const struct api_operation *operation, const char *path, cons
     path_parse(&p, operation->path, path + strlen(API_PREFIX));
     for (size_t i = 0; i < operation->query_count; i++)
         if (!operation->query[i].raw && parameter_parse(&p, &operation->query[i], query)) return ERR_INVALID;
+    if (ret->has_dry_run && !ret->dry_run && asks_for_dry_run(query))
+        return err_set(err, ERR_INVALID, "dry_run: conflicting values; specify the parameter only once");
     if (!(operation->flags & ROUTE_STRICT)) return 0;
     for (const char *pair = query + strspn(query, "&"); *pair; pair = next_pair(pair)) {
         size_t len = strcspn(pair, "=&");
@@ -173,24 +194,9 @@ int api_args_parse(const struct api_operation *operation, const char *path, cons
     return 0;
 }
 
-/* Anything that is not clearly false counts as true, because the alternative is an unwanted change. */
-static bool is_false(const char *value, size_t len) {
-    static const char *const words[] = {"false", "no", "off", "f", "n", "none", "null"};
-    for (size_t i = 0; i < ARRAY_SIZE(words); i++)
-        if (strlen(words[i]) == len && !strncasecmp(value, words[i], len)) return true;
-    return strspn(value, "0") == len;
-}
-
 bool api_dry_run_unsupported(const struct api_operation *operation, const char *query) {
-    static const char key[] = "dry_run";
-    if (api_method_reads(operation->method) || declares(operation, key, strlen(key))) return false;
-    for (const char *pair = query; *pair; pair = next_pair(pair)) {
-        char name[sizeof key];
-        size_t len = strcspn(pair, "=&");
-        if (http_percent_decode(pair, len, true, name, sizeof name) || strcmp(name, key) != 0) continue;
-        if (pair[len] != '=' || !is_false(pair + len + 1, strcspn(pair + len + 1, "&"))) return true;
-    }
-    return false;
+    return !api_method_reads(operation->method) && !declares(operation, DRY_RUN, strlen(DRY_RUN)) &&
+           asks_for_dry_run(query);
 }
 
 /* ---- writing ---- */

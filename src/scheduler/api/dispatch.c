@@ -9,8 +9,12 @@
 #include "base/array.h"
 #include "base/err_cause.h"
 #include "base/released_text.h"
+#include "conclave/stacks.pb-c.h"
 #include "scheduler/api/changes/resend.h"
 #include "scheduler/api/relay.h"
+#include "wire/json.h"
+
+#define OPTIONS_BODY_MAX 1024
 
 /* Programs may rely on what releases return for these methods, even where no operation has them. */
 static bool has_released_status(const char *method) {
@@ -44,6 +48,23 @@ static void reply_unmatched(const struct http_request *r) {
     http_reply(r->exchange, status, fields, status == 405 ? 2 : 1, text, strlen(text));
 }
 
+/* A stack rollback takes dry_run in its body, so users try that elsewhere too. A change that ignores its body, or the
+ * unknown fields in it, must not be applied then. Changes with larger bodies reject unknown fields themselves. */
+static bool has_misplaced_dry_run(const struct api_operation *operation, const struct http_request *r) {
+    if (api_method_reads(operation->method) || (operation->flags & ROUTE_AGENT)) return false;
+    if (r->body_len > OPTIONS_BODY_MAX || !memmem(r->body, r->body_len, "dry_run", strlen("dry_run"))) return false;
+    if (operation->request && protobuf_c_message_descriptor_get_field_by_name(operation->request, "dry_run"))
+        return false;
+    ProtobufCMessage *body = NULL;
+    struct arena arena;
+    arena_init(&arena, CALL_ANSWER_MAX);
+    int rc = json_parse(&conclave__stacks__rollback__descriptor, r->body, r->body_len, &arena, &body, NULL);
+    /* A deletion has no use for free text, so a malformed value such as 1 counts too. */
+    bool found = rc != 0 ? !strcmp(operation->method, "DELETE") : ((const Conclave__Stacks__Rollback *)body)->dry_run;
+    arena_done(&arena);
+    return found;
+}
+
 bool dispatch_admits(const struct http_request *request, const struct route *route) {
     const struct api_operation *operation = route_operation(route, request->method);
     if (!operation && !has_released_status(request->method) && api_next_on_path(route_path(request->path), NULL)) {
@@ -54,6 +75,12 @@ bool dispatch_admits(const struct http_request *request, const struct route *rou
         http_reply_text(request->exchange, 400,
                         "dry_run: this operation does not support a dry run, and nothing was changed; remove the "
                         "parameter to apply the change");
+        return false;
+    }
+    if (operation && has_misplaced_dry_run(operation, request)) {
+        http_reply_text(
+            request->exchange, 400,
+            "dry_run: this operation does not read it from the body, and nothing was changed; try ?dry_run=1");
         return false;
     }
     return true;
