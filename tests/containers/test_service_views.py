@@ -46,6 +46,19 @@ def metrics(site) -> str:
     return request(site.leading().host, "GET", "/metrics/services")[2].decode()
 
 
+def test_a_site_that_has_finished_has_a_problem(site):
+    services = {
+        "site": shell("true", ports=["8084:80"], restart="on-failure"),
+        "once": shell("true", ports=["8085:80"], restart="no"),
+        "worker": shell("true", restart="on-failure"),
+    }
+    deploy(site, "quit", services)
+    site.until("all have finished", lambda: all(row(site, f"quit-{key}")["status"] == "finished" for key in services))
+    assert problems(site) == {"quit-site"}
+    assert row(site, "quit-site")["reason_code"] == "EXITED_BUT_PUBLIC"
+    site.must("down", "-p", "quit")
+
+
 def test_a_site_that_keeps_exiting_has_a_problem(site):
     serve = "httpd -p 80; sleep 2"
     services = {

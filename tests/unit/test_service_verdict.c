@@ -31,6 +31,8 @@ static void facts_decide_the_problem_and_its_severity(void **state) {
         {"resting worker", {DOWN, .resting = 1, .starting_ms = 30000}, false, SEVERITY_NONE},
         {"resting site", {DOWN, .resting = 1, .is_public = true, .starting_ms = 30000}, true, SEVERITY_DOWN},
         {"setup step", {DOWN, .finished = 1}, false, SEVERITY_NONE},
+        {"finished site", {DOWN, .finished = 1, .is_public = true}, true, SEVERITY_DOWN},
+        {"certificate request", {DOWN, .finished = 1, .is_public = true, .may_finish = true}, false, SEVERITY_NONE},
         {"needed server", {DOWN, .finished = 1, .needed = true}, true, SEVERITY_DOWN},
         {"exit loop", {UP, .keeps_exiting = true}, true, SEVERITY_DOWN},
         {"one crash loop", {UP, .has_fault = true, .unstable = 1}, true, SEVERITY_DEGRADED},

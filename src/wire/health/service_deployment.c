@@ -90,9 +90,9 @@ enum update_verdict update_verdict_of(bool is_paused, bool is_replaced, bool has
 
 /* A service that is down has a problem even while its copies are starting normally. */
 bool problem_blocks_start(const char *reason_code) {
-    static const char *const harmless[] = {SERVICE_REASON_STARTING, SERVICE_REASON_LEASE_PENDING,
+    static const char *const harmless[] = {SERVICE_REASON_STARTING,           SERVICE_REASON_LEASE_PENDING,
                                            SERVICE_REASON_DEPENDENCY_PENDING, SERVICE_REASON_MACHINE_SILENT,
-                                           SERVICE_REASON_KEEPS_EXITING};
+                                           SERVICE_REASON_KEEPS_EXITING,      SERVICE_REASON_EXITED_BUT_PUBLIC};
     for (size_t i = 0; i < ARRAY_SIZE(harmless); i++)
         if (!strcmp(reason_code, harmless[i])) return false;
     return true;

@@ -3,9 +3,14 @@
 
 #include <string.h>
 
+bool service_has_quit(const struct service_facts *facts) {
+    return facts->is_public && !facts->may_finish && facts->finished && facts->finished >= facts->wanted;
+}
+
 /* A worker may rest between two runs, but a public service loses requests in that time. */
 static uint32_t working_copies(const struct service_facts *facts) {
-    return facts->confirmed + (facts->is_public ? 0 : facts->resting) + (facts->needed ? 0 : facts->finished);
+    bool must_run = facts->needed || service_has_quit(facts);
+    return facts->confirmed + (facts->is_public ? 0 : facts->resting) + (must_run ? 0 : facts->finished);
 }
 
 static struct service_health copies_health(const struct service_facts *facts) {

@@ -37,6 +37,7 @@ struct service_facts {
     uint32_t finished;    /* exited with 0, and will not be restarted */
     uint32_t resting;     /* exited with 0, and wait for the restart delay */
     bool is_public;       /* it has a public port or a route */
+    bool may_finish;      /* it is a setup step, is awaited, or is never to be restarted */
     bool needed;          /* an active service depends on it, directly or transitively */
     bool has_run;         /* a copy has ended, was lost, or has failed a health check */
     bool failing;         /* a copy fails repeatedly, or has no attempts left */
@@ -68,6 +69,8 @@ struct service_health {
 };
 
 struct service_health service_health_of(const struct service_facts *facts);
+/* Whether every copy of a public service has finished, although nothing suggests that it was meant to. */
+bool service_has_quit(const struct service_facts *facts);
 /* Whether it is starting or being updated. Its configuration is not judged then, or `up` would stop waiting for it. */
 bool service_is_in_transition(const struct service_facts *facts);
 /* Whether its own copies all work. Only then is it worth reporting that a dependency is down. */

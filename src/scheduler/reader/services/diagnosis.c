@@ -518,6 +518,13 @@ static const char *finished_trouble(const struct exam *e) {
     return e->finished == e->d->count ? "finished" : "running";
 }
 
+static const char *quit_trouble(const struct exam *e) {
+    if (!service_has_quit(&e->d->facts)) return NULL;
+    SAY(e, "Every copy has exited with status 0, so nothing serves the public port or route: set restart: always to "
+           "keep it running, or restart: \"no\" if it is expected to exit");
+    return "finished";
+}
+
 static const char *key_trouble(const struct exam *e) {
     const struct secret *lost = version_secret_lost(e->view->state, e->wanted, &e->view->soft->keys);
     if (!lost) return NULL;
@@ -653,6 +660,7 @@ static const char *status_of(const struct exam *e) {
         {clock_trouble, SERVICE_REASON_RUN_OVERDUE},
         {last_run_trouble, SERVICE_REASON_RUN_FAILED},
         {finished_trouble, SERVICE_REASON_EXITED_BUT_NEEDED},
+        {quit_trouble, SERVICE_REASON_EXITED_BUT_PUBLIC},
         {exits_trouble, SERVICE_REASON_KEEPS_EXITING},
         {misplaced_trouble, SERVICE_REASON_CONSTRAINT_VIOLATED},
         {maintenance_trouble, SERVICE_REASON_MAINTENANCE_PENDING},

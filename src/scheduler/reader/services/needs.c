@@ -2,6 +2,7 @@
 #include "scheduler/reader/services/needs.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/array.h"
 #include "base/check.h"
@@ -133,6 +134,14 @@ static void start_facts_add(const struct view *view, const struct service *servi
     facts->starting_ms = view->soft->wall_ms > since ? view->soft->wall_ms - since : 0;
 }
 
+/* During an update, the finished copies may belong to a version with another policy. */
+static bool may_finish(const struct state *state, const struct service *service) {
+    const Conclave__Services__Spec *spec = state_version(state, service->version)->parsed;
+    const Conclave__Services__Restart *restart = spec->restart;
+    if (service->phase != SERVICE_STEADY || spec_is_awaited(spec) || setup_steps_completed(state, service)) return true;
+    return restart && (restart->implied || (restart->condition && !strcmp(restart->condition, "none")));
+}
+
 struct service_facts service_facts_of(const struct view *view, const struct service *service) {
     struct service_facts facts = {0};
     if (service->job || service->stopped) return facts;
@@ -155,6 +164,7 @@ struct service_facts service_facts_of(const struct view *view, const struct serv
     }
     if (facts.unconfirmed && !facts.wanted && service->count)
         facts.wanted = 1; /* a global service has lost all machines */
+    facts.may_finish = facts.finished && may_finish(view->state, service);
     facts.needed = facts.finished && service->phase == SERVICE_STEADY && needs_dependant(view, service);
     if (!facts.confirmed) start_facts_add(view, service, &facts);
     return facts;
