@@ -99,6 +99,18 @@ static void test_targets(void **state) {
     buf_done(&text);
 }
 
+static void test_an_empty_text_does_not_become_the_default(void **state) {
+    struct buf text;
+    (void)state;
+    buf_init(&text, 200);
+    assert_string_equal(
+        api_target(&api_operations[API_delete_secret], &(struct api_args){.name = "a", .role = ""}, &text),
+        API_PREFIX "/secrets/a?role=");
+    assert_string_equal(api_target(&api_operations[API_list_tasks], &(struct api_args){.task = ""}, &text),
+                        API_PREFIX "/tasks?task=");
+    buf_done(&text);
+}
+
 static size_t max_of(enum api_id id, const char *name) {
     for (size_t i = 0; i < api_operations[id].query_count; i++) {
         const struct api_use *use = &api_operations[id].query[i];
@@ -129,6 +141,7 @@ int main(void) {
         cmocka_unit_test(test_arguments_and_defaults),
         cmocka_unit_test(test_invalid_queries),
         cmocka_unit_test(test_targets),
+        cmocka_unit_test(test_an_empty_text_does_not_become_the_default),
         cmocka_unit_test(test_limits_match_those_of_the_state),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -210,6 +210,13 @@ static bool is_set(const struct api_args *args, const struct api_parameter *para
     return text && *text;
 }
 
+/* An empty text, such as an unset variable of a script, must not turn into a default or into no filter at all. */
+static bool keeps_empty_text(const struct api_args *args, const struct api_use *use) {
+    if (args->last_variable) return false; /* In parsed arguments, "" means that the parameter was missing. */
+    if (!use->nonempty && !(use->default_text && *use->default_text)) return false;
+    return *(const char *const *)member(args, use->parameter->offset) != NULL;
+}
+
 static void value_write(const struct api_args *args, const struct api_parameter *parameter, struct buf *ret) {
     const void *value = member(args, parameter->offset);
     if (parameter->type == API_NUMBER)
@@ -241,10 +248,10 @@ const char *api_target(const struct api_operation *operation, const struct api_a
     }
     for (size_t i = 0, pairs = 0; i < operation->query_count; i++) {
         const struct api_parameter *parameter = operation->query[i].parameter;
-        if (!is_set(args, parameter)) continue;
+        if (!is_set(args, parameter) && !keeps_empty_text(args, &operation->query[i])) continue;
         (void)buf_printf(ret, "%c%s=", pairs++ ? '&' : '?', parameter->name);
         value_write(args, parameter, ret);
-        unwritten--;
+        unwritten -= is_set(args, parameter);
     }
     CHECK(unwritten == 0); /* Dropping an argument such as dry_run would change the meaning of the request. */
     return buf_append_byte(ret, '\0') || ret->failed ? NULL : (const char *)ret->data + start;

@@ -21,7 +21,7 @@ struct api_choice {
 /* Two members for each parameter in operations.def: its value, such as `role`, and its presence, such as `has_role`.
  *
  * After parsing, a missing parameter has its declared default, or else is 0 or "". A client sends the values that are
- * not 0, NULL or "", and those that are marked as present. */
+ * not 0, NULL or "", and those that are marked as present. It also sends "" where omitting it has another meaning. */
 struct api_args {
 #define PARAMETER(field, name, type, description) API_MEMBER_##type field;
 #include "net/api/operations.def"
