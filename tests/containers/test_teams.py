@@ -186,8 +186,9 @@ def is_confined(teams: Teams, name: str) -> bool:
 
 def test_a_token_updates_what_an_administrator_started(teams):
     teams.says("admin", "up", "-f", configured(teams, "one"), *WAIT)
+    first = teams.revisions()["app-web"]
     assert "app-web: unchanged" in teams.says("bo", "up", "-f", configured(teams, "one"), *WAIT)
-    assert (teams.revisions(), is_confined(teams, "app-web")) == ({"app-web": 1}, False)
+    assert (teams.revisions(), is_confined(teams, "app-web")) == ({"app-web": first}, False)
     said = teams.says("bo", "up", "-f", configured(teams, "two"), *WAIT)
     assert "app-web: update" in said and "the service is confined" in said and is_confined(teams, "app-web")
     assert teams.says("bo", "task", "exec", "app-web.1", "cat", "/motd").strip() == "two"
@@ -227,9 +228,10 @@ def test_what_a_token_brings_in_never_runs_unconfined(teams):
 
 def test_a_token_changes_nothing_that_needs_its_host(teams):
     teams.says("admin", "up", "-f", stack("app", web=teams.service(volumes=[f"{OPEN}:/v:ro"])))
+    first = teams.revisions()["app-web"]
     for words in ("up", "-f", stack("app", web=teams.service())), ("restart", "app-web"), ("down", "app-web"):
         assert "a host path" in teams.says("bo", *words, status=1)
-    assert teams.revisions() == {"app-web": 1}
+    assert teams.revisions() == {"app-web": first}
 
 
 def test_only_an_administrator_lets_a_service_reach_all_networks(teams):

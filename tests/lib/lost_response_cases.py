@@ -214,7 +214,8 @@ STORIES = {
         Step("conclave agent revoke a1"),
     ],
     "members": [
-        Step("conclave members transfer"),
+        # The election after the kill may undo the transfer, which must not be made again then.
+        Step("conclave members transfer 2>said || grep 'was not repeated' said", differs=True),
         Step("conclave members demote 3", "eventually conclave members promote 3", "lacks learner conclave members ls"),
         Step("conclave members promote 3", before="conclave members demote 3"),
         Step("conclave members replace 3 --peer $NET.92 --wait 1", status=1, says="not ready"),  # Nobody starts it.

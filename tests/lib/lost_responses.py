@@ -21,8 +21,6 @@ def comparable(loss: Loss, response: tuple[int, bytes]) -> tuple:
     status, body = response
     if status == 200 and "/batches" in loss.name:
         return status, json.loads(body) | {"batch": None}
-    if status == 200 and b'"transfer"' in body:
-        return status, json.loads(body)["verb"]
     return response
 
 
