@@ -58,8 +58,7 @@ class Site(SecuredCluster):
         leader = self.leading()
         leader.kill()
         leader.reap()
-        wait_until("a new leader", PATIENCE, self.leader)
-        leader.start()
+        leader.start()  # After a demotion, the election needs its vote.
         wait_until("the master", PATIENCE, lambda: request(leader.host, "GET", "/conclave/v1/whoami")[0] == 200)
         wait_until("all masters know the leader", PATIENCE, self.leader)
 

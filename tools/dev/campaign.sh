@@ -11,4 +11,9 @@ if [[ ${1:-} == convert ]]; then # once, before the parts run in namespaces of t
     bash tools/dev/deps.sh build releases
     bash tools/dev/release.sh 5b80e55 >/dev/null
 fi
+if [[ ${1:-} == resends ]]; then # its arguments are those of pytest
+    bash tools/dev/deps.sh containers
+    exec bash tools/dev/fixed_path.sh env PYTHONPATH=tests/lib /usr/bin/python3 -B -m pytest -p no:cacheprovider \
+        tests/campaigns/test_every_lost_response.py "${@:2}"
+fi
 exec bash tools/dev/fixed_path.sh python3 -B tests/campaigns/campaign.py "$@"
