@@ -262,7 +262,7 @@ static bool relaunch_may_begin(const struct call *call, const struct change *c) 
 static void submit(const struct call *call, struct change *c, const struct command *command) {
     const struct service *known = state_service_by_name(call->lead->state, c->name);
     Conclave__Log__ServicePut *put = command->message->service_put;
-    struct draft draft;
+    struct draft draft = {0};
     ProtobufCMessage *response = &draft.message.base;
     if (c->relaunch && !relaunch_may_begin(call, c)) return;
     draft_make(call->lead->state, c, &draft);
@@ -485,7 +485,7 @@ void serve_service_action(struct call *call) {
     else if (c->runs)
         propose(call, c, COMMAND(job_trigger, OF(c)));
     else
-        call_reply_text(call, 501, "This operation is declared but not implemented");
+        CHECK(false); /* Every operation with this handler has a branch above. */
 }
 
 /* ---- several services in one command ---- */

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "conclave/catalog.pb-c.h"
 #include "scheduler/api/answer.h"
 #include "scheduler/api/changes/proposal.h"
@@ -142,7 +143,7 @@ static void change_serve(const struct call *call, const struct volume *volume, e
     else if (id == API_abandon_volume)
         call_propose(call, COMMAND(volume_abandon, .volume = number), NULL);
     else
-        call_reply_text(call, 501, "This operation is declared but not implemented");
+        CHECK(false); /* Every operation with this handler has a branch above. */
 }
 
 void serve_volume_action(struct call *call) {
