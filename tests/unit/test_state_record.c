@@ -130,6 +130,14 @@ static void volume_fields_set(struct volume *volume) {
     text_set(&volume->trouble, "The disk is full");
 }
 
+static void request_fields_set(struct state *state) {
+    name_retire(state, (struct object_name){RECORD_RETIRED_SERVICE, "*", "web"}, 1);
+    name_retire(state, (struct object_name){RECORD_RETIRED_STACK, "*", "shop"}, 1);
+    struct idempotency_key *key = record_put(state, RECORD_IDEMPOTENCY_KEY, ++state->idempotency_key_last);
+    key->complete_ms = state->idempotency_complete_ms = state->idempotency_evictions = 1;
+    state->service_revision_floor = state->stack_revision_floor = 1;
+}
+
 static void every_field_of_every_record_is_written_sometime(void **unused) {
     (void)unused;
     static unsigned met[RECORD_LAST + 1][FIELDS_MAX];
@@ -202,11 +210,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     text_set(&role->limit, "cpus:2");
     text_set(&role->mounts, "nfs:files");
     ((struct notice *)record_put(w.state, RECORD_NOTICE, ++w.state->message_last))->dropped = 1;
-    name_retire(w.state, (struct object_name){RECORD_RETIRED_SERVICE, "*", "web"}, 1);
-    name_retire(w.state, (struct object_name){RECORD_RETIRED_STACK, "*", "shop"}, 1);
-    struct idempotency_key *key = record_put(w.state, RECORD_IDEMPOTENCY_KEY, ++w.state->idempotency_key_last);
-    key->complete_ms = w.state->idempotency_complete_ms = w.state->idempotency_evictions = 1;
-    w.state->service_revision_floor = w.state->stack_revision_floor = 1;
+    request_fields_set(w.state);
     state_records(w.state, once, met);
     histories_meet(secret_random, met);
     histories_meet(stack_random, met);

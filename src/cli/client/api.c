@@ -8,6 +8,10 @@
 
 #define CHANGE_MS 10000
 
+void *api_result(void *ret) {
+    return ret;
+}
+
 struct api_call *api_variant(enum api_id id, struct api_call *call) {
     const struct api_operation *other = &api_operations[id];
     CHECK(other->request == call->operation->request && other->response == call->operation->response);
@@ -61,7 +65,7 @@ int api_finish(const struct api_call *call, struct answer *answer, struct arena 
 int api_ask(const struct options *o, const struct api_call *call, const struct request *how, struct arena *arena,
             struct err *err) {
     struct api_encoded encoded = api_encode(call, how);
-    struct answer answer;
+    struct answer answer = {0};
     int rc = client_ask(o, &encoded.request, &answer, err);
     api_encoded_done(&encoded);
     return rc ? rc : api_finish(call, &answer, arena, err);

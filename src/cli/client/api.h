@@ -90,9 +90,12 @@ int api_finish(const struct api_call *call, struct answer *answer, struct arena 
     typedef API_TYPE_##response api_response_##id;
 #include "net/api/operations.def"
 
+/* Returns `ret`. cppcheck sees an address escape into a function, but not into a compound literal. */
+void *api_result(void *ret);
+
 #define API_RESULT_TYPE(T, type, ret)                                                                                  \
     _Generic((ret), T * * : (type), const T ** : (type), struct answer * : NULL, void * : NULL)
-#define API_RESULT(T, descriptor, ret) .result = (ret), .type = API_RESULT_TYPE(T, descriptor, ret)
+#define API_RESULT(T, descriptor, ret) .result = api_result(ret), .type = API_RESULT_TYPE(T, descriptor, ret)
 #define API_CALL(id, ret, ...)                                                                                         \
     (&(struct api_call){&api_operations[API_##id], __VA_ARGS__,                                                        \
                         API_RESULT(api_response_##id, api_operations[API_##id].response, ret)})

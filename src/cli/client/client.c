@@ -514,8 +514,8 @@ static int outcome_fetch(struct question *q, struct err *err) {
 int client_ask(const struct options *o, const struct request *r, struct answer *ret, struct err *err) {
     struct resend resend;
     bool keyed = is_change(r) && !is_dry_run(r) && resend_begin(r->method, r->path, &resend);
-    struct question question = {o, r, ret, keyed ? &resend : NULL};
     *ret = (struct answer){0};
+    struct question question = {o, r, ret, keyed ? &resend : NULL};
     int rc = question_ask(&question, err);
     if (rc == 0 || !keyed || !resend.unsure) return rc;
     bool was_resent = r->wait && r->wait->repeatable;

@@ -101,7 +101,7 @@ static void operation_dispatch(struct call *call, const struct route *route) {
     const char *path = route_path(r->path);
     uint32_t level = state_config(call->lead->state)->level;
     struct api_args *args = http_request_arguments(r, api_args_size(path, r->query));
-    struct err err;
+    struct err err = {0};
     call->args = args;
     if (!args)
         reply_unavailable(call->x, "Out of memory");
