@@ -75,7 +75,10 @@ def test_a_standby_replaces_a_dead_voter_which_becomes_the_next_standby(start):
     c.conclave("config", "set", "history_tasks", "77", status=0, timeout=WAIT_S)  # with two of the first three dead
     first.start()
     await_learners(c, second)
-    assert len(set(c.hashes(wait_until("one state", WAIT_S, c.same_applied)))) == 1
+    # The log may end with a Raft configuration entry, which has no state hash.
+    c.conclave("config", "set", "history_tasks", "78", status=0, timeout=WAIT_S)
+    hashes = c.hashes(wait_until("one state", WAIT_S, c.same_applied))
+    assert len(set(hashes)) == 1 and not hashes[0].startswith("404 "), hashes
 
 
 def test_an_upgraded_cluster_must_opt_in(start):
