@@ -54,8 +54,9 @@ static const Conclave__Admin__Member *member_at(const Conclave__Admin__Members *
 /* Sends the change to the leader, and tries again for `patience_ms` while there is none. */
 static int change_post(struct member_options *p, const Conclave__Admin__MemberChange *change, unsigned patience_ms,
                        struct arena *arena, Conclave__Admin__MemberChanged **ret, struct err *err) {
-    /* An unknown outcome is tried again too, because a change that was made is refused the second time. */
-    struct leader_wait wait = {.limit_ms = patience_ms, .repeatable = true};
+    /* An unknown outcome is tried again too, because a change that was made is refused the second time. Without
+     * patience, this wait makes no second attempt, so client_ask must resend the change with its idempotency key. */
+    struct leader_wait wait = {.limit_ms = patience_ms, .repeatable = patience_ms > 0};
     const struct request how = {.timeout_ms = 60000, .follow = true, .wait = &wait};
     return api_ask(&p->o, API_BODY(change_members, change, ret), &how, arena, err);
 }
