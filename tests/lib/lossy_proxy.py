@@ -89,6 +89,8 @@ class LossyProxy(ThreadingHTTPServer):
         leader, before = self.cluster.leading(), self.applied()
         follower = next(master for master in self.cluster.masters if master is not leader and master.alive())
         status, fields, text = request(self.cluster.at(follower), method, target, body, headers, PATIENCE)
+        if status == 307:  # The client would follow it, and bypass the proxy.
+            status, fields, text = request(self.cluster.at(leader), method, target, body, headers, PATIENCE)
         loss = self.losses.get((method, target, body))
         if status != 503 and not loss:
             loss = self.losses[method, target, body] = Loss(f"{method} {target}", (status, text))

@@ -17,6 +17,7 @@ class Step:
     before: str = ""
     status: int = 0
     says: str = ""
+    skips: int = 0  # the number of lost responses before the one that `meanwhile` follows
     differs: bool = False  # the second response is documented to differ from the first
 
 
@@ -38,9 +39,8 @@ EXEMPT = {
     "It streams to an agent, and the masters only relay it.": """
         exec, cp, forward, compose exec, compose cp, task exec, task attach, volume load""",
     "It asks one master for a snapshot, which changes no state.": "snapshot save",
-    "It needs a host with systemd. It resumes when it is run again.": "init, join",
-    "It needs DRBD. It shares its request code and handler with volume choose.": "volume verify, volume repair",
-    "It needs an image builder. Its only change is that of image push.": "compose build",
+    # first_user_make() and joins_print() in src/cli/setup/init.c
+    "It connects only to its own host's master, and changes only a cluster with one master or no users.": "init",
 }
 
 COMPOSE_FILE = """
@@ -67,6 +67,21 @@ create() { conclave run -d --name "$1" -u root --set x-drain=0s "${@:2}"; }
 
 RUN = "conclave run --name s -u root --set x-drain=0s --set deploy.update_config.monitor=0s 'exec sleep 999'"
 WINDOW = "conclave maintenance add a1 --in 9h --for 1h"
+JOIN = "on-host conclave join $CONCLAVE_MASTERS $(grep -om1 'cvj_[[:alnum:]_-]*' token) --advertise $NET.93"
+
+
+def volume_check(command: str, result: str, says: str) -> Step:
+    """The check ends before the resend, because the masters ignore a second request while the first one runs."""
+    last = f'"$(field {result} conclave volume show rows)"'
+    return Step(
+        command,
+        before=f"echo {last} >id",
+        meanwhile=f'ended() {{ test {last} != "$(<id)"; }}; eventually ended; echo {last} >id; '
+        "conclave role set other --weight $(<id)",
+        after=f"test {last} = $(<id)",
+        says=says,
+    )
+
 
 # These need no agent.
 SHORT = {
@@ -136,12 +151,20 @@ STORIES = {
         Step("conclave compose stop"),
         Step("conclave compose rm -f"),
         Step("conclave compose down", before="conclave compose up -d --wait"),
-        Step(  # No registry listens there. Progress reports are not stored, so they may differ.
-            "conclave compose -f pull.yaml pull",
-            before="echo 'services: {app: {image: 127.0.0.1:9/app}}' >pull.yaml",
-            status=1,
-            differs=True,
+    ],
+    "pull": [Step("conclave compose -f pull.yaml pull", differs=True)],  # Progress reports are not stored.
+    "build": [
+        Step(
+            "conclave compose -f build.yaml build",
+            before="echo 'services: {app: {build: app}}' >build.yaml; mkdir app; "
+            "printf 'FROM scratch\\nCOPY Dockerfile /\\n' >app/Dockerfile",
+            after="test $(conclave image ls | grep -c shop-app) = 1",
         ),
+    ],
+    "replicated": [
+        volume_check("conclave volume verify rows", "verified", "are equal"),
+        volume_check("conclave volume verify rows --repair", "verified", "are equal"),
+        volume_check("conclave volume repair rows", "repaired", "is clean"),
     ],
     "volume": [
         Step("conclave volume choose v a1", before="conclave volume load v empty.tar --machine a1"),
@@ -220,5 +243,37 @@ STORIES = {
         Step("conclave members promote 3", before="conclave members demote 3"),
         Step("conclave members replace 3 --peer $NET.92 --wait 1", status=1, says="not ready"),  # Nobody starts it.
         Step("conclave members remove 4"),
+    ],
+    "replace": [
+        Step(
+            "conclave members replace 3 --peer $NET.92",
+            after="has '^4 .*voter' conclave members ls; lacks '^[35] ' conclave members ls",
+        ),
+    ],
+    "replace-demoted": [
+        Step(  # The second change is the promotion.
+            "conclave members replace 3 --peer $NET.92",
+            meanwhile="eventually conclave members demote 4",
+            after="has '^4 .*learner' conclave members ls",
+            skips=1,
+        ),
+    ],
+    "forget": [Step("conclave agent forget a2", after="lacks unreachable conclave agent ls")],
+    "join-master": [
+        Step(
+            f"{JOIN} --no-agent",
+            before="conclave join-token create >token",
+            after="test $(conclave log ls | grep -c ' member_join ') = 1; lacks '^5 ' conclave members ls",
+            says="is master 4",
+        ),
+    ],
+    "join-agent": [
+        Step(  # Each request gets a certificate for the same name and key, and an audit log entry.
+            f"{JOIN} --agent",
+            before="conclave join-token create --agent >token",
+            after="test $(conclave agent ls | grep -c newcomer) = 1",
+            says="is an agent",
+            differs=True,
+        ),
     ],
 }

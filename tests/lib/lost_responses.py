@@ -8,6 +8,7 @@ import pathlib
 import re
 import subprocess
 import time
+from collections.abc import Callable
 
 from cluster import BINARY, request, wait_until
 from images import empty_image
@@ -30,6 +31,7 @@ class Site(SecuredCluster):
     def prepare(self) -> None:
         self.ada = self.user("ada", "admin")
         self.proxy = LossyProxy(self, "ada")
+        self.on_election: Callable[[], None] = lambda: None
         self.home = self.where / "shop"
         (self.home / "bin").mkdir(parents=True)
         for name in "conclave", *SLURM:
@@ -61,13 +63,14 @@ class Site(SecuredCluster):
         leader.start()  # After a demotion, the election needs its vote.
         wait_until("the master", PATIENCE, lambda: request(leader.host, "GET", "/conclave/v1/whoami")[0] == 200)
         wait_until("all masters know the leader", PATIENCE, self.leader)
+        self.on_election()
 
     def step(self, step: Step) -> None:
         actions = [step.meanwhile] if step.meanwhile else []
 
         def on_loss(loss: Loss) -> None:
             self.restart_leader()
-            is_main = actions and "/deployments" not in loss.name
+            is_main = actions and "/deployments" not in loss.name and len(self.proxy.losses) > step.skips
             self.shell(actions.pop() if is_main else "conclave role set other --weight $((RANDOM + 1))")
 
         began = time.monotonic()

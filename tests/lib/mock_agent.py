@@ -20,6 +20,7 @@ ASK_ALONE, ASK_CURRENT = 1, 2
 INCONSISTENT, UP_TO_DATE = 2, 5
 CONNECTED, PRIMARY, COMPLETE, OPEN, SYNCING = 1, 2, 4, 8, 16
 VIEW_CURRENT = 11
+ORDER_VERIFY, ORDER_REPAIR = 4, 10
 
 
 def fields_of(packed: bytes) -> dict:
@@ -46,21 +47,30 @@ def existing_volume() -> bytes:
     return message(view) + struct.pack("<BQ", 6 << 3 | 1, 1)
 
 
+def healthy_evidence() -> bytes:
+    """The ReplicaEvidence of a complete disk. Agents before 0.4.0 send none."""
+    sessions = b"".join(struct.pack("<BQ", number << 3 | 1, 0) for number in (7, 8, 9))
+    return message({1: 1, 2: 0, 3: 0} | {number: {1: 0, 2: 0} for number in (4, 5, 6)}) + sessions
+
+
 class MockAgent:
     def __init__(self, number: int, master: str, view: bytes = b"", zone: str = ""):
         self.name, self._number, self._master, self._view, self._zone = f"a{number}", number, master, view, zone
         self._side = (0, UP_TO_DATE, 0)
         self._lock = threading.Lock()
         self._link = None
+        self.evidence = b""
+        self._verified = self._repaired = 0
 
-    def start(self) -> None:
+    def start(self, master: str = "", context=None) -> None:
+        self._master = master or self._master
         host = f"{self._master.rpartition('.')[0]}.{20 + self._number}"
         resources = message({1: {1: "cpus", 2: 4000}}) + message({1: {1: "mem", 2: 4000000}})
         abilities = ("KEEPS_VOLUMES", "PINS_IMAGES", "RUNS_STACKS", "CONFINES", "JOINS_NETWORKS", "HOLDS_LEASES")
         hello = {1: uuid_of(self._number), 4: self.name, 5: f"{host}:5051", 6: resources, 7: {1: self.name}, 8: "0"}
         hello |= {11: bytes(16), 17: PROTOCOL, 19: sum(CAPABILITY[name] for name in abilities)}
         hello |= {230: "default", 231: self._zone} if self._zone else {}
-        self._link = Link(self._master, LINK, None).send(LINK_FRAMES["HELLO"], message(hello))
+        self._link = Link(self._master, LINK, context).send(LINK_FRAMES["HELLO"], message(hello))
         assert self._link.answer("WELCOME", "REFUSED") == "WELCOME", self._link.payload
         address = struct.pack("<B", 1 << 3 | 5) + socket.inet_aton(host)[::-1]
         self._link.send(LINK_FRAMES["NETWORKS_HELD"], address + message({2: 0}))
@@ -89,8 +99,16 @@ class MockAgent:
         if self._view:
             granted = fields_of(self._view)[VIEW_CURRENT] == (ask == ASK_CURRENT)
             side = {1: self._view, 2: 0 if granted else ask, 3: disk, 4: UP_TO_DATE, 5: flags, 6: 30900, 7: bytes(16)}
-            volumes[541] = side | {8: 0, 9: 0, 10: 0, 11: 0, 12: ""}
+            volumes[541] = side | {8: 0, 9: 0, 10: self._verified, 11: 0, 12: ""}
+            volumes[541] |= {13: self.evidence, 14: self._repaired} if self.evidence else {}
         self._link.send(LINK_FRAMES["VOLUMES"], message(volumes))
+
+    def _follow(self, order: dict) -> None:
+        """A verification or a repair succeeds immediately."""
+        wanted = order[1], order[ORDER_VERIFY] or self._verified, order.get(ORDER_REPAIR) or self._repaired
+        if wanted != (self._view, self._verified, self._repaired):
+            self._view, self._verified, self._repaired = wanted
+            self._send_volumes()
 
     def _serve(self) -> None:
         while (frame := self._link.answer("PING", "VOLUME_ORDERS", "TASK_LIST_WANTED")) != "closed":
@@ -100,6 +118,5 @@ class MockAgent:
                     self._link.send(LINK_FRAMES["PONG"], message({1: fields[1]}))
                 elif frame == "TASK_LIST_WANTED":
                     self._link.send(LINK_FRAMES["TASK_LIST"])
-                elif 540 in fields and (view := fields_of(fields[540])[1]) != self._view:
-                    self._view = view
-                    self._send_volumes()
+                elif 540 in fields:
+                    self._follow(fields_of(fields[540]))

@@ -13,7 +13,7 @@ if [[ ${1:-} == convert ]]; then # once, before the parts run in namespaces of t
 fi
 if [[ ${1:-} == resends ]]; then # its arguments are those of pytest
     bash tools/dev/deps.sh containers
-    exec bash tools/dev/fixed_path.sh env PYTHONPATH=tests/lib /usr/bin/python3 -B -m pytest -p no:cacheprovider \
+    exec bash tools/dev/fixed_path.sh env PYTHONPATH=tests/lib /usr/bin/python3 -B \
         tests/campaigns/test_every_lost_response.py "${@:2}"
 fi
 exec bash tools/dev/fixed_path.sh python3 -B tests/campaigns/campaign.py "$@"
