@@ -129,3 +129,17 @@ def test_requests_that_releases_applied_are_still_applied(site):
     assert site.must("PUT", "services/idle", {"command": "true", "deploy": {"replicas": 0},
                                               "environment": {"dry_run": "true"}})["changed"]
     assert site.must("POST", "tasks?dry_run=1")["tasks"]
+
+
+@pytest.mark.parametrize("method, path, status, text", [
+    ("GET", "services/shop/stop", 404, "Invalid path: GET supports only /why"),
+    ("POST", "services/shop/burn", 404, "Invalid action: must be scale"),
+    ("GET", "services/-shop/stop", 400, "a service name must be"),
+    ("POST", "batches/x/why", 400, "The path must contain a batch number"),
+    ("GET", "commands/agent_gone", 405, "Use POST with the command's fields"),
+    ("GET", "config/webhook_url", 405, "This URL setting is write-only"),
+    ("POST", "batches?hold=1", 400, "Query parameters are not supported when modifying batches"),
+])
+def test_invalid_requests_get_the_released_errors(site, method, path, status, text):
+    response = request(site.host, method, f"{PREFIX}/{path}", "{}", timeout=PATIENCE)
+    assert (response[0], response[2].decode()[:len(text)]) == (status, text)

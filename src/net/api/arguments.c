@@ -152,8 +152,9 @@ static int unknown_parameter(const struct api_operation *operation, struct err *
         size_t len = strlen(names);
         (void)snprintf(names + len, sizeof names - len, "%s%s", i ? ", " : "", operation->query[i].parameter->name);
     }
-    if (!*names) return err_set(err, ERR_INVALID, "Query parameters are not supported by this operation: remove them");
-    return err_set(err, ERR_INVALID, "Unknown query parameter: supported parameters are %s", names);
+    if (!*names)
+        return err_set(err, ERR_NOT_FOUND, "Query parameters are not supported by this operation: remove them");
+    return err_set(err, ERR_NOT_FOUND, "Unknown query parameter: supported parameters are %s", names);
 }
 
 /* Anything that is not clearly false counts as true, because the alternative is an unwanted change. */

@@ -34,7 +34,8 @@ struct api_args {
 size_t api_args_size(const char *path, const char *query);
 /* Parses a request whose decoded path matches the operation. `ret` must have api_args_size bytes.
  *
- * Returns ERR_INVALID for an invalid query. The variables of the path name objects, so their handlers validate them:
+ * Returns ERR_NOT_FOUND for a parameter that a strict operation does not have, and ERR_INVALID for an invalid value.
+ * The variables of the path name objects, so their handlers validate them:
  * a text can have any length, and a malformed number counts as missing. */
 int api_args_parse(const struct api_operation *operation, const char *path, const char *query, struct api_args *ret,
                    struct err *err);

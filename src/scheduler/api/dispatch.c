@@ -2,16 +2,14 @@
 #include "scheduler/api/dispatch.h"
 
 #include <ctype.h>
-#include <fnmatch.h>
-#include <stdio.h>
 #include <string.h>
 
-#include "base/array.h"
 #include "base/err_cause.h"
 #include "base/released_text.h"
 #include "conclave/stacks.pb-c.h"
 #include "scheduler/api/changes/resend.h"
 #include "scheduler/api/relay.h"
+#include "scheduler/api/released_errors.h"
 #include "wire/json.h"
 
 #define OPTIONS_BODY_MAX 1024
@@ -22,30 +20,21 @@ static bool has_released_status(const char *method) {
 }
 
 /* A request without an operation gets 405 if its path exists, and 404 otherwise, except where releases differ. */
-static int unmatched_status(const char *method, const char *path, bool path_exists) {
-    static const struct {
-        const char *pattern;
-        int read_status, change_status;
-    } released[] = {
-        {"/batches/*/?*", 404, 404}, {"/reservations*", 405, 405}, {"/secrets/?*/*", 400, 400},
-        {"/services//?*", 400, 400}, {"/services/*/?*", 404, 404}, {"/stacks/?*", 404, 404},
-        {"/users", 404, 404},        {"/volumes/*/?*", 405, 404},
-    };
-    if (path_exists && !has_released_status(method)) return 405;
-    for (size_t i = 0; i < ARRAY_SIZE(released); i++)
-        if (fnmatch(released[i].pattern, path + strlen(API_PREFIX), 0) == 0)
-            return api_method_reads(method) ? released[i].read_status : released[i].change_status;
-    return path_exists ? 405 : 404;
-}
-
 static void reply_unmatched(const struct http_request *r) {
     const char *path = route_path(r->path);
-    char allowed[API_ALLOW_BYTES], text[200] = "Invalid path: see the API reference for the supported operations";
+    char allowed[API_ALLOW_BYTES];
+    struct err err;
     api_allowed_methods(path, allowed);
-    int status = unmatched_status(r->method, path, *allowed != '\0');
+    int status = released_unmatched_error(r->method, path + strlen(API_PREFIX), &err);
+    if (*allowed && (status == 0 || (status != 405 && !has_released_status(r->method)))) {
+        status = 405;
+        (void)err_set(&err, ERR_INVALID, "This path does not support %.20s: use %s", r->method, allowed);
+    } else if (status == 0) {
+        status = 404;
+        (void)err_set(&err, ERR_NOT_FOUND, "Invalid path: see the API reference for the supported operations");
+    }
     const struct http_field fields[] = {{"Content-Type", "text/plain"}, {"Allow", allowed}};
-    if (*allowed) (void)snprintf(text, sizeof text, "This path does not support %.20s: use %s", r->method, allowed);
-    http_reply(r->exchange, status, fields, status == 405 ? 2 : 1, text, strlen(text));
+    http_reply(r->exchange, status, fields, status == 405 ? 2 : 1, err.text, strlen(err.text));
 }
 
 /* A stack rollback takes dry_run in its body, so users try that elsewhere too. A change that ignores its body, or the
@@ -88,12 +77,19 @@ bool dispatch_admits(const struct http_request *request, const struct route *rou
 
 static void reply_level_too_low(const struct call *call, uint32_t level) {
     const struct api_operation *operation = call->operation;
-    http_set_error_cause(call->x, ERR_CAUSE_LEVEL_TOO_LOW);
-    call_reply_format(call, 409,
-                      "Cannot %c%s: this" RELEASED_LEVEL_TOO_LOW "%u, the cluster has %u: run conclave upgrade check, "
-                      "then conclave config set level %u",
-                      tolower((unsigned char)*operation->summary), operation->summary + 1, operation->level, level,
-                      operation->level);
+    struct err err;
+    (void)err_set(&err, ERR_INCOMPATIBLE,
+                  "Cannot %c%s: this" RELEASED_LEVEL_TOO_LOW "%u, the cluster has %u: run conclave upgrade check, "
+                  "then conclave config set level %u",
+                  tolower((unsigned char)*operation->summary), operation->summary + 1, operation->level, level,
+                  operation->level);
+    released_level_error(operation, level, &err);
+    call_reply_cause(call, 409, ERR_CAUSE_LEVEL_TOO_LOW, err.text);
+}
+
+static void reply_invalid_arguments(const struct call *call, struct err *err) {
+    if (err->code == ERR_NOT_FOUND) released_unknown_parameter_error(call->operation, err);
+    call_reply_text(call, 400, err->text);
 }
 
 static void operation_dispatch(struct call *call, const struct route *route) {
@@ -106,7 +102,7 @@ static void operation_dispatch(struct call *call, const struct route *route) {
     if (!args)
         reply_unavailable(call->x, "Out of memory");
     else if (api_args_parse(call->operation, path, r->query, args, &err))
-        call_reply_text(call, 400, err.text);
+        reply_invalid_arguments(call, &err);
     else if (call->operation->level > 1 && level < call->operation->level)
         reply_level_too_low(call, level);
     else if (route->flags & ROUTE_ASKS_LEADER)
