@@ -31,13 +31,20 @@ static bool must_demote(const struct side *s) {
     return !has_data && !peer_has_data;
 }
 
+/* DRBD applies the secondary's discard-my-data only when it connects. If the primary was diskless at that moment, and
+ * the disks have diverged, it refuses every attach until the sides have disconnected. */
+static bool link_blocks_attach(const struct side *s) {
+    bool attach_failed = s->facts.disk == DISK_DISKLESS && s->failures && s->failed == ACT_ATTACH;
+    return attach_failed && is_primary(s) && !s->facts.primary && !view_of(s)->current;
+}
+
 static bool must_disconnect(const struct side *s) {
     const struct side_facts *f = &s->facts;
     if (f->link == LINK_STANDALONE || !s->ordered) return false;
     if (s->violation || !side_link_fits(s) || side_is_chosen(s) || (is_leaving(s) && is_primary(s))) return true;
     if (f->link == LINK_CONNECTING)
         return !side_wants_link(s) || !side_link_is_as_ordered(s) || s->wanted.checksums != side_wants_checksums(s);
-    if (side_drops_peer(s) || proof_needs_resync(s)) return true;
+    if (side_drops_peer(s) || proof_needs_resync(s) || link_blocks_attach(s)) return true;
     return is_primary(s) && f->peer_primary && side_begins_alone(s);
 }
 

@@ -80,6 +80,18 @@ static void late_step(void) {
     run(30000);
 }
 
+/* The old primary has diverged, and returns while the disk of the new one is detached. */
+static void diskless_primary_meets_diverged_secondary(void) {
+    primary->cut_ms = primary->unheard_ms = FOREVER;
+    AWAIT(secondary->device.primary && acknowledges(), PATIENCE_MS, "liveness");
+    primary->unheard_ms = 0;
+    AWAIT(secondary->device.link == LINK_CONNECTING, PATIENCE_MS, "liveness");
+    secondary->failing_ms = model.now_ms + 3000;
+    AWAIT(!secondary->device.primary, PATIENCE_MS, "liveness");
+    primary->cut_ms = 0;
+    await_current();
+}
+
 static void unwitnessed_restores(void) {
     for (unsigned round = 0; round < 10 && !model.broken; round++) {
         struct host *h = host_of(round % 2 ? the_volume()->home : the_volume()->secondary);
@@ -237,6 +249,7 @@ const char *scenes_run(enum bug bug) {
                                            hung_secondary,
                                            both_hang,
                                            options_differ,
+                                           diskless_primary_meets_diverged_secondary,
                                            rollback_forks_the_volume};
     const char *traced = getenv("SCENE");
     for (size_t i = 0; i < ARRAY_SIZE(scenes); i++) {
