@@ -18,6 +18,7 @@ def run_cli(
     variables: dict | None = None,
     stdin: str | None = None,
     timeout: float = 60,
+    cwd: pathlib.Path | None = None,
 ) -> subprocess.CompletedProcess:
     """Runs `conclave WORDS` with further environment variables. It must exit with `status`, unless that is ANY."""
     arguments = [str(word) for word in words]
@@ -27,6 +28,7 @@ def run_cli(
         capture_output=True,
         text=True,
         timeout=timeout,
+        cwd=cwd,
         env={**os.environ, **(variables or {})},
         check=False,
         **source,

@@ -58,7 +58,8 @@ class Inputs:
         text = (self.top / name).read_text(errors="replace")
         if name.endswith(".py"):
             modules = [parent.replace(".", "/") or module for parent, module in IMPORT.findall(text)]
-            mentions = [f"{module}.py" for module in modules] + FILE_NAME.findall(text)
+            mentions = [module + ending for module in modules for ending in (".py", "/__init__.py")]
+            mentions += FILE_NAME.findall(text)
         else:
             mentions = INCLUDE.findall(text)
         return [found for mention in mentions for found in self._resolve(mention, name)]
