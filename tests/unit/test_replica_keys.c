@@ -34,7 +34,7 @@ static const char *entries_of(const Conclave__Services__Spec *spec) {
 static int yaml_read(enum stack_mode mode, const char *yaml) {
     const struct stack_request request = {mode, .directory = "/s", .files = {(const char *[]){"/s/compose.yaml"}, 1}};
     stack_done(&stack);
-    return stack_read(&request, &(struct stack_host){(void *)(uintptr_t)yaml, variable, file, NULL}, &stack);
+    return stack_read(&request, &(struct stack_host){(void *)(uintptr_t)yaml, variable, file, NULL, NULL}, &stack);
 }
 
 static const char *entries_in(enum stack_mode mode, const char *yaml, size_t service) {

@@ -31,7 +31,7 @@ static const struct compose_service *service_with(const char *before, const char
                    "volumes: {v: , r: {x-replicated: true, x-size: 1G}}\nservices:\n web:\n  image: i\n%s%s\n", before,
                    keys);
     stack_done(&stack);
-    if (stack_read(&request, &(struct stack_host){yaml, variable, file, NULL}, &stack))
+    if (stack_read(&request, &(struct stack_host){yaml, variable, file, NULL, NULL}, &stack))
         fail_msg("%s", stack.mistakes.first ? stack.mistakes.first->text : stack.err.text);
     return &stack.file.services[0];
 }

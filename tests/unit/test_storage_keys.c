@@ -35,7 +35,7 @@ static int file(void *arg, const char *path, struct buf *ret, struct err *err) {
 static int yaml_read(const char *yaml) {
     const struct stack_request request = {STACK_MODE_STACK, .directory = "/s"};
     stack_done(&stack);
-    return stack_read(&request, &(struct stack_host){(void *)(uintptr_t)yaml, variable, file, NULL}, &stack);
+    return stack_read(&request, &(struct stack_host){(void *)(uintptr_t)yaml, variable, file, NULL, NULL}, &stack);
 }
 
 static const Conclave__Services__Spec *spec_of(const char *yaml) {

@@ -13,6 +13,8 @@
 #define PREPARER_FD_VOLUMES 10 /* the locks of named volumes (volumes/disk/locks.h), which the shim keeps open too */
 
 #define PREPARER_EXIT_NO_SPACE 3 /* exit status of a pull without a task that ran out of space */
+#define PREPARER_EXIT_INVALID  4 /* of a start check: the task cannot start with this image */
+#define PREPARER_EXIT_UNFIT    5 /* of a start check: the task cannot start on this machine now */
 
 #define CACHE_DIRECTORY "cache" /* in the work directory */
 #define CACHE_LOCKS     "locks" /* in that */

@@ -83,6 +83,9 @@ void engine_free(struct engine *e);
 
 /* Starts the container, or ends its tasks with the reason why not. Takes the launch. */
 void engine_launch(struct engine *e, struct launch *launch);
+/* Makes the preparer's order for a launch without starting anything (container_prepare_preview). */
+int engine_launch_preview(struct engine *e, const struct launch *launch, bool role_pulls, struct buf *ret,
+                          struct err *err);
 /* Takes a frame SECRETS for the launch that follows. An error says that it is malformed. */
 int engine_secrets(struct engine *e, const uint8_t *payload, size_t len, struct err *err);
 /* Kills the task. An unknown launch is reported as TASK_KILLED and can no longer start. A `grace_ms` of UINT64_MAX

@@ -65,8 +65,10 @@ struct task_checking {        /* checkups.c */
 
 struct task_listening {                /* port_check.c */
     uint16_t routed[ROUTED_PORTS_MAX]; /* unused entries are 0 */
+    uint16_t exposed[ROUTED_PORTS_MAX];
+    enum { EXPOSED_IGNORED, EXPOSED_UNREAD, EXPOSED_WATCHED } exposure;
     struct port_report report;
-    uint64_t next_ms;
+    uint64_t next_ms, exposed_next_ms;
     bool unreported;
 };
 

@@ -21,8 +21,9 @@ struct launch_task {
     size_t volume_n;
     Conclave__Services__Storage *const *storage; /* those that lie on shared storage */
     size_t storage_n;
-    const uint32_t *routed_ports;
-    size_t routed_port_n;
+    const uint32_t *routed_ports, *exposed_ports;
+    size_t routed_port_n, exposed_port_n;
+    bool reports_unopened;
     const Conclave__Networks__Attachment *attachment; /* NULL: it is on no network of a stack */
     const char *framework_user;
     bool all_networks; /* It may reach the networks of every role. */

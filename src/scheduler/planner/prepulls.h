@@ -15,6 +15,7 @@
 #define AGENT_STANDBY_MAX     128  /* and among the requests that an agent accepts. */
 #define PREPULLS_LISTED       20   /* per service, in API responses */
 #define PREPULL_MESSAGE_BYTES 400
+#define PREPULL_CHECK_BIT     (UINT64_C(1) << 62)
 
 enum prepull_state {
     PREPULL_PULLING,
@@ -29,6 +30,7 @@ struct prepull {
     enum prepull_state state;
     bool blocking;                  /* A running copy is not stopped until this pull has ended. */
     bool canceled;                  /* The result has been acted on, so the next request starts a new pull. */
+    bool machine_specific;          /* A failed start check may pass later, or on another machine. */
     uint64_t wanted_ms, sent_ms;    /* monotonic; sent_ms is 0 before the first request */
     uint64_t created_ms, kept_ms;   /* monotonic, of prepulls_keep; 0: the agent is no standby */
     char digest[IMAGE_DIGEST_TEXT]; /* empty if unknown */
@@ -44,6 +46,8 @@ struct prepulls {           /* all zeros is empty */
 struct prepull *prepulls_want(struct prepulls *table, const struct version *version, uint32_t agent, uint64_t now_ms);
 /* The same for a standby machine (standby_images.h), which delays no step. Call this at least every 10 seconds. */
 struct prepull *prepulls_keep(struct prepulls *table, const struct version *version, uint32_t agent, uint64_t now_ms);
+/* The same for a start check (start_checks.h). Its entry has PREPULL_CHECK_BIT in `version`, and `created_ms` is set. */
+struct prepull *prepulls_check(struct prepulls *table, const struct version *version, uint32_t agent, uint64_t now_ms);
 /* Returns the version's entry after `pull`, or NULL. NULL begins. */
 const struct prepull *prepulls_next(const struct prepulls *table, uint64_t version, const struct prepull *pull);
 struct prepull *prepulls_find(const struct prepulls *table, uint64_t version, uint32_t agent);

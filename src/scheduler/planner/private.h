@@ -88,6 +88,8 @@ struct pull_targets { /* the machines that pull the image for the service's next
     struct slab_table by_slot;
     struct headcount by_agent;
     struct bits failed_agents;
+    struct bits unfit_agents; /* those that have failed a start check of unfit_version */
+    uint64_t unfit_version;
 };
 
 struct service_note {
@@ -104,8 +106,9 @@ struct service_note {
     struct census census;
     struct cold_wait cold;
     struct pull_targets pulls;
-    uint64_t handover_ms; /* when handover_holds last searched */
-    bool hands_over;      /* its result */
+    uint64_t port_wait_version, port_wait_ms; /* port_wait.c: the version that waits, and since when */
+    uint64_t handover_ms;                     /* when handover_holds last searched */
+    bool hands_over;                          /* its result */
 
     struct bits changed; /* slots to look at */
     bool walking;        /* and all behind `walked` */

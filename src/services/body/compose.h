@@ -48,6 +48,7 @@ struct compose_service {
     enum pull_policy pull_policy;
     uint64_t pull_every_ms;              /* for PULL_POLICY_PERIODIC */
     bool restart_implied;                /* its stack has no restart policy for it, and `spec` has that of Swarm */
+    bool run_write;                      /* x-run-write, which only conclave compose run reads */
     const struct compose_file *stack;    /* the enabled services of the stack that it was read with, or NULL */
     struct compose_service *uncorrected; /* the result of stack_request.uncorrected, or NULL */
     const struct stack_build *build;     /* how its stack builds its image, or NULL */

@@ -31,6 +31,9 @@ struct stack_host {
     /* Says what a path leads to, or ERR_NOT_FOUND. Unless `names` is NULL, it gets those in a directory, sorted, with a
      * NUL after each. May be NULL. */
     int (*stat)(void *arg, const char *path, struct stack_entry *ret, struct buf *names, struct err *err);
+    /* Appends an existing path with all symbolic links resolved, or the target of a dangling link. Returns false if
+     * there is neither. May be NULL. */
+    bool (*resolve)(void *arg, const char *path, struct buf *ret);
 };
 
 struct stack_texts {
@@ -44,10 +47,11 @@ enum stack_mode {
     STACK_MODE_PLAIN_TRIAL /* tells whether that would succeed if no variable and no env_file were missing */
 };
 
-enum stack_use {                  /* how the cluster uses the name of a relative mount */
-                 STACK_USE_DATA,  /* a volume exists, or a deployed service is going to create it */
-                 STACK_USE_OLDER, /* a service that was created below feature level 4 mounts it */
-                 STACK_USE_NESTED /* a deployed service mounts a subpath of it */
+enum stack_use {                   /* how the cluster uses the name of a relative mount */
+                 STACK_USE_DATA,   /* a volume exists, or a deployed service is going to create it */
+                 STACK_USE_OLDER,  /* a service that was created below feature level 4 mounts it */
+                 STACK_USE_CONFIG, /* a deployed service mounts it as a config */
+                 STACK_USE_NESTED  /* a deployed service mounts a subpath of it */
 };
 
 struct stack_cluster { /* a cluster at feature level 4 or later */
