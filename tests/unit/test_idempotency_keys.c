@@ -108,11 +108,11 @@ static void a_name_that_leaves_the_full_table_raises_the_floor(void **unused) {
     const struct object_name web = {RECORD_RETIRED_SERVICE, "", "web"}, fresh = {RECORD_RETIRED_SERVICE, "", "fresh"};
     char name[16];
     (void)unused;
-    name_retire(w.state, web, 7);
+    name_retire(w.state, web, 7, 0);
     for (int i = 0; i < RETIRED_NAMES_MAX; i++) {
         assert_int_equal(retired_revision(w.state, fresh), 0);
         (void)snprintf(name, sizeof name, "s%d", i);
-        name_retire(w.state, (struct object_name){RECORD_RETIRED_SERVICE, "", name}, 2);
+        name_retire(w.state, (struct object_name){RECORD_RETIRED_SERVICE, "", name}, 2, 0);
         state_settle(w.state);
     }
     snapshot_reload();

@@ -131,8 +131,8 @@ static void volume_fields_set(struct volume *volume) {
 }
 
 static void request_fields_set(struct state *state) {
-    name_retire(state, (struct object_name){RECORD_RETIRED_SERVICE, "*", "web"}, 1);
-    name_retire(state, (struct object_name){RECORD_RETIRED_STACK, "*", "shop"}, 1);
+    name_retire(state, (struct object_name){RECORD_RETIRED_SERVICE, "*", "web"}, 1, 1);
+    name_retire(state, (struct object_name){RECORD_RETIRED_STACK, "*", "shop"}, 1, 0);
     struct idempotency_key *key = record_put(state, RECORD_IDEMPOTENCY_KEY, ++state->idempotency_key_last);
     key->complete_ms = state->idempotency_complete_ms = state->idempotency_evictions = 1;
     state->service_revision_floor = state->stack_revision_floor = 1;

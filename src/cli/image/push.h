@@ -13,6 +13,7 @@ struct push {
     struct options *o;
     struct arena *arena; /* for the answers */
     const char *role, *name;
+    uint64_t ticket; /* unless 0, the tag moves only when this deployment is accepted */
     /* The results. */
     uint64_t sent;                      /* bytes, as they went over the network */
     const Conclave__Images__Image *row; /* as the leader has it now */

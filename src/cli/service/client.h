@@ -34,8 +34,9 @@ struct service_client {
     bool sent;                  /* a change was made, or may have been */
     struct note_filter *notes;  /* note_filter.h; NULL: every note is printed */
     const struct api_args *deployment; /* arguments of puts and removals (deployment.h), or NULL */
-    struct arena arena;                /* for what lives as long as the command */
-    struct err err;                    /* of each function that takes a client */
+    uint64_t ticket;    /* for uploads, pulls, rollbacks and removals (deployment.h); 0 below feature level 5 */
+    struct arena arena; /* for what lives as long as the command */
+    struct err err;     /* of each function that takes a client */
 };
 
 #define SHOW_VALUES_FLAG(c)                                                                                            \
@@ -127,6 +128,8 @@ struct service_change {
     uint64_t grace_ms;
     bool no_deps, no_start, no_fallback; /* of CHANGE_PUT; see ServicePut in log.proto */
     const char *shown_notes;             /* for CHANGE_PUT to store (note_filter.h), or NULL */
+    bool keep_secrets;                   /* of CHANGE_ROLLBACK */
+    bool *ret_reverts_secrets;           /* unless NULL: whether CHANGE_ROLLBACK reverts a rotated external secret */
     bool *ret_port_unoffered;            /* unless NULL: whether no agent offers the fixed ports of `put` */
 };
 /* Returns the version that is wanted after the change. ERR_EXISTS: it was refused, or somebody else came first. */

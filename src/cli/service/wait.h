@@ -36,6 +36,7 @@ struct awaited {
     uint64_t version;       /* that is to run; 0: the copies are to end */
     bool absent;            /* it did not exist when the command began */
     bool count_only;        /* its update was paused before, so only the number of copies is awaited */
+    const uint32_t *count;  /* that the command has set, or NULL */
     const char *old_digest; /* of a restart that resolves the image tag again, or NULL */
 };
 

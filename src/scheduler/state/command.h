@@ -142,6 +142,16 @@
 #define LEVEL_FIELDS(X)                                                                                                \
     X(log, config, 1000, STATE_LEVEL_MAX + 1)                                                                          \
     X(log, command, 5, 5)                                                                                              \
+    X(log, deployment, 920, 5)                                                                                         \
+    X(log, stack_rollback, 920, 5)                                                                                     \
+    X(log, service_rollback, 920, 5)                                                                                   \
+    X(log, service_remove, 920, 5)                                                                                     \
+    X(log, secret_set, 920, 5)                                                                                         \
+    X(log, secret_remove, 920, 5)                                                                                      \
+    X(log, image_put, 920, 5)                                                                                          \
+    X(log, tag_pulled, 920, 5)                                                                                         \
+    X(log, stack_rollback, 921, 5)                                                                                     \
+    X(log, service_rollback, 921, 5)                                                                                   \
     X(log, agent_inventory, 900, 5)                                                                                    \
     X(services, spec, 780, 4)                                                                                          \
     X(services, restart, 780, 4)                                                                                       \

@@ -245,7 +245,8 @@ static void service_forget(struct apply *a, const struct service *service) {
     uint32_t framework = service->framework;
     const char *role = service_role(a->state, service);
     service_addresses_release(a, service);
-    name_retire(a->state, (struct object_name){RECORD_RETIRED_SERVICE, "", service->name}, service->revision);
+    name_retire(a->state, (struct object_name){RECORD_RETIRED_SERVICE, "", service->name}, service->revision,
+                service->ticket);
     service_drop(a->state, service->number);
     if (!state_services_framework(a->state, role)) apply_framework_remove(a, framework_get(a->state, framework));
 }

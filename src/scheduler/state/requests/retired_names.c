@@ -32,6 +32,11 @@ uint64_t retired_revision(struct state *state, struct object_name object) {
     return record ? record->revision : *floor_of(state, object.table);
 }
 
+uint64_t retired_ticket(struct state *state, const char *service) {
+    const struct retired_name *record = record_find(state, (struct object_name){RECORD_RETIRED_SERVICE, "", service});
+    return record ? record->ticket : 0;
+}
+
 /* A record that the current command has changed cannot be dropped, so the next call drops it. */
 static void oldest_merge(struct state *state, enum record_kind table) {
     uint64_t number, *floor = floor_of(state, table);
@@ -44,7 +49,7 @@ static void oldest_merge(struct state *state, enum record_kind table) {
     }
 }
 
-void name_retire(struct state *state, struct object_name object, uint64_t revision) {
+void name_retire(struct state *state, struct object_name object, uint64_t revision, uint64_t ticket) {
     if (state->config.level < RETIRED_NAMES_LEVEL) return;
     const struct retired_name *known = record_find(state, object);
     struct retired_name *record;
@@ -57,6 +62,7 @@ void name_retire(struct state *state, struct object_name object, uint64_t revisi
         map_put(&state->retired_names, name_hash(object.role, object.name), record->number);
     }
     record->revision = revision;
+    if (ticket > record->ticket) record->ticket = ticket;
     oldest_merge(state, object.table);
 }
 

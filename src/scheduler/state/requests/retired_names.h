@@ -11,12 +11,12 @@
 #define RETIRED_NAMES_LEVEL 5
 #define RETIRED_NAMES_MAX   4000 /* in each of the two tables */
 
-#define RETIRED_SERVICE_RECORD(X)                                                                                      \
+#define RETIRED_STACK_RECORD(X)                                                                                        \
     X(1, number, U64)                                                                                                  \
     X(2, role, TEXT) /* "" for a service, because all roles share the names of services */                             \
     X(3, name, TEXT)                                                                                                   \
     X(4, revision, U64)
-#define RETIRED_STACK_RECORD RETIRED_SERVICE_RECORD
+#define RETIRED_SERVICE_RECORD(X) RETIRED_STACK_RECORD(X) X(920, ticket, U64)
 
 struct retired_name {
     RETIRED_SERVICE_RECORD(RECORD_FIELD_MEMBER)
@@ -30,8 +30,10 @@ struct object_name {
 
 /* Returns a revision that no deleted object of that name has exceeded. It is 0 below RETIRED_NAMES_LEVEL. */
 uint64_t retired_revision(struct state *state, struct object_name object);
+/* Returns the ticket that a deleted service had, or 0. */
+uint64_t retired_ticket(struct state *state, const char *service);
 /* Records the last revision of an object that is being deleted. It does nothing below RETIRED_NAMES_LEVEL. */
-void name_retire(struct state *state, struct object_name object, uint64_t revision);
+void name_retire(struct state *state, struct object_name object, uint64_t revision, uint64_t ticket);
 /* Indexes both tables of a snapshot. */
 const char *retired_names_link(struct state *state);
 

@@ -18,7 +18,9 @@
     X(3, stack, TEXT)                                                                                                  \
     X(4, image, TEXT)                                                                                                  \
     X(5, digest, TEXT)                                                                                                 \
-    X(6, pulled_wall_ms, U64)
+    X(6, pulled_wall_ms, U64)                                                                                          \
+    X(920, ticket, U64)  /* of the latest deployment that pulled it */                                                 \
+    X(921, staged, TEXT) /* becomes `digest` when that deployment is accepted; `digest` may be "" until then */
 
 struct pulled_tag {
     PULLED_TAG_RECORD(RECORD_FIELD_MEMBER)

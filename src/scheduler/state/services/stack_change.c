@@ -135,7 +135,7 @@ void stack_trim(struct state *state, const struct stack_record *stack) {
 }
 
 void stack_drop(struct state *state, const struct stack_record *stack) {
-    name_retire(state, name_of(stack), stack_latest(stack)->ordinal);
+    name_retire(state, name_of(stack), stack_latest(stack)->ordinal, 0);
     while (stack->revision_count)
         revision_drop(state, stack, stack->revision_count - 1);
     CHECK(map_drop(&state->stack_names, stack_key_hash(stack->role, stack->name), stack->number));

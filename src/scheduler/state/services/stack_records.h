@@ -8,7 +8,8 @@
     X(2, role, TEXT)                                                                                                   \
     X(3, name, TEXT)                                                                                                   \
     X(4, edited, FLAG)         /* a service was updated or scaled after the latest revision */                         \
-    X(5, removed_wall_ms, U64) /* 0: it has services */
+    X(5, removed_wall_ms, U64) /* 0: it has services */                                                                \
+    X(920, ticket, U64)        /* of the latest manual rollback */
 
 #define REVISION_RECORD(X)                                                                                             \
     X(1, number, U64)                                                                                                  \

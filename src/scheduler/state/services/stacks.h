@@ -12,6 +12,7 @@
 #include "scheduler/state/services/services.h"
 
 #define STACK_REVISIONS_LEVEL  4
+#define STAGING_LEVEL          5 /* uploads, pulls, rollbacks and removals have tickets */
 #define STACK_REVISIONS        10
 #define STACK_REMOVED_KEEP_MS  86400000
 #define STACKS_REMOVED_OF_ROLE 20 /* beyond these two limits, the stack that was removed first is forgotten */
