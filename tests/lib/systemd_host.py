@@ -111,6 +111,7 @@ class SystemdHost:
         self.where, self.root, self.name, self.version, self.address = where, root, name, version, address
         self.log = where / f"{name}.log"
         self.process, self.pid = None, 0
+        self.is_linked = True
 
     def start(self, seconds: float = 60) -> None:
         """Returns when systemd has started everything. The disk is empty, also after power_cut()."""
@@ -144,8 +145,15 @@ class SystemdHost:
         """The hardware address follows from the other one, so that a new host is found where one was lost."""
         hardware = "02:00:" + ":".join(f"{int(part):02x}" for part in self.address.split("."))
         _ip(f"link add port{self.pid} type veth peer name eth0 address {hardware} netns {self.pid}\n"
-            f"link set port{self.pid} master {BRIDGE} up\n")
+            f"link set port{self.pid} up\n")
+        self.set_link(self.is_linked)
         _ip(f"link set lo up\naddress add {self.address}/24 dev eth0\nlink set eth0 up\n", "nsenter", f"--target={self.pid}", "--net")
+
+    def set_link(self, is_linked: bool) -> None:
+        """Attaches the host to the bridge or detaches it, also for later boots."""
+        self.is_linked = is_linked
+        if self.process and self.process.poll() is None:
+            _ip(f"link set port{self.pid} {f'master {BRIDGE}' if is_linked else 'nomaster'}\n")
 
     def path(self, inside: str) -> pathlib.Path:
         """Where the test finds a file of this host."""
