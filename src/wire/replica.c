@@ -113,6 +113,9 @@ static Conclave__Link__ReplicaEvidence *evidence_write(const struct replica_evid
     m->linked_session = e->linked_session;
     m->proven_session = e->proven_session;
     m->clean_key = e->clean_key;
+    m->has_device_bytes = m->has_backing_bytes = e->device_bytes || e->backing_bytes;
+    m->device_bytes = e->device_bytes;
+    m->backing_bytes = e->backing_bytes;
     return m;
 }
 
@@ -132,6 +135,8 @@ static bool evidence_read(const Conclave__Link__ReplicaEvidence *m, struct repli
     ret->linked_session = m->linked_session;
     ret->proven_session = m->proven_session;
     ret->clean_key = m->clean_key;
+    ret->device_bytes = m->device_bytes;
+    ret->backing_bytes = m->backing_bytes;
     return true;
 }
 
@@ -197,6 +202,10 @@ Conclave__Link__ReplicaReport *replica_report_write(const struct replica_report 
     m->key = bytes_of(r->key);
     m->percent = r->percent;
     m->bytes = r->bytes;
+    m->has_usable_size = r->usable_size != 0;
+    m->usable_size = r->usable_size;
+    m->has_converted_bytes = r->converted_bytes != 0;
+    m->converted_bytes = r->converted_bytes;
     m->verified = r->verified;
     m->differing = r->differing;
     m->error = lend(r->error);
@@ -222,6 +231,8 @@ bool replica_report_read(const Conclave__Link__ReplicaReport *m, struct replica_
     ret->port = m->port;
     ret->percent = m->percent;
     ret->bytes = m->bytes;
+    ret->usable_size = m->usable_size;
+    ret->converted_bytes = m->converted_bytes;
     ret->verified = m->verified;
     ret->differing = m->differing;
     ret->repaired = m->repaired;

@@ -92,6 +92,7 @@ struct replica_evidence {
     struct replica_stamp for_leader, for_peer; /* its own counter for each witness */
     struct replica_stamp of_peer;              /* the highest `for_peer` that it has seen from the other side */
     uint64_t linked_session, proven_session, clean_key; /* agent/replicas/side_proof.c */
+    uint64_t device_bytes, backing_bytes; /* as in struct side_facts; 0: no disk, or an agent before 0.5.0 */
 };
 
 /* The part of an order that only the present leader vouches for. It is neither in the log nor on the agent's disk. */
@@ -139,8 +140,10 @@ struct replica_report {
     bool syncing;     /* a resync or a comparison runs */
     uint32_t percent; /* of that */
     uint32_t port;
-    uint8_t key[16]; /* its half of the link's secret */
-    uint64_t bytes;  /* in use; 0: not known */
+    uint8_t key[16];          /* its half of the link's secret */
+    uint64_t bytes;           /* in use; 0: not known */
+    uint64_t usable_size;     /* of the file system; 0: not known */
+    uint64_t converted_bytes; /* it changes while a conversion makes progress; 0: none is running */
     uint64_t verified, differing;
     uint64_t repaired;
     bool repair_failed; /* for the reason in `error` */

@@ -122,6 +122,7 @@ static void volume_fields_set(struct volume *volume) {
     text_set(&volume->failure, "The target is full");
     volume->copied = volume->failover_ms = 1;
     volume->arrived = volume->syncing = volume->waits = volume->unconfirmed = volume->initial_sync = true;
+    volume->usable_size = volume->converted_bytes = volume->growth_wait = 1;
     volume->growth = volume->synced_percent = 1;
     volume->verify = volume->verified = volume->differing = volume->chosen = volume->restored = 1;
     volume->verified_ms = volume->previous_wall_ms = volume->repair = volume->repaired = volume->verify_mode = 1;

@@ -34,6 +34,8 @@ struct replica_witnesses {
     struct timeline_position ordered_at;
 };
 
+struct mount_groups;
+
 struct replica_scene {
     const struct state *state;
     uint64_t cluster_ms;
@@ -42,6 +44,7 @@ struct replica_scene {
     struct agent_sides (*sides_of)(void *ctx, const struct agent *agent);
     struct replica_witnesses *(*witnesses_of)(void *ctx, const struct volume *volume);
     void *ctx;
+    const struct mount_groups *groups; /* for replica_plan_routine; NULL: only companions stay together */
 };
 
 struct replica_plan { /* must not be copied */

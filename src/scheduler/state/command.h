@@ -152,6 +152,9 @@
     X(log, tag_pulled, 920, 5)                                                                                         \
     X(log, stack_rollback, 921, 5)                                                                                     \
     X(log, service_rollback, 921, 5)                                                                                   \
+    X(log, replica_step, 930, 5)                                                                                       \
+    X(log, replica_step, 931, 5)                                                                                       \
+    X(log, replica_step, 932, 5)                                                                                       \
     X(log, agent_inventory, 900, 5)                                                                                    \
     X(services, spec, 780, 4)                                                                                          \
     X(services, restart, 780, 4)                                                                                       \

@@ -17,6 +17,8 @@
 #define REPLICAS_LEVEL       3
 #define REPLICA_CARE_LEVEL   4  /* scheduled verifies, repairs, the previous secondary, and rollbacks in the log */
 #define REPLICA_ADOPT_LEVEL  5  /* replicas are adopted after a rollback of the masters */
+#define REPLICA_SIZES_LEVEL  5  /* the log has usable sizes, and the progress of growth and conversions */
+#define REPLICA_GROUP_LEVEL  5  /* a current secondary moves to those of the volumes that are mounted with it */
 #define EPOCH_BITS           32 /* below those of the incarnation */
 #define STATE_REPLICATED_MAX 1000
 #define REPLICA_UNHEARD_MS   2000   /* beyond the end of its link: then a primary's agent counts as dead */
@@ -36,6 +38,17 @@ enum verify_mode {
     VERIFY_MANUAL,
     VERIFY_SCHEDULED, /* throttled, and only one at a time on each machine */
     VERIFY_REPAIR     /* differences make the secondary stale, so that it is resynced */
+};
+
+/* Why a volume cannot grow now. The values are in the log. */
+enum growth_wait {
+    GROWTH_READY,
+    GROWTH_PRIMARY_DOWN,
+    GROWTH_PRIMARY_FULL,
+    GROWTH_SECONDARY_FULL,
+    GROWTH_SECONDARY_SILENT, /* its replica is still current, but its agent cannot enlarge it */
+    GROWTH_SYNCING,
+    GROWTH_OLD_AGENT /* the primary's agent cannot grow a volume without the secondary */
 };
 
 enum replica_choice { CHOICE_PRIMARY, CHOICE_SECONDARY, CHOICE_PREVIOUS };
@@ -66,9 +79,16 @@ static inline bool volume_on_device(const struct volume *volume) {
 static inline uint64_t volume_size_wanted(const struct volume *volume) {
     return volume->size + volume->growth;
 }
+/* The size that applications can use now. */
+static inline uint64_t volume_size_usable(const struct volume *volume) {
+    return volume->usable_size && volume->usable_size < volume->size ? volume->usable_size : volume->size;
+}
+static inline bool volume_is_growing(const struct volume *volume) {
+    return volume_size_usable(volume) < volume_size_wanted(volume);
+}
 /* Whether nine tenths of its device are in use. */
 static inline bool volume_is_nearly_full(const struct volume *volume) {
-    return volume->stage == STAGE_READY && volume->bytes >= volume->size / 10 * 9;
+    return volume->stage == STAGE_READY && volume->bytes >= volume_size_usable(volume) / 10 * 9;
 }
 static inline bool agent_replicates(const struct agent *agent) {
     return (agent->capabilities & CAPABILITY_REPLICATES) != 0;

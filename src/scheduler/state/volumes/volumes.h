@@ -96,7 +96,7 @@ struct volume_list { /* the volumes of a family, or those of a home; oldest firs
     X(554, verify, U64)   /* index of the last VERIFY, and of the last one that has ended */                           \
     X(555, verified, U64)                                                                                              \
     X(556, differing, U64)                                                                                             \
-    X(557, growth, U64)           /* bytes that x-size asks for beyond `size`, until its machines have room */         \
+    X(557, growth, U64)           /* bytes that x-size asks for beyond `size`, until the step GROW */                  \
     X(660, verify_mode, U32)      /* enum verify_mode, of the last VERIFY */                                           \
     X(661, verified_ms, U64)      /* cluster time from which the next scheduled verify is counted */                   \
     X(662, previous, BYTES16)     /* the previous secondary, until the present one is current */                       \
@@ -106,7 +106,10 @@ struct volume_list { /* the volumes of a family, or those of a home; oldest firs
     X(666, repaired, U64)                                                                                              \
     X(667, repair_error, TEXT)                                                                                         \
     X(677, initial_sync, FLAG) /* it became replicated at level 4 or later, and no secondary has been current yet */   \
-    X(810, failover_ms, U64)   /* of the last failover, or of a later CURRENT (failback.h); 0: no failback is open */
+    X(810, failover_ms, U64)   /* of the last failover, or of a later CURRENT (failback.h); 0: no failback is open */  \
+    X(930, usable_size, U64)   /* of its file system, as the primary last reported; 0: unknown */                      \
+    X(931, converted_bytes, U64) /* read and written so far by the running conversion */                               \
+    X(932, growth_wait, U32)     /* enum growth_wait */
 
 struct volume {
     VOLUME_RECORD(RECORD_FIELD_MEMBER)
