@@ -164,9 +164,9 @@ class Cluster:
             for i, host in enumerate(hosts)]
         self.agents = [self.agent(i + 1) for i in range(agents)]
 
-    def agent(self, number: int) -> Node:
+    def agent(self, number: int, prefix: str = "a") -> Node:
         """Agent aNUMBER, which does not run yet."""
-        name, host = f"a{number}", f"{self._net}.{20 + number}"
+        name, host = f"{prefix}{number}", f"{self._net}.{20 + number}"
         return Node(name, host, self.where,
                     [BINARY, "agent", "--masters", self._links, "--work-dir", str(self.where / name), "--listen", host, "--advertise", host,
                      "--hostname", name, "--resources", self._resources, *self._tls("agent", "agent")])

@@ -45,9 +45,9 @@ class SecuredCluster(Cluster):
             own = str(self.certificates.directory / f"{master.name}.pem")
             master.arguments += ["--tls-ca-key", str(self.certificates.directory / "ca.key"), "--tls-cert", own, "--tls-key", own]
 
-    def agent(self, number: int):
+    def agent(self, number: int, prefix: str = "a"):
         """Each agent has a certificate with its own name."""
-        node = super().agent(number)
+        node = super().agent(number, prefix)
         node.arguments[node.arguments.index("--tls-ca"):] = self.certificates.agent(node.name)
         return node
 

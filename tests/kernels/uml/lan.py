@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A bridge in a new network namespace. The test stands on the bridge, so only unplug() keeps it from a host."""
+"""A bridge in a new network namespace. The test stands on the bridge, so cut() and isolate() do not affect it."""
 import contextlib
 import ctypes
 import os
@@ -11,7 +11,13 @@ OUTSIDE = f"{NET}.1"
 CLONE_NEWNET = 0x40000000
 RULES = """table bridge lan {
     set cut { type ifname . ifname; }
-    chain forward { type filter hook forward priority 0; iifname . oifname @cut drop; }
+    set offline { type ifname; }
+    chain forward {
+        type filter hook forward priority 0
+        iifname . oifname @cut drop; iifname @offline drop; oifname @offline drop
+    }
+    chain input { type filter hook input priority 0; iifname @offline tcp sport != 23 drop; }
+    chain output { type filter hook output priority 0; oifname @offline tcp dport != 23 drop; }
 }"""
 
 
@@ -71,6 +77,11 @@ class Lan:
         pairs = [(name, port) for port in others if not sends] + [(port, name) for port in others if not hears]
         elements = ", ".join(f'"{source}" . "{target}"' for source, target in pairs)
         shell(f"nft 'add element bridge lan cut {{ {elements} }}'")
+
+    def set_offline(self, name: str, is_offline: bool) -> None:
+        """An offline port is cut off from all others and from the test, which can still use a guest's shell."""
+        element = f'element bridge lan offline {{ "{name}" }}'
+        shell(f"nft 'add {element}'" if is_offline else f"nft 'add {element}; delete {element}'")
 
     def unplug(self, name: str) -> None:
         """Takes the port off the bridge. A guest would not recover from a port that is set down."""

@@ -36,7 +36,7 @@ UNUSED_UNITS = "timers.target", "getty.target", "systemd-logind.service", "ldcon
 UNIT_OVERRIDE = """[Service]
 Environment={variables}
 StandardOutput=append:{outside}/{process}.log
-ExecStopPost=-/bin/echo the {process} has ended with status $EXIT_STATUS ($SERVICE_RESULT)
+ExecStopPost=-/bin/echo the {process} has ended with status $EXIT_STATUS $SERVICE_RESULT
 """
 
 

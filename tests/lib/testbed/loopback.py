@@ -7,6 +7,15 @@ from secured import SecuredCluster
 from testbed.backend import PATIENCE, Backend, Layout
 
 
+def cluster_environment(cluster: Cluster) -> dict[str, str]:
+    variables = {"CONCLAVE_MASTERS": cluster.http}
+    if isinstance(cluster, SecuredCluster):
+        # The admin socket and a saved login would both grant permissions that the token does not have.
+        variables |= {"CONCLAVE_RUN_DIR": "", "XDG_CONFIG_HOME": str(cluster.where / "config")}
+        variables |= {"CONCLAVE_CA": cluster.ca, "CONCLAVE_TOKEN": cluster.admin}
+    return variables
+
+
 class Loopback(Backend):
     net = ""  # The first three octets of every address. By default, a free loopback network is chosen.
 
@@ -30,12 +39,7 @@ class Loopback(Backend):
         self.cluster.stop()
 
     def environment(self) -> dict[str, str]:
-        variables = {"CONCLAVE_MASTERS": self.cluster.http}
-        if isinstance(self.cluster, SecuredCluster):
-            # The admin socket and a saved login would both grant permissions that the token does not have.
-            variables |= {"CONCLAVE_RUN_DIR": "", "XDG_CONFIG_HOME": str(self.layout.where / "config")}
-            variables |= {"CONCLAVE_CA": self.cluster.ca, "CONCLAVE_TOKEN": self.cluster.admin}
-        return variables
+        return cluster_environment(self.cluster)
 
     def logs(self) -> str:
         return self.cluster.tails()
