@@ -115,7 +115,7 @@ CONCURRENT = {
         conclave volume rm v$N --role heir --machine host2
     """,
     "image": """
-        conclave image push ../image i$N:1 --role images
+        conclave image push ../layout i$N:1 --role images
         conclave image ls => 0 images
         conclave image df => 0 images
         conclave image rm i$N:1 --role images

@@ -5,6 +5,7 @@
 Three hosts are set up with `init` and `join`. The test's own network namespace is the user's laptop."""
 
 import contextlib
+import functools
 import os
 import pathlib
 import re
@@ -17,18 +18,19 @@ from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 import command_cases as cases
-from changing_host import PATIENCE, ChangingHost, stack_host_root
+from changing_host import PATIENCE, stack_host_root
 from claims import need_root, run
-from cluster import BINARY, TOP, wait_until
+from cluster import BINARY, TOP
 from enclosed import enclose
-from images import BUSYBOX, entry, link, tar, tool
+from images import tool
 from run_cli import run_cli
-from systemd_host import bridge, package
+from testbed import Testbed
+from testbed.packaged import Packaged
 
 WHERE = TOP / "build" / "every-command-run"
 SLURM = re.findall(r'\{"(s\w+)", \w+_main', (TOP / "src/cli/slurm_commands/commands.c").read_text())
 # No step needs an election, and a busy machine must not cause one.
-SETTINGS = r"[master]\nelection-ms = 60000\n[agent]\nresources = cpus:8;mem:8192\n"
+SETTINGS = "[master]\nelection-ms = 60000\n[agent]\nresources = cpus:8;mem:8192\n"
 # A stalled machine can exceed any timeout. A command that lacks a route fails in every attempt.
 STALLED, ATTEMPTS = "no leader|cannot reach any master|Timeout was reached", 3
 # The laptop reaches the hosts only at 192.0.2.x. Packets to their own addresses vanish.
@@ -44,14 +46,6 @@ table ip laptop {
     }
 }
 """
-
-
-def image_make() -> None:
-    applets = [link(f"bin/{name}", "busybox") for name in ("sh", "cat", "httpd", "sleep")]
-    (WHERE / "layer.tar").write_bytes(tar(entry("bin/busybox", pathlib.Path(BUSYBOX).read_bytes()), *applets))
-    tool("umoci", "init", "--layout", WHERE / "image")
-    tool("umoci", "new", "--image", f"{WHERE}/image:base")
-    tool("umoci", "raw", "add-layer", "--image", f"{WHERE}/image:base", WHERE / "layer.tar")
 
 
 def story_run(name: str, lines: str, variables: dict) -> list:
@@ -78,35 +72,27 @@ def story_run(name: str, lines: str, variables: dict) -> list:
     return failures
 
 
-class Site:
+class LaptopTestbed(Testbed):
+    """Three masters, and a laptop on which ada logs in."""
+
     def __init__(self, root: str):
-        self.hosts = [ChangingHost(WHERE, root, f"host{n}") for n in (1, 2, 3)]
+        hosts = functools.partial(Packaged, root=root, names=["host1", "host2", "host3"], settings=SETTINGS)
+        super().__init__(WHERE, masters=3, agents=3, hosts=hosts)
         self.logins = 0
-        bridge("10.0.0.1")
-        image_make()
-        built = package(WHERE / "conclave.deb")
-        for number, host in enumerate(self.hosts, 1):
-            host.boot(f"10.0.0.{number}")
-            host.install(built)
-            host.sh(f"printf '{SETTINGS}' >/etc/conclave/conclave.conf")
-            shutil.copytree(WHERE / "image", host.path("/srv/image"))
-        first = self.hosts[0]
-        tokens = re.findall(r"cvj_\w+", first.sh("conclave init"))
-        for host, token in zip(self.hosts[1:], tokens, strict=False):
-            host.sh(f"conclave join 10.0.0.1 {token}")
-        first.sh("conclave config set encryption on")
-        self.ca_hash = re.findall(r"--ca-hash (\w+)", first.sh("conclave user add ada admin >token"))[0]
-        wait_until("three voters", PATIENCE, lambda: first.sh("conclave members ls", None).count("voter") == 3, 0.5)
+
+    def start(self) -> None:
+        super().start()
+        self.ca_hash = re.findall(r"--ca-hash (\w+)", self.machines[0].sh("conclave user add ada admin >token"))[0]
         (WHERE / "bin").mkdir()
         for name in "conclave", *SLURM:
             (WHERE / "bin" / name).symlink_to(BINARY)
 
     def third_leads(self) -> None:
         def leads() -> bool:
-            self.hosts[2].sh("conclave members transfer 3", None)
-            return self.hosts[2].query("members ls").get("leader") == 3
+            self.machines[2].sh("conclave members transfer 3", None)
+            return self.machines[2].query("members ls").get("leader") == 3
 
-        wait_until("master 3 leads", PATIENCE, leads, 0.5)
+        self.until("master 3 leads", leads, pause=0.5)
 
     def login(self, addresses: str) -> dict:
         """Returns the environment of a new account on the laptop."""
@@ -121,14 +107,14 @@ class Site:
             "USER": "root",
             "no_proxy": "*",
         }
-        token = self.hosts[0].path("/root/token").read_text()
+        token = self.machines[0].path("/root/token").read_text()
         run_cli("login", addresses, "--ca-hash", self.ca_hash, stdin=token, variables=variables)
         return variables
 
     @contextlib.contextmanager
     def tunnel(self):
         """Forwards localhost:15050 to the second master."""
-        host, key = self.hosts[1], WHERE / "key"
+        host, key = self.machines[1], WHERE / "key"
         tool("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key)
         host.sh(f"mkdir -p .ssh; echo '{key.with_suffix('.pub').read_text()}' >.ssh/authorized_keys")
         host.sh("ssh-keygen -A; systemctl start ssh")
@@ -136,7 +122,7 @@ class Site:
         options += [f"-oUserKnownHostsFile={WHERE}/known_hosts", "-oBatchMode=yes", "-q"]
         with subprocess.Popen(["ssh", *options, "-N", "-L", "15050:10.0.0.2:5050", "root@192.0.2.2"]) as ssh:
             try:
-                wait_until("the tunnel", PATIENCE, lambda: socket.create_connection(("127.0.0.1", 15050))).close()
+                self.until("the tunnel", lambda: socket.create_connection(("127.0.0.1", 15050))).close()
                 yield "localhost:15050"
             finally:
                 ssh.terminate()
@@ -161,7 +147,7 @@ def stories_run(variables: dict, *phases: dict) -> None:
     assert not failures, "\n".join(failures)
 
 
-def every_command_has_a_case(_: Site) -> None:
+def every_command_has_a_case(_: LaptopTestbed) -> None:
     commands = set(re.findall(r"^  ([a-z-]+(?: [a-z-]+)?)  +\S", run_cli("--help").stdout, re.M))
     exempt = {name.strip() for name in f"{cases.OFFLINE},{cases.ON_HOSTS}".split(",")}
     assert len(commands) > 100 and SLURM and exempt <= commands, f"unknown commands: {exempt - commands}"
@@ -172,15 +158,15 @@ def every_command_has_a_case(_: Site) -> None:
         assert not missing, f"add these commands to command_cases.py: {missing}"
 
 
-def through_a_tunnel_to_one_follower(site: Site) -> None:
+def through_a_tunnel_to_one_follower(site: LaptopTestbed) -> None:
     site.third_leads()
     with private_network(), site.tunnel() as address:
         stories_run(site.login(address), cases.CONCURRENT, cases.INSPECT_TUNNEL, cases.DISRUPTIVE)
 
 
-def with_a_frozen_first_master(site: Site) -> None:
+def with_a_frozen_first_master(site: LaptopTestbed) -> None:
     site.third_leads()
-    variables, first = site.login("10.0.0.1,10.0.0.2"), site.hosts[0]
+    variables, first = site.login("10.0.0.1,10.0.0.2"), site.machines[0]
     first.sh("systemctl service-watchdogs no; systemctl kill --signal=STOP conclave-master")
     try:
         stories_run(variables, cases.CONCURRENT, cases.INSPECT_FROZEN, cases.DISRUPTIVE)
@@ -188,7 +174,7 @@ def with_a_frozen_first_master(site: Site) -> None:
         first.sh("systemctl kill --signal=CONT conclave-master")
 
 
-def through_public_addresses(site: Site) -> None:
+def through_public_addresses(site: LaptopTestbed) -> None:
     with private_network():
         stories_run(site.login("192.0.2.2,192.0.2.3"), cases.PUBLIC_ADDRESSES)
 
@@ -198,15 +184,14 @@ def main() -> int:
     root = stack_host_root()
     enclose()
     shutil.rmtree(WHERE, ignore_errors=True)
-    WHERE.mkdir(parents=True)
-    site = Site(root)
     steps = (
         every_command_has_a_case,
         through_a_tunnel_to_one_follower,
         with_a_frozen_first_master,
         through_public_addresses,
     )
-    return run([(step.__name__, lambda step=step: step(site)) for step in steps])
+    with LaptopTestbed(root) as site:
+        return run([(step.__name__, lambda step=step: step(site)) for step in steps])
 
 
 if __name__ == "__main__":

@@ -4,29 +4,23 @@
 import contextlib
 import os
 import pathlib
-import shutil
 import socket
 import socketserver
 import struct
 import threading
 
 import pytest
-from cluster import TOP, Cluster
+from cluster import Cluster
 from executor_rig import Executors
-from images import own_network, tool
 from rig import PATIENCE, WHERE
+from testbed.isolation import isolate
 
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root for containers")
 
 
 def enter(name: str) -> None:
     """Moves this process into new namespaces, where WHERE is an empty directory."""
-    real = TOP / "build" / f"{name}-run"
-    shutil.rmtree(real, ignore_errors=True)
-    real.mkdir(parents=True)
-    own_network()
-    WHERE.mkdir()
-    tool("mount", "--bind", real, WHERE)
+    isolate(name)
 
 
 @contextlib.contextmanager

@@ -6,7 +6,6 @@ load, and loses no request, job or line of its log. The arguments are pytest's."
 import concurrent.futures
 import contextlib
 import itertools
-import json
 import os
 import re
 import socket
@@ -19,21 +18,19 @@ import pytest
 from rig import WHERE, enter
 
 from application_images import Layout, download
-from cluster import Cluster, request, wait_until
+from cluster import request, wait_until
+from testbed import Testbed
 
 PATIENCE = 600  # Each new version of an image is unpacked.
 BROKER = "127.0.0.1", 6390
 
 
-class World:
-    def __init__(self, cluster: Cluster):
-        self.cluster, self.layout = cluster, Layout(WHERE / "images")
+class ApplicationTestbed(Testbed):
+    command_timeout = PATIENCE
 
-    def cli(self, *words) -> str:
-        return self.cluster.conclave(*words, timeout=PATIENCE, status=0).stdout
-
-    def get(self, path: str) -> dict:
-        return json.loads(request(self.cluster.masters[0].host, "GET", f"/conclave/v1/{path}", timeout=PATIENCE)[2])
+    def __init__(self):
+        super().__init__(WHERE / "c")
+        self.layout = Layout(WHERE / "images")
 
     def address(self, name: str) -> tuple | None:
         """Where discovery sends a client now."""
@@ -41,13 +38,13 @@ class World:
         return (endpoints[-1]["address"], endpoints[-1]["port"]) if endpoints else None
 
     def run(self, name: str, *flags) -> None:
-        self.cli("run", "--name", name, "--wait", "10m", "--image", self.layout.build(name, 1), *flags)
+        self.must("run", "--name", name, "--wait", "10m", "--image", self.layout.build(name, 1), *flags)
 
     def update(self, name: str) -> None:
-        self.cli("update", "--wait", "10m", "--image", self.layout.build(name, 2), name)
+        self.must("update", "--wait", "10m", "--image", self.layout.build(name, 2), name)
 
-    def stop(self, name: str) -> None:
-        self.cli("stop", name)
+    def stop_service(self, name: str) -> None:
+        self.must("stop", name)
         wait_until("its end", PATIENCE, lambda: all((box.parents[2] / "exit").exists() for box in self.boxes(name)))
 
     def boxes(self, name: str) -> list:
@@ -55,12 +52,12 @@ class World:
 
     def logs(self, name: str, copies: int) -> list:
         """The output of each copy that the service has had. All have ended well, and have their first lines."""
-        found = [self.cli("task", "logs", task) + self.cluster.conclave("task", "logs", "--stderr", task).stdout
+        found = [self.must("task", "logs", task) + self.cluster.conclave("task", "logs", "--stderr", task).stdout
                  for task in (box.parent.name for box in self.boxes(name))]
         assert len(found) == copies
         for box, log in zip(self.boxes(name), found, strict=True):
             assert log.startswith("entrypoint: begins\n") and "entrypoint: ready\n" in log
-            assert "exited with status 0" in self.cli("task", "show", box.parent.name)
+            assert "exited with status 0" in self.must("task", "show", box.parent.name)
         return found
 
     @contextlib.contextmanager
@@ -91,13 +88,8 @@ class World:
 
 @pytest.fixture(scope="module")
 def world():
-    cluster = Cluster(WHERE / "c", masters=1, agents=1)
-    try:
-        cluster.start()
-        cluster.ready(PATIENCE)
-        yield World(cluster)
-    finally:
-        cluster.stop()
+    with ApplicationTestbed() as made:
+        yield made
 
 
 def redis(address: tuple, *words):
@@ -142,7 +134,7 @@ def test_nginx(world):
     with world.load("nginx", fetch) as (answered, errors):
         world.update("nginx")
     with urllib.request.urlopen("http://{}:{}/slow?n=-1".format(*world.address("nginx")), timeout=PATIENCE) as slow:
-        world.stop("nginx")  # The answer has begun, and takes five seconds.
+        world.stop_service("nginx")  # The answer has begun, and takes five seconds.
         assert len(slow.read()) == 50000
     assert errors == []
     assert versions == {b"1", b"2"}
@@ -161,10 +153,10 @@ def test_postgres(world):
         world.update("postgres")
         before = len(answered)
         wait_until("the new version answers", PATIENCE, lambda: len(answered) > before + 20)
-        world.stop("postgres")
-    world.cli("restart", "postgres")
+        world.stop_service("postgres")
+    world.must("restart", "postgres")
     stored = wait_until("its rows", PATIENCE, lambda: sql(world.address("postgres"), "select n from items order by n"))
-    world.stop("postgres")
+    world.stop_service("postgres")
     logs = world.logs("postgres", 3)
     assert set(answered) <= set(stored) <= set(map(int, re.findall(r"LOG:  item (\d+) is in", "".join(logs))))
     assert all(log.endswith("database system is shut down\n") and "not properly" not in log for log in logs)
@@ -178,10 +170,10 @@ def test_redis(world):
         world.update("redis")
         before = len(answered)
         wait_until("the new version answers", PATIENCE, lambda: len(answered) > before + 20)
-        world.stop("redis")
-    world.cli("restart", "redis")
+        world.stop_service("redis")
+    world.must("restart", "redis")
     stored = wait_until("its items", PATIENCE, lambda: redis(world.address("redis"), "LRANGE", "items", 0, -1))
-    world.stop("redis")
+    world.stop_service("redis")
     assert set(answered) <= set(stored)
     assert all("Redis is starting" in log and log.endswith("bye bye...\n") for log in world.logs("redis", 3))
     print(f"{len(answered)} items, each stored")
@@ -197,23 +189,23 @@ def test_celery(world):
     def send(count: int, image: str) -> None:
         nonlocal sent
         program = f"import jobs; [jobs.work.delay(n) for n in range({sent}, {sent + count})]"
-        world.cli("run", "--image", image, "-e", broker, "--", "python3", "-c", program)
+        world.must("run", "--image", image, "-e", broker, "--", "python3", "-c", program)
         wait_until("a job is under way", PATIENCE, lambda: max(noted("begun"), default=-1) >= sent, 0.1)
         sent += count
 
-    world.cli("run", "--name", "broker", "--wait", "10m", "--image", world.layout.build("redis", 1), "--",
+    world.must("run", "--name", "broker", "--wait", "10m", "--image", world.layout.build("redis", 1), "--",
               "redis-server", "--port", BROKER[1])
     world.run("celery", "-e", broker)
     newer = world.layout.build("celery", 2)
-    world.cli("run", "--image", newer, "true")  # The update then does not wait for the image.
+    world.must("run", "--image", newer, "true")  # The update then does not wait for the image.
     send(16, newer)
-    world.cli("update", "--wait", "10m", "--image", newer, "celery")
+    world.must("update", "--wait", "10m", "--image", newer, "celery")
     send(6, newer)
-    world.stop("celery")
+    world.stop_service("celery")
     assert sorted(noted("done")) == sorted(noted("begun"))
-    world.cli("restart", "celery")
+    world.must("restart", "celery")
     wait_until("all jobs", PATIENCE, lambda: len(noted("done")) >= sent, 0.2)
-    world.stop("celery")
+    world.stop_service("celery")
     logs = world.logs("celery", 3)
     assert sorted(noted("done")) == sorted(noted("begun")) == list(range(sent))
     assert sorted(map(int, re.findall(r"job (\d+) is done", "".join(logs)))) == list(range(sent))

@@ -10,8 +10,9 @@ import pathlib
 from claims import equal
 from cluster import Timeout, wait_until
 from images import BUSYBOX
-from rig import PATIENCE
+from rig import PATIENCE, WHERE
 from stack_hosts import Stacks, fetch, kernel_inventory
+from testbed.external import External
 
 SCENARIOS = ("stack", "unstack")
 MARKS = {
@@ -37,12 +38,12 @@ def stack_cases(scenario: str, seen: dict) -> list:
 
 def backend_withdraw(stacks: Stacks, points) -> None:
     """The agent may learn of the whole `down` at once, and then it neither saves its views nor changes an element."""
-    stacks.cli("scale", "s-two", "0")
+    stacks.cli("scale", "s-two", "0", status=None)
     wait_until("a changed element", PATIENCE, lambda: points.struck or points.counts["after", "elements"], 0.05)
 
 
 def stack_case(matrix, ledger: pathlib.Path, scenario: str, point: tuple, victim: str) -> None:
-    stacks = Stacks(functools.partial(matrix.cluster.conclave, timeout=3 * PATIENCE), "")
+    stacks = Stacks(WHERE, hosts=functools.partial(External, variables={"CONCLAVE_MASTERS": matrix.cluster.http}))
     one, two = (
         SERVICE.format(name=name, port=port, ledger=ledger, busybox=BUSYBOX)
         for name, port in (("one", 8001), ("two", 8002))
@@ -58,7 +59,7 @@ def stack_case(matrix, ledger: pathlib.Path, scenario: str, point: tuple, victim
         matrix.points.aim(point, victim)
         if not point or point[1] != "nft":
             backend_withdraw(stacks, matrix.points)
-    stacks.down("s")
+    stacks.down("s", status=None)
     try:
         wait_until("nothing is left", PATIENCE, lambda: not matrix.leftovers() and not kernel_inventory(), 0.1)
     except Timeout:

@@ -11,20 +11,15 @@ import threading
 import time
 
 import forgery
-from cluster import Cluster, Node, wait_until
+from cluster import Node, wait_until
 from images import tool
 from rig import PATIENCE, WHERE
-from stack_hosts import NET, OUTSIDE, Hosts, network_inside, network_of
+from stack_hosts import NET, OUTSIDE, StackHosts, network_inside, network_of
 
 
-class EncryptedHosts(Hosts):
-    def __init__(self, agents: int):
-        super().__init__(agents=agents, kind=functools.partial(Cluster, tls=True))
-
-    def __exit__(self, *_) -> None:
-        super().__exit__()
-        for agent in self.agents:  # wireguard-go ends with its device.
-            self.on(agent, "sh", "-c", "ip link delete cnv-tunnel 2>/dev/null || true")
+class EncryptedHosts(StackHosts):
+    def __init__(self, agents: int, **options):
+        super().__init__(agents=agents, tls=True, users=False, **options)
 
     def is_encrypted(self, agent: Node) -> bool:
         return "vxlan" not in (shown := self.on(agent, "ip", "-d", "link", "show", "up")) and "cnv-tunnel" in shown

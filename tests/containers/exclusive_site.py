@@ -3,14 +3,13 @@
 
 import contextlib
 import json
-import os
 import signal
 
 import pytest
 from apart import enter
 from cluster import request
-from rig import PATIENCE, WHERE
-from test_stacks import Site
+from rig import WHERE
+from test_stacks import ComposeTestbed
 
 JSON = {"Content-Type": "application/json"}
 EXCLUSIVE = {"x-exclusive": True, "x-exclusive-lease": "8s"}
@@ -19,16 +18,8 @@ EXCLUSIVE = {"x-exclusive": True, "x-exclusive-lease": "8s"}
 @pytest.fixture(scope="module")
 def running(request):
     enter(request.module.__name__)
-    os.environ["no_proxy"] = "*"
-    made = Site()
-    try:
-        made.cluster.start()
-        made.cluster.ready(PATIENCE)
+    with ComposeTestbed() as made:
         yield made
-    finally:
-        print(made.cluster.tails())
-        made.cluster.stop()
-        made.registry.close()
 
 
 @pytest.fixture
@@ -38,38 +29,38 @@ def site(running, request, monkeypatch):
     (WHERE / running.name).mkdir()
     monkeypatch.chdir(WHERE / running.name)
     yield running
-    running.typed("down", "-d", "-p", running.name, status=None)
+    running.text("down", "-d", "-p", running.name, status=None)
 
 
-def up(site: Site, *words) -> str:
+def up(site: ComposeTestbed, *words) -> str:
     return site.up("-p", site.name, *words)
 
 
-def ask(site: Site, method: str, path: str, body=None) -> tuple:
+def ask(site: ComposeTestbed, method: str, path: str, body=None) -> tuple:
     status, _, text = request(site.cluster.masters[0].host, method, path, body and json.dumps(body), JSON, timeout=30)
     return status, text.decode() if isinstance(text, bytes) else text
 
 
-def lease_ms(site: Site, name: str) -> int | None:
+def lease_ms(site: ComposeTestbed, name: str) -> int | None:
     lease = site.view(name)["services"][0].get("lease_ms")
     return lease and int(lease)
 
 
-def metric(site: Site, name: str) -> float:
+def metric(site: ComposeTestbed, name: str) -> float:
     return next(
         float(line.split()[1]) for line in ask(site, "GET", "/metrics")[1].splitlines() if line.startswith(f"{name} ")
     )
 
 
-def serving(site: Site, name: str, but: str = "") -> dict:
+def serving(site: ComposeTestbed, name: str, but: str = "") -> dict:
     def serves(view):
         return view["copies"] and view["copies"][0]["ready"] and view["copies"][0]["task"] != but
 
-    return site.until(name, serves)["copies"][0]
+    return site.when(name, serves)["copies"][0]
 
 
 @contextlib.contextmanager
-def frozen(site: Site, copy: dict):
+def frozen(site: ComposeTestbed, copy: dict):
     agent = next(one for one in site.cluster.agents if one.host == copy["address"])
     agent.kill(signal.SIGSTOP)
     try:

@@ -60,7 +60,7 @@ def other_host(site: FloatingSite, agent: Node) -> Node:
 
 def tasks(site: FloatingSite) -> list:
     """Includes the copies that are not ready, so that a replacement appears as soon as it is launched."""
-    return sorted(copy["task"] for service in (WEB, KEEPALIVED) for copy in site.hosts.ps(service)["copies"])
+    return sorted(copy["task"] for service in (WEB, KEEPALIVED) for copy in site.hosts.view(service)["copies"])
 
 
 def watch(seconds: float) -> None:

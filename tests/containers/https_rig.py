@@ -14,8 +14,7 @@ from cluster import TOP
 from images import tool
 from pebble import Pebble
 from rig import WHERE
-from secured import SecuredCluster
-from stack_hosts import OUTSIDE, Hosts
+from stack_hosts import OUTSIDE, StackHosts
 from traefik_program import program
 from typist import replaced
 
@@ -32,7 +31,7 @@ def secured_hosts(name: str, agents: int):
         with (MOUNTED / "traefik").open("wb") as copy:
             shutil.copyfileobj(binary, copy)
     (MOUNTED / "traefik").chmod(0o755)
-    with Hosts(masters=3, agents=agents, flags=("--host-paths", str(WHERE)), kind=SecuredCluster) as made:
+    with StackHosts(masters=3, agents=agents, agent_flags=("--host-paths", str(WHERE)), tls=True) as made:
         yield made
         print(made.cli("logs", "proxy-traefik", status=None).stdout)
 

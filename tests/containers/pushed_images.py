@@ -11,11 +11,10 @@ import tarfile
 
 from apart import enter
 from buildah_store import builder_set_up
-from cluster import wait_until
 from framework import Framework
 from images import BUSYBOX, entry, link, tar, tool
 from rig import PATIENCE, WHERE, Tasks, docker
-from secured import SecuredCluster
+from testbed import Testbed
 
 ARCHITECTURE = {"x86_64": "amd64", "aarch64": "arm64"}[os.uname().machine]
 STORE_MB = 64
@@ -44,15 +43,14 @@ def archive(name: str, *entries: tuple, architecture: str = ARCHITECTURE) -> pat
     return path
 
 
-class Site:
+class ImageTestbed(Testbed):
     """ada may only run images in the role shop, and bob in the role blog."""
 
-    def __init__(self, cluster: SecuredCluster):
-        self.cluster = cluster
-        self.ada, self.bob = cluster.user("ada", "run shop in images"), cluster.user("bob", "run blog in images")
+    default_user = "ada"
 
-    def cli(self, *words, secret: str = "", status: int | None = 0, **variables):
-        return self.cluster.cli(secret or self.ada, *words, status=status, timeout=3 * PATIENCE, **variables)
+    def start(self) -> None:
+        super().start()
+        self.ada, self.bob = self.user("ada", "run shop in images"), self.user("bob", "run blog in images")
 
     def refusal(self, *words, status: int = 1, **more) -> str:
         return self.cli(*words, status=status, **more).stderr
@@ -61,7 +59,7 @@ class Site:
         return self.cli("image", "push", "--role", "shop", *words).stdout.strip()
 
     def images(self) -> list[dict]:
-        return json.loads(self.cluster.must("image", "ls", "-o", "json", timeout=PATIENCE))
+        return self.json("image", "ls", user="admin")
 
     def keepers(self, reference: str) -> set[str]:
         return {name for row in self.images() if row["reference"] == reference for name in row.get("machines", [])}
@@ -71,10 +69,7 @@ class Site:
             names = self.keepers(reference)
             return names if len(names) == 3 and without not in names else set()
 
-        return wait_until(f"three machines keep {reference}", PATIENCE, found, 0.2)
-
-    def agent(self, name: str):
-        return next(agent for agent in self.cluster.agents if agent.name == name)
+        return self.until(f"three machines keep {reference}", found)
 
     def blobs(self, name: str = "*") -> list[pathlib.Path]:
         return sorted(self.cluster.where.glob(f"{name}/pushed/roles/shop/blobs/*"))
@@ -101,13 +96,5 @@ class Site:
 def site_of(name: str, masters: int, agents: int):
     enter(name)
     builder_set_up(WHERE)
-    cluster = SecuredCluster(WHERE / "c", masters=masters, agents=agents)
-    for agent in cluster.agents:
-        agent.arguments += ["--image-store-mb", str(STORE_MB)]
-    try:
-        cluster.start()
-        cluster.ready(PATIENCE)
-        yield Site(cluster)
-    finally:
-        print(cluster.tails())
-        cluster.stop()
+    with ImageTestbed(WHERE / "c", masters, agents, agent_flags=("--image-store-mb", str(STORE_MB)), tls=True) as site:
+        yield site

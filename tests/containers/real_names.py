@@ -14,7 +14,7 @@ from apart import enter
 from application_images import UNNEEDED, tool
 from cluster import wait_until
 from enclosed import enclose
-from stack_hosts import Hosts, Load, who
+from stack_hosts import Load, StackHosts, who
 
 PACKAGES = "etcd-client", "etcd-server", "nginx-light"
 SITE = """
@@ -77,11 +77,11 @@ def hosts():
     tool("umoci", "init", "--layout", layout)
     tool("umoci", "new", "--image", f"{layout}:base")
     tool("umoci", "raw", "add-layer", "--image", f"{layout}:base", layer)
-    with Hosts() as made:
+    with StackHosts() as made:
         yield made
 
 
-def up(hosts: Hosts, name: str, text: str) -> None:
+def up(hosts: StackHosts, name: str, text: str) -> None:
     hosts.up(name, text.replace("DEBIAN", f"oci:{WHERE / 'debian'}:base"))
 
 

@@ -141,7 +141,7 @@ def test_start(shop, hosts):
     waiting = "select id from orders where shipped is null"
     wait_until("the worker has shipped all", PATIENCE, lambda: not shop.rows(waiting), 1)
     assert f"order {answers[-1]['order']} is shipped\n" in hosts.cli("logs", "shop-worker").stdout
-    [migration] = hosts.ps("shop-migrate")["copies"]
+    [migration] = hosts.view("shop-migrate")["copies"]
     assert migration["status"] == "finished"
     starts = [int(copy["started_wall_ms"]) for copy in (*shop.copies("db"), migration, *shop.copies("web"))]
     assert starts[0] < starts[1] < min(starts[2:])
@@ -299,7 +299,7 @@ def test_ports(shop, hosts):
         print(f"\n{agent.name} answers at {sorted(found)}", end="")
         assert found == {80, 443, AGENT}  # Its master listens at an address of its own.
     for service, port in ("db", 5432), ("queue", 6379), ("web", 8000):
-        view = hosts.ps(f"shop-{service}")
+        view = hosts.view(f"shop-{service}")
         copy = view["copies"][0]
         for address in copy["network_address"], view["services"][0]["virtual_address"]:
             tool("ip", "route", "add", address, "via", hosts.agent_of(copy).host)
@@ -308,7 +308,7 @@ def test_ports(shop, hosts):
 
 
 def test_isolation(shop, hosts):
-    view = hosts.ps("shop-db")
+    view = hosts.view("shop-db")
     for target in "db", "shop-db", view["services"][0]["virtual_address"], view["copies"][0]["network_address"]:
         assert reaches(shop, "web", target, 5432)
         assert not reaches(shop, "proxy", target, 5432)
@@ -380,12 +380,12 @@ def test_restore(shop, hosts):
 
 def test_backup(shop, hosts):
     """It comes late, because its volume may take the last machine that had none."""
-    [job] = hosts.ps("shop-backup")["services"]
+    [job] = hosts.view("shop-backup")["services"]
     assert job["cron"] == "0 3 * * *" and job["next_due_wall_ms"]
     answers = shop.answers()
     hosts.cli("job", "run", "shop-backup")
     ends = ("finished", "failed")
-    wait_until("its end", PATIENCE, lambda: hosts.ps("shop-backup")["copies"][-1]["status"] in ends, 1)
+    wait_until("its end", PATIENCE, lambda: hosts.view("shop-backup")["copies"][-1]["status"] in ends, 1)
     hosts.cli("volume", "save", "shop_backups", WHERE / "backups.tar")
     with tarfile.open(WHERE / "backups.tar") as saved:
         [dump] = [saved.extractfile(member).read().decode() for member in saved if member.name.endswith("day.sql")]

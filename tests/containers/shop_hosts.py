@@ -22,8 +22,7 @@ from cluster import TOP, Node, wait_until
 from example_files import shop_without_failover
 from images import tool
 from rig import WHERE
-from run_cli import run_cli
-from stack_hosts import NET, OUTSIDE, Hosts
+from stack_hosts import NET, OUTSIDE, StackHosts
 
 PATIENCE = 600
 COUNTS = {"proxy": 2, "web": 3, "worker": 1, "db": 1, "queue": 1}
@@ -38,7 +37,7 @@ def images() -> str:
     return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, env=variables, cwd=TOP).stdout.strip()
 
 
-class PoweredHosts(Hosts):
+class PoweredHosts(StackHosts):
     """Each host has a master beside its agent, and each of its boots has mounts and a boot id of its own.
 
     The election timeout is long, for a crowded machine, unless `election_ms` is None, which selects the program's
@@ -46,8 +45,7 @@ class PoweredHosts(Hosts):
 
     def __init__(self, election_ms: int | None = 10000):
         # A power cut finds shims by this path, so no other test on the machine may use the same one.
-        self.directory = f"c{secrets.token_hex(3)}"
-        super().__init__(masters=3)
+        super().__init__(masters=3, directory=f"c{secrets.token_hex(3)}")
         self.said, self._boots, self._homes, self._words = "", {}, {}, {}
         for agent, master in zip(self.agents, self.cluster.masters, strict=True):
             tool("ip", "address", "delete", f"{master.host}/24", "dev", "hub")
@@ -60,13 +58,12 @@ class PoweredHosts(Hosts):
             self._boot(agent)
             self.master_place(master, agent)
 
-    def conclave(self, *words, status: int | None = 0, **variables) -> subprocess.CompletedProcess:
-        variables["CONCLAVE_MASTERS"] = self.cluster.http
-        done = run_cli(*words, status=status, variables=variables, timeout=2 * PATIENCE)
+    def cli(self, *words, **options) -> subprocess.CompletedProcess:
+        done = super().cli(*words, **options)
         self.said += done.stdout + done.stderr
         return done
 
-    def ps(self, service: str) -> dict:
+    def view(self, service: str) -> dict:
         """It outlasts a time in which no master answers."""
 
         def view() -> dict:
@@ -228,7 +225,7 @@ class Shop:
         """Waits until each service has its copies, and no other."""
 
         def is_steady(service: str) -> bool:
-            view = self.hosts.ps(f"{self.name}-{service}")
+            view = self.hosts.view(f"{self.name}-{service}")
             serving = [copy["ready"] and not copy.get("silent") for copy in view["copies"]]
             return view["services"][0]["phase"] == "steady" and serving == [True] * COUNTS[service]
 

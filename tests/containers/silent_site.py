@@ -2,17 +2,18 @@
 """A cluster whose links a test can break. The caller must have entered namespaces of its own (apart.enter)."""
 
 import contextlib
+import functools
 import itertools
-import json
 import os
 import pathlib
 import signal
 import time
 
 import enclosed
-from cluster import Cluster, Node, request, wait_until
+from cluster import Endpoint, Node
 from images import tool
 from rig import PATIENCE, WHERE
+from testbed import Loopback, Testbed, until
 
 _numbers = itertools.count(1)
 
@@ -51,40 +52,25 @@ def throttled(node: Node):
         enclosed.remove_group(group)
 
 
-class Site(Cluster):
+class PartitionTestbed(Testbed):
     """Three masters. `timeout_s` is left to the program if it is None."""
+
+    until = staticmethod(functools.partial(until, pause=0.5))  # Many of these clusters run at once.
 
     def __init__(self, agents: int, timeout_s: int | None, *flags: str, **more):
         number = next(_numbers)
         flags += ("--agent-timeout-ms", str(timeout_s * 1000)) if timeout_s else ()
-        super().__init__(WHERE / f"site{number}", 3, agents, master_flags=flags, net=f"127.77.{number}", **more)
+        hosts = functools.partial(Loopback, net=f"127.77.{number}")
+        super().__init__(WHERE / f"site{number}", 3, agents, master_flags=flags, users=False, hosts=hosts, **more)
         self.timeout_s = timeout_s or 75
 
-    def __enter__(self):
-        for node in self.masters + self.agents:
-            node.start()
-        self.ready(PATIENCE)
-        return self
-
-    def __exit__(self, kind, *_) -> None:
-        if kind:
-            print(self.tails())
-        self.stop()
-
-    def must(self, *words) -> str:
-        return self.conclave(*words, status=0, timeout=PATIENCE).stdout
-
-    def get(self, path: str) -> dict:
-        def ask():
-            status, _, body = request(self.leading().host, "GET", f"/conclave/v1/{path}", timeout=30)
-            return status == 200 and json.loads(body)
-
-        return self.until(path, ask)
+    def leader(self, user: str = "") -> Endpoint:
+        """A leader that is cut off still reports itself for a while, so all masters must agree."""
+        return Endpoint(self.leading().host)
 
     def serve(self, name: str, count: int, **restart_policy) -> None:
         body = {"command": "sleep 1000", "deploy": {"replicas": count, "restart_policy": restart_policy}}
-        status, _, text = request(self.leading().host, "PUT", f"/conclave/v1/services/{name}", json.dumps(body))
-        assert status == 200, text
+        self.api("PUT", f"services/{name}", body, status=200)
 
     def running(self, prefix: str = "") -> dict:
         """The host of each task that runs."""
@@ -121,11 +107,7 @@ class Site(Cluster):
         """The agent and its tasks end at once. The caller has cut it off before, so no socket is reset."""
         agent.kill()
         agent.reap()
-        for pid in self._left_behind():
+        for pid in self.cluster._left_behind():
             with contextlib.suppress(OSError):
                 if str(agent.dir) in pathlib.Path(f"/proc/{pid}/cmdline").read_text(errors="replace"):
                     os.kill(pid, signal.SIGKILL)
-
-    @staticmethod
-    def until(what: str, check, seconds: float = PATIENCE):
-        return wait_until(what, seconds, check, pause=0.5)

@@ -1,45 +1,26 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Machines for the networks of stacks. Each is a network namespace with an agent, and a bridge in the caller's own
-namespace joins them. The masters and the outside clients are at that bridge. The caller must have entered namespaces
-of its own (apart.enter)."""
+"""Testbeds and clients for stack networks. The caller must have entered its own namespaces (apart.enter)."""
 
 import contextlib
 import ctypes
-import functools
 import glob
-import json
 import os
 import pathlib
 import socket
-import subprocess
-import tarfile
 import threading
 
-from cluster import Cluster, Node, wait_until
-from images import BUSYBOX, CLONE_NEWNET, entry, link, tar, tool
+from cluster import Node, wait_until
+from images import CLONE_NEWNET, tool
 from rig import PATIENCE, WHERE
-
-NET = "10.77.0"
-NO_LEADER = 3  # the exit status
-OUTSIDE = f"{NET}.1"
-# It answers with its task, its version, and the address from which the client came.
-WHO = b"""#!/bin/sh
-printf 'Content-Type: text/plain\\r\\n\\r\\n%s %s %s\\n' "$MESOS_TASK_ID" "$V" "$REMOTE_ADDR"
-"""
-SERVE = "[httpd, -f, -p, '0.0.0.0:8000', -h, /www]"
+from testbed import Namespaces, Testbed
+from testbed.busybox import busybox_image
+from testbed.namespaces import NET as NET
+from testbed.namespaces import OUTSIDE as OUTSIDE
 
 
 def image_make() -> str:
-    """Returns the name of an image of BusyBox on the disk."""
-    layout = WHERE / "layout"
-    folders = [entry(name, type=tarfile.DIRTYPE) for name in ("bin", "etc", "tmp", "www", "www/cgi-bin")]
-    applets = [link(f"bin/{name}", "busybox") for name in tool(BUSYBOX, "--list").split() if name != "busybox"]
-    files = [entry("bin/busybox", pathlib.Path(BUSYBOX).read_bytes()), entry("www/cgi-bin/who", WHO)]
-    (WHERE / "layer.tar").write_bytes(tar(*folders, *files, *applets, entry("www/large", bytes(200_000))))
-    tool("umoci", "init", "--layout", layout)
-    tool("umoci", "new", "--image", f"{layout}:base")
-    tool("umoci", "raw", "add-layer", "--image", f"{layout}:base", WHERE / "layer.tar")
-    return f"oci:{layout}:base"
+    """Builds the BusyBox image in WHERE/layout, and returns its reference."""
+    return busybox_image(WHERE)
 
 
 @contextlib.contextmanager
@@ -97,35 +78,15 @@ class Load(threading.Thread):
         self.join()
 
 
-class Stacks:
-    """What a user does with stacks. `cli` runs a command of the program."""
+class Stacks(Testbed):
+    """Sends requests from inside copies. Relative paths in Compose files start at WHERE."""
 
-    def __init__(self, cli, image: str):
-        self.cli, self.image = cli, image
-
-    def ps(self, service: str) -> dict:
-        """A slow disk makes a leader hand over, and `ps` does not wait for the next one."""
-        ask = functools.partial(self.cli, "ps", service, "-o", "json", status=None)
-        done = wait_until("a leader", PATIENCE, lambda: (answer := ask()).returncode != NO_LEADER and answer, 0.2)
-        assert done.returncode == 0, done.stderr
-        return json.loads(done.stdout)
-
-    def up(self, name: str, text: str, *flags: str, status: int = 0) -> subprocess.CompletedProcess:
-        """In the text, IMAGE stands for the image, and SERVE for the command of its web server."""
-        path = WHERE / f"{name}.yaml"
-        path.write_text(text.replace("IMAGE", self.image).replace("SERVE", SERVE))
-        return self.cli("up", "-p", name, "-f", path, *flags, status=status)
-
-    def down(self, name: str) -> None:
-        self.cli("down", "-p", name, "-f", WHERE / f"{name}.yaml")
-
-    def copies(self, service: str) -> list:
-        return [copy for copy in self.ps(service)["copies"] if copy.get("ready")]
+    def stack_file(self, name: str) -> pathlib.Path:
+        return WHERE / f"{name}.yaml"
 
     def inside(self, service: str, line: str, status: int | None = 0) -> str:
         """Runs a line of the shell in the first copy, and returns all that it prints."""
-        task = wait_until(f"a copy of {service}", PATIENCE, lambda: self.copies(service), 0.2)[0]["task"]
-        done = self.cli("task", "exec", task, "--", "sh", "-c", line, status=status)
+        done = self.shell(service, line, status=status)
         return done.stdout + done.stderr
 
     def asks(self, service: str, target: str) -> list:
@@ -135,65 +96,16 @@ class Stacks:
         return "Connection refused" in self.inside(service, f"wget -qO- http://{target}/cgi-bin/who", status=None)
 
 
-class Hosts(Stacks):
+class StackHosts(Stacks):
     """The agents a1, a2 and so on, each in a namespace of that name."""
 
-    directory = "c"
-
-    def __init__(self, masters: int = 1, agents: int = 3, flags: tuple = (), kind: type = Cluster):
+    def __init__(self, masters: int = 1, agents: int = 3, directory: str = "c", **options):
         timeout = "--agent-timeout-ms", "600000"
-        self.cluster = kind(WHERE / self.directory, masters, agents, net=NET, master_flags=timeout)
-        super().__init__(self.conclave, image_make())
-        self.agents = self.cluster.agents
-        # Without an address of its own, a bridge takes the lowest of its ports, and a new port outdates ARP entries.
-        tool("ip", "link", "add", "hub", "address", "02:00:00:00:00:01", "up", "type", "bridge")
-        for host in OUTSIDE, *(master.host for master in self.cluster.masters):
-            tool("ip", "address", "add", f"{host}/24", "dev", "hub")
-        for agent in self.agents:
-            tool("ip", "netns", "add", agent.name)
-            tool(
-                "ip",
-                "link",
-                "add",
-                agent.name,
-                "up",
-                "master",
-                "hub",
-                "type",
-                "veth",
-                "peer",
-                "eth0",
-                "netns",
-                agent.name,
-            )
-            self.on(
-                agent, "sh", "-ec", f"ip link set lo up; ip link set eth0 up; ip address add {agent.host}/24 dev eth0"
-            )
-            self.on(agent, "ip", "route", "add", "default", "via", OUTSIDE)
-            agent.arguments = ["nsenter", f"--net={self.namespace(agent)}", *agent.arguments, *flags]
-
-    def __enter__(self):
-        os.environ["no_proxy"] = "*"
-        self.cluster.start()
-        self.cluster.ready(PATIENCE)
-        return self
-
-    def __exit__(self, *_) -> None:
-        print(self.cluster.tails())
-        self.cluster.stop()
-
-    def conclave(self, *words, status: int | None = 0) -> subprocess.CompletedProcess:
-        return self.cluster.conclave(*words, timeout=3 * PATIENCE, status=status)
-
-    @staticmethod
-    def namespace(agent: Node) -> str:
-        return f"/run/netns/{agent.name}"
-
-    def on(self, agent: Node, *words) -> str:
-        return tool("nsenter", f"--net={self.namespace(agent)}", *words)
+        super().__init__(WHERE / directory, masters, agents, master_flags=timeout, hosts=Namespaces, **options)
+        self.image, self.namespace, self.on = image_make(), self.hosts.namespace, self.hosts.on
 
     def agent_of(self, copy: dict) -> Node:
-        return next(agent for agent in self.agents if agent.name == copy["host"])
+        return self.machine(copy["host"])
 
     def alarms(self) -> list:
         return [(alarm["code"], alarm["text"]) for alarm in self.cluster.status().get("alarms", [])]
@@ -208,7 +120,7 @@ class Hosts(Stacks):
         wait_until("no alarm", PATIENCE, lambda: not any(code.startswith(ours) for code, _ in self.alarms()), 0.3)
 
 
-def network_inside(hosts: Hosts, copy: dict) -> str:
+def network_inside(hosts: StackHosts, copy: dict) -> str:
     name = hosts.cli("task", "exec", copy["task"], "--", "readlink", "/proc/self/ns/net").stdout.strip()
     for path in glob.glob("/proc/[0-9]*/root/www/large"):
         namespace = path.replace("root/www/large", "ns/net")

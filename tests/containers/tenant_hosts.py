@@ -12,8 +12,7 @@ from cluster import wait_until
 from fake_registry import FakeRegistry
 from images import BUSYBOX, entry, link, tool
 from rig import PATIENCE, WHERE
-from secured import SecuredCluster
-from stack_hosts import Hosts, network_inside, network_of
+from stack_hosts import StackHosts, network_inside, network_of
 
 
 class TenantHosts:
@@ -21,7 +20,7 @@ class TenantHosts:
 
     def __init__(self, name: str, agents: int = 1) -> None:
         enter(name)
-        self.hosts = Hosts(agents=agents, kind=SecuredCluster)
+        self.hosts = StackHosts(agents=agents, tls=True)
         self.cluster, self.agent = self.hosts.cluster, self.hosts.agents[0]
         self.token = self.image = ""
         self._namespaces: dict[str, str] = {}

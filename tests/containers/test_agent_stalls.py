@@ -15,7 +15,7 @@ from exclusive_site import EXCLUSIVE, metric, serving
 from images import tool
 from rig import PATIENCE, WHERE
 from slow_sync import SlowDisk
-from test_stacks import Site
+from test_stacks import ComposeTestbed
 
 pytestmark = needs_root
 ALARM, DNS = "AGENT_DISK_STALLED", "127.64.0.53"
@@ -25,9 +25,8 @@ GRANTS_PER_LEASE = 10
 @pytest.fixture(scope="module")
 def site():
     enter("agent-stalls")
-    os.environ["no_proxy"] = "*"
     os.chdir(WHERE)
-    made = Site()
+    made = ComposeTestbed()
     made.agent, made.spare = made.cluster.agents
     made.cluster.agents.remove(made.spare)
     made.disk = SlowDisk(WHERE / "sync")
@@ -37,14 +36,8 @@ def site():
     tool("mount", "-o", "loop", "disk.img", made.agent.dir)
     os.unlink("disk.img")
     made.agent.log = made.agent.dir / "log"
-    try:
-        made.cluster.start()
-        made.cluster.ready(PATIENCE)
+    with made:
         yield made
-    finally:
-        print(made.cluster.tails(30))
-        made.cluster.stop()
-        made.registry.close()
 
 
 @contextlib.contextmanager
@@ -67,7 +60,7 @@ def frozen_disk(site):
 
 
 def await_alarm(site) -> str:
-    return wait_until("the alarm", 30, lambda: ALARM in (said := site.typed("status", status=None)) and said, 0.5)
+    return wait_until("the alarm", 30, lambda: ALARM in (said := site.text("status", status=None)) and said, 0.5)
 
 
 def await_healthy(site) -> None:
@@ -113,7 +106,7 @@ def test_an_idle_agent_names_its_frozen_disk_until_it_is_thawed(site):
     with frozen_disk(site):
         said = await_alarm(site)
         assert "disk loop" in said and str(site.agent.dir) in said and "unfreeze it" in said
-        site.typed("status", status=2)
+        site.text("status", status=2)
     await_healthy(site)
 
 
@@ -136,7 +129,7 @@ def test_a_launch_waits_for_its_sync_while_leases_and_dns_go_on(site, database):
     site.write({"late": {"sh": ""}})
     started = set(site.agent.dir.glob("containers/*/*/started"))
     with hung_syncs(site):
-        site.typed("up", "-d", "-p", "other")
+        site.text("up", "-d", "-p", "other")
         assert_serves_for_a_whole_lease(site, database)
         await_alarm(site)
         assert set(site.agent.dir.glob("containers/*/*/started")) == started
@@ -155,7 +148,7 @@ def test_a_frozen_agent_follows_a_new_leader_and_is_replaced_if_it_stays_frozen(
         assert_serves_for_a_whole_lease(site, database)
         site.cluster.agents.append(site.spare)
         site.spare.start()
-        site.typed("config", "set", "agent_timeout_ms", "10000")
+        site.text("config", "set", "agent_timeout_ms", "10000")
         assert serving(site, "shop-db", but=database["task"])["address"] == site.spare.host
         assert database["pid"] not in database_pids()
     await_healthy(site)

@@ -11,9 +11,8 @@ from cluster import TOP
 from images import tool
 from buildah_store import builder_set_up
 from rig import PATIENCE, WHERE
-from secured import SecuredCluster
 from shop_hosts import images
-from stack_hosts import OUTSIDE, Hosts
+from stack_hosts import OUTSIDE, StackHosts
 from typist import replaced, typist
 
 pytestmark = needs_root
@@ -32,7 +31,7 @@ def postgres():
 def hosts(postgres):
     enter("test_backups")
     builder_set_up(WHERE)
-    with Hosts(agents=2, flags=("--host-paths", f"{WHERE},{postgres.split(':')[1]}"), kind=SecuredCluster) as made:
+    with StackHosts(agents=2, agent_flags=("--host-paths", f"{WHERE},{postgres.split(':')[1]}"), tls=True) as made:
         serve = ["rclone", "--config=", "serve", "restic", "--addr", f"{OUTSIDE}:8000", WHERE / "repository"]
         with subprocess.Popen(serve) as server:
             try:
@@ -61,15 +60,15 @@ def user(hosts, postgres):
     return made
 
 
-def sql(hosts: Hosts, statement: str) -> str:
+def sql(hosts: StackHosts, statement: str) -> str:
     return hosts.inside("site-db", f'PGPASSWORD=$(cat /run/secrets/db_password) psql -h db -U site -Atc "{statement}"')
 
 
-def files(hosts: Hosts) -> str:
+def files(hosts: StackHosts) -> str:
     return hosts.inside("site-app", "cd /files && find . -type f | sort | xargs stat -c '%n %u %a' && md5sum */*")
 
 
-def cluster_replace(hosts: Hosts, user) -> None:
+def cluster_replace(hosts: StackHosts, user) -> None:
     cluster = hosts.cluster
     user.run("conclave down")
     cluster.stop()

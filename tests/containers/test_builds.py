@@ -9,9 +9,10 @@ import pytest
 from rig import PATIENCE, WHERE
 from apart import enter, needs_root
 import releases
-from cluster import Cluster, request, wait_until
+from cluster import request, wait_until
 from fake_registry import FakeRegistry
 from images import tool
+from testbed import Testbed
 
 pytestmark = needs_root
 
@@ -20,51 +21,41 @@ QUICK = ("--set", "deploy.update_config.monitor=0s", "--set", "deploy.rollback_c
 NUMBERS = itertools.count()
 
 
-class Site:
+class RegistryTestbed(Testbed):
     """A cluster with two agents, and a registry whose password only those have."""
 
     def __init__(self, masters: int = 1, master_flags: tuple = (), second_agent: str = ""):
         self.registry = FakeRegistry("ada:secret")
-        self.cluster = Cluster(WHERE / f"c{next(NUMBERS)}", masters=masters, agents=2, master_flags=master_flags)
-        auth = self.cluster.where / "auth.json"
+        super().__init__(WHERE / f"c{next(NUMBERS)}", masters=masters, agents=2, master_flags=master_flags)
+        auth = self.where / "auth.json"
         auth.write_text(json.dumps({"auths": {self.registry.address: {"auth": self.registry.authorization}}}))
-        for agent in self.cluster.agents:
+        for agent in self.agents:
             agent.arguments += ["--registry-auth", str(auth)]
         if second_agent:
-            self.cluster.agents[1].arguments[0] = second_agent
+            self.agents[1].arguments[0] = second_agent
 
-    def __enter__(self) -> "Site":
-        self.cluster.start()
-        self.cluster.ready(PATIENCE)
-        return self
-
-    def __exit__(self, *_) -> None:
-        self.cluster.stop()
+    def stop(self) -> None:
+        super().stop()
         self.registry.close()
 
-    def typed(self, *words, status: int = 0) -> str:
-        done = self.cluster.conclave(*words, timeout=PATIENCE, status=status)
-        return done.stdout + done.stderr
-
     def change(self, verb: str, *words, status: int = 0) -> str:
-        return self.typed(verb, "--wait", f"{PATIENCE}s", *words, status=status)
+        return self.text(verb, "--wait", f"{PATIENCE}s", *words, status=status)
 
     def run(self, name: str, image: str, *flags) -> None:
         self.change("run", "--name", name, "--image", image, *QUICK, *flags, LINE)
 
-    def copies(self, name: str) -> list:
-        return json.loads(self.cluster.conclave("ps", name, "-o", "json", status=0).stdout)["copies"]
+    def slots(self, name: str) -> list:
+        """All copies, including those that are not ready."""
+        return self.view(name)["copies"]
 
     def printed(self, pattern: str) -> list:
-        paths = self.cluster.where.glob(f"a?/containers/*/*/tasks/{pattern}/sandbox/stdout")
+        paths = self.where.glob(f"a?/containers/*/*/tasks/{pattern}/sandbox/stdout")
         return [path.read_text().strip() for path in paths]
 
     def builds(self, name: str) -> list:
         """What the copies have found in their images."""
-        tasks = [copy["task"] for copy in self.copies(name)]
-        return wait_until(
-            "their lines", PATIENCE, lambda: all(found := ["".join(self.printed(task)) for task in tasks]) and found
-        )
+        tasks = [copy["task"] for copy in self.slots(name)]
+        return self.until("their lines", lambda: all(found := ["".join(self.printed(one)) for one in tasks]) and found)
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -75,7 +66,7 @@ def namespaces():
 
 @pytest.fixture(scope="module")
 def site():
-    with Site() as made:
+    with RegistryTestbed() as made:
         yield made
 
 
@@ -86,8 +77,8 @@ def test_all_copies_run_one_build_and_restart_update_and_rollback_choose_it(site
     two = site.registry.push("web", "2")["digest"]
     site.change("scale", "web", "2")
     assert site.builds("web") == ["1", "1"]
-    assert {copy["host"] for copy in site.copies("web")} == {"a1", "a2"}
-    assert one[:19] in site.typed("ps") and site.typed("ps", "web").count(one[:19]) == 3
+    assert {copy["host"] for copy in site.slots("web")} == {"a1", "a2"}
+    assert one[:19] in site.text("ps") and site.text("ps", "web").count(one[:19]) == 3
     site.change("update", "web", "--env", "A=1")
     assert site.builds("web") == ["1", "1"]
     site.change("update", "web", "--image", image)
@@ -97,7 +88,7 @@ def test_all_copies_run_one_build_and_restart_update_and_rollback_choose_it(site
     assert site.builds("web") == ["3", "3"]
     assert two in site.change("rollback", "web")
     assert site.builds("web") == ["2", "2"]
-    history = site.typed("history", "web")
+    history = site.text("history", "web")
     assert [history.count(digest) for digest in (one, two, three)] == [2, 1, 1]
     site.change("restart", "--no-pull", "web")
     assert site.builds("web") == ["2", "2"]
@@ -117,11 +108,11 @@ def test_up_with_pull_replaces_copies_only_for_a_new_build(site):
     digest = site.registry.push("up", "2", docker=True)["digest"]
     assert "unchanged" in site.change("up", file)
     site.change("up", "--pull", file)
-    (copy,) = site.copies("up")
+    (copy,) = site.slots("up")
     assert (site.builds("up"), copy["digest"]) == (["2"], digest)
     assert "no new build" in site.change("up", "--pull", file)
-    assert [one["task"] for one in site.copies("up")] == [copy["task"]]
-    assert "its image is unchanged" in site.typed("events", "up")
+    assert [one["task"] for one in site.slots("up")] == [copy["task"]]
+    assert "its image is unchanged" in site.text("events", "up")
     site.change("rollback", "up")
     assert site.builds("up") == ["1"]
 
@@ -129,10 +120,10 @@ def test_up_with_pull_replaces_copies_only_for_a_new_build(site):
 def test_a_look_up_that_fails_leaves_the_copies_alone(site):
     site.registry.push("gone", "1")
     site.run("gone", f"{site.registry.address}/gone")
-    (copy,) = site.copies("gone")
+    (copy,) = site.slots("gone")
     del site.registry.files["/v2/gone/manifests/latest"]
     assert "manifest unknown" in site.change("restart", "gone", status=1)
-    assert [one["task"] for one in site.copies("gone")] == [copy["task"]]
+    assert [one["task"] for one in site.slots("gone")] == [copy["task"]]
 
 
 @pytest.mark.parametrize("is_docker", [False, True], ids=["oci", "docker"])
@@ -147,24 +138,24 @@ def test_copies_agree_on_an_index_while_its_tag_moves_at_every_request(site, is_
     site.run(name, f"{site.registry.address}/{name}", "--count", "4")
     (build,) = set(site.builds(name))
     assert site.printed(f"{name}.*") == [build] * 4
-    assert {copy["digest"] for copy in site.copies(name)} == {digests[int(build)]}
+    assert {copy["digest"] for copy in site.slots(name)} == {digests[int(build)]}
 
 
 def test_the_runs_of_a_job_have_the_build_of_its_version(site):
     def run_now(label: str) -> list:
-        site.typed("job", "run", "job")
-        wait_until("its end", PATIENCE, lambda: site.copies("job")[0]["status"] == "finished")
+        site.text("job", "run", "job")
+        wait_until("its end", PATIENCE, lambda: site.slots("job")[0]["status"] == "finished")
         return site.printed(f"job.{label}")
 
     image = f"{site.registry.address}/job"
     site.registry.push("job", "1")
-    site.typed("job", "run", "--name", "job", "--cron", "0 0 29 2 *", "--image", image, "cat", "/build")
+    site.text("job", "run", "--name", "job", "--cron", "0 0 29 2 *", "--image", image, "cat", "/build")
     assert run_now("run-1") == ["1"]
     digest = site.registry.push("job", "2")["digest"]
     assert run_now("run-2") == ["1"]
     site.change("update", "job", "--image", image)
     assert run_now("run-3") == ["2"]
-    assert digest[:19] in site.typed("job", "history", "job")
+    assert digest[:19] in site.text("job", "history", "job")
 
 
 @pytest.mark.parametrize("kind", ["oci", "docker-archive"])
@@ -180,18 +171,18 @@ def test_an_image_on_disk_is_pinned_too(site, kind):
 
     write("1")
     if kind == "oci":
-        said = site.typed("run", "--image", f"{image}p", status=None)
+        said = site.text("run", "--image", f"{image}p", status=None)
         assert "origin" not in said and "appp" in said
     site.run(kind, image)
     write("2")
-    site.typed("scale", "-d", kind, "2")
+    site.text("scale", "-d", kind, "2")
     if kind == "oci":  # A layout still has the earlier build.
-        wait_until("both copies", PATIENCE, lambda: sum(copy["ready"] for copy in site.copies(kind)) == 2)
+        wait_until("both copies", PATIENCE, lambda: sum(copy["ready"] for copy in site.slots(kind)) == 2)
     else:  # The other machine refuses the copy, which then joins the first.
         wait_until(
             "a refusal",
             PATIENCE,
-            lambda: "but the service expects" in str(site.copies(kind)) or "2" in site.printed(f"{kind}.*"),
+            lambda: "but the service expects" in str(site.slots(kind)) or "2" in site.printed(f"{kind}.*"),
         )
     assert set(site.printed(f"{kind}.*")) - {""} == {"1"}
     site.change("restart", kind)
@@ -199,7 +190,7 @@ def test_an_image_on_disk_is_pinned_too(site, kind):
 
 
 def test_a_failover_during_the_look_up_changes_nothing():
-    with Site(masters=3) as site:
+    with RegistryTestbed(masters=3) as site:
         site.registry.push("web", "1")
         leader = site.cluster.leading()
 
@@ -214,20 +205,20 @@ def test_a_failover_during_the_look_up_changes_nothing():
 
 
 def test_an_agent_of_the_second_release_runs_the_same_build():
-    with Site(second_agent=releases.program("e321a4b")) as site:
+    with RegistryTestbed(second_agent=releases.program("e321a4b")) as site:
         image = f"{site.registry.address}/web"
         site.registry.push("web", "1")
-        site.typed("run", "-d", "--name", "odd", "--count", "0", "--set", "stop_signal=SIGRTMIN+3", "true")
-        wait_until("a1 has told what it can", PATIENCE, lambda: site.typed("why", "odd").count("too old to send") == 1)
+        site.text("run", "-d", "--name", "odd", "--count", "0", "--set", "stop_signal=SIGRTMIN+3", "true")
+        wait_until("a1 has told what it can", PATIENCE, lambda: site.text("why", "odd").count("too old to send") == 1)
         site.run("web", image, "--count", "2")
         site.registry.push("web", "2")
         site.change("restart", "web")
         assert site.builds("web") == ["2", "2"]
-        assert {copy["host"] for copy in site.copies("web")} == {"a1", "a2"}
+        assert {copy["host"] for copy in site.slots("web")} == {"a1", "a2"}
 
 
 def test_level_1_works_as_before_and_says_what_it_lacks():
-    with Site(master_flags=("--feature-level", "1")) as site:
+    with RegistryTestbed(master_flags=("--feature-level", "1")) as site:
         image = f"{site.registry.address}/web"
         site.registry.push("web", "1")
         site.run("web", image, "--constraint", "node.hostname == a1")
@@ -236,8 +227,8 @@ def test_level_1_works_as_before_and_says_what_it_lacks():
         assert "unchanged" in said and "image tag requires feature level 2" in said
         assert "feature level 2" in site.change("update", "web", "--set", "stop_signal=quit", status=1)
         assert request(site.cluster.leading().host, "POST", "/conclave/v1/services/web/restart?pull=0")[0] == 409
-        site.typed("config", "set", "level", "2")
+        site.text("config", "set", "level", "2")
         site.change("restart", "web")
-        assert (site.builds("web"), site.copies("web")[0]["digest"]) == (["2"], digest)
+        assert (site.builds("web"), site.slots("web")[0]["digest"]) == (["2"], digest)
         site.change("rollback", "web", "--to", "1")
         assert site.builds("web") == ["1"]

@@ -25,7 +25,7 @@ WAITS = "unresponsive for agent_timeout_ms"
 REJECTED = "another machine has this agent's identity: see"
 
 
-class Site(EncryptedHosts):
+class ClonedHosts(EncryptedHosts):
     """a1 is a peer, a2 the original, and a3 the machine for its clone, with the original's settings."""
 
     def __init__(self):
@@ -43,7 +43,7 @@ class Site(EncryptedHosts):
         self.original.kill(signal.SIGCONT)
         self.agents.append(self.clone)
 
-    def stop(self, node: Node) -> None:
+    def halt(self, node: Node) -> None:
         if node.alive():
             node.kill()
             node.reap()
@@ -52,7 +52,7 @@ class Site(EncryptedHosts):
         node.log.write_text("")
 
     def boot(self, node: Node, program: str = BINARY, own_settings: bool = False) -> None:
-        self.stop(node)
+        self.halt(node)
         boot_id = WHERE / str(uuid.uuid4())
         boot_id.write_text(f"{boot_id.name}\n")
         own = {str(self.original.dir): str(node.dir)}
@@ -63,7 +63,7 @@ class Site(EncryptedHosts):
         node.start()
 
     def logs(self, node: Node, text: str, count: int = 1) -> None:
-        wait_until(f"{node.name} logs '{text}'", PATIENCE, lambda: node.log.read_text().count(text) >= count, 0.1)
+        self.until(f"{node.name} logs '{text}'", lambda: node.log.read_text().count(text) >= count)
 
     def stays_out(self, node: Node, text: str, count: int = 1) -> None:
         def answered() -> bool:
@@ -71,7 +71,7 @@ class Site(EncryptedHosts):
             assert " welcome " not in log
             return log.count(text) >= count
 
-        wait_until(f"{node.name} logs '{text}'", PATIENCE, answered, 0.1)
+        self.until(f"{node.name} logs '{text}'", answered)
 
     def has_tunnel(self, node: Node) -> bool:
         return "cnv-tunnel" in self.on(node, "ip", "link")
@@ -80,10 +80,10 @@ class Site(EncryptedHosts):
         self.master.kill()
         self.master.reap()
         self.master.start()
-        self.cluster.leading()
+        self.leading()
 
     def decide(self, node: Node, verb: str) -> str:
-        self.stop(node)
+        self.halt(node)
         return self.on(node, BINARY, "clone", verb, "--work-dir", node.dir)
 
     def encrypt(self) -> None:
@@ -99,8 +99,8 @@ def start():
     enter("clones")
     with contextlib.ExitStack() as stack:
 
-        def started(master: str = BINARY, original: str = BINARY) -> Site:
-            site = Site()
+        def started(master: str = BINARY, original: str = BINARY) -> ClonedHosts:
+            site = ClonedHosts()
             site.master.arguments[0] = master
             site.original.arguments[site.original.arguments.index(BINARY)] = original
             return stack.enter_context(site)
@@ -119,11 +119,11 @@ def test_a_clone_disturbs_nothing_and_stays_rejected_until_it_is_reset(start):
         flow.goes_on()
     s.logs(s.clone, "clone_rejected")
 
-    s.stop(s.original)
+    s.halt(s.original)
     s.timeout_set(1500)
     wait_until("the original is unreachable", PATIENCE, lambda: s.cluster.status()["agents"].get("unreachable"), 0.1)
     s.timeout_set(600000)
-    s.stop(s.clone)
+    s.halt(s.clone)
     s.restart_master()
     s.boot(s.clone)
     s.stays_out(s.clone, REJECTED, 2)
@@ -147,7 +147,7 @@ def test_a_moved_machine_waits_for_the_timeout_and_the_earlier_one_needs_an_oper
     s = start()
     s.encrypt()
     s.copy_disk()
-    s.stop(s.original)
+    s.halt(s.original)
     s.boot(s.clone)
     s.stays_out(s.clone, WAITS, 2)
     assert not s.has_tunnel(s.clone)
@@ -156,7 +156,7 @@ def test_a_moved_machine_waits_for_the_timeout_and_the_earlier_one_needs_an_oper
     s.timeout_set(600000)
     wait_until("the moved machine has a tunnel", PATIENCE, lambda: s.has_tunnel(s.clone), 0.1)
 
-    s.stop(s.clone)
+    s.halt(s.clone)
     s.restart_master()
     s.original.start()
     s.stays_out(s.original, "clone_rejected")
@@ -167,7 +167,7 @@ def test_a_moved_machine_waits_for_the_timeout_and_the_earlier_one_needs_an_oper
     s.original.start()
     s.logs(s.original, " welcome ")
     wait_until("the alarm ends", PATIENCE, lambda: "TWO_AGENTS" not in dict(s.alarms()), 0.1)
-    s.stop(s.original)
+    s.halt(s.original)
     s.boot(s.clone)
     s.stays_out(s.clone, "clone_rejected")
 
@@ -177,7 +177,7 @@ def test_a_reboot_is_not_delayed_or_rejected_by_a_ping_that_was_sent_for_a_clone
     s.copy_disk()
     s.boot(s.clone)
     s.stays_out(s.clone, " refused ")
-    s.stop(s.clone)
+    s.halt(s.clone)
     s.original.kill(signal.SIGSTOP)  # As after a power cut, the connection stays open.
     rebooted = Node(s.original.name, s.original.host, s.cluster.where / "rebooted", [])
     rebooted.dir.parent.mkdir()
@@ -194,7 +194,7 @@ def test_a_clone_stays_rejected_under_an_older_leader(start):
     s.copy_disk()
     s.boot(s.clone)
     s.stays_out(s.clone, "clone_rejected")
-    s.stop(s.original)
+    s.halt(s.original)
     s.timeout_set(1500)
     wait_until("the original is unreachable", PATIENCE, lambda: s.cluster.status()["agents"].get("unreachable"), 0.1)
     s.boot(s.clone)
@@ -205,7 +205,7 @@ def test_the_clone_of_an_older_agent_waits_for_the_timeout(start):
     older = releases.program("bd81eba4")
     s = start(original=older)
     s.copy_disk()
-    s.stop(s.original)
+    s.halt(s.original)
     s.boot(s.clone, older)
     s.stays_out(s.clone, WAITS)
     s.boot(s.original, older)

@@ -9,12 +9,12 @@ import subprocess
 
 import pytest
 from apart import enter, needs_root
-from cluster import Cluster, wait_until
+from cluster import wait_until
 from images import entry
 from inside import Terminal
 from rig import PATIENCE, WHERE
 from run_cli import BINARY
-from test_stacks import Site
+from test_stacks import ComposeTestbed
 
 pytestmark = needs_root
 
@@ -24,17 +24,9 @@ IDLE = {"sh": "true"}
 @pytest.fixture(scope="module")
 def shared_site():
     enter("compose-lifecycle")
-    os.environ["no_proxy"] = "*"
-    made = Site()
-    made.cluster = Cluster(WHERE / "cluster", masters=1, agents=1)
-    try:
-        made.cluster.start()
-        made.cluster.ready(PATIENCE)
+    with ComposeTestbed("cluster", masters=1, agents=1) as made:
         os.environ["CONCLAVE_MASTERS"] = made.cluster.http
         yield made
-    finally:
-        made.cluster.stop()
-        made.registry.close()
 
 
 @pytest.fixture
@@ -61,17 +53,17 @@ def compose(line: str, status: int = 0, data: str = "", cwd: str = ".", **variab
     return done.stdout + done.stderr
 
 
-def statuses(site: Site) -> dict[str, str]:
+def statuses(site: ComposeTestbed) -> dict[str, str]:
     rows = json.loads(site.cluster.conclave("ps", "-o", "json").stdout)["services"]
     return {row["stack_service"]: row["status"] for row in rows}
 
 
-def volumes(site: Site) -> set[str]:
-    lines = site.typed("volume", "ls").splitlines()
+def volumes(site: ComposeTestbed) -> set[str]:
+    lines = site.text("volume", "ls").splitlines()
     return {line.split()[0] for line in lines if line.startswith("shop_") and "removing" not in line.split()}
 
 
-def copy_of(site: Site, key: str) -> dict:
+def copy_of(site: ComposeTestbed, key: str) -> dict:
     return site.view(f"shop-{key}")["copies"][0]
 
 
@@ -255,7 +247,7 @@ def test_down_does_not_guess_the_role_of_a_removed_stack(site):
 
 
 def test_a_dated_volume_is_not_anonymous(site):
-    image = site.image("declaring", Volumes={"/var/my-cache": {}})
+    image = site.push("declaring", Volumes={"/var/my-cache": {}})
     mounts = ["db_rows_20260101:/rows", "/modules/@scope"]
     site.write({"db": IDLE | {"image": image, "volumes": mounts}}, volumes={"db_rows_20260101": {}})
     before = volumes(site)
@@ -319,7 +311,7 @@ def test_run_reports_where_written_files_are(site):
     site.write({"db": IDLE})
     output = compose(f"run --rm -v {os.getcwd()}/out:/backup/ db touch /backup/dump")
     assert "conclave volume save shop_local_out FILE" in output
-    site.typed("volume", "save", "--live", "shop_local_out", "out.tar")
+    site.text("volume", "save", "--live", "shop_local_out", "out.tar")
     assert b"dump" in pathlib.Path("out.tar").read_bytes()
     assert "is a path on the agent" in compose(f"--dry-run run -v {WHERE}/out:/backup db true")
 

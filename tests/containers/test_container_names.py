@@ -10,7 +10,7 @@ from apart import enter, name_server, needs_root
 from cluster import wait_until
 from images import tool
 from rig import PATIENCE, WHERE
-from stack_hosts import NET, OUTSIDE, Hosts, fetch, network_of
+from stack_hosts import NET, OUTSIDE, StackHosts, fetch, network_of
 
 pytestmark = needs_root
 OTHER_SERVER = f"{NET}.2"
@@ -40,36 +40,36 @@ def hosts():
     enter("test_container_names")
     (WHERE / "resolv.conf").write_text(f"nameserver {OUTSIDE}\noptions timeout:30\n")
     tool("mount", "--bind", WHERE / "resolv.conf", "/etc/resolv.conf")
-    with Hosts(agents=2) as made:
+    with StackHosts(agents=2) as made:
         tool("ip", "address", "add", f"{OTHER_SERVER}/24", "dev", "hub")
         with name_server(OUTSIDE, "192.0.2.7"), name_server(OTHER_SERVER, "192.0.2.8"):
             made.up("shop", SHOP)
             yield made
 
 
-def running(hosts: Hosts, service: str, count: int = 1) -> list:
+def running(hosts: StackHosts, service: str, count: int = 1) -> list:
     """The copies in the order of their slots, whether they are healthy or not."""
 
     def look() -> list:
-        found = [copy for copy in hosts.ps(service).get("copies", []) if copy.get("state") == "TASK_RUNNING"]
+        found = [copy for copy in hosts.view(service).get("copies", []) if copy.get("state") == "TASK_RUNNING"]
         return sorted(found, key=lambda copy: copy["task"]) if len(found) == count else []
 
     return wait_until(f"{count} copies of {service}", PATIENCE, look, 0.2)
 
 
-def run(hosts: Hosts, copy: dict, line: str) -> str:
+def run(hosts: StackHosts, copy: dict, line: str) -> str:
     done = hosts.cli("task", "exec", copy["task"], "--", "sh", "-c", line, status=None)
     return (done.stdout + done.stderr).strip()
 
 
-def looked_up(hosts: Hosts, copy: dict, *names: str) -> dict:
+def looked_up(hosts: StackHosts, copy: dict, *names: str) -> dict:
     """The addresses that 127.0.0.11 gives for each name."""
     told = run(hosts, copy, "; ".join(f"echo @; nslookup -type=a {name} 127.0.0.11" for name in names))
     parts = zip(names, told.split("@")[1:], strict=True)
     return {name: set(re.findall(r"Address: ([\d.]+)$", part, re.M)) for name, part in parts}
 
 
-def resolves(hosts: Hosts, copy: dict, wanted: dict) -> None:
+def resolves(hosts: StackHosts, copy: dict, wanted: dict) -> None:
     """A view takes a moment to reach a machine."""
     try:
         wait_until("the names", PATIENCE, lambda: looked_up(hosts, copy, *wanted) == wanted, 0.3)
@@ -77,7 +77,7 @@ def resolves(hosts: Hosts, copy: dict, wanted: dict) -> None:
         assert looked_up(hosts, copy, *wanted) == wanted
 
 
-def reached(hosts: Hosts, copy: dict, name: str) -> str:
+def reached(hosts: StackHosts, copy: dict, name: str) -> str:
     """The task that answers at a name, or the error."""
     told = run(hosts, copy, f"wget -qO- http://{name}:8000/cgi-bin/who")
     return told if told.startswith("wget") else told.split()[0]
@@ -87,8 +87,8 @@ def addresses(*copies: dict) -> set:
     return {copy["network_address"] for copy in copies}
 
 
-def virtual(hosts: Hosts, service: str) -> set:
-    return {hosts.ps(service)["services"][0]["virtual_address"]}
+def virtual(hosts: StackHosts, service: str) -> set:
+    return {hosts.view(service)["services"][0]["virtual_address"]}
 
 
 def test_dockers_resolver_answers_by_udp_and_tcp(hosts):

@@ -9,8 +9,8 @@ from apart import enter, needs_root
 from cluster import wait_until
 from marathon_api import CHECK, SMALL, call, deployed
 from rig import PATIENCE, WHERE
-from run_cli import run_cli
-from stack_hosts import Stacks, fetch, image_make, kernel_inventory, who
+from stack_hosts import Stacks, fetch, kernel_inventory, who
+from testbed.external import External
 
 pytestmark = needs_root
 APP = """
@@ -60,7 +60,7 @@ def test_a_stack_works_without_a_tunnel_and_clean_removes_every_rule():
         "CONCLAVE_ELECTION_MS": "3000",
         "no_proxy": "*",
     }
-    stacks = Stacks(functools.partial(run_cli, variables=variables, timeout=3 * PATIENCE), image_make())
+    stacks = Stacks(WHERE, images=True, hosts=functools.partial(External, variables=variables))
     try:
         stacks.cli("dev", "up")
         stacks.up("app", APP)

@@ -47,10 +47,10 @@ def test_a_client_that_does_not_know_the_key_does_not_end_it(site):
         body = {"command": "sleep 600", "deploy": {"replicas": 0}, **keys}
         assert ask(site, "PUT", "/conclave/v1/services/plain", body)[0] == 200
         assert lease_ms(site, "plain") == wanted
-    site.typed("update", "plain", "--set", "x-exclusive=true")
+    site.text("update", "plain", "--set", "x-exclusive=true")
     assert lease_ms(site, "plain") == 15000
-    assert "between 2s and 1m" in site.typed("update", "plain", "--set", "x-exclusive-lease=2m", status=None)
-    site.typed("update", "plain", "--set", "x-exclusive=false")
+    assert "between 2s and 1m" in site.text("update", "plain", "--set", "x-exclusive-lease=2m", status=None)
+    site.text("update", "plain", "--set", "x-exclusive=false")
     assert lease_ms(site, "plain") is None
 
 
@@ -68,12 +68,12 @@ def test_an_app_of_marathon_says_it_with_a_label(site):
     assert "CONCLAVE_EXCLUSIVE" in text
     assert put(CONCLAVE_EXCLUSIVE="false")[0] == 200
     assert lease_ms(site, "app") is None
-    site.typed("down", "app")
+    site.text("down", "app")
 
 
 def test_a_run_of_a_job_has_a_fence_and_a_batch_is_refused(site):
-    site.typed("job", "run", "--name", "once", "--set", "x-exclusive=true", "echo fence $CONCLAVE_FENCE")
-    run = site.until("once", lambda view: view["services"][0]["status"] == "finished")["copies"][0]
+    site.text("job", "run", "--name", "once", "--set", "x-exclusive=true", "echo fence $CONCLAVE_FENCE")
+    run = site.when("once", lambda view: view["services"][0]["status"] == "finished")["copies"][0]
     assert site.output(run["task"]).split()[1].isdigit()
     refused = site.cluster.conclave("batch", "run", "--set", "x-exclusive=true", "true", status=None)
     assert refused.returncode != 0
@@ -87,7 +87,7 @@ def test_the_wait_outlasts_agent_gone_and_why_explains_it(site):
     up(site)
     first = serving(site, name)
     with frozen(site, first):
-        site.typed("agent", "gone", first["agent"], "--force")
-        assert f"an exclusive copy may still be running on {first['host']}" in site.typed("why", name)
-        assert f"waiting for the lease on {first['host']} to expire" in site.typed("ps", name)
+        site.text("agent", "gone", first["agent"], "--force")
+        assert f"an exclusive copy may still be running on {first['host']}" in site.text("why", name)
+        assert f"waiting for the lease on {first['host']} to expire" in site.text("ps", name)
         serving(site, name, but=first["task"])

@@ -19,8 +19,8 @@ def test_a_container_is_killed_at_the_end_of_its_lease_and_then_replaced(site):
     up(site)
     first, ended = serving(site, name), metric(site, "conclave_leases_ended_total")
     assert wait_until("output", PATIENCE, lambda: site.output(first["task"])).split()[0] == str(first["fence"])
-    assert f"exclusive; fence {first['fence']}" in site.typed("ps", name)
-    assert "Exclusive mode is enabled" in site.typed("why", name)
+    assert f"exclusive; fence {first['fence']}" in site.text("ps", name)
+    assert "Exclusive mode is enabled" in site.text("why", name)
     assert metric(site, "conclave_leases") == 1
     assert metric(site, "conclave_leases_granted_total") > 0
     with frozen(site, first):
@@ -30,4 +30,4 @@ def test_a_container_is_killed_at_the_end_of_its_lease_and_then_replaced(site):
         assert site.output(first["task"]) == written
     assert int(second["fence"]) > int(first["fence"])
     assert metric(site, "conclave_leases_ended_total") == ended + 1
-    assert re.search(rf"The lease for {name}\.1 on \S+ has expired", site.typed("events", "--service", name))
+    assert re.search(rf"The lease for {name}\.1 on \S+ has expired", site.text("events", "--service", name))

@@ -11,7 +11,7 @@ from cluster import wait_until
 from images import tool
 from rig import PATIENCE
 from run_cli import BINARY
-from stack_site import Site, project, write
+from stack_site import ProjectTestbed, project, write
 
 pytestmark = needs_root
 
@@ -34,20 +34,15 @@ OLD = {
 def site():
     released = releases.program("bd81eba4")
     enter("test_file_meanings")
-    site = Site(released)
-    try:
-        site.start(released)
+    with ProjectTestbed(released) as site:
         project("old", {"data/conf/site": "one"})
         site.up(OLD)
-        site.start(BINARY)
+        site.switch_program(BINARY)
         site.plan_at_level_3 = site.up(OLD, "--plan")
         project("level3", {})
         site.up(NEEDED, "-d")
         site.raise_level(4)
         yield site
-    finally:
-        print(site.cluster.tails())
-        site.cluster.stop()
 
 
 def test_corrections_wait_for_the_next_version(site):
@@ -76,12 +71,12 @@ def test_an_existing_inner_volume_stays_until_it_is_merged(site):
     site.down()
     os.makedirs("merged/public")
     for volume, directory in ("old_local_data", "merged"), ("old_local_data__public", "merged/public"):
-        site.cli("volume", "save", volume, f"{volume}.tar")
+        site.text("volume", "save", volume, f"{volume}.tar")
         tool("tar", "--numeric-owner", "-xpf", f"{volume}.tar", "-C", directory)
-        site.cli("volume", "rm", volume)
-    wait_until("both are gone", PATIENCE, lambda: "old_local_data" not in site.cli("volume", "ls"), 0.2)
+        site.text("volume", "rm", volume)
+    wait_until("both are gone", PATIENCE, lambda: "old_local_data" not in site.text("volume", "ls"), 0.2)
     tool("tar", "--numeric-owner", "-cf", "merged.tar", "-C", "merged", ".")
-    site.cli("volume", "load", "old_local_data", "merged.tar", "--machine", "a1")
+    site.text("volume", "load", "old_local_data", "merged.tar", "--machine", "a1")
     assert "stays mounted" not in site.up(services)
     site.sh("web", "echo new >>/public/b")
     assert site.sh("app", "cat /data/a /data/public/b") == ["outer", "inner", "new"]
@@ -100,7 +95,7 @@ def test_nested_mounts_share_writes_and_keep_their_data_when_the_file_changes(si
     line = "cp /data/deep/db/rows /data/new; ln /data/new /data/public/page; cat /again/page; stat -c %u /data/deep/db"
     assert site.sh("app", line) == ["row", "70"]
     assert site.sh("web", "cat /public/page; touch /public/x 2>&- || echo read-only") == ["row", "read-only"]
-    assert "upgrade the client" in site.cli("update", "nested-db", "-e", "A=1", status=None, program=site.released)
+    assert "upgrade the client" in site.text("update", "nested-db", "-e", "A=1", status=None, program=site.released)
     site.down()
     site.up({"db": services["db"]})
     assert site.sh("db", "cat /db/rows") == ["row"]
@@ -130,7 +125,7 @@ def test_an_older_client_keeps_the_layout_of_a_volume(site):
 
     # Without revisions and after a restart, only the volume itself has the layout.
     site.down("--purge")
-    site.start(BINARY)
+    site.switch_program(BINARY)
     site.up(services, program=site.released)
     check()
     assert "stays mounted" not in site.up(services)
@@ -160,7 +155,7 @@ def test_a_nested_mount_is_kept_while_its_agent_is_down(site):
         agent.kill()
         agent.reap()
     site.up(services, "-d", program=site.released)
-    site.start(BINARY)
+    site.switch_program(BINARY)
     assert site.sh("db", "cat /db/rows") == ["row"]
     site.down()
 
@@ -184,7 +179,7 @@ def test_edits_arrive_beside_a_database_and_overwrite_nothing(site):
     write({"src/state": "two"})
     assert "changed by a copy: state\n" in site.up(services)
     site.sh("app", "echo written >/src/main; echo written >/src/lib/new")
-    site.cli("rollback", "edits-app", "--wait", f"{PATIENCE}s")
+    site.text("rollback", "edits-app", "--wait", f"{PATIENCE}s")
     assert site.sh("app", "cd /src; cat gone state main lib/new") == ["one", "written", "written", "written"]
 
 
@@ -219,7 +214,7 @@ def test_a_link_is_followed_only_within_the_volume(site):
     site.sh("app", f"cd /data; mkdir v1; echo one >v1/page; ln -s v1 current; ln -s {os.getcwd()}/outside out")
     site.up(services | {key: {"volumes": [f"./data/{key}:/mnt"]} for key in ("current", "out")}, "-d")
     assert site.sh("current", "cat /mnt/page") == ["one"]
-    wait_until("it fails", PATIENCE, lambda: "out of the volume" in site.cli("why", "links-out", status=None), 0.3)
+    wait_until("it fails", PATIENCE, lambda: "out of the volume" in site.text("why", "links-out", status=None), 0.3)
     site.down()
 
 

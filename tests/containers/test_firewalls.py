@@ -13,10 +13,10 @@ import time
 
 import pytest
 from apart import enter, needs_root
-from cluster import Cluster, wait_until
+from cluster import wait_until
 from host_firewalls import Shell, firewalld, overlay, root_make, ufw
-from rig import PATIENCE, WHERE
-from stack_hosts import OUTSIDE, Hosts, fetch, network_inside, network_of, who
+from rig import PATIENCE
+from stack_hosts import OUTSIDE, StackHosts, fetch, network_inside, network_of, who
 
 pytestmark = needs_root
 OPENING = "run on the host as root: "
@@ -36,9 +36,9 @@ def service(name: str, where: str, ports: str = "") -> str:
 BASE = "services:\n" + service("client", "a1") + service("near", "a1", "80:8000") + service("far", "a2", "8081:8000")
 
 
-class Site(Hosts):
+class FirewalledHosts(StackHosts):
     def __init__(self, debian: str):
-        super().__init__(agents=2, kind=lambda _, *more, **named: Cluster(WHERE / "firewalls", *more, **named))
+        super().__init__(agents=2, directory="firewalls")
         self.debian, self.a1 = debian, self.namespace(self.agents[0])
         self.outside = socket.create_server((OUTSIDE, 0), backlog=1000)
         self.inside_of, self.virtual, self.gateway = {}, {}, ""
@@ -49,7 +49,7 @@ class Site(Hosts):
             copy = self.copies(f"base-{name}")[0]
             held = wait_until(name, PATIENCE, lambda copy=copy: os.open(network_inside(self, copy), os.O_RDONLY))
             self.inside_of[name] = f"/proc/self/fd/{held}"
-            self.virtual[name] = self.ps(f"base-{name}")["services"][0]["virtual_address"]
+            self.virtual[name] = self.view(f"base-{name}")["services"][0]["virtual_address"]
         address = socket.inet_aton(self.copies("base-client")[0]["network_address"])
         self.gateway = socket.inet_ntoa(address[:3] + bytes([address[3] // 64 * 64 + 1]))
 
@@ -99,7 +99,7 @@ def site():
     debian = root_make()
     enter("test_firewalls")
     overlay("/etc", "/etc")
-    with Site(debian) as made:
+    with FirewalledHosts(debian) as made:
         made.base_up()
         wait_until("the stack", PATIENCE, made.works, 0.2)
         yield made

@@ -11,7 +11,7 @@ from apart import enter, needs_root
 from cluster import Cluster, wait_until
 from rig import PATIENCE, WHERE
 from stack_hosts import fetch
-from test_stacks import ALONE, Site
+from test_stacks import ALONE, ComposeTestbed
 
 pytestmark = needs_root
 
@@ -23,16 +23,8 @@ PLAIN_WAIT_S = 10  # after which a command gives up on copies that do nothing
 @pytest.fixture(scope="module")
 def running():
     enter("first_runs")
-    os.environ["no_proxy"] = "*"
-    made = Site()
-    try:
-        made.cluster.start()
-        made.cluster.ready(PATIENCE)
+    with ComposeTestbed() as made:
         yield made
-    finally:
-        print(made.cluster.tails())
-        made.cluster.stop()
-        made.registry.close()
 
 
 @pytest.fixture
@@ -51,7 +43,7 @@ def test_a_port_that_no_agent_offers_makes_a_stack_whose_services_reach_each_oth
     serve = "exec httpd -f -p 0.0.0.0:%d -h /data"
     app = {"ports": ["18080:80"], "sh": "until wget -qO /data/got http://db:5432/seed; do sleep 1; done; " + serve % 80}
     running.write({"app": app, "db": {"volumes": ["rows:/data"], "sh": serve % 5432}}, volumes={"rows": None})
-    assert running.typed("up", "--plan").startswith(f"{AS_STACK} simple")
+    assert running.text("up", "--plan").startswith(f"{AS_STACK} simple")
     running.up()
 
     def page():
@@ -62,7 +54,7 @@ def test_a_port_that_no_agent_offers_makes_a_stack_whose_services_reach_each_oth
 
     assert wait_until("the page of db", PATIENCE, page, 0.2) == b"seed\n"
     assert "simple-db: unchanged" in running.up()
-    assert "simple-db: removed" in running.typed("down")
+    assert "simple-db: removed" in running.text("down")
 
 
 def test_a_lack_of_capacity_or_of_agents_does_not_change_the_reading(running, go):
@@ -70,7 +62,7 @@ def test_a_lack_of_capacity_or_of_agents_does_not_change_the_reading(running, go
     huge = {"deploy": {"resources": {"reservations": {"cpus": "9999"}}}}
     for port, reading in ("31000:80", AS_PLAIN), ("80", AS_PLAIN), ("18081:80", AS_STACK):
         running.write({"large": {**huge, "ports": [port]}})
-        assert running.typed("up", "--plan").startswith(reading), port
+        assert running.text("up", "--plan").startswith(reading), port
     bare = Cluster(WHERE / "bare", masters=1, agents=0)
     try:
         bare.start()
@@ -83,7 +75,7 @@ def test_a_lack_of_capacity_or_of_agents_does_not_change_the_reading(running, go
 def test_an_unset_variable_makes_a_stack_but_not_of_a_file_that_has_run(running, go, monkeypatch):
     go("unset")
     running.write({"titled": {"environment": ["TITLE=${TITLE}"]}})
-    plan = running.typed("up", "--plan")
+    plan = running.text("up", "--plan")
     assert plan.startswith(AS_STACK) and "TITLE is not set; defaulting to an empty string" in plan and "$$" not in plan
     running.write({"titled": {"environment": ["TITLE=${TITLE}"], "sh": ""}})
     monkeypatch.setenv("TITLE", "t")
@@ -91,7 +83,7 @@ def test_an_unset_variable_makes_a_stack_but_not_of_a_file_that_has_run(running,
     monkeypatch.delenv("TITLE")
     for flags in (), ("--take-over",):
         assert "TITLE is not set; set it" in running.up(*flags, status=1)
-    assert "titled: removed" in running.typed("down").splitlines()
+    assert "titled: removed" in running.text("down").splitlines()
 
 
 def test_an_unset_variable_in_the_source_of_a_mount_is_a_mistake(running, go):
@@ -107,7 +99,7 @@ def test_an_unset_variable_in_the_source_of_a_mount_is_a_mistake(running, go):
     running.write({"a": {**ALONE, "volumes": ["./rows${DATA}:/data"], "sh": ""}})
     assert "inuse-a: unchanged" in running.up("-p", "inuse")
     running.write({"a": {"volumes": ["rows:/data/${PART}"]}}, volumes={"rows": None})
-    assert running.typed("up", "--plan").startswith(AS_STACK)
+    assert running.text("up", "--plan").startswith(AS_STACK)
 
 
 def test_an_unset_variable_is_accepted_in_a_declared_volume_and_in_an_unused_mount(running, go):
@@ -138,9 +130,9 @@ def test_the_names_and_volumes_of_another_file_make_a_stack_unless_it_is_the_sam
     running.write({"store": store}, volumes={"files": None})
     assert "store belongs to another file" in running.up(status=1)
     go("second")
-    running.write({"store": {"image": running.image("other")}})
-    assert running.typed("up", "--plan").startswith(AS_STACK)
-    assert running.typed("up", "--plan", "--take-over").startswith(AS_PLAIN)
+    running.write({"store": {"image": running.push("other")}})
+    assert running.text("up", "--plan").startswith(AS_STACK)
+    assert running.text("up", "--plan", "--take-over").startswith(AS_PLAIN)
     running.write({"archive": store}, volumes={"files": None})
     assert running.up().startswith(AS_STACK)
     assert running.said("archive") == "seed row"
@@ -149,7 +141,7 @@ def test_the_names_and_volumes_of_another_file_make_a_stack_unless_it_is_the_sam
 def test_a_file_that_is_no_stack_either_keeps_its_plain_reading(running, go):
     go("undeclared")
     running.write({"web": {"ports": ["18082:80"], "volumes": ["undeclared:/data"]}})
-    plan = running.typed("up", "--plan")
+    plan = running.text("up", "--plan")
     assert plan.startswith(AS_PLAIN) and "no agent offers the port 18082" in plan
 
 
@@ -162,7 +154,7 @@ def test_a_file_with_builds_is_a_stack(running, go):
     os.mkdir("db")
     for path in "Dockerfile", "db/Dockerfile":
         pathlib.Path(path).write_text("FROM scratch\n")
-    plan = running.typed("up", "--plan")
+    plan = running.text("up", "--plan")
     assert "is read as the stack built" in plan and "images.conclave/built-db" in plan
 
 
@@ -192,7 +184,7 @@ def test_what_would_not_be_shared_or_kept_together_gets_a_note(running, go):
 
 def test_run_and_a_plain_file_wait_for_a_slow_pull(running, go):
     go("slow")
-    image = running.image("slow")
+    image = running.push("slow")
     ready = time.monotonic() + PLAIN_WAIT_S + 3
 
     def linger(path: str) -> None:
@@ -202,8 +194,8 @@ def test_run_and_a_plain_file_wait_for_a_slow_pull(running, go):
     running.registry.before = linger
     running.write({"pulled": {"image": image, "sh": ""}})
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        of_file = pool.submit(running.typed, "up")
-        assert "1 of 1 copies are up" in running.typed("run", "--name", "slow", "--image", image, "sleep", "600")
+        of_file = pool.submit(running.text, "up")
+        assert "1 of 1 copies are up" in running.text("run", "--name", "slow", "--image", image, "sleep", "600")
         assert "pulled: 1 of 1 copies are up" in of_file.result()
 
 
@@ -215,19 +207,19 @@ def test_a_service_in_the_place_of_a_program_is_refused_with_the_command_that_wa
     mark = str(WHERE / "mark")
     meant = "conclave stack run shop-touch ls 'a b'"
     for verb in ("job", "run"), ("run",), ("run", "-d"):
-        assert "is a service" in running.typed(*verb, "touch", mark, status=None)
-        assert meant in running.typed(*verb, "touch", "ls", "a b", status=None)
-    assert "use conclave job run shop-setup instead" in running.typed("job", "run", "setup", "now", status=USAGE)
-    assert "conclave stack run shop-touch ls" in running.typed("job", "run", "touch ls", status=USAGE)
-    assert meant in running.typed("job", "run", "shop-touch", "ls", "a b", status=USAGE)
-    assert not os.path.exists(mark) and "run-" not in running.typed("job", "ls")
-    running.typed("job", "run", "--", "touch", mark)
+        assert "is a service" in running.text(*verb, "touch", mark, status=None)
+        assert meant in running.text(*verb, "touch", "ls", "a b", status=None)
+    assert "use conclave job run shop-setup instead" in running.text("job", "run", "setup", "now", status=USAGE)
+    assert "conclave stack run shop-touch ls" in running.text("job", "run", "touch ls", status=USAGE)
+    assert meant in running.text("job", "run", "shop-touch", "ls", "a b", status=USAGE)
+    assert not os.path.exists(mark) and "run-" not in running.text("job", "ls")
+    running.text("job", "run", "--", "touch", mark)
     wait_until("the program of the host", PATIENCE, lambda: os.path.exists(mark), 0.1)
     go("elsewhere")
     for verb in ("job", "run"), ("run", "-d"):
         os.remove(mark)
         warning = "warning: treating touch as a program; to run the service shop-touch"
-        assert warning in running.typed(*verb, "touch", mark)
+        assert warning in running.text(*verb, "touch", mark)
         wait_until("the program of the host", PATIENCE, lambda: os.path.exists(mark), 0.1)
-    assert "warning" not in running.typed("job", "run", "--", "touch", mark)
-    running.typed("run", "touch", mark)
+    assert "warning" not in running.text("job", "run", "--", "touch", mark)
+    running.text("run", "touch", mark)

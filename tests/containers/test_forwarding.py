@@ -10,7 +10,7 @@ from apart import enter, needs_root
 from cluster import wait_until
 from images import tool
 from rig import PATIENCE
-from stack_hosts import OUTSIDE, Hosts, kernel_inventory, network_of, who
+from stack_hosts import OUTSIDE, StackHosts, kernel_inventory, network_of, who
 
 pytestmark = needs_root
 PRIVATE = "10.78.0"
@@ -37,7 +37,7 @@ services:
 @pytest.fixture(scope="module")
 def hosts():
     enter("test_forwarding")
-    made = Hosts(agents=2)
+    made = StackHosts(agents=2)
     a1 = made.agents[0]
     tool("ip", "netns", "add", "private")
     made.on(a1, "ip", "link", "add", "eth1", "up", "type", "veth", "peer", "eth0", "netns", "private")
@@ -70,7 +70,7 @@ def is_routed(server: socket.socket) -> bool:
         return False
 
 
-def settings(hosts: Hosts) -> set:
+def settings(hosts: StackHosts) -> set:
     return set(hosts.on(hosts.agents[0], "sh", "-c", "cat /proc/sys/net/ipv4/conf/*/forwarding").split())
 
 
@@ -78,7 +78,7 @@ def answer(host: str, port: int = 80) -> list:
     return wait_until("an answer", PATIENCE, lambda: who(host, port, timeout=1), 0.2)
 
 
-def is_clean(hosts: Hosts) -> bool:
+def is_clean(hosts: StackHosts) -> bool:
     try:
         return settings(hosts) == {"0"} and not kernel_inventory(lambda *words: hosts.on(hosts.agents[0], *words))
     except subprocess.CalledProcessError:  # An interface has gone while it was read, so the caller looks again.

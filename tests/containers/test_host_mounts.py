@@ -12,7 +12,7 @@ from apart import enter, needs_root
 from cluster import wait_until
 from fuse_directory import fuse_directory
 from rig import PATIENCE, WHERE
-from test_stacks import ALONE, Site
+from test_stacks import ALONE, ComposeTestbed
 
 pytestmark = needs_root
 
@@ -28,23 +28,14 @@ def older_write(site, version: str) -> None:
 def running():
     """The stack `older` runs since before the cluster had feature level 3."""
     enter("host_mounts")
-    os.environ["no_proxy"] = "*"
-    made = Site()
-    made.cluster.masters[0].arguments += ["--feature-level", "2"]
-    try:
-        made.cluster.start()
-        made.cluster.ready(PATIENCE)
+    with ComposeTestbed(master_flags=("--feature-level", "2")) as made:
         (WHERE / "older" / "data").mkdir(parents=True)
         with contextlib.chdir(WHERE / "older"):
             older_write(made, "1")
             made.up("-p", "older")
-            made.plan_at_level_2 = made.typed("up", "--plan", "-p", "older")
-        made.typed("config", "set", "level", "3", status=None)  # a released program has no such level
+            made.plan_at_level_2 = made.text("up", "--plan", "-p", "older")
+        made.text("config", "set", "level", "3", status=None)  # a released program has no such level
         yield made
-    finally:
-        print(made.cluster.tails())
-        made.cluster.stop()
-        made.registry.close()
 
 
 @pytest.fixture
@@ -53,10 +44,10 @@ def site(running, request, monkeypatch):
     name = f"t{[one.name for one in request.session.items].index(request.node.name)}"
     (WHERE / name).mkdir()
     monkeypatch.chdir(WHERE / name)
-    monkeypatch.setattr(running, "up", lambda *words, **more: Site.up(running, "-p", name, *words, **more))
+    monkeypatch.setattr(running, "up", lambda *words, **more: ComposeTestbed.up(running, "-p", name, *words, **more))
     running.name, running.data = name, WHERE / name / "data"
     yield running
-    running.typed("down", "-d", "-p", name)
+    running.text("down", "-d", "-p", name)
 
 
 def copies(site, name: str, key: str = "host") -> list:
@@ -64,7 +55,7 @@ def copies(site, name: str, key: str = "host") -> list:
 
 
 def why_awaited(site, name: str, words: str) -> None:
-    wait_until(words, PATIENCE, lambda: words in site.typed("why", f"{site.name}-{name}", status=None), 0.2)
+    wait_until(words, PATIENCE, lambda: words in site.text("why", f"{site.name}-{name}", status=None), 0.2)
 
 
 def on(host: str) -> dict:
@@ -92,7 +83,7 @@ def test_a_single_copy_stays_with_its_path_and_stops_first_and_its_readers_follo
     assert copies(site, "db") == home and copies(site, "backup") == 2 * home
     assert len(set(copies(site, "everywhere"))) == 2
     assert "so it is pinned to its first machine" in said and "so it runs on the same machine as db" in said
-    assert "the stack remains pinned to that machine" in site.typed("down", "-p", site.name)
+    assert "the stack remains pinned to that machine" in site.text("down", "-p", site.name)
     write(3)
     site.up()
     assert copies(site, "db") == home and homes(site) == [(str(site.data), *home)]
@@ -101,16 +92,16 @@ def test_a_single_copy_stays_with_its_path_and_stops_first_and_its_readers_follo
     assert rows == sorted(rows) and set(rows) == set("123")
 
     other = ({"a1", "a2"} - set(home)).pop()
-    assert "Cannot move host path" in site.typed("volume", "move", site.data, other, status=1)
-    said = site.typed("agent", "drain", *home)
+    assert "Cannot move host path" in site.text("volume", "move", site.data, other, status=1)
+    said = site.text("agent", "drain", *home)
     assert f"conclave volume rm {site.data}," in said and "--move-volumes" not in said
-    said = site.typed("agent", "drain", *home, "--wait", status=1)
+    said = site.text("agent", "drain", *home, "--wait", status=1)
     assert "host paths must be moved manually" in said and "--move-volumes" not in said
-    site.typed("restart", "-d", f"{site.name}-db")
+    site.text("restart", "-d", f"{site.name}-db")
     why_awaited(site, "db", f"for {home[0]}, which has {site.data}")
-    site.typed("agent", "undrain", *home)
-    site.typed("down", "-p", site.name)
-    assert "forgotten" in site.typed("volume", "rm", site.data)
+    site.text("agent", "undrain", *home)
+    site.text("down", "-p", site.name)
+    assert "forgotten" in site.text("volume", "rm", site.data)
     assert homes(site) == [] and (site.data / "rows").exists()
     site.write({"db": {**IDLE, "volumes": [f"{site.data}:/data"], **on(other)}})
     site.up()
@@ -121,7 +112,7 @@ def test_a_take_over_is_refused_until_a_constraint_names_the_machine_of_the_file
     pg, reader = ({"sh": "", "volumes": [f"{site.data}:/data{mode}"]} for mode in ("", ":ro"))
     site.data.mkdir()
     site.write({"pg": pg, "reader": reader})
-    assert "read as a plain file, not a stack" in Site.up(site)
+    assert "read as a plain file, not a stack" in ComposeTestbed.up(site)
     before = site.view("pg")["copies"][0]
     for keys in {}, on(({"a1", "a2"} - {before["host"]}).pop()):
         site.write({"pg": {**pg, **keys}, "reader": reader})
@@ -131,21 +122,21 @@ def test_a_take_over_is_refused_until_a_constraint_names_the_machine_of_the_file
     site.write({"pg": {**pg, **on(before["host"])}, "reader": reader})
     site.up("--take-over")
     assert copies(site, "pg") == [before["host"]] and homes(site) == [(str(site.data), before["host"])]
-    site.until(f"{site.name}-reader", lambda view: [copy.get("host") for copy in view["copies"]] == [before["host"]])
+    site.when(f"{site.name}-reader", lambda view: [copy.get("host") for copy in view["copies"]] == [before["host"]])
 
 
 def test_a_path_without_a_home_gets_a_note_while_several_machines_could_become_that(site):
     def noted(**keys) -> bool:
         site.write({"app": {**IDLE, "volumes": [f"{site.data}/:/data"], **keys}})
-        return f"{site.data} will be pinned to the machine" in site.typed("up", "--plan", "-p", site.name)
+        return f"{site.data} will be pinned to the machine" in site.text("up", "--plan", "-p", site.name)
 
     assert not noted(**on("a2")) and not noted(**{"x-shared-paths": [str(site.data)]}) and noted()
     assert "is created if the path is missing; if the files already exist, specify their machine" in site.up()
     for typed in f"{site.data}/", f"{site.data.parent}//./x/../data":
-        assert site.typed("volume", "show", typed).startswith(f"{site.data} on ")
-    site.typed("down", "-p", site.name)
+        assert site.text("volume", "show", typed).startswith(f"{site.data} on ")
+    site.text("down", "-p", site.name)
     assert not noted()
-    assert "forgotten" in site.typed("volume", "rm", f"{site.data}/")
+    assert "forgotten" in site.text("volume", "rm", f"{site.data}/")
     assert noted()
 
 
@@ -163,13 +154,13 @@ def test_a_missing_directory_is_made_at_its_first_use_and_never_at_its_home(site
     site.up()
     assert path.stat().st_mode & 0o777 == 0o755
     home = copies(site, "app")
-    site.typed("down", "-p", site.name)
+    site.text("down", "-p", site.name)
     shutil.rmtree(site.data)
-    site.typed("up", "-d", "-p", site.name)
+    site.text("up", "-d", "-p", site.name)
     why_awaited(site, "app", "is missing on this agent: restore it")
     assert not site.data.exists() and homes(site) == [(str(path), *home)]
-    site.typed("volume", "abandon", path)
-    site.until(name, lambda view: view["services"][0]["running"])
+    site.text("volume", "abandon", path)
+    site.when(name, lambda view: view["services"][0]["running"])
     assert path.is_dir()
 
 
@@ -186,14 +177,14 @@ def test_a_service_from_before_the_level_is_unchanged_and_its_next_version_stays
 
     before = copy()
     older_write(site, "1")
-    for said in site.plan_at_level_2, Site.up(site, "-p", "older"):
+    for said in site.plan_at_level_2, ComposeTestbed.up(site, "-p", "older"):
         assert "older-db: unchanged" in said and "without its host path data; to prevent this, upgrade" in said
     assert copy()["task"] == before["task"]
     older_write(site, "2")
-    Site.up(site, "-p", "older")
+    ComposeTestbed.up(site, "-p", "older")
     assert copy()["task"] != before["task"] and copy()["host"] == before["host"]
-    assert "may be rescheduled without" not in site.typed("up", "--plan", "-p", "older")
-    site.typed("down", "-d", "-p", "older")
+    assert "may be rescheduled without" not in site.text("up", "--plan", "-p", "older")
+    site.text("down", "-d", "-p", "older")
 
 
 def moves(site, **keys) -> bool:
@@ -212,7 +203,7 @@ def test_a_path_that_the_file_calls_shared_has_no_home(site):
 def test_a_path_on_fuse_has_no_home(site):
     with fuse_directory(site.data):
         assert moves(site)
-        site.typed("down", "-p", site.name)
+        site.text("down", "-p", site.name)
 
 
 def test_nothing_restarts_when_other_services_come_and_go(site):

@@ -14,7 +14,8 @@ from example_files import without_failover
 from https_rig import PEBBLE, proxy_file, secured_hosts
 from pushed_images import base_layer
 from rig import PATIENCE, WHERE
-from stack_hosts import OUTSIDE, SERVE
+from stack_hosts import OUTSIDE
+from testbed.busybox import SERVE
 from typist import replaced, typist
 
 pytestmark = needs_root
@@ -60,7 +61,7 @@ def test_a_site_gets_its_certificate_and_answers_on_every_machine(hosts, user):
     status, headers, _ = request(f"{hosts.agents[1].host}:80", "GET", "/cart", headers={"Host": SHOP}, timeout=PATIENCE)
     assert (status, headers["Location"]) == (301, f"https://{SHOP}/cart")
     user.run("conclave stack show shop", f"^web is at https://{SHOP}/$")
-    assert hosts.ps("shop-web")["services"][0]["urls"] == [f"https://{SHOP}/"]
+    assert hosts.view("shop-web")["services"][0]["urls"] == [f"https://{SHOP}/"]
     assert json.loads(user.run("conclave up -p shop --plan -o json 2>/dev/null"))["urls"] == [f"https://{SHOP}/"]
 
 

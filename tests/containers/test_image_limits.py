@@ -88,13 +88,13 @@ def test_a_role_at_its_limit_leaves_space_and_can_give_up_old_versions(site):
     for reference in references:
         deploy(reference)
     error = site.refusal("image", "push", "--role", "shop/child", build("v4", 14))
-    site.cli("image", "push", "--role", "blog", build("blog", 10), secret=site.bob)
+    site.cli("image", "push", "--role", "blog", build("blog", 10), user="bob")
     (alarm,) = wait_until("the alarm", PATIENCE, lambda: alarms(site), 0.1)
     assert "role shop" in alarm["text"] and advice(alarm["next"]) == advice(error)
     site.cluster.must("status")
     metrics = request(site.cluster.at(site.cluster.leading(), site.cluster.admin), "GET", "/metrics")[2].decode()
     assert int(re.search(r'conclave_role_image_bytes{role="shop"} (\d+)', metrics)[1]) > 42 * MB
-    assert "shop" in site.cli("image", "df").stdout and "shop" not in site.cli("image", "df", secret=site.bob).stdout
+    assert "shop" in site.cli("image", "df").stdout and "shop" not in site.cli("image", "df", user="bob").stdout
 
     assert "add --force" in site.refusal("image", "rm", references[0])
     assert "--force" not in site.refusal("image", "rm", "--force", references[2])
@@ -124,7 +124,7 @@ def test_concurrent_and_abandoned_uploads_count(site):
     first.send(0)
     idle = Upload(site, 0, "shop/c", b"stays open")
     first.abort(1)
-    assert "2 machines keep" in site.cli("image", "push", "--role", "blog", build("big", 40), secret=site.bob).stderr
+    assert "2 machines keep" in site.cli("image", "push", "--role", "blog", build("big", 40), user="bob").stderr
     idle.send(0)
     remove_all(site)
 
@@ -141,7 +141,7 @@ def test_replication_stays_within_the_limit_and_continues_for_other_roles(site):
         lambda: all(len(row["machines"]) == row["copies_wanted"] for row in site.images()),
         0.1,
     )
-    assert "2 machines keep" in site.cli("image", "push", "--role", "blog", build("blog", 10), secret=site.bob).stderr
+    assert "2 machines keep" in site.cli("image", "push", "--role", "blog", build("blog", 10), user="bob").stderr
     wait_until("the alarm", PATIENCE, lambda: any("replicate" in one["text"] for one in alarms(site)), 0.1)
     remove_all(site)
 
@@ -154,7 +154,7 @@ def test_a_configured_limit_replaces_the_default_and_does_not_stop_repairs(site)
     assert "of its 5 MB" in site.refusal("image", "push", "--role", "shop", build("small", 1))
     assert site.push(build("wide", 52)) == reference
     wait_until("both agents store it", PATIENCE, lambda: len(site.keepers(reference)) == 2, 0.1)
-    agent, layer = site.agent("a2"), max(site.blobs("a2"), key=lambda path: path.stat().st_size)
+    agent, layer = site.machine("a2"), max(site.blobs("a2"), key=lambda path: path.stat().st_size)
     agent.kill()
     agent.reap()
     layer.unlink()

@@ -6,7 +6,6 @@ import contextlib
 import functools
 import hashlib
 import http.server
-import json
 import os
 import pathlib
 import random
@@ -17,9 +16,10 @@ import threading
 import pytest
 from rig import PATIENCE, WHERE
 from apart import enter, needs_root
-from cluster import Cluster, wait_until
+from cluster import wait_until
 from fake_registry import FakeRegistry
 from images import entry, link, tar, tool
+from testbed import Testbed
 
 pytestmark = needs_root
 
@@ -28,13 +28,10 @@ SMALL_MB = 160  # the disk of the agent a3
 QUICK = "update_config: {monitor: 0s}, rollback_config: {monitor: 0s}"
 
 
-class Site:
-    def __init__(self, cluster: Cluster, registry: FakeRegistry):
-        self.cluster, self.registry, self.image = cluster, registry, f"{registry.address}/box"
-
-    def typed(self, *words, status: int | None = 0) -> str:
-        done = self.cluster.conclave(*words, timeout=2 * PATIENCE, status=status)
-        return done.stdout + done.stderr
+class FilesTestbed(Testbed):
+    def __init__(self, registry: FakeRegistry):
+        super().__init__(WHERE / "kept", agents=3)
+        self.registry, self.image = registry, f"{registry.address}/box"
 
     def project(self, name: str, files: dict, where: str = "!= a3", **services: str) -> pathlib.Path:
         """Writes a stack whose services have these further keys, and the files beside it."""
@@ -47,20 +44,13 @@ class Site:
         return WHERE / name
 
     def up(self, name: str, *words: str) -> str:
-        return self.typed("up", "-p", name, "-f", WHERE / name / "compose.yaml", *words)
-
-    def down(self, name: str) -> None:
-        self.typed("down", "-p", name)
+        return self.text("up", "-p", name, "-f", WHERE / name / "compose.yaml", *words)
 
     def copy(self, service: str, but: str = "") -> dict:
-        def ready():
-            copies = json.loads(self.cluster.conclave("ps", service, "-o", "json").stdout)["copies"]
-            return next((one for one in copies if one.get("ready") and one["task"] != but), None)
-
-        return wait_until(f"a copy of {service}", PATIENCE, ready, 0.2)
+        return self.until(f"a copy of {service}", lambda: [c for c in self.copies(service) if c["task"] != but])[0]
 
     def inside(self, service: str, line: str) -> list:
-        return self.typed("task", "exec", self.copy(service)["task"], "--", "sh", "-c", line).split()
+        return self.text("task", "exec", self.copy(service)["task"], "--", "sh", "-c", line).split()
 
     def volume(self, name: str, machine: str) -> pathlib.Path:
         return next((self.cluster.where / machine).glob(f"volumes/*/{name}"))
@@ -75,17 +65,11 @@ def site():
     os.environ["no_proxy"] = "*"
     registry = FakeRegistry()
     registry.push("box", "1", *(link(f"bin/{name}", "busybox") for name in ("chown", "find", "rm", "touch")))
-    cluster = Cluster(WHERE / "kept", masters=1, agents=3)
-    cluster.agents[2].dir.mkdir()
-    tool("mount", "-t", "tmpfs", "-o", f"size={SMALL_MB}m,mode=0755", "small", cluster.agents[2].dir)
-    try:
-        cluster.start()
-        cluster.ready(PATIENCE)
-        yield Site(cluster, registry)
-    finally:
-        print(cluster.tails())
-        cluster.stop()
-        registry.close()
+    made = FilesTestbed(registry)
+    made.agents[2].dir.mkdir()
+    tool("mount", "-t", "tmpfs", "-o", f"size={SMALL_MB}m,mode=0755", "small", made.agents[2].dir)
+    with contextlib.closing(registry), made:
+        yield made
 
 
 # ---- written files ----
@@ -106,20 +90,20 @@ def test_a_file_is_kept_once_the_copy_has_written_it(site):
     (top / "app.conf").write_text("one")
     site.up("rows")
     first = site.copy("rows-app")
-    site.typed("task", "exec", first["task"], "--", "touch", "/crash")
+    site.text("task", "exec", first["task"], "--", "touch", "/crash")
     site.copy("rows-app", but=first["task"])
     rows(2)
-    site.typed("restart", "rows-app")
+    site.text("restart", "rows-app")
     rows(3)
     (top / "app.conf").write_text("two")
     assert "no longer" not in site.up("rows")
     rows(4)
     assert site.inside("rows-app", "cat /app.conf") == ["two"]
-    site.down("rows")
+    site.cli("down", "-p", "rows")
     site.up("rows")
     rows(5)
     assert site.copy("rows-app")["host"] == first["host"]
-    listed = site.typed("volume", "ls")
+    listed = site.text("volume", "ls")
     assert "rows_local_app.db" in listed and "app.conf" not in listed
 
     (top / "app.db").write_text("edited\n")
@@ -127,10 +111,10 @@ def test_a_file_is_kept_once_the_copy_has_written_it(site):
     assert "changes to ./app.db are not applied" in said
     assert "volume rm rows_local_app.db" in said and "unchanged" in said
     other = "a1" if first["host"] == "a2" else "a2"
-    site.typed("volume", "move", "rows_local_app.db", other)
+    site.text("volume", "move", "rows_local_app.db", other)
     assert site.copy("rows-app")["host"] == other
     rows(6)
-    site.down("rows")
+    site.cli("down", "-p", "rows")
 
 
 def test_a_file_that_no_copy_writes_stays_a_config_and_ties_to_no_machine(site):
@@ -139,8 +123,8 @@ def test_a_file_that_no_copy_writes_stays_a_config_and_ties_to_no_machine(site):
         site.project("free", {"web.conf": text}, f"== {machine}", web=web)
         site.up("free")
         assert site.inside("free-web", "cat /web.conf") == [text] and site.copy("free-web")["host"] == machine
-    assert "free_local" not in site.typed("volume", "ls")
-    site.down("free")
+    assert "free_local" not in site.text("volume", "ls")
+    site.cli("down", "-p", "free")
     wait_until("no trace", PATIENCE, lambda: not list(site.cluster.where.glob("a*/volumes/*/*free_local*")), 0.2)
 
 
@@ -161,11 +145,11 @@ def test_edits_of_a_directory_arrive_until_a_copy_changes_it(site):
     edited = {"a": "two", "kind": "file", "new/c": "new", "same": "x"}
     site.up("conf", "web")
     assert seen() == edited
-    site.typed("restart", "conf-other")
+    site.text("restart", "conf-other")
     assert seen("conf-other") == edited, "a service that was not updated takes no edit back"
-    site.typed("rollback", "conf-web")
+    site.text("rollback", "conf-web")
     assert seen() == {path.removeprefix("conf/"): text for path, text in files.items()}
-    site.down("conf")
+    site.cli("down", "-p", "conf")
     site.up("conf")
     assert seen() == edited
 
@@ -173,7 +157,7 @@ def test_edits_of_a_directory_arrive_until_a_copy_changes_it(site):
         note.unlink()  # as if an older agent had filled it
     (top / "conf/same").write_text("y")
     assert "conclave restart conf-" in site.up("conf") and seen() == edited
-    site.typed("restart", "conf-web")
+    site.text("restart", "conf-web")
     site.up("conf")
     edited["same"] = "y"
     assert seen() == edited
@@ -184,14 +168,14 @@ def test_edits_of_a_directory_arrive_until_a_copy_changes_it(site):
     assert "edited locally: a\n" in said and "changed by a copy: new/own\n" in said
     assert "volume rm conf_local_conf" in said
     assert site.copy("conf-web")["task"] == task
-    site.down("conf")
+    site.cli("down", "-p", "conf")
     assert "changed by a copy: new/own" in site.up("conf")
     assert seen() == {**edited, "new/own": "mine"}
-    site.typed("stop", "-p", "conf")
-    site.typed("volume", "rm", "conf_local_conf")
+    site.text("stop", "-p", "conf")
+    site.text("volume", "rm", "conf_local_conf")
     site.up("conf")
     assert seen() == {**edited, "a": "three"}
-    site.down("conf")
+    site.cli("down", "-p", "conf")
 
 
 def test_the_first_and_the_last_file_of_a_directory_are_edits_too(site):
@@ -207,7 +191,7 @@ def test_the_first_and_the_last_file_of_a_directory_are_edits_too(site):
     site.up("ends")
     assert site.inside("ends-web", "find /sites -type f") == []
     assert "ends-web: unchanged" in site.up("ends")
-    site.down("ends")
+    site.cli("down", "-p", "ends")
 
 
 # ---- save and load ----
@@ -315,13 +299,13 @@ def facts_of(top: pathlib.Path) -> dict:
 def test_whatever_save_writes_load_restores_and_a_move_brings(site, seed):
     name, archive = f"odd{seed}", WHERE / "odd.tar"
     archive.write_bytes(tar(entry("first")))
-    site.typed("volume", "load", name, archive, "--machine", "a1")
+    site.text("volume", "load", name, archive, "--machine", "a1")
     odd_tree(random.Random(seed), site.volume(name, "a1"), 511 if seed == 2 else (3, 30)[seed % 2])
     wanted = facts_of(site.volume(name, "a1"))
     try:
-        site.typed("volume", "save", name, archive)
-        site.typed("volume", "load", f"{name}-back", archive, "--machine", "a2")
-        site.typed("volume", "move", name, "a2")
+        site.text("volume", "save", name, archive)
+        site.text("volume", "load", f"{name}-back", archive, "--machine", "a2")
+        site.text("volume", "move", name, "a2")
         for arrived in f"{name}-back", name:
             found = facts_of(site.volume(arrived, "a2"))
             assert [facts["name"] for key, facts in wanted.items() if key not in found] == []
@@ -330,7 +314,7 @@ def test_whatever_save_writes_load_restores_and_a_move_brings(site, seed):
                 assert found[key] == facts
     finally:
         for volume, machine in (name, "a1"), (name, "a2"), (f"{name}-back", "a2"):
-            site.typed("volume", "rm", volume, "--machine", machine, status=None)
+            site.text("volume", "rm", volume, "--machine", machine, status=None)
 
 
 # ---- room ----
@@ -341,12 +325,12 @@ def noise(megabytes: int) -> bytes:
     return random.Random(megabytes).randbytes(megabytes * MB)
 
 
-def run_small(site: Site, *words, status: int = 0) -> str:
+def run_small(site: FilesTestbed, *words, status: int = 0) -> str:
     """The files of a tmpfs count as memory."""
-    return site.typed("run", "--host", "a3", "--mem", "512", *words, status=status)
+    return site.text("run", "--host", "a3", "--mem", "512", *words, status=status)
 
 
-def clutter(site: Site, name: str, count: int) -> None:
+def clutter(site: FilesTestbed, name: str, count: int) -> None:
     """Leaves unused images on the small disk, of about 32 MB each."""
     for number in range(count):
         site.registry.push(f"{name}{number}", f"{name}{number}", entry("large", noise(15)), packing="")
@@ -368,28 +352,28 @@ def test_a_load_a_fetch_and_a_move_get_the_room_of_old_sandboxes(site):
 
     (WHERE / "large.tar").write_bytes(tar(entry("large", noise(60))))
     sandbox(110)
-    site.typed("volume", "load", "loaded", WHERE / "large.tar", "--machine", "a3")
-    site.typed("volume", "move", "loaded", "a1")
-    site.typed("volume", "rm", "loaded", "--machine", "a3")
+    site.text("volume", "load", "loaded", WHERE / "large.tar", "--machine", "a3")
+    site.text("volume", "move", "loaded", "a1")
+    site.text("volume", "rm", "loaded", "--machine", "a3")
     sandbox(110)
     with served(WHERE) as address:
         fetch = f"x-fetch: [{{uri: {address}/large.tar, extract: false, cache: true}}]"
         memory = "resources: {limits: {memory: 512M}}"
         placed = f"deploy: {{{QUICK}, placement: {{constraints: [node.hostname == a3]}}, {memory}}}"
         (WHERE / "fetch.yaml").write_text(f"services: {{fetch: {{command: sleep 600, {fetch}, {placed}}}}}")
-        site.typed("up", WHERE / "fetch.yaml")
+        site.text("up", WHERE / "fetch.yaml")
         assert site.inside("fetch", "wc -c <large.tar") == [str((WHERE / "large.tar").stat().st_size)]
-        site.typed("down", "fetch")
-    site.typed("volume", "move", "loaded", "a3")
+        site.text("down", "fetch")
+    site.text("volume", "move", "loaded", "a3")
     assert (site.volume("loaded", "a3") / "large").read_bytes() == noise(60)
-    site.typed("volume", "rm", "loaded", "--machine", "a3")
+    site.text("volume", "rm", "loaded", "--machine", "a3")
     assert "AGENT_DISK_SHORT" not in site.alarms()
 
 
 def test_pulls_drop_unused_images_but_no_volume_and_a_real_lack_raises_an_alarm(site):
     (WHERE / "kept.tar").write_bytes(tar(entry("rows", noise(15))))
-    site.typed("volume", "load", "kept", WHERE / "kept.tar", "--machine", "a3")
-    site.typed("run", "--name", "stays", "--constraint", "node.hostname==a3", "--image", site.image, "sleep", "600")
+    site.text("volume", "load", "kept", WHERE / "kept.tar", "--machine", "a3")
+    site.text("run", "--name", "stays", "--constraint", "node.hostname==a3", "--image", site.image, "sleep", "600")
     clutter(site, "build", 5)
     site.registry.push("wide", "1", entry("large", noise(45)), packing="")
     run_small(site, "--image", f"{site.registry.address}/wide", "true")

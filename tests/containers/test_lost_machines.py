@@ -15,8 +15,8 @@ from cluster import wait_until
 from images import tool
 from rig import PATIENCE, WHERE
 from run_cli import run_cli
-from silent_site import Site, broken, throttled
-from stack_hosts import Hosts, Load, who
+from silent_site import PartitionTestbed, broken, throttled
+from stack_hosts import Load, StackHosts, who
 
 pytestmark = needs_root
 TIMEOUT_S = None if os.environ.get("CONCLAVE_TEST_TIMES") else 5
@@ -39,7 +39,7 @@ def case(function):
     return function
 
 
-def database_behind_a_broken_link(hosts: Hosts) -> None:
+def database_behind_a_broken_link(hosts: StackHosts) -> None:
     """Each of three hosts has a master and an agent: the leader is with a1, and the database on a2."""
     cluster = hosts.cluster
     timeout_s = TIMEOUT_S or 75
@@ -71,7 +71,7 @@ def database_behind_a_broken_link(hosts: Hosts) -> None:
 
 @case
 def a_relayed_agent_works_with_tls_and_follows_the_next_leader():
-    with Site(3, TIMEOUT_S, tls=True) as site:
+    with PartitionTestbed(3, TIMEOUT_S, tls=True) as site:
         site.serve("web", 3)
         before, leader, far = site.runs(3), site.leading(), site.agents[0]
         with broken([leader], [far]):
@@ -88,12 +88,12 @@ def a_relayed_agent_works_with_tls_and_follows_the_next_leader():
 
 @case
 def a_leader_that_is_cut_from_all_agents_hands_over_once():
-    with Site(3, None) as site:
+    with PartitionTestbed(3, None) as site:
         leader = site.leading()
         with broken([leader], site.agents):
             site.serve("web", 3)
             site.runs(3, seconds=30)
-            successor = site.until("another master leads", lambda: (now := site.leader()) is not leader and now)
+            successor = site.until("another master leads", lambda: (now := site.cluster.leader()) is not leader and now)
             site.all_connected()
             term = site.get("status")["term"]
             time.sleep(15)
@@ -102,7 +102,7 @@ def a_leader_that_is_cut_from_all_agents_hands_over_once():
 
 @case
 def followers_vouch_where_they_cannot_relay():
-    with Site(3, TIMEOUT_S) as site:
+    with PartitionTestbed(3, TIMEOUT_S) as site:
         site.serve("web", 3)
         before, leader = site.runs(3), site.leading()
         followers = ",".join(master.host for master in site.masters if master is not leader)
@@ -118,10 +118,10 @@ def followers_vouch_where_they_cannot_relay():
 @case
 def a_starved_new_leader_gives_nobody_up():
     """The brake is off, because it would hide the fault. The handshakes take the leader longer than the timeout."""
-    with Site(40, 5, "--election-ms", "10000", *NO_BRAKE, tls=True) as site:
+    with PartitionTestbed(40, 5, "--election-ms", "10000", *NO_BRAKE, tls=True) as site:
         successor = next(master for master in site.masters if master is not site.leading())
         with throttled(successor):
-            site.conclave("members", "transfer", site.masters.index(successor) + 1)
+            site.cli("members", "transfer", site.masters.index(successor) + 1, status=None)
             site.until("it leads", lambda: "leader_ready" in successor.log.read_text())
             time.sleep(25)
         site.all_connected()
@@ -130,14 +130,14 @@ def a_starved_new_leader_gives_nobody_up():
 
 @case
 def the_brake_holds_while_three_of_four_agents_are_cut_off():
-    with Site(4, TIMEOUT_S) as site:
+    with PartitionTestbed(4, TIMEOUT_S) as site:
         site.serve("web", 8)
         before = site.runs(8)
         with broken(site.masters, site.agents[1:]):
             site.outlast_two_timeouts()
             alarm = site.until("the alarm", lambda: site.alarm("AGENTS_BRAKE"))
             assert "3 of 4 agents" in alarm["text"] and "release-brake" in alarm["next"]
-            assert "release-brake" in site.conclave("why", "web").stdout
+            assert "release-brake" in site.cli("why", "web", status=None).stdout
         site.all_connected()
         site.until("the alarm ends", lambda: not site.alarm("AGENTS_BRAKE"))
         assert (site.running(), site.marks()) == (before, [])
@@ -146,7 +146,7 @@ def the_brake_holds_while_three_of_four_agents_are_cut_off():
 
 @case
 def an_operator_releases_the_brake():
-    with Site(4, TIMEOUT_S) as site:
+    with PartitionTestbed(4, TIMEOUT_S) as site:
         site.serve("web", 8)
         site.runs(8)
         with broken(site.masters, site.agents[1:]):
@@ -158,14 +158,14 @@ def an_operator_releases_the_brake():
 
 @case
 def an_agent_can_be_forgotten_while_the_brake_holds():
-    with Site(3, 5) as site, broken(site.masters, site.agents):
+    with PartitionTestbed(3, 5) as site, broken(site.masters, site.agents):
         site.until("the alarm", lambda: site.alarm("AGENTS_BRAKE"))
-        site.until("a1 is forgotten", lambda: site.conclave("agent", "forget", "a1").returncode == 0)
+        site.until("a1 is forgotten", lambda: site.cli("agent", "forget", "a1", status=None).returncode == 0)
         assert len(site.marks()) == 1
 
 
 def all_agents_are_cut_off(*flags: str, marked: int) -> None:
-    with Site(4, TIMEOUT_S, *flags) as site:
+    with PartitionTestbed(4, TIMEOUT_S, *flags) as site:
         site.serve("web", 8)
         gate = site.where / "gate"
         line = f"echo run >>{site.where}/runs; until test -e {gate}; do sleep 1; done"
@@ -196,7 +196,7 @@ def without_the_brake_copies_stay_listed_and_tasks_are_taken_back():
 
 @case
 def a_service_is_whole_25_s_after_a_machine_has_lost_power():
-    with Site(3, None) as site:
+    with PartitionTestbed(3, None) as site:
         site.serve("web", 3)
         site.serve("patient", 3, **{"x-unreachable-delay": "0s"})
         site.runs(6)
@@ -217,11 +217,13 @@ def a_service_is_whole_25_s_after_a_machine_has_lost_power():
 
 @case
 def a_timeout_that_a_flag_has_chosen_comes_before_the_early_replacement():
-    with Site(2, 75) as site:
+    with PartitionTestbed(2, 75) as site:
         site.serve("web", 2)
         site.runs(2)
         site.agents[0].kill()
-        site.until("why names the timeout", lambda: "unresponsive for 75 s" in site.conclave("why", "web").stdout)
+        site.until(
+            "why names the timeout", lambda: "unresponsive for 75 s" in site.cli("why", "web", status=None).stdout
+        )
 
 
 @pytest.fixture(scope="module")
@@ -230,7 +232,7 @@ def results(request):
     enter("test_lost_machines")
     (WHERE / "resolv.conf").write_text("")
     tool("mount", "--bind", WHERE / "resolv.conf", "/etc/resolv.conf")
-    with Hosts(masters=3) as hosts, concurrent.futures.ThreadPoolExecutor(len(CASES) + 1) as pool:
+    with StackHosts(masters=3) as hosts, concurrent.futures.ThreadPoolExecutor(len(CASES) + 1) as pool:
         begun = {}
         if "database_behind_a_broken_link" in selected:
             begun["database_behind_a_broken_link"] = pool.submit(database_behind_a_broken_link, hosts)

@@ -17,7 +17,7 @@ from apart import enter, name_server, needs_root
 from cluster import request, wait_until
 from images import tool
 from rig import PATIENCE, WHERE
-from stack_hosts import NET, OUTSIDE, Hosts, Load, fetch, kernel_inventory, network_inside, network_of, who
+from stack_hosts import NET, OUTSIDE, Load, StackHosts, fetch, kernel_inventory, network_inside, network_of, who
 
 pytestmark = needs_root
 TIMED = bool(os.environ.get("CONCLAVE_TEST_TIMES"))
@@ -56,18 +56,18 @@ def hosts():
     enter("test_networks")
     (WHERE / "resolv.conf").write_text(f"nameserver {OUTSIDE}\noptions timeout:30\n")
     tool("mount", "--bind", WHERE / "resolv.conf", "/etc/resolv.conf")
-    with Hosts(masters=3) as made, name_server(OUTSIDE, "192.0.2.7"):
+    with StackHosts(masters=3) as made, name_server(OUTSIDE, "192.0.2.7"):
         made.up("shop", SHOP.replace("VERSION", "one"))
         for agent in made.agents:
             wait_until(f"port 80 of {agent.name}", PATIENCE, functools.partial(who, agent.host))
         yield made
 
 
-def address_of(hosts: Hosts, service: str) -> str:
-    return hosts.ps(service)["services"][0]["virtual_address"]
+def address_of(hosts: StackHosts, service: str) -> str:
+    return hosts.view(service)["services"][0]["virtual_address"]
 
 
-def heard(hosts: Hosts, service: str, target: str) -> list:
+def heard(hosts: StackHosts, service: str, target: str) -> list:
     """As Hosts.asks, for a copy that has only just come up."""
     line = f"until wget -qO- http://{target}/cgi-bin/who 2>/dev/null; do sleep 0.2; done"
     return hosts.inside(service, line).split()
@@ -237,7 +237,7 @@ def test_no_request_fails_while_the_cluster_changes(hosts):
         hosts.cluster.ready(PATIENCE)
         hosts.cli("agent", "drain", "a3")
         wait_until(
-            "the move", PATIENCE, lambda: [one["host"] for one in hosts.ps("shop-web")["copies"]] == ["a2"] * 2, 0.5
+            "the move", PATIENCE, lambda: [one["host"] for one in hosts.view("shop-web")["copies"]] == ["a2"] * 2, 0.5
         )
         load.goes_on()
     print(f"{len(load.answers)} requests succeeded, {len(load.failures)} failed")
@@ -269,7 +269,7 @@ def arrives(client: socket.socket, server: socket.socket) -> bool:
 
 
 @contextlib.contextmanager
-def flows_must_leave_a3(hosts: Hosts):
+def flows_must_leave_a3(hosts: StackHosts):
     """Yields a function to call as soon as a3 is cut off. A UDP flow from a1 to the web copy there, and the connections
     that this function begins, must end up at the other copy."""
     a1, target = hosts.agents[0], (address_of(hosts, "shop-web"), 9000)
@@ -298,12 +298,12 @@ def flows_must_leave_a3(hosts: Hosts):
         assert all(one.getpeername() for one in waiting)
 
 
-def listed(hosts: Hosts, name: str) -> str:
+def listed(hosts: StackHosts, name: str) -> str:
     """The elements of a set of a1."""
     return hosts.on(hosts.agents[0], "nft", "list", "set", "ip", "conclave", name).partition("elements")[2]
 
 
-def list_fill(hosts: Hosts) -> bool:
+def list_fill(hosts: StackHosts) -> bool:
     """Flows that were struck off hold their room for a second, so one round may not be enough."""
     db = address_of(hosts, "shop-db")
     with network_of(hosts.namespace(hosts.agents[0])), socket.socket(type=socket.SOCK_DGRAM) as crowd:

@@ -8,7 +8,7 @@ from apart import enter, needs_root
 from cluster import TOP, wait_until
 from images import tool
 from rig import PATIENCE, WHERE
-from stack_hosts import Hosts, network_of, who
+from stack_hosts import StackHosts, network_of, who
 from test_forwarding import CLIENT, STACK
 
 pytestmark = needs_root
@@ -20,7 +20,7 @@ def hosts():
     enter("test_old_nft")
     tool("cp", "-a", old_nft, WHERE / "nft")
     assert "v0.9.8" in tool(WHERE / "nft" / "nft", "--version")
-    made = Hosts(agents=2)
+    made = StackHosts(agents=2)
     for agent in made.agents:       # The agent then also loads the rules that restrict forwarding.
         made.on(agent, "sysctl", "-w", "net.ipv4.ip_forward=0", "net.ipv4.conf.default.forwarding=0")
     with made:
@@ -36,7 +36,7 @@ def test_the_rules_load_with_the_nft_of_debian_11(hosts):
     a1.kill()  # The next agent writes all backends by a script.
     a1.start()
     hosts.up("client", CLIENT, "--wait", f"{PATIENCE}s")
-    virtual = hosts.ps("site-web")["services"][0]["virtual_address"]
+    virtual = hosts.view("site-web")["services"][0]["virtual_address"]
     for target, place in ((a1.host, 80), "/proc/self/ns/net"), ((virtual, 8000), hosts.namespace(a1)):
         seen = set()
         with network_of(place):

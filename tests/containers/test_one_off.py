@@ -13,12 +13,12 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from apart import enter, needs_root
-from cluster import Cluster, request, wait_until
+from cluster import request, wait_until
 from inside import Terminal
 from rig import PATIENCE, WHERE
 from run_cli import BINARY
 from secured import SecuredCluster
-from test_stacks import Site
+from test_stacks import ComposeTestbed
 
 pytestmark = needs_root
 
@@ -36,31 +36,23 @@ socketserver.ThreadingTCPServer(("127.0.0.1", 7007), Echo).serve_forever()
 @pytest.fixture(scope="module")
 def site():
     enter("one-off")
-    os.environ["no_proxy"] = "*"
-    made = Site()
-    made.cluster = Cluster(WHERE / "one-off", masters=3, agents=2)
+    made = ComposeTestbed("one-off", masters=3, agents=2)
     (WHERE / "shop").mkdir()
     os.chdir(WHERE / "shop")
     pathlib.Path("password").write_text("sesame")
     serves = {"sh": "echo row >/data/row; httpd -p 8000 -h /data", "volumes": ["rows:/data"]}
-    web = {"image": made.image("entry", Entrypoint=["/entry"]), "command": ["sleep", "600"], "secrets": ["password"]}
+    web = {"image": made.push("entry", Entrypoint=["/entry"]), "command": ["sleep", "600"], "secrets": ["password"]}
     services = {
         "db": serves,
         "web": {**web, "environment": {"A": "1", "B": "2"}, "ports": ["8080:80"]},
         "mailer": {"sh": "true", "x-exclusive": True, "x-exclusive-lease": "1m"},
     }
-    try:
-        made.cluster.start()
-        made.cluster.ready(PATIENCE)
+    with made:
         os.environ["CONCLAVE_MASTERS"] = made.cluster.http
         made.write(services, volumes={"rows": {}}, secrets={"password": {"file": "./password"}})
         made.up()
-        made.typed("run", "--name", "plain", "-e", "A=3", "--", "/usr/bin/python3", "-c", ECHO)
+        made.text("run", "--name", "plain", "-e", "A=3", "--", "/usr/bin/python3", "-c", ECHO)
         yield made
-    finally:
-        print(made.cluster.tails())
-        made.cluster.stop()
-        made.registry.close()
 
 
 SH = "sh", "-c"
@@ -84,8 +76,8 @@ def client(*words):
             process.kill()
 
 
-def jobs(site: Site) -> list:
-    return [one["name"] for one in json.loads(site.typed("ps", "-o", "json", status=None))["services"] if one["job"]]
+def jobs(site: ComposeTestbed) -> list:
+    return [one["name"] for one in json.loads(site.text("ps", "-o", "json", status=None))["services"] if one["job"]]
 
 
 def test_the_command_has_the_entrypoint_variables_secrets_and_network_of_its_service(site):
@@ -143,20 +135,20 @@ def test_a_volume_has_one_writer_unless_the_flag_says_otherwise(site):
     assert out == b"row\n" and "Read-only" in err
     assert "shop_rows is mounted read-only because shop-db writes to it" in err
     run("--write", "db", "touch", "/data/more")
-    site.typed("stop", "db")
+    site.text("stop", "db")
     with client("stack", "run", "db", *SH, "rm /data/more && echo up; cat") as (process, _):
-        site.typed("scale", "db", "1", "-d")
-        site.until("db", lambda view: re.search("shop-db-run-.* has not exited yet", view["services"][0]["reason"]))
+        site.text("scale", "db", "1", "-d")
+        site.when("db", lambda view: re.search("shop-db-run-.* has not exited yet", view["services"][0]["reason"]))
         process.stdin.close()
         assert process.wait(PATIENCE) == 0
-    site.until("db", lambda view: view["services"][0]["ready"])
-    assert "-run-" not in site.typed("state", "show", "claim")
+    site.when("db", lambda view: view["services"][0]["ready"])
+    assert "-run-" not in site.text("state", "show", "claim")
 
 
 def test_it_runs_beside_an_exclusive_copy_only_on_purpose(site):
     assert "--beside-exclusive" in run("mailer", "true", status=125)[1]
     assert run("--beside-exclusive", "mailer", *SH, "echo -$CONCLAVE_FENCE-")[0] == b"--\n"
-    site.typed("stop", "mailer")
+    site.text("stop", "mailer")
     assert re.fullmatch(rb"\d+\n", run("mailer", *SH, "echo $CONCLAVE_FENCE")[0])
 
 
@@ -169,12 +161,12 @@ def test_nothing_stays_of_a_client_that_is_killed_or_never_comes(site):
     body = json.dumps({"id": "0000abcd", "command": ["touch", str(mark)]})
     path, headers = "/conclave/v1/services/plain/one-off", {"Content-Type": "application/json"}
     assert request(site.cluster.masters[0].host, "POST", path, body, headers)[0] == 200
-    site.until("plain-run-0000abcd", lambda view: view["services"][0]["running"])
+    site.when("plain-run-0000abcd", lambda view: view["services"][0]["running"])
     with client("stack", "run", "db", *SH, "sleep 60123 & echo up; wait"):
         wait_until("the command runs", PATIENCE, lambda: sleeps("60123"))
     wait_until("the command ends", PATIENCE, lambda: not sleeps("60123"))
     wait_until("its job is removed", PATIENCE, lambda: not [one for one in jobs(site) if "db" in one], 0.2)
-    site.typed("down", "plain-run-0000abcd")
+    site.text("down", "plain-run-0000abcd")
     assert not mark.exists()
 
 
@@ -199,9 +191,9 @@ def serves_row(port: int) -> bool:
 def test_forward_reaches_an_inner_port_also_after_a_restart(site):
     with client("forward", "db", "0:8000") as (process, line):
         wait_until("the first copy answers", PATIENCE, lambda: serves_row(port_of(line)))
-        site.typed("restart", "db")
+        site.text("restart", "db")
         wait_until("the second copy answers", PATIENCE, lambda: serves_row(port_of(line)))
-        assert "cannot listen" in site.typed("forward", "db", f"{port_of(line)}:8000", status=1)
+        assert "cannot listen" in site.text("forward", "db", f"{port_of(line)}:8000", status=1)
         process.send_signal(signal.SIGINT)
         assert process.wait(PATIENCE) == 0
 
@@ -214,9 +206,9 @@ def test_forward_carries_every_byte_of_more_connections_than_it_has_sessions(sit
 
 def test_forward_says_what_is_wrong(site):
     for ports in "0", "http", "70000", "1:2:3", ":80":
-        assert "LOCAL:PORT" in site.typed("forward", "db", ports, status=64)
-    assert "PORT is missing" in site.typed("forward", "db", status=64)
-    assert "no such copy" in site.typed("forward", "db.9", "0:8000", status=1)
+        assert "LOCAL:PORT" in site.text("forward", "db", ports, status=64)
+    assert "PORT is missing" in site.text("forward", "db", status=64)
+    assert "no such copy" in site.text("forward", "db.9", "0:8000", status=1)
     with client("forward", "db", "0:9") as (process, line):
         assert exchange(port_of(line), b"") == b""
         assert "port 9 in the task: Connection refused" in process.stderr.readline()

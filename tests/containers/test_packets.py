@@ -14,7 +14,7 @@ from apart import enter, needs_root
 from cluster import wait_until
 from images import tool
 from rig import PATIENCE
-from stack_hosts import OUTSIDE, Hosts, fetch, network_inside, network_of, who
+from stack_hosts import OUTSIDE, StackHosts, fetch, network_inside, network_of, who
 
 pytestmark = needs_root
 SERVED_S = 5  # after its port is published
@@ -33,7 +33,7 @@ BASE = "services:\n" + service("client", "== a1", "ports: ['8000:8000']")
 @pytest.fixture(scope="module")
 def hosts():
     enter("test_packets")
-    with Hosts() as made:
+    with StackHosts() as made:
         made.up("base", BASE)
         for agent in made.agents:
             wait_until(f"port 8000 of {agent.name}", PATIENCE, functools.partial(who, agent.host, 8000))
@@ -46,7 +46,7 @@ def held():
         yield sockets.enter_context
 
 
-def inside(hosts: Hosts, name: str):
+def inside(hosts: StackHosts, name: str):
     return network_of(network_inside(hosts, hosts.copies(name)[0]))
 
 
@@ -177,10 +177,10 @@ def test_a_server_in_an_unused_part_of_a_pool_is_reached_and_served(hosts, held,
         assert b" 200 " in client.recv(99)
 
 
-def connections_open(hosts: Hosts, held, name: str, port: int) -> list:
+def connections_open(hosts: StackHosts, held, name: str, port: int) -> list:
     """Pairs of client and server: through a public port, and to the virtual address from a copy and from a host."""
     a1 = hosts.agents[0]
-    virtual = hosts.ps(name)["services"][0]["virtual_address"], 9000
+    virtual = hosts.view(name)["services"][0]["virtual_address"], 9000
     with inside(hosts, name):
         server = socket.create_server(("", 9000))
     server.settimeout(PATIENCE)

@@ -60,10 +60,10 @@ def test_an_image_is_kept_three_times_and_runs_on_any_machine_but_only_for_its_r
     assert site.blobs(fourth) == []
     assert site.output(reference, "cat /name", fourth) == "first"
     for name in reference, "images.conclave/first":
-        failure = site.output(name, "true", fourth, "blog", secret=site.bob, status=127)
+        failure = site.output(name, "true", fourth, "blog", user="bob", status=127)
         assert "image not found in role blog" in failure
-    assert "3/3" in site.cli("image", "ls").stdout and "first" not in site.cli("image", "ls", secret=site.bob).stdout
-    assert "image first with the tag latest not found" in site.refusal("image", "rm", "first", secret=site.bob)
+    assert "3/3" in site.cli("image", "ls").stdout and "first" not in site.cli("image", "ls", user="bob").stdout
+    assert "image first with the tag latest not found" in site.refusal("image", "rm", "first", user="bob")
 
 
 def test_a_tag_means_the_last_push_and_only_new_layers_are_sent(site):
@@ -115,7 +115,7 @@ def test_a_push_that_is_cut_off_damaged_too_large_or_anothers_changes_nothing(si
         (WHERE / "bad.tar").write_bytes(data)
         assert words in site.refusal("image", "push", "--role", "shop", WHERE / "bad.tar")
     assert "'bob' is not allowed to modify images in role shop" in site.refusal(
-        "image", "push", "--role", "shop", archive("bobs"), secret=site.bob
+        "image", "push", "--role", "shop", archive("bobs"), user="bob"
     )
 
     blob = b"0123456789" * 100
@@ -179,7 +179,7 @@ def test_a_copy_is_made_up_for_after_a_drain_a_lost_disk_and_a_lost_machine_with
     site.cluster.must("agent", "undrain", drained)
 
     for name in drained, min(keepers):
-        agent = site.agent(name)
+        agent = site.machine(name)
         agent.kill()
         agent.reap()
         shutil.rmtree(agent.dir / "pushed")
@@ -188,7 +188,7 @@ def test_a_copy_is_made_up_for_after_a_drain_a_lost_disk_and_a_lost_machine_with
     wait_until("a third copy", PATIENCE, lambda: sum(path.name == manifest for path in site.blobs()) >= 3)
 
     lost = min(site.kept_by_three(reference))
-    site.agent(lost).kill()
+    site.machine(lost).kill()
     site.cluster.leading().kill()
     for name in site.kept_by_three(reference, without=lost):
         assert manifest in {path.name for path in site.blobs(name)}

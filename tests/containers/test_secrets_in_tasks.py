@@ -14,11 +14,11 @@ import textwrap
 import pytest
 from rig import PATIENCE, WHERE, Tasks, docker, plain
 from apart import enter, needs_root
-from cluster import BINARY, Cluster, Node, paths_below, request, wait_until
+from cluster import BINARY, Node, paths_below, request, wait_until
 from executor_api import executor_info
 from executor_rig import Executors
 from fake_registry import FakeRegistry
-from run_cli import run_cli
+from testbed import Testbed
 
 pytestmark = needs_root
 
@@ -26,56 +26,42 @@ PASSWORD, NEXT, TOKEN = "planted-password-one", "planted-password-two", "planted
 QUICK = "deploy: {update_config: {monitor: 0s}, rollback_config: {monitor: 0s}}, stop_grace_period: 0s"
 
 
-class Site:
+class SecretsTestbed(Testbed):
     """A cluster with one agent. It remembers all that its commands have printed."""
 
     def __init__(self, name: str, masters: int = 1):
-        self.cluster = Cluster(WHERE / name, masters=masters, agents=1)
+        super().__init__(WHERE / name, masters)
         self.said = ""
 
-    def __enter__(self) -> "Site":
-        self.cluster.start()
-        self.cluster.ready(PATIENCE)
-        return self
-
-    def __exit__(self, *_) -> None:
-        self.cluster.stop()
-
-    def typed(self, *words, status: int | None = 0, stdin: str | None = None, **variables) -> str:
-        variables["CONCLAVE_MASTERS"] = self.cluster.http
-        done = run_cli(*words, status=status, stdin=stdin, variables=variables, timeout=2 * PATIENCE)
+    def cli(self, *words, **options):
+        done = super().cli(*words, **options)
         self.said += done.stdout + done.stderr
-        return done.stdout + done.stderr
+        return done
 
     def up(self, directory: pathlib.Path, *flags, **more) -> str:
-        return self.typed(
+        return self.text(
             "up", "--wait", f"{PATIENCE}s", "-p", directory.name, *flags, "-f", directory / "compose.yaml", **more
         )
 
-    def view(self, name: str) -> dict:
-        return json.loads(self.typed("ps", name, "-o", "json"))
-
     def task(self, name: str) -> str:
-        return next(copy["task"] for copy in self.view(name)["copies"] if copy["ready"])
+        return self.copies(name)[0]["task"]
 
     def inside(self, name: str, line: str) -> list:
         """The words that a command prints in the service's copy. They may be secret, so they are not remembered."""
-        return self.cluster.conclave(
-            "task", "exec", self.task(name), "sh", "-c", line, timeout=PATIENCE, status=0
-        ).stdout.split()
+        return super().cli("task", "exec", self.task(name), "sh", "-c", line).stdout.split()
 
     def expect_nowhere(self, *values: str) -> None:
         """Searches the files of masters and agents, a back-up, a bundle, and all output, in each usual encoding."""
         where = self.cluster.where
         for name in "backup", "bundle.tar.gz":
             (where / name).unlink(missing_ok=True)
-        self.typed("snapshot", "save", where / "backup")
-        self.typed("bundle", where / "bundle.tar.gz")
+        self.text("snapshot", "save", where / "backup")
+        self.text("bundle", where / "bundle.tar.gz")
         for words in "secret ls -o json", "events --json", "log grep position -o jsonl", "state show secrets --json":
-            self.typed(*words.split())
+            self.text(*words.split())
         texts = {
             "the output": self.said.encode(),
-            "/state": request(self.cluster.leading().host, "GET", "/state", timeout=PATIENCE)[2],
+            "/state": self.api("GET", "/state").body,
         }
         with tarfile.open(where / "bundle.tar.gz") as bundle:
             texts |= {member.name: bundle.extractfile(member).read() for member in bundle if member.isfile()}
@@ -120,7 +106,7 @@ def image(namespaces):
 
 @pytest.fixture(scope="module")
 def site(namespaces):
-    with Site("one") as made:
+    with SecretsTestbed("one") as made:
         yield made
 
 
@@ -148,9 +134,9 @@ def test_secrets_and_configs_are_files_in_memory_and_a_change_updates_only_who_m
         site_conf="listen",
     )
     assert "conclave secret set made-before FILE" in site.up(shop, status=1, TOKEN=TOKEN)
-    site.typed("secret", "set", "made-before", stdin="first")
+    site.text("secret", "set", "made-before", stdin="first")
     assert "secret shop_password: create" in site.up(shop, "--plan", TOKEN=TOKEN)
-    assert "shop_password" not in site.typed("secret", "ls")
+    assert "shop_password" not in site.text("secret", "ls")
     site.up(shop, TOKEN=TOKEN)
     read = "for f in /run/secrets/password /run/secrets/outer /inline /etc/site.conf; do cat $f; echo; done"
     assert site.inside("shop-web", read) == [PASSWORD, "first", "level=${LEVEL}-3", "listen"]
@@ -165,19 +151,19 @@ def test_secrets_and_configs_are_files_in_memory_and_a_change_updates_only_who_m
     (shop / "password.txt").write_text(NEXT)
     site.up(shop, TOKEN=TOKEN)
     assert site.inside("shop-web", read)[:2] == [NEXT, "first"]
-    site.typed("rollback", "--wait", f"{PATIENCE}s", "shop-web")
+    site.text("rollback", "--wait", f"{PATIENCE}s", "shop-web")
     assert site.inside("shop-web", read)[:2] == [PASSWORD, "first"]
-    site.typed("secret", "set", "--wait", f"{PATIENCE}s", "made-before", stdin="second")
+    site.text("secret", "set", "--wait", f"{PATIENCE}s", "made-before", stdin="second")
     assert site.inside("shop-web", read)[:2] == [PASSWORD, "second"]
     assert site.task("shop-db") == db
 
-    assert site.typed("secret", "show", "shop_site") == "listen"
-    assert "only tasks can read its value" in site.typed("secret", "show", "shop_password", status=1)
-    assert "of shop-web: update or remove" in site.typed("secret", "rm", "made-before", status=1)
+    assert site.text("secret", "show", "shop_site") == "listen"
+    assert "only tasks can read its value" in site.text("secret", "show", "shop_password", status=1)
+    assert "of shop-web: update or remove" in site.text("secret", "rm", "made-before", status=1)
     site.expect_nowhere(PASSWORD, NEXT, TOKEN)
-    site.typed("down", "--wait", f"{PATIENCE}s", "shop-web", "shop-db")
-    assert [row["name"] for row in json.loads(site.typed("secret", "ls", "-o", "json"))] == ["made-before"]
-    site.typed("secret", "rm", "made-before")
+    site.text("down", "--wait", f"{PATIENCE}s", "shop-web", "shop-db")
+    assert [row["name"] for row in json.loads(site.text("secret", "ls", "-o", "json"))] == ["made-before"]
+    site.text("secret", "rm", "made-before")
 
 
 def test_relative_mounts_are_shipped_or_become_volumes(site, image):
@@ -249,9 +235,9 @@ def test_the_masters_keep_the_order_and_a_failed_migration_leaves_the_old_copies
     )
     site.up(app, "-d", V="1")
     wait_until("the database runs", PATIENCE, lambda: site.view("app-db")["services"][0]["running"])
-    assert "waits for app-db to be healthy" in site.typed("why", "app-migrate", status=None)
-    assert "waits for app-migrate to finish" in site.typed("ps", status=None)
-    site.typed(
+    assert "waits for app-db to be healthy" in site.text("why", "app-migrate", status=None)
+    assert "waits for app-migrate to finish" in site.text("ps", status=None)
+    site.text(
         "task",
         "exec",
         site.view("app-db")["copies"][0]["task"],
@@ -286,9 +272,9 @@ def test_a_private_registry_and_the_secret_fields_of_a_task_take_secrets_of_the_
     private = FakeRegistry("ada:secret")
     for name in "one", "two":
         private.push(name, name)
-    site.typed("secret", "set", "login", stdin=json.dumps({"auths": {private.address: {"auth": "YWRhOm9sZA=="}}}))
-    site.typed("secret", "set", "key", stdin=TOKEN)
-    site.typed("secret", "set", "--role", "other", "foreign", stdin="x")
+    site.text("secret", "set", "login", stdin=json.dumps({"auths": {private.address: {"auth": "YWRhOm9sZA=="}}}))
+    site.text("secret", "set", "key", stdin=TOKEN)
+    site.text("secret", "set", "--role", "other", "foreign", stdin="x")
     site.up(
         project(
             "closed", f"services: {{web: {{image: {private.address}/one, command: sleep 600, x-pull-secret: login}}}}"
@@ -298,10 +284,10 @@ def test_a_private_registry_and_the_secret_fields_of_a_task_take_secrets_of_the_
     wait_until(
         "the old token is refused",
         PATIENCE,
-        lambda: "authentication required" in site.typed("why", "closed-web", status=None),
+        lambda: "authentication required" in site.text("why", "closed-web", status=None),
         0.2,
     )
-    site.typed(
+    site.text(
         "secret", "set", "login", stdin=json.dumps({"auths": {private.address: {"auth": private.authorization}}})
     )
     assert (
@@ -334,7 +320,7 @@ def test_a_private_registry_and_the_secret_fields_of_a_task_take_secrets_of_the_
 
 
 def test_an_executor_and_the_tasks_of_a_group_get_their_secrets(site):
-    site.typed("secret", "set", "shared", stdin=NEXT)
+    site.text("secret", "set", "shared", stdin=NEXT)
     command = with_variable("echo ${#KEY} >length; sleep 600", reference("shared"))
     tasks = Executors(site.cluster)
     with tasks.framework:
@@ -345,7 +331,7 @@ def test_an_executor_and_the_tasks_of_a_group_get_their_secrets(site):
         site.expect_nowhere(NEXT)
 
 
-def master_replace(site: Site) -> None:
+def master_replace(site: SecretsTestbed) -> None:
     cluster = site.cluster
     old = cluster.masters[0]
     host = f"{old.host.rsplit('.', 1)[0]}.{int(old.host.rsplit('.', 1)[1]) + 1}"
@@ -366,14 +352,14 @@ def master_replace(site: Site) -> None:
     shutil.rmtree(old.dir)
 
 
-def restore(site: Site, *flags) -> str:
+def restore(site: SecretsTestbed, *flags) -> str:
     """Puts the only master back from the back-up, into an empty directory."""
     master = site.cluster.masters[0]
     master.kill()
     master.reap()
     shutil.rmtree(master.dir)
     peers = master.arguments[master.arguments.index("--peers") + 1]
-    said = site.typed(
+    said = site.text(
         "snapshot",
         "restore",
         site.cluster.where / "backup",
@@ -390,16 +376,16 @@ def restore(site: Site, *flags) -> str:
 
 def test_secrets_survive_the_replacement_of_all_masters_and_a_restore(namespaces):
     def restarted() -> list:
-        site.typed("restart", "--wait", f"{PATIENCE}s", "vault-app")
+        site.text("restart", "--wait", f"{PATIENCE}s", "vault-app")
         return site.inside("vault-app", "cat secrets/password")
 
-    with Site("two") as site:
+    with SecretsTestbed("two") as site:
         text = f"services: {{app: {{command: sleep 600, secrets: [password], {QUICK}}}}}\n"
         text += "secrets: {password: {file: pw}}"
         site.up(project("vault", text, pw=PASSWORD))
         master_replace(site)
         assert restarted() == [PASSWORD]
-        assert "not their encryption key" in site.typed("snapshot", "save", site.cluster.where / "backup")
+        assert "not their encryption key" in site.text("snapshot", "save", site.cluster.where / "backup")
         key_file, saved = site.cluster.masters[0].dir / "secrets.key", WHERE / "saved.key"
         assert key_file.stat().st_mode & 0o777 == 0o600
         shutil.copy(key_file, saved)
@@ -407,16 +393,16 @@ def test_secrets_survive_the_replacement_of_all_masters_and_a_restore(namespaces
         assert restarted() == [PASSWORD]
 
         assert "cannot be decrypted because their key is missing: vault_password" in restore(site)
-        wait_until("the alarm", PATIENCE, lambda: "SECRETS_LOST" in site.typed("status", status=None), 0.2)
-        assert "the encryption key for secret vault_password is missing" in site.typed("why", "vault-app", status=None)
+        wait_until("the alarm", PATIENCE, lambda: "SECRETS_LOST" in site.text("status", status=None), 0.2)
+        assert "the encryption key for secret vault_password is missing" in site.text("why", "vault-app", status=None)
         shutil.copy(saved, key_file)
-        wait_until("the key is back", PATIENCE, lambda: "kept" in site.typed("secret", "ls"), 0.2)
+        wait_until("the key is back", PATIENCE, lambda: "kept" in site.text("secret", "ls"), 0.2)
         wait_until("a copy", PATIENCE, lambda: site.view("vault-app")["services"][0]["ready"])
         assert restarted() == [PASSWORD]
 
 
 def test_the_first_secret_is_on_a_majority_with_its_key_when_it_is_acknowledged(namespaces):
-    with Site("three", masters=3) as site:
+    with SecretsTestbed("three", masters=3) as site:
         cluster = site.cluster
         leader, value = cluster.leading(), os.urandom(512_000)
         follower = next(master for master in cluster.masters if master is not leader)
@@ -433,10 +419,10 @@ def test_the_first_secret_is_on_a_majority_with_its_key_when_it_is_acknowledged(
                 "its value",
                 PATIENCE,
                 lambda: (
-                    "value" in (said := site.typed("secret", "show", "large", "-o", "json", status=None))
+                    "value" in (said := site.text("secret", "show", "large", "-o", "json", status=None))
                     and said[said.index("{") :]
                 ),
             )
         )
         assert base64.b64decode(shown["value"]) == value
-        assert "larger than 512000 bytes" in site.typed("secret", "set", "larger", stdin="x" * 512_001, status=1)
+        assert "larger than 512000 bytes" in site.text("secret", "set", "larger", stdin="x" * 512_001, status=1)

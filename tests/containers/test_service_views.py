@@ -9,7 +9,7 @@ import pytest
 from apart import enter, needs_root
 from cluster import request
 from rig import WHERE
-from silent_site import Site
+from silent_site import PartitionTestbed
 from stack_hosts import image_make
 
 pytestmark = needs_root
@@ -19,7 +19,7 @@ COMMON = {"restart": "always", "stop_signal": "SIGKILL", "x-drain": "0s"}
 @pytest.fixture(scope="module")
 def site():
     enter("test_service_views")
-    with Site(1, 600) as cluster:
+    with PartitionTestbed(1, 600) as cluster:
         cluster.image = image_make()
         yield cluster
 
@@ -82,12 +82,12 @@ def test_a_site_that_keeps_exiting_has_a_problem(site):
     assert problems(site) == failing
     assert row(site, "loop-port")["reason_code"] == "KEEPS_EXITING"
     site.until("it also fails while it runs", lambda: row(site, "loop-error")["reason_code"] == "KEEPS_EXITING")
-    assert "3 IN TROUBLE" in site.conclave("status").stdout
+    assert "3 IN TROUBLE" in site.cli("status", status=None).stdout
     assert "loop-port is failing" in site.must("why", "loop-port")
     assert "keeps becoming unavailable" in site.must("ps")
     assert "failing" in site.must("stack", "ls")
     assert 'conclave_service_trouble{service="loop-port"} 1\n' in metrics(site)
-    site.until("the cluster itself is healthy", lambda: site.conclave("status").returncode == 0)
+    site.until("the cluster itself is healthy", lambda: site.cli("status", status=None).returncode == 0)
 
     site.leading().kill()
     assert problems(site) == failing

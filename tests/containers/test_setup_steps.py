@@ -2,7 +2,6 @@
 """A service that others need healthy, and that exits with status 0, runs once if it is a setup step and restarts if it
 is a server. Each test runs at feature level 4, where the leader decides that, and at level 5, where apply does."""
 
-import json
 import os
 import pathlib
 
@@ -11,7 +10,7 @@ from apart import enter, needs_root
 from cluster import wait_until
 from rig import PATIENCE
 from run_cli import BINARY
-from stack_site import Site, project
+from stack_site import ProjectTestbed, project
 
 pytestmark = needs_root
 
@@ -32,7 +31,7 @@ def needing(*names: str) -> dict:
 
 
 def view(site, key: str) -> dict:
-    return json.loads(site.cli("ps", f"{pathlib.Path.cwd().name}-{key}", "-o", "json"))
+    return site.view(f"{pathlib.Path.cwd().name}-{key}")
 
 
 def has_problem(site, key: str) -> bool:
@@ -47,13 +46,8 @@ def await_restarts(site, key: str, count: int) -> None:
 def cluster():
     enter("test_setup_steps")
     os.environ["CONCLAVE_FEATURE_LEVEL"] = "4"
-    site = Site(BINARY)
-    try:
-        site.start(BINARY)
+    with ProjectTestbed(BINARY) as site:
         yield site
-    finally:
-        print(site.cluster.tails())
-        site.cluster.stop()
 
 
 @pytest.fixture(scope="module", params=[4, 5], ids=["level4", "level5"])
@@ -65,7 +59,7 @@ def level(cluster, request):
 @pytest.fixture
 def site(cluster, level):
     yield cluster
-    cluster.cli("down", "-d", "-p", pathlib.Path.cwd().name)
+    cluster.text("down", "-d", "-p", pathlib.Path.cwd().name)
 
 
 def test_only_a_setup_step_stays_finished(site, level):
@@ -85,7 +79,7 @@ def test_only_a_setup_step_stays_finished(site, level):
     site.sh("app", "touch /data/exit")
     for key in servers:
         await_restarts(site, key, 1)
-    site.start(BINARY)
+    site.switch_program(BINARY)
     await_restarts(site, "always", 2)
     assert site.sh("app", "cat /data/runs") == ["run"]
     assert [view(site, key)["services"][0]["status"] for key in (*steps, "db")] == ["finished"] * 3
@@ -110,11 +104,11 @@ def test_a_step_that_is_run_again_may_exit_before_it_is_healthy(site, level, com
         services = {key: own | {"environment": ["A=1"]} for key, own in services.items()}
         site.up(services, "--atomic", volumes=VOLUMES)
     elif command == "compose":
-        site.cli("compose", "up", "-d")
+        site.text("compose", "up", "-d")
     else:
         if command == "stop":
-            site.cli("stop", f"stop{level}-step")
-        site.cli("restart", f"{command}{level}-step", "--wait", f"{PATIENCE}s")
+            site.text("stop", f"stop{level}-step")
+        site.text("restart", f"{command}{level}-step", "--wait", f"{PATIENCE}s")
     assert site.task("step", "finished") != first
     assert site.sh("app", "cat /data/runs") == ["run", "run"]
     assert not has_problem(site, "step") and not has_problem(site, "app")
@@ -127,6 +121,6 @@ def test_a_completed_step_does_not_block_a_service_that_also_needs_a_slow_one(si
     site.up(services | {"shell": needing("step")}, "-d", volumes=VOLUMES)
     site.sh("shell", "touch /data/exit")
     site.task("step", "finished")
-    site.cli("task", "exec", site.task("db", "starting", "unhealthy"), "--", "touch", "/tmp/ready")
+    site.text("task", "exec", site.task("db", "starting", "unhealthy"), "--", "touch", "/tmp/ready")
     assert site.sh("app", "cat /data/runs") == ["run"]
     assert view(site, "app")["services"][0]["version"] == 1

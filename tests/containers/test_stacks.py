@@ -14,12 +14,13 @@ import time
 
 import pytest
 from apart import enter, needs_root
-from cluster import Cluster, request, wait_until
+from cluster import request, wait_until
 from fake_registry import FakeRegistry
 from images import entry, link
 from rig import PATIENCE, WHERE
 from run_cli import BINARY
 from stack_hosts import fetch
+from testbed import Testbed
 
 pytestmark = needs_root
 
@@ -30,20 +31,22 @@ SECOND = 10**9
 ALONE = {"network_mode": "none"}  # Such a copy is cheap to start, and has no drain.
 
 
-class Site:
-    def __init__(self):
-        self.registry = FakeRegistry()
-        self.cluster = Cluster(WHERE / "c", masters=1, agents=2)
-        self.box = self.image("box")
+class ComposeTestbed(Testbed):
+    """Deploys the Compose file in the current directory, with images from its own registry."""
 
-    def image(self, name: str, **config) -> str:
+    def __init__(self, directory: str = "c", masters: int = 1, agents: int = 2, **options):
+        super().__init__(WHERE / directory, masters, agents, **options)
+        self.registry = FakeRegistry()
+        self.box = self.push("box")
+
+    def stop(self) -> None:
+        super().stop()
+        self.registry.close()
+
+    def push(self, name: str, **config) -> str:
         files = *(link(f"bin/{one}", "busybox") for one in APPLETS), entry("data/seed", b"seed\n")
         self.registry.push(name, name, *files, entry("entry", ENTRYPOINT, mode=0o755), **config)
         return f"{self.registry.address}/{name}"
-
-    def typed(self, *words, status: int | None = 0) -> str:
-        done = self.cluster.conclave(*words, timeout=3 * PATIENCE, status=status)
-        return done.stdout + done.stderr
 
     def write(self, services: dict, **top) -> None:
         """Writes compose.yaml. A service's `sh` is a script, after which it sleeps."""
@@ -57,10 +60,7 @@ class Site:
         pathlib.Path("compose.yaml").write_text(json.dumps({"services": whole, **top}, indent=1))
 
     def up(self, *words, status: int = 0) -> str:
-        return self.typed("up", "--wait", f"{PATIENCE}s", *words, status=status)
-
-    def view(self, name: str) -> dict:
-        return json.loads(self.cluster.conclave("ps", name, "-o", "json", status=0).stdout)
+        return self.text("up", "--wait", f"{PATIENCE}s", *words, status=status)
 
     def output(self, task: str) -> str:
         paths = self.cluster.where.glob(f"a?/containers/*/*/tasks/{task}/sandbox/stdout")
@@ -70,30 +70,23 @@ class Site:
     def said(self, name: str, ending: str = "end") -> str:
         """What the first copy has printed, when it has come that far."""
         task = self.view(name)["copies"][0]["task"]
-        wait_until(f"the output of {task}", PATIENCE, lambda: self.output(task).endswith(ending), 0.1)
+        self.until(f"the output of {task}", lambda: self.output(task).endswith(ending))
         return self.output(task).removesuffix("end").strip()
 
     def inside(self, name: str, line: str) -> list:
-        task = self.until(name, lambda view: view["services"][0]["running"])["copies"][0]["task"]
-        return self.typed("task", "exec", task, "--", "sh", "-c", line).split()
+        task = self.when(name, lambda view: view["services"][0]["running"])["copies"][0]["task"]
+        return self.text("task", "exec", task, "--", "sh", "-c", line).split()
 
-    def until(self, name: str, holds) -> dict:
-        return wait_until(f"a change of {name}", PATIENCE, lambda: holds(view := self.view(name)) and view, 0.2)
+    def when(self, name: str, holds) -> dict:
+        """Returns the first view of the service that meets the condition."""
+        return self.until(f"a change of {name}", lambda: holds(view := self.view(name)) and view)
 
 
 @pytest.fixture(scope="module")
 def running():
     enter("stacks")
-    os.environ["no_proxy"] = "*"
-    made = Site()
-    try:
-        made.cluster.start()
-        made.cluster.ready(PATIENCE)
+    with ComposeTestbed() as made:
         yield made
-    finally:
-        print(made.cluster.tails())
-        made.cluster.stop()
-        made.registry.close()
 
 
 @pytest.fixture
@@ -104,12 +97,12 @@ def site(running, request, monkeypatch):
     monkeypatch.chdir(WHERE / name)
     running.name = name
     yield running
-    running.typed("down", "-d", "-p", name)
+    running.text("down", "-d", "-p", name)
     assert all(agent.alive() for agent in running.cluster.agents)
 
 
 def test_the_keys_of_the_process(site):
-    entered = site.image("entered", docker=True, Entrypoint=["/entry"])
+    entered = site.push("entered", docker=True, Entrypoint=["/entry"])
     pathlib.Path(".env").write_text("PORT=3000\r\nURL=http://h:${PORT}/$$\r\n", encoding="utf-16")
     pathlib.Path("a.env").write_text('A="say \\"$URL\\""\nB=file\n')
     pathlib.Path("labels").write_text("from=file\n")
@@ -133,12 +126,12 @@ def test_the_keys_of_the_process(site):
     tasks = json.loads(request(site.cluster.masters[0].host, "GET", "/tasks")[2])["tasks"]
     shown = next(task["labels"] for task in tasks if task["name"].endswith("who-am-i"))
     assert {("from", "file"), ("own", "1"), ("of", "service")} <= {(one["key"], one["value"]) for one in shown}
-    site.typed("ps", "off", status=1)
+    site.text("ps", "off", status=1)
     site.up("--profile", "debug", "off")
     assert site.said("off") == ""
-    assert site.typed("up", "--plan").count(": unchanged") == 3
-    pathlib.Path("inspected.yaml").write_text(site.typed("inspect", "own"))
-    assert f"{site.name}-own: unchanged" in site.typed("up", "inspected.yaml", "--plan")
+    assert site.text("up", "--plan").count(": unchanged") == 3
+    pathlib.Path("inspected.yaml").write_text(site.text("inspect", "own"))
+    assert f"{site.name}-own: unchanged" in site.text("up", "inspected.yaml", "--plan")
 
 
 def test_the_keys_that_name_other_files(site):
@@ -215,8 +208,8 @@ def test_a_copy_holds_what_it_reserves(site):
     )
     site.up()
     for name, lacking in ("cpus", "cpu"), ("long", "mem"), ("short", "mem"):
-        site.typed("scale", "-d", name, "2")
-        row = site.until(name, lambda view: view["services"][0]["trouble"])["services"][0]
+        site.text("scale", "-d", name, "2")
+        row = site.when(name, lambda view: view["services"][0]["trouble"])["services"][0]
         assert row["running"] == 1 and lacking in row["reason"].lower(), row
 
 
@@ -236,21 +229,21 @@ def test_the_keys_of_starting_and_ending(site):
             "each": {"sh": "", "deploy": {"mode": "global"}},
         }
     )
-    site.typed("up", "-d")
+    site.text("up", "-d")
     ends = {"done": ("finished", 1), "never": ("failed", 1), "twice": ("failed", 3), "once": ("finished", 1)}
     for name, (status, attempts) in ends.items():
-        copy = site.until(name, lambda view, s=status: [c["status"] for c in view.get("copies", [])] == [s])["copies"][
+        copy = site.when(name, lambda view, s=status: [c["status"] for c in view.get("copies", [])] == [s])["copies"][
             0
         ]
         assert len(copy["ends"]) == attempts
-    site.until("again", lambda view: len(view["copies"][0].get("ends", [])) > 1)
+    site.when("again", lambda view: len(view["copies"][0].get("ends", [])) > 1)
     for name, hosts in ("placed", ["a2", "a2"]), ("apart", ["a1", "a2"]), ("each", ["a1", "a2"]):
-        view = site.until(name, lambda view: view["services"][0]["ready"] == 2)
+        view = site.when(name, lambda view: view["services"][0]["ready"] == 2)
         assert sorted(copy["host"] for copy in view["copies"] if copy["ready"]) == hosts
-    assert "a global service" in site.typed("scale", "each", "3", status=1)
-    site.until("signal", lambda view: view["services"][0]["ready"])
+    assert "a global service" in site.text("scale", "each", "3", status=1)
+    site.when("signal", lambda view: view["services"][0]["ready"])
     site.said("signal", "ready")
-    site.typed("stop", "signal")
+    site.text("stop", "signal")
     assert site.said("signal") == "ready got"
 
 
@@ -262,15 +255,15 @@ def test_a_restart_has_its_delay_and_failures_are_forgotten_after_the_window(sit
             "again": {**ALONE, "sh": "until test -e /die; do sleep 0.1; done; exit 1", "deploy": forgiving},
         }
     )
-    site.typed("up", "-d")
+    site.text("up", "-d")
     for ends in range(3):
-        copy = site.until(
+        copy = site.when(
             "again", lambda view, n=ends: view["services"][0]["ready"] and len(view["copies"][0]["ends"]) == n
         )["copies"][0]
         if ends < 2:
             time.sleep(1.5)
-            site.typed("task", "exec", copy["task"], "touch", "/die", status=None)
-    assert site.until("late", lambda view: view["copies"][0]["ends"])["copies"][0]["next_try_ms"] > 600_000
+            site.text("task", "exec", copy["task"], "touch", "/die", status=None)
+    assert site.when("late", lambda view: view["copies"][0]["ends"])["copies"][0]["next_try_ms"] > 600_000
 
 
 def test_the_keys_of_an_update(site):
@@ -309,12 +302,12 @@ def test_the_keys_of_an_update(site):
                 ),
             }
         )
-        site.typed("up", "-d")
+        site.text("up", "-d")
 
     apply(1)
     for name, count in ("slow", 2), ("both", 2), ("back", 1), ("dies", 1):
         noted(name, count)
-        site.until(name, lambda view, count=count: view["services"][0]["ready"] == count)
+        site.when(name, lambda view, count=count: view["services"][0]["ready"] == count)
     apply(2)
     slow = noted("slow", 5)
     assert [what for what, _ in slow[:3]] == ["start1", "start1", "stop1"]
@@ -322,10 +315,10 @@ def test_the_keys_of_an_update(site):
     assert second - first >= 3
     assert [what for what, _ in noted("both", 6)[2:]] == ["start2", "start2", "stop1", "stop1"]
     noted("back", 3)
-    site.until("back", lambda view: view["services"][0]["phase"] == "steady")
-    site.typed("rollback", "-d", "back")
+    site.when("back", lambda view: view["services"][0]["phase"] == "steady")
+    site.text("rollback", "-d", "back")
     assert [what for what, _ in noted("back", 5)[3:]] == ["stop2", "start1"]
-    assert site.until("dies", lambda view: view["services"][0]["phase"] == "paused")["services"][0]["version"] == 2
+    assert site.when("dies", lambda view: view["services"][0]["phase"] == "paused")["services"][0]["version"] == 2
 
 
 def test_the_timings_of_a_health_check(site):
@@ -352,17 +345,17 @@ def test_the_timings_of_a_health_check(site):
             },
         }
     )
-    site.typed("up", "-d")
-    site.until("starts", lambda view: view["services"][0]["ready"])
+    site.text("up", "-d")
+    site.when("starts", lambda view: view["services"][0]["ready"])
     for name, failures in ("ends", 8), ("hangs", 3):
-        copy = site.until(name, lambda view: view["copies"][0]["status"] == "failed")["copies"][0]
+        copy = site.when(name, lambda view: view["copies"][0]["status"] == "failed")["copies"][0]
         assert int(re.search(r"(\d+) health checks in a row failed", copy["ends"][0]["message"])[1]) >= failures
 
 
 @pytest.mark.parametrize("docker", [False, True])
 def test_the_images_health_check_counts_unless_the_file_has_one(site, docker):
     check = {"Test": ["CMD-SHELL", "test -e /ok"], "Interval": SECOND // 5, "Retries": 2, "StartPeriod": 600 * SECOND}
-    image = site.image(f"checked{docker:d}", docker=docker, Healthcheck=check)
+    image = site.push(f"checked{docker:d}", docker=docker, Healthcheck=check)
     own = {"test": ["CMD", "test", "-e", "/data/seed"], "start_interval": "100ms", "timeout": "60s"}
     site.write(
         {
@@ -372,19 +365,19 @@ def test_the_images_health_check_counts_unless_the_file_has_one(site, docker):
             "off": {"image": image, "sh": "", "healthcheck": {"disable": True}},
         }
     )
-    site.typed("up", "-d", "-p", site.name)
+    site.text("up", "-d", "-p", site.name)
     for name in "own", "off":
-        site.until(name, lambda view: view["services"][0]["ready"])
-    view = site.until("sick", lambda view: view["copies"][0]["status"] == "failed")
+        site.when(name, lambda view: view["services"][0]["ready"])
+    view = site.when("sick", lambda view: view["copies"][0]["status"] == "failed")
     assert "health checks in a row failed" in view["copies"][0]["ends"][0]["message"]
-    copy = site.until("slow", lambda view: view["services"][0]["running"])["copies"][0]
+    copy = site.when("slow", lambda view: view["services"][0]["running"])["copies"][0]
     assert copy["status"] == "starting"
-    site.typed("task", "exec", copy["task"], "touch", "/ok")
-    assert site.until("slow", lambda view: view["services"][0]["ready"])["copies"][0]["task"] == copy["task"]
+    site.text("task", "exec", copy["task"], "touch", "/ok")
+    assert site.when("slow", lambda view: view["services"][0]["ready"])["copies"][0]["task"] == copy["task"]
 
 
 def test_the_images_volume_outlasts_updates_and_down(site):
-    image = site.image("keeping", Volumes={"/data/": {}, "/tmp/x": {}})
+    image = site.push("keeping", Volumes={"/data/": {}, "/tmp/x": {}})
     for version in "1", "2", "3":
         script = f"echo {version} >>/data/seed; touch /tmp/x/y && cat /data/seed"
         common = {"image": image, "read_only": True, "sh": script}
@@ -394,7 +387,7 @@ def test_the_images_volume_outlasts_updates_and_down(site):
         assert site.said("many") == f"seed {version}"
         assert site.view("one")["copies"][0]["failures"] == 0
         if version == "2":
-            assert "is preserved" in site.typed("down")
+            assert "is preserved" in site.text("down")
 
 
 def test_mounts_and_who_shares_them(site):
@@ -415,9 +408,9 @@ def test_mounts_and_who_shares_them(site):
     assert [site.said(name) for name in ("writer", "taker", "apart", "bound")] == ["seed", "/own/mine", "", "host"]
     hosts = {name: {copy["host"] for copy in site.view(name)["copies"]} for name in ("writer", "copies", "apart")}
     assert hosts["copies"] == hosts["writer"] and len(hosts["apart"]) == 2
-    shown = site.typed("stack", "show")
+    shown = site.text("stack", "show")
     assert f"{site.name}_rows" in shown and "named" in shown
-    row = next(one for one in json.loads(site.typed("stack", "ls", "-o", "json")) if one["name"] == site.name)
+    row = next(one for one in json.loads(site.text("stack", "ls", "-o", "json")) if one["name"] == site.name)
     assert (row["services"], row["ready"], row["count"], row["status"]) == (5, 7, 7, "running")
 
 
@@ -450,11 +443,11 @@ def test_the_long_forms_of_mounts_and_configs_and_the_options_of_volumes(site):
         "stat -fc '%T %b' /memory; stat -c %u /memory": "tmpfs 512 7",
         "cat /outer /etc/own; stat -c %u:%g:%a /etc/own": "host variable 7:8:440",
     }
-    site.typed("secret", "set", "--config", "set-before", "file")
+    site.text("secret", "set", "--config", "set-before", "file")
     reader = {**ALONE, "volumes": mounts, "configs": uses, "sh": "\n".join(looks)}
     site.write({"reader": reader}, volumes=volumes, configs=configs)
     assert "external volume from-before does not exist" in site.up(status=1)
-    site.typed("run", "--image", site.box, "-v", "from-before:/v", "echo row >/v/row")
+    site.text("run", "--image", site.box, "-v", "from-before:/v", "echo row >/v/row")
     site.up()
     assert site.said("reader") == " ".join(looks.values())
 
@@ -473,8 +466,8 @@ def test_the_long_form_of_ports_and_a_dependency_that_is_not_required(site):
     placed = {"placement": {"constraints": ["node.hostname == a1"]}}
     web = {"ports": ports, "depends_on": needs, "deploy": placed, "sh": "httpd -p 8000 -h /data"}
     site.write({"web": web, "failing": {**ALONE, "sh": "exit 1"}, "other": {**ALONE, "sh": ""}})
-    site.typed("up", "-d")
-    site.until("web", lambda view: view["services"][0]["ready"])
+    site.text("up", "-d")
+    site.when("web", lambda view: view["services"][0]["ready"])
     for host, port in (second, 8090), (first, 31090):
         assert wait_until(f"port {port}", PATIENCE, lambda at=(host, port): fetch(*at, "/seed"), 0.2) == b"seed\n"
     for host, port in (first, 8090), (first, 5353):
@@ -489,7 +482,7 @@ def test_the_long_form_of_ports_and_a_dependency_that_is_not_required(site):
             return site.inside("web", "grep '^Udp: [0-9]' /proc/net/snmp")[2] != "0"
 
         wait_until("a datagram", PATIENCE, arrives, 0.2)
-    assert "failing:done,other:started" in site.typed("stack", "show")
+    assert "failing:done,other:started" in site.text("stack", "show")
 
 
 def test_one_run_names_each_service_that_the_masters_refuse(site):
@@ -499,13 +492,13 @@ def test_one_run_names_each_service_that_the_masters_refuse(site):
     said = site.up(status=1)
     assert "Port 22 is not in the cluster's" in said and "secret or config s not found" in said
     assert "nothing was changed" in said
-    site.typed("ps", "fine", status=1)
+    site.text("ps", "fine", status=1)
 
 
 def test_a_plain_file_becomes_a_stack_only_when_it_is_taken_over_and_keeps_its_volume(site):
     database = {"volumes": ["taken:/data"], "sh": "echo row >>/data/seed; cat /data/seed"}
     site.write({"store": database}, volumes={"taken": None})
-    plan = site.typed("up", "--plan")
+    plan = site.text("up", "--plan")
     assert plan.startswith("compose.yaml is read as a plain file") and "volume names are shared" in plan
     pathlib.Path("compose.override.yaml").write_text("services: {}\n")
     said = site.up()
@@ -518,11 +511,11 @@ def test_a_plain_file_becomes_a_stack_only_when_it_is_taken_over_and_keeps_its_v
     assert "the name and contents of volume" in site.up("--take-over")
     assert site.view("store")["services"][0]["name"] == f"{site.name}-store"
     assert site.said("store") == "seed row row"
-    assert site.typed("task", "exec", "store", "--", "cat", "/data/seed").split() == ["seed", "row", "row"]
+    assert site.text("task", "exec", "store", "--", "cat", "/data/seed").split() == ["seed", "row", "row"]
     pathlib.Path("value").write_text("v")
-    site.typed("secret", "set", f"{site.name}_pw", "value")
-    assert f"did you mean {site.name}_pw?" in site.typed("secret", "set", "pw", "value")
-    site.typed("down")
+    site.text("secret", "set", f"{site.name}_pw", "value")
+    assert f"did you mean {site.name}_pw?" in site.text("secret", "set", "pw", "value")
+    site.text("down")
     site.write({"store": database}, volumes={"taken": None})
     assert "read as the stack" in site.up()
     assert site.said("store") == "seed row row row"
@@ -538,33 +531,33 @@ def test_the_commands_for_tasks_take_the_name_that_the_file_has(site, tmp_path, 
     copy, suffix = f"{key}.1", whole.removeprefix(f"{site.name}-{key}")
 
     def shown(*words) -> str:
-        return json.loads(site.typed("task", "show", "-o", "json", *words))["id"]
+        return json.loads(site.text("task", "show", "-o", "json", *words))["id"]
 
-    assert site.typed("task", "exec", copy, "--", "sh", "-c", "echo $WHO") == "db\n"
+    assert site.text("task", "exec", copy, "--", "sh", "-c", "echo $WHO") == "db\n"
     assert shown(copy) == shown(key + suffix) == whole
     assert shown("php8.1") == shown("php8.1.1") == site.view("php8.1")["copies"][0]["task"]
-    assert site.said("php8.1") == "dotted" and "dotted" in site.typed("logs", "php8.1.1")
-    assert f"task {site.name}-{key}.2 not found" in site.typed("task", "exec", f"{key}.2", "true", status=1)
+    assert site.said("php8.1") == "dotted" and "dotted" in site.text("logs", "php8.1.1")
+    assert f"task {site.name}-{key}.2 not found" in site.text("task", "exec", f"{key}.2", "true", status=1)
 
     monkeypatch.chdir(tmp_path)
-    assert shown(copy) == whole and "hello" in site.typed("task", "logs", copy)
-    assert "processes" in site.typed("task", "stats", copy)
-    assert f"--task {whole}\n" in site.typed("task", "history", copy)
+    assert shown(copy) == whole and "hello" in site.text("task", "logs", copy)
+    assert "processes" in site.text("task", "stats", copy)
+    assert f"--task {whole}\n" in site.text("task", "history", copy)
     for words in ("exec", copy, "true"), ("attach", copy), ("kill", key + suffix):
-        assert f"use {site.name}-{key}" in site.typed("task", *words, status=1)
-    assert "stack other has no service" in site.typed("task", "show", "-p", "other", copy, status=1)
-    assert "hello" in site.typed("task", "logs", "--project-name", site.name, copy)
-    assert f"--task {whole}\n" in site.typed("task", "history", "-p", site.name, copy)
-    assert site.typed("task", "exec", "-p", site.name, copy, "echo", "-p") == "-p\n"
-    assert f"did you mean {whole}?" in site.typed("task", "kill", "-p", site.name, copy, status=1)
-    site.typed("task", "kill", "-p", site.name, key + suffix)
-    site.until(f"{site.name}-{key}", lambda view: view["copies"][0].get("task", whole) != whole)
+        assert f"use {site.name}-{key}" in site.text("task", *words, status=1)
+    assert "stack other has no service" in site.text("task", "show", "-p", "other", copy, status=1)
+    assert "hello" in site.text("task", "logs", "--project-name", site.name, copy)
+    assert f"--task {whole}\n" in site.text("task", "history", "-p", site.name, copy)
+    assert site.text("task", "exec", "-p", site.name, copy, "echo", "-p") == "-p\n"
+    assert f"did you mean {whole}?" in site.text("task", "kill", "-p", site.name, copy, status=1)
+    site.text("task", "kill", "-p", site.name, key + suffix)
+    site.when(f"{site.name}-{key}", lambda view: view["copies"][0].get("task", whole) != whole)
 
 
 def test_a_volume_remembers_that_its_file_was_plain(site):
     site.write({"left": {"volumes": ["left:/data"], "sh": ""}}, volumes={"left": None})
     site.up()
-    site.typed("down")
+    site.text("down")
     assert "its volume left still exists" in site.up("-p", site.name, status=1)
 
 
@@ -575,20 +568,20 @@ def test_two_stacks_of_one_file_have_their_own_services_and_volumes(site):
     for name in both:
         site.up("-p", name)
     assert [site.said(f"{name}-db".replace("_", "-")) for name in both] == list(both)
-    assert site.typed("logs", "db.1").count(f"{both[0]}\n") == 1
+    assert site.text("logs", "db.1").count(f"{both[0]}\n") == 1
     site.write({"db": database}, volumes={"v": None})
     assert "extra is no longer defined in the file" in site.up()
     assert f"{site.name}-extra: removed" in site.up("--remove-orphans")
     os.chdir(WHERE)
-    assert "db exists in multiple stacks" in site.typed("ps", "db", status=1)
-    assert site.typed("down", "-p", both[1]).count(": removed") == 2
+    assert "db exists in multiple stacks" in site.text("ps", "db", status=1)
+    assert site.text("down", "-p", both[1]).count(": removed") == 2
     assert site.view("db")["services"][0]["stack"] == both[0]
 
 
 def test_pull_policy_always_takes_a_new_build(site):
-    site.write({"moving": {"image": site.image("moving", Env=["B=1"]), "pull_policy": "always", "sh": "echo $B"}})
+    site.write({"moving": {"image": site.push("moving", Env=["B=1"]), "pull_policy": "always", "sh": "echo $B"}})
     site.up()
-    site.image("moving", Env=["B=2"])
+    site.push("moving", Env=["B=2"])
     site.up()
     assert site.said("moving") == "2"
 
@@ -609,7 +602,7 @@ def test_up_waits_for_a_copy_that_fails_its_first_checks(site):
     """For any other trouble it waits only 10 s."""
     check = {"test": "test -e /ok", "interval": "3s", "retries": 100}
     site.write({"late": {**ALONE, "sh": "sleep 16; touch /ok", "healthcheck": check}})
-    assert "1 of 1 copies are up" in site.typed("up", "-p", site.name)
+    assert "1 of 1 copies are up" in site.text("up", "-p", site.name)
 
 
 def test_up_tells_of_each_pull_while_it_goes_on(site):
@@ -621,8 +614,8 @@ def test_up_tells_of_each_pull_while_it_goes_on(site):
             told[path.split("/")[2]].wait(PATIENCE)
 
     after = {"first": {"condition": "service_completed_successfully"}}
-    first = {**ALONE, "image": site.image("job"), "sh": "exit 0"}
-    site.write({"first": first, "second": {**ALONE, "image": site.image("server"), "sh": "", "depends_on": after}})
+    first = {**ALONE, "image": site.push("job"), "sh": "exit 0"}
+    site.write({"first": first, "second": {**ALONE, "image": site.push("server"), "sh": "", "depends_on": after}})
     site.registry.before = hold
     said = []
     variables = {**os.environ, "CONCLAVE_MASTERS": site.cluster.http}

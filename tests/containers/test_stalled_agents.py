@@ -14,7 +14,7 @@ import pytest
 from apart import enter, needs_root
 from cluster import Node, request
 from images import tool
-from silent_site import Site, broken
+from silent_site import PartitionTestbed, broken
 
 pytestmark = needs_root
 TIMEOUT_S = 10
@@ -33,18 +33,18 @@ def large_packets_dropped(node: Node, side: str):
         tool("nft", f"delete table ip {table}")
 
 
-def put(site: Site, name: str, **keys) -> None:
+def put(site: PartitionTestbed, name: str, **keys) -> None:
     body = json.dumps({"command": "sleep 1000", **keys})
     status, _, text = request(site.leading().host, "PUT", f"/conclave/v1/services/{name}", body)
     assert status == 200, text
 
 
-def becomes_healthy(site: Site) -> None:
-    site.until("status is healthy", lambda: site.conclave("status").returncode == 0)
+def becomes_healthy(site: PartitionTestbed) -> None:
+    site.until("status is healthy", lambda: site.cli("status", status=None).returncode == 0)
 
 
 def work_leaves_an_agent_that_cannot_send_large_packets():
-    with Site(2, TIMEOUT_S) as site:
+    with PartitionTestbed(2, TIMEOUT_S) as site:
         site.must("agent", "drain", "a2")
         site.serve("web", 2)
         put(site, "leased", **{"x-exclusive": True})
@@ -56,9 +56,9 @@ def work_leaves_an_agent_that_cannot_send_large_packets():
         with large_packets_dropped(site.agents[0], "saddr"):
             alarm = site.until("the alarm", lambda: site.alarm("AGENT_STALLED"), 60)
             assert "a1" in alarm["text"] and "large packets" in alarm["text"] and "MTU" in alarm["next"]
-            assert site.conclave("status").returncode == 2
+            assert site.cli("status", status=None).returncode == 2
             assert "stalled" in site.must("agent", "ls")
-            assert "a1 is stalled" in site.conclave("why", "pinned").stdout
+            assert "a1 is stalled" in site.cli("why", "pinned", status=None).stdout
             assert b"\nconclave_agents_stalled 1\n" in request(site.leading().host, "GET", "/metrics")[2]
             site.until("the work has moved", lambda: list(site.running().values()) == ["a2"] * 4)
             assert [copy["task"] for copy in site.listed("pinned")] == list(pinned)
@@ -71,7 +71,7 @@ def work_leaves_an_agent_that_cannot_send_large_packets():
 
 
 def a_copy_serves_until_its_replacement_is_ready():
-    with Site(2, None) as site:
+    with PartitionTestbed(2, None) as site:
         gate, log = site.where / "gate", site.agents[0].log
         gate.touch()
         command = f"until [ -e {gate} ]; do sleep 1; done; touch up; sleep 1000"
@@ -90,7 +90,7 @@ def a_copy_serves_until_its_replacement_is_ready():
 
 
 def a_new_leader_does_not_take_a_stalled_agent_back():
-    with Site(2, TIMEOUT_S) as site, large_packets_dropped(site.agents[0], "daddr"):
+    with PartitionTestbed(2, TIMEOUT_S) as site, large_packets_dropped(site.agents[0], "daddr"):
         site.until("it is unreachable", site.unreachable, 60)
         site.leading().kill()
         site.until("the new leader's alarm", lambda: site.alarm("AGENT_STALLED"))
@@ -98,7 +98,7 @@ def a_new_leader_does_not_take_a_stalled_agent_back():
 
 
 def a_fault_at_the_masters_gives_no_agent_up():
-    with Site(2, TIMEOUT_S) as site:
+    with PartitionTestbed(2, TIMEOUT_S) as site:
         site.serve("web", 2)
         before = site.runs(2)
         with contextlib.ExitStack() as faults:
@@ -110,7 +110,7 @@ def a_fault_at_the_masters_gives_no_agent_up():
 
 
 def an_agent_stays_relayed_while_the_direct_path_drops_large_packets():
-    with Site(3, None) as site:
+    with PartitionTestbed(3, None) as site:
         leader, agent = site.leading(), site.agents[0]
         with large_packets_dropped(agent, f"saddr {leader.host} ip daddr"):
             with broken([leader], [agent]):
@@ -122,12 +122,12 @@ def an_agent_stays_relayed_while_the_direct_path_drops_large_packets():
 
 
 def a_frozen_agent_has_an_alarm_before_its_timeout():
-    with Site(1, 600, "--feature-level", "1") as site:
+    with PartitionTestbed(1, 600, "--feature-level", "1") as site:
         site.serve("web", 1)
         before, agent = site.runs(1), site.agents[0]
         agent.kill(signal.SIGSTOP)
         assert "restart" in site.until("the alarm", lambda: site.alarm("AGENTS_SILENT"), 60)["next"]
-        assert site.conclave("status").returncode == 2
+        assert site.cli("status", status=None).returncode == 2
         assert "running (1 unconfirmed)" in site.must("ps")
         assert site.get("services")["services"][0]["unconfirmed"] == 1
         agent.kill()
@@ -138,7 +138,7 @@ def a_frozen_agent_has_an_alarm_before_its_timeout():
 
 
 def machines_that_return_empty_release_the_brake():
-    with Site(3, None) as site:
+    with PartitionTestbed(3, None) as site:
         site.serve("web", 3)
         before = site.runs(3)
         for agent in site.agents:

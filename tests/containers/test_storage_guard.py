@@ -211,5 +211,5 @@ def test_a_stack_reaches_its_own_server_across_the_tunnel_but_not_as_the_agent(s
                    lambda: seen(site, "bridged", server, site.agent.host, 12049) != "refused", 0.2)
         for service in TENANTS:
             assert seen(site, service, server, site.agent.host, 12049) == "unprivileged"
-        for host in copy["network_address"], site.hosts.ps("stacked-files")["services"][0]["virtual_address"]:
+        for host in copy["network_address"], site.hosts.view("stacked-files")["services"][0]["virtual_address"]:
             assert seen(site, "stacked-main", server, host) == "privileged"

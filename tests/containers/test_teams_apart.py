@@ -12,8 +12,7 @@ from cluster import request, wait_until
 from fake_registry import FakeRegistry
 from images import BUSYBOX, link
 from rig import PATIENCE, WHERE
-from secured import SecuredCluster
-from stack_hosts import Hosts, fetch, network_inside, network_of, who
+from stack_hosts import StackHosts, fetch, network_inside, network_of, who
 
 pytestmark = needs_root
 PLACED = "deploy: {{placement: {{constraints: [node.hostname == {}]}}, update_config: {{monitor: 0s}}}}"
@@ -39,7 +38,7 @@ socket.socket(type=socket.SOCK_DGRAM).sendto(frame, (peer, 4789))
 @pytest.fixture(scope="module")
 def hosts():
     enter("test_teams_apart")
-    made = Hosts(agents=2, flags=("--host-paths", str(WHERE / "layout")), kind=SecuredCluster)
+    made = StackHosts(agents=2, agent_flags=("--host-paths", str(WHERE / "layout")), tls=True)
     made.cluster.masters[0].arguments += ["--marathon-port", "8080", "--zk-port", "2181"]
     with made:
         made.up("shop", SHOP)
@@ -49,8 +48,8 @@ def hosts():
         yield made
 
 
-def addresses(hosts: Hosts, service: str) -> list:
-    return [hosts.ps(service)["services"][0]["virtual_address"], hosts.copies(service)[0]["network_address"]]
+def addresses(hosts: StackHosts, service: str) -> list:
+    return [hosts.view(service)["services"][0]["virtual_address"], hosts.copies(service)[0]["network_address"]]
 
 
 def plain(name: str, line: str, role: str, user: str = "nobody", where: str = "a1", **keys) -> str:
@@ -61,7 +60,7 @@ def plain(name: str, line: str, role: str, user: str = "nobody", where: str = "a
     return str(path)
 
 
-def run(hosts: Hosts, line: str, role: str, user: str = "nobody", flags: tuple = ()) -> str:
+def run(hosts: StackHosts, line: str, role: str, user: str = "nobody", flags: tuple = ()) -> str:
     flags += "--role", role, "--user", user, "--host", "a1"
     done = hosts.cli("run", *flags, f"{line} 2>&1", status=None)
     return done.stdout + done.stderr

@@ -37,7 +37,7 @@ def site():
 
 
 def admin(site, *words, status: int = 0) -> str:
-    done = site.cli(*words, secret=site.cluster.admin, status=status)
+    done = site.cli(*words, user="admin", status=status)
     return done.stdout + done.stderr
 
 
@@ -52,7 +52,7 @@ def up(site, file: pathlib.Path, *flags: str, status: int = 0) -> str:
 
 
 def shell(site, service: str, line: str) -> str:
-    task = json.loads(site.cli("ps", service, "-o", "json", secret=site.cluster.admin).stdout)["copies"][0]["task"]
+    task = json.loads(site.cli("ps", service, "-o", "json", user="admin").stdout)["copies"][0]["task"]
     return admin(site, "task", "exec", task, "--", "sh", "-c", line).strip()
 
 
@@ -115,7 +115,7 @@ def test_a_volume_follows_its_stack_to_a_role(site):
     assert "warning" not in up(site, file, "--role", "shop")
     admin(site, "down", "-p", "blog")
     assert "already has a volume" in admin(site, "volume", "give", "blog_rows", "*", status=1)
-    stranger = site.cli("up", "-p", "blog", "-f", file, "--role", "blog", "--plan", secret=site.bob)
+    stranger = site.cli("up", "-p", "blog", "-f", file, "--role", "blog", "--plan", user="bob")
     assert "blog_rows" not in stranger.stderr
     admin(site, *shlex.split(cleanup))
     up(site, file, "--role", "shop")

@@ -18,8 +18,8 @@ from cluster import wait_until
 from enclosed import enclose
 from images import tool
 from traefik_program import program
-from secured import SecuredCluster, basic
-from stack_hosts import Hosts
+from secured import basic
+from stack_hosts import StackHosts
 
 EDGE = """
 services:
@@ -80,7 +80,7 @@ networks: {edge: {external: true}}
 """
 
 
-def site_up(hosts: Hosts, name: str, value: str) -> None:
+def site_up(hosts: StackHosts, name: str, value: str) -> None:
     hosts.up(name, SITE.replace("NAME", name).replace("VALUE", value))
 
 
@@ -94,7 +94,7 @@ def hosts():
     names = "subjectAltName=DNS:red.example,DNS:blue.example,DNS:other.example"
     files = "-out", WHERE / "sites.pem", "-keyout", WHERE / "sites.key"
     tool("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=sites", "-addext", names, *files)
-    made = Hosts(agents=2, flags=("--host-paths", str(WHERE / "layout")), kind=SecuredCluster)
+    made = StackHosts(agents=2, agent_flags=("--host-paths", str(WHERE / "layout")), tls=True)
     cluster, master = made.cluster, made.cluster.masters[0].host
     cluster.certificates.make(
         "master", "--cluster-id", cluster.cluster_id, "--node", "1", "--host", master, "--replace"

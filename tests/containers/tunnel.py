@@ -14,7 +14,7 @@ from rig import PATIENCE, enter
 import unpacked
 from cluster import wait_until
 from images import tool
-from stack_hosts import NET, Hosts
+from stack_hosts import NET, StackHosts
 
 TURNS, LEAST = 7, 0.75
 CLIENT = "iperf3 --json --time 3 --client"
@@ -49,7 +49,7 @@ def for_a_cpu_second(report: str) -> float:
 
 def main() -> int:
     enter("tunnel")
-    with unpacked.mounted("iperf3"), Hosts(agents=2) as hosts:
+    with unpacked.mounted("iperf3"), StackHosts(agents=2) as hosts:
         hosts.up("bench", STACK)
         for own, other in (1, 2), (2, 1):
             tool("sh", "-ec", PLAIN.format(own=own, other=other, net=NET))

@@ -22,14 +22,14 @@ from collections.abc import Iterator
 from typing import Any, Self
 
 from apart import name_server
-from cluster import Cluster, request, wait_until
+from cluster import request, wait_until
 from docker_engine import DockerEngine, packages
 from images import tool
 from probes import Probe, Watcher, environment_of
 from registry import ADDRESS, IMAGES, Registry
 from rig import PATIENCE, WHERE
 from run_cli import BINARY
-from stack_hosts import OUTSIDE, Hosts, network_of
+from stack_hosts import OUTSIDE, StackHosts, network_of
 
 DOCKER_DIRECTORY = WHERE / "docker"
 PROJECTS = DOCKER_DIRECTORY / "projects"  # Docker can mount only what is below its own directory
@@ -81,7 +81,7 @@ class Docker(Engine):
 class Conclave(Engine):
     name = "conclave"
 
-    def __init__(self, hosts: Hosts, builder: DockerEngine):
+    def __init__(self, hosts: StackHosts, builder: DockerEngine):
         self.hosts, self.command = hosts, [BINARY, "compose"]
         self.variables = {**builder.variables, "CONCLAVE_MASTERS": hosts.cluster.http}
         self.variables |= {"YES": "--yes", "CONCLAVE": BINARY}
@@ -105,11 +105,6 @@ class Conclave(Engine):
         return None if busy else copies.count("running")
 
 
-def _cluster(where: pathlib.Path, *arguments: Any, **options: Any) -> Cluster:
-    """Cluster.stop finds shims by their directory. A test outside a PID namespace must not find those of a campaign."""
-    return Cluster(where.with_name("d"), *arguments, **options)
-
-
 @contextlib.contextmanager
 def both_engines(compose: str | None = None) -> Iterator[tuple[Docker, Conclave]]:
     """Starts a Docker engine and a cluster of three agents. The caller must be in the namespaces of rig.enter.
@@ -121,7 +116,8 @@ def both_engines(compose: str | None = None) -> Iterator[tuple[Docker, Conclave]
         resolver.parent.mkdir(parents=True, exist_ok=True)
         resolver.touch()
     tool("mount", "--bind", WHERE / "resolv.conf", resolver)
-    hosts, registry = Hosts(kind=_cluster), Registry()
+    # Cluster.stop finds shims by their directory. A test outside a PID namespace must not find those of a campaign.
+    hosts, registry = StackHosts(directory="d"), Registry()
     with contextlib.ExitStack() as stack:
         os.environ["no_proxy"] = "*"
         stack.callback(hosts.cluster.stop)

@@ -5,6 +5,7 @@
 Without arguments, this runs the short story. `--long` runs the other cases, and names select single steps."""
 
 import concurrent.futures
+import functools
 import os
 import pathlib
 import re
@@ -19,9 +20,11 @@ from client_image import base_root, import_root
 from cluster import BINARY, TOP, request, wait_until
 from docker_engine import DockerEngine, packages
 from enclosed import enclose
-from host_changes import CONF, Site
+from host_changes import CONF
 from images import BUSYBOX, tool
 from systemd_host import BRIDGE
+from testbed import Testbed
+from testbed.packaged import Packaged
 
 WEB = "/busybox httpd -f -p 80 -h /etc"
 STACK = f"""
@@ -53,26 +56,24 @@ WantedBy=multi-user.target
 DOCKER = "/opt/docker/usr/bin/docker"
 
 
-class Hosts(Site):
+class DockerTestbed(Testbed):
     """The stack `app` runs on `worker`, which has Docker's programs."""
 
     def __init__(self, where: pathlib.Path, root: str):
-        super().__init__(where, root)
-        self.first.sh("conclave init && conclave config set encryption on")
-        self.worker = self.install("worker", "10.0.0.2")
-        self.join(self.worker)
+        devices = f"""
+            mkdir -p opt/docker; mount --bind -o ro '{packages()}' opt/docker
+            echo 0 >proc/sys/net/ipv4/ip_forward
+        """
+        hosts = functools.partial(Packaged, root=root, names=["first", "worker"], devices=devices)
+        super().__init__(where, agents=2, hosts=hosts)
+
+    def start(self) -> None:
+        super().start()
+        self.first, self.worker = self.machines
         self.first.path("/root/compose.yaml").write_text(STACK)
         self.first.sh("conclave up -p app")
         answers("10.0.0.1:80")
         tool("ip", "address", "add", "fd00::fe/64", "dev", BRIDGE, "nodad")
-
-    def host(self, name: str, clone_of: ChangingHost | None = None) -> ChangingHost:
-        host = super().host(name, clone_of)
-        host.DEVICES += f"""
-            mkdir -p opt/docker; mount --bind -o ro '{packages()}' opt/docker
-            echo 0 >proc/sys/net/ipv4/ip_forward
-        """
-        return host
 
     def docker_install(self, host: ChangingHost) -> None:
         host.path("/etc/systemd/system/docker.service").write_text(DOCKER_UNIT)
@@ -93,7 +94,7 @@ class Hosts(Site):
             status = self.first.query("status")
             return status.get("health") == "healthy" and code not in str(status)
 
-        wait_until(f"{code} clears", PATIENCE, cleared, 0.5)
+        self.until(f"{code} clears", cleared, pause=0.5)
 
 
 def answers(*endpoints: str, path: str = "/hosts") -> None:
@@ -121,7 +122,7 @@ def commands_of(page: str, heading: str) -> str:
 # ---- the client image ----
 
 
-def the_client_image_logs_in_builds_and_deploys(site: Hosts) -> None:
+def the_client_image_logs_in_builds_and_deploys(site: DockerTestbed) -> None:
     project, program = site.where / "project", site.where / "program"
     project.mkdir()
     program.mkdir()
@@ -156,7 +157,7 @@ def rules_are_installed(host: ChangingHost) -> None:
     prints(host, "iptables -w -S FORWARD | tail -n 1", "CONCLAVE-FORWARD")
 
 
-def docker_is_installed_later_and_the_advice_outlasts_a_reboot(site: Hosts) -> None:
+def docker_is_installed_later_and_the_advice_outlasts_a_reboot(site: DockerTestbed) -> None:
     """The host uses iptables-nft before the reboot, and iptables-legacy after it."""
     worker = site.worker
     site.docker_install(worker)
@@ -169,7 +170,7 @@ def docker_is_installed_later_and_the_advice_outlasts_a_reboot(site: Hosts) -> N
     site.clears("NETWORK_FORWARD_DROPPED")
 
 
-def containers_and_copies_reach_only_published_ports(site: Hosts) -> None:
+def containers_and_copies_reach_only_published_ports(site: DockerTestbed) -> None:
     worker = site.worker
     worker.sh(f"{DOCKER} run -d --name box -p 9000:80 box /busybox sh -c '/busybox httpd -p 81; exec {WEB}'")
     answers("10.0.0.2:9000")
@@ -184,7 +185,7 @@ def containers_and_copies_reach_only_published_ports(site: Hosts) -> None:
     worker.sh(f"{DOCKER} rm -f box")
 
 
-def the_administrators_rules_decide_first(site: Hosts) -> None:
+def the_administrators_rules_decide_first(site: DockerTestbed) -> None:
     for add, chain in ("-A", "FORWARD"), ("-I", "DOCKER-USER"):
         rule = f"{chain} -s 10.0.0.254 -p tcp -j REJECT --reject-with tcp-reset"
         site.worker.sh(f"iptables -w {add} {rule}")
@@ -193,7 +194,7 @@ def the_administrators_rules_decide_first(site: Hosts) -> None:
         answers("10.0.0.2:80")
 
 
-def restarts_and_flushes_need_no_step(site: Hosts) -> None:
+def restarts_and_flushes_need_no_step(site: DockerTestbed) -> None:
     for backend in "legacy", "nft":
         site.worker.sh(f"update-alternatives --set iptables /usr/sbin/iptables-{backend}")
         site.worker.boot(site.worker.address)
@@ -206,7 +207,7 @@ def restarts_and_flushes_need_no_step(site: Hosts) -> None:
         the_administrators_rules_decide_first(site)
 
 
-def conflicts_with_docker_are_reported(site: Hosts) -> None:
+def conflicts_with_docker_are_reported(site: DockerTestbed) -> None:
     container, network = f"{DOCKER} run -d --name clash -p 7000:80 box {WEB}", f"{DOCKER} network"
     drop = "DOCKER-USER -j DROP"
     for cause, code, text, cure in (
@@ -221,7 +222,7 @@ def conflicts_with_docker_are_reported(site: Hosts) -> None:
         site.clears(code)
 
 
-def bridge_tasks_work_beside_docker(site: Hosts) -> None:
+def bridge_tasks_work_beside_docker(site: DockerTestbed) -> None:
     assert site.worker.sh("cat /proc/sys/net/bridge/bridge-nf-call-iptables") == "1\n"
     site.first.path("/root/plain.yaml").write_text(f"""
         services:
@@ -238,11 +239,11 @@ def bridge_tasks_work_beside_docker(site: Hosts) -> None:
     answers("10.0.0.2:31500")
 
 
-def join_names_the_step_and_the_rules_can_be_removed(site: Hosts) -> None:
-    host = site.install("third", "10.0.0.3")
+def join_names_the_step_and_the_rules_can_be_removed(site: DockerTestbed) -> None:
+    host = site.hosts.install("third", "10.0.0.3")
     site.docker_install(host)
     before = host.sh("iptables -w -S")
-    advised = re.search(r"run once:\n(.*)", site.join(host))[1]
+    advised = re.search(r"run once:\n(.*)", site.hosts.join(host))[1]
     for step, removal in (
         (advised, f"sed -i /^docker-forw/d {CONF}; systemctl restart conclave-agent"),
         (commands_of("docs/FIREWALLS.md", "Share a host with Docker"), "dpkg --remove conclave"),
@@ -265,7 +266,7 @@ def echoes(connection: socket.socket, data: bytes) -> bool:
         return received.result() == data
 
 
-def ipv6_ports_open_only_at_enabled_addresses(site: Hosts) -> None:
+def ipv6_ports_open_only_at_enabled_addresses(site: DockerTestbed) -> None:
     first = site.first
     first.sh("ip address add fd00::1/64 dev eth0 nodad; ip address add fd00::11/64 dev eth0 nodad")
     plan = first.sh("conclave up -p app --plan")
@@ -285,7 +286,7 @@ def ipv6_ports_open_only_at_enabled_addresses(site: Hosts) -> None:
     prints(first, "conclave doctor", "2 of 2 agents are listening")
 
 
-def ipv6_ports_answer_while_the_agent_restarts(site: Hosts) -> None:
+def ipv6_ports_answer_while_the_agent_restarts(site: DockerTestbed) -> None:
     with socket.create_connection(("fd00::1", 7000), PATIENCE) as connection:
         site.first.sh("systemctl stop conclave-agent")
         answers("[fd00::1]:80")
@@ -295,7 +296,7 @@ def ipv6_ports_answer_while_the_agent_restarts(site: Hosts) -> None:
         assert echoes(connection, os.urandom(8 << 20))
 
 
-def the_ipv6_proxy_follows_changes(site: Hosts) -> None:
+def the_ipv6_proxy_follows_changes(site: DockerTestbed) -> None:
     first = site.first
     first.sh(f"kill -9 {re.search('pid=([0-9]+)', first.sh('ss -Hlnt6p sport = 80'))[1]}")
     answers("[fd00::11]:80")
@@ -313,15 +314,15 @@ def the_ipv6_proxy_follows_changes(site: Hosts) -> None:
     site.clears("PUBLIC_PORT_TAKEN")
 
 
-def disabling_ipv6_stops_the_proxy(site: Hosts) -> None:
+def disabling_ipv6_stops_the_proxy(site: DockerTestbed) -> None:
     site.first.sh("conclave config set public_ipv6_addresses ''")
     for host in site.first, site.worker:
         prints(host, "grep -qs conclave-ipv6 /proc/*/comm || echo stopped", "stopped")
     assert refuses("fd00::11", 80)
 
 
-def init_and_doctor_name_an_ipv6_only_host(site: Hosts) -> None:
-    host = site.install("six", "10.0.0.6")
+def init_and_doctor_name_an_ipv6_only_host(site: DockerTestbed) -> None:
+    host = site.hosts.install("six", "10.0.0.6")
     host.sh("ip -4 address flush eth0; ip address add fd00::6/64 dev eth0 nodad")
     assert "IPv6-only" in host.sh("conclave init", None)
     assert "IPv6-only" in host.sh("conclave init --advertise fd00::6")
@@ -364,13 +365,12 @@ def main() -> int:
     steps = LONG if words == ["--long"] else [globals()[word] for word in words] or SHORT
     where = TOP / "build" / ("docker-ipv6-long-run" if words else "docker-ipv6-run")
     shutil.rmtree(where, ignore_errors=True)
-    where.mkdir(parents=True)
-    site = Hosts(where, root)
-    status = run([(step.__name__, lambda step=step: step(site)) for step in steps], story=True)
-    for host in site.hosts.values():
-        if status and host.is_on():
-            state = host.sh("journalctl -b -o cat -u docker; iptables-save; conclave status; conclave doctor", None)
-            (where / f"{host.name}.journal").write_text(host.journal() + state)
+    with DockerTestbed(where, root) as site:
+        status = run([(step.__name__, lambda step=step: step(site)) for step in steps], story=True)
+        if status:
+            for host in site.hosts.running():
+                report = "journalctl -b -o cat -u docker; iptables-save; conclave status; conclave doctor"
+                (where / f"{host.name}.journal").write_text(host.journal() + host.sh(report, None))
     return status
 
 

@@ -4,6 +4,7 @@
 
 Without arguments, this runs the short story. `--long` runs the other cases, and names select single steps."""
 
+import functools
 import glob
 import pathlib
 import re
@@ -15,8 +16,9 @@ from changing_host import PATIENCE, ChangingHost, stack_host_root
 from claims import need_root, run
 from cluster import TOP, request, wait_until
 from enclosed import enclose
-from images import BUSYBOX, entry, tar, tool
-from systemd_host import bridge, package
+from images import tool
+from testbed import Testbed
+from testbed.packaged import Packaged
 
 CONF = "/etc/conclave/conclave.conf"
 STACK = """
@@ -46,43 +48,23 @@ while True:
 """
 
 
-class Site:
+class HostTestbed(Testbed):
+    """Remembers the data of each stack, to check it after a change to the hosts."""
+
     def __init__(self, where: pathlib.Path, root: str):
-        self.where, self.root, self.hosts, self.pages = where, root, {}, {}
-        self.package = package(where / "conclave.deb")
-        (where / "layer.tar").write_bytes(tar(entry("busybox", pathlib.Path(BUSYBOX).read_bytes())))
-        tool("umoci", "init", "--layout", where / "image")
-        tool("umoci", "new", "--image", f"{where}/image:base")
-        tool("umoci", "raw", "add-layer", "--image", f"{where}/image:base", where / "layer.tar")
-        bridge("10.0.0.1")
-        self.first = self.install("first", "10.0.0.1")
+        super().__init__(where, masters=0, hosts=functools.partial(Packaged, root=root, names=["first"]))
+        self.pages = {}
 
-    def host(self, name: str, clone_of: ChangingHost | None = None) -> ChangingHost:
-        self.hosts[name] = ChangingHost(self.where, self.root, name, clone_of)
-        return self.hosts[name]
-
-    def install(self, name: str, address: str) -> ChangingHost:
-        host = self.host(name)
-        host.boot(address)
-        host.install(self.package)
-        shutil.copytree(self.where / "image", host.path("/srv/image"))
-        return host
-
-    def token(self, flags: str) -> str:
-        def created() -> re.Match | None:
-            return re.search(r"cvj_\w+", self.first.sh(f"conclave join-token create {flags}", None))
-
-        return wait_until("a join token", PATIENCE, created, 0.5)[0]
-
-    def join(self, host: ChangingHost, kind: str = "--agent", flags: str = "", status: int = 0) -> str:
-        return host.sh(f"conclave join {self.first.address} {self.token(kind)} {flags}", status)
+    @property
+    def first(self) -> ChangingHost:
+        return self.machine("first")
 
     def page(self, host: ChangingHost, port: int) -> bytes:
         def body() -> bytes | None:
             answer = request(f"{host.address}:{port}", "GET", "/id", timeout=2)
             return answer[-1] if answer[0] == 200 else None
 
-        return wait_until(f"{host.address}:{port} answers", PATIENCE, body, 0.3)
+        return self.until(f"{host.address}:{port} answers", body, pause=0.3)
 
     def deploy(self, host: ChangingHost, port: int) -> None:
         self.first.path("/root/compose.yaml").write_text(STACK.format(host=host.name, port=port))
@@ -96,14 +78,14 @@ class Site:
                 assert self.page(host, port) == page
 
     def works(self) -> None:
-        running = [host for host in self.hosts.values() if host.is_on()]
+        running = self.hosts.running()
 
         def healthy() -> bool:
             status, agents = self.first.query("status"), str(self.first.query("agent ls"))
             registered = all(f"{host.address}:5051" in agents for host in running)
             return registered and status.get("health") == "healthy" and "ADDRESS_CHANGED" not in str(status)
 
-        wait_until("the cluster is healthy", PATIENCE, healthy, 0.5)
+        self.until("the cluster is healthy", healthy, pause=0.5)
         self.serves(*running)
 
     def expire(self, host: ChangingHost, role: str) -> None:
@@ -117,14 +99,14 @@ class Site:
         file.write_text(old + tool("openssl", "pkey", "-in", file))
 
 
-def init_creates_an_encrypted_cluster(site: Site) -> None:
+def init_creates_an_encrypted_cluster(site: HostTestbed) -> None:
     secret = re.search(r"shown only now:\s+(\S+)", site.first.sh("conclave init"))[1]
     site.first.sh("conclave config set encryption on && useradd -m ada")
     site.first.sh(f"echo {secret} | runuser -u ada -- conclave login 10.0.0.1 --ca /etc/conclave/ca.pem")
     site.deploy(site.first, 8001)
 
 
-def needrestart_restarts_nothing(site: Site) -> None:
+def needrestart_restarts_nothing(site: HostTestbed) -> None:
     host, units = site.first, "systemctl show --property=InvocationID 'conclave-*' | sort"
     before = host.sh(units)
     host.sh('for f in /usr/lib/*/libssl.so.3; do cp "$f" "$f.new"; mv "$f.new" "$f"; done')
@@ -134,7 +116,7 @@ def needrestart_restarts_nothing(site: Site) -> None:
         assert unit in printed.partition("being deferred")[2], printed
 
 
-def the_only_host_boots_with_a_new_address(site: Site) -> None:
+def the_only_host_boots_with_a_new_address(site: HostTestbed) -> None:
     site.first.sh("conclave config set agent_timeout_ms 3600000")
     site.first.boot("10.0.0.11")
     site.works()
@@ -145,7 +127,7 @@ def the_only_host_boots_with_a_new_address(site: Site) -> None:
     wait_until("the log has the address", PATIENCE, lambda: "10.0.0.11:5060" in str(site.first.query("status")), 0.5)
 
 
-def a_login_follows_every_change_of_the_address(site: Site) -> None:
+def a_login_follows_every_change_of_the_address(site: HostTestbed) -> None:
     host, original = site.first, site.first.address
     host.renumber("10.0.0.12")
     site.works()
@@ -158,14 +140,14 @@ def a_login_follows_every_change_of_the_address(site: Site) -> None:
         host.sh("runuser -u bob conclave ps")
 
 
-def a_worker_joins(site: Site) -> None:
-    site.join(site.install("worker", "10.0.0.2"))
-    site.deploy(site.hosts["worker"], 8002)
+def a_worker_joins(site: HostTestbed) -> None:
+    site.hosts.join(site.hosts.install("worker", "10.0.0.2"))
+    site.deploy(site.machine("worker"), 8002)
     site.works()
 
 
-def the_cluster_is_off_until_its_certificates_expire(site: Site) -> None:
-    first, worker = site.first, site.hosts["worker"]
+def the_cluster_is_off_until_its_certificates_expire(site: HostTestbed) -> None:
+    first, worker = site.first, site.machine("worker")
     for host, role in (first, "master"), (first, "agent"), (worker, "agent"):
         host.off()
         site.expire(host, role)
@@ -174,18 +156,18 @@ def the_cluster_is_off_until_its_certificates_expire(site: Site) -> None:
     first.logs(" welcome ")
     advice = first.alarm("AGENT_CERTIFICATE_EXPIRED", "agent worker")
     command = re.search(r"conclave join \S+ TOKEN --agent", advice)[0]
-    printed = worker.sh(command.replace("TOKEN", site.token("--agent")))
+    printed = worker.sh(command.replace("TOKEN", site.hosts.token("--agent")))
     assert "earlier agent" not in printed
     site.works()
 
 
-def a_worker_is_reinstalled_under_its_old_address(site: Site) -> None:
-    old = site.hosts["worker"]
+def a_worker_is_reinstalled_under_its_old_address(site: HostTestbed) -> None:
+    old = site.machine("worker")
     old_id = old.sh("cat /var/lib/conclave-agent/meta/agent.id").strip()
     old.off()
     del site.pages[8002]
-    worker = site.install("worker", old.address)
-    printed = site.join(worker)
+    worker = site.hosts.install("worker", old.address)
+    printed = site.hosts.join(worker)
     site.serves(worker)
     assert f"earlier agent {old_id} (worker)" in printed and "on8002_data" in printed, printed
     site.first.logs(f"peer_silent host={old.address}")
@@ -197,7 +179,7 @@ def a_worker_is_reinstalled_under_its_old_address(site: Site) -> None:
     site.works()
 
 
-def the_address_appears_after_the_services_have_started(site: Site) -> None:
+def the_address_appears_after_the_services_have_started(site: HostTestbed) -> None:
     host = site.first
     host.sh("ip link add eth1 up type veth; ip link set veth0 up; ip addr add 10.9.0.1/24 dev eth1")
     for address in "10.0.0.21", "10.0.0.1":
@@ -208,9 +190,9 @@ def the_address_appears_after_the_services_have_started(site: Site) -> None:
     host.sh("ip link delete eth1")
 
 
-def a_clone_of_the_only_host_runs_nothing(site: Site) -> None:
+def a_clone_of_the_only_host_runs_nothing(site: HostTestbed) -> None:
     site.first.off()
-    clone = site.host("clone", site.first)
+    clone = site.hosts.add("clone", site.first)
     site.first.boot(site.first.address)
     site.works()
     clone.boot("10.0.0.31")
@@ -222,7 +204,7 @@ def a_clone_of_the_only_host_runs_nothing(site: Site) -> None:
     site.works()
 
 
-def the_only_master_moves_away_from_its_worker(site: Site) -> None:
+def the_only_master_moves_away_from_its_worker(site: HostTestbed) -> None:
     """Until the worker is redirected, the host cannot be told from a clone whose original is off."""
     site.first.boot("10.0.0.41")
     advice = site.first.alarm("MASTER_ADDRESS_CHANGED", "to 10.0.0.41")
@@ -230,13 +212,13 @@ def the_only_master_moves_away_from_its_worker(site: Site) -> None:
     assert "cnv-tunnel" not in site.first.sh("ip link")
     site.first.sh(re.search("conclave init", advice)[0])
     setting = re.search(r"masters = \S+", advice)[0]
-    site.hosts["worker"].sh(f"sed -i 's/^masters.*/{setting}/' {CONF}; systemctl restart conclave-agent")
+    site.machine("worker").sh(f"sed -i 's/^masters.*/{setting}/' {CONF}; systemctl restart conclave-agent")
     site.works()
 
 
-def two_workers_swap_their_addresses(site: Site) -> None:
-    worker, other = site.hosts["worker"], site.install("other", "10.0.0.3")
-    site.join(other)
+def two_workers_swap_their_addresses(site: HostTestbed) -> None:
+    worker, other = site.machine("worker"), site.hosts.install("other", "10.0.0.3")
+    site.hosts.join(other)
     site.deploy(other, 8003)
     other.off()
     worker.boot("10.0.0.3")
@@ -247,16 +229,16 @@ def two_workers_swap_their_addresses(site: Site) -> None:
     site.works()
 
 
-def a_worker_loses_an_address_that_was_specified(site: Site) -> None:
-    host = site.hosts["other"]
-    site.join(host, flags=f"--advertise {host.address}")
+def a_worker_loses_an_address_that_was_specified(site: HostTestbed) -> None:
+    host = site.machine("other")
+    site.hosts.join(host, flags=f"--advertise {host.address}")
     host.boot("10.0.0.5")
     assert "set advertise" in site.first.alarm("AGENT_ADDRESS_CHANGED", "agent other")
     host.sh(f"sed -i 's/^advertise.*/advertise = 10.0.0.5/' {CONF}; systemctl restart conclave-agent")
     site.works()
 
 
-def the_only_host_loses_an_address_that_was_specified(site: Site) -> None:
+def the_only_host_loses_an_address_that_was_specified(site: HostTestbed) -> None:
     site.first.sh(f"conclave init --advertise {site.first.address}")
     site.first.boot("10.0.0.51")
     advice = site.first.alarm("MASTER_ADDRESS_CHANGED", "no network interface has")
@@ -266,14 +248,14 @@ def the_only_host_loses_an_address_that_was_specified(site: Site) -> None:
     site.works()
 
 
-def init_detects_the_address_again(site: Site) -> None:
+def init_detects_the_address_again(site: HostTestbed) -> None:
     site.first.sh(f"sed -i /^advertise/d {CONF} && conclave init")
     site.first.renumber("10.0.0.52")
     site.works()
 
 
-def the_host_name_and_the_size_change(site: Site) -> None:
-    host = site.hosts["worker"]
+def the_host_name_and_the_size_change(site: HostTestbed) -> None:
+    host = site.machine("worker")
     host.sh(f"hostname renamed; sed -i '/^.agent/a resources = cpus:7;mem:777' {CONF}")
     host.sh("systemctl restart conclave-agent")
     wait_until("the new name", PATIENCE, lambda: re.search("renamed.*777", str(site.first.query("agent ls"))), 0.5)
@@ -282,7 +264,7 @@ def the_host_name_and_the_size_change(site: Site) -> None:
     site.works()
 
 
-def a_running_stack_uses_a_new_name_server(site: Site) -> None:
+def a_running_stack_uses_a_new_name_server(site: HostTestbed) -> None:
     host = site.first
     host.path("/root/dns.py").write_text(NAME_SERVER)
     lookup = "conclave task exec on8001-web -- /busybox nslookup -type=a outside.example"
@@ -292,11 +274,11 @@ def a_running_stack_uses_a_new_name_server(site: Site) -> None:
         wait_until("the new answer", PATIENCE, lambda n=n: f"10.7.7.{n}" in host.sh(lookup, None), 0.5)
 
 
-def one_of_three_masters_gets_a_new_address(site: Site) -> None:
+def one_of_three_masters_gets_a_new_address(site: HostTestbed) -> None:
     for name, address in ("second", "10.0.0.62"), ("third", "10.0.0.63"):
-        site.join(site.install(name, address), "")
+        site.hosts.join(site.hosts.install(name, address), "")
     site.works()
-    third = site.hosts["third"]
+    third = site.machine("third")
     third.boot("10.0.0.64")
     advice = site.first.alarm("MASTER_ADDRESS_CHANGED", "connects from 10.0.0.64")
     assert "10.0.0.64:5060" not in str(site.first.query("status"))
@@ -306,10 +288,10 @@ def one_of_three_masters_gets_a_new_address(site: Site) -> None:
     site.works()
 
 
-def a_clone_of_one_of_three_masters_does_not_replace_it(site: Site) -> None:
-    third = site.hosts["third"]
+def a_clone_of_one_of_three_masters_does_not_replace_it(site: HostTestbed) -> None:
+    third = site.machine("third")
     third.off()
-    clone = site.host("twin", third)
+    clone = site.hosts.add("twin", third)
     third.boot(third.address)
     site.works()
     clone.boot("10.0.0.65")
@@ -318,15 +300,15 @@ def a_clone_of_one_of_three_masters_does_not_replace_it(site: Site) -> None:
     site.serves(third)
     clone.off()
     for name in "first", "second", "third":
-        site.hosts[name].sh("systemctl restart conclave-master")
+        site.machine(name).sh("systemctl restart conclave-master")
     site.works()
 
 
-def a_master_host_is_reinstalled(site: Site) -> None:
-    site.hosts["third"].off()
-    third = site.install("third", site.hosts["third"].address)
-    site.first.sh(re.search(r"conclave members remove \d", site.join(third, "", status=1))[0])
-    printed = site.join(third, "")
+def a_master_host_is_reinstalled(site: HostTestbed) -> None:
+    site.machine("third").off()
+    third = site.hosts.install("third", site.machine("third").address)
+    site.first.sh(re.search(r"conclave members remove \d", site.hosts.join(third, "", status=1))[0])
+    printed = site.hosts.join(third, "")
     site.serves(third)
     site.first.alarm("AGENTS_UNREACHABLE", "")
     site.first.sh(re.search(r"conclave agent forget \S+", printed)[0])
@@ -366,13 +348,13 @@ def main() -> int:
     steps = LONG if words == ["--long"] else [globals()[word] for word in words] or SHORT
     where = TOP / "build" / ("host-changes-long-run" if words else "host-changes-run")
     shutil.rmtree(where, ignore_errors=True)
-    where.mkdir(parents=True)
-    site = Site(where, root)
-    story = [(step.__name__, lambda step=step: step(site)) for step in (init_creates_an_encrypted_cluster, *steps)]
-    status = run(story, story=True)
-    for host in site.hosts.values():
-        if status and host.is_on():
-            (where / f"{host.name}.journal").write_text(host.journal() + host.sh("conclave status", None))
+    steps = init_creates_an_encrypted_cluster, *steps
+    with HostTestbed(where, root) as site:
+        story = [(step.__name__, lambda step=step: step(site)) for step in steps]
+        status = run(story, story=True)
+        if status:
+            for host in site.hosts.running():
+                (where / f"{host.name}.journal").write_text(host.journal() + host.sh("conclave status", None))
     return status
 
 

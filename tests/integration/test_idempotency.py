@@ -61,8 +61,8 @@ def test_a_key_belongs_to_one_user_and_one_request(site):
     assert send(leader.host, "PUT services/own", SERVICE, "1")[1]["changed"]
     assert send(leader.host, "PUT services/own", {"command": "true"}, "1") == (422, "IDEMPOTENCY_KEY_REUSED")
     assert send(leader.host, "DELETE services/own", key="1") == (422, "IDEMPOTENCY_KEY_REUSED")
-    assert send(site.at(leader), "PUT services/own", SERVICE, "1")[0] == 401
-    assert send(site.at(leader, site.ada), "DELETE services/own", key="1")[1]["changed"]
+    assert send(site.cluster.at(leader), "PUT services/own", SERVICE, "1")[0] == 401
+    assert send(site.cluster.at(leader, site.ada), "DELETE services/own", key="1")[1]["changed"]
 
 
 @pytest.mark.parametrize(("length", "age"), [(0, None), (256, None), (1, "-1"), (1, "soon")])
@@ -88,7 +88,7 @@ def test_a_stale_revision_does_not_match_a_recreated_service(site):
 
 
 def test_a_stale_revision_does_not_match_a_recreated_stack(site):
-    site.shell("conclave up -d -p shop; conclave down -p shop --purge; conclave up -d -p shop")
+    site.bash("conclave up -d -p shop; conclave down -p shop --purge; conclave up -d -p shop")
     stale = {"if_revision": 1, "to": 1, "dry_run": True}
     assert send(site.leading().host, "POST stacks/shop/rollback", stale)[0] == 412
 
@@ -97,7 +97,7 @@ def test_below_level_5_keys_are_ignored_and_the_cli_does_not_resend(tmp_path):
     with running_site(tmp_path / "c", 0, "--feature-level", "4") as old:
         host = old.leading().host
         assert [send(host, "POST deployments", key="k")[1]["ticket"] for _ in range(2)] == [1, 2]
-        assert "may have been applied" in old.shell("conclave config set history_tasks 5", 1, as_ada=True)
+        assert "may have been applied" in old.bash("conclave config set history_tasks 5", 1, as_ada=True)
         assert [loss.second for loss in old.proxy.losses.values()] == [None]
-        old.shell("eventually conclave config set level 5")
+        old.bash("eventually conclave config set level 5")
         assert send(host, "POST deployments", key="k", age="600000") == (409, "IDEMPOTENCY_KEY_EXPIRED")

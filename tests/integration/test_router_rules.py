@@ -5,7 +5,8 @@ import json
 
 import pytest
 from api_table import OPERATIONS, PATHS, PREFIX
-from cluster import Cluster, request, wait_until
+from cluster import request
+from testbed import Testbed
 
 PATIENCE = 60
 CHANGES = [entry for entry in OPERATIONS if entry[0] != "GET"]
@@ -13,24 +14,24 @@ METHODS = {"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "TRACE"}
 DEFINITION = {"command": "sleep 602", "x-stack": "shop", "x-stack-service": "web"}
 
 
-class Site:
+class IdleTestbed(Testbed):
     """A cluster with one object of each kind. It is idle, so only requests change its state."""
 
-    def __init__(self, cluster):
-        self.host = cluster.leading().host
-        self.follower = next(master.host for master in cluster.masters if master.host != self.host)
-        cluster.conclave("run", "--name", "db", "--volume", "data:/mnt", "sleep 600", timeout=PATIENCE, status=0)
-        cluster.conclave("job", "run", "--name", "yearly", "--cron", "0 0 1 1 *", "true", status=0)
+    def start(self):
+        super().start()
+        self.host = self.leading().host
+        self.follower = next(master.host for master in self.masters if master.host != self.host)
+        self.cli("run", "--name", "db", "--volume", "data:/mnt", "sleep 600")
+        self.cli("job", "run", "--name", "yearly", "--cron", "0 0 1 1 *", "true")
         for seconds in (600, 601):
-            self.must("PUT", "services/shop?source=shop", {**DEFINITION, "command": f"sleep {seconds}",
+            self.call("PUT", "services/shop?source=shop", {**DEFINITION, "command": f"sleep {seconds}",
                                                            "deploy": {"replicas": 0}})
-        self.must("PUT", "secrets/shop", {"text": "value"})
-        self.batch = self.must("POST", "batches", {"task": {"command": "true"}, "array": "1-2", "held": True})["number"]
-        [self.volume] = wait_until("the volume", PATIENCE, lambda: self.must("GET", "volumes").get("volumes"))
-        wait_until("the verdict on the stack", PATIENCE,
-                   lambda: "deploying" not in json.dumps(self.must("GET", "stacks/shop/history")))
-        cluster.inventories_logged()
-        [task] = self.must("GET", "tasks?live=1")["tasks"]
+        self.call("PUT", "secrets/shop", {"text": "value"})
+        self.batch = self.call("POST", "batches", {"task": {"command": "true"}, "array": "1-2", "held": True})["number"]
+        [self.volume] = self.until("the volume", lambda: self.get("volumes").get("volumes"))
+        self.until("the verdict on the stack", lambda: "deploying" not in json.dumps(self.get("stacks/shop/history")))
+        self.cluster.inventories_logged()
+        [task] = self.get("tasks?live=1")["tasks"]
         agent = {"agent_id": task["agent"]}
         self.bodies = {
             "putServices": {"services": {"other": {"command": "sleep 600"}}},
@@ -49,10 +50,8 @@ class Site:
             "scheduleMaintenance": {"windows": [{"machines": [{"hostname": "other"}], "start_ns": 2**62}]},
         }
 
-    def must(self, method, path, body=None):
-        status, _, text = request(self.host, method, f"{PREFIX}/{path}", body and json.dumps(body), timeout=PATIENCE)
-        assert status == 200, text
-        return json.loads(text)
+    def call(self, method, path, body=None):
+        return self.api(method, path, body, status=200).json()
 
     def send(self, host, method, path, operation, query, **fields):
         """Sends the operation's arguments with any method, and checks that the state stays the same."""
@@ -60,22 +59,16 @@ class Site:
         number = self.volume["number"] if "/volumes/" in path else self.batch
         target = f"{path.format(name=name, number=number, index=1, replica='none')}?{query}"
         body = json.dumps(self.bodies.get(operation["operationId"], {}) | fields)
-        before = self.must("GET", "hash")["hash"]
+        before = self.get("hash")["hash"]
         status, headers, text = request(host, method, target, body, timeout=PATIENCE)
-        assert self.must("GET", "hash")["hash"] == before, (method, target, status, text)
+        assert self.get("hash")["hash"] == before, (method, target, status, text)
         return status, headers, text
 
 
 @pytest.fixture(scope="module")
 def site(tmp_path_factory):
-    cluster = Cluster(tmp_path_factory.mktemp("router") / "c", masters=3, agents=1)
-    try:
-        cluster.start()
-        cluster.ready(PATIENCE)
-        yield Site(cluster)
-    finally:
-        print(cluster.tails())
-        cluster.stop()
+    with IdleTestbed(tmp_path_factory.mktemp("router") / "c", masters=3) as made:
+        yield made
 
 
 def honors_dry_run(operation):
@@ -123,12 +116,12 @@ def test_a_misplaced_or_contradicted_dry_run_changes_nothing(site):
 
 def test_requests_that_releases_applied_are_still_applied(site):
     for value, query in enumerate(["dry_run=0", "dry_run=False", "dry_run=", "no_dry_run=1", "trace=dry_run"], 600):
-        site.must("POST" if value % 2 else "PUT", f"config?{query}", {"history_tasks": value})
-        assert site.must("GET", "config")["history_tasks"] == value
-    assert site.must("PUT", "secrets/settings", {"text": '{"dry_run": true}'})["changed"]
-    assert site.must("PUT", "services/idle", {"command": "true", "deploy": {"replicas": 0},
+        site.call("POST" if value % 2 else "PUT", f"config?{query}", {"history_tasks": value})
+        assert site.call("GET", "config")["history_tasks"] == value
+    assert site.call("PUT", "secrets/settings", {"text": '{"dry_run": true}'})["changed"]
+    assert site.call("PUT", "services/idle", {"command": "true", "deploy": {"replicas": 0},
                                               "environment": {"dry_run": "true"}})["changed"]
-    assert site.must("POST", "tasks?dry_run=1")["tasks"]
+    assert site.call("POST", "tasks?dry_run=1")["tasks"]
 
 
 @pytest.mark.parametrize("method, path, status, text", [

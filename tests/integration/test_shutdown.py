@@ -2,7 +2,6 @@
 """Hosts that shut down, reboot, or boot with an old clock, played by processes on loopback. The test runs what an init
 would: `conclave stop-tasks`. service_restart.py has a real systemd, and tests/hosts/power.py a real kernel."""
 
-import json
 import os
 import pathlib
 import re
@@ -14,38 +13,25 @@ import uuid
 
 import pytest
 import releases
-from cluster import Cluster, Node, request, wait_until
+from cluster import Node, request
 from executor_api import Executor, executor_info
 from faketime import clock_fake, clock_set
 from framework import Framework
 from run_cli import BINARY, run_cli
 from scheduler_api import task_info
+from testbed import Testbed
 
 WAIT_S = 60
 CAUSE = "its host was shut down"
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root for namespaces")
 
 
-class World:
+class ShutdownTestbed(Testbed):
     """One master and agent a1, whose host shuts down. Agent a2 runs only where a test starts it."""
 
-    def __init__(self, where: pathlib.Path, **how):
-        self.where = where
-        self.cluster = Cluster(where / "c", masters=1, agents=1, **how)
-        self.master, self.agent = self.cluster.masters[0], self.cluster.agents[0]
-
-    def start(self) -> None:
-        self.cluster.start()
-        self.cluster.ready(WAIT_S)
-
-    def cli(self, *words: str) -> str:
-        return self.cluster.conclave(*words, status=0, timeout=2 * WAIT_S).stdout
-
-    def get(self, path: str) -> dict:
-        return json.loads(request(self.master.host, "GET", f"/conclave/v1/{path}", timeout=WAIT_S)[2])
-
-    def wait(self, what: str, check):
-        return wait_until(what, WAIT_S, check, 0.1)
+    def __init__(self, where: pathlib.Path, **options):
+        super().__init__(where / "c", users=False, **options)
+        self.master, self.agent = self.masters[0], self.agents[0]
 
     def add_agent(self) -> None:
         other = self.cluster.agent(2)
@@ -63,11 +49,11 @@ class World:
 
     def serve(self, name: str, *flags: str, number: str = "TERM") -> None:
         stop = "--set", f"stop_signal=SIG{number}", "--set", "stop_grace_period=10m"
-        self.cli("run", "--name", name, "--wait", "1m", *stop, *flags, self.server(name, number))
+        self.must("run", "--name", name, "--wait", "1m", *stop, *flags, self.server(name, number))
         self.wait_for_file(f"{name}.up")
 
     def wait_for_file(self, name: str) -> str:
-        return self.wait(name, (self.where / name).read_text)
+        return self.until(name, (self.where / name).read_text)
 
     def let_end(self, *names: str) -> None:
         for name in names:
@@ -80,14 +66,14 @@ class World:
         node.kill(signal.SIGTERM)
         assert node.reap(WAIT_S) == 0
 
-    def copies(self, name: str) -> list:
+    def slots(self, name: str) -> list:
         return self.get(f"services/{name}")["copies"]
 
     def serving(self, name: str) -> list:
-        return [copy["host"] for copy in self.copies(name) if copy["ready"]]
+        return [copy["host"] for copy in self.slots(name) if copy["ready"]]
 
     def last_end(self, name: str) -> dict:
-        return self.wait(f"the end of {name}", lambda: self.copies(name)[0].get("ends"))[0]
+        return self.until(f"the end of {name}", lambda: self.slots(name)[0].get("ends"))[0]
 
 
 @pytest.fixture
@@ -96,25 +82,25 @@ def make_world():
     where = pathlib.Path(tempfile.mkdtemp(prefix="shutdown-run-", dir=pathlib.Path(BINARY).parent))
     made = []
 
-    def make(**how) -> World:
-        made.append(World(where, **how))
+    def make(**how) -> ShutdownTestbed:
+        made.append(ShutdownTestbed(where, **how))
         return made[0]
 
     yield make
     for world in made:
         print(world.cluster.tails(25))
-        world.cluster.stop()
+        world.stop()
     shutil.rmtree(where)
 
 
 @pytest.fixture
-def w(make_world) -> World:
+def w(make_world) -> ShutdownTestbed:
     world = make_world()
     world.start()
     return world
 
 
-def with_boot_id(w: World, arguments: list) -> list:
+def with_boot_id(w: ShutdownTestbed, arguments: list) -> list:
     """The same process on a host that has been booted since."""
     file = w.where / f"boot-{uuid.uuid4()}"
     file.write_text(f"{uuid.uuid4()}\n")
@@ -127,45 +113,45 @@ def test_copies_leave_discovery_start_elsewhere_and_end_by_their_own_signal(w):
     w.serve("web", "--restart", "on-failure", number="INT")
     w.serve("patient", "--port", "http", "--drain", "10m")
     w.serve("db", "--volume", "data:/mnt")
-    w.cli("job", "run", "--name", "work", w.server("work"))
+    w.must("job", "run", "--name", "work", w.server("work"))
     w.wait_for_file("work.up")
     w.add_agent()
     stop = w.begin_stop("--shutdown")
     assert w.wait_for_file("web.got") == "INT\n"
     for name in "web", "patient":
-        w.wait(f"{name} serves elsewhere", lambda name=name: w.serving(name) == ["a2"])
+        w.until(f"{name} serves elsewhere", lambda name=name: w.serving(name) == ["a2"])
     assert w.serving("db") == [] and not (w.where / "patient.got").exists() and stop.poll() is None
     status = w.cluster.conclave("status").stdout
     assert "AGENT_HOST_SHUTS_DOWN" in status and "restart the agent" in status
-    assert "host is shutting down" in w.cli("why", "db")
-    w.wait("the mark", lambda: "shutting down" in w.cli("agent", "ls"))
+    assert "host is shutting down" in w.must("why", "db")
+    w.until("the mark", lambda: "shutting down" in w.must("agent", "ls"))
 
     w.let_end("web", "db", "work", "patient")
-    w.cli("task", "kill", "patient.1.1", "--grace", "1s")
+    w.must("task", "kill", "patient.1.1", "--grace", "1s")
     assert stop.wait(WAIT_S) == 0
     w.end(w.agent)
     for name in "web", "db", "work":
         end = w.last_end(name)
         assert (end["state"], end["message"]) == ("TASK_GONE", f"Command exited with status 0: {CAUSE}")
-    assert w.copies("web")[0]["failures"] == 0 and w.copies("work")[0]["run"]["result"] == "lost"
+    assert w.slots("web")[0]["failures"] == 0 and w.slots("work")[0]["run"]["result"] == "lost"
     assert "it is shut down" in w.cluster.conclave("why", "db").stdout
     assert "1 shut down" in w.cluster.conclave("status").stdout
     assert b"\nconclave_agents_shut_down 1\n" in request(w.master.host, "GET", "/metrics")[2]
-    assert "Host a1 is shutting down" in w.cli("events")
+    assert "Host a1 is shutting down" in w.must("events")
 
     w.agent.start()
-    w.wait("the copy is with its volume again", lambda: w.serving("db") == ["a1"])
-    w.wait("the mark is gone", lambda: not any(agent.get("shutdown") for agent in w.get("agents")["agents"]))
+    w.until("the copy is with its volume again", lambda: w.serving("db") == ["a1"])
+    w.until("the mark is gone", lambda: not any(agent.get("shutdown") for agent in w.get("agents")["agents"]))
 
 
 @pytest.mark.parametrize("absent", ["master", "agent"])
 def test_ends_are_reported_after_the_boot_if_nobody_could_before(w, absent):
     w.serve("web", "--restart", "on-failure", "--port", "http", "--drain", "10m", number="INT")
     deaf = f"trap '' TERM; {w.server('deaf', 'HUP')}"
-    w.cli("run", "--name", "deaf", "--wait", "1m", "--set", "stop_grace_period=1s", deaf)
+    w.must("run", "--name", "deaf", "--wait", "1m", "--set", "stop_grace_period=1s", deaf)
     w.wait_for_file("deaf.up")
     w.end(getattr(w, absent))
-    w.wait("the link is lost", lambda: absent == "agent" or "leader_gone" in w.agent.log.read_text())
+    w.until("the link is lost", lambda: absent == "agent" or "leader_gone" in w.agent.log.read_text())
     w.let_end("web")
     run_cli("stop-tasks", "--work-dir", w.agent.dir, "--shutdown")
     assert w.wait_for_file("web.got") == "INT\n"
@@ -177,7 +163,7 @@ def test_ends_are_reported_after_the_boot_if_nobody_could_before(w, absent):
     w.cluster.ready(WAIT_S)
     assert w.last_end("web")["message"] == f"Command exited with status 0: {CAUSE}"
     assert w.last_end("deaf")["message"] == f"Command terminated with signal Killed: {CAUSE}"
-    w.wait("it serves again", lambda: w.serving("web") == ["a1"])
+    w.until("it serves again", lambda: w.serving("web") == ["a1"])
 
 
 def test_masters_of_the_second_release_take_a_copy_out_of_discovery_and_replace_it(make_world):
@@ -187,11 +173,11 @@ def test_masters_of_the_second_release_take_a_copy_out_of_discovery_and_replace_
     w.serve("web", "--restart", "on-failure")
     w.add_agent()
     stop = w.begin_stop("--shutdown")
-    w.wait("it leaves discovery", lambda: w.serving("web") == [])
+    w.until("it leaves discovery", lambda: w.serving("web") == [])
     assert "AGENT_HOST_SHUTS_DOWN" in w.cluster.conclave("status").stdout
     w.let_end("web")
     assert stop.wait(WAIT_S) == 0
-    w.wait("it serves elsewhere", lambda: w.serving("web") == ["a2"])
+    w.until("it serves elsewhere", lambda: w.serving("web") == ["a2"])
     assert w.last_end("web")["message"].endswith(CAUSE)
 
 
@@ -205,7 +191,7 @@ def test_a_framework_hears_a_state_that_it_knows_and_gets_the_host_back_after_a_
         status = f.update("plain", timeout=WAIT_S)
         assert (status["state"], status["reason"]) == (state, "REASON_AGENT_DRAINING")
         assert status["message"].endswith("all tasks on its host were stopped")
-    w.cli("run", "true")
+    w.must("run", "true")
 
 
 def test_a_custom_executor_gets_shutdown_and_its_task_is_lost(w):
@@ -214,7 +200,7 @@ def test_a_custom_executor_gets_shutdown_and_its_task_is_lost(w):
         info = executor_info("x", shutdown_grace_period={"nanoseconds": 600 * 10**9})
         task = {key: value for key, value in task_info(offer, "t", more={"executor": info}).items() if key != "command"}
         assert f.accept(offer, task) == 202
-        executor = Executor(w.wait("its sandbox", lambda: list(w.agent.dir.glob("containers/**/env")))[0].parent)
+        executor = Executor(w.until("its sandbox", lambda: list(w.agent.dir.glob("containers/**/env")))[0].parent)
         executor.subscribe()
         executor.next("LAUNCH")
         executor.report("t", "TASK_RUNNING")
@@ -236,13 +222,13 @@ def test_an_init_that_only_signals_all_processes_finishes_no_copy(w):
     os.kill(shims[0], signal.SIGTERM)
     w.agent.start()
     assert w.last_end("web")["state"] == "TASK_GONE"
-    w.wait("it serves again", lambda: w.serving("web") == ["a1"])
+    w.until("it serves again", lambda: w.serving("web") == ["a1"])
 
 
 def test_a_host_that_shuts_down_is_not_spare_for_an_autoscaler(w):
     assert [agent["hostname"] for agent in w.get("demand")["empty"]] == ["a1"]
     assert "tasks_stopped" in run_cli("stop-tasks", "--work-dir", w.agent.dir, "--shutdown", timeout=WAIT_S).stderr
-    w.wait("it is not empty", lambda: w.get("demand")["empty"] == [])
+    w.until("it is not empty", lambda: w.get("demand")["empty"] == [])
 
 
 def test_the_stop_of_another_directory_s_scope_ends_nothing(w):
@@ -266,15 +252,15 @@ def test_a_new_leader_takes_a_rebooted_host_at_once_and_lets_a_clone_wait(w, clo
     w.agent.arguments = with_boot_id(w, words)
     before = w.agent.log.stat().st_size
     w.agent.start()
-    w.wait("the agent runs", lambda: "agent_started" in w.agent.log.read_text()[before:])
+    w.until("the agent runs", lambda: "agent_started" in w.agent.log.read_text()[before:])
     w.master.start()
-    answer = w.wait("an answer", lambda: re.search(r" (welcome|refused) .*", w.agent.log.read_text()[before:]))
+    answer = w.until("an answer", lambda: re.search(r" (welcome|refused) .*", w.agent.log.read_text()[before:]))
     if cloned and answer[1] == "welcome":  # a crowded machine has let the ten seconds pass
         assert int(re.findall(r" agent_here .* ms=(\d+)", w.master.log.read_text())[-1]) >= 10000
     elif cloned:
         assert "booted with a different address" in answer[0]
     else:
-        assert answer[1] == "welcome" and "Host a1 was rebooted" in w.cli("events")
+        assert answer[1] == "welcome" and "Host a1 was rebooted" in w.must("events")
 
 
 def test_master_and_agent_wait_for_an_old_clock_and_say_so(make_world):
@@ -283,7 +269,7 @@ def test_master_and_agent_wait_for_an_old_clock_and_say_so(make_world):
         clock_fake(node, -365 * 86400)
     w.cluster.start()
     for node in w.master, w.agent:
-        w.wait("it says so", lambda node=node: "waiting for this host's clock" in node.log.read_text())
+        w.until("it says so", lambda node=node: "waiting for this host's clock" in node.log.read_text())
         node.kill(signal.SIGHUP)
         clock_set(node, 0)
-    w.wait("both work", lambda: " welcome " in w.agent.log.read_text())
+    w.until("both work", lambda: " welcome " in w.agent.log.read_text())

@@ -11,28 +11,28 @@ import mock_agent as mock
 from buildah_store import builder_set_up
 from cluster import BINARY, PATIENT, TOP, Node, wait_until
 from fake_registry import FakeRegistry
-from lost_responses import PATIENCE, Site
+from lost_responses import PATIENCE, LossyTestbed
 from operating_manual import ENVIRONMENT
 from systemd_host import SystemdHost, debian_root
 
 
-def address(site: Site, number: int) -> str:
+def address(site: LossyTestbed, number: int) -> str:
     return f"{site.masters[0].host.rpartition('.')[0]}.{number}"
 
 
-def registry(site: Site, cleanup: ExitStack) -> None:
+def registry(site: LossyTestbed, cleanup: ExitStack) -> None:
     server = FakeRegistry()
     cleanup.callback(server.close)
     server.push("app", "1")
     (site.home / "pull.yaml").write_text(f"services: {{app: {{image: {server.address}/app}}}}")
 
 
-def builder(site: Site, cleanup: ExitStack) -> None:
+def builder(site: LossyTestbed, cleanup: ExitStack) -> None:
     cleanup.enter_context(patch.dict(os.environ))
     builder_set_up(site.where)
 
 
-def replicated_volume(site: Site, cleanup: ExitStack) -> None:
+def replicated_volume(site: LossyTestbed, cleanup: ExitStack) -> None:
     """Two mock agents store the volume `rows`."""
     sides = [mock.MockAgent(number, site.leading().host, mock.existing_volume()) for number in (1, 2)]
     for side, role in zip(sides, (mock.PRIMARY | mock.OPEN, 0), strict=True):
@@ -41,41 +41,41 @@ def replicated_volume(site: Site, cleanup: ExitStack) -> None:
         cleanup.callback(side.stop)
 
     def reconnect() -> None:
-        site.shell("conclave role set ready --weight $((RANDOM + 1))")  # The leader accepts changes, and so agents.
+        site.bash("conclave role set ready --weight $((RANDOM + 1))")  # The leader accepts changes, and so agents.
         for side in sides:
             side.stop()
-            side.start(site.leading().host, site.tls_context(site.certificates.agent(side.name)))
-        site.shell("eventually has current conclave volume ls")
+            side.start(site.leading().host, site.cluster.tls_context(site.cluster.certificates.agent(side.name)))
+        site.bash("eventually has current conclave volume ls")
 
     site.on_election = reconnect
     reconnect()
 
 
-def replacement_master(site: Site, _: ExitStack) -> None:
+def replacement_master(site: LossyTestbed, _: ExitStack) -> None:
     """Master 3 is lost. Master 4 starts after it was added."""
     site.masters[2].kill()
     site.masters[2].reap()
     host = address(site, 92)
-    words = [BINARY, "master", "--data-dir", str(site.where / "m4"), "--cluster-id", site.cluster_id, "--join"]
-    words += ["--node", "4", "--peers", f"4={host}", *site.certificates.master(4), *PATIENT]
+    words = [BINARY, "master", "--data-dir", str(site.where / "m4"), "--cluster-id", site.cluster.cluster_id, "--join"]
+    words += ["--node", "4", "--peers", f"4={host}", *site.cluster.certificates.master(4), *PATIENT]
     node = Node("m4", host, site.where, words)
-    node.host = site.at(node, site.admin)
+    node.host = site.cluster.at(node, site.cluster.admin)
 
     def start() -> None:
         if node not in site.masters:
             site.masters.append(node)
             node.start()
-            wait_until("master 4 knows the leader", PATIENCE, site.leader)
+            wait_until("master 4 knows the leader", PATIENCE, site.cluster.leader)
 
     site.on_election = start
 
 
-def lost_agent(site: Site, _: ExitStack) -> None:
+def lost_agent(site: LossyTestbed, _: ExitStack) -> None:
     site.agents[1].kill()
-    site.shell("conclave config set agent_timeout_ms 10000; eventually has unreachable conclave agent ls")
+    site.bash("conclave config set agent_timeout_ms 10000; eventually has unreachable conclave agent ls")
 
 
-def new_host(site: Site, cleanup: ExitStack) -> None:
+def new_host(site: LossyTestbed, cleanup: ExitStack) -> None:
     """A host with systemd that shares the test's network. `on-host COMMAND` runs a command there."""
     host = SystemdHost(site.where, debian_root(), "newcomer")
     host.start()

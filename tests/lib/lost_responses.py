@@ -10,11 +10,11 @@ import subprocess
 import time
 from collections.abc import Callable
 
-from cluster import BINARY, request, wait_until
+from cluster import BINARY, request
 from images import empty_image
 from lossy_proxy import PATIENCE, Loss, LossyProxy
 from lost_response_cases import COMPOSE_FILE, FUNCTIONS, SLURM, Step
-from secured import SecuredCluster
+from testbed import Testbed
 
 
 def comparable(loss: Loss, response: tuple[int, bytes]) -> tuple:
@@ -25,12 +25,14 @@ def comparable(loss: Loss, response: tuple[int, bytes]) -> tuple:
     return response
 
 
-class Site(SecuredCluster):
+class LossyTestbed(Testbed):
     """Ada works through the proxy. The administrator is her colleague, and works directly."""
 
-    def prepare(self) -> None:
+    def start(self) -> None:
+        self.cluster.hold_ca_key()
+        super().start()
         self.ada = self.user("ada", "admin")
-        self.proxy = LossyProxy(self, "ada")
+        self.proxy = LossyProxy(self.cluster, "ada")
         self.on_election: Callable[[], None] = lambda: None
         self.home = self.where / "shop"
         (self.home / "bin").mkdir(parents=True)
@@ -39,17 +41,14 @@ class Site(SecuredCluster):
         (self.home / "compose.yaml").write_text(COMPOSE_FILE)
         empty_image(self.home)
 
-    def shell(self, command: str, status: int = 0, as_ada: bool = False) -> str:
-        variables = {
+    def bash(self, command: str, status: int = 0, as_ada: bool = False) -> str:
+        variables = self.environment("ada" if as_ada else "admin") | {
             "PATH": f"{self.home}/bin:{os.environ['PATH']}",
-            "CONCLAVE_MASTERS": self.proxy.address if as_ada else self.http,
-            "CONCLAVE_TOKEN": self.ada if as_ada else self.admin,
-            "CONCLAVE_CA": self.ca,
-            "CONCLAVE_RUN_DIR": "",
-            "XDG_CONFIG_HOME": str(self.where / "config"),
             "IMAGE": str(self.home / "image"),
-            "NET": self._net,
+            "NET": self.masters[0].host.rpartition(".")[0],
         }
+        if as_ada:
+            variables["CONCLAVE_MASTERS"] = self.proxy.address
         words = ["timeout", str(PATIENCE), "bash", "-ec", f"exec 2>&1 </dev/null; {FUNCTIONS} {command}"]
         done = subprocess.run(words, cwd=self.home, env=os.environ | variables, stdout=subprocess.PIPE, check=False)
         output = re.sub(r"cv\w_\S+", "TOKEN", done.stdout.decode(errors="replace"))
@@ -61,8 +60,8 @@ class Site(SecuredCluster):
         leader.kill()
         leader.reap()
         leader.start()  # After a demotion, the election needs its vote.
-        wait_until("the master", PATIENCE, lambda: request(leader.host, "GET", "/conclave/v1/whoami")[0] == 200)
-        wait_until("all masters know the leader", PATIENCE, self.leader)
+        self.until("the master", lambda: request(leader.host, "GET", "/conclave/v1/whoami")[0] == 200)
+        self.leading()
         self.on_election()
 
     def step(self, step: Step) -> None:
@@ -71,13 +70,13 @@ class Site(SecuredCluster):
         def on_loss(loss: Loss) -> None:
             self.restart_leader()
             is_main = actions and "/deployments" not in loss.name and len(self.proxy.losses) > step.skips
-            self.shell(actions.pop() if is_main else "conclave role set other --weight $((RANDOM + 1))")
+            self.bash(actions.pop() if is_main else "conclave role set other --weight $((RANDOM + 1))")
 
         began = time.monotonic()
-        self.shell(step.before or ":")
+        self.bash(step.before or ":")
         self.proxy.losses, self.proxy.errors, self.proxy.on_loss = {}, [], on_loss
         try:
-            output = self.shell(step.command, step.status, as_ada=True)
+            output = self.bash(step.command, step.status, as_ada=True)
         finally:  # This failure explains more than a wrong exit status.
             losses = list(self.proxy.losses.values())
             twice = {loss.name: loss.applied_again for loss in losses if loss.applied_again}
@@ -89,22 +88,14 @@ class Site(SecuredCluster):
         for loss in losses:
             assert loss.second, f"{loss.name} was not resent"
             assert step.differs or comparable(loss, loss.first) == comparable(loss, loss.second), loss
-        self.shell(step.after or ":")
+        self.bash(step.after or ":")
 
     def hashes_agree(self) -> bool:
-        return len(set(self.hashes(wait_until("all masters catch up", PATIENCE, self.same_applied)))) == 1
+        return len(set(self.cluster.hashes(self.until("all masters catch up", self.cluster.same_applied)))) == 1
 
 
 @contextlib.contextmanager
 def running_site(where: pathlib.Path, agents: int, *master_flags: str):
-    site = Site(where, agents=agents, master_flags=master_flags)
-    try:
-        site.hold_ca_key()
-        site.start()
-        site.ready(PATIENCE)
-        site.prepare()
-        with site.proxy:
-            yield site
-            site.proxy.shutdown()
-    finally:
-        site.stop()
+    with LossyTestbed(where, 3, agents, master_flags=master_flags, tls=True) as site, site.proxy:
+        yield site
+        site.proxy.shutdown()

@@ -5,8 +5,6 @@ CONCLAVE_TEST_RELEASE names its commit; the default is the latest release.
 Version 0.3.0 has no error codes. Its CLI recognizes errors by their text, so today's masters must keep those phrases,
 and today's CLI must still recognize them. Each test expects the same result in both directions."""
 
-import contextlib
-import json
 import pathlib
 import re
 import signal
@@ -17,12 +15,12 @@ import pytest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "containers"))
 import releases
 from apart import enter, needs_root
-from cluster import BINARY, Cluster, wait_until
+from cluster import BINARY, wait_until
 from images import entry
 from pushed_images import archive
 from rig import PATIENCE, WHERE
 from run_cli import ANY, run_cli
-from secured import SecuredCluster
+from testbed import Testbed
 
 pytestmark = needs_root
 
@@ -33,42 +31,35 @@ STORE_MB = 16
 NO_QUORUM = 3  # the exit status
 
 
-class Site:
+class MixedTestbed(Testbed):
     """A cluster of one version, and the CLI of the other."""
 
-    def __init__(self, cluster: Cluster, client: str):
-        self.cluster, self.client = cluster, client
+    def __init__(self, name: str, server: str, client: str, **options):
+        super().__init__(WHERE / name, program=server, agent_flags=("--image-store-mb", str(STORE_MB)), **options)
+        self.program = client
         self.has_old_wording = client != BINARY and RELEASE.version == "0.3.0"
         self.variables = {
-            "CONCLAVE_MASTERS": cluster.http,
             "CONCLAVE_RUN_DIR": "",
             "CONCLAVE_WAIT": f"{PATIENCE}s",
-            "XDG_CONFIG_HOME": str(cluster.where / "config"),
+            "XDG_CONFIG_HOME": str(self.where / "config"),
         }
-        if isinstance(cluster, SecuredCluster):
-            self.variables |= {"CONCLAVE_CA": cluster.ca, "CONCLAVE_TOKEN": cluster.admin}
 
-    def cli(self, *words, status: int | None = 0, stdin: str | None = None, program: str = "", **variables):
-        settings = {"program": program or self.client, "variables": self.variables | variables}
-        return run_cli(*words, status=status, stdin=stdin, timeout=2 * PATIENCE, **settings)
+    def environment(self, user: str = "") -> dict[str, str]:
+        return super().environment(user) | self.variables
 
     def error(self, *words, status: int = 1, **more) -> str:
         return self.cli(*words, status=status, **more).stderr
 
-    def json(self, *words):
-        return json.loads(self.cli(*words, "-o", "json").stdout)
-
     def slurm(self, name: str, *words) -> str:
         link = self.cluster.where / name
         if not link.exists():
-            link.symlink_to(self.client)
+            link.symlink_to(self.program)
         return self.cli(*words, program=str(link)).stdout
 
     def up(self, stack: str, services: dict, *words, status: int = 0) -> str:
         usual = {"image": "images.conclave/base", "command": ["sh", "-c", SLEEP], "stop_signal": "SIGKILL"}
-        file = self.cluster.where / f"{stack}.json"
-        file.write_text(json.dumps({"services": {name: usual | keys for name, keys in services.items()}}))
-        done = self.cli("up", "-p", stack, "-f", file, *words, status=status)
+        file = {"services": {name: usual | keys for name, keys in services.items()}}
+        done = super().up(stack, file, *words, status=status)
         return done.stdout + done.stderr
 
 
@@ -81,30 +72,14 @@ def old():
 
 @pytest.fixture(scope="module", params=["old_cli", "old_masters"])
 def start(request, old):
-    """A context manager that runs a cluster, and yields its Site."""
+    """A function that creates a testbed with this pair of versions."""
     client, server = (old, BINARY) if request.param == "old_cli" else (BINARY, old)
-
-    @contextlib.contextmanager
-    def running(name: str, kind: type = Cluster, **settings):
-        cluster = kind(WHERE / f"{request.param}-{name}", **settings)
-        for node in cluster.masters + cluster.agents:
-            node.arguments[0] = server
-        for agent in cluster.agents:
-            agent.arguments += ["--image-store-mb", str(STORE_MB)]
-        try:
-            cluster.start()
-            cluster.ready(PATIENCE)
-            yield Site(cluster, client)
-        finally:
-            print(cluster.tails())
-            cluster.stop()
-
-    return running
+    return lambda name, **options: MixedTestbed(f"{request.param}-{name}", server, client, **options)
 
 
 @pytest.fixture(scope="module")
 def site(start):
-    with start("main", SecuredCluster, masters=1, agents=1) as made:
+    with start("main", tls=True, masters=1, agents=1) as made:
         made.cli("image", "push", archive("base"))
         yield made
 
@@ -172,7 +147,7 @@ def test_up_fails_only_for_a_finished_server_that_another_service_depends_on(sit
 if RELEASE.level >= 4:
 
     def test_a_stack_is_updated_atomically_rolled_back_and_managed_with_compose(site):
-        compose = "compose", "-p", "blog", "-f", site.cluster.where / "blog.json"
+        compose = "compose", "-p", "blog", "-f", site.stack_file("blog")
         quick = {"x-drain": "0s", "deploy": {"update_config": {"monitor": "0s"}, "rollback_config": {"monitor": "0s"}}}
         for color in "red", "blue":
             site.up("blog", {"web": {"environment": {"COLOR": color}, **quick}}, "--atomic", "--message", color)

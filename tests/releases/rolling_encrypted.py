@@ -27,14 +27,8 @@ class UpgradedHosts(EncryptedHosts):
     """The master, both agents and the CLI start as the release."""
 
     def __init__(self, old: str):
-        super().__init__(agents=2)
-        self.old = self.client = old
-        for node in self.cluster.masters + self.agents:
-            node.arguments[node.arguments.index(BINARY)] = old
-
-    def conclave(self, *words, status: int | None = 0):
-        variables = {"CONCLAVE_MASTERS": self.cluster.http}
-        return run_cli(*words, status=status, program=self.client, variables=variables, timeout=3 * PATIENCE)
+        super().__init__(agents=2, program=old)
+        self.old = old
 
     def rows(self, noun: str) -> list:
         return json.loads(self.cli(noun, "ls", "-o", "json", status=None).stdout)
@@ -105,7 +99,7 @@ def test_encrypted_traffic_and_pushed_images_survive_a_rolling_upgrade(hosts):
             flow.goes_on()
 
         # Only masters limit the feature level, so an old agent must work at the new one.
-        hosts.client = BINARY
+        hosts.program = BINARY
         hosts.cli("config", "set", "level", releases.NEWEST_LEVEL)
         hosts.push_and_run("new-level")
         flow.goes_on()

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Stacks that release 0.2.0 deployed keep their behavior after an upgrade, at each later feature level."""
 
-import json
 import os
 import pathlib
 import sys
@@ -11,10 +10,10 @@ import pytest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "containers"))
 import releases
 from apart import enter, needs_root
-from cluster import Cluster, wait_until
 from images import Registry
 from rig import PATIENCE, WHERE
-from run_cli import BINARY, run_cli
+from run_cli import BINARY
+from testbed import Testbed
 
 pytestmark = needs_root
 
@@ -28,25 +27,13 @@ SEEDS = {
 APP = {"x-role": "team", "restart": "no", "volumes": ["data:/mnt", "./app.conf:/app.conf"]}
 
 
-class Site:
+class UpgradedTestbed(Testbed):
     def __init__(self, level: int, image: str):
-        self.cluster = Cluster(WHERE / f"level{level}", masters=1, agents=1)
-        self.level, self.image, self.program = level, image, BINARY
+        super().__init__(WHERE / f"level{level}", program=releases.program("16dffd8b"))
+        self.level, self.image = level, image
 
-    def start(self, program: str) -> None:
-        self.program = program
-        for node in self.cluster.masters + self.cluster.agents:
-            if node.alive():
-                node.kill()
-                node.reap()
-            node.arguments[0] = program
-            node.start()
-        self.cluster.ready(PATIENCE)
-
-    def cli(self, *words, status: int = 0) -> str:
-        variables = {"CONCLAVE_MASTERS": self.cluster.http}
-        done = run_cli(*words, status=status, program=self.program, variables=variables, timeout=2 * PATIENCE)
-        return done.stdout if "json" in words else done.stdout + done.stderr
+    def stack_file(self, name: str) -> pathlib.Path:
+        return WHERE / "compose.yaml"
 
     def up(self, stack: str, services: dict, *words, status: int = 0) -> str:
         common = {
@@ -57,12 +44,9 @@ class Site:
             "deploy": {"update_config": {"monitor": "0s"}},
         }
         volumes = {"data": None, "one": None, "two": None, "each": {"x-per-copy": True}}
-        path = WHERE / "compose.yaml"
-        path.write_text(json.dumps({"services": {k: common | v for k, v in services.items()}, "volumes": volumes}))
-        return self.cli("up", "-p", stack, "-f", path, *words, status=status)
-
-    def view(self, name: str) -> dict:
-        return json.loads(self.cli("ps", name, "-o", "json"))
+        file = {"services": {key: common | own for key, own in services.items()}, "volumes": volumes}
+        done = super().up(stack, file, *words, status=status)
+        return done.stdout + done.stderr
 
     def tasks(self, name: str, *statuses: str) -> list:
         """Waits until the copies have these statuses, and returns their task IDs."""
@@ -73,7 +57,7 @@ class Site:
             matches = view["services"][0]["phase"] == "steady" and tuple(c["status"] for c in copies) == statuses
             return [copy["task"] for copy in copies] if matches else []
 
-        return wait_until(f"{name} is {statuses}", PATIENCE, settled, 0.1)
+        return self.until(f"{name} is {statuses}", settled)
 
 
 @pytest.fixture(scope="module")
@@ -90,10 +74,8 @@ def image():
 
 @pytest.fixture(scope="module", params=[3, 4], ids="level{}".format)
 def site(image, request):
-    site = Site(request.param, image)
-    try:
-        site.start(releases.program("16dffd8b"))
-        site.cli("role", "set", "team", "--max-volumes", "1")
+    with UpgradedTestbed(request.param, image) as site:
+        site.text("role", "set", "team", "--max-volumes", "1")
         site.up("seeds", SEEDS, "-d")
         site.up("full", {"app": APP}, *WAIT)
         for status, task in enumerate(site.tasks("seeds-mixed", "running", "running", "running")[:2]):
@@ -101,13 +83,9 @@ def site(image, request):
         site.tasks("seeds-mixed", "finished", "failed", "running")
         site.tasks("seeds-seed", "finished")
         site.tasks("seeds-failing", "failed")
-        site.start(BINARY)
-        words = "config", "set", "level", str(site.level)
-        wait_until("the level is raised", PATIENCE, lambda: site.cluster.conclave(*words).returncode == 0, 0.2)
+        site.switch_program(BINARY)
+        site.raise_level(site.level)
         yield site
-    finally:
-        print(site.cluster.tails())
-        site.cluster.stop()
 
 
 def test_up_starts_failed_copies_and_leaves_finished_ones(site):
@@ -134,7 +112,7 @@ def test_a_finished_service_reruns_when_it_is_named_or_has_changed(site):
     unchanged = {"seed": SEEDS["seed"]}
     assert reruns(unchanged, "seed")
     assert not reruns(unchanged)
-    site.cli("restart", "seeds-seed", "-d")
+    site.text("restart", "seeds-seed", "-d")
     assert not reruns(unchanged)
     if site.level >= 4:  # The CLI of 0.2.0 always sends the put, and apply is frozen at level 3.
         site.program = releases.program("16dffd8b")
@@ -147,12 +125,12 @@ def test_a_finished_service_reruns_when_it_is_named_or_has_changed(site):
 
 def test_a_service_with_a_writable_file_restarts_at_the_volume_limit(site):
     before = site.tasks("full-app", "running")
-    site.cli("task", "exec", "full-app", "--", "sh", "-c", "echo row >/mnt/rows")
-    assert ("the same version" in site.cli("restart", "full-app", *WAIT)) == (site.level == 3)
+    site.text("task", "exec", "full-app", "--", "sh", "-c", "echo row >/mnt/rows")
+    assert ("the same version" in site.text("restart", "full-app", *WAIT)) == (site.level == 3)
     assert site.tasks("full-app", "running") != before
-    site.cli("stop", "full-app", *WAIT)
-    site.cli("restart", "full-app", *WAIT)
-    assert site.cli("task", "exec", "full-app", "--", "sh", "-c", "echo >>/app.conf && cat /mnt/rows") == "row\n"
+    site.text("stop", "full-app", *WAIT)
+    site.text("restart", "full-app", *WAIT)
+    assert site.text("task", "exec", "full-app", "--", "sh", "-c", "echo >>/app.conf && cat /mnt/rows") == "row\n"
     assert "full-app: unchanged" in site.up("full", {"app": APP}, "-d")
 
 
@@ -163,8 +141,8 @@ def test_a_change_that_exceeds_the_volume_limit_is_rejected(site):
         site.up("full", changed, "--plan", status=1),
         site.up("full", changed, "-d", status=1),
         site.up("new", {"app": APP | {"volumes": ["./app.conf:/app.conf"]}}, "--plan", status=1),
-        site.cli("update", "full-app", "-d", "-e", "A=1", status=1),
-        site.cli("secret", "set", "--role", "team", "full_local_app.conf", "compose.yaml", status=1),
+        site.text("update", "full-app", "-d", "-e", "A=1", status=1),
+        site.text("secret", "set", "--role", "team", "full_local_app.conf", "compose.yaml", status=1),
     ):
         assert "role team would have 2 volumes with the writable file /app.conf (limit 1)" in output
         assert ":ro" in output and "--max-volumes" in output
@@ -176,11 +154,11 @@ def test_the_volumes_of_one_change_count_together(site):
     def services(*sources: str, scale: int = 1) -> dict:
         return {f"s{i}": {"x-role": "few", "scale": scale, "volumes": [f"{v}:/mnt"]} for i, v in enumerate(sources)}
 
-    site.cli("role", "set", "few", "--max-volumes", "1")
+    site.text("role", "set", "few", "--max-volumes", "1")
     site.up("sum", services("one", "one"), "--plan")
     assert "would have 2 volumes" in site.up("sum", services("one", "two"), "-d", status=1)
     assert "with the host path" in site.up("sum", services(str(WHERE / "path"), "one"), "--plan", status=1)
     site.up("sum", services("each", "two", scale=0), "-d")
-    assert "would have 2 volumes with the volume sum_each" in site.cli("scale", "sum-s0", "2", "-d", status=1)
-    site.cli("scale", "sum-s0", "1", *WAIT)
-    assert "with the volume sum_two" in site.cli("scale", "sum-s1", "1", "-d", status=1)
+    assert "would have 2 volumes with the volume sum_each" in site.text("scale", "sum-s0", "2", "-d", status=1)
+    site.text("scale", "sum-s0", "1", *WAIT)
+    assert "with the volume sum_two" in site.text("scale", "sum-s1", "1", "-d", status=1)

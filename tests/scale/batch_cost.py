@@ -6,7 +6,7 @@ import statistics
 import time
 
 from cluster import request
-from rig import Failed, Rig, Setup, resident_mib
+from rig import Failed, ScaleTestbed, Setup, resident_mib
 from size import Size, Span
 from verdicts import Figure
 
@@ -14,22 +14,22 @@ MILLION = 1_000_000
 SHORT_MS, LONG_MS = 100, 2000  # an agent tells that a batch's task runs only when it has lived for a second
 
 
-def _post(rig: Rig, path: str, body: dict) -> dict:
-    status, _, text = request(rig.leader().host, "POST", f"/conclave/v1/{path}", json.dumps(body), timeout=60)
+def _post(rig: ScaleTestbed, path: str, body: dict) -> dict:
+    status, _, text = request(rig.leading().host, "POST", f"/conclave/v1/{path}", json.dumps(body), timeout=60)
     if status != 200:
         raise Failed(f"POST {path}: {status} {text.decode()}")
     return json.loads(text)
 
 
-def _submit(rig: Rig, task_ms: int, **terms) -> int:
+def _submit(rig: ScaleTestbed, task_ms: int, **terms) -> int:
     deploy = {"resources": {"reservations": {"cpus": "1", "memory": "256M"}}}
     return _post(rig, "batches", {"task": {"command": f"sleep {task_ms / 1000}", "deploy": deploy}, **terms})["number"]
 
 
 def _waiting(setup: Setup):
     """Without agents, nothing else writes to the log."""
-    with Rig(setup) as rig:
-        leader = rig.leader()
+    with ScaleTestbed(setup) as rig:
+        leader = rig.leading()
         _submit(rig, SHORT_MS)  # The first request pages code in, and starts the reader.
         index, memory = rig.metrics(leader)["conclave_applied_index"], resident_mib(leader.pid, "RssAnon")
         _submit(rig, SHORT_MS, array=f"1-{MILLION}")
@@ -40,11 +40,11 @@ def _waiting(setup: Setup):
         yield Figure("memory of the leader while they wait", grown, "MB", most=1)
 
 
-def _finish(rig: Rig, span: Span, tasks: int) -> tuple:
+def _finish(rig: ScaleTestbed, span: Span, tasks: int) -> tuple:
     def done() -> bool:
         return span.counted("finished") >= tasks and rig.count()["unacknowledged"] == 0
 
-    rig.until(f"{tasks} tasks have finished", 120 + tasks / 500, done)
+    rig.until(f"{tasks} tasks have finished", done, 120 + tasks / 500)
     measured = span.cpu_us() / tasks, tasks / span.seconds()
     if span.counted("launched") != tasks or rig.count()["links_lost"]:
         raise Failed("tasks were repeated, or the leader has changed; on a busy machine give a longer --election-ms")
@@ -55,7 +55,7 @@ def _turn(setup: Setup, size: Size, task_ms: int) -> tuple:
     """The batch comes first, because frameworks that are done would go on declining offers."""
     each = size.tasks // size.frameworks
     tasks = each * size.frameworks
-    with Rig(setup) as rig:
+    with ScaleTestbed(setup) as rig:
         rig.add_agents(size.agents)
         span = Span(rig)
         _submit(rig, task_ms, array=f"1-{tasks}")

@@ -1,16 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Who gets how much. Shares are measured by what runs on the agents. Each experiment takes a Rig and yields Figures."""
+"""Who gets how much. Shares are measured by what runs on the agents. Each experiment takes a testbed and yields
+Figures."""
 
 import time
 
-from rig import CPUS, Rig, moments
+from rig import CPUS, ScaleTestbed, moments
 from verdicts import Figure
 
 SHORT = {"shortest_ms": 3000, "longest_ms": 7000}
 LARGE_WITHIN_S = 40
 
 
-def idlers(rig: Rig):
+def idlers(rig: ScaleTestbed):
     """One busy framework among 200 that decline every offer for 5 s."""
     rig.add_agents(20)
     rig.add_frameworks(200, want=0, think_ms=50, refuse_ms=5000)
@@ -19,7 +20,7 @@ def idlers(rig: Rig):
     yield Figure("the busy framework has of the cluster", 100 * rig.mean_share("*", 20), "%", least=80)
 
 
-def roles(rig: Rig):
+def roles(rig: ScaleTestbed):
     """One framework in a role, against nine in another."""
     rig.add_agents(10)
     rig.add_frameworks(9, role="nine", **SHORT)
@@ -28,7 +29,7 @@ def roles(rig: Rig):
     yield Figure("the one has of the cluster", 100 * rig.mean_share("one", 15), "%", least=45, most=55)
 
 
-def quota(rig: Rig):
+def quota(rig: ScaleTestbed):
     """Roles of the weights 1 and 3, one with a limit of a tenth, and an idle one that is guaranteed a tenth."""
     rig.add_agents(10)
     tenth = f"cpus:{CPUS}"
@@ -44,7 +45,7 @@ def quota(rig: Rig):
     yield Figure("the late role has its guarantee after", took, "s", most=2)
 
 
-def service(rig: Rig):
+def service(rig: ScaleTestbed):
     """A framework runs tasks of 5 s. Then a service of another role wants everything too."""
     rig.add_agents(10)
     _fill(rig, 5000)
@@ -53,7 +54,7 @@ def service(rig: Rig):
     yield Figure("after a minute the service has of the cluster", 100 * rig.mean_share("web", 5), "%", 45, 55)
 
 
-def greedy(rig: Rig):
+def greedy(rig: ScaleTestbed):
     """200 hungry frameworks on 50 machines, with tasks of 1 cpu and 10 to 30 s."""
     count, longest_wait = 200, 0.0
     rig.add_agents(50)
@@ -74,13 +75,13 @@ def greedy(rig: Rig):
     yield Figure("the longest wait for an offer below the share", longest_wait, "s", most=10)
 
 
-def _fill(rig: Rig, task_ms: int) -> None:
+def _fill(rig: ScaleTestbed, task_ms: int) -> None:
     """A hungry framework with tasks of 1 cpu, which do not end together."""
     rig.add_frameworks(1, role="small", shortest_ms=task_ms, staggered=rig.agent_count * CPUS)
-    rig.until("small tasks fill the cluster", 60, lambda: rig.share("small") > 0.9)
+    rig.until("small tasks fill the cluster", lambda: rig.share("small") > 0.9, 60)
 
 
-def _large(rig: Rig, what: str, begin):
+def _large(rig: ScaleTestbed, what: str, begin):
     """begin(role, cpus) asks for one task, first of 8 cpus and then of 16."""
     rig.add_agents(10)
     _fill(rig, 20000)
@@ -92,17 +93,17 @@ def _large(rig: Rig, what: str, begin):
         yield Figure(f"{what} of {cpus} cpus starts after", waited, "s", most=LARGE_WITHIN_S)
 
 
-def large_copy(rig: Rig):
+def large_copy(rig: ScaleTestbed):
     """A copy of 8 or 16 cpus, among tasks of 1 cpu and 20 s."""
     yield from _large(rig, "a copy", lambda role, cpus: rig.put_service(role, role, cpus=cpus))
 
 
-def large_job(rig: Rig):
+def large_job(rig: ScaleTestbed):
     """Likewise a job."""
     yield from _large(rig, "a job", lambda role, cpus: rig.put_service(role, role, None, cpus, **{"x-schedule": {}}))
 
 
-def large_task(rig: Rig):
+def large_task(rig: ScaleTestbed):
     """Likewise the task of a framework that states its least offer."""
 
     def begin(role: str, cpus: int) -> None:

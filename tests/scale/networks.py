@@ -10,7 +10,7 @@ import time
 
 from cluster import request
 from flows import Clients, everything_is_local, list_fill
-from rig import CPUS, Failed, Rig, Setup, process_cpu_us
+from rig import CPUS, Failed, ScaleTestbed, Setup, process_cpu_us
 from size import Size, Span
 from verdicts import Figure
 
@@ -20,12 +20,12 @@ COST = "all CPU of the agent and nft, for a backend that"
 TOGETHER = 500  # services in one request
 
 
-def _put(rig: Rig, name: str, copies: int, where: str, cpus: float = 0.1, **keys) -> None:
+def _put(rig: ScaleTestbed, name: str, copies: int, where: str, cpus: float = 0.1, **keys) -> None:
     deploy = {"placement": {"constraints": [f"node.hostname {where}"]}, "update_config": {"monitor": "0s"}}
     rig.put_service(name, copies=copies, cpus=cpus, deploy=deploy, **ON_NETWORK, **{"x-stack-service": name}, **keys)
 
 
-def _put_many(rig: Rig, names: list) -> None:
+def _put_many(rig: ScaleTestbed, names: list) -> None:
     """Each has one copy on an emulated agent."""
     deploy = {
         "placement": {"constraints": ["node.hostname != a1"]},
@@ -35,17 +35,17 @@ def _put_many(rig: Rig, names: list) -> None:
     }
     bodies = {name: {"command": "serve", **ON_NETWORK, "x-stack-service": name, "deploy": deploy} for name in names}
     body = json.dumps({"services": bodies})
-    status, _, text = request(rig.leader().host, "PUT", "/conclave/v1/services", body, timeout=60)
+    status, _, text = request(rig.leading().host, "PUT", "/conclave/v1/services", body, timeout=60)
     if status != 200:
         raise Failed(f"PUT services: {status} {text.decode()}")
 
 
-def _sent(rig: Rig) -> float:
-    return rig.metrics(rig.leader())["conclave_network_sent_bytes_total"]
+def _sent(rig: ScaleTestbed) -> float:
+    return rig.metrics(rig.leading())["conclave_network_sent_bytes_total"]
 
 
-def _await_rest(rig: Rig, tasks: int) -> None:
-    rig.until(f"{tasks} copies run", 600, lambda: rig.count()["running"] == tasks)
+def _await_rest(rig: ScaleTestbed, tasks: int) -> None:
+    rig.until(f"{tasks} copies run", lambda: rig.count()["running"] == tasks, 600)
     before = -1.0
     while before != (before := _sent(rig)):
         time.sleep(2)
@@ -53,9 +53,9 @@ def _await_rest(rig: Rig, tasks: int) -> None:
 
 def network(setup: Setup, size: Size):
     """5,000 agents on one network, whose copies end and are replaced."""
-    with Rig(setup) as rig:
+    with ScaleTestbed(setup) as rig:
         rig.add_agents(size.agents)
-        joined = rig.metrics(rig.leader())["conclave_loop_long_turns_total"]
+        joined = rig.metrics(rig.leading())["conclave_loop_long_turns_total"]
         for first in range(0, size.tasks, 100):
             _put(rig, f"s{first}", min(100, size.tasks - first), "!= a1", CPUS * size.agents // size.tasks * 0.9)
         _await_rest(rig, size.tasks)
@@ -70,7 +70,7 @@ def network(setup: Setup, size: Size):
         )
         yield Figure("sent meanwhile", (_sent(rig) - sent) / span.seconds() / 1e6, "MB/s")
         _await_rest(rig, size.tasks)
-        metrics = rig.metrics(rig.leader())
+        metrics = rig.metrics(rig.leading())
         yield Figure(
             "turns over 10 ms since the agents joined", metrics["conclave_loop_long_turns_total"] - joined, most=0
         )
@@ -86,7 +86,7 @@ def _agent_cpu_ms(pid: int) -> float:
 
 def backends(setup: Setup, size: Size):
     """A real agent on a network of 10,000 services, one of which changes. It needs root."""
-    with Rig(dataclasses.replace(setup, masters=1, real_agents=1)) as rig:
+    with ScaleTestbed(dataclasses.replace(setup, masters=1, real_agents=1)) as rig:
         agent, others = rig.cluster.agents[0], size.tasks - 1
 
         def has(count: int) -> bool:
@@ -101,14 +101,14 @@ def backends(setup: Setup, size: Size):
         _await_rest(rig, others)
         used = _agent_cpu_ms(agent.pid)
         _put(rig, "own", 1, "== a1", command="sleep 9999")
-        rig.until("the agent has all backends", 300, lambda: has(size.tasks))
+        rig.until("the agent has all backends", lambda: has(size.tasks), 300)
         yield Figure("CPU to join the network", _agent_cpu_ms(agent.pid) - used, "ms")
 
         def change(copies: int) -> float:
             used = _agent_cpu_ms(agent.pid)
             _put(rig, "s0", copies, "!= a1")
             time.sleep(1)  # The agent pays for each question too.
-            rig.until("the agent has the change", 60, lambda: has(others + copies))
+            rig.until("the agent has the change", lambda: has(others + copies), 60)
             return _agent_cpu_ms(agent.pid) - used
 
         def departure_in_use() -> float:

@@ -4,6 +4,7 @@
 import collections
 import concurrent.futures
 import dataclasses
+import functools
 import json
 import math
 import os
@@ -14,8 +15,9 @@ import subprocess
 import tempfile
 import time
 
-from cluster import Cluster, Node, request, wait_until
-from run_cli import ANY, BINARY, TOP, run_cli
+from cluster import Node, Timeout, request
+from run_cli import BINARY, TOP
+from testbed import Loopback, Testbed
 
 EMULATOR = os.environ.get("CONCLAVE_EMULATOR") or str(TOP / "build" / "dev" / "tests" / "scale" / "emulator")
 CPUS = 16
@@ -66,51 +68,47 @@ class Emulator:
         self._process.wait()
 
 
-class Rig:
-    """A context that starts the masters and ends everything. Machine N is called eN, from e1 on."""
+class ScaleTestbed(Testbed):
+    """Real masters with emulated agents and frameworks. Machine N is called eN, from e1 on."""
 
     def __init__(self, setup: Setup):
         self.setup = setup
         setup.where.mkdir(parents=True, exist_ok=True)
-        self.where = pathlib.Path(tempfile.mkdtemp(prefix="run-", dir=setup.where))
-        flags = ["--run-dir", str(self.where / "run")]
+        where = pathlib.Path(tempfile.mkdtemp(prefix="run-", dir=setup.where))
+        flags = ["--run-dir", str(where / "run")]
         flags += ["--election-ms", str(setup.election_ms)] if setup.election_ms else []
         flags += ["--shared-links"] if setup.per_link > 1 else []
-        self.cluster = Cluster(
-            self.where / "cluster",
+        super().__init__(
+            where / "cluster",
             setup.masters,
             setup.real_agents,
-            master_flags=tuple(flags),
+            master_flags=flags,
+            program=setup.program,
             tls=setup.tls,
-            patient=False,
+            users=False,
+            hosts=functools.partial(Loopback, patient=False),
         )
-        for master in self.cluster.masters:
-            master.arguments[0] = setup.program
+        for agent in self.agents:
+            agent.arguments[0] = BINARY
         self.agent_count = self.framework_count = 0
-        self.hosts: list[Emulator] = []  # of agents
+        self.emulators: list[Emulator] = []  # of agents
         self._of_frameworks: Emulator | None = None
 
-    def __enter__(self) -> "Rig":
-        try:
-            self.cluster.start()
-            self.cluster.ready(60)
-            self._of_frameworks = self._emulator()
-        except BaseException:
-            self.__exit__()
-            raise
-        return self
+    def start(self) -> None:
+        super().start()
+        self._of_frameworks = self._emulator()
 
-    def __exit__(self, *_) -> None:
-        for emulator in filter(None, [*self.hosts, self._of_frameworks]):
+    def stop(self) -> None:
+        for emulator in filter(None, [*self.emulators, self._of_frameworks]):
             emulator.stop()
-        self.cluster.stop()
+        super().stop()
         if not self.setup.keep:
-            shutil.rmtree(self.where, ignore_errors=True)
+            shutil.rmtree(self.where.parent, ignore_errors=True)
 
     def _emulator(self) -> Emulator:
         certificates = self.cluster.certificates
         words = ["--masters", ",".join(master.host for master in self.cluster.masters)]
-        words += ["--per-link", str(self.setup.per_link), "--seed", str(self.setup.seed * 100 + len(self.hosts))]
+        words += ["--per-link", str(self.setup.per_link), "--seed", str(self.setup.seed * 100 + len(self.emulators))]
         words += certificates.agent() if certificates else []
         own = pathlib.Path(self.setup.program).with_name("emulator")  # A release's has the agents of that release.
         return Emulator(str(own) if own.is_file() else EMULATOR, words, self.where / "emulator.log")
@@ -121,9 +119,9 @@ class Rig:
         """Starts as many as may come together."""
         room = LINKS_A_PROCESS * self.setup.per_link
         if self.agent_count % room == 0:
-            self.hosts.append(self._emulator())
+            self.emulators.append(self._emulator())
         count = min(AT_ONCE, most, room - self.agent_count % room)
-        self.hosts[-1].order("agents", first=self.agent_count + 1, count=count, resources=MACHINE)
+        self.emulators[-1].order("agents", first=self.agent_count + 1, count=count, resources=MACHINE)
         self.agent_count += count
 
     def add_agents(self, count: int) -> None:
@@ -132,7 +130,7 @@ class Rig:
         while self.agent_count < wanted:
             self.start_agents(wanted - self.agent_count)
             self.until(
-                f"{self.agent_count} agents are welcome", 120, lambda: self.count()["welcome"] == self.agent_count
+                f"{self.agent_count} agents are welcome", lambda: self.count()["welcome"] == self.agent_count, 120
             )
 
     def add_frameworks(self, count: int, **manner) -> None:
@@ -141,7 +139,7 @@ class Rig:
             self._of_frameworks.order("frameworks", count=min(AT_ONCE, count - done), **manner)
             self.framework_count += min(AT_ONCE, count - done)
             self.until(
-                "the frameworks have subscribed", 120, lambda: self.count()["subscribed"] == self.framework_count
+                "the frameworks have subscribed", lambda: self.count()["subscribed"] == self.framework_count, 120
             )
 
     def add_frameworks_in(self, roles: list, **manner) -> None:
@@ -151,31 +149,31 @@ class Rig:
                 self._of_frameworks.order("frameworks", count=1, role=role, **manner)
                 self.framework_count += 1
             self.until(
-                "the frameworks have subscribed", 120, lambda: self.count()["subscribed"] == self.framework_count
+                "the frameworks have subscribed", lambda: self.count()["subscribed"] == self.framework_count, 120
             )
 
     def tell_agents(self, name: str, **flags) -> None:
-        for emulator in self.hosts:
+        for emulator in self.emulators:
             emulator.order(name, **flags)
 
     def churn(self, rate: int) -> None:
         """From now on so many tasks finish in a second."""
-        for index, emulator in enumerate(self.hosts):
-            emulator.order("churn", rate=(rate + index) // len(self.hosts))
+        for index, emulator in enumerate(self.emulators):
+            emulator.order("churn", rate=(rate + index) // len(self.emulators))
 
     def count(self) -> dict:
         """The counters of all emulators together. Times are the latest, in ms of time.monotonic."""
-        answers = [emulator.order("count") for emulator in [*self.hosts, self._of_frameworks]]
+        answers = [emulator.order("count") for emulator in [*self.emulators, self._of_frameworks]]
         return {key: (max if key.endswith("_ms") else sum)(one[key] for one in answers) for key in answers[0]}
 
     def tasks(self, role: str | None = None) -> list:
         """What runs on the agents: id, host, role, framework, cpus."""
-        running = [task for emulator in self.hosts for task in emulator.order("tasks")["tasks"]]
+        running = [task for emulator in self.emulators for task in emulator.order("tasks")["tasks"]]
         return [task for task in running if role in (None, task["role"])]
 
     def launches(self) -> dict:
         """How many tasks each machine was given."""
-        return {host: n for emulator in self.hosts for host, n in emulator.order("tasks")["launches"].items()}
+        return {host: n for emulator in self.emulators for host, n in emulator.order("tasks")["launches"].items()}
 
     def tasks_by_host(self, role: str | None = None) -> list:
         """How many tasks each machine has, the fullest first."""
@@ -195,15 +193,6 @@ class Rig:
 
     # ---- the masters ----
 
-    def leader(self) -> Node:
-        return wait_until("a leader", 120, self.cluster.leader)
-
-    def get(self, path: str, master: Node | None = None) -> dict:
-        status, _, body = request((master or self.leader()).host, "GET", f"/conclave/v1/{path}", timeout=60)
-        if status != 200:
-            raise Failed(f"GET {path}: {status} {body.decode()}")
-        return json.loads(body)
-
     def metrics(self, node: Node, port: int = 5050) -> dict:
         lines = request(f"{node.host}:{port}", "GET", "/metrics", timeout=60)[2].decode().splitlines()
         return {line.rpartition(" ")[0]: float(line.rpartition(" ")[2]) for line in lines if line[:1] not in ("#", "")}
@@ -213,22 +202,16 @@ class Rig:
         deploy = {} if copies is None else {"replicas": copies}
         deploy |= {"resources": {"reservations": {"cpus": str(cpus), "memory": "256M"}}} if cpus else {}
         spec = {"command": "serve", "x-role": role, **keys, "deploy": deploy | keys.get("deploy", {})}
-        path = f"/conclave/v1/services/{name}?role={role}"
-        status, _, body = request(self.leader().host, "PUT", path, json.dumps(spec), timeout=60)
-        if status != 200:
-            raise Failed(f"PUT {name}: {status} {body.decode()}")
+        self.api("PUT", f"services/{name}?role={role}", spec, status=200)
 
     def set_roles(self, terms: list) -> None:
         """Each has the fields of conclave.roles.Terms."""
         for done in range(0, len(terms), AT_ONCE):
-            body = json.dumps({"roles": terms[done : done + AT_ONCE]})
-            status, _, text = request(self.leader().host, "POST", "/conclave/v1/roles", body, timeout=60)
-            if status != 200:
-                raise Failed(f"POST roles: {status} {text.decode()}")
+            self.api("POST", "roles", {"roles": terms[done : done + AT_ONCE]}, status=200)
 
     def reserve(self, roles: list, each: list) -> None:
         """Every agent keeps `each` of these amounts, such as {"disk": 1024}, for another role. The roles take turns."""
-        host = self.leader().host
+        host = self.leader()
 
         def on_agent(number: int, agent: str) -> None:
             resources = []
@@ -243,17 +226,9 @@ class Rig:
                 raise Failed(f"RESERVE_RESOURCES: {status} {text.decode()}")
 
         # After a long read such as /slaves, the leader would feed a second copy of its state for ten minutes.
-        agents = [one for emulator in self.hosts for one in emulator.order("tasks")["agent_ids"].values()]
+        agents = [one for emulator in self.emulators for one in emulator.order("tasks")["agent_ids"].values()]
         with concurrent.futures.ThreadPoolExecutor(16) as threads:
             list(threads.map(on_agent, range(len(agents)), agents))
-
-    def cli(self, *words, status: int | None = 0) -> subprocess.CompletedProcess:
-        done = run_cli(
-            *words, status=ANY, program=self.setup.program, variables={"CONCLAVE_MASTERS": self.cluster.http}
-        )
-        if status not in (ANY, done.returncode):
-            raise Failed(f"conclave {' '.join(words)}: {done.stderr.strip()}")
-        return done
 
     # ---- waiting ----
 
@@ -265,9 +240,11 @@ class Rig:
                 return time.monotonic() - begun
         return math.inf
 
-    def until(self, what: str, seconds: float, check) -> None:
-        if self.time_until(seconds, check, 0.05) == math.inf:
-            raise Failed(f"not within {seconds:.0f} s: {what}; the emulators count {self.count()}")
+    def until(self, what: str, check, seconds: float = 120, pause: float = 0.05):
+        try:
+            return super().until(what, check, seconds, pause)
+        except Timeout as error:
+            raise Failed(f"{error}; the emulators count {self.count()}") from None
 
 
 def moments(seconds: float, pause: float = 0.25):

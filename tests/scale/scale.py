@@ -22,7 +22,7 @@ import placement
 import releases
 import size
 from cluster import SetUpFailed, Timeout
-from rig import CPUS, Failed, Rig, Setup
+from rig import CPUS, Failed, ScaleTestbed, Setup
 from run_cli import BINARY
 
 LAST_RELEASE = releases.GUARDED[-1].commit
@@ -110,7 +110,7 @@ def figures_of(name: str, options: argparse.Namespace):
         keep=options.keep,
     )
     if name in SMALL:
-        with Rig(dataclasses.replace(setup, election_ms=options.election_ms or SMALL_ELECTION_MS)) as rig:
+        with ScaleTestbed(dataclasses.replace(setup, election_ms=options.election_ms or SMALL_ELECTION_MS)) as rig:
             yield from SMALL[name](rig)
     else:
         turns = [options.turns]
@@ -131,7 +131,7 @@ def run_inside(name: str, options: argparse.Namespace) -> int:
         for figure in figures_of(name, options):
             print(json.dumps(figure.row(name)) if options.json else figure.line(name), flush=True)
             missed |= figure.verdict == "MISSED"
-    except (Failed, SetUpFailed, Timeout) as error:
+    except (AssertionError, Failed, SetUpFailed, Timeout) as error:
         print(f"FAILED {name}: {error}", file=sys.stderr)
         return 1
     return int(missed)

@@ -10,7 +10,7 @@ import threading
 import time
 
 from cluster import request
-from rig import CPUS, MEMORY_MB, Failed, Rig, Setup, process_cpu_us, resident_mib, thread_cpu_us
+from rig import CPUS, MEMORY_MB, Failed, ScaleTestbed, Setup, process_cpu_us, resident_mib, thread_cpu_us
 from verdicts import Figure
 
 OVERVIEW = ("overview?limit=12", "machines?limit=12", "status")  # what the page's first screen reads
@@ -35,8 +35,8 @@ class Size:
 class Span:
     """From its making to each question: what the leader has used, and what the emulators have counted."""
 
-    def __init__(self, rig: Rig):
-        self._rig, self._pid = rig, rig.leader().pid
+    def __init__(self, rig: ScaleTestbed):
+        self._rig, self._pid = rig, rig.leading().pid
         self._counts, self._begun = rig.count(), time.monotonic()
         self._thread, self._process = thread_cpu_us(self._pid), process_cpu_us(self._pid)
 
@@ -53,15 +53,15 @@ class Span:
         return self._rig.count()[key] - self._counts[key]
 
 
-def _settle(rig: Rig, tasks: int, seconds: float) -> None:
+def _settle(rig: ScaleTestbed, tasks: int, seconds: float) -> None:
     def settled() -> bool:
         count = rig.count()
         return count["running"] == tasks and count["unacknowledged"] == 0 and count["welcome"] == rig.agent_count
 
-    rig.until(f"{tasks} tasks run, and all updates are acknowledged", seconds, settled)
+    rig.until(f"{tasks} tasks run, and all updates are acknowledged", settled, seconds)
 
 
-def fill(rig: Rig, size: Size) -> dict:
+def fill(rig: ScaleTestbed, size: Size) -> dict:
     """Agents, then tasks, then a time of rest. Returns costs in us; that of a launch includes the pings meanwhile."""
     each = size.tasks // size.agents
     joining = Span(rig)
@@ -80,10 +80,10 @@ def fill(rig: Rig, size: Size) -> dict:
 
 def _idle_us(setup: Setup, size: Size) -> float:
     """CPU of all the leader's threads per second."""
-    with Rig(setup) as rig:
+    with ScaleTestbed(setup) as rig:
         rig.add_agents(size.agents)
         time.sleep(min(15, size.seconds))  # Pings and probes reach their final pace.
-        leader, span = rig.leader(), Span(rig)
+        leader, span = rig.leading(), Span(rig)
         time.sleep(size.seconds)
         used = span.all_threads_us() / span.seconds()
         metrics = rig.metrics(leader)
@@ -102,7 +102,7 @@ def idle(setup: Setup, size: Size, against: str, turns: int):
     yield Figure("the ratio is", ours / theirs, "times", most=IDLE_RATIO_MAX)
 
 
-def _replace(rig: Rig, size: Size, seconds: float, rest_us: float) -> float:
+def _replace(rig: ScaleTestbed, size: Size, seconds: float, rest_us: float) -> float:
     """The cost of a task that ends and is replaced, without what the leader uses at rest."""
     span = Span(rig)
     rig.churn(size.rate)
@@ -112,11 +112,11 @@ def _replace(rig: Rig, size: Size, seconds: float, rest_us: float) -> float:
     return (span.cpu_us() - rest_us * span.seconds()) / max(span.counted("finished"), 1)
 
 
-def kill_leader(rig: Rig, size: Size) -> dict:
+def kill_leader(rig: ScaleTestbed, size: Size) -> dict:
     """Tasks go on ending, so that the new leader has something to offer."""
     rig.churn(size.rate)
     time.sleep(1)
-    leader, before = rig.leader(), rig.count()
+    leader, before = rig.leading(), rig.count()
     killed_ms = time.monotonic() * 1000
     leader.kill()
     leader.reap(60)
@@ -126,11 +126,11 @@ def kill_leader(rig: Rig, size: Size) -> dict:
         left = count["links_lost"] - before["links_lost"] >= size.agents
         return left and count["welcome"] == size.agents and count["first_offer_ms"] > killed_ms
 
-    rig.until("all agents are back, and an offer has come", 300, back)
+    rig.until("all agents are back, and an offer has come", back, 300)
     after = rig.count()
     rig.churn(0)
     _settle(rig, size.tasks, 300)
-    leader = rig.leader()
+    leader = rig.leading()
     rig.time_until(30, lambda: rig.metrics(leader)["conclave_tasks_live"] == size.tasks)
     lost = (
         abs(rig.metrics(leader)["conclave_tasks_live"] - size.tasks) + rig.count()["killed"] + rig.count()["tasks_lost"]
@@ -140,7 +140,7 @@ def kill_leader(rig: Rig, size: Size) -> dict:
 
 
 def _one_turn(setup: Setup, size: Size) -> dict:
-    with Rig(setup) as rig:
+    with ScaleTestbed(setup) as rig:
         costs = fill(rig, size)
         costs["replace"] = _replace(rig, size, size.seconds, costs["rest"])
         if rig.count()["streams_lost"]:
@@ -214,15 +214,15 @@ class Readers:
             thread.join()
 
 
-def _turns(rig: Rig, when: str):
+def _turns(rig: ScaleTestbed, when: str):
     """Of the leader, since its start."""
-    metrics = rig.metrics(rig.leader())
+    metrics = rig.metrics(rig.leading())
     yield Figure(f"turns, {when}", metrics.get("conclave_loop_turns_total", math.nan))
     yield Figure(f"turns over 10 ms, {when}", metrics["conclave_loop_long_turns_total"])
     yield Figure(f"the longest turn, {when}", 1000 * metrics["conclave_loop_cpu_max_seconds"], "ms", most=10)
 
 
-def _memory(rig: Rig) -> float:
+def _memory(rig: ScaleTestbed) -> float:
     return max(resident_mib(master.pid) for master in rig.cluster.masters if master.alive())
 
 
@@ -235,11 +235,11 @@ def _failover_figures(failover: dict):
 def huge(setup: Setup, size: Size, against: str | None = None, readers: int = 10):
     """50,000 agents, 1,000,000 tasks and 2,000 frameworks, beside a tenth of all three."""
     brief = min(size.seconds, 30)
-    with Rig(setup) as rig:
+    with ScaleTestbed(setup) as rig:
         small = fill(rig, size.tenth())
         small["replace"] = _replace(rig, size.tenth(), brief, small["rest"])
-    with Rig(setup) as rig:
-        leader = rig.leader()
+    with ScaleTestbed(setup) as rig:
+        leader = rig.leading()
         term = rig.metrics(leader)["conclave_term"]
         costs = fill(rig, size)
         costs["replace"] = _replace(rig, size, brief, costs["rest"])
@@ -255,7 +255,7 @@ def huge(setup: Setup, size: Size, against: str | None = None, readers: int = 10
         yield Figure(f"tasks replaced in a second, for {size.seconds} s", replaced, least=0.95 * size.rate)
         yield Figure("overviews read in a second", len(reading.seconds) / span.seconds(), least=0.9 * readers)
         yield Figure("the slowest of them", max(reading.seconds), "s", most=30)
-        yield Figure("elections so far", rig.metrics(rig.leader())["conclave_term"] - term, most=0)
+        yield Figure("elections so far", rig.metrics(rig.leading())["conclave_term"] - term, most=0)
         yield Figure("links of agents that were lost so far", rig.count()["links_lost"], most=0)
         yield from _turns(rig, "first leader")
         memory = _memory(rig)
@@ -269,7 +269,7 @@ def huge(setup: Setup, size: Size, against: str | None = None, readers: int = 10
 
 def links(setup: Setup, size: Size, against: str | None = None):
     """14,000 agents, each with links of its own, and TLS."""
-    with Rig(setup) as rig:
+    with ScaleTestbed(setup) as rig:
         costs = fill(rig, size)
         yield Figure("CPU for a new agent, with its handshake", costs["agent"], "us")
         yield Figure("CPU at rest", costs["rest"] / 1e4, "% of a core")
@@ -308,7 +308,7 @@ def _team_terms(size: Size, kept_agents: int) -> list:
 def _teams_turn(setup: Setup, size: Size, with_roles: bool, reserves: bool) -> dict:
     each, kept_agents = size.tasks // size.agents, max(size.agents // 100, 1) * with_roles
     running = dataclasses.replace(size, tasks=size.tasks - kept_agents * each)
-    with Rig(setup) as rig:
+    with ScaleTestbed(setup) as rig:
         rig.add_agents(size.agents)
         if with_roles:
             rig.set_roles(_team_terms(size, kept_agents))

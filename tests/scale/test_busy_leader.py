@@ -7,7 +7,7 @@ import socket
 
 import pytest
 from cluster import LINK
-from rig import Rig, Setup
+from rig import ScaleTestbed, Setup
 
 PENDING_MAX = 1024  # the unfinished connections that a master accepts
 TIMEOUT_MS = 8000
@@ -16,7 +16,7 @@ TERM_MS = 2000
 
 @pytest.fixture(name="rig", scope="module")
 def three_masters(tmp_path_factory):
-    with Rig(Setup(tls=True, election_ms=3000, real_agents=1, where=tmp_path_factory.mktemp("rig"))) as made:
+    with ScaleTestbed(Setup(tls=True, election_ms=3000, real_agents=1, where=tmp_path_factory.mktemp("rig"))) as made:
         made.add_agents(5)
         yield made
 
@@ -25,7 +25,7 @@ def test_a_burst_of_handshakes_relays_no_agent_and_drops_no_link(rig):
     """The leader rejects the new agents until the other handshakes time out. Meanwhile they ask the followers."""
     hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
-    leader = rig.leader()
+    leader = rig.leading()
     with contextlib.ExitStack() as burst:
         for _ in range(PENDING_MAX):
             burst.enter_context(socket.create_connection((leader.host, LINK), timeout=30))

@@ -5,7 +5,7 @@ import json
 
 import pytest
 from cluster import connect
-from rig import Rig, Setup
+from rig import ScaleTestbed, Setup
 from scheduler_api import SCHEDULER, WAIT_S, Session, task_info
 
 AGENTS = 40
@@ -13,7 +13,7 @@ AGENTS = 40
 
 @pytest.fixture
 def rig(tmp_path):
-    with Rig(Setup(masters=1, where=tmp_path)) as one:
+    with ScaleTestbed(Setup(masters=1, where=tmp_path)) as one:
         one.add_agents(AGENTS)
         yield one
 
@@ -53,7 +53,7 @@ def accept(offer: dict, task: str) -> tuple:
 
 def test_accepts_and_acknowledgements_share_commits(rig):
     session = Session("eager")
-    session.subscribe(rig.leader().host)
+    session.subscribe(rig.leading().host)
     offers = all_offers(session)
     calls = [accept(offer, f"t{index}") for index, offer in enumerate(offers)]
     assert pipeline(session, [*calls[:20], ("ACCEPT", None), *calls[20:]]) == [202] * 20 + [400] + [202] * 20
@@ -62,12 +62,12 @@ def test_accepts_and_acknowledgements_share_commits(rig):
     acks = [("ACKNOWLEDGE", {key: one[key] for key in ("agent_id", "task_id", "uuid")}) for one in updates]
     assert pipeline(session, acks) == [202] * AGENTS
     assert int(rig.get("status")["commit"]) - before < AGENTS
-    rig.until("the agents have all acknowledgements", WAIT_S, lambda: rig.count()["unacknowledged"] == 0)
+    rig.until("the agents have all acknowledgements", lambda: rig.count()["unacknowledged"] == 0, WAIT_S)
 
 
 def test_later_calls_see_what_an_accept_has_done(rig):
     session = Session("careful")
-    session.subscribe(rig.leader().host)
+    session.subscribe(rig.leading().host)
     first, second, *_ = all_offers(session)
     reconcile = ("RECONCILE", {"tasks": [{"task_id": {"value": "a"}}]})
     assert pipeline(session, [accept(first, "a"), reconcile]) == [202, 202]

@@ -5,35 +5,35 @@ import math
 
 import pytest
 import size
-from rig import Rig, Setup
+from rig import ScaleTestbed, Setup
 from verdicts import Figure
 
 
 @pytest.mark.parametrize("per_link, tls", [(25, False), (1, True)])
 def test_a_killed_leader_loses_no_task(tmp_path, per_link, tls):
     wanted = size.Size(agents=100, tasks=500, frameworks=5, rate=50, seconds=1)
-    with Rig(Setup(election_ms=3000, per_link=per_link, tls=tls, where=tmp_path)) as rig:
+    with ScaleTestbed(Setup(election_ms=3000, per_link=per_link, tls=tls, where=tmp_path)) as rig:
         size.fill(rig, wanted)
         assert rig.tasks_by_host() == [5] * 100
         assert size.kill_leader(rig, wanted)["lost"] == 0
         count = rig.count()
         assert count["finished"] > 0
         assert count["launched"] == wanted.tasks + count["finished"]
-        assert rig.metrics(rig.leader())["conclave_agents_connected"] == wanted.agents
+        assert rig.metrics(rig.leading())["conclave_agents_connected"] == wanted.agents
 
 
 def test_a_master_takes_shared_links_only_with_the_flag(tmp_path):
-    rig = Rig(Setup(masters=1, per_link=2, where=tmp_path))
+    rig = ScaleTestbed(Setup(masters=1, per_link=2, where=tmp_path))
     master = rig.cluster.masters[0]
     master.arguments.remove("--shared-links")
     with rig:
         rig.start_agents(2)
-        rig.until("the master refuses", 60, lambda: "the first frame must be a Hello" in master.log.read_text())
+        rig.until("the master refuses", lambda: "the first frame must be a Hello" in master.log.read_text(), 60)
         assert rig.count()["welcome"] == 0
 
 
 def test_a_page_of_machines_is_a_part_of_the_whole_list(tmp_path):
-    with Rig(Setup(masters=1, where=tmp_path)) as rig:
+    with ScaleTestbed(Setup(masters=1, where=tmp_path)) as rig:
         rig.add_agents(60)
         for offset, limit in (0, 1), (0, 7), (5, 4), (20, 30), (58, 9):
             page = rig.get(f"machines?order=name&offset={offset}&limit={limit}")["machines"]

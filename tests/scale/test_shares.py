@@ -6,25 +6,25 @@ import subprocess
 
 import placement
 import pytest
-from rig import Rig, Setup
+from rig import ScaleTestbed, Setup
 from run_cli import BINARY
 
 
 @pytest.fixture(name="rig")
 def one_master(tmp_path):
-    with Rig(Setup(masters=1, where=tmp_path)) as made:
+    with ScaleTestbed(Setup(masters=1, where=tmp_path)) as made:
         yield made
 
 
 def test_roles_show_their_shares_and_why_explains_a_framework(rig):
     rig.add_agents(2)
     rig.put_service("web", "shop/web", copies=2, cpus=4)
-    rig.until("the copies run", 60, lambda: rig.count()["launched"] == 2)
+    rig.until("the copies run", lambda: rig.count()["launched"] == 2, 60)
     rig.add_frameworks(1, role="idle", want=0, refuse_ms=3600000)
     rig.until(
         "both agents are refused",
-        60,
         lambda: any(leaf["refused"] == 2 for role in rig.get("roles?role=idle")["roles"] for leaf in role["leaves"]),
+        60,
     )
     roles = json.loads(rig.cli("role", "ls", "-o", "json").stdout)
     assert [(one["name"], one["share"], one["frameworks"], one["services"]) for one in roles] == [
@@ -49,20 +49,20 @@ def test_roles_show_their_shares_and_why_explains_a_framework(rig):
 def test_a_large_command_and_a_large_copy_get_a_machine_held(rig):
     rig.add_agents(1)
     rig.add_frameworks(1, role="small", size="cpus:1;mem:64")
-    rig.until("the machine is full", 60, lambda: rig.count()["running"] == 16)
+    rig.until("the machine is full", lambda: rig.count()["running"] == 16, 60)
     rig.put_service("large", "big", cpus=16)
-    rig.until("a hint at shares", 60, lambda: "conclave role ls" in " ".join(rig.cli("why", "large").stdout.split()))
+    rig.until("a hint at shares", lambda: "conclave role ls" in " ".join(rig.cli("why", "large").stdout.split()), 60)
     rig.churn(1)
     rig.until(
         "why names the hold",
-        90,
         lambda: "machine is reserved for the waiting task" in " ".join(rig.cli("why", "large").stdout.split()),
+        90,
     )
     rig.cli("down", "large")
-    words = [BINARY, "run", "--master", rig.leader().host, "--role", "late", "--cpus", "4", "true"]
+    words = [BINARY, "run", "--master", rig.leading().host, "--role", "late", "--cpus", "4", "true"]
     with subprocess.Popen(words, stderr=subprocess.DEVNULL) as command:
         try:
-            rig.until("the command runs", 90, lambda: rig.tasks("late"))
+            rig.until("the command runs", lambda: rig.tasks("late"), 90)
         finally:
             command.kill()
 

@@ -165,7 +165,7 @@ def operate(s: Scene, kind: str, body: dict | None = None, status=200) -> None:
 
 
 def agent_of(s: Scene, host: str) -> dict:
-    return {"value": s.hosts[0].order("tasks")["agent_ids"][host]}
+    return {"value": s.emulators[0].order("tasks")["agent_ids"][host]}
 
 
 READS = [name for name in names("operator") if name.startswith("GET_")]

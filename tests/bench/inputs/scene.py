@@ -17,7 +17,7 @@ from machine import TOP, CannotMeasure
 
 sys.path[:0] = [str(TOP / "tests" / "lib"), str(TOP / "tests" / "scale")]
 from cluster import connect, request  # noqa: E402
-from rig import MACHINE, Rig, Setup  # noqa: E402
+from rig import MACHINE, ScaleTestbed, Setup  # noqa: E402
 from turn_meter import TurnMeter  # noqa: E402
 
 AGENTS = 5100  # Above 5,000 the size of each network is checked.
@@ -73,7 +73,7 @@ def drain(sock: socket.socket) -> None:
     threading.Thread(target=read, daemon=True).start()
 
 
-class Scene(Rig):
+class Scene(ScaleTestbed):
     """The services of the state are apps /gN/aN. Those that a case makes have names that begin with x."""
 
     def __init__(self, where: str):
@@ -138,7 +138,7 @@ class Scene(Rig):
         emulator = self._emulator()
         try:
             emulator.order("agents", first=AGENTS + self.runs, count=1, resources=MACHINE)
-            self.until("the spare agent is welcome", 60, lambda: emulator.order("count")["welcome"])
+            self.until("the spare agent is welcome", lambda: emulator.order("count")["welcome"], 60)
             yield next(iter(emulator.order("tasks")["agent_ids"].values()))
         finally:
             emulator.stop()
@@ -146,11 +146,11 @@ class Scene(Rig):
     def settle(self) -> None:
         """Waits until the log stands still."""
         before = None
-        while before != (before := self.get("config", self.master)["applied"]):
+        while before != (before := self.get("config")["applied"]):
             time.sleep(0.1)
 
     def services(self, prefix: str) -> list[str]:
-        listed = self.get(f"services?search={prefix}&limit=10000", self.master).get("services", [])
+        listed = self.get(f"services?search={prefix}&limit=10000").get("services", [])
         return [one["name"] for one in listed if one["name"].startswith(prefix)]
 
     def run(self, one: Case, size: int) -> Cost:
@@ -159,7 +159,7 @@ class Scene(Rig):
         one.play(self, size)
         made = self.services(self.unique)
         self.send_all("DELETE", [f"{OWN}/services/{name}" for name in made], status=(200, 404))
-        self.until("the services of the case are gone", 120, lambda: not made or not self.services(self.unique))
+        self.until("the services of the case are gone", lambda: not made or not self.services(self.unique), 120)
         return Cost(self._turn_ms, self._work_ms)
 
     def fill(self) -> float:
@@ -173,7 +173,7 @@ class Scene(Rig):
             ]
             self.send("PUT", f"/v2/groups/g{group // 250}", {"apps": apps})
         self.add_frameworks(1, role="load", size="cpus:0.1;mem:32", want=TASKS - SERVICES * COPIES)
-        self.until("all tasks run", 300, lambda: self.count()["running"] >= TASKS)
+        self.until("all tasks run", lambda: self.count()["running"] >= TASKS, 300)
         time.sleep(6)  # New copies are watched for five seconds.
         self.settle()
         return self._meter.read().longest_ms

@@ -272,8 +272,8 @@ def batch_of_many_tasks(s: Scene, size: int) -> None:
         s.ask("GET", path + part)
     for verb in ("hold", "release", "cancel"):
         s.ask("POST", f"{path}/{verb}")
-    s.measured(lambda: s.until("it can go", 120,
-                               lambda: b"not finished" not in s.send("DELETE", path, status=(200, 409))))
+    s.measured(lambda: s.until("it can go",
+                               lambda: b"not finished" not in s.send("DELETE", path, status=(200, 409)), 120))
 
 
 @case(10_000, "command:batch_input")

@@ -25,6 +25,7 @@ class Layout:
     resources: str
     program: str
     tls: bool
+    users: bool = True  # With TLS, whether the API requires a token.
 
 
 class Machine(Protocol):

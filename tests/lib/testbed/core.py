@@ -2,6 +2,7 @@
 """A cluster as its users see it: through the CLI and the HTTP API."""
 
 import email.message
+import functools
 import json
 import os
 import pathlib
@@ -10,7 +11,7 @@ import subprocess
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple, Self, TypeVar
 
-from cluster import Cluster, Endpoint, request, wait_until
+from cluster import Cluster, Endpoint, Node, request, wait_until
 from run_cli import ANY, BINARY, run_cli
 
 from testbed.backend import PATIENCE, Backend, Layout, Machine
@@ -18,6 +19,7 @@ from testbed.busybox import SERVE, busybox_image
 from testbed.loopback import Loopback
 
 RESOURCES = "cpus:8;mem:8192;disk:8192;ports:[31000-31999]"
+ADMIN = "admin"
 NO_LEADER = 3  # The CLI's exit status during an election.
 Result = subprocess.CompletedProcess[str]
 T = TypeVar("T")
@@ -41,6 +43,8 @@ class Testbed:
     """A context manager that runs a cluster in the new directory `where`, on the backend that `hosts` creates."""
 
     __test__ = False  # Otherwise pytest would collect the class because of its name.
+    default_user = ADMIN
+    command_timeout: float = 3 * PATIENCE
     until = staticmethod(until)
 
     def __init__(
@@ -54,16 +58,17 @@ class Testbed:
         resources: str = RESOURCES,
         program: str | pathlib.Path = BINARY,
         tls: bool = False,
+        users: bool = True,
         images: bool = False,
         hosts: Callable[[Layout], Backend] = Loopback,
     ):
         self.where, self.program = where, str(program)
         self.tokens: dict[str, str] = {}
-        if images and tls and "--host-paths" not in agent_flags:
+        if images and tls and users and "--host-paths" not in agent_flags:
             # In a cluster with users, tasks may read an image on the host only from these paths.
             agent_flags = (*agent_flags, "--host-paths", str(where / "layout"))
         self.hosts = hosts(
-            Layout(where, masters, agents, tuple(master_flags), tuple(agent_flags), resources, self.program, tls)
+            Layout(where, masters, agents, tuple(master_flags), tuple(agent_flags), resources, self.program, tls, users)
         )
         where.mkdir(parents=True, exist_ok=True)
         self.image = busybox_image(where) if images else ""
@@ -103,13 +108,41 @@ class Testbed:
         assert isinstance(self.hosts, Loopback), "this backend's masters are not child processes; use `hosts` instead"
         return self.hosts.cluster
 
+    @functools.cached_property
+    def masters(self) -> list[Node]:
+        return self.cluster.masters
+
+    @functools.cached_property
+    def agents(self) -> list[Node]:
+        return self.cluster.agents
+
+    def leading(self) -> Node:
+        """Waits until all running masters agree on a leader, and returns its process."""
+        return until("a leader", self.cluster.leader, pause=0.02)
+
+    def switch_program(self, program: str | pathlib.Path) -> None:
+        """Kills and restarts every master and agent with this binary, which also becomes the CLI."""
+        for node in self.masters + self.agents:
+            node.kill()
+            node.reap()
+            node.arguments[node.arguments.index("master" if node in self.masters else "agent") - 1] = str(program)
+            node.start()
+        self.program = str(program)
+        self.cluster.ready(PATIENCE)
+
+    def raise_level(self, level: int) -> None:
+        """Sets the feature level as soon as the leader knows that all members support it."""
+        words = "config", "set", "level", level
+        until(f"feature level {level}", lambda: self.cli(*words, user=ADMIN, status=ANY).returncode == 0)
+
     def environment(self, user: str = "") -> dict[str, str]:
-        """The CLI's environment variables for a user that user() has added, or for the administrator."""
-        return self.hosts.environment() | ({"CONCLAVE_TOKEN": self.tokens[user]} if user else {})
+        """The CLI's environment variables for "admin", or for a user that user() has added."""
+        user = user or self.default_user
+        return self.hosts.environment() | ({} if user == ADMIN else {"CONCLAVE_TOKEN": self.tokens[user]})
 
     def user(self, name: str, *permissions: str) -> str:
         """Adds a user, and returns the API token once every reachable master accepts it. This requires TLS."""
-        self.tokens[name] = self.cli("user", "add", name, *permissions, user="").stdout.strip()
+        self.tokens[name] = self.cli("user", "add", name, *permissions, user=ADMIN).stdout.strip()
 
         def is_behind(master: Endpoint) -> bool:
             try:
@@ -128,21 +161,26 @@ class Testbed:
         program: str | pathlib.Path = "",
         cwd: pathlib.Path | None = None,
         stdin: str | None = None,
-        timeout: float = 3 * PATIENCE,
+        timeout: float = 0,
         **variables: str,
     ) -> Result:
         """Runs `conclave WORDS` with extra environment variables. It must exit with `status`, unless that is ANY."""
         program, variables = str(program or self.program), self.environment(user) | variables
+        timeout = timeout or self.command_timeout
         return run_cli(
             *words, status=status, program=program, variables=variables, cwd=cwd, stdin=stdin, timeout=timeout
         )
+
+    def must(self, *words: object, **options: Any) -> str:
+        """Runs a command that must succeed, and returns its stdout."""
+        return self.cli(*words, **options).stdout
 
     def text(self, *words: object, **options: Any) -> str:
         """Like cli(), but returns stdout followed by stderr."""
         done = self.cli(*words, **options)
         return done.stdout + done.stderr
 
-    def json(self, *words: object, **options: Any) -> Any:
+    def json(self, *words: object, status: int | None = 0, **options: Any) -> Any:
         """Runs a read-only command with `-o json`, and parses its output. The command is retried during elections."""
 
         def attempt() -> Result | None:
@@ -150,7 +188,7 @@ class Testbed:
             return None if done.returncode == NO_LEADER else done
 
         done = until("a leader", attempt)
-        assert done.returncode == 0, f"{done.args} exited with {done.returncode}:\n{done.stdout}{done.stderr}"
+        assert status in (ANY, done.returncode), f"{words} exited with {done.returncode}:\n{done.stdout}{done.stderr}"
         return json.loads(done.stdout)
 
     def spawn(
@@ -201,6 +239,17 @@ class Testbed:
         assert status in (ANY, response.status), f"{method} {target} returned {response.status}: {response.body!r}"
         return response
 
+    def get(self, path: str, user: str = "") -> Any:
+        """Reads a JSON resource from the leader. The request is retried during elections."""
+
+        def attempt() -> Response | None:
+            response = self.api("GET", path, user=user)
+            return None if response.status in (307, 503) else response
+
+        response = until(f"GET {path}", attempt)
+        assert response.status == 200, f"GET {path} returned {response.status}: {response.body!r}"
+        return response.json()
+
     def stack_file(self, name: str) -> pathlib.Path:
         """The path of a stack's Compose file. Its directory exists, and can hold build contexts and mounted files."""
         directory = self.where / "stacks" / name
@@ -217,9 +266,13 @@ class Testbed:
     def down(self, name: str, *flags: object, **options: Any) -> Result:
         return self.cli("down", "-p", name, "-f", self.stack_file(name), *flags, **options)
 
+    def view(self, service: str, **options: Any) -> dict[str, Any]:
+        """The service and all of its copies, as `ps` reports them."""
+        return self.json("ps", service, **options)
+
     def copies(self, service: str, **options: Any) -> list[dict[str, Any]]:
-        """The service's copies that are ready, as `ps` reports them."""
-        return [copy for copy in self.json("ps", service, **options).get("copies", []) if copy.get("ready")]
+        """The service's copies that are ready."""
+        return [copy for copy in self.view(service, **options).get("copies", []) if copy.get("ready")]
 
     def shell(self, service: str, line: str, **options: Any) -> Result:
         """Waits for a ready copy of the service, and runs a shell command in it."""

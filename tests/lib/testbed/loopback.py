@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """The default backend: masters and agents are child processes with loopback addresses."""
 
+import functools
+import threading
+
 from cluster import Cluster
 from secured import SecuredCluster
 
@@ -17,13 +20,13 @@ def cluster_environment(cluster: Cluster) -> dict[str, str]:
 
 
 class Loopback(Backend):
-    net = ""  # The first three octets of every address. By default, a free loopback network is chosen.
-
-    def __init__(self, layout: Layout):
+    def __init__(self, layout: Layout, net: str = "", patient: bool = True):
+        """`net` is the first three octets of every address, and defaults to a free loopback network. With
+        patient=False, the masters use the program's default election timeout and segment size."""
         super().__init__(layout)
-        kind = SecuredCluster if layout.tls else Cluster
-        self.cluster = kind(
-            layout.where, layout.masters, layout.agents, layout.resources, layout.master_flags, net=self.net
+        create = SecuredCluster if layout.tls and layout.users else functools.partial(Cluster, tls=layout.tls)
+        self.cluster = create(
+            layout.where, layout.masters, layout.agents, layout.resources, layout.master_flags, net=net, patient=patient
         )
         self.machines = self.cluster.agents
         for node in self.cluster.masters + self.cluster.agents:
@@ -32,7 +35,11 @@ class Loopback(Backend):
             agent.arguments += layout.agent_flags
 
     def start(self) -> None:
-        self.cluster.start()
+        if threading.current_thread() is threading.main_thread():
+            self.cluster.start()
+        else:  # Cluster.start() installs a signal handler, which only the main thread may do.
+            for node in self.cluster.masters + self.cluster.agents:
+                node.start()
         self.cluster.ready(PATIENCE)
 
     def stop(self) -> None:

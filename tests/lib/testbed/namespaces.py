@@ -20,11 +20,9 @@ OUTSIDE = f"{NET}.1"  # The test's own address, and the agents' default gateway.
 class Namespaces(Loopback):
     """Each agent's namespace and bridge port are named after the agent: a1, a2 and so on."""
 
-    net = NET
-
     def __init__(self, layout: Layout):
         assert is_isolated(), "hosts=Namespaces would change this machine's network; call testbed.isolate() first"
-        super().__init__(layout)
+        super().__init__(layout, NET)
         os.environ["no_proxy"] = "*"
         # A bridge without a fixed MAC address uses the lowest one of its ports, so a new port would outdate ARP caches.
         tool("ip", "link", "add", "hub", "address", "02:00:00:00:00:01", "up", "type", "bridge")
@@ -44,9 +42,12 @@ class Namespaces(Loopback):
     def stop(self) -> None:
         """Also removes the network, so that another testbed can follow. The test may have removed parts of it."""
         super().stop()
-        lines = [f"{kind} delete {machine.name}\n" for machine in self.machines for kind in ("link", "netns")]
-        script = "".join(lines) + "link delete hub\n"
-        subprocess.run(["ip", "-force", "-batch", "-"], input=script, text=True, capture_output=True, check=False)
+        commands = ["link delete hub"]
+        for name in (machine.name for machine in self.machines):
+            # wireguard-go outlives its agent, and exits when its device is deleted.
+            commands += f"-netns {name} link delete cnv-tunnel", f"link delete {name}", f"netns delete {name}"
+        for command in commands:
+            subprocess.run(["ip", *command.split()], capture_output=True, check=False)
 
     @staticmethod
     def namespace(machine: Machine) -> str:
