@@ -245,7 +245,7 @@ static int directory_make(struct preparation *p, const struct launch *launch) {
     return refuse(p, code, TASK_FAILED, REASON_LAUNCH_FAILED, err.text);
 }
 
-static int prepare(struct preparation *p, const struct launch *launch) {
+static int launch_plan(struct preparation *p, const struct launch *launch) {
     struct err err = {0};
     const Mesos__V1__TaskInfo *info = p->task->info;
     host_describe(p);
@@ -259,8 +259,33 @@ static int prepare(struct preparation *p, const struct launch *launch) {
         user_find(plan_user(info, launch->user), &p->host, p->groups, sizeof p->groups / sizeof p->groups[0], &err);
     if (rc == ERR_INVALID) return refuse(p, ERR_INVALID, TASK_ERROR, REASON_TASK_INVALID, err.text);
     if (rc) return refuse(p, ERR_INVALID, TASK_FAILED, REASON_LAUNCH_FAILED, err.text);
-    rc = plan_make(info, &p->task->key, &launch->resources, &p->host, &p->arena, &p->spec, p->refusal);
+    return plan_make(info, &p->task->key, &launch->resources, &p->host, &p->arena, &p->spec, p->refusal);
+}
+
+static int prepare(struct preparation *p, const struct launch *launch) {
+    int rc = launch_plan(p, launch);
     return rc ? rc : directory_make(p, launch);
+}
+
+int container_prepare_preview(const struct prepare_host *host, const struct launch *launch, struct buf *ret,
+                              struct err *err) {
+    struct workload_outcome refusal = {0};
+    struct preparation *p = calloc(1, sizeof *p);
+    if (!p) return err_set(err, ERR_NOMEM, "out of memory");
+    p->on = host;
+    p->task = &launch->tasks[0];
+    p->path = "preview";
+    p->refusal = &refusal;
+    arena_init(&p->arena, ARENA_BYTES_MAX);
+    int rc = launch_plan(p, launch);
+    p->spec.prepare = true;
+    if (rc)
+        rc = err_set(err, refusal.state == TASK_FAILED ? ERR_INCOMPATIBLE : ERR_INVALID, "%s", refusal.text);
+    else if (order_make(p, launch, ret, err))
+        rc = err->code = ERR_INCOMPATIBLE;
+    arena_done(&p->arena);
+    free(p);
+    return rc;
 }
 
 int container_prepare(const struct prepare_host *host, const char *path, const struct launch *launch,

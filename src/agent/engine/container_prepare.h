@@ -30,5 +30,9 @@ struct prepare_host { /* borrowed */
  * WORKLOAD_REFUSED event. ERR_INVALID: the launch is to blame; ERR_IO: the host. */
 int container_prepare(const struct prepare_host *host, const char *path, const struct launch *launch,
                       struct workload_outcome *refusal);
+/* Makes the same decisions, but writes nothing, and returns the preparer's order even for a task that needs none.
+ * ERR_INCOMPATIBLE means that this host would refuse the launch. */
+int container_prepare_preview(const struct prepare_host *host, const struct launch *launch, struct buf *ret,
+                              struct err *err);
 
 #endif

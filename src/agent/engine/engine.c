@@ -282,16 +282,27 @@ static int gpus_take(const struct engine *e, const struct launch *launch, uint64
     return ERR_IO;
 }
 
+static struct prepare_host prepare_host_of(struct engine *e) {
+    return (struct prepare_host){.store = e->store,
+                                 .retention = e->retention,
+                                 .spares = &e->spares,
+                                 .options = e->options.containers,
+                                 .containment = e->options.containment,
+                                 .groups = &e->options.scope->groups,
+                                 .endpoint = e->options.endpoint};
+}
+
+int engine_launch_preview(struct engine *e, const struct launch *launch, bool role_pulls, struct buf *ret,
+                          struct err *err) {
+    struct prepare_host host = prepare_host_of(e);
+    host.role_pulls = role_pulls;
+    return container_prepare_preview(&host, launch, ret, err);
+}
+
 static int container_launch(struct engine *e, const struct launch *launch, struct workload_outcome *refusal) {
     char sandbox[TASK_PATH_MAX];
-    struct prepare_host host = {.store = e->store,
-                                .retention = e->retention,
-                                .spares = &e->spares,
-                                .executor_sandbox = executors_sandbox(e->executors, &launch->tasks[0], sandbox),
-                                .options = e->options.containers,
-                                .containment = e->options.containment,
-                                .groups = &e->options.scope->groups,
-                                .endpoint = e->options.endpoint};
+    struct prepare_host host = prepare_host_of(e);
+    host.executor_sandbox = executors_sandbox(e->executors, &launch->tasks[0], sandbox);
     char path[CONTAINER_PATH_MAX];
     char why[WORKLOAD_TEXT_MAX];
     bool batch = launch->tasks[0].batch;

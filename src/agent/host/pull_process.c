@@ -65,6 +65,12 @@ void pull_process_free(struct pull_process *p) {
         uv_close((uv_handle_t *)&p->process, on_closed);
 }
 
+static enum pull_result failure_of(int64_t status) {
+    if (status == PREPARER_EXIT_INVALID) return PULL_INVALID;
+    if (status == PREPARER_EXIT_UNFIT) return PULL_UNFIT;
+    return status == PREPARER_EXIT_NO_SPACE ? PULL_NO_SPACE : PULL_FAILED;
+}
+
 static void on_exited(uv_process_t *process, int64_t status, int signal) {
     struct pull_process *p = process->data;
     char text[PULL_MESSAGE_BYTES] = "";
@@ -74,7 +80,7 @@ static void on_exited(uv_process_t *process, int64_t status, int signal) {
         result = PULL_INTERRUPTED;
         (void)snprintf(text, sizeof text, "The pull was terminated by signal %s", strsignal(signal));
     } else if (status) {
-        result = status == PREPARER_EXIT_NO_SPACE ? PULL_NO_SPACE : PULL_FAILED;
+        result = failure_of(status);
         last_line_read(p->errors_fd, text, sizeof text);
     } else {
         (void)text_file_read(p->dir_fd, PREPARER_DIGEST, text, sizeof text);
@@ -133,7 +139,8 @@ static int order_write(const struct pull_process *p, const struct pull_host *hos
     struct buf file;
     arena_init(&arena, ORDER_BYTES_MAX);
     buf_init(&file, ORDER_BYTES_MAX);
-    int rc = container_order_make(&order, &no_spec, &arena, &file, err);
+    int rc = request->check ? host->check_order(host->ctx, request, &file, err)
+                            : container_order_make(&order, &no_spec, &arena, &file, err);
     if (rc == 0) rc = file_replace(p->dir_fd, PREPARER_ORDER, file.data, file.len, false, err);
     buf_done(&file);
     arena_done(&arena);
@@ -149,9 +156,11 @@ static int credentials_open(const ProtobufCBinaryData *parcel) {
     return fd;
 }
 
-static int preparer_spawn(struct pull_process *p, uv_loop_t *loop, char *image, int program_fd, int secrets_fd) {
+static int preparer_spawn(struct pull_process *p, uv_loop_t *loop, const Conclave__Images__PullRequest *request,
+                          int program_fd, int secrets_fd) {
     char program[32];
-    char *argv[] = {(char[]){"conclave-prepare"}, (char[]){"pull"}, image, NULL};
+    char *argv[] = {(char[]){"conclave-prepare"}, request->check ? (char[]){"check"} : (char[]){"pull"}, request->image,
+                    NULL};
     char *env[] = {crash_point_variable(), NULL};
     uv_stdio_container_t stdio[] = {[STDERR_FILENO] = {.flags = UV_INHERIT_FD, .data.fd = p->errors_fd},
                                     [PREPARER_FD_PROGRAM] = {.flags = UV_INHERIT_FD, .data.fd = program_fd},
@@ -180,7 +189,7 @@ int pull_process_start(const struct pull_host *host, const Conclave__Images__Pul
     int secrets_fd = program_fd < 0 ? -1 : credentials_open(&request->credentials);
     int rc = secrets_fd < 0 ? err_sys(err, errno, "loading the preparer") : files_open(p, host->work, err);
     if (rc == 0) rc = order_write(p, host, request, err);
-    int failure = rc ? 0 : preparer_spawn(p, host->loop, request->image, program_fd, secrets_fd);
+    int failure = rc ? 0 : preparer_spawn(p, host->loop, request, program_fd, secrets_fd);
     descriptor_close(&program_fd);
     descriptor_close(&secrets_fd);
     if (rc) {

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/engine/engine.h"
 #include "base/clock.h"
 #include "base/hash.h"
 #include "wire/container_values.h"
@@ -13,6 +14,7 @@
 
 #define EXPIRY_MS         60000 /* long enough for a leader election */
 #define RETRY_FIRST_MS    5000
+#define RECHECK_FIRST_MS  500
 #define RETRY_DOUBLINGS   6
 #define INTERRUPTIONS_MAX 2
 #define ARENA_BYTES       (4u << 20)
@@ -31,12 +33,13 @@ struct request {
     Conclave__Images__PullStatus__State state;
     struct pull_process *process; /* while it runs, and while the image is ready */
     unsigned failures;
+    bool is_check;
     uint64_t requested_ms, retry_ms;
     char digest[IMAGE_DIGEST_TEXT], message[PULL_MESSAGE_BYTES];
 };
 
 static uint64_t text_hash(const char *text) {
-    return hash64_of(text, strlen(text));
+    return text ? hash64_of(text, strlen(text)) : 0;
 }
 
 static void request_free(struct request *request) {
@@ -72,9 +75,14 @@ static void on_pulled(void *ctx, enum pull_result result, const char *text) {
     pull_process_free(request->process);
     request->process = NULL;
     unsigned doublings = request->failures < RETRY_DOUBLINGS ? request->failures : RETRY_DOUBLINGS;
-    request->retry_ms = clock_mono_ms() + ((uint64_t)RETRY_FIRST_MS << doublings);
+    request->retry_ms =
+        clock_mono_ms() + ((uint64_t)(request->is_check ? RECHECK_FIRST_MS : RETRY_FIRST_MS) << doublings);
     request->failures++;
-    if (result == PULL_NO_SPACE)
+    if (result == PULL_INVALID || result == PULL_UNFIT)
+        state_set(request, result == PULL_INVALID ? STATUS(INVALID) : STATUS(UNFIT), text);
+    else if (request->is_check)
+        state_set(request, STATUS(SKIPPED), text);
+    else if (result == PULL_NO_SPACE)
         state_set(request, STATUS(SKIPPED), "the machine does not have enough space for both images");
     else if (result == PULL_FAILED || request->failures > INTERRUPTIONS_MAX)
         state_set(request, STATUS(FAILED), text);
@@ -87,23 +95,30 @@ static void pull_start(struct request *request, const Conclave__Images__PullRequ
     struct err err = {0};
     for (const struct queue *q = r->all.next; q != &r->all; q = q->next) {
         const struct request *other = QUEUE_ENTRY(q, struct request, in_all);
-        if (!other->process || other->state == STATUS(READY)) continue;
+        if (!other->process || other->state == STATUS(READY) || other->is_check != request->is_check) continue;
         running++;
         of_role += other->role_hash == request->role_hash;
     }
-    bool is_retry = request->state == STATUS(FAILED); /* The failure stands until a pull succeeds. */
+    bool is_retry = request->state != STATUS(PULLING); /* The failure stands until a pull succeeds. */
     if (of_role >= ROLE_RUNNING_MAX) {
         if (!is_retry) state_set(request, STATUS(PULLING), "Waiting for other pulls to finish");
         return;
     }
     int rc = running >= RUNNING_MAX ? err_set(&err, ERR_BUSY, "the agent has too many pulls in progress")
                                     : pull_process_start(&r->host, wanted, on_pulled, request, &request->process, &err);
-    if (rc && !is_retry) state_set(request, STATUS(SKIPPED), err.text);
+    if (rc == ERR_INCOMPATIBLE && request->is_check)
+        on_pulled(request, PULL_UNFIT, err.text);
+    else if (rc && !is_retry)
+        state_set(request, STATUS(SKIPPED), err.text);
+}
+
+static bool is_release(const Conclave__Images__PullRequest *wanted) {
+    return !wanted->image && !wanted->check;
 }
 
 /* A restored cluster may reuse an ID, and a version may be pinned to another digest than this agent has found. */
 static bool is_current(const struct request *request, const Conclave__Images__PullRequest *wanted) {
-    if (!wanted->image || request->image_hash != text_hash(wanted->image) ||
+    if (is_release(wanted) || request->image_hash != text_hash(wanted->image) ||
         request->role_hash != text_hash(wanted->role))
         return false;
     return request->state != STATUS(READY) || !wanted->digest || !*wanted->digest ||
@@ -123,6 +138,7 @@ static struct request *request_new(struct pull_requests *r, const Conclave__Imag
     if (!request) return NULL;
     *request = (struct request){.owner = r,
                                 .id = wanted->id,
+                                .is_check = wanted->check != NULL,
                                 .role_hash = text_hash(wanted->role),
                                 .image_hash = text_hash(wanted->image),
                                 .state = STATUS(PULLING)};
@@ -141,7 +157,7 @@ static void request_handle(struct pull_requests *r, const Conclave__Images__Pull
         request_free(request);
         request = NULL;
     }
-    if (!wanted->image) return;
+    if (is_release(wanted)) return;
     if (!request && r->host.containers && count < REQUESTS_MAX) request = request_new(r, wanted);
     if (!request) {
         status_send(&(struct request){.owner = r,
@@ -161,12 +177,36 @@ int pull_requests_take(struct pull_requests *r, const uint8_t *payload, size_t l
     arena_init(&arena, ARENA_BYTES);
     const Conclave__Images__PullRequest *wanted =
         protobuf_load(&conclave__images__pull_request__descriptor, payload, len, &arena);
-    bool valid =
-        wanted && (!wanted->image || (wanted->role && role_valid(wanted->role) && !image_name_fault(wanted->image)));
+    bool valid = wanted && (is_release(wanted) || (wanted->role && role_valid(wanted->role))) &&
+                 (!wanted->image || !image_name_fault(wanted->image));
     if (valid) request_handle(r, wanted);
     if (wanted && wanted->credentials.len) explicit_bzero(wanted->credentials.data, wanted->credentials.len);
     arena_done(&arena);
     return valid ? 0 : err_set(err, ERR_PARSE, "the pull request is malformed");
+}
+
+int pull_requests_check_order(void *engine, const Conclave__Images__PullRequest *request, struct buf *ret,
+                              struct err *err) {
+    const Conclave__Images__StartCheck *check = request->check;
+    Conclave__Link__Launch order = CONCLAVE__LINK__LAUNCH__INIT;
+    struct launch_task task = {.key = {.framework_id = "check", .task_id = "check"},
+                               .role = request->role,
+                               .framework_user = check->user,
+                               .copy = true,
+                               .lease_ms = check->exclusive ? 1 : 0};
+    struct launch launch = {.order = &order,
+                            .role = request->role,
+                            .host_right = request->host_right,
+                            .user = check->user,
+                            .tasks = &task,
+                            .task_n = 1};
+    order.image_digest = request->digest;
+    arena_init(&launch.arena, ARENA_BYTES);
+    task.info = protobuf_load(&mesos__v1__task_info__descriptor, check->task.data, check->task.len, &launch.arena);
+    int rc = task.info ? engine_launch_preview(engine, &launch, request->has_credentials, ret, err)
+                       : err_set(err, ERR_PARSE, "the task of the start check is malformed");
+    arena_done(&launch.arena);
+    return rc;
 }
 
 void pull_requests_open(struct pull_requests *r, const struct pull_host *host, int work_fd,

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Handles PULL_REQUEST: pulls images before their tasks are launched, and protects them from eviction. The leader
- * repeats each request, which also starts queued pulls and retries. A request that is not repeated expires. */
+ * repeats each request, which also starts queued pulls and retries. A request that is not repeated expires.
+ * A start check is a request of its own, and is queued and retried in the same way. */
 #ifndef CONCLAVE_AGENT_LINK_PULL_REQUESTS_H
 #define CONCLAVE_AGENT_LINK_PULL_REQUESTS_H
 
@@ -19,5 +20,8 @@ void pull_requests_tick(struct pull_requests *r);
 /* Cancels all pulls. */
 void pull_requests_close(struct pull_requests *r);
 int pull_requests_take(struct pull_requests *r, const uint8_t *payload, size_t len, struct err *err);
+/* Implements pull_host.check_order. */
+int pull_requests_check_order(void *engine, const Conclave__Images__PullRequest *request, struct buf *ret,
+                              struct err *err);
 
 #endif

@@ -281,6 +281,17 @@ static int plugins_add_apart(const struct job *job, json_t *network, bool config
     return err_sys(err, errno, "restoring the container's mount namespace");
 }
 
+static int configuration_missing(const struct job *job, struct err *err) {
+    return err_set(err, ERR_NOT_FOUND, "no valid CNI configuration for this network found in %.150s on this agent",
+                   job->order->cni_config);
+}
+
+int cni_check(const struct job *job, struct err *err) {
+    const json_t *network = network_load(job->order->cni_config, job->request.network);
+    if (!network && !strcmp(job->request.network, NETWORK_BRIDGE)) return 0;
+    return json_array_size(json_object_get(network, "plugins")) ? 0 : configuration_missing(job, err);
+}
+
 int cni_add(const struct job *job, struct cni_result *ret, struct err *err) {
     const Conclave__Prepare__Order *o = job->order;
     json_t *network = network_load(o->cni_config, job->request.network);
@@ -292,9 +303,7 @@ int cni_add(const struct job *job, struct cni_result *ret, struct err *err) {
         rc = host_rules_add(NULL, err);
     if (rc) return rc;
     json_t *plugins = json_object_get(network, "plugins");
-    if (!json_array_size(plugins))
-        return err_set(err, ERR_NOT_FOUND, "no valid CNI configuration for this network found in %.150s on this agent",
-                       o->cni_config);
+    if (!json_array_size(plugins)) return configuration_missing(job, err);
     if (job->request.port_n) ports_add(&job->request, plugins);
     (void)json_object_update_new(network, json_pack("{ss ss}", "container", o->container_id, "path", o->cni_plugins));
     rc = network_save(job, network, err);

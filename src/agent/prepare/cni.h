@@ -16,6 +16,8 @@ struct cni_result {
 
 /* Connects the shim's network namespace. `ret` must be zeroed. */
 int cni_add(const struct job *job, struct cni_result *ret, struct err *err);
+/* Fails if this agent has no configuration for the network. */
+int cni_check(const struct job *job, struct err *err);
 /* Undoes cni_add for the container in the working directory, whose shim is gone. It may be repeated. */
 int cni_release(struct err *err);
 

@@ -29,9 +29,9 @@ static const char *unmade_find(const struct job *job, const char *path) {
     return NULL;
 }
 
-/* Links are followed only as far as the path exists, and the permission is judged by where they lead. The rest is made
- * below that open directory, so nobody can swap a part meanwhile. As under Docker, it belongs to root. */
-static int directory_make(const struct job *job, const char *path, struct err *err) {
+/* Links are followed only as far as the path exists, and the permission is judged by where they lead. Returns the last
+ * directory that exists, or -1 if the path is not permitted. */
+static int parent_open(const struct job *job, const char *path, const char **ret_rest) {
     char *known = text_of("%s", path);
     int parent = -1;
     for (char *slash; parent < 0 && (slash = strrchr(known, '/')) != NULL;) {
@@ -39,7 +39,16 @@ static int directory_make(const struct job *job, const char *path, struct err *e
         parent = path_open(AT_FDCWD, *known ? known : "/", O_PATH | O_DIRECTORY, 0);
     }
     const char *rest = path + strlen(known), *real = parent < 0 ? "" : path_of(parent);
-    if (!*real || !host_path_permitted(job, text_of("%s%s", strcmp(real, "/") ? real : "", rest))) return 0;
+    if (!*real || !host_path_permitted(job, text_of("%s%s", strcmp(real, "/") ? real : "", rest))) return -1;
+    *ret_rest = rest;
+    return parent;
+}
+
+/* The path is made below an open directory, so nobody can swap a part meanwhile. As under Docker, root owns it. */
+static int directory_make(const struct job *job, const char *path, struct err *err) {
+    const char *rest = NULL;
+    int parent = parent_open(job, path, &rest);
+    if (parent < 0) return 0;
     mode_t mask = umask(0);
     int fd = path_make(parent, rest, false, &(struct job_user){.uid = geteuid(), .gid = getegid()}), sys = errno;
     (void)umask(mask);
@@ -61,6 +70,14 @@ int host_mount_open(const struct job *job, const char *path, struct err *err) {
                        unmade);
     int rc = directory_make(job, path, err);
     return rc ? rc : host_path_open(job, path, err);
+}
+
+int host_mount_check(const struct job *job, const char *path, struct err *err) {
+    const char *rest;
+    bool creates = job->order->unmade_paths && is_missing(path) && !unmade_find(job, path);
+    if (creates && parent_open(job, path, &rest) >= 0) return 0;
+    int fd = creates ? host_path_open(job, path, err) : host_mount_open(job, path, err);
+    return fd < 0 ? fd : 0;
 }
 
 /* ---- whose files they are ---- */

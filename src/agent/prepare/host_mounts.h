@@ -8,6 +8,8 @@
 
 /* Like host_path_open, but it first makes a missing directory if the task asks for that and may mount it. */
 int host_mount_open(const struct job *job, const char *path, struct err *err);
+/* Returns the error that host_mount_open is certain to return, or 0. It creates nothing. */
+int host_mount_check(const struct job *job, const char *path, struct err *err);
 /* Leaves PREPARER_HOST_PATHS for the agent, if the task has the label. */
 int host_mounts_report(const struct job *job, struct err *err);
 

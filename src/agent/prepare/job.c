@@ -58,12 +58,17 @@ int job_open(struct job *ret, struct err *err) {
     return rc;
 }
 
-_Noreturn void job_exit(const struct job *job, int rc, const struct err *err) {
-    char *line = rc ? text_of("Cannot %s: %s", job->step, err->text) : NULL;
-    for (char *at = line; at && (at = strchr(at, '\n')) != NULL;)
+_Noreturn void job_fail(const struct job *job, int status, const struct err *err) {
+    char *line = text_of("Cannot %s: %s", job->step, err->text);
+    for (char *at = line; (at = strchr(at, '\n')) != NULL;)
         *at = ' ';
-    if (line) (void)dprintf(STDERR_FILENO, "%s\n", line);
-    _exit(rc ? 1 : 0);
+    (void)dprintf(STDERR_FILENO, "%s\n", line);
+    _exit(status);
+}
+
+_Noreturn void job_exit(const struct job *job, int rc, const struct err *err) {
+    if (rc) job_fail(job, 1, err);
+    _exit(0);
 }
 
 int job_space_require(const struct job *job, int disk_fd, uint64_t bytes, struct err *err) {

@@ -32,6 +32,8 @@ struct job {
 int job_open(struct job *ret, struct err *err);
 /* Prints the reason of a failure for the parent, and exits. */
 _Noreturn void job_exit(const struct job *job, int rc, const struct err *err);
+/* The same for a failure with a specific exit status. */
+_Noreturn void job_fail(const struct job *job, int status, const struct err *err);
 /* Says what takes time now. The agent passes it on as TASK_STARTING. */
 void job_progress(const struct job *job, const char *text);
 /* Waits until `bytes` are free on that disk. After a failure, job_room_made allows no further attempt. */

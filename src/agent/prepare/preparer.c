@@ -3,7 +3,8 @@
  * `conclave-prepare release` gives back its network. `conclave-prepare prune IMAGE...` runs in the directory of the
  * caches, and removes all other images that no task uses. `conclave-prepare shrink BYTES` runs there too, removes the
  * oldest of the images and files that no task uses, and fails if there are none. `conclave-prepare pull IMAGE` runs
- * beside an order, and only gets that image into the store.
+ * beside an order, and only gets that image into the store. `conclave-prepare check` runs there too, and looks for
+ * reasons why the task of that order cannot start.
  *
  * It works with two mount namespaces. The task's view hides the work directory and the host's /tmp, and the fetcher
  * runs there. The host's view has those covers removed, and images and volumes are opened there. The shim ends up with
@@ -36,6 +37,7 @@
 #include "agent/prepare/paths.h"
 #include "agent/prepare/secret_files.h"
 #include "agent/prepare/stack_network.h"
+#include "agent/prepare/start_check.h"
 #include "agent/prepare/sysctl.h"
 #include "agent/prepare/tool.h"
 #include "agent/common/disk_room.h"
@@ -44,6 +46,7 @@
 #include "agent/shim/shim.h"
 #include "base/text_file.h"
 #include "wire/container_values.h"
+#include "wire/task_labels.h"
 
 struct preparer {
     struct job job;
@@ -218,6 +221,16 @@ static int prune(struct job *job, char *const *kept, struct err *err) {
     return image_store_prune(kept, err);
 }
 
+/* Gets an image into the store without a shim. */
+static int image_get_early(struct job *job, const char **ret_entry, struct err *err) {
+    job->optional = true;
+    tools_die_with_parent();
+    const char *caches = text_of("%s/" CACHE_DIRECTORY, job->order->work);
+    if (dup2(open(caches, O_RDONLY | O_DIRECTORY | O_CLOEXEC), PREPARER_FD_CACHE) < 0)
+        return err_sys(err, errno, "opening the caches");
+    return image_store_get(job, ret_entry, err);
+}
+
 static int pull(struct job *job, const char *image, struct err *err) {
     const char *entry;
     int rc = job_open(job, err);
@@ -226,15 +239,45 @@ static int pull(struct job *job, const char *image, struct err *err) {
     job->step = text_of("pull the image %.150s", image);
     job->request.force_pull = job->order->image_digest && !*job->order->image_digest;
     job->request.image = image;
-    job->optional = true;
-    tools_die_with_parent();
-    const char *caches = text_of("%s/" CACHE_DIRECTORY, job->order->work);
-    if (dup2(open(caches, O_RDONLY | O_DIRECTORY | O_CLOEXEC), PREPARER_FD_CACHE) < 0)
-        return err_sys(err, errno, "opening the caches");
-    rc = image_store_get(job, &entry, err);
+    rc = image_get_early(job, &entry, err);
     if (rc == 0 || !disk_room_lacked(err)) return rc;
     (void)dprintf(STDERR_FILENO, "%s\n", err->text);
     _exit(PREPARER_EXIT_NO_SPACE);
+}
+
+/* Reads the image as a launch does, but in a private mount namespace and below the working directory. */
+static int image_try(struct preparer *p, struct err *err) {
+    static Conclave__Prepare__Order order;
+    const char *entry = NULL;
+    order = *p->job.order;
+    order.directory = text_of("%s", path_of(p->job.dir_fd));
+    order.sandbox = text_of("%s/sandbox", order.directory);
+    if (order.image_volumes) order.image_volumes = text_of(LABEL_LAYER); /* A new VOLUME is not a failure. */
+    p->job.order = &order;
+    p->job.step = text_of("use the image %.150s", p->job.request.image);
+    int rc = image_get_early(&p->job, &entry, err);
+    if (rc) return rc;
+    if (mkdir(order.sandbox, 0700) != 0 || unshare(CLONE_NEWNS) != 0 ||
+        mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) != 0)
+        return err_sys(err, errno, "preparing the check");
+    rc = bundle_root_mount(&p->job, entry, &p->image, err);
+    if (rc) return rc;
+    rc = image_read(p, entry, err);
+    if (rc == ERR_NOT_FOUND || rc == ERR_INVALID) job_fail(&p->job, PREPARER_EXIT_INVALID, err);
+    return rc;
+}
+
+/* Exits if the task cannot start. A returned error only means that the check itself has failed. */
+static int check(struct preparer *p, struct err *err) {
+    struct job *job = &p->job;
+    int rc = job_open(job, err);
+    if (rc == 0) rc = secrets_read(job, err);
+    if (rc == 0 && job->request.image) rc = image_try(p, err);
+    if (rc) return rc;
+    const struct task_root root = {p->image ? p->image : "", p->process, p->writable};
+    if (start_check_root(job, &root, err)) job_fail(job, p->image ? PREPARER_EXIT_INVALID : PREPARER_EXIT_UNFIT, err);
+    if (start_check_host(job, &root, err)) job_fail(job, PREPARER_EXIT_UNFIT, err);
+    return 0;
 }
 
 static _Noreturn void shrink(uint64_t bytes) {
@@ -257,6 +300,7 @@ int main(int argc, char **argv) {
     if (argc > 1 && !strcmp(argv[1], "release")) job_exit(&p.job, release(&p.job, &err), &err);
     if (argc > 1 && !strcmp(argv[1], "prune")) job_exit(&p.job, prune(&p.job, argv + 2, &err), &err);
     if (argc > 2 && !strcmp(argv[1], "pull")) job_exit(&p.job, pull(&p.job, argv[2], &err), &err);
+    if (argc > 1 && !strcmp(argv[1], "check")) job_exit(&p.job, check(&p, &err), &err);
     if (argc > 2 && !strcmp(argv[1], "shrink")) shrink(strtoull(argv[2], NULL, 10));
     int rc = prepare(&p, &err);
     if (rc == 0) job_disk_provide(&p.job);

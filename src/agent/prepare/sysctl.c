@@ -3,10 +3,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <sched.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/text_file.h"
 
 static int sysctl_set(struct job *job, const char *setting, struct err *err) {
@@ -28,4 +30,24 @@ int sysctls_set(struct job *job, struct err *err) {
     for (size_t i = 0; rc == 0 && i < r->sysctls.n; i++)
         rc = sysctl_set(job, r->sysctls.items[i], err);
     return setns(host, CLONE_NEWNET) == 0 ? rc : err_sys(err, errno, "restoring the host network namespace");
+}
+
+/* Joining a network adds an interface, and may load kernel modules. */
+static bool needs_network(const char *setting) {
+    static const char *const patterns[] = {"net.*.conf.*", "net.*.neigh.*", "net.netfilter.*", "net.bridge.*"};
+    if (strstr(setting, ".conf.all.") || strstr(setting, ".conf.default.")) return false;
+    for (size_t i = 0; i < ARRAY_SIZE(patterns); i++)
+        if (fnmatch(patterns[i], setting, 0) == 0) return true;
+    return false;
+}
+
+int sysctls_check(struct job *job, struct err *err) {
+    const struct container_texts *all = &job->request.sysctls;
+    int rc = 0;
+    if (!all->n || unshare(CLONE_NEWNET | CLONE_NEWIPC) != 0) return 0;
+    /* This value limits ip_local_port_range, and may be lower in the task's network than in a new one. */
+    (void)text_file_write("/proc/sys/net/ipv4/ip_unprivileged_port_start", "0");
+    for (size_t i = 0; rc == 0 && i < all->n; i++)
+        if (!needs_network(all->items[i])) rc = sysctl_set(job, all->items[i], err);
+    return rc;
 }

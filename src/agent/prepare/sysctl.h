@@ -7,5 +7,7 @@
 
 /* Call it after the network is joined, because a name may be that of its interface. */
 int sysctls_set(struct job *job, struct err *err);
+/* Tries the settings in new namespaces, which this process never leaves. */
+int sysctls_check(struct job *job, struct err *err);
 
 #endif

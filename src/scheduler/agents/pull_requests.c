@@ -10,6 +10,7 @@
 #include "scheduler/agents/agent_condition.h"
 #include "base/clock.h"
 #include "scheduler/agents/images.h"
+#include "scheduler/planner/copy_launch.h"
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/weight.h"
 #include "scheduler/state/drain.h"
@@ -36,9 +37,10 @@ static void state_set(const struct agents *a, struct prepull *pull, enum prepull
     const struct service *service = state_service(a->lead->state, pull->service);
     const struct agent *agent = state_agent(a->lead->state, pull->agent);
     printable_copy(pull->message, sizeof pull->message, message);
+    const char *event = state == PREPULL_FAILED ? "prepull_failed" : "prepull_skipped";
+    if (prepull_is_check(pull)) event = state == PREPULL_FAILED ? "start_check_failed" : "start_check_skipped";
     if (service && agent && state != pull->state && (state == PREPULL_FAILED || state == PREPULL_SKIPPED))
-        log_event(LOG_WARN, state == PREPULL_FAILED ? "prepull_failed" : "prepull_skipped", "service=%s agent=%s %s",
-                  service->name, agent->id, pull->message);
+        log_event(LOG_WARN, event, "service=%s agent=%s %s", service->name, agent->id, pull->message);
     pull->state = state;
 }
 
@@ -48,7 +50,7 @@ static void send_with_credentials(struct agents *a, const struct agent_link *l, 
     struct secret_payload payload;
     secret_payload_for_pull(a->lead->state, keyring_keys(a->lead->keyring), request->role, secret, &payload);
     if (payload.failure.code) {
-        state_set(a, pull, PREPULL_FAILED, payload.failure.text);
+        state_set(a, pull, request->check ? PREPULL_SKIPPED : PREPULL_FAILED, payload.failure.text);
     } else {
         payload.message.launch = &no_launch;
         uint8_t *packed = arena_alloc(&payload.arena, conclave__secrets__parcel__get_packed_size(&payload.message));
@@ -64,10 +66,12 @@ static void send_with_credentials(struct agents *a, const struct agent_link *l, 
 
 /* The pull has the same permissions and credentials as the launch of a copy (orders.c). */
 static void request_send(struct agents *a, const struct agent_link *l, struct prepull *pull,
-                         const Conclave__Services__Spec *spec, const char *role, const char *digest) {
+                         const Conclave__Services__Spec *spec, const char *role, const char *digest,
+                         Conclave__Images__StartCheck *check) {
     Conclave__Images__PullRequest request = CONCLAVE__IMAGES__PULL_REQUEST__INIT;
     request.id = pull->version;
     request.image = spec->image;
+    request.check = check;
     request.role = (char *)role;
     request.digest = (char *)digest;
     request.has_host_right = request.host_right =
@@ -78,6 +82,26 @@ static void request_send(struct agents *a, const struct agent_link *l, struct pr
         send_with_credentials(a, l, pull, spec->pull_secret, &request);
     else
         (void)agents_send(a, l->link, LINK_BULK, FRAME(PULL_REQUEST), &request.base);
+}
+
+static void check_send(struct agents *a, const struct agent_link *l, struct prepull *pull,
+                       const struct version *version) {
+    const struct state *state = a->lead->state;
+    const struct service *service = state_service(state, version->service);
+    const struct agent *agent = state_agent(state, pull->agent);
+    Conclave__Images__StartCheck check = CONCLAVE__IMAGES__START_CHECK__INIT;
+    struct arena arena;
+    if (!agent || !(l->capabilities & CONCLAVE__LINK__CAPABILITY__CHECKS_STARTS)) {
+        state_set(a, pull, PREPULL_SKIPPED, "the agent is too old to check a copy in advance; upgrade it");
+        return;
+    }
+    arena_init(&arena, COPY_LAUNCH_ARENA_BYTES);
+    check.task = copy_preview(state, version, agent, &arena);
+    check.user = state_framework(state, service->framework)->user;
+    check.has_exclusive = check.exclusive = version->parsed->exclusive;
+    request_send(a, l, pull, version->parsed, service_role(state, service), version->pins ? version->digest : NULL,
+                 &check);
+    arena_done(&arena);
 }
 
 static void release_send(void *ctx, const struct prepull *pull) {
@@ -96,14 +120,16 @@ void agents_pulls_tick(struct agents *a, uint64_t now_ms) {
         uint64_t repeat_ms = pull->state == PREPULL_READY ? READY_REPEAT_MS : REPEAT_MS;
         if (pull->sent_ms && now_ms < pull->sent_ms + repeat_ms) continue;
         const struct agent_link *l = agents_link_of(a, pull->agent);
-        const struct version *version = state_version(a->lead->state, pull->version);
+        const struct version *version = state_version(a->lead->state, prepull_version(pull));
         if (!l || !l->link || !version || link_backlog(l->link) > BACKLOG_MAX) continue;
         pull->sent_ms = now_ms;
         sent++;
-        if (l->capabilities & CONCLAVE__LINK__CAPABILITY__PREPULLS)
+        if (prepull_is_check(pull))
+            check_send(a, l, pull, version);
+        else if (l->capabilities & CONCLAVE__LINK__CAPABILITY__PREPULLS)
             request_send(a, l, pull, version->parsed,
                          service_role(a->lead->state, state_service(a->lead->state, version->service)),
-                         version->pins ? version->digest : NULL);
+                         version->pins ? version->digest : NULL, NULL);
         else
             state_set(a, pull, PREPULL_SKIPPED, "the agent is too old to pull images in advance; upgrade it");
     }
@@ -116,6 +142,8 @@ static enum prepull_state state_of(const Conclave__Images__PullStatus *status) {
     case STATUS(READY):
         return PREPULL_READY;
     case STATUS(FAILED):
+    case STATUS(INVALID):
+    case STATUS(UNFIT):
         return PREPULL_FAILED;
     default:
         return PREPULL_SKIPPED;
@@ -127,7 +155,8 @@ void agents_pull_status_take(struct agents *a, const struct agent_link *l, const
     const Conclave__Images__PullStatus *status =
         protobuf_load(&conclave__images__pull_status__descriptor, payload, len, arena);
     struct prepull *pull = status ? prepulls_find(&a->prepulls, status->id, l->agent) : NULL;
-    if (!pull) return;
+    if (!pull || (prepull_is_check(pull) && !pull->sent_ms)) return; /* That is the result of a canceled check. */
+    pull->machine_specific = status->state == STATUS(UNFIT);
     bool has_digest = status->digest && image_digest_valid(status->digest);
     (void)snprintf(pull->digest, sizeof pull->digest, "%s", has_digest ? status->digest : "");
     state_set(a, pull, state_of(status), status->message ? status->message : "");
@@ -177,7 +206,7 @@ void agents_user_pull(struct agents *a, const struct user_pull *wanted, struct p
     bool is_due = pull->state == PREPULL_PULLING && pull->wanted_ms >= pull->sent_ms + REPEAT_MS;
     if (is_linked && is_due && link_backlog(l->link) <= BACKLOG_MAX) {
         pull->sent_ms = pull->wanted_ms;
-        request_send(a, l, pull, wanted->spec, wanted->role, wanted->digest);
+        request_send(a, l, pull, wanted->spec, wanted->role, wanted->digest, NULL);
     }
     /* If the agent is gone, a later request chooses another one. */
     pull->canceled = !is_linked || pull->state != PREPULL_PULLING;

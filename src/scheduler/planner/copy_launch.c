@@ -46,6 +46,38 @@ static const char *shared_host_name(const struct state *state, const struct vers
     return name;
 }
 
+/* Returns what a launch and its start check have in common. */
+static struct task_recipe recipe_of(const struct state *state, const struct version *version, const struct agent *agent,
+                                    struct arena *arena) {
+    const struct service *service = state_service(state, version->service);
+    char *unmade = version->knows_paths ? memory(arena, HOST_PATHS_BYTES) : NULL;
+    if (!version_unmade_paths(state, version, agent, unmade)) unmade = NULL;
+    return (struct task_recipe){.spec = version->parsed,
+                                .policy = &version->policy,
+                                .name = service->name,
+                                .agent_id = agent->id,
+                                .allocation_role = service_role(state, service),
+                                .digest = *version->digest ? version->digest : NULL,
+                                .image_volumes = version->keeps_image_volumes ? version->image_volumes : NULL,
+                                .host_paths = unmade,
+                                .docker_process = service_created_at_level_4(service)};
+}
+
+ProtobufCBinaryData copy_preview(const struct state *state, const struct version *version, const struct agent *agent,
+                                 struct arena *arena) {
+    struct task_recipe recipe = recipe_of(state, version, agent, arena);
+    const struct copy_identity copy = {
+        .service = recipe.name, .version = version->ordinal, .slot = 1, .host = agent->hostname};
+    recipe.task_id = recipe.name;
+    recipe.taken = &version->policy.need.amounts;
+    recipe.copy = &copy;
+    Mesos__V1__TaskInfo *task = spec_task(&recipe, arena);
+    /* HTTP and TCP checks would be invalid without their ports. */
+    if (task->health_check && !task->health_check->command) task->health_check = NULL;
+    task->check = NULL;
+    return packed(arena, &task->base);
+}
+
 static Conclave__Log__TaskLaunch *launch_of(const struct state *state, const struct slot *slot,
                                             const struct agent *agent, const struct resources *taken,
                                             struct arena *arena) {
@@ -70,23 +102,13 @@ static Conclave__Log__TaskLaunch *launch_of(const struct state *state, const str
                                        is_newest ? desired->wall_ms : version->created_wall_ms,
                                        shared_host_name(state, version, agent, arena),
                                        .spared = !service->job && state_config(state)->level >= 2};
-    char *unmade = version->knows_paths ? memory(arena, HOST_PATHS_BYTES) : NULL;
-    if (!version_unmade_paths(state, version, agent, unmade)) unmade = NULL;
-    const struct task_recipe recipe = {.spec = version->parsed,
-                                       .policy = &version->policy,
-                                       .name = service->name,
-                                       .task_id = launch->task_id,
-                                       .agent_id = agent->id,
-                                       .taken = taken,
-                                       .allocation_role = service_role(state, service),
-                                       .digest = *version->digest ? version->digest : NULL,
-                                       .kept_files = version_kept_files(state, version, arena),
-                                       .image_volumes = version->keeps_image_volumes ? version->image_volumes : NULL,
-                                       .host_paths = unmade,
-                                       .setup_step = setup_step_label(state, slot),
-                                       .docker_process = service_created_at_level_4(service),
-                                       .pull = version_lacks_digest(version),
-                                       .copy = &copy};
+    struct task_recipe recipe = recipe_of(state, version, agent, arena);
+    recipe.task_id = launch->task_id;
+    recipe.taken = taken;
+    recipe.kept_files = version_kept_files(state, version, arena);
+    recipe.setup_step = setup_step_label(state, slot);
+    recipe.pull = version_lacks_digest(version);
+    recipe.copy = &copy;
     Mesos__V1__TaskInfo *task = spec_task(&recipe, arena);
     launch->name = task->name;
     launch->resources = resources_to_log(taken, &arena->allocator);

@@ -11,5 +11,8 @@
 /* `taken` is what the copy takes of the agent. The message lives in the arena and borrows from the state. */
 Conclave__Log__Accept *copy_launch(const struct state *state, const struct slot *slot, const struct agent *agent,
                                    const struct resources *taken, struct arena *arena);
+/* Returns the packed TaskInfo for a start check. It has no slot and no assigned ports, and does not force a pull. */
+ProtobufCBinaryData copy_preview(const struct state *state, const struct version *version, const struct agent *agent,
+                                 struct arena *arena);
 
 #endif

@@ -85,6 +85,15 @@ struct prepull *prepulls_want(struct prepulls *table, const struct version *vers
     return pull;
 }
 
+struct prepull *prepulls_check(struct prepulls *table, const struct version *version, uint32_t agent, uint64_t now_ms) {
+    struct prepull *check = prepulls_find(table, version->number | PREPULL_CHECK_BIT, agent);
+    if (!check) check = prepull_add(table, version->service, version->number | PREPULL_CHECK_BIT, agent);
+    if (!check) return NULL;
+    if (!check->created_ms) check->created_ms = now_ms;
+    check->wanted_ms = now_ms;
+    return check;
+}
+
 struct prepull *prepulls_find_user(const struct prepulls *table, uint64_t id) {
     size_t at = lower_bound(table, id | USER_BIT, 0);
     return at < table->count && table->items[at]->version == (id | USER_BIT) ? table->items[at] : NULL;

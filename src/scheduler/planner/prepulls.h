@@ -31,6 +31,7 @@ struct prepull {
     bool blocking;                  /* A running copy is not stopped until this pull has ended. */
     bool canceled;                  /* The result has been acted on, so the next request starts a new pull. */
     bool machine_specific;          /* A failed start check may pass later, or on another machine. */
+    bool provisional;               /* Such a failure may predate a setup step. */
     uint64_t wanted_ms, sent_ms;    /* monotonic; sent_ms is 0 before the first request */
     uint64_t created_ms, kept_ms;   /* monotonic, of prepulls_keep; 0: the agent is no standby */
     char digest[IMAGE_DIGEST_TEXT]; /* empty if unknown */
@@ -41,6 +42,14 @@ struct prepulls {           /* all zeros is empty */
     struct prepull **items; /* sorted by version and agent */
     size_t count;
 };
+
+static inline bool prepull_is_check(const struct prepull *pull) {
+    return pull->service && (pull->version & PREPULL_CHECK_BIT);
+}
+
+static inline uint64_t prepull_version(const struct prepull *pull) {
+    return pull->version & ~PREPULL_CHECK_BIT;
+}
 
 /* The version must have an image. Call this at least once a second. Returns NULL if the table is full. */
 struct prepull *prepulls_want(struct prepulls *table, const struct version *version, uint32_t agent, uint64_t now_ms);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Delays the steps that stop a running copy before its replacement starts, until the replacement's machine has the
- * image. Evictions, shutdowns, drain deadlines and fencing stop copies without these steps, so they never wait.
+ * image and has passed the start check.
+ * Evictions, shutdowns, drain deadlines and fencing stop copies without these steps, so they never wait.
  *
  * A copy without a volume has no machine until it is launched. Its target is therefore a prediction by the launch's own
  * ranking, and the launch prefers the target among equally good machines. */
@@ -10,6 +11,7 @@
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/private.h"
 #include "scheduler/planner/standby_images.h"
+#include "scheduler/planner/start_checks.h"
 #include "scheduler/planner/weight.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/networks.h"
@@ -19,14 +21,17 @@
 #include "services/spec/spec_order.h"
 
 #define SEARCH_MACHINES  256 /* per attempt; a search that finds none continues at the next poll */
+#define UNFIT_MAX        8   /* machines that are tried before an update fails, because each has to pull the image */
+#define RANK_UNFIT       (UINT64_C(1) << 51)
 #define RANK_LAST_RESORT (UINT64_C(1) << 50)
 
 struct pull_target {
     uint64_t version;
-    uint64_t copy;   /* the task that is being replaced */
-    uint32_t agent;  /* 0: not chosen yet */
-    uint32_t cursor; /* the search continues after this agent */
-    bool counted;    /* in pull_targets.by_agent, until the replacement is launched */
+    uint64_t copy;    /* the task that is being replaced */
+    uint32_t agent;   /* 0: not chosen yet */
+    uint32_t cursor;  /* the search continues after this agent */
+    bool last_resort; /* The agent was chosen although it had failed the start check. */
+    bool counted;     /* in pull_targets.by_agent, until the replacement is launched */
 };
 
 /* ---- targets ---- */
@@ -39,6 +44,7 @@ void pull_targets_done(struct pull_targets *targets) {
     slab_done(&targets->by_slot);
     headcount_done(&targets->by_agent);
     bits_clear(&targets->failed_agents);
+    bits_clear(&targets->unfit_agents);
 }
 
 static void target_uncount(struct pull_targets *targets, struct pull_target *target) {
@@ -50,12 +56,16 @@ static void target_assign(struct pull_targets *targets, struct pull_target *targ
     target_uncount(targets, target);
     target->agent = agent ? agent->number : 0;
     target->counted = agent != NULL;
+    target->last_resort = agent && bits_has(&targets->unfit_agents, agent->number);
     if (agent) headcount_add(&targets->by_agent, agent->number);
 }
 
 static struct pull_target *target_make(struct pull_targets *targets, const struct slot *slot, const struct task *copy) {
     struct pull_target *target = slab_get(&targets->by_slot, slot->number);
     if (!target) target = slab_put(&targets->by_slot, slot->number);
+    if (targets->unfit_version != slot->version) bits_clear(&targets->unfit_agents);
+    targets->unfit_version = slot->version;
+    if (target->version != slot->version) target->last_resort = false;
     target->version = slot->version;
     target->copy = copy->number;
     return target;
@@ -81,6 +91,7 @@ static uint64_t target_rank(struct planner *p, struct service_note *note, const 
     if (!target_fits(p, slot, agent)) return RANK_NEVER;
     uint64_t rank = want_forecast(p, note, slot, agent, headcount_get(&note->pulls.by_agent, agent->number));
     bool avoided = bits_has(&note->pulls.failed_agents, agent->number) || !p->view.places(p->view.ctx, agent->number);
+    if (bits_has(&note->pulls.unfit_agents, agent->number)) rank |= RANK_UNFIT;
     return avoided ? rank | RANK_LAST_RESORT : rank;
 }
 
@@ -150,7 +161,8 @@ static struct prepull *pull_await(const struct planner *p, const struct version 
 static void failure_describe(const struct planner *p, const struct prepull *pull, char *ret, size_t size) {
     const char *host = state_agent(p->view.state, pull->agent)->hostname;
     const char *cause = pull->state == PREPULL_FAILED ? pull->message : "the update deadline expired";
-    if (snprintf(ret, size, "the image pull failed on %.64s: %s", host, cause) < 0) *ret = '\0';
+    const char *what = prepull_is_check(pull) ? "the new copy cannot start" : "the image pull failed";
+    if (snprintf(ret, size, "%s on %.64s: %s", what, host, cause) < 0) *ret = '\0';
     for (char *at = ret; *at; at++) /* Truncation must not leave invalid UTF-8 in the log. */
         if ((unsigned char)*at > '~') *at = '?';
 }
@@ -212,6 +224,8 @@ static bool move_holds(struct planner *p, struct service_note *note, uint64_t mo
             if (!slot || !is_running(state, user) || state_service(state, slot->service)->job) continue;
             const struct version *version = state_version(state, slot->version);
             struct prepull *pull = version->parsed->image ? pull_await(p, version, destination) : NULL;
+            if (pull ? pull->state == PREPULL_READY : !version->parsed->image && start_check_applies(version))
+                holds |= start_check(p, version, destination, &pull) != START_POSSIBLE;
             if (pull && pull->state == PREPULL_FAILED && !update_abort(p, note, slot, pull))
                 move_abort(p, note, v, pull);
             holds |= pull && pull->blocking;
@@ -229,20 +243,36 @@ static bool can_pull(struct planner *p, const struct version *version, const str
 
 /* Returns a machine on which to try the service's image, or NULL if that is unnecessary or impossible. Capacity and
  * dependencies are ignored, because both may become available only after the waiting service has been updated. */
-static const struct agent *trial_agent(struct planner *p, const struct service *s, const struct agent *fallback) {
+static const struct agent *trial_agent(struct planner *p, const struct service *s, const struct agent *fallback,
+                                       bool *ret_has_image) {
     const struct state *state = p->view.state;
     const struct version *version = state_version(state, s->version);
     bool starts = s->job ? spec_is_awaited(version->parsed) && !spec_is_off(version->parsed) : s->count > 0;
     if (!starts || !version->parsed->image || version->succeeded) return NULL;
     const struct slot *first = service_slot_after(s, NULL);
     const struct task *copy = first ? state_task(state, first->old_task ? first->old_task : first->task) : NULL;
-    if (copy && is_running(state, copy) && has_image(state, copy, version, copy->agent)) return NULL;
+    *ret_has_image = copy && is_running(state, copy) && has_image(state, copy, version, copy->agent);
+    if (copy && *ret_has_image) return copy_version(state, copy) == version ? NULL : state_agent(state, copy->agent);
     if (copy && can_pull(p, version, state_agent(state, copy->agent))) return state_agent(state, copy->agent);
     if (can_pull(p, version, fallback)) return fallback;
     const struct agent *agent = state_agent_next(state, 0);
     for (unsigned n = 0; agent && n < SEARCH_MACHINES; n++, agent = state_agent_next(state, agent->number))
         if (can_pull(p, version, agent)) return agent;
     return NULL;
+}
+
+/* Returns the pull or start check that is unfinished or has failed, or NULL. The service may run on another machine
+ * than the one that is tried, so only a failure on every machine counts. */
+static struct prepull *trial_run(struct planner *p, const struct service *s, const struct agent *fallback) {
+    const struct version *version = state_version(p->view.state, s->version);
+    bool cached = false;
+    const struct agent *agent = trial_agent(p, s, fallback, &cached);
+    if (!agent) return NULL;
+    struct prepull *pull = cached ? NULL : prepulls_want(p->view.prepulls, version, agent->number, p->now.mono_ms);
+    if (!cached && (!pull || pull->state == PREPULL_SKIPPED)) return NULL;
+    if (pull && pull->state != PREPULL_READY) return pull;
+    if (start_check(p, version, agent->number, &pull) == START_POSSIBLE) return NULL;
+    return pull->machine_specific ? NULL : pull;
 }
 
 static void revision_abort(struct planner *p, struct service_note *note, const struct stack_record *stack,
@@ -258,7 +288,7 @@ static void revision_abort(struct planner *p, struct service_note *note, const s
 }
 
 /* An automatic rollback cannot undo what a new image writes to a volume. A writer therefore keeps its old copy until
- * the other images of its atomic deployment have been pulled, but no longer than its update deadline. */
+ * the other images of its atomic deployment have been pulled and checked, but no longer than its update deadline. */
 static bool deployment_holds(struct planner *p, struct service_note *note, const struct slot *slot,
                              const struct task *old) {
     const struct state *state = p->view.state;
@@ -279,9 +309,8 @@ static bool deployment_holds(struct planner *p, struct service_note *note, const
         if (!member.changed || !s || s == own || s->removed || s->stopped) continue;
         /* stack_watch.c is about to fail the revision. */
         if (s->phase == SERVICE_PAUSED || (s->version < v->number && *v->failure && !v->same_build)) return true;
-        const struct agent *agent = s->version == v->number ? trial_agent(p, s, state_agent(state, old->agent)) : NULL;
-        struct prepull *pull = agent ? prepulls_want(p->view.prepulls, v, agent->number, p->now.mono_ms) : NULL;
-        if (!pull || pull->state == PREPULL_READY || pull->state == PREPULL_SKIPPED) continue;
+        struct prepull *pull = s->version == v->number ? trial_run(p, s, state_agent(state, old->agent)) : NULL;
+        if (!pull) continue;
         if (pull->state == PREPULL_FAILED || overdue) revision_abort(p, note, stack, pull);
         holds = true;
     }
@@ -290,22 +319,48 @@ static bool deployment_holds(struct planner *p, struct service_note *note, const
 
 /* ---- replacements ---- */
 
+static bool has_tried_enough(const struct pull_targets *targets) {
+    unsigned count = 0;
+    for (uint64_t agent = 0; count < UNFIT_MAX && (agent = bits_next(&targets->unfit_agents, agent));)
+        count++;
+    return count == UNFIT_MAX;
+}
+
+static bool check_holds(struct planner *p, struct service_note *note, const struct slot *slot,
+                        struct pull_target *target) {
+    const struct version *version = state_version(p->view.state, slot->version);
+    struct prepull *check;
+    enum start_verdict verdict = start_check(p, version, target->agent, &check);
+    if (verdict == START_POSSIBLE) (void)bits_drop(&note->pulls.unfit_agents, target->agent);
+    if (verdict == START_POSSIBLE || verdict == START_CHECKING) return verdict == START_CHECKING;
+    if (verdict != START_INVALID) (void)bits_add(&note->pulls.unfit_agents, target->agent);
+    bool exhausted = target->last_resort || has_tried_enough(&note->pulls);
+    bool overdue = p->now.cluster_ms >= time_add(slot->replace_ms, version->policy.update.deadline_ms);
+    if (verdict == START_INVALID || overdue || (verdict == START_UNFIT && exhausted))
+        (void)update_abort(p, note, slot, check);
+    if (verdict != START_INVALID && !exhausted) target_assign(&note->pulls, target, NULL);
+    return true;
+}
+
 static bool replacement_holds(struct planner *p, struct service_note *note, const struct slot *slot,
                               const struct task *old) {
     const struct state *state = p->view.state;
     const struct version *version = state_version(state, slot->version);
-    if (!version->parsed->image) return false;
+    if (!start_check_applies(version)) return false;
     /* An agent that is reconnecting looks as if it could not take the replacement. */
-    if (p->now.agents_return || !p->view.linked(p->view.ctx, old->agent)) return true;
+    if (p->now.agents_return || !p->view.linked(p->view.ctx, old->agent)) return version->parsed->image != NULL;
     struct pull_target *target = target_make(&note->pulls, slot, old);
     if (!target_choose(p, note, slot, target)) return true;
-    if (!target->agent || has_image(state, old, version, target->agent)) return false;
+    if (!target->agent) return false;
+    if (!version->parsed->image || has_image(state, old, version, target->agent))
+        return check_holds(p, note, slot, target);
     struct prepull *pull = pull_await(p, version, target->agent);
     if (!pull) return false;
     if (pull->state == PREPULL_READY && *pull->digest && pull_resolves_tag(state, version)) {
         step_propose(p, note, slot, STEP_resolve, pull->digest);
         return true;
     }
+    if (pull->state == PREPULL_READY) return check_holds(p, note, slot, target);
     if (!pull->blocking) return false;
     bool failed = pull->state == PREPULL_FAILED;
     bool overdue = p->now.cluster_ms >= time_add(slot->replace_ms, version->policy.update.deadline_ms);
@@ -321,6 +376,8 @@ static bool replacement_holds(struct planner *p, struct service_note *note, cons
 static bool timeout_replaced(struct planner *p, struct service_note *note, const struct slot *slot) {
     const struct pull_target *target = slab_get(&note->pulls.by_slot, slot->number);
     struct prepull *pull = target ? prepulls_find(p->view.prepulls, slot->version, target->agent) : NULL;
+    if (target && (!pull || !pull->blocking))
+        pull = prepulls_find(p->view.prepulls, slot->version | PREPULL_CHECK_BIT, target->agent);
     return pull && pull->blocking && state_agent(p->view.state, pull->agent) && update_abort(p, note, slot, pull);
 }
 
@@ -365,7 +422,10 @@ bool pull_follow(struct planner *p, struct service_note *note, uint64_t number) 
     if (!needed || (slot->task && slot->task != target->copy)) target_uncount(&note->pulls, target);
     if (needed && pull) pull->wanted_ms = p->now.mono_ms;
     if (!needed) slab_drop(&note->pulls.by_slot, number);
-    if (slab_count(&note->pulls.by_slot) == 0) bits_clear(&note->pulls.failed_agents);
+    if (slab_count(&note->pulls.by_slot) == 0) {
+        bits_clear(&note->pulls.failed_agents);
+        bits_clear(&note->pulls.unfit_agents);
+    }
     return needed;
 }
 

@@ -120,6 +120,9 @@ static uint64_t preference_rank(const struct want *w, const struct slot *slot, c
 
 static uint64_t image_rank(const struct want *w, const struct slot *slot, const struct agent *agent) {
     const struct planner_view *view = &w->planner->view;
+    const struct pull_targets *pulls = &w->note->pulls;
+    if (pulls->unfit_version == w->version->number && bits_has(&pulls->unfit_agents, agent->number))
+        return RANK_AVOIDED;
     bool replaces_lost = w->kind != WANT_SUCCESSOR && (slot->task || slot->end0);
     if (replaces_lost && view->prepulls && version_has_standbys(w->version))
         return agent_stands_by(view->state, view->prepulls, agent, w->version) ? 0 : RANK_NO_IMAGE;

@@ -70,7 +70,8 @@ static bool prepulls_copy(struct soft *s, const struct state *state, struct agen
         if (n >= PREPULLS_LISTED && s->prepulls[n - PREPULLS_LISTED].service == pull->service) continue;
         const struct service *service = state_service(state, pull->service);
         /* The failure of a superseded version must not be blamed on the update that corrects it. */
-        if (!service || (pull->state == PREPULL_FAILED && pull->version != service->version)) continue;
+        if (!service || (pull->state == PREPULL_FAILED && prepull_version(pull) != service->version)) continue;
+        if (prepull_is_check(pull) && pull->state != PREPULL_FAILED) continue;
         if ((pull->state == PREPULL_SKIPPED && pull->wanted_ms) || (pull->blocking && pull->state != PREPULL_READY))
             s->prepulls[s->prepull_count++] = *pull;
     }

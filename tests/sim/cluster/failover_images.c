@@ -71,8 +71,9 @@ static void pull_end(void *ctx) {
 
 int pull_process_start(const struct pull_host *host, const Conclave__Images__PullRequest *request, pull_done_fn *done,
                        void *ctx, struct pull_process **ret, struct err *err) {
+    if (!request->image) return err_set(err, ERR_INVALID, "start checks of plain commands are not simulated");
     struct pull_process *p = malloc(sizeof *p); /* left to the end of the run, because its event may still come */
-    (void)host, (void)err;
+    (void)host;
     CHECK(p != NULL);
     *p = (struct pull_process){world_machine(shim_host), failover_image_number(request->image), .done = done,
                                .ctx = ctx};

@@ -100,6 +100,8 @@ void blocker_say(const struct view *view, struct diagnosis *d) {
     if (prepull_say(view, d->service, PREPULL_PULLING, &sentence) ||
         (d->ready < d->count && prepull_say(view, d->service, PREPULL_SKIPPED, &sentence)))
         sentence_add(d, &sentence, SERVICE_REASON_PULLING_IMAGE);
+    else if (unexplained && prepull_say(view, d->service, PREPULL_FAILED, &sentence))
+        sentence_add(d, &sentence, SERVICE_REASON_UPDATING);
     buf_done(&sentence);
 }
 

@@ -10,7 +10,9 @@ bool prepull_say(const struct view *view, const struct service *service, enum pr
         const struct agent *agent = state_agent(view->state, pulls[i].agent);
         if (pulls[i].state != state || !agent) continue;
         (void)buf_append_str(ret, "The old copy ");
-        if (state == PREPULL_PULLING)
+        if (prepull_is_check(&pulls[i]))
+            (void)buf_printf(ret, "keeps running because its replacement cannot start on %.64s", agent->hostname);
+        else if (state == PREPULL_PULLING)
             (void)buf_printf(ret, "keeps running until %.64s has pulled the image", agent->hostname);
         else if (state == PREPULL_FAILED)
             (void)buf_printf(ret, "keeps running while %.64s retries a failed image pull", agent->hostname);
@@ -40,7 +42,7 @@ void prepulls_write(struct json_writer *w, const struct view *view, const struct
     member_array(w, "prepulls");
     for (size_t i = 0; i < count; i++) {
         const struct agent *agent = state_agent(view->state, pulls[i].agent);
-        const struct version *version = state_version(view->state, pulls[i].version);
+        const struct version *version = state_version(view->state, prepull_version(&pulls[i]));
         if (!agent || !version) continue;
         json_begin_object(w);
         member_string(w, "host", agent->hostname);

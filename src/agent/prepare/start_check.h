@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Predicts from a task's root directory whether its command can start, without mounting its volumes. Another task may
+ * still change a volume, so a path that leads through any mount always passes. */
+#ifndef CONCLAVE_AGENT_PREPARE_START_CHECK_H
+#define CONCLAVE_AGENT_PREPARE_START_CHECK_H
+
+#include <jansson.h>
+
+#include "agent/prepare/job.h"
+
+struct task_root {
+    const char *path;      /* the mounted image, or "" for a plain command */
+    const json_t *process; /* from oci_process_make; NULL for a plain command */
+    const json_t *volumes; /* from image_volumes_find, or NULL */
+};
+
+/* Checks the working directory, the program, its interpreter, and the mount points of volumes. */
+int start_check_root(struct job *job, const struct task_root *root, struct err *err);
+/* Checks devices, host paths, ulimits, the network and sysctls. The process may end up in new namespaces. */
+int start_check_host(struct job *job, const struct task_root *root, struct err *err);
+
+#endif

@@ -1,0 +1,160 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A copy keeps running if its replacement is certain not to start, and is replaced if the replacement might start."""
+
+import itertools
+import json
+import resource
+
+import pytest
+import releases
+from apart import needs_root
+from images import entry, link, tar, tool
+from testbed import Testbed, isolate, until
+
+pytestmark = needs_root
+
+NUMBERS = itertools.count()
+SLEEP = b"#!/bin/sh\nexec sleep 1000\n"
+DB = {
+    "image": "IMAGE",
+    "command": ["sleep", "1000"],
+    "network_mode": "none",
+    "volumes": ["data:/data"],
+    "stop_grace_period": "0s",
+    "deploy": {"update_config": {"monitor": "1ms", "order": "stop-first"}},
+}
+
+
+@pytest.fixture(scope="module")
+def released():
+    return releases.program("9409f4fe")
+
+
+@pytest.fixture(scope="module")
+def bed(released):
+    made = Testbed(isolate("start_checks") / "c", images=True)
+    files = entry("bin/crlf", SLEEP.replace(b"\n", b"\r\n")), entry("bin/text", SLEEP, mode=0o644), link("opt", "/data")
+    (made.where / "more.tar").write_bytes(tar(*files))
+    tool("umoci", "raw", "add-layer", "--image", made.image.removeprefix("oci:"), made.where / "more.tar")
+    with made:
+        yield made
+
+
+@pytest.fixture
+def stack(bed):
+    name = f"s{next(NUMBERS)}"
+    yield name
+    bed.down(name, "-d")
+
+
+def up(bed, stack, *flags, status=0, **services):
+    done = bed.up(stack, {"services": services, "volumes": {"data": {}}}, *flags, status=status)
+    return done.stdout + done.stderr
+
+
+def serving(bed, service):
+    return until(f"a ready copy of {service}", lambda: bed.copies(service))[0]["task"]
+
+
+MISTAKES = {
+    "user": ({"user": "postgrse"}, "user 'postgrse' not found"),
+    "group": ({"user": "0:staf"}, "group 'staf' not found"),
+    "group-add": ({"group_add": ["vidoe"]}, "group 'vidoe' not found"),
+    "device": ({"devices": ["/dev/absent:/dev/absent"]}, "/dev/absent on this agent"),
+    "program": ({"command": ["slep"]}, "slep: executable file not found"),
+    "mode": ({"command": ["/bin/text"]}, "not an executable file"),
+    "crlf": ({"command": ["crlf"]}, "Windows line endings"),
+    "no-command": ({"command": []}, "no default command"),
+    "directory": ({"working_dir": "/bin/text"}, "not a directory"),
+    "sysctl": ({"sysctls": {"net.core.somaxcon": 5}}, "sysctl net.core.somaxcon"),
+    "ulimit": ({"ulimits": {"nofile": 2**31 - 1}}, "hard limit"),
+    "volume-on-file": ({"volumes": ["data:/bin/text"]}, "cannot be mounted on a file"),
+    "file-on-directory": ({"volumes": ["data:/data", "/etc/passwd:/www:ro"]}, "cannot be mounted on a directory"),
+}
+
+
+@pytest.fixture(scope="module")
+def database(bed):
+    up(bed, "typo", db=DB)
+    return "typo-db"
+
+
+@pytest.mark.parametrize("mistake", MISTAKES)
+def test_a_mistake_fails_the_update_before_the_old_copy_stops(bed, database, mistake):
+    change, message = MISTAKES[mistake]
+    old = serving(bed, database)
+    output = up(bed, "typo", status=1, db=DB | change)
+    assert serving(bed, database) == old
+    assert "the new copy cannot start on" in output and message in output
+
+
+@pytest.mark.parametrize("change", [{"user": "postgrse"}, {"working_dir": "/absent"}, {"command": ["slep"]}], ids=str)
+def test_a_command_without_an_image_is_checked_too(bed, change):
+    plain = {"command": DB["command"], "deploy": DB["deploy"]}
+    bed.api("PUT", "services/plain", plain, status=200)
+    old = serving(bed, "plain")
+    bed.api("PUT", "services/plain", plain | change, status=200)
+    until("the update ends", lambda: bed.json("ps", "plain")["services"][0]["phase"] == "steady")
+    assert serving(bed, "plain") == old
+    assert "the new copy cannot start on" in json.dumps(bed.json("ps", "plain"))
+
+
+def test_an_atomic_deployment_keeps_the_database_if_another_service_cannot_start(bed, stack):
+    web = DB | {"volumes": [], "depends_on": ["db"]}
+    up(bed, stack, db=DB, web=web)
+    old = serving(bed, f"{stack}-db")
+    output = up(bed, stack, "--atomic", status=1, db=DB | {"environment": ["V=2"]}, web=web | {"user": "nobdy"})
+    assert serving(bed, f"{stack}-db") == old
+    assert "user 'nobdy' not found" in output
+
+
+def test_what_exists_only_after_the_old_copy_has_stopped_is_accepted(bed, stack):
+    install = "trap 'cp /bin/text /data/serve; chmod 755 /data /data/serve; exit' TERM; sleep 1000 & wait"
+    db = DB | {"ports": ["31500:8000"], "stop_grace_period": "10s"}
+    del db["network_mode"]
+    up(bed, stack, db=db | {"command": ["sh", "-c", install]})
+    bed.stack_file(stack).with_name("passwd").write_text("app:x:1234:1234::/:/bin/sh\n")
+    change = {
+        "command": ["serve"],
+        "environment": ["PATH=/bin:/opt"],  # /opt is a link to the volume.
+        "user": "1234",
+        "working_dir": "/new/directory",
+        "volumes": ["data:/data", "./passwd:/etc/passwd:ro", f"{bed.where}/new/path:/path"],
+        "sysctls": {"net.ipv4.conf.eth0.arp_notify": 1, "net.core.somaxconn": 99},
+        "stop_grace_period": "0s",
+    }
+    up(bed, stack, db=db | change)
+    assert bed.shell(f"{stack}-db", "whoami").stdout == "app\n"
+
+
+@pytest.mark.parametrize("condition", ["service_started", "service_completed_successfully"])
+def test_a_device_that_a_setup_step_creates_is_accepted(bed, stack, condition):
+    host = bed.where / stack
+    host.mkdir()
+    up(bed, stack, db=DB)
+    old = serving(bed, f"{stack}-db")
+    create = "until [ -e /host/go ]; do sleep 0.1; done; ln -s /dev/zero /host/device"
+    setup = DB | {"command": ["sh", "-c", create], "volumes": [f"{host}:/host"], "deploy": {}}
+    db = DB | {"devices": [f"{host}/device:/dev/made"], "depends_on": {"setup": {"condition": condition}}}
+    up(bed, stack, "-d", setup=setup, db=db)
+    if condition == "service_started":
+        until("the check fails", lambda: "replacement cannot start" in bed.text("why", f"{stack}-db"))
+    assert serving(bed, f"{stack}-db") == old
+    (host / "go").touch()
+    until("the copy is replaced", lambda: serving(bed, f"{stack}-db") != old)
+    bed.shell(f"{stack}-db", "test -c /dev/made")
+
+
+def test_an_update_moves_to_a_machine_that_passes_or_is_too_old_to_check(bed, released):
+    mixed = Testbed(bed.where.with_name("mixed"), agents=2, images=True)
+    limited, older = mixed.cluster.agents
+    older.arguments[0] = str(released)
+    with mixed:
+        resource.prlimit(limited.process.pid, resource.RLIMIT_MSGQUEUE, (10, 10))
+        db = DB | {"volumes": []}
+        pinned = DB["deploy"] | {"placement": {"constraints": [f"node.hostname == {limited.name}"]}}
+        up(mixed, "move", db=db | {"deploy": pinned})
+        up(mixed, "move", db=db | {"ulimits": {"msgqueue": 100}})
+        assert serving(mixed, "move-db") == "move-db.1.2"
+        assert mixed.copies("move-db")[0]["host"] == older.name
+        mixed.down("move")
