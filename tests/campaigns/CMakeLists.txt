@@ -10,3 +10,10 @@ endforeach()
 conclave_pytest(test_batch_judge test_batch_judge.py 60)
 add_test(NAME campaign_judges COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/test_judges.py")
 set_tests_properties(campaign_judges PROPERTIES LABELS integration TIMEOUT 60)
+add_test(NAME campaign_product COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/product/main.py" --short)
+set_tests_properties(campaign_product PROPERTIES LABELS integration TIMEOUT 480 SKIP_RETURN_CODE 77
+  ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>")
+conclave_pytest(test_product_model test_product_model.py 60)
+# The campaign links its own static program. This target subjects the source to the warnings and to lint.
+add_library(campaign_part OBJECT product/part.c)
+target_link_libraries(campaign_part PRIVATE conclave_options)

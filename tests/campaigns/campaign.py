@@ -6,7 +6,6 @@ A campaign has parts, each with a cluster in namespaces of its own. build/campai
 A part that has passed with the same programs is not run again, so a campaign goes on where it was stopped."""
 import argparse
 import collections
-import concurrent.futures
 import hashlib
 import json
 import os
@@ -17,7 +16,6 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import threading
 import time
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -33,22 +31,19 @@ import services  # noqa: E402
 import updates  # noqa: E402
 import volumes  # noqa: E402
 from claims import need_root  # noqa: E402
-from cluster import BINARY, TOP  # noqa: E402
-from enclosed import enclose, groups  # noqa: E402
+from cluster import BINARY  # noqa: E402
+from enclosed import enclose  # noqa: E402
+from results import RUNS, prefer_to_compilers, run_parts, summarize  # noqa: E402
 
 CAMPAIGNS = {"services": services, "jobs": jobs, "updates": updates, "volumes": volumes, "moves": moves, "convert": convert,
              "batches": batches, "exclusive": exclusive, "replicated": replicated}
 OF_A_DATABASE = ("volumes", "moves")
-RUNS = TOP / "build" / "campaigns"
 
 
 def part_inside(part, where: pathlib.Path) -> None:
     """Whatever the part starts ends with its PID namespace. It goes before compilers, because some rules are about time."""
     enclose()
-    for group in groups():
-        for name, weight in ("cpu.shares", "4096"), ("cpu.weight", "400"):
-            if (group / name).exists():
-                (group / name).write_text(weight)
+    prefer_to_compilers()
     (where / "verdict.json").write_text(json.dumps(part(where / "cluster")))
 
 
@@ -91,48 +86,14 @@ def fingerprint(options) -> str:
     return digest.hexdigest()[:16]
 
 
-def total_of(rows: list) -> dict:
-    figures, broken = {}, collections.Counter()
-    for row in rows:
-        broken.update(row["broken"])
-        for name, value in row["figures"].items():
-            figures[name] = (max if name.startswith("max_") else sum)((figures.get(name, 0), value))
-    return {**rows[0], "part": "total", "passed": not broken, "seconds": sum(row["seconds"] for row in rows), "broken": dict(broken),
-            "figures": figures}
-
-
-def show(options, row: dict) -> None:
-    verdict = "passed" if row["passed"] else f"FAILED {row['broken']}"
-    figures = ", ".join(f"{name} {value}" for name, value in row["figures"].items())
-    print((json.dumps(row) if options.json else f"{row['part']}: {verdict} ({row['seconds']} s) {figures}") + "\n", end="", flush=True)
-
-
 def campaign_run(options, names: list) -> int:
     RUNS.mkdir(parents=True, exist_ok=True)
-    record, programs = RUNS / f"{options.campaign}{'-short' * options.short}.jsonl", fingerprint(options)
-    lines = record.read_text().splitlines() if record.exists() and not (options.fresh or options.short) else []
-    before = {row["part"]: row for row in map(json.loads, lines) if row["programs"] == programs}
-    hopeless = threading.Event()
-
-    def one(name: str) -> dict | None:
-        row = before.get(name)
-        if hopeless.is_set():
-            return None
-        if not row or not row["passed"]:
-            row = {**part_run(options, name), "programs": programs}
-            if "set-up failed" in row["broken"]:        # the other parts would fail in the same way
-                hopeless.set()
-            with open(record, "a", encoding="utf-8") as file:
-                file.write(json.dumps(row) + "\n")
-        show(options, row)
-        return row
     usual = len(names) if options.short else 5 if options.campaign in OF_A_DATABASE else 1
-    with concurrent.futures.ThreadPoolExecutor(options.jobs or usual) as pool:
-        rows = [row for row in pool.map(one, names) if row]
-    show(options, total_of(rows))
-    passed = sum(row["passed"] for row in rows)
-    print(f"{passed} passed, {len(rows) - passed} failed, 0 skipped", file=sys.stderr)
-    return 0 if passed == len(rows) else 1
+    options.jobs, options.fresh = options.jobs or usual, options.fresh or options.short
+    record = RUNS / f"{options.campaign}{'-short' * options.short}.jsonl"
+    # After a failed set-up, the other parts would fail in the same way.
+    rows = run_parts(record, fingerprint(options), names, lambda name: part_run(options, name), options, "set-up failed")
+    return summarize(options, rows)
 
 
 def main() -> int:

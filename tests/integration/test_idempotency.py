@@ -7,9 +7,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from cluster import request, wait_until
-from lost_response_cases import EXEMPT, SHORT, SLURM, STORIES
+from command_table import changing_commands
+from lost_response_cases import SHORT, STORIES
 from lost_responses import PATIENCE, running_site
-from run_cli import run_cli
 
 SERVICE = {"command": "sleep 1", "deploy": {"replicas": 0}}
 
@@ -36,11 +36,8 @@ def test_a_lost_response_does_not_repeat_the_change(site, case):
 
 
 def test_every_command_has_a_case_or_a_reason():
-    commands = {*re.findall(r"^  ([a-z-]+(?: [a-z-]+)?)  +\S", run_cli("--help").stdout, re.M), *SLURM}
-    exempt = {name.strip() for names in EXEMPT.values() for name in names.split(",")}
     typed = "\n".join(re.sub(r" -f \S+", "", step.command) for story in STORIES.values() for step in story)
-    assert len(commands) > 100 and exempt <= commands
-    assert not [name for name in commands - exempt if not re.search(rf"(^|conclave ){name}( |$)", typed, re.M)]
+    assert not [name for name in changing_commands() if not re.search(rf"(^|conclave ){name}( |$)", typed, re.M)]
 
 
 def test_concurrent_attempts_at_all_masters_get_one_response(site):

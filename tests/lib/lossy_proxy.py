@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A proxy in front of a SecuredCluster that loses the first response to each change. Clients see it as the leader."""
 
+import abc
 import contextlib
 import dataclasses
 import json
@@ -10,7 +11,7 @@ import threading
 from collections.abc import Callable
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-from cluster import connect, request
+from cluster import Endpoint, connect, request
 from secured import SecuredCluster
 
 PATIENCE = 120
@@ -28,7 +29,7 @@ class Loss:
 
 class Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
-    server: "LossyProxy"
+    server: "Proxy"
 
     def log_message(self, *_) -> None:
         """Keeps the test's output short."""
@@ -41,9 +42,8 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def stream(self, headers: dict, body: bytes) -> None:
-        cluster = self.server.cluster
         lines = [self.requestline, *(f"{name}: {value}" for name, value in headers.items()), "", ""]
-        with connect(cluster.at(cluster.leading()), PATIENCE) as upstream:
+        with connect(self.server.leader(), PATIENCE) as upstream:
             upstream.sendall("\r\n".join(lines).encode() + body)
             while chunk := upstream.recv(65536):
                 self.wfile.write(chunk)
@@ -65,18 +65,36 @@ class Handler(BaseHTTPRequestHandler):
     do_GET = do_POST = do_PUT = do_DELETE = serve
 
 
-class LossyProxy(ThreadingHTTPServer):
-    def __init__(self, cluster: SecuredCluster, user: str):
+class Proxy(ThreadingHTTPServer, abc.ABC):
+    """Passes reads to the leader, and changes to change(). `context` has a master's certificate."""
+
+    def __init__(self, context: ssl.SSLContext):
         super().__init__(("127.0.0.1", 0), Handler)
-        self.cluster, self.user, self.address = cluster, user, f"127.0.0.1:{self.server_port}"
-        self.lock = threading.Lock()
+        self.address, self.lock = f"127.0.0.1:{self.server_port}", threading.Lock()
+        self.socket = context.wrap_socket(self.socket, server_side=True)
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    @abc.abstractmethod
+    def leader(self) -> Endpoint:
+        """The master that serves reads."""
+
+    @abc.abstractmethod
+    def change(self, method: str, target: str, body: bytes, headers: dict) -> tuple | None:
+        """Returns the response to a change, or None to lose it."""
+
+
+class LossyProxy(Proxy):
+    def __init__(self, cluster: SecuredCluster, user: str):
+        self.cluster, self.user = cluster, user
         self.losses: dict[tuple, Loss] = {}
         self.on_loss: Callable[[Loss], None] = lambda _: None
         self.errors: list[Exception] = []
         flags, context = cluster.certificates.master(1), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(flags[flags.index("--tls-cert") + 1], flags[flags.index("--tls-key") + 1])
-        self.socket = context.wrap_socket(self.socket, server_side=True)
-        threading.Thread(target=self.serve_forever, daemon=True).start()
+        super().__init__(context)
+
+    def leader(self) -> Endpoint:
+        return self.cluster.at(self.cluster.leading())
 
     def applied(self) -> list[str]:
         """The commands of the user that have changed the state."""

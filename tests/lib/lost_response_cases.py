@@ -2,11 +2,6 @@
 """A case for every command that changes a cluster. lost_responses.py runs them. The steps of a story run in order."""
 
 import dataclasses
-import re
-
-from run_cli import TOP
-
-SLURM = re.findall(r'\{"(s\w+)", \w+_main', (TOP / "src/cli/slurm_commands/commands.c").read_text())
 
 
 @dataclasses.dataclass
@@ -20,28 +15,6 @@ class Step:
     skips: int = 0  # the number of lost responses before the one that `meanwhile` follows
     differs: bool = False  # the second response is documented to differ from the first
 
-
-EXEMPT = {
-    "It sends no change to the masters.": """
-        ps, logs, inspect, why, history, compose, compose ps, compose ls, compose logs, compose config, compose images,
-        compose port, compose stats, compose top, compose version, compose wait, import marathon, stack ls, stack show,
-        stack history, job ls, job history, batch ls, batch show, batch tasks, batch why, batch wait, batch logs,
-        secret ls, secret show, image ls, image df, volume ls, volume show, volume save, reservation ls, status, doctor,
-        bundle, upgrade check, events, task ls, task show, task logs, task stats, task history, agent ls, agent demand,
-        maintenance ls, framework ls, role ls, role show, join-token ls, members ls, user ls, user show, audit,
-        config get, hash, log ls, log tail, log grep, log stat, log export, log show, state show, state diff,
-        snapshot ls, squeue, sacct, sinfo""",
-    "It works on the files and processes of its own host.": """
-        master, agent, clone reset, clone adopt, stop-tasks, upgrade convert, config check, log verify, login, logout,
-        snapshot inspect, snapshot verify, snapshot restore, recover plan, recover apply, completion, manual, cert ca,
-        cert master, cert agent, cert show, context ls, context use, context rm, dev, dev up, dev status, dev kill,
-        dev stop, dev pause, dev resume, dev down, dev clean""",
-    "It streams to an agent, and the masters only relay it.": """
-        exec, cp, forward, compose exec, compose cp, task exec, task attach, volume load""",
-    "It asks one master for a snapshot, which changes no state.": "snapshot save",
-    # first_user_make() and joins_print() in src/cli/setup/init.c
-    "It connects only to its own host's master, and changes only a cluster with one master or no users.": "init",
-}
 
 COMPOSE_FILE = """
 services:

@@ -12,8 +12,9 @@ from collections.abc import Callable
 
 from cluster import BINARY, request
 from images import empty_image
+from command_table import SLURM
 from lossy_proxy import PATIENCE, Loss, LossyProxy
-from lost_response_cases import COMPOSE_FILE, FUNCTIONS, SLURM, Step
+from lost_response_cases import COMPOSE_FILE, FUNCTIONS, Step
 from testbed import Testbed
 
 

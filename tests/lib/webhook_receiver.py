@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An HTTP server on the loopback address that records webhook and heartbeat requests."""
+"""An HTTP server that records webhook and heartbeat requests."""
 
 import contextlib
 import http.server
@@ -18,15 +18,15 @@ class Receiver(http.server.ThreadingHTTPServer):
     """Answers POST with `status`, or not at all while that is None. Every GET succeeds.
     Replace `respond` to choose the status and the headers for each message."""
 
-    def __init__(self):
-        super().__init__(("127.0.0.1", 0), Handler)
+    def __init__(self, address: str = "127.0.0.1"):
+        super().__init__((address, 0), Handler)
         self.status, self.posts, self.beats = 200, [], []
         self.respond = lambda _: (self.status, {})
         self.closing = threading.Event()
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     def url(self, path: str) -> str:
-        return f"http://user:{HUSH}@127.0.0.1:{self.server_port}/{HUSH}/{path}"
+        return f"http://user:{HUSH}@{self.server_address[0]}:{self.server_port}/{HUSH}/{path}"
 
     def beats_of(self, path: str) -> list:
         return [at for asked, at in self.beats if asked.endswith(path)]

@@ -11,6 +11,10 @@ if [[ ${1:-} == convert ]]; then # once, before the parts run in namespaces of t
     bash tools/dev/deps.sh build releases
     bash tools/dev/release.sh 5b80e55 >/dev/null
 fi
+if [[ ${1:-} == product ]]; then
+    bash tools/dev/deps.sh build releases
+    exec bash tools/dev/fixed_path.sh /usr/bin/python3 -B tests/campaigns/product/main.py "${@:2}"
+fi
 if [[ ${1:-} == resends ]]; then # its arguments are those of pytest
     bash tools/dev/deps.sh containers
     exec bash tools/dev/fixed_path.sh env PYTHONPATH=tests/lib /usr/bin/python3 -B \

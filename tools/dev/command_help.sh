@@ -9,7 +9,10 @@ test) runner=(tools/suite/main.py) ;;
 costs) runner=(tools/suite/show_costs.py) ;;
 sim | flaky) runner=("tools/dev/$1.py") ;;
 bench | calls | differential | scale) runner=("tests/$1/$1.py") ;;
-campaign) runner=(tests/campaigns/campaign.py) ;;
+campaign)
+    runner=(tests/campaigns/campaign.py)
+    [[ ${2:-} != product ]] || runner=(tests/campaigns/product/main.py)
+    ;;
 frameworks) runner=(examples/run.py) ;;
 replay) exec bash tools/dev/replay.sh --help ;;
 slurm) runner=(tests/slurm/agree.py) ;;

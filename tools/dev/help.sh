@@ -52,6 +52,7 @@ Fault injection and fuzzing:
                               campaign NAME, check RUN or mutants (see jepsen/README.md for the options)
   ./dev campaign NAME         run a long fault injection test: services jobs batches updates volumes moves exclusive
                               replicated; --json prints JSON
+  ./dev campaign product      run random commands of several users under faults (seeded and resumable; see --help)
   ./dev campaign convert      convert clusters created by release 5b80e55 and compare every record
   ./dev fuzz [SECONDS]        build the fuzz targets and run each for SECONDS (default: 60)
   ./dev calls [ARG...]        send 1,000,000 generated calls to a cluster under ASan and UBSan (resumable)

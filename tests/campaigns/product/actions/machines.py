@@ -1,0 +1,51 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The administrator's work on agents and masters."""
+
+from typing import Any
+
+from product.catalog import action
+from product.turn import Turn
+
+
+@action("agent drain, agent undrain", scope="cluster", disruptive=True)
+def drain(turn: Turn) -> None:
+    machine = turn.machine()
+    turn.change(f"agent drain --wait {machine}{turn.pick('', ' --move-volumes', ' --within 3s')}", may_fail=True)
+    turn.finish_with(f"agent undrain {machine}")
+
+
+@action("maintenance add, maintenance down, maintenance up", scope="cluster", disruptive=True, weight=0.5)
+def maintain(turn: Turn) -> None:
+    machine = turn.machine()
+    turn.run(f"maintenance add {machine} --in 1s --for 1h")
+    turn.change(f"maintenance down --force {machine}")
+    turn.finish_with(f"maintenance up {machine}")
+    turn.finish_with(f"maintenance cancel {machine}")
+
+
+@action("maintenance add, maintenance cancel", scope="cluster")
+def plan_maintenance(turn: Turn) -> None:
+    machine = turn.machine()
+    turn.change(f"maintenance add {machine} --in 90h --for 1h")
+    turn.expect("the window is listed", lambda: f"'{machine}'" in str(turn.trial.get("maintenance")))
+    turn.finish_with(f"maintenance cancel {machine}")
+
+
+@action("agent release-brake", scope="cluster", weight=0.3)
+def release_brake(turn: Turn) -> None:
+    turn.change("agent release-brake", may_fail=True)
+
+
+@action("members transfer", scope="cluster", disruptive=True)
+def transfer_leadership(turn: Turn) -> None:
+    turn.change("members transfer")
+
+
+@action("members demote, members promote", scope="cluster", weight=0.5)
+def demote_master(turn: Turn) -> None:
+    if turn.trial.calm:  # With two voters, a fault would cost the quorum.
+        leader = turn.trial.bed.leader().partition(":")[0]
+        members: list[Any] = turn.trial.get("members")["members"]
+        follower = turn.pick(*(one["id"] for one in members if f"{leader}:" not in str(one)))
+        if turn.attempt(f"members demote {follower}").ok:
+            turn.expect("the master can be promoted", lambda: turn.attempt(f"members promote {follower}").ok)
