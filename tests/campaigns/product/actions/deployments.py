@@ -40,6 +40,8 @@ def submit(turn: Turn, release: Release, line: str, may_fail: bool = False) -> O
         images = {release.number} if builds else {tag or release.number for tag in stack.tag.allowed}
     if not release.flaw:
         stack.builds[release.number] = images
+    if "up" in line.split():
+        line += f" --message {release.number}"
     outcome = turn.change(line, may_fail, builds)
     outcome.rejected |= release.flaw in INVALID
     outcome.unordered |= line.startswith("up -d")
@@ -154,11 +156,6 @@ def history(turn: Turn) -> Any:
     return turn.trial.get(f"stacks/{turn.app.name}/history?role={turn.app.role}")
 
 
-def releases_by_version(turn: Turn) -> dict[int, str]:
-    versions = turn.trial.get(f"services/{turn.app.name}-web").get("versions", [])
-    return {one["version"]: one["spec"]["environment"]["RELEASE"] for one in versions}
-
-
 def record_return(turn: Turn, outcome: Outcome, release: str | None) -> None:
     """Notes a rollback to `release`, which is None if the model cannot tell."""
     stack = turn.stack
@@ -174,13 +171,12 @@ def record_return(turn: Turn, outcome: Outcome, release: str | None) -> None:
 
 @action("stack rollback", weight=3)
 def stack_rollback(turn: Turn) -> None:
-    stack, listed, releases = turn.stack, history(turn), releases_by_version(turn)
+    stack, listed = turn.stack, history(turn)
     revisions = {one["revision"]: one for one in listed.get("revisions", []) if one["status"] == "deployed"}
     if listed.get("rollback_to") not in revisions:
         return
     number = turn.pick(listed["rollback_to"], turn.pick(*sorted(revisions)[:-1] or revisions))
-    versions = {one["name"]: one["version"] for one in revisions[number].get("services", [])}
-    release = releases.get(versions.get(f"{turn.app.name}-web", 0))
+    release = revisions[number].get("message")
     is_sound = release in stack.builds and revisions[number]["action"] == "up"
     stack.disrupt(Guarantee.WEB if is_sound else Guarantee.NONE)
     target = "" if stack.clean and number == listed["rollback_to"] else f" --to {number}"

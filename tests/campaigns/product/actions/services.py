@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Commands for the running services of a stack."""
 
-from product.actions.deployments import edit, record_return, releases_by_version, submit
+from product.actions.deployments import edit, record_return, submit
 from product.catalog import action
 from product.model import Guarantee, Violation
 from product.turn import Turn
@@ -41,6 +41,11 @@ def update(turn: Turn) -> None:
     outcome = turn.change(f"update {turn.wait} -e RELEASE={turn.label} {turn.app.name}-web")
     stack.release.record(outcome, turn.label)
     stack.clean &= outcome.ok
+
+
+def releases_by_version(turn: Turn) -> dict[int, str]:
+    versions = turn.trial.get(f"services/{turn.app.name}-web").get("versions", [])
+    return {one["version"]: one["spec"]["environment"]["RELEASE"] for one in versions}
 
 
 @action("rollback")
