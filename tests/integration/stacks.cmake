@@ -1,6 +1,8 @@
 conclave_pytest(test_stacks ../containers/test_stacks.py 900)
 conclave_pytest(test_stack_order ../containers/test_stack_order.py 600)
 conclave_pytest(test_stack_revisions ../containers/test_stack_revisions.py 900)
+conclave_pytest(test_deployment_order ../containers/test_deployment_order.py 600)
+conclave_pytest(test_rollback_secrets ../containers/test_rollback_secrets.py 600)
 conclave_pytest(test_failover_alarm ../containers/test_failover_alarm.py 900)
 conclave_pytest(test_stack_page ../containers/test_stack_page.py 900)
 conclave_pytest(test_compose_sessions ../containers/test_compose_sessions.py 900)

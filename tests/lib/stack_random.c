@@ -55,6 +55,27 @@ static struct made random_put(struct draw *draw, const struct state *state, char
                 .digest = *name == 'd' && d && d->more ? digest : NULL, .deployment = d);
 }
 
+static struct made random_staging(struct draw *draw, const struct state *state, char *service, uint64_t ticket) {
+    const struct secret *secret = state_secret(state, "*", "a", 0);
+    uint8_t bytes[SECRET_SEAL_BYTES + 4] = {1};
+    char *role = (char *)"*";
+    switch (below(draw, 4)) {
+    case 0:
+        return MAKE(secret_set, .role = role, .name = (char *)"a", .version = secret ? secret->version + 1 : 1,
+                    .kind = (char *)"secret", .key_id = {16, bytes}, .sealed = {sizeof bytes, bytes},
+                    .has_of_file = true, .of_file = true, .has_ticket = true, .ticket = ticket);
+    case 1:
+        return MAKE(secret_remove, .role = role, .name = (char *)"a", .has_ticket = true,
+                    .ticket = secret ? secret->ticket : ticket);
+    case 2:
+        return MAKE(image_put, .role = role, .name = (char *)"app:1", .digest = digest, .bytes = 1, .has_ticket = true,
+                    .ticket = ticket);
+    default:
+        return MAKE(service_rollback, .name = service, .has_keep_secrets = true, .keep_secrets = true,
+                    .has_ticket = true, .ticket = ticket);
+    }
+}
+
 struct made stack_random(struct draw *draw, const struct state *state) {
     uint32_t kind = state_leader(state)->index ? below(draw, 96) : UINT32_MAX;
     if (kind > 15) return secret_random(draw, state);
@@ -69,16 +90,23 @@ struct made stack_random(struct draw *draw, const struct state *state) {
     d.has_more = d.more = below(draw, 3) == 0;
     d.replaces = &name;
     d.n_replaces = below(draw, 4) == 0;
+    const bool stages = state_config(state)->level >= STAGING_LEVEL, ordered = stages && d.atomic,
+               keeps = stages && d.more;
+    d.has_claim = d.claim = ordered;
+    if (kind == 1 && keeps) return random_staging(draw, state, name, d.ticket);
     if (kind == 15 && d.more)
-        return MAKE(tag_pulled, .role = role, .stack = stack, .image = (char *)"app:1",
-                    .digest = digest + d.n_replaces);
+        return MAKE(tag_pulled, .role = role, .stack = stack, .image = (char *)"app:1", .digest = digest + d.n_replaces,
+                    .has_ticket = ordered, .ticket = d.ticket);
     if (kind == 14 && d.more && state_config(state)->level >= IDEMPOTENCY_LEVEL) return MAKE(request_record, );
     if (kind < 2) return MAKE(deployment_begin, );
     if (kind < 7) return random_put(draw, state, stack, kind == 2 ? NULL : &d);
-    if (kind < 9) return MAKE(service_remove, .name = name, .deployment = kind == 7 ? NULL : &d);
+    if (kind < 9)
+        return MAKE(service_remove, .name = name, .deployment = kind == 7 ? NULL : &d, .has_ticket = ordered,
+                    .ticket = d.ticket);
     if (kind < 11)
         return MAKE(stack_rollback, .stack = stack, .role = role, .to = latest->ordinal - below(draw, 11),
-                    .latest = latest->number, .has_force = true, .force = kind == 9);
+                    .latest = latest->number, .has_force = true, .force = kind == 9, .has_ticket = ordered,
+                    .ticket = d.ticket, .has_keep_secrets = keeps, .keep_secrets = true);
     if (kind < 14)
         return MAKE(stack_verdict, .stack = stack, .role = role, .latest = latest->number,
                     .failure = kind == 11 ? name : NULL);

@@ -110,6 +110,56 @@ static void key_set(void) {
                      OUTCOME_OK);
 }
 
+static void only_a_manual_rollback_overtakes_a_deployment(void **unused) {
+    (void)unused;
+    deploy("web", "v1", false);
+    begin(true);
+    assert_int_equal(put("web", "v2"), OUTCOME_OK);
+    begin(false);
+    assert_int_equal(DO(stack_verdict, .stack = shop()->name, .role = shop()->role,
+                        .latest = stack_latest(shop())->number, .failure = (char *)"it crashed"),
+                     OUTCOME_OK);
+    assert_string_equal(wanted("web"), "v1");
+    assert_int_equal(put("web", "v3"), OUTCOME_OK);
+    run(3000);
+    begin(false);
+    assert_int_equal(roll_back(), OUTCOME_OK);
+    assert_int_equal(put("web", "v4"), OUTCOME_REFUSED);
+    assert_int_equal(put("added", "v4"), OUTCOME_REFUSED);
+    deploy("web", "v4", false);
+}
+
+static void a_rollback_or_removal_loses_to_a_later_deployment(void **unused) {
+    (void)unused;
+    deploy("web", "v1", false);
+    begin(false);
+    const uint64_t ticket = deployment.ticket;
+    deploy("web", "v2", false);
+    assert_int_equal(DO(stack_rollback, .stack = shop()->name, .role = shop()->role, .to = 1,
+                        .latest = stack_latest(shop())->number, .has_ticket = true, .ticket = ticket),
+                     OUTCOME_REFUSED);
+    assert_int_equal(DO(service_rollback, .name = (char *)"web", .has_ticket = true, .ticket = ticket),
+                     OUTCOME_REFUSED);
+    assert_int_equal(DO(service_remove, .name = (char *)"web", .has_ticket = true, .ticket = ticket), OUTCOME_REFUSED);
+}
+
+/* No service version holds on to registry credentials, for example. */
+static void a_withdrawn_secret_leaves_the_previous_value(void **unused) {
+    (void)unused;
+    uint8_t bytes[SECRET_SEAL_BYTES + 4] = {2};
+    char *role = (char *)"*", *name = (char *)"key";
+    key_set();
+    begin(false);
+    assert_int_equal(DO(secret_set, .role = role, .name = name, .version = 2, .kind = (char *)"secret",
+                        .key_id = {16, bytes}, .sealed = {sizeof bytes, bytes}, .has_ticket = true,
+                        .ticket = deployment.ticket),
+                     OUTCOME_OK);
+    assert_int_equal(DO(secret_remove, .role = role, .name = name, .has_ticket = true), OUTCOME_NO_CHANGE);
+    assert_int_equal(DO(secret_remove, .role = role, .name = name, .has_ticket = true, .ticket = deployment.ticket),
+                     OUTCOME_OK);
+    assert_int_equal(state_secret(rig.w.state, role, name, 0)->version, 1);
+}
+
 static void a_client_that_dies_after_a_removal_is_rolled_back(void **unused) {
     (void)unused;
     key_set();
@@ -350,6 +400,9 @@ static void random_histories_keep_the_invariants_across_snapshots(void **unused)
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_client_that_dies_after_a_removal_is_rolled_back),
+        TEST(only_a_manual_rollback_overtakes_a_deployment),
+        TEST(a_rollback_or_removal_loses_to_a_later_deployment),
+        TEST(a_withdrawn_secret_leaves_the_previous_value),
         TEST(failures_and_updates_do_not_evict_the_last_good_revision),
         TEST(an_atomic_rollback_keeps_changes_made_outside_of_up),
         TEST(an_atomic_rollback_keeps_a_count_that_was_set_during_the_deployment),

@@ -139,6 +139,13 @@ static void request_fields_set(struct state *state) {
     state->service_revision_floor = state->stack_revision_floor = 1;
 }
 
+static void staging_fields_set(struct state *state) {
+    struct image *image = record_put(state, RECORD_IMAGE, ++state->image_last);
+    struct secret *secret = secret_put(state, ++state->secret_last);
+    image->ticket = secret->ticket = 1;
+    image->untagged = true;
+}
+
 static void every_field_of_every_record_is_written_sometime(void **unused) {
     (void)unused;
     static unsigned met[RECORD_LAST + 1][FIELDS_MAX];
@@ -212,6 +219,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     text_set(&role->mounts, "nfs:files");
     ((struct notice *)record_put(w.state, RECORD_NOTICE, ++w.state->message_last))->dropped = 1;
     request_fields_set(w.state);
+    staging_fields_set(w.state);
     state_records(w.state, once, met);
     histories_meet(secret_random, met);
     histories_meet(stack_random, met);

@@ -1,15 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 // Everything that changes the cluster. Each action first says what it will do, and asks.
 import { useState } from 'preact/hooks';
-import { change, read, servicePath, useRead } from '../lib/api.js';
+import { change, read, servicePath, useOnce, useRead } from '../lib/api.js';
 import { count } from '../lib/format.js';
 import { html } from '../lib/html.js';
 import { link, serviceLink } from '../lib/route.js';
 import { Field, Form, open, tell } from './dialog.js';
 import { Difference, differences } from './difference.js';
+import { RotatedSecrets, secretChoice } from './revisions.js';
 
 const post = (name, verb, body) => change('POST', `${servicePath(name)}/${verb}`, body);
 const command = (name, body) => change('POST', `commands/${name}`, body);
+// Orders a change among overlapping deployments. Below feature level 5, the change is sent without a ticket.
+const ordered = () =>
+  change('POST', 'deployments').then(({ ticket, staging }) => (staging ? { ticket } : {}), () => ({}));
 
 const Copies = ({ initial }) => html`
   <${Field} label="Copies" name="copies" type="number" min="0" max="100000" defaultValue=${initial} required />`;
@@ -62,7 +66,8 @@ function UpdateForm({ service: { name, revision, role }, spec }) {
   }
   return html`
     <${Form} title="Update ${name}" verb="Update" done="The update of ${name} has started."
-      act=${() => change('PUT', servicePath(name), JSON.parse(text), { if_revision: revision, role })}>
+      act=${async () =>
+        change('PUT', servicePath(name), JSON.parse(text), { if_revision: revision, role, ...await ordered() })}>
       <label class="field">
         <span>Definition (a Compose service, as JSON)</span>
         <textarea class="mono" rows="14" spellcheck=${false} defaultValue=${initial}
@@ -84,10 +89,16 @@ export const scale = ({ name, count: copies }) => open(Form, {
   act: (form) => post(name, 'scale', { count: Number(form.copies) }),
 });
 
+function RollbackWarnings({ name, version }) {
+  const { data } = useOnce(() => change('POST', `${servicePath(name)}/rollback`, { version }, { dry_run: 1 }));
+  return data?.reverts_secrets && html`<${RotatedSecrets} warnings=${data.warnings} />`;
+}
+
 export const rollBack = ({ name, revision }, from, to) => open(Form, {
   title: `Roll ${name} back to version ${to.version}`, verb: 'Roll back', done: `${name} is being rolled back.`,
-  children: html`<${Difference} fields=${differences(from.spec, to.spec)} />`,
-  act: () => post(name, 'rollback', { version: to.version, if_revision: revision }),
+  children: html`<${Difference} fields=${differences(from.spec, to.spec)} />
+    ${to.spec.secrets && html`<${RollbackWarnings} name=${name} version=${to.version} />`}`,
+  act: (form) => post(name, 'rollback', { version: to.version, if_revision: revision, ...secretChoice(form) }),
 });
 
 export const restart = ({ name, stopped }) => open(Form, {
@@ -111,7 +122,7 @@ export const stop = ({ name }) => open(Form, {
 export const remove = ({ name }) => open(Form, {
   title: `Remove ${name}`, verb: 'Remove', danger: true, done: `${name} was removed.`,
   text: 'This permanently deletes the service definition and all its versions. Volumes are not deleted.',
-  act: () => change('DELETE', servicePath(name)).then(() => (location.hash = link('services'))),
+  act: async () => change('DELETE', servicePath(name), await ordered()).then(() => (location.hash = link('services'))),
 });
 
 export const kill = ({ id, framework, service }) => open(Form, {

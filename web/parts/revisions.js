@@ -17,7 +17,8 @@ import { Form, open } from './dialog.js';
  *   rollback_to?: number, expires_wall_ms?: number}} History
  * @typedef {{name: string, action: string}} ServiceChange
  * @typedef {{code: string, text: string}} Obstacle
- * @typedef {{changed: boolean, services: ServiceChange[], notes: string[], obstacles: Obstacle[]}} Plan
+ * @typedef {{changed: boolean, services: ServiceChange[], notes: string[], obstacles: Obstacle[],
+ *   warnings?: string[]}} Plan
  */
 
 /** @type {Record<string, string>} */
@@ -42,6 +43,14 @@ function Effects({ plan, target }) {
     ${!plan.changed && !plan.obstacles.length && html`<p>The stack already matches this revision.</p>`}`;
 }
 
+/** @type {(props: {warnings?: string[]}) => unknown} */
+export const RotatedSecrets = ({ warnings = [] }) => warnings.length > 0 && html`
+  ${warnings.map((text) => html`<${Notice}>${text}<//>`)}
+  <label class="row"><input type="checkbox" name="keep" />Keep the current secrets</label>`;
+
+/** @type {(form: {keep?: string}) => object} */
+export const secretChoice = ({ keep }) => (keep ? { keep_secrets: true } : {});
+
 /**
  * Every request names the latest revision that the user has seen, so it cannot undo a deployment made since then.
  * @type {(props: {history: History, to: number}) => unknown}
@@ -61,9 +70,11 @@ function RollbackForm({ history: { stack, role, revisions }, to }) {
   return html`
     <${Form} title="Roll ${stack} back to revision ${to}" verb=${force ? 'Force rollback' : 'Roll back'} danger=${force}
       text="Data in volumes is not restored, and migrations are not undone." done="${stack} is being rolled back."
-      disabled=${!preview.data?.changed || remaining.length > 0} act=${() => send({ force })}>
+      disabled=${!preview.data?.changed || remaining.length > 0}
+      act=${(/** @type {{keep?: string}} */ form) => send({ force, ...secretChoice(form) })}>
       <${Loaded} from=${preview}>${(/** @type {Plan} */ plan) => html`<${Effects} ...${{ plan, target }} />`}<//>
       ${(remaining.length ? remaining : obstacles).map((one) => html`<${Notice} tone="bad">${one.text}<//>`)}
+      <${RotatedSecrets} warnings=${preview.data?.warnings} />
       ${forcible && html`
         <label class="row">
           <input type="checkbox" checked=${force} onChange=${() => setForce(!force)} />Downgrade despite the risk

@@ -9,11 +9,14 @@ import { Ago, Card, Table } from './basics.js';
 /**
  * A Secret of secrets.proto.
  * @typedef {{name: string, role: string, kind: string, version: number, bytes: number, created_wall_ms: number,
- *   state: string, services?: string[]}} Secret
+ *   state: string, services?: string[], outdated?: {service: string, version: number}[]}} Secret
  */
 
-/** @type {(name: string, index: number) => unknown} */
-const user = (name, index) => html`${index > 0 && ', '}<a href=${serviceLink(name)}>${name}</a>`;
+/** @type {(secret: Secret) => (name: string, index: number) => unknown} */
+const userOf = (secret) => (name, index) => {
+  const old = secret.outdated?.find((one) => one.service === name);
+  return html`${index > 0 && ', '}<a href=${serviceLink(name)}>${name}</a>${old && ` (version ${old.version})`}`;
+};
 
 /** @type {Record<string, (secret: Secret) => unknown>} */
 const COLUMNS = {
@@ -22,7 +25,7 @@ const COLUMNS = {
   Version: (one) => one.version,
   Size: (one) => bytes(one.bytes),
   Changed: (one) => html`<${Ago} ms=${one.created_wall_ms} />`,
-  'Used by': (one) => (one.services?.length ? one.services.map(user) : '–'),
+  'Used by': (one) => (one.services?.length ? one.services.map(userOf(one)) : '–'),
 };
 
 /** @type {(secret: Secret) => unknown} */

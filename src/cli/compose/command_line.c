@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "cli/compose/commands.h"
 #include "cli/compose/compose.h"
+#include "cli/term/confirm.h"
 
 static struct compose global; /* what the flags before the subcommand have set */
 
@@ -113,12 +114,8 @@ int compose_end(struct compose *c, int rc) {
 }
 
 bool compose_confirm(const char *question) {
-    char answer[16];
     options_announce_cluster();
-    fprintf(stderr, "%s [y/N] ", question);
-    if (!fgets(answer, sizeof answer, stdin)) return false;
-    answer[strcspn(answer, "\r\n")] = '\0';
-    return !strcasecmp(answer, "y") || !strcasecmp(answer, "yes");
+    return confirm(question);
 }
 
 /* ---- before the subcommand ---- */

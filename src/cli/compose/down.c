@@ -9,6 +9,7 @@
 #include "cli/compose/stop.h"
 #include "cli/compose/volumes.h"
 #include "cli/image/push.h"
+#include "cli/service/deployment.h"
 #include "cli/service/down.h"
 #include "cli/service/stack_client.h"
 
@@ -42,8 +43,9 @@ static int deletion_confirm(struct compose *c, const VolumeList *list) {
 static int image_remove(struct compose *c, const char *role, const char *name) {
     struct service_client *client = &c->client;
     const Conclave__Images__Images *list = NULL;
-    int rc = images_ask(&client->o, API(list_images, &list, .role = role, .name = name), &client->arena, &client->err);
+    int rc = images_ask(&client->o, API(list_images, &list, .role = role), &client->arena, &client->err);
     for (size_t i = 0; rc == 0 && i < list->n_images; i++) {
+        if (strcmp(list->images[i]->name, name) != 0) continue; /* A query by name omits untagged builds. */
         if (c->dry_run)
             service_say(client, "image %s: would be removed", name);
         else
@@ -84,6 +86,7 @@ static int down(struct compose *c, const struct down *d) {
     if (rc == 0)
         rc =
             compose_deployed(c, c->operands, DEPLOYED_ONE_OFFS | (d->remove_orphans ? DEPLOYED_ORPHANS : 0), &services);
+    if (rc == 0 && !c->dry_run && services.count) rc = order_begin(&c->client);
     if (rc == 0 && !c->has_file && (d->volumes || d->images)) rc = nearby_file_read(c);
     if (rc == 0 && d->volumes)
         rc = compose_volumes_select(c, services, c->operands.count ? VOLUMES_MOUNTED : VOLUMES_OF_PROJECT, &volumes);

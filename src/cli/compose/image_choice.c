@@ -32,7 +32,7 @@ static int pull_request(struct service_client *c, const struct image_choice *cho
     arena_init(&c->arena, CLIENT_ANSWER_MAX);
     const struct api_call *call =
         API_JSON(pull_service_image, service_json(c, &service), &pull, .name = service.name, .attempt = attempt,
-                 .dry_run = dry_run, .cached = dry_run || choice->pull == PULL_CACHED);
+                 .ticket = c->ticket, .dry_run = dry_run, .cached = dry_run || choice->pull == PULL_CACHED);
     int rc = service_post(c, call, NULL);
     if (rc == 0) {
         *ret = *pull;

@@ -12,6 +12,7 @@
 #include "cli/compose/session.h"
 #include "cli/compose/up.h"
 #include "cli/image/builder.h"
+#include "cli/service/deployment.h"
 #include "cli/service/names.h"
 #include "cli/service/note_filter.h"
 #include "cli/service/orphans.h"
@@ -191,19 +192,19 @@ static void anonymous_volumes_replace(struct service_client *client, Conclave__S
 }
 
 /* Provides the service's image and files, and adds its definition to the request. */
-static int service_prepare(struct compose_run *r, struct compose_service *service) {
+static int service_prepare(struct compose_run *r, struct compose_service *service, struct values_plan *values) {
     struct service_client *client = &r->c.client;
     const struct project *project = &r->c.project;
     Conclave__Catalog__OneOff *a = &r->job.asked;
-    struct values_plan values = {0};
     ServiceView *deployed = NULL;
     struct buf changes;
     service->has_count = false;
     int rc = service_look(client, service->name, &client->arena, &deployed);
     if (rc == 0) rc = service_source_check(client, deployed, project->source, "use another project name with -p");
+    if (rc == 0 && !r->c.dry_run) rc = order_begin(client);
     if (rc == 0) rc = image_builds_run(client, &r->images, &service, 1);
-    if (rc == 0) rc = values_plan(client, &values, &project->stack, service, deployed);
-    if (rc == 0 && !r->job.write) rc = local_edits_mount(&r->c, &values, service->spec);
+    if (rc == 0) rc = values_plan(client, values, &project->stack, service, deployed);
+    if (rc == 0 && !r->job.write) rc = local_edits_mount(&r->c, values, service->spec);
     if (rc || r->c.dry_run) return rc;
     buf_init(&changes, COMPOSE_FILE_MAX);
     (void)service_compare(client, service, deployed, &changes);
@@ -213,7 +214,9 @@ static int service_prepare(struct compose_run *r, struct compose_service *servic
     a->source = (char *)project->source;
     a->digest = (char *)service->digest;
     a->has_pull = a->pull = service->pull != 0;
-    return values_apply(client, &values);
+    a->has_ticket = client->ticket != 0;
+    a->ticket = client->ticket;
+    return values_apply(client, values);
 }
 
 /* The files are read again with the flags only now, so that a flag cannot change a dependency. */
@@ -234,9 +237,12 @@ static int service_run(struct compose_run *r, const char *key) {
     while (service < end && strcmp(service->spec->stack_service, key) != 0)
         service++;
     if (service == end) return err_set(&c->client.err, ERR_NOT_FOUND, "no such service: %.64s", key);
-    rc = service_prepare(r, service);
+    struct values_plan values = {0};
+    rc = service_prepare(r, service, &values);
+    if (rc) values_withdraw(&c->client, &values);
     if (rc || c->dry_run) return rc;
     rc = stack_run(&r->job, service->name);
+    if (rc) values_withdraw(&c->client, &values);
     if (rc == 0 && r->session.detach) puts(r->job.job);
     if (rc == 0) written_paths_report(r, service->spec);
     return rc < 0 ? EXIT_FAILURE : rc;

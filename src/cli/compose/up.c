@@ -93,6 +93,12 @@ static int scale_apply(struct compose *c, const char *text) {
     return 0;
 }
 
+static bool is_scaled(const struct compose_up *u, const struct compose_service *service) {
+    for (size_t i = 0; service->has_count && i < u->scales.count; i++)
+        if (chosen_find(u->compose, u->scales.items[i], strcspn(u->scales.items[i], "=")) == service) return true;
+    return false;
+}
+
 static int services_select(struct compose_up *u) {
     struct compose *c = u->compose;
     const struct foreground *f = &u->foreground;
@@ -198,22 +204,12 @@ static int idle_dependencies_start(struct compose_up *u) {
     return service_wait(up->client, &up->waiting, awaited, count);
 }
 
-/* Deleting a volume cannot be undone, so whatever else can be rejected comes first. The plan checks a single service
- * without the dependencies of the others, and uploads nothing. */
-static int renewal_check(struct up *up) {
-    uint64_t versions[COMPOSE_FILE_SERVICES];
-    bool together;
-    if (service_send_all(up->client, up->changes, up->count, versions, &together))
-        return err_wrap(&up->client->err, "nothing was changed");
-    return up->plan_only ? 0 : values_apply(up->client, &up->values);
-}
-
 static int deploy(struct compose_up *u) {
     struct up *up = &u->up;
     up->plan_only = u->compose->dry_run;
     up->ignore_orphans = !up->remove_orphans && compose_variable_is_true("COMPOSE_IGNORE_ORPHANS");
     int rc = up_plan(up);
-    if (rc == 0 && u->renew_volumes) rc = renewal_check(up);
+    if (rc == 0 && (u->renew_volumes || up->client->ticket)) rc = up_stage(up);
     for (size_t i = 0; rc == 0 && i < up->count; i++) {
         u->startup.members[u->startup.count++] =
             (struct startup_member){up->services[i]->name, .spec = up->services[i]->spec};
@@ -221,11 +217,15 @@ static int deploy(struct compose_up *u) {
     }
     for (size_t i = 0; rc == 0 && i < up->count; i++)
         rc = compose_volumes_delete(u->compose, u->renewed[i]);
+    if (rc) values_withdraw(up->client, &up->values);
     if (rc || up->plan_only) return rc;
     u->foreground.follow.since_ms = start_time_ms(up);
     up->waiting = startup_waiting(&u->startup);
     rc = idle_dependencies_start(u);
     if (rc == 0) rc = up_apply(up);
+    if (rc) values_withdraw(up->client, &up->values);
+    for (size_t i = 0; i < up->count; i++)
+        if (is_scaled(u, up->services[i])) up->awaited[i].count = &up->services[i]->count;
     bool awaits = !up->no_start && (u->detach || up->deployment.atomic || up->orphans.after.count);
     if (rc == 0 && awaits) rc = up_await(up);
     /* Only --atomic depends on the masters' verdict, which requires copies to stay up. A failed `run` is no
@@ -244,6 +244,7 @@ int compose_dependencies_up(struct compose *c, const char *key, const struct ima
     struct compose_up *u = up_new(c);
     bool *chosen = &c->project.stack.chosen[service - c->project.file.services];
     u->detach = true;
+    u->up.deployment.is_incidental = true;
     u->up.images = *images;
     u->up.names = (struct stack_texts){&key, 1};
     u->startup.dependent = service->spec;
@@ -252,6 +253,7 @@ int compose_dependencies_up(struct compose *c, const char *key, const struct ima
     *chosen = true;
     c->client.notes = NULL;
     c->client.deployment = NULL;
+    c->client.ticket = 0;
     free(u);
     return rc;
 }
@@ -345,6 +347,7 @@ static int project_scale(struct compose_up *u) {
         CHECK(keys[i]);
     }
     c->operands.items = keys;
+    u->up.deployment.is_incidental = true;
     u->detach = true;
     return project_up(u);
 }

@@ -104,6 +104,11 @@ int image_push_main(int argc, char **argv) {
 
 /* ---- ls ---- */
 
+static const char *name_cell(const void *row, char ret[CELL_BYTES]) {
+    const Row *image = row;
+    return image->untagged ? cell_printf(ret, "%.*s:<none>", (int)strcspn(image->name, ":"), image->name) : image->name;
+}
+
 static const char *digest_cell(const void *row, char ret[CELL_BYTES]) {
     const char *digest = ((const Row *)row)->digest;
     return image_digest_valid(digest) ? cell_printf(ret, "%.*s", SHORT_DIGITS, strchr(digest, ':') + 1) : NULL;
@@ -135,6 +140,7 @@ static const char *machines_cell(const void *row, char ret[CELL_BYTES]) {
 static int row_compare(const void *a, const void *b) {
     const Row *x = *(Row *const *)a, *y = *(Row *const *)b;
     int order = strcmp(x->name, y->name) ? strcmp(x->name, y->name) : strcmp(x->role, y->role);
+    if (!order) order = x->untagged - y->untagged;
     return order ? order : (x->pushed_wall_ms < y->pushed_wall_ms) - (x->pushed_wall_ms > y->pushed_wall_ms);
 }
 
@@ -146,7 +152,7 @@ static int images_list(struct options *o, const char *role, struct arena *arena,
 CLI_COMMAND("image", "ls", image_ls_main, .help = "list pushed images and the machines that store them",
             .like = "images");
 int image_ls_main(int argc, char **argv) {
-    static const struct column columns[] = {{"NAME", .field = "name"},
+    static const struct column columns[] = {{"NAME", .cell = name_cell},
                                             {"ROLE", .field = "role"},
                                             {"DIGEST", .cell = digest_cell},
                                             {"SIZE", .cell = size_cell},

@@ -155,6 +155,8 @@ static int record(struct upload *u, const char *digest, struct err *err) {
     Conclave__Images__Put put = CONCLAVE__IMAGES__PUT__INIT;
     int rc = ERR_NOT_FOUND;
     put.role = (char *)p->role, put.name = (char *)p->name, put.digest = (char *)digest, put.agent = (char *)u->agent;
+    put.has_ticket = p->ticket != 0;
+    put.ticket = p->ticket;
     for (uint64_t end_ms = clock_mono_ms() + ANSWER_MS; clock_mono_ms() < end_ms; interrupt_sleep_ms(LOOK_MS)) {
         rc = images_ask(p->o, API_BODY(register_image, &put, NULL), p->arena, err);
         if (rc != ERR_NOT_FOUND || interrupted()) break;
@@ -201,11 +203,13 @@ static int copies_await(struct push *p, const char *digest, struct err *err) {
     uint64_t began_ms = clock_mono_ms();
     for (unsigned pause_ms = LOOK_MS / 4;; pause_ms += pause_ms < PAUSE_MS ? pause_ms / 4 : 0) {
         const Conclave__Images__Images *list = NULL;
-        int rc = images_ask(p->o, API(list_images, &list, .role = p->role, .name = p->name), p->arena, err);
+        int rc = images_ask(p->o, API(list_images, &list, .role = p->role, .name = p->ticket ? NULL : p->name),
+                            p->arena, err);
         if (rc) return err_wrap(err, "the image is stored, but its replication status is unavailable");
         p->row = NULL;
         for (size_t i = 0; i < list->n_images; i++)
-            if (!strcmp(list->images[i]->digest, digest)) p->row = list->images[i];
+            if (!strcmp(list->images[i]->digest, digest) && !strcmp(list->images[i]->name, p->name))
+                p->row = list->images[i];
         if (!p->row) return err_set(err, ERR_NOT_FOUND, "the image was removed immediately after it was stored");
         if ((p->row->n_machines && p->row->n_machines >= p->row->copies_wanted) || interrupted() ||
             clock_mono_ms() > began_ms + COPIES_MS + p->row->bytes / 1024)

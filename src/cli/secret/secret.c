@@ -24,11 +24,22 @@ static int name_check(struct service_client *c, const char *name) {
 
 /* ---- ls ---- */
 
+static bool is_outdated(const SecretRow *secret, const char *service) {
+    for (size_t i = 0; i < secret->n_outdated; i++)
+        if (!strcmp(secret->outdated[i]->service, service)) return true;
+    return false;
+}
+
+/* Users of older versions come first, because a long cell is truncated. */
 static const char *users_cell(const void *row, char ret[CELL_BYTES]) {
     const SecretRow *secret = row;
     size_t len = 0;
+    for (size_t i = 0; i < secret->n_outdated && len < CELL_BYTES; i++)
+        len += (size_t)snprintf(ret + len, CELL_BYTES - len, "%s%s (version %" PRIu64 ")", len ? "," : "",
+                                secret->outdated[i]->service, secret->outdated[i]->version);
     for (size_t i = 0; i < secret->n_services && len < CELL_BYTES; i++)
-        len += (size_t)snprintf(ret + len, CELL_BYTES - len, "%s%s", i ? "," : "", secret->services[i]);
+        if (!is_outdated(secret, secret->services[i]))
+            len += (size_t)snprintf(ret + len, CELL_BYTES - len, "%s%s", len ? "," : "", secret->services[i]);
     for (size_t i = 0; i < secret->n_batches && len < CELL_BYTES; i++)
         len += (size_t)snprintf(ret + len, CELL_BYTES - len, "%sbatch %" PRIu64, len ? "," : "", secret->batches[i]);
     return len ? ret : NULL;

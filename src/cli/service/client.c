@@ -242,6 +242,7 @@ static struct api_args change_arguments(const struct service_client *c, const st
         args.digest = change->put->digest;
     } else if (change->kind == CHANGE_REMOVE && c->deployment) {
         args = *c->deployment;
+        args.claim = false;
     }
     args.name = change_name(change);
     args.dry_run = change->dry_run;
@@ -278,6 +279,10 @@ static int change_send(struct service_client *c, const struct service_change *ch
     body.count = (uint32_t)change->number;
     body.has_version = !body.has_count && change->number;
     body.version = change->number;
+    body.has_keep_secrets = body.keep_secrets = change->keep_secrets;
+    body.has_ticket =
+        c->ticket && (change->kind == CHANGE_ROLLBACK || (change->kind == CHANGE_REMOVE && !c->deployment));
+    body.ticket = c->ticket;
     struct api_call *call = change->put
                                 ? API_JSON(put_service, service_json(c, change->put), &answer)
                                 : api_variant((enum api_id)change->kind, API_BODY(scale_service, &body, &answer));
@@ -287,6 +292,7 @@ static int change_send(struct service_client *c, const struct service_change *ch
     if (rc) return rc;
     *ret_version = answer->version;
     if (change->ret_port_unoffered) *change->ret_port_unoffered = answer->port_unoffered;
+    if (change->ret_reverts_secrets) *change->ret_reverts_secrets = answer->reverts_secrets;
     remarks_print(c, change, answer);
     return 0;
 }
@@ -456,5 +462,5 @@ int service_send_all(struct service_client *c, const struct service_change *chan
         return err_set(&c->err, rc,
                        "the cluster has no leader, so the change may not have been applied; it is never applied in "
                        "part, so run the command again");
-    return rc && rc != ERR_NO_QUORUM && !unsure ? err_wrap(&c->err, "nothing was changed") : rc;
+    return rc && rc != ERR_NO_QUORUM && !c->sent ? err_wrap(&c->err, "nothing was changed") : rc;
 }

@@ -41,10 +41,29 @@ static int ticket_take(struct deployment *d) {
     const Conclave__Stacks__Ticket *ticket = NULL;
     int rc = service_post(c, API(begin_deployment, &ticket), NULL);
     if (rc == 0) d->ticket = ticket->ticket;
+    if (rc == 0 && ticket->staging) c->ticket = d->ticket;
     if (rc == 0 || (rc != ERR_NOT_FOUND && !revisions_unsupported(c))) return rc;
     if (d->atomic) return err_set(&c->err, ERR_EXISTS, "--atomic requires feature level 4; see conclave upgrade check");
     if (d->message) stack_report("note: --message is ignored below feature level 4; see conclave upgrade check");
     return 0;
+}
+
+/* If the masters refuse a ticket, the change itself either works without one or has the more specific error. */
+int order_begin(struct service_client *c) {
+    const Conclave__Stacks__Ticket *ticket = NULL;
+    if (c->ticket || c->deployment) return 0;
+    int rc = service_post(c, API(begin_deployment, &ticket), NULL);
+    if (rc == 0 && ticket->staging) c->ticket = ticket->ticket;
+    return rc == ERR_NO_QUORUM ? rc : 0;
+}
+
+bool order_permits_retry(struct service_client *c, const char *name, const ServiceView *before, ServiceView **ret_now) {
+    const struct err refusal = c->err;
+    bool found = c->ticket && service_look(c, name, &c->arena, ret_now) == 0 && *ret_now;
+    c->err = refusal;
+    if (!found || (*ret_now)->ticket >= c->ticket) return false;
+    if (!before) return (*ret_now)->ticket != 0;
+    return (*ret_now)->ticket != before->ticket || (*ret_now)->services[0]->version < before->services[0]->version;
 }
 
 /* A deployment from outside any repository must not hide the one before it. */
@@ -84,6 +103,7 @@ void deployment_announce(const struct deployment *d, bool more, const char *cons
     *args = (struct api_args){.ticket = d->ticket,
                               .atomic = d->atomic,
                               .more = more,
+                              .claim = c->ticket && !d->is_incidental,
                               .message = d->message,
                               .repository = d->origin.repository};
     if (d->origin.commit)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "cli/service/deployment.h"
 #include "cli/service/down_notes.h"
 #include "cli/service/names.h"
 #include "cli/service/namesakes.h"
@@ -20,7 +21,7 @@ static int removal_run(struct service_client *c, const struct waiting *how, cons
     ServiceView **before = arena_alloc(&c->arena, count * sizeof(ServiceView *));
     struct awaited *awaited = arena_alloc(&c->arena, count * sizeof *awaited);
     uint64_t version;
-    int rc = 0;
+    int rc = count ? order_begin(c) : 0;
     CHECK(names && before && awaited);
     for (size_t i = 0; i < count && rc == 0; i++) {
         names[i] = given[i];

@@ -87,6 +87,7 @@ static int image_make(struct service_client *c, struct build_set *set, const str
 static int image_send(struct service_client *c, struct service_image *b, const struct local_image *image) {
     struct push push = {.o = &c->o, .arena = &c->arena, .role = b->role, .name = b->build->name};
     char summary[200];
+    push.ticket = c->ticket;
     int rc = push_run(&push, image, &c->err);
     if (rc) return rc;
     service_say(c, "%s: %s", b->service->name, push_summary(&push, summary));

@@ -4,9 +4,11 @@
 
 #include "base/number.h"
 #include "cli/service/commands.h"
+#include "cli/service/deployment.h"
 #include "cli/service/names.h"
 #include "cli/service/namesakes.h"
 #include "cli/service/restarts.h"
+#include "cli/service/secret_client.h"
 #include "cli/service/sequence.h"
 #include "cli/service/wait.h"
 
@@ -19,9 +21,12 @@ static int count_read(char **operands, int count, uint64_t *ret, struct err *err
     return err_set(err, ERR_INVALID, "invalid number of copies '%.40s'; expected 0 to %d", text, SERVICE_COUNT_MAX);
 }
 
-static void rollback_tell(const struct service_client *c, const ServiceView *before, uint64_t version) {
+static void rollback_tell(struct service_client *c, const ServiceView *before, uint64_t version) {
     const VersionRow *to = service_version(before, version);
     struct buf changes;
+    ServiceView *now = NULL; /* --keep-secrets can create a version */
+    if (!to && service_look(c, before->services[0]->name, &c->arena, &now) == 0 && now)
+        to = service_version(now, version);
     if (!to) return;
     buf_init(&changes, COMPOSE_FILE_MAX);
     service_say(c, "%s: rollback", before->services[0]->name);
@@ -93,29 +98,57 @@ static int services_check(struct service_client *c, const struct service_change 
     return 0;
 }
 
+/* Only an explicit version is tried again after a conflict, because the default one has changed. */
+static int rollback_send(struct service_client *c, struct service_change change, struct rollback_secrets secrets,
+                         ServiceView **before, uint64_t *ret_version) {
+    change.keep_secrets = secrets.keep;
+    int rc = order_begin(c);
+    if (rc == 0 && secrets.keep) rc = keep_secrets_check(c);
+    if (rc) return rc;
+    for (unsigned attempt = 1;; attempt++) {
+        bool reverts = false, has_secrets = false;
+        change.before = *before;
+        struct service_change trial = change;
+        trial.dry_run = true;
+        trial.checked = false;
+        trial.ret_reverts_secrets = &reverts;
+        for (size_t i = 0; i < (*before)->n_versions; i++)
+            has_secrets |= (*before)->versions[i]->stored->n_secrets > 0;
+        rc = has_secrets ? service_send(c, &trial, ret_version) : 0;
+        if (rc == 0 && reverts) rc = reverted_secrets_confirm(c, secrets.confirmed);
+        if (rc) return rc;
+        change.checked = has_secrets;
+        rc = service_send(c, &change, ret_version);
+        if (rc != ERR_EXISTS || !change.number || attempt == ORDER_ATTEMPTS) return rc;
+        ServiceView *now = NULL;
+        if (!order_permits_retry(c, (*before)->services[0]->name, *before, &now)) return rc;
+        *before = now;
+    }
+}
+
+static void own_flags_add(struct service_client *c, struct service_change *change, struct rollback_secrets *secrets,
+                          struct flag *table) {
+    const struct flag rollback[] = {{"to", FLAG_U64, &change->number, 1, 0, false, "VERSION",
+                                     "version to roll back to, as listed by conclave history"},
+                                    ROLLBACK_SECRETS_FLAGS(*secrets),
+                                    SHOW_VALUES_FLAG(*c)};
+    const struct flag restart[] = {{"no-pull", FLAG_BOOL, &change->keep_build, .value = "",
+                                    .help = "keep the current image digest instead of resolving the tag again"},
+                                   SHOW_VALUES_FLAG(*c)};
+    while (table->name)
+        table++;
+    if (change->kind == CHANGE_ROLLBACK) memcpy(table, rollback, sizeof rollback);
+    if (change->kind == CHANGE_RESTART && !change->rebalance) memcpy(table, restart, sizeof restart);
+}
+
 static int operate(enum change_kind kind, bool if_unbalanced, int argc, char **argv) {
     struct service_client c = {0};
     struct service_change change = {.kind = kind, .keep_build = if_unbalanced, .rebalance = if_unbalanced};
     struct waiting waiting = {0};
-    const struct flag to = {"to", FLAG_U64, &change.number, 1,
-                            0,    false,    "VERSION",      "version to roll back to, as listed by conclave history"};
-    const struct flag keep = {"no-pull",
-                              FLAG_BOOL,
-                              &change.keep_build,
-                              0,
-                              0,
-                              false,
-                              "",
-                              "keep the current image digest instead of resolving the tag again"};
-    const struct flag table[] = {OPTION_FLAGS(c.o),
-                                 WAITING_FLAGS(waiting),
-                                 STACK_FLAG(c, "project-name,p"),
-                                 STACK_ROLE_FLAG(c),
-                                 kind == CHANGE_ROLLBACK                    ? to
-                                 : kind == CHANGE_RESTART && !if_unbalanced ? keep
-                                                                            : (struct flag){0},
-                                 SHOW_VALUES_FLAG(c),
-                                 {0}};
+    struct rollback_secrets secrets = {0};
+    struct flag table[FLAGS_MAX] = {OPTION_FLAGS(c.o), WAITING_FLAGS(waiting), STACK_FLAG(c, "project-name,p"),
+                                    STACK_ROLE_FLAG(c)};
+    own_flags_add(&c, &change, &secrets, table);
     ServiceView *before[COMPOSE_FILE_SERVICES] = {0};
     struct awaited awaited[COMPOSE_FILE_SERVICES];
     struct service_names names = {.count = 0};
@@ -123,18 +156,20 @@ static int operate(enum change_kind kind, bool if_unbalanced, int argc, char **a
     if (service_client_begin(&c, table, argc, argv, &rest, &code)) return code;
     if (kind == CHANGE_SCALE && count_read(argv + rest, argc - rest, &change.number, &c.err))
         return usage_error(&c.err);
+    const uint32_t count = (uint32_t)change.number;
     int rc = service_names_find(&c, argv + rest, kind == CHANGE_SCALE ? 1 : argc - rest, &names);
     if (rc == 0) rc = services_check(&c, &change, argc > rest, &names, before);
     if (rc && names.count > 1) rc = err_wrap(&c.err, "nothing was changed");
     if (rc == 0) services_sequence(names.items, before, names.count, kind == CHANGE_STOP);
     if (rc == 0 && if_unbalanced) balanced_drop(&c, &names, before);
     for (size_t i = 0; i < names.count && rc == 0; i++) {
-        awaited[i] = (struct awaited){.name = names.items[i]};
+        awaited[i] = (struct awaited){.name = names.items[i], .count = kind == CHANGE_SCALE ? &count : NULL};
         change.before = before[i];
         if (kind == CHANGE_RESTART && !change.keep_build &&
             service_can_pull(before[i], service_wanted(before[i]).spec->image))
             awaited[i].old_digest = before[i]->services[0]->digest;
-        rc = service_send(&c, &change, &awaited[i].version);
+        rc = kind == CHANGE_ROLLBACK ? rollback_send(&c, change, secrets, &before[i], &awaited[i].version)
+                                     : service_send(&c, &change, &awaited[i].version);
         if (rc && i)
             rc = err_wrap(&c.err, "failed on %s after processing %zu of %zu services", names.items[i], i, names.count);
         if (rc == 0 && kind == CHANGE_ROLLBACK) rollback_tell(&c, before[i], awaited[i].version);

@@ -3,6 +3,7 @@
 
 #include "base/rng.h"
 #include "cli/service/app_files.h"
+#include "cli/service/deployment.h"
 #include "cli/service/derived_keys.h"
 #include "cli/service/names.h"
 #include "cli/service/namesakes.h"
@@ -198,7 +199,11 @@ static int update(struct service_put *p) {
         return usage_error(&c->err);
     }
     int rc = service_need_own(c, p->name, NULL, &before);
+    if (rc == 0) rc = order_begin(c);
     if (rc) return rc;
+    static struct api_args ordered;
+    ordered.ticket = c->ticket;
+    if (c->ticket) c->deployment = &ordered;
     p->name = before->services[0]->name;
     struct compose_service service = service_wanted(before);
     const char *json = service_json(c, &service);

@@ -15,4 +15,20 @@ int secret_send(struct service_client *c, const char *role, const char *name, co
                 bool dry_run, Conclave__Secrets__Changed **ret);
 int secret_remove(struct service_client *c, const char *role, const char *name);
 
+struct rollback_secrets {
+    bool keep, confirmed;
+};
+
+#define ROLLBACK_SECRETS_FLAGS(s)                                                                                      \
+    {"keep-secrets", FLAG_BOOL, &(s).keep, .value = "",                                                                \
+     .help = "keep the current values of secrets instead of restoring older ones"},                                    \
+    {                                                                                                                  \
+        "yes,y", FLAG_BOOL, &(s).confirmed, .value = "", .help = "restore rotated secrets without asking"              \
+    }
+
+/* Follows the masters' warnings that a rollback reverts rotated secrets. On a terminal, it asks whether to go on. */
+int reverted_secrets_confirm(struct service_client *c, bool confirmed);
+/* Fails if the cluster cannot keep secrets in a rollback. Call it after order_begin. */
+int keep_secrets_check(struct service_client *c);
+
 #endif

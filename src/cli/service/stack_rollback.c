@@ -2,6 +2,9 @@
  * conclave stack rollback shows the masters' plan for restoring a revision, submits it and waits for their verdict. */
 #include <inttypes.h>
 
+#include "cli/service/deployment.h"
+#include "cli/service/note_filter.h"
+#include "cli/service/secret_client.h"
 #include "cli/service/stack_client.h"
 #include "cli/service/stack_values.h"
 #include "cli/service/wait.h"
@@ -18,6 +21,7 @@ struct rollback {
     struct project project;
     struct waiting waiting;
     struct stack_ref stack;
+    struct rollback_secrets secrets;
     uint64_t to;
     bool force, plan_only, from_files;
 };
@@ -28,6 +32,9 @@ static int rollback_send(const struct rollback *r, const Plan *plan, Plan **ret,
     body.to = plan ? plan->to : r->to;
     body.has_to = body.to != 0;
     body.has_force = body.force = r->force;
+    body.has_keep_secrets = body.keep_secrets = r->secrets.keep;
+    body.has_ticket = r->client.ticket != 0;
+    body.ticket = r->client.ticket;
     body.has_dry_run = body.dry_run = !plan;
     body.has_if_revision = plan != NULL;
     body.if_revision = plan ? plan->revision : 0;
@@ -76,6 +83,8 @@ static void plan_print(const struct service_client *c, const Plan *plan) {
         service_say(c, "%s: %s", plan->services[i]->name, plan->services[i]->action);
     for (size_t i = 0; i < plan->n_notes; i++)
         stack_report("note: %s", plan->notes[i]);
+    for (size_t i = 0; i < plan->n_warnings; i++)
+        service_warn("%s", plan->warnings[i]);
     for (size_t i = 0; i < plan->n_obstacles; i++)
         stack_report("%s", plan->obstacles[i]->text);
 }
@@ -88,6 +97,7 @@ static int plan_submit(struct rollback *r, Plan *plan) {
     bool unsure = false;
     int rc = rollback_send(r, plan, &result, &unsure);
     c->sent = rc == 0 || unsure;
+    if (rc == 0 && result->revision == plan->revision) result->changed = false; /* only the ticket was recorded */
     if (rc == 0) *plan = *result;
     if (rc == 0 || !unsure) return rc;
     const struct err refusal = c->err;
@@ -97,6 +107,29 @@ static int plan_submit(struct rollback *r, Plan *plan) {
     c->err = refusal;
     plan->changed = true;
     return next && next->restored == plan->to ? 0 : rc;
+}
+
+/* If the stack changes after the plan, the same target is planned again. The masters then decide by the tickets. */
+static int plan_execute(struct rollback *r, Plan **plan) {
+    struct service_client *c = &r->client;
+    for (unsigned attempt = 1;; attempt++) {
+        bool submits = !(*plan)->n_obstacles && !r->plan_only;
+        const uint64_t revision = (*plan)->revision;
+        StackHistory *history = NULL;
+        plan_print(c, *plan);
+        int rc = (*plan)->n_warnings ? reverted_secrets_confirm(c, r->secrets.confirmed || !submits) : 0;
+        if (rc || !submits) return rc;
+        rc = plan_submit(r, *plan);
+        if (rc != ERR_EXISTS || c->sent || !c->ticket || attempt == ORDER_ATTEMPTS) return rc;
+        const struct err refusal = c->err;
+        const RevisionRow *latest = stack_history_get(&r->stack, &c->arena, &history) ? NULL : history->revisions[0];
+        c->err = refusal;
+        if (!latest || latest->revision == revision || latest->ticket > c->ticket) return rc;
+        if (!latest->ticket && !latest->restored) return rc; /* that change is not ordered */
+        r->to = (*plan)->to;
+        rc = rollback_send(r, NULL, plan, NULL);
+        if (rc) return rc;
+    }
 }
 
 static void progress_print(struct rollback *r) {
@@ -140,12 +173,14 @@ static int rollback(struct rollback *r, const char *operand) {
     if (r->from_files && r->plan_only)
         return err_set(&c->err, ERR_INVALID, "--from-files and --plan cannot be combined");
     int rc = stack_ref_find(&r->project, operand, &r->stack);
+    if (rc == 0 && !r->plan_only) rc = order_begin(c);
+    if (rc == 0 && !r->plan_only && r->secrets.keep) rc = keep_secrets_check(c);
     if (rc == 0) rc = rollback_send(r, NULL, &plan, &unsure);
     if (rc) return rc;
     c->role = r->stack.role = plan->role;
     if (r->from_files && (rc = values_supply(r, &plan))) return rc;
-    plan_print(c, plan);
-    if (!plan->n_obstacles && !r->plan_only && (rc = plan_submit(r, plan))) return rc;
+    rc = plan_execute(r, &plan);
+    if (rc) return rc;
     if (c->o.output != OUTPUT_TABLE) print_row(&plan->base);
     if (plan->n_obstacles) return err_set(&c->err, ERR_EXISTS, "no service was changed");
     if (r->plan_only) return 0;
@@ -169,6 +204,7 @@ int stack_rollback_main(int argc, char **argv) {
         {"to", FLAG_U64, &r.to, 1, UINT32_MAX, false, "REVISION", "revision to restore; see conclave stack history"},
         {"force", FLAG_BOOL, &r.force, 0, 0, false, "",
          "downgrade an image even if a newer one has written to the service's volume"},
+        ROLLBACK_SECRETS_FLAGS(r.secrets),
         {"from-files", FLAG_BOOL, &r.from_files, 0, 0, false, "",
          "upload missing secrets and configs from the files that the Compose file names"},
         {"plan", FLAG_BOOL, &r.plan_only, 0, 0, false, "", "show what would change without applying it"},

@@ -29,6 +29,8 @@ struct planned_value {
     struct planned_use *uses; /* of that version */
     bool differs, wanted;     /* from the newest version; by some service */
     bool asked, arrives;      /* whether it would reach its volume */
+    uint64_t ticket;          /* under which it was staged, or 0 */
+    bool is_sent;             /* since its version was last planned */
     const char *edit_for;     /* a service whose volume is to get an edit, or NULL */
 };
 
@@ -59,6 +61,8 @@ static int value_send(struct service_client *c, const struct planned_value *p, b
                       Conclave__Secrets__Changed **ret) {
     Conclave__Secrets__Put put = CONCLAVE__SECRETS__PUT__INIT;
     put.has_value = put.has_update = put.has_of_file = put.of_file = true;
+    put.has_ticket = p->ticket != 0;
+    put.ticket = p->ticket;
     put.value = p->value->bytes;
     put.kind = (char *)p->value->kind;
     return secret_send(c, p->role, p->name, &put, dry_run, ret);
@@ -86,6 +90,7 @@ static int version_ask(struct service_client *c, struct planned_value *p) {
     if (rc) return rc;
     CHECK(changed || found);
     p->version = changed ? changed->version : found->secrets[0]->version;
+    p->is_sent = false;
     p->differs = changed && changed->changed;
     return 0;
 }
@@ -251,11 +256,15 @@ bool values_edit_arrives(const struct values_plan *plan, const struct stack_valu
     return false;
 }
 
+static void uses_update(const struct planned_value *p) {
+    for (const struct planned_use *one = p->uses; one; one = one->next)
+        one->use->version = (uint32_t)p->version;
+}
+
 int values_plan_renew(struct service_client *c, const struct values_plan *plan) {
     for (struct planned_value *p = plan->first; p; p = p->next) {
         if (p->value && p->wanted && version_ask(c, p)) return c->err.code;
-        for (const struct planned_use *one = p->uses; one; one = one->next)
-            one->use->version = (uint32_t)p->version;
+        uses_update(p);
     }
     return 0;
 }
@@ -265,14 +274,30 @@ void values_confirm(struct service_client *c, const struct values_plan *plan) {
         if (p->edit_for) (void)shipped_edits_arrive(c, p->role, p->value, p->edit_for, SHIPPED_SAME);
 }
 
+void values_withdraw(struct service_client *c, const struct values_plan *plan) {
+    const struct err cause = c->err;
+    int rc = 0;
+    for (const struct planned_value *p = plan->first; p && rc != ERR_NO_QUORUM; p = p->next) {
+        if (!p->ticket) continue;
+        rc = service_post(c, API(delete_secret, NULL, .name = p->name, .role = p->role, .ticket = p->ticket), NULL);
+        if (rc) service_warn("the new value of %s could not be withdrawn: %s", p->name, c->err.text);
+    }
+    c->err = cause;
+}
+
+/* With a ticket, a concurrent upload is no conflict, because the masters order the deployments. */
 int values_apply(struct service_client *c, const struct values_plan *plan) {
-    for (const struct planned_value *p = plan->first; p; p = p->next) {
+    for (struct planned_value *p = plan->first; p; p = p->next) {
         Conclave__Secrets__Changed *changed = NULL;
-        if (!p->differs || !p->wanted) continue;
+        if (!p->differs || !p->wanted || p->is_sent) continue;
+        p->ticket = c->ticket;
         if (value_send(c, p, false, &changed)) return err_wrap(&c->err, "no service was changed: %s", p->name);
-        if (changed->version != p->version)
+        if (changed->version != p->version && !p->ticket)
             return err_set(&c->err, ERR_EXISTS,
                            "%.128s was modified concurrently, so no service was changed: try again", p->name);
+        p->version = changed->version;
+        p->is_sent = true;
+        uses_update(p);
     }
     return 0;
 }

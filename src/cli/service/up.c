@@ -140,6 +140,7 @@ static int service_plan(struct up *u, size_t i) {
     const ServiceRow *old = before ? before->services[0] : NULL;
     buf_init(&changes, COMPOSE_FILE_MAX);
     bool differs = service_compare(c, service, before, &changes);
+    if (old && old->digest && service->digest && strcmp(old->digest, service->digest) != 0) service->pull = true;
     bool pull = (u->images.pull || service->pull) && service_can_pull(before, service->spec->image);
     if (pull) (void)buf_printf(&changes, PULL_LINE, service->spec->image);
     differs |= pull;
@@ -262,6 +263,28 @@ static int plan_make(struct up *u, bool *ret_together) {
     return service_send_all(u->client, u->changes, u->count, u->versions, ret_together);
 }
 
+/* Whether a command that began earlier has changed a service since it was planned. The later command must win. */
+static bool plan_is_stale(struct up *u) {
+    ServiceView *now = NULL;
+    for (size_t i = 0; u->client->err.code == ERR_EXISTS && i < u->count; i++)
+        if (u->changes[i].put && order_permits_retry(u->client, u->services[i]->name, u->changes[i].before, &now))
+            return true;
+    return false;
+}
+
+/* Plans, and then runs `step` (may be NULL), for as long as `rc` is a conflict with an earlier command. */
+static int stale_plan_retry(struct up *u, int rc, int (*step)(struct up *u)) {
+    for (unsigned attempt = 1; rc < 0 && attempt < ORDER_ATTEMPTS && plan_is_stale(u); attempt++) {
+        fputs("conclave: note: a command that began earlier has changed the services; planning again\n", stderr);
+        rc = values_plan_renew(u->client, &u->values);
+        if (rc == 0) rc = plan_make(u, &u->together);
+        for (size_t i = 0; i < u->count; i++)
+            u->is_skipped[i] &= !u->is_changed[i];
+        if (rc == 0 && step) rc = step(u);
+    }
+    return rc;
+}
+
 /* Whether the change introduces a tag that the cluster's image store is known to lack. */
 static bool image_is_missing(struct service_client *c, const struct service_change *change) {
     const struct compose_service *put = change->put;
@@ -338,14 +361,15 @@ static int puts_send_together(struct up *u) {
     return rc;
 }
 
-static int changes_make(struct up *u, bool together) {
+static int changes_make(struct up *u) {
     struct service_client *c = u->client;
+    if (values_apply(c, &u->values)) return c->err.code;
     for (size_t i = 0; i < u->count; i++) {
         u->changes[i].dry_run = false;
         u->changes[i].shown_notes = note_filter_result(&u->notes);
     }
     deployment_announce(&u->deployment, false, u->orphans.after.items, u->orphans.after.count);
-    if (together) return puts_send_together(u);
+    if (u->together) return puts_send_together(u);
     for (size_t i = 0; i < u->count; i++) {
         deployment_announce(&u->deployment, has_puts(u, i + 1), u->orphans.after.items, u->orphans.after.count);
         if (is_put(u, i) && service_send(c, &u->changes[i], &u->versions[i]))
@@ -374,10 +398,40 @@ int up_plan(struct up *u) {
                        "creating stopped services requires feature level 4; see conclave upgrade check");
     rc = image_builds_run(c, &u->images, u->services, u->count);
     if (rc) return rc > 0 ? rc : err_wrap(&c->err, "no service was changed");
-    if ((p->is_stack && take_over_prepare(p, p->take_over, &u->plain)) || plan_make(u, &u->together))
+    if ((p->is_stack && take_over_prepare(p, p->take_over, &u->plain)) ||
+        stale_plan_retry(u, plan_make(u, &u->together), NULL))
         return err_wrap(&c->err, "nothing was changed");
     if (p->is_stack && !u->ignore_orphans) rc = orphans_plan(p, u->changes, u->count, u->remove_orphans, &u->orphans);
     return rc ? rc : images_require(u);
+}
+
+/* The plan checks a single service without the dependencies of the others, and without its new secrets. */
+static int staged_check(struct up *u) {
+    uint64_t versions[COMPOSE_FILE_SERVICES];
+    bool together;
+    int rc = u->plan_only ? 0 : values_apply(u->client, &u->values);
+    return rc || !u->count ? rc : service_send_all(u->client, u->changes, u->count, versions, &together);
+}
+
+int up_stage(struct up *u) {
+    if (stale_plan_retry(u, staged_check(u), staged_check) == 0) return 0;
+    return err_wrap(&u->client->err, "%s was changed", u->client->ticket ? "nothing" : "no service");
+}
+
+/* A put that starts nothing still gives the service the ticket, and commits its staged image. */
+static int skipped_claim(struct up *u, size_t i) {
+    struct service_client *c = u->client;
+    const struct api_args *deployment = c->deployment;
+    ServiceView *now = NULL;
+    u->versions[i] = u->changes[i].before->services[0]->version;
+    int rc = c->ticket ? service_look(c, u->services[i]->name, &c->arena, &now) : 0;
+    if (rc || !now) return rc;
+    const struct service_change put = {CHANGE_PUT, now, u->services[i], .checked = true, .no_start = true};
+    const struct api_args claim = {.ticket = c->ticket, .claim = deployment->claim};
+    c->deployment = &claim;
+    rc = service_send(c, &put, &u->versions[i]);
+    c->deployment = deployment;
+    return rc;
 }
 
 int up_apply(struct up *u) {
@@ -385,10 +439,10 @@ int up_apply(struct up *u) {
     int rc = orphans_treat(u);
     if (rc == 0) rc = values_apply(c, &u->values);
     if (rc == 0 && u->plain.count) rc = plain_end(u);
-    if (rc == 0) rc = changes_make(u, u->together);
+    if (rc == 0) rc = stale_plan_retry(u, changes_make(u), changes_make);
     for (size_t i = 0; i < u->count && rc == 0; i++) {
         if (u->is_skipped[i])
-            u->versions[i] = u->changes[i].before->services[0]->version;
+            rc = skipped_claim(u, i);
         else if (!u->no_start)
             rc = u->runs_once[i] ? run_once_apply(c, &u->changes[i], &u->versions[i])
                                  : restarts_ensure(c, &u->changes[i], &u->versions[i]);
@@ -412,7 +466,9 @@ static int up(struct up *u, struct stack_texts names) {
     if (rc == 0) rc = project_role_apply(u->project);
     if (rc == 0) rc = up_plan(u);
     if (rc || u->plan_only) return rc;
-    rc = up_apply(u);
+    if (u->client->ticket && (u->orphans.before.count || u->plain.count)) rc = up_stage(u);
+    if (rc == 0) rc = up_apply(u);
+    if (rc) values_withdraw(u->client, &u->values);
     return rc ? rc : up_await(u);
 }
 

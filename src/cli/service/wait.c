@@ -516,6 +516,13 @@ static void image_change_warn(struct watch *w, const ServiceView *view) {
     w->awaited.old_digest = NULL;
 }
 
+/* The other verdicts use the service's current number of copies, which another command may have changed. */
+static enum outcome count_judge(const struct watch *w, const ServiceRow *s) {
+    if (!w->awaited.count || *w->awaited.count == s->count) return SUCCEEDED;
+    return give_up(w, "this change was superseded: another command has set the number of copies to %u instead of %u",
+                   s->count, *w->awaited.count);
+}
+
 static int outcome_update(struct watch *w, const ServiceView *view) {
     const struct wait_hooks *hooks = &w->how->hooks;
     int verdict = view && hooks->judge ? hooks->judge(hooks->ctx, &w->awaited, view) : WAIT_AS_USUAL;
@@ -526,6 +533,7 @@ static int outcome_update(struct watch *w, const ServiceView *view) {
         w->begun_ms = w->since_ms = clock_mono_ms();
     else
         w->outcome = verdict == WAIT_SUCCEEDED ? SUCCEEDED : FAILED;
+    if (w->outcome == SUCCEEDED && view && !w->how->detach) w->outcome = count_judge(w, view->services[0]);
     if (w->outcome != GOES_ON && hooks->settled) hooks->settled(hooks->ctx, w->awaited.name, w->outcome == SUCCEEDED);
     return 0;
 }

@@ -61,6 +61,32 @@ static void user_add(const struct call *call, const struct slab_table *rows, con
         row->services[row->n_services++] = service->name;
 }
 
+static void outdated_add(const struct call *call, const struct slab_table *rows, const struct service *service,
+                         const Conclave__Services__SecretUse *use) {
+    const struct state *state = call->lead->state;
+    const struct secret *secret = state_secret(state, service_role(state, service), use->name, 0);
+    Row *row = secret && secret->version != use->version ? slab_get(rows, secret->number) : NULL;
+    if (!row || row->n_outdated == USERS_SHOWN) return;
+    if (!row->outdated) row->outdated = memory(call->arena, USERS_SHOWN * sizeof(void *));
+    Conclave__Secrets__OutdatedUse *last = row->n_outdated ? row->outdated[row->n_outdated - 1] : NULL;
+    if (!last || last->service != service->name) {
+        last = row->outdated[row->n_outdated++] = memory(call->arena, sizeof *last);
+        conclave__secrets__outdated_use__init(last);
+        last->service = service->name;
+    }
+    if (!last->version || use->version < last->version) last->version = use->version;
+}
+
+/* Old copies count until an update has replaced them. The past runs of a job do not. */
+static void outdated_find(const struct call *call, const struct slab_table *rows, const struct service *service) {
+    const Conclave__Services__SecretUse *use;
+    for (const struct version *v = NULL; (v = service_version_after(service, v));) {
+        bool in_use = v->number == service->version || (service->phase != SERVICE_STEADY && v->slots + v->old_slots);
+        for (size_t i = 0; in_use && (use = spec_secret(v->parsed, i)); i++)
+            outdated_add(call, rows, service, use);
+    }
+}
+
 static void batch_user_add(const struct call *call, const struct slab_table *rows, const struct batch *batch,
                            const char *name) {
     const struct state *state = call->lead->state;
@@ -80,6 +106,7 @@ static void users_add(const struct call *call, const struct slab_table *rows) {
         for (size_t i = 0; (use = spec_secret(spec, i)); i++)
             user_add(call, rows, s, use->name);
         user_add(call, rows, s, spec->pull_secret);
+        outdated_find(call, rows, s);
     }
     for (const struct batch *b = NULL; (b = state_batch_next(state, b ? b->number : 0));) {
         if (batch_has_ended(b)) continue;
@@ -281,6 +308,8 @@ static void put_serve(struct change *c, bool may_wait) {
     set.name = c->asked.name;
     set.kind = put.kind;
     set.has_of_file = set.of_file = put.of_file;
+    set.ticket = strcmp(set.role, SECRET_OF_CLUSTER) ? put.ticket : 0;
+    set.has_ticket = set.ticket != 0;
     set.has_update = set.update = updates;
     rc = same ? 0 : leader_would_propose(c->call.lead, COMMAND_OF(secret_set, &set));
     if (rc)
@@ -324,7 +353,10 @@ void serve_delete_secret(struct call *call) {
     const struct change c = {.call = *call, .asked = secret_asked(call)};
     struct err err;
     if (!secret_admit(call)) return;
-    if (batches_secret_remove_check(call->lead->state, c.asked.role, c.asked.name, &err))
+    if (call->args->has_ticket)
+        propose(&c, COMMAND(secret_remove, .role = c.asked.role, .name = c.asked.name, .has_ticket = true,
+                            .ticket = call->args->ticket));
+    else if (batches_secret_remove_check(call->lead->state, c.asked.role, c.asked.name, &err))
         call_reply_text(call, 409, err.text);
     else
         propose(&c, COMMAND(secret_remove, .role = c.asked.role, .name = c.asked.name));

@@ -139,6 +139,7 @@ int state_apply_prepared(struct state *state, uint64_t index, uint32_t n, const 
     routes_follow(state);
     service_history_follow(&a, message, version_last);
     stacks_follow(&a, message);
+    tickets_follow(&a, message);
     secrets_sweep(state);
     state->applied_index = index;
     state->applied_n = n;

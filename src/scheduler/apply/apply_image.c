@@ -3,13 +3,13 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "scheduler/apply/apply.h"
+#include "scheduler/apply/services/apply_stacks.h"
 #include "scheduler/state/batches/batches.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/images.h"
 #include "scheduler/state/services/stacks.h"
 
-/* Pushing a build again makes it the newest of its name, and gives it a whole day anew. */
+/* Pushing a build again makes it the newest of its name, and gives it a whole day anew. With a ticket, the tag moves later (apply_staging.c). */
 enum outcome_code apply_image_put(struct apply *a, const Conclave__Log__ImagePut *c) {
     struct state *state = a->state;
     const char *fault = image_fields_fault(c->role, c->name, c->digest);
@@ -26,15 +26,19 @@ enum outcome_code apply_image_put(struct apply *a, const Conclave__Log__ImagePut
                             IMAGES_OF_ROLE_MAX, PUSHED_IMAGES_MAX);
     fault = known ? NULL : growth_refusal(state, NULL, bounds_count(RECORD_IMAGE, PUSHED_NAME_MAX));
     if (fault) return apply_refuse(a, "%s", fault);
+    if (ticket_issued_check(a, c->ticket) != OUTCOME_OK) return OUTCOME_REFUSED;
     uint64_t push = ++state->image_last;
     struct image *image = known ? tally_touch(state, RECORD_IMAGE, known) : record_put(state, RECORD_IMAGE, push);
     text_set(&image->role, c->role);
     text_set(&image->name, c->name);
     text_set(&image->digest, c->digest);
     image->bytes = c->bytes;
+    image->unused_wall_ms = 0;
+    if (c->ticket > image->ticket) image->ticket = c->ticket;
+    if (known && c->ticket) return OUTCOME_OK;
+    image->untagged = c->ticket != 0;
     image->push = push;
     image->pushed_wall_ms = a->wall_ms;
-    image->unused_wall_ms = 0;
     return OUTCOME_OK;
 }
 
@@ -110,7 +114,16 @@ enum outcome_code apply_tag_pulled(struct apply *a, const Conclave__Log__TagPull
     const struct pulled_tag *tag = state_pulled_tag(a->state, c->role, c->stack, c->image);
     const char *fault = tag ? NULL : growth_refusal(a->state, NULL, bounds_count(RECORD_PULLED_TAG, strlen(c->image)));
     if (fault) return apply_refuse(a, "%s", fault);
+    if (ticket_issued_check(a, c->ticket) != OUTCOME_OK) return OUTCOME_REFUSED;
+    if (tag && c->ticket && c->ticket < tag->ticket) return OUTCOME_NO_CHANGE;
     if (!tag) tag = pulled_tag_add(a->state, c->role, c->stack, c->image);
-    pulled_tag_move(a->state, tag, c->digest, a->wall_ms);
+    if (c->ticket) {
+        struct pulled_tag *changed = tally_touch(a->state, RECORD_PULLED_TAG, tag->number);
+        changed->ticket = c->ticket;
+        text_set(&changed->staged, c->digest);
+        if (!*tag->digest) changed->pulled_wall_ms = a->wall_ms; /* or it would be evicted first */
+    } else {
+        pulled_tag_move(a->state, tag, c->digest, a->wall_ms);
+    }
     return OUTCOME_OK;
 }

@@ -110,8 +110,7 @@ static bool is_webhook(const char *role, const char *name) {
     return !strcmp(role, SECRET_OF_CLUSTER) && !strcmp(name, WEBHOOK_URL);
 }
 
-static void secret_add(struct apply *a, const Conclave__Log__SecretSet *c, const struct secret *before) {
-    if (before) secret_leave(a->state, before->number);
+static void secret_add(struct apply *a, const Conclave__Log__SecretSet *c) {
     struct secret *secret = secret_put(a->state, ++a->state->secret_last);
     text_set(&secret->role, c->role);
     text_set(&secret->name, c->name);
@@ -121,7 +120,11 @@ static void secret_add(struct apply *a, const Conclave__Log__SecretSet *c, const
     secret->version = c->version;
     secret->of_file = c->of_file;
     secret->created_wall_ms = a->wall_ms;
+    secret->ticket = c->ticket;
     secret_join(a->state, secret);
+    if (secret_older(secret) && !c->ticket) secret_leave(a->state, secret_older(secret)->number);
+    if (state_config(a->state)->level >= STAGING_LEVEL && !c->ticket)
+        older_secrets_release(a->state, secret, UINT64_MAX);
     if (is_webhook(c->role, c->name)) notices_greet(a);
 }
 
@@ -140,12 +143,13 @@ enum outcome_code prepared_secret_apply(struct apply *a, const Conclave__Log__Se
     }
     if (before && secret_kind_differs(before, c->kind))
         return apply_refuse(a, SECRET_OTHER_KIND, c->name, before->kind);
+    if (ticket_issued_check(a, c->ticket) != OUTCOME_OK) return OUTCOME_REFUSED;
     struct followers followers;
     if (growth_check(a, c, prepared, &followers) != OUTCOME_OK) {
         followers_drop(&followers);
         return OUTCOME_REFUSED;
     }
-    if (!c->again) secret_add(a, c, before);
+    if (!c->again) secret_add(a, c);
     for (const struct follower *f = followers.items; f < followers.items + followers.count; f++)
         service_respecify(a, f->service, f->parsed, f->spec);
     return c->again && followers.count == 0 ? OUTCOME_NO_CHANGE : OUTCOME_OK;
@@ -164,6 +168,7 @@ enum outcome_code apply_secret_remove(struct apply *a, const Conclave__Log__Secr
     struct state *state = a->state;
     const struct version *version;
     const struct secret *secret;
+    if (c->has_ticket) return staged_secret_withdraw(a, c);
     if (!state_secret(state, c->role, c->name, 0)) {
         (void)apply_refuse(a, "Role %.40s has no secret %.100s: see conclave secret ls", c->role, c->name);
         return OUTCOME_NOT_FOUND;

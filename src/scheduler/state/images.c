@@ -24,7 +24,7 @@ const struct version *state_version_next(const struct state *state, uint64_t num
 bool image_matches(const struct image *image, const char *role, const struct pushed_reference *reference) {
     bool same = *reference->digest
                     ? !strcmp(image->digest, reference->digest) && pushed_names_akin(image->name, reference->name)
-                    : !strcmp(image->name, reference->name);
+                    : !image->untagged && !strcmp(image->name, reference->name);
     return same && !strcmp(image->role, role);
 }
 

@@ -16,8 +16,8 @@ void __wrap_service_restore(struct apply *a, const struct restore_item *item) {
 }
 
 struct restore_plan *__wrap_restore_plan_new(const struct state *state, const struct revision *target,
-                                             enum restore_mode mode) {
-    struct restore_plan *plan = __real_restore_plan_new(state, target, mode);
+                                             enum restore_mode mode, bool keep_secrets) {
+    struct restore_plan *plan = __real_restore_plan_new(state, target, mode, keep_secrets);
     if (MUTANT(ROLLBACK_SILENT)) *plan->notes.data = 0;
     if (MUTANT(ROLLBACK_LEAVES_NEW)) plan->count = revision_size(target);
     return plan;

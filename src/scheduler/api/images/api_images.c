@@ -33,6 +33,7 @@ static Conclave__Images__Image *row_make(const struct call *call, const struct i
     row->role = image->role;
     row->digest = image->digest;
     row->reference = (char *)pushed_reference_text(image->name, image->digest, listed->reference);
+    row->has_untagged = row->untagged = image->untagged;
     row->bytes = image->bytes;
     row->pushed_wall_ms = image->pushed_wall_ms;
     row->has_expires_wall_ms = image->unused_wall_ms != 0;
@@ -95,7 +96,7 @@ void serve_list_images(struct call *call) {
     arena_init(own.arena = &arena, CALL_ANSWER_MAX);
     out.images = rows;
     for (const struct image *i = NULL; (i = state_image_next(call->lead->state, i ? i->number : 0));)
-        if ((!*role || !strcmp(i->role, role)) && (!*name || !strcmp(i->name, name)) &&
+        if ((!*role || !strcmp(i->role, role)) && (!*name || (!i->untagged && !strcmp(i->name, name))) &&
             caller_sees_role(call->caller, i->role))
             rows[out.n_images++] = row_make(&own, i);
     usage_list(&own, role, &out);
@@ -110,6 +111,7 @@ static void on_changed(struct master_parts *parts, const Conclave__Log__Command 
     const Conclave__Log__ImagePut *put = command->image_put;
     struct pushed_reference reference = {0};
     if (put) (void)snprintf(reference.name, sizeof reference.name, "%s", put->name);
+    if (put) (void)snprintf(reference.digest, sizeof reference.digest, "%s", put->digest);
     const struct image *image = put ? state_image_meant(parts->lead->state, put->role, &reference) : NULL;
     if (image) agents_image_tend(parts->agents, image);
     agents_images_refresh(parts->agents);
@@ -139,7 +141,8 @@ void serve_register_image(struct call *call) {
             call, 409,
             "The role has used its share of the cluster's image records: remove images with conclave image prune");
     } else {
-        propose(call, COMMAND(image_put, .role = put->role, .name = put->name, .digest = put->digest, .bytes = bytes));
+        propose(call, COMMAND(image_put, .role = put->role, .name = put->name, .digest = put->digest, .bytes = bytes,
+                              .has_ticket = put->ticket != 0, .ticket = put->ticket));
     }
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "conclave/stacks.pb-c.h"
+#include "conclave/stacks.pb-c.h"
 #include "scheduler/api/changes/proposal.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/services/service_writes.h"
@@ -69,5 +70,7 @@ void serve_abort_deployment(struct call *call) {
 }
 
 void serve_begin_deployment(struct call *call) {
-    call_propose(call, COMMAND(deployment_begin, ), NULL);
+    Conclave__Stacks__Ticket draft = CONCLAVE__STACKS__TICKET__INIT;
+    draft.has_staging = draft.staging = state_config(call->lead->state)->level >= STAGING_LEVEL;
+    call_propose(call, COMMAND(deployment_begin, ), &draft.base);
 }

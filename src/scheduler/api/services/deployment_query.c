@@ -40,11 +40,13 @@ int deployment_query_read(const struct call *call, struct arena *arena, Conclave
         !text_copy(arena, args->has_repository, args->repository, &d.repository) ||
         !text_copy(arena, args->has_replaces, args->replaces, &names))
         return err_set(err, ERR_LIMIT, "The request is too large");
-    if (!(args->has_ticket || args->has_atomic || args->has_more || d.message || d.commit || d.repository || names))
+    if (!(args->has_ticket || args->has_atomic || args->has_more || args->has_claim || d.message || d.commit ||
+          d.repository || names))
         return 0;
     d.ticket = args->ticket;
     d.has_atomic = d.atomic = args->atomic;
     d.has_more = d.more = args->more;
+    d.has_claim = d.claim = args->claim;
     if (!d.ticket)
         return err_set(
             err, ERR_INVALID,

@@ -287,6 +287,11 @@ int one_off_put_make(const struct call *call, const char *service, Conclave__Log
     CHECK(ret->spec);
     if (exclusive_settle(own, a, ret->spec, err)) return err->code;
     job_make(call, service, own, a, ret);
+    if (a->ticket) {
+        ret->deployment = ARENA_MESSAGE(call->arena, Conclave__Log__Deployment, CONCLAVE__LOG__DEPLOYMENT__INIT);
+        CHECK(ret->deployment);
+        ret->deployment->ticket = a->ticket;
+    }
     if (!a->write) volumes_protect(call, own, ret->role, ret->spec, ret_notes);
     if (spec_read(ret->spec, &policy, err)) return err->code;
     policy_done(&policy);

@@ -25,7 +25,8 @@ static void digest_record(const struct call *call, const struct user_pull *wante
     out.digest = digest;
     call_propose(call,
                  COMMAND(tag_pulled, .role = (char *)wanted->role, .stack = wanted->spec->stack,
-                         .image = wanted->spec->image, .digest = digest),
+                         .image = wanted->spec->image, .digest = digest, .has_ticket = call->args->ticket != 0,
+                         .ticket = call->args->ticket),
                  &out.base);
 }
 
@@ -57,6 +58,7 @@ static void progress_serve(const struct call *call, struct user_pull *wanted, bo
         state_pulled_tag(call->lead->state, wanted->role, wanted->spec->stack, wanted->spec->image);
     Conclave__Images__Pull out = CONCLAVE__IMAGES__PULL__INIT;
     struct prepull pull = {0};
+    if (tag && !*tag->digest) tag = NULL; /* It is only staged. */
     if (tag) {
         out.digest = tag->digest;
         out.has_pulled_wall_ms = true;

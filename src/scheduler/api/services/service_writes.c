@@ -34,6 +34,7 @@
 #include "scheduler/planner/global.h"
 #include "scheduler/state/services/builds.h"
 #include "scheduler/state/services/prepared_puts.h"
+#include "scheduler/state/services/rollback.h"
 #include "scheduler/state/services/services.h"
 #include "scheduler/state/services/setup_steps.h"
 #include "services/body/compose.h"
@@ -78,6 +79,7 @@ struct change {
     bool runs;        /* it may start a run of a job */
     bool port_unoffered;
     bool kills_replaced;
+    bool reverts_secrets;
     enum relaunch relaunch; /* replaces the restart command */
     struct volume_notes notes, warnings;
 };
@@ -100,6 +102,7 @@ static void draft_make(const struct state *state, struct change *c, struct draft
     }
     out.has_keeps_notes = out.keeps_notes = c->dry_run && state_config(state)->level >= SHOWN_NOTES_LEVEL;
     out.name = c->name;
+    out.has_reverts_secrets = out.reverts_secrets = c->reverts_secrets;
     out.has_port_unoffered = out.port_unoffered = c->port_unoffered;
     out.run = c->runs ? (char *)"" : NULL; /* a placeholder that asks for the label */
     ret->message = out;
@@ -287,6 +290,21 @@ static int routes_check(const struct call *call, struct change *c, const struct 
     return route_claims_check_change(call, c->name, command->message, &c->warnings, err);
 }
 
+static void reverted_secrets_warn(const struct state *state, const Conclave__Log__ServiceRollback *rollback,
+                                  struct change *c) {
+    const struct service *known = state_service_by_name(state, c->name);
+    const struct version *target =
+        known && !rollback->keep_secrets ? service_rollback_target(state, known, rollback) : NULL;
+    if (!target) return;
+    const struct secret_rollback r = {state, service_role(state, known), known, target->parsed};
+    char text[SECRET_WARNING_BYTES];
+    for (size_t i = 0; i < r.target->n_secrets; i++) {
+        if (!rollback_reverts_secret(&r, i, text)) continue;
+        VOLUME_NOTE(&c->warnings, "%s", text);
+        c->reverts_secrets = true;
+    }
+}
+
 static void propose(const struct call *call, struct change *c, const struct command *command) {
     Conclave__Log__ServicePut *put = command->message->service_put;
     Conclave__Log__ServiceRemove *removal = command->message->service_remove;
@@ -312,6 +330,8 @@ static void propose(const struct call *call, struct change *c, const struct comm
     }
     if (command->type == COMMAND_service_scale)
         volume_scale_notes(call->lead->state, command->message->service_scale, &c->notes);
+    if (command->type == COMMAND_service_rollback)
+        reverted_secrets_warn(call->lead->state, command->message->service_rollback, c);
     if (put) exclusive_note(put->spec, &c->notes);
     c->port_unoffered = put && host_ports_unoffered(call->lead->state, put->spec);
     if (c->port_unoffered) fixed_port_note(call->lead->state, put->spec, &c->notes);
@@ -421,6 +441,10 @@ static int action_read(const struct call *call, Conclave__Catalog__Change *ret, 
     if (ret->has_count != (id == API_scale_service))
         return err_set(err, ERR_INVALID,
                        "count: this field is required for the scale action and not allowed for other actions");
+    if (ret->has_keep_secrets && id != API_roll_back_service)
+        return err_set(err, ERR_INVALID, "keep_secrets: this field is only valid for the rollback action");
+    if (ret->has_ticket && id != API_roll_back_service && id != API_delete_service)
+        return err_set(err, ERR_INVALID, "ticket: this field is only valid for a rollback or a removal");
     if (ret->has_version && id != API_roll_back_service)
         return err_set(err, ERR_INVALID, "version: this field is only valid for the rollback action");
     return 0;
@@ -469,7 +493,7 @@ void serve_service_action(struct call *call) {
     if (rc)
         call_reply_text(call, err_http_status(rc), err.text);
     else if (id == API_delete_service)
-        propose(call, c, COMMAND(service_remove, OF(c)));
+        propose(call, c, COMMAND(service_remove, OF(c), .has_ticket = body.ticket != 0, .ticket = body.ticket));
     else if (id == API_scale_service)
         propose(call, c, COMMAND(service_scale, OF(c), .count = body.count));
     else if (id == API_restart_service)
@@ -477,7 +501,10 @@ void serve_service_action(struct call *call) {
     else if (c->relaunch)
         propose(call, c, COMMAND(service_restart, OF(c)));
     else if (id == API_roll_back_service)
-        propose(call, c, COMMAND(service_rollback, OF(c), .has_version = body.has_version, .version = body.version));
+        propose(call, c,
+                COMMAND(service_rollback, OF(c), .has_version = body.has_version, .version = body.version,
+                        .has_ticket = body.ticket != 0, .ticket = body.ticket, .has_keep_secrets = body.keep_secrets,
+                        .keep_secrets = body.keep_secrets));
     else if (c->kills_replaced && !known)
         call_reply_text(call, 404, "Service not found: see conclave ps");
     else if (id == API_stop_service || c->kills_replaced) /* both need the same permissions */

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/name_set.h"
 #include "conclave/stacks.pb-c.h"
 #include "scheduler/api/changes/proposal.h"
 #include "scheduler/api/changes/response_formats.h"
@@ -17,6 +18,7 @@
 #include "scheduler/api/services/stack_calls.h"
 #include "scheduler/api/services/storage_rights.h"
 #include "scheduler/api/services/volume_quota.h"
+#include "scheduler/state/services/rollback.h"
 #include "scheduler/state/services/stack_plan.h"
 
 /* ---- responses ---- */
@@ -107,11 +109,28 @@ static void plan_write(struct json_writer *w, const struct revision *target, con
     json_end_array(w);
 }
 
+static void warnings_write(struct json_writer *w, const struct state *state, const struct restore_plan *plan) {
+    char text[SECRET_WARNING_BYTES];
+    struct map named = {0};
+    member_array(w, "warnings");
+    for (const struct restore_item *item = plan->items; item < plan->items + plan->count; item++) {
+        if (!restore_item_puts(item)) continue;
+        const struct secret_rollback r = {state, item->put.role, item->service, item->put.spec};
+        for (size_t i = 0; i < r.target->n_secrets && map_count(&named) < PLAN_OBSTACLES_MAX; i++)
+            if (!name_set_find(&named, r.target->secrets[i]->name) && rollback_reverts_secret(&r, i, text)) {
+                (void)name_set_add(&named, r.target->secrets[i]->name);
+                json_string(w, text);
+            }
+    }
+    json_end_array(w);
+    map_done(&named);
+}
+
 static void rollback_plan(const struct call *call, const struct revision *target,
                           const Conclave__Stacks__Rollback *body) {
     const struct stack_record *stack = revision_stack(call->lead->state, target);
     struct restore_plan *plan =
-        restore_plan_new(call->lead->state, target, body->force ? RESTORE_FORCED : RESTORE_MANUAL);
+        restore_plan_new(call->lead->state, target, body->force ? RESTORE_FORCED : RESTORE_MANUAL, body->keep_secrets);
     struct err err;
     if (plan_check(call, plan, &err)) {
         call_reply_text(call, err_http_status(err.code), err.text);
@@ -120,6 +139,7 @@ static void rollback_plan(const struct call *call, const struct revision *target
     } else {
         struct draft draft;
         plan_write(&draft_begin(stack, &draft)->w, target, plan);
+        warnings_write(&draft.w, call->lead->state, plan);
         if (body->dry_run) {
             stack_changed_reply(call, (ProtobufCBinaryData){draft.text.len, draft.text.data}, plan->changes,
                                 stack_latest(stack)->ordinal);
@@ -127,7 +147,9 @@ static void rollback_plan(const struct call *call, const struct revision *target
         } else {
             propose(call, &draft,
                     COMMAND(stack_rollback, .stack = stack->name, .role = stack->role, .to = target->ordinal,
-                            .latest = stack_latest(stack)->number, .has_force = body->force, .force = body->force));
+                            .latest = stack_latest(stack)->number, .has_force = body->force, .force = body->force,
+                            .has_ticket = body->ticket != 0, .ticket = body->ticket,
+                            .has_keep_secrets = body->keep_secrets, .keep_secrets = body->keep_secrets));
         }
     }
     restore_plan_free(plan);

@@ -4,6 +4,8 @@
 
 #include "scheduler/apply/services/apply_stacks.h"
 
+#define NOT_ISSUED "This cluster has not issued the deployment ticket: run the deployment again"
+
 enum outcome_code apply_deployment_begin(struct apply *a, const Conclave__Log__DeploymentBegin *c) {
     (void)c;
     a->state->ticket_last++;
@@ -14,11 +16,14 @@ static bool is_too_long(const char *text) {
     return text && strlen(text) > REVISION_TEXT_MAX;
 }
 
+enum outcome_code ticket_issued_check(struct apply *a, uint64_t ticket) {
+    return ticket > a->state->ticket_last ? apply_refuse(a, NOT_ISSUED) : OUTCOME_OK;
+}
+
 /* `stack` may be NULL. */
 static enum outcome_code ticket_check(struct apply *a, const Conclave__Log__Deployment *d,
                                       const struct stack_record *stack) {
-    if (d->ticket == 0 || d->ticket > a->state->ticket_last)
-        return apply_refuse(a, "This cluster has not issued the deployment ticket: run the deployment again");
+    if (d->ticket == 0 || d->ticket > a->state->ticket_last) return apply_refuse(a, NOT_ISSUED);
     if (is_too_long(d->message) || is_too_long(d->commit) || is_too_long(d->repository))
         return apply_refuse(a, "A revision's message, commit and repository must be at most %d bytes each",
                             REVISION_TEXT_MAX);
@@ -34,8 +39,9 @@ static enum outcome_code ticket_check(struct apply *a, const Conclave__Log__Depl
 }
 
 static enum outcome_code overtaken(struct apply *a, const char *verb) {
-    return apply_refuse(
-        a, "A deployment that began later has already %s this service: to override it, run conclave up again", verb);
+    const char *what = state_config(a->state)->level >= STAGING_LEVEL ? "command" : "deployment";
+    return apply_refuse(a, "A %s that began later has already %s this service: to override it, run conclave up again",
+                        what, verb);
 }
 
 /* A removed service has no record to hold the ticket, so the stack's history is consulted. */
@@ -47,6 +53,15 @@ static bool was_removed_later(const struct state *state, const struct stack_reco
             !revision_find(state, stack->revisions[i], name).version)
             return true;
     return false;
+}
+
+/* Whether a put of the same specification would replace the image. Resolving the tag again is harmless unless it would undo a rollback. */
+static bool changes_build(const struct state *state, const Conclave__Log__ServicePut *c, const struct service *known,
+                          bool after_rollback) {
+    const struct version *wanted = state_version(state, known->version), *newest = service_version_before(known, NULL);
+    if (state_config(state)->level < STAGING_LEVEL || !c->pull || !wanted->pins) return false;
+    if (c->digest) return strcmp(c->digest, wanted->digest) != 0;
+    return after_rollback || (newest != wanted && !newest->same_build);
 }
 
 enum outcome_code deployment_put_check(struct apply *a, const Conclave__Log__ServicePut *c, struct bytes spec) {
@@ -62,13 +77,26 @@ enum outcome_code deployment_put_check(struct apply *a, const Conclave__Log__Ser
     }
     if ((!known || known->replaced) && was_removed_later(a->state, stack, c->name, d->ticket))
         return overtaken(a, "removed");
+    bool after_rollback = stack && stack->ticket > d->ticket && !c->spec->one_off;
+    if (!known && retired_ticket(a->state, c->name) > d->ticket) return overtaken(a, "removed");
+    if (!known && after_rollback) return overtaken(a, "rolled back the stack of");
     if (!known || known->ticket <= d->ticket) return OUTCOME_OK;
+    if (changes_build(a->state, c, known, after_rollback)) return overtaken(a, "changed");
     bool scales = c->has_count && !known->job && !c->spec->global && c->count != known->count;
     return scales || !spec_equal(spec, state_version(a->state, known->version)->spec) ? overtaken(a, "changed")
                                                                                       : OUTCOME_OK;
 }
 
+enum outcome_code order_check(struct apply *a, const char *service, uint64_t ticket) {
+    if (!ticket) return OUTCOME_OK;
+    const struct service *known = state_service_by_name(a->state, service);
+    if ((known ? known->ticket : retired_ticket(a->state, service)) <= ticket) return ticket_issued_check(a, ticket);
+    return apply_refuse(
+        a, "A command that began later has already changed %.63s: to override it, run this command again", service);
+}
+
 enum outcome_code deployment_remove_check(struct apply *a, const Conclave__Log__ServiceRemove *c) {
+    if (order_check(a, c->name, c->ticket) != OUTCOME_OK) return OUTCOME_REFUSED;
     const struct service *known = c->deployment ? state_service_by_name(a->state, c->name) : NULL;
     if (!known) return OUTCOME_OK;
     const char *name = version_stack_name(state_version(a->state, known->version));
@@ -76,6 +104,41 @@ enum outcome_code deployment_remove_check(struct apply *a, const Conclave__Log__
         OUTCOME_OK)
         return OUTCOME_REFUSED;
     return known->ticket > c->deployment->ticket ? overtaken(a, "changed") : OUTCOME_OK;
+}
+
+uint64_t rollback_ticket(struct state *state, uint64_t given) {
+    if (state_config(state)->level < STAGING_LEVEL) return 0;
+    return given ? given : ++state->ticket_last;
+}
+
+bool service_claim(struct state *state, const struct service *service, uint64_t ticket) {
+    if (!service || service->ticket >= ticket) return false;
+    service_change(state, service->number)->ticket = ticket;
+    return true;
+}
+
+static bool puts_follow(struct apply *a, Conclave__Log__ServicePut *const *puts, size_t count) {
+    const Conclave__Log__Deployment *d = count ? puts[0]->deployment : NULL;
+    if (!d) return false;
+    bool changed = staging_commit(a, puts, count, d->ticket);
+    for (size_t i = 0; d->claim && i < count; i++)
+        changed |= service_claim(a->state, state_service_by_name(a->state, puts[i]->name), d->ticket);
+    return changed;
+}
+
+void tickets_follow(struct apply *a, const Conclave__Log__Command *c) {
+    struct state *state = a->state;
+    const Conclave__Log__ServiceRollback *rollback = c->service_rollback;
+    const Conclave__Log__ServiceRemove *removal = c->service_remove;
+    bool changed = a->outcome->code == OUTCOME_OK;
+    if (state_config(state)->level < STAGING_LEVEL || (!changed && a->outcome->code != OUTCOME_NO_CHANGE)) return;
+    if (c->service_put) changed |= puts_follow(a, &c->service_put, 1);
+    if (c->service_put_all) changed |= puts_follow(a, c->service_put_all->puts, c->service_put_all->n_puts);
+    if (removal) changed |= service_claim(state, state_service_by_name(state, removal->name), removal->ticket);
+    if (rollback && (changed || rollback->ticket))
+        changed |= service_claim(state, state_service_by_name(state, rollback->name),
+                                 rollback_ticket(state, rollback->ticket));
+    if (changed) a->outcome->code = OUTCOME_OK;
 }
 
 void version_facts_follow(struct apply *a, const struct slot *slot, const struct task *task) {

@@ -461,10 +461,54 @@ static void update_abandon(struct apply *a, const struct service *service, const
     if (service->phase == SERVICE_UPDATING) text_set(&version_change(a->state, service->version)->failure, why);
 }
 
+/* Adds a version that is like `saved`, but has the put's specification. */
+static void version_recreate(struct apply *a, struct service *service, const struct version *saved,
+                             const Conclave__Log__ServicePut *put) {
+    struct prepared_put prepared;
+    prepared_put_make(put, &prepared);
+    CHECK(!prepared.fault);
+    struct version *version = version_of_put(a, &prepared);
+    version_add(a, service, version, true);
+    if (version->pins) text_set(&version->digest, saved->digest);
+    version->root_right = saved->root_right;
+    version->succeeded = saved->succeeded;
+    version->origin = saved->origin ? saved->origin : saved->number;
+    version->keeps_image_volumes = saved->keeps_image_volumes;
+    text_set(&version->image_volumes, saved->image_volumes);
+    if (*saved->image_volumes) version_mounts_derive(version);
+}
+
+/* `spec` is that of the target, with other secret versions. */
+static enum outcome_code rollback_respecify(struct apply *a, const struct service *known, const struct version *target,
+                                            Conclave__Services__Spec *spec) {
+    const struct version *wanted = state_version(a->state, known->version);
+    Conclave__Log__ServicePut put = CONCLAVE__LOG__SERVICE_PUT__INIT;
+    struct prepared_put prepared;
+    put.name = known->name;
+    put.spec = spec;
+    prepared_put_make(&put, &prepared);
+    enum outcome_code code = fields_check(a, &put, &prepared);
+    if (code == OUTCOME_OK && spec_equal(prepared.spec, wanted->spec) && !strcmp(target->digest, wanted->digest))
+        code = OUTCOME_NO_CHANGE;
+    if (code == OUTCOME_OK) code = secrets_check(a, service_role(a->state, known), spec);
+    if (code == OUTCOME_OK) code = growth_check(a, prepared.spec);
+    prepared_put_done(&prepared);
+    if (code != OUTCOME_OK) return code;
+    update_abandon(a, known, "an operator rolled the update back");
+    struct service *service = service_revise(a, known->number);
+    version_recreate(a, service, version_change(a->state, target->number), &put); /* a touched version is not trimmed */
+    struct version *version = version_change(a->state, service->version);
+    version->cleared = target->cleared;
+    version->from = target->number; /* so that the next rollback goes further back */
+    (void)service_paths_settle(a, service, true);
+    return OUTCOME_OK;
+}
+
 enum outcome_code apply_service_rollback(struct apply *a, const Conclave__Log__ServiceRollback *c) {
     enum outcome_code code;
     const struct service *known = service_named(a, c->name, EXPECTED(c), &code);
     if (!known) return code;
+    if (order_check(a, c->name, c->ticket) != OUTCOME_OK) return OUTCOME_REFUSED;
     if (known->phase == SERVICE_ROLLING_BACK && !c->has_version) /* it could mean "cancel" or "further back" */
         return apply_refuse(a, "%s is already being rolled back: wait, or specify a version with --to", known->name);
     const struct version *target = service_rollback_target(a->state, known, c);
@@ -481,25 +525,16 @@ enum outcome_code apply_service_rollback(struct apply *a, const Conclave__Log__S
     if (public_ports_check(a, known->name, service_role(a->state, known), target->parsed, &target->ingress) !=
         OUTCOME_OK)
         return OUTCOME_REFUSED;
+    const struct secret_rollback secrets = {a->state, service_role(a->state, known), known, target->parsed};
+    Conclave__Services__Spec *kept = c->keep_secrets ? rollback_secrets_keep(&secrets) : NULL;
+    if (kept) {
+        code = rollback_respecify(a, known, target, kept);
+        stored_spec_free(kept);
+        return code;
+    }
     update_abandon(a, known, "an operator rolled the update back");
     version_want(a, service_revise(a, known->number), target, SERVICE_ROLLING_BACK);
     return OUTCOME_OK;
-}
-
-static void version_recreate(struct apply *a, struct service *service, const struct restore_item *item) {
-    const struct version *saved = item->target;
-    struct prepared_put prepared;
-    prepared_put_make(&item->put, &prepared);
-    CHECK(!prepared.fault);
-    struct version *version = version_of_put(a, &prepared);
-    version_add(a, service, version, true);
-    if (version->pins) text_set(&version->digest, saved->digest);
-    version->root_right = saved->root_right;
-    version->succeeded = saved->succeeded;
-    version->origin = saved->origin ? saved->origin : saved->number;
-    version->keeps_image_volumes = saved->keeps_image_volumes;
-    text_set(&version->image_volumes, saved->image_volumes);
-    if (*saved->image_volumes) version_mounts_derive(version);
 }
 
 void service_restore(struct apply *a, const struct restore_item *item) {
@@ -507,18 +542,17 @@ void service_restore(struct apply *a, const struct restore_item *item) {
     const struct service *known = item->service ? item->service : service_make(a, c);
     CHECK(known);
     struct service *service = service_revise(a, known->number);
-    bool saved = version_is_saved(item->target);
     if (c->has_count) service->count = c->count;
     if (service->version != item->target->number) {
         update_abandon(a, service, "the stack was rolled back");
-        if (saved)
-            version_recreate(a, service, item);
+        if (item->recreates)
+            version_recreate(a, service, item->target, c);
         else
             version_want(a, service, item->target, SERVICE_ROLLING_BACK);
     }
     service_address_give(a, c);
     text_set(&service->source, c->source);
-    (void)service_paths_settle(a, service, saved);
+    (void)service_paths_settle(a, service, item->recreates);
     service->stopped = service->removed = service->replaced = false;
 }
 

@@ -291,8 +291,7 @@ static void submission_follow(struct apply *a, const struct submission *s) {
         if (!service) continue;
         const struct version *wanted = state_version(a->state, service->version);
         const char *name = version_stack_name(wanted), *source = removal ? name : s->puts[i]->source;
-        if (was_redefined(service) && service->ticket < ticket)
-            service_change(a->state, service->number)->ticket = ticket;
+        if (was_redefined(service)) (void)service_claim(a->state, service, ticket);
         if (!name || !source || strcmp(name, source) != 0 || !is_news(a->state, service, s)) continue;
         if (map_count(&roles) < COMMAND_STACKS_MAX && name_set_add(&roles, service_role(a->state, service)))
             deployment_follow(a, stack_ensure(a->state, wanted), s);
@@ -373,7 +372,8 @@ void stacks_follow(struct apply *a, const Conclave__Log__Command *c) {
     if (c->stack_rollback) {
         const struct revision *latest =
             stack_latest(state_stack(a->state, c->stack_rollback->role, c->stack_rollback->stack));
-        if (a->outcome->code == OUTCOME_OK) text_set(&revision_change(a->state, latest)->user, command_user(c));
+        if (latest->number != c->stack_rollback->latest)
+            text_set(&revision_change(a->state, latest)->user, command_user(c));
         return;
     }
     moved_services_unmark(a->state);

@@ -108,11 +108,34 @@ static void plan_apply(struct apply *a, const struct revision *target, const str
     map_done(&awaited);
 }
 
-static enum outcome_code restore(struct apply *a, const struct revision *target, enum restore_mode mode) {
-    const struct revision *latest = stack_latest(revision_stack(a->state, target));
-    struct restore_plan *plan = restore_plan_new(a->state, target, mode);
+static enum outcome_code plan_order_check(struct apply *a, const struct restore_plan *plan, uint64_t ticket) {
+    for (size_t i = 0; i < plan->count; i++)
+        if (order_check(a, plan->items[i].name, ticket) != OUTCOME_OK) return OUTCOME_REFUSED;
+    return OUTCOME_OK;
+}
+
+/* The revision does not get the ticket, because clients recognize an automatic rollback by that. */
+static bool stack_claim(struct state *state, const struct stack_record *stack, const struct restore_plan *plan,
+                        uint64_t ticket) {
+    if (ticket <= stack->ticket) return false;
+    stack_change(state, stack)->ticket = ticket;
+    for (size_t i = 0; i < plan->count; i++)
+        (void)service_claim(state, state_service_by_name(state, plan->items[i].name), ticket);
+    return true;
+}
+
+/* `manual` is NULL for an automatic rollback, which takes no ticket and so overtakes nothing. */
+static enum outcome_code restore(struct apply *a, const struct revision *target,
+                                 const Conclave__Log__StackRollback *manual) {
+    const struct stack_record *stack = revision_stack(a->state, target);
+    enum restore_mode mode = RESTORE_AUTOMATIC;
+    if (manual) mode = manual->force ? RESTORE_FORCED : RESTORE_MANUAL;
+    const struct revision *latest = stack_latest(stack);
+    struct restore_plan *plan = restore_plan_new(a->state, target, mode, manual && manual->keep_secrets);
     enum outcome_code code;
-    if (plan->obstacle_count)
+    if (manual && plan_order_check(a, plan, manual->ticket) != OUTCOME_OK)
+        code = OUTCOME_REFUSED;
+    else if (plan->obstacle_count)
         code = apply_refuse(a, "%s", plan->obstacles[0].text);
     else if (!plan->changes && latest->status == REVISION_DEPLOYED &&
              (latest == target || latest->restored == target->ordinal))
@@ -120,6 +143,8 @@ static enum outcome_code restore(struct apply *a, const struct revision *target,
     else
         code = restore_plan_judge(a->state, plan, a->outcome);
     if (code == OUTCOME_OK) plan_apply(a, target, plan, mode == RESTORE_AUTOMATIC ? latest->ticket : 0);
+    bool claims = manual && (code == OUTCOME_OK || (code == OUTCOME_NO_CHANGE && manual->ticket));
+    if (claims && stack_claim(a->state, stack, plan, rollback_ticket(a->state, manual->ticket))) code = OUTCOME_OK;
     restore_plan_free(plan);
     return code;
 }
@@ -137,7 +162,7 @@ enum outcome_code apply_stack_rollback(struct apply *a, const Conclave__Log__Sta
         (void)apply_refuse(a, "The stack was modified by another request: see conclave stack history, and try again");
         return OUTCOME_CONFLICT;
     }
-    enum outcome_code code = restore(a, target, c->force ? RESTORE_FORCED : RESTORE_MANUAL);
+    enum outcome_code code = restore(a, target, c);
     if (code == OUTCOME_OK) stack_settle(a, stack);
     return code;
 }
@@ -157,7 +182,7 @@ static void atomic_undo(struct apply *a, struct revision *failed) {
         creation_undo(a, failed);
         text_set(&failed->notes,
                  "the stack was not running before, so its new services were removed; volumes are kept\n");
-    } else if (base && restore(a, base, RESTORE_AUTOMATIC) != OUTCOME_OK) {
+    } else if (base && restore(a, base, NULL) != OUTCOME_OK) {
         (void)snprintf(note, sizeof note, "the automatic rollback was rejected: %s\n", a->outcome->reason);
         text_set(&failed->notes, note);
     }

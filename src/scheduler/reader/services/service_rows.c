@@ -253,6 +253,7 @@ void service_write(struct json_writer *w, const struct question *q, const struct
         version_write(w, view, s, v);
     json_end_array(w);
     if (s) service_changes_write(w, s);
+    if (s && s->ticket) member_u64(w, "ticket", s->ticket);
     if (state_pins_images(view->state)) member_bool(w, "pins_images", true);
     listing_done(&l);
 }

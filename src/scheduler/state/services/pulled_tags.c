@@ -60,6 +60,8 @@ void pulled_tags_forget(struct state *state, const char *role, const char *stack
 const char *pulled_tags_fault(const struct state *state) {
     if (slab_count(&state->pulled_tags) > PULLED_TAGS_MAX) return "there are too many pulled tags";
     for (const struct pulled_tag *tag = NULL; (tag = tag_after(state, tag));)
-        if (!pulled_tag_valid(tag->role, tag->stack, tag->image, tag->digest)) return "a pulled tag is malformed";
+        if (!pulled_tag_valid(tag->role, tag->stack, tag->image, *tag->digest ? tag->digest : tag->staged) ||
+            (*tag->staged && !image_digest_valid(tag->staged)))
+            return "a pulled tag is malformed";
     return NULL;
 }

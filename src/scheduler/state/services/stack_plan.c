@@ -10,6 +10,7 @@
 #include "base/name_set.h"
 #include "scheduler/state/images.h"
 #include "scheduler/state/secrets.h"
+#include "scheduler/state/services/rollback.h"
 #include "scheduler/state/volumes/volumes.h"
 #include "services/spec/spec_order.h"
 #include "services/spec/spec_storage.h"
@@ -26,7 +27,7 @@ struct draft {
     struct buf foreign;        /* the last writer of each volume among the services that the revision lacks */
     struct map foreign_places; /* in `foreign`, from 1 */
     struct map noted_secrets;  /* name_set.h */
-    bool notes_cut;
+    bool notes_cut, keep_secrets;
 };
 
 static void note_add(struct draft *d, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
@@ -78,6 +79,15 @@ static Conclave__Services__Spec *saved_spec_relink(const struct draft *d, const 
     return spec;
 }
 
+static void secrets_keep(const struct draft *d, struct restore_item *item) {
+    const Conclave__Services__Spec *target = item->owned ? item->owned : item->target->parsed;
+    Conclave__Services__Spec *kept =
+        rollback_secrets_keep(&(struct secret_rollback){d->state, d->stack->role, item->service, target});
+    if (!kept) return;
+    stored_spec_free(item->owned);
+    item->owned = kept;
+}
+
 static void secret_require(struct draft *d, struct restore_item *item, const char *name, bool config) {
     const char *role = d->stack->role;
     bool has_role = strcmp(role, "*") != 0;
@@ -110,7 +120,9 @@ static void secrets_note(struct draft *d, const struct restore_item *item) {
         bool original = secret_is_original(d, item->target, use);
         uint32_t mounted = mounted_version(d, item, use->name);
         if ((original && mounted == use->version) || !name_set_add(&d->noted_secrets, use->name)) continue;
-        if (original)
+        if (original && spec_secret(item->put.spec, i)->version != use->version)
+            note_add(d, "%s %s keeps version %" PRIu32, kind, use->name, mounted);
+        else if (original)
             note_add(d, "%s %s is reverted from version %" PRIu32 " to version %" PRIu32, kind, use->name, mounted,
                      use->version);
         else
@@ -309,11 +321,13 @@ static void target_resolve(const struct draft *d, struct restore_item *item) {
     struct version target = *item->target;
     uint8_t packed[SPEC_PACKED_MAX];
     if (version_is_saved(&target)) item->owned = saved_spec_relink(d, item->target);
+    if (d->keep_secrets) secrets_keep(d, item);
     if (item->owned && conclave__services__spec__get_packed_size(item->owned) <= sizeof packed)
         target.spec = (struct bytes){packed, conclave__services__spec__pack(item->owned, packed)};
     const struct version *running = s ? state_version(d->state, s->previous ? s->previous : s->version) : NULL;
-    if (running && versions_alike(running, &target) && (running->succeeded || !target.succeeded))
-        item->target = running;
+    bool is_running = running && versions_alike(running, &target) && (running->succeeded || !target.succeeded);
+    if (is_running) item->target = running;
+    item->recreates = !is_running && (item->owned || version_is_saved(item->target));
     item->put.spec = item->owned ? item->owned : item->target->parsed;
 }
 
@@ -325,7 +339,7 @@ static enum restore_action action_of(struct draft *d, const struct restore_item 
         return RESTORE_UNCHANGED;
     /* Unlike a job, a service cannot change its version without running. */
     if (!spec->schedule && item->target->succeeded &&
-        !(exists && !s->stopped && item->target->slots == s->slot_count)) {
+        !(exists && !s->stopped && !(d->keep_secrets && item->recreates) && item->target->slots == s->slot_count)) {
         note_add(d, "%s was not rolled back, because it has run to completion and would run again", item->name);
         return RESTORE_KEEP;
     }
@@ -406,10 +420,10 @@ static void removals_plan(const struct draft *d) {
     map_done(&volumes);
 }
 
-struct restore_plan *restore_plan_new(const struct state *state, const struct revision *target,
-                                      enum restore_mode mode) {
+struct restore_plan *restore_plan_new(const struct state *state, const struct revision *target, enum restore_mode mode,
+                                      bool keep_secrets) {
     struct restore_plan *plan = calloc(1, sizeof *plan);
-    struct draft d = {state, revision_stack(state, target), target, mode, .plan = plan};
+    struct draft d = {state, revision_stack(state, target), target, mode, .plan = plan, .keep_secrets = keep_secrets};
     size_t members = revision_size(target), room = members + 1;
     CHECK(plan);
     for (const struct service *s = NULL; (s = stack_service_after(state, d.stack, s));)

@@ -22,6 +22,7 @@ struct restore_item {
     const char *name;
     enum restore_action action;
     bool lingers;                    /* it is removed only when the rollback is complete */
+    bool recreates;                  /* the service gets a new version, because it has none that matches `put` */
     const struct service *service;   /* NULL: there is none */
     const struct version *target;    /* NULL: the revision does not have the service */
     Conclave__Log__ServicePut put;   /* describes the target, with the secret versions that exist today */
@@ -48,7 +49,8 @@ static inline bool restore_item_puts(const struct restore_item *item) {
     return item->action == RESTORE_VERSION || item->action == RESTORE_CREATE;
 }
 
-struct restore_plan *restore_plan_new(const struct state *state, const struct revision *target, enum restore_mode mode);
+struct restore_plan *restore_plan_new(const struct state *state, const struct revision *target, enum restore_mode mode,
+                                      bool keep_secrets);
 void restore_plan_free(struct restore_plan *plan);
 /* Returns what apply would decide about the plan's puts, and changes nothing (apply_stack_rollback.c). */
 enum outcome_code restore_plan_judge(const struct state *state, const struct restore_plan *plan, struct outcome *ret);

@@ -1,0 +1,161 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A rejected deployment changes nothing, and of overlapping changes the one that began last wins."""
+
+import contextlib
+import json
+import os
+import pathlib
+import shutil
+
+import pytest
+from apart import needs_root
+from buildah_store import builder_set_up
+from fake_registry import FakeRegistry
+from testbed import PATIENCE, Testbed, isolate, until
+
+pytestmark = needs_root
+IDLE = {"network_mode": "none", "deploy": {"replicas": 0}}
+QUICK = {"network_mode": "none", "stop_grace_period": "0s", "deploy": {"update_config": {"monitor": "0s"}}}
+UP = "compose", "up", "-d"
+
+
+@pytest.fixture(scope="module")
+def bed():
+    where = isolate("deployment_order")
+    builder_set_up(where)
+    gate = 'touch "$GATE.reached"; until [ -e "$GATE" ]; do sleep 0.05; done'
+    script = f'#!/bin/sh\nif [ -n "$GATE" ]; then {gate}; fi\nexec {shutil.which("buildah")} "$@"\n'
+    (where / "bin/buildah").write_text(script)
+    (where / "bin/buildah").chmod(0o755)
+    os.environ["CONCLAVE_BUILDER"] = "buildah"
+    with Testbed(where / "c", images=True) as made:
+        yield made
+
+
+def checkout(bed: Testbed, stack: str, release: str, services: dict | None = None, **top) -> pathlib.Path:
+    """A project directory. By default, it builds an image that differs for each release."""
+    here = bed.where / release / stack
+    here.mkdir(parents=True)
+    (here / "Dockerfile").write_text(f"FROM scratch\nCOPY Dockerfile /{release}\n")
+    (here / "compose.yaml").write_text(json.dumps({"services": services or {"web": {"build": ".", **IDLE}}, **top}))
+    return here
+
+
+def unbuilt(bed: Testbed, command: str, **keys) -> dict:
+    return {"web": {"image": bed.image, "command": command, **IDLE, **keys}}
+
+
+def wanted(bed: Testbed, service: str) -> dict:
+    return next(one for one in bed.api("GET", f"services/{service}").json()["versions"] if one["wanted"])["spec"]
+
+
+@contextlib.contextmanager
+def slow_build(bed: Testbed, here: pathlib.Path, status: int):
+    """Runs a deployment whose build lasts until the end of the block."""
+    with bed.spawn(*UP, "--build", cwd=here, GATE=str(here / "gate")) as slow:
+        try:
+            until("the build", (here / "gate.reached").exists)
+            yield
+        finally:
+            (here / "gate").touch()
+        errors = slow.communicate(timeout=PATIENCE)[1]
+    assert slow.returncode == status and ("began later" in errors) == bool(status), errors
+
+
+def test_a_rejected_build_does_not_move_the_tag(bed):
+    older, newer = checkout(bed, "tags", "1"), checkout(bed, "tags", "2")
+    with slow_build(bed, older, status=1):
+        bed.cli(*UP, "--build", cwd=newer)
+        image = wanted(bed, "tags-web")["image"]
+    bed.cli(*UP, "--no-build", cwd=newer)
+    assert wanted(bed, "tags-web")["image"] == image
+    assert "tags-web:<none>" in bed.text("image", "ls")
+    bed.cli("compose", "create", "--build", cwd=older)
+    bed.cli(*UP, "--no-build", cwd=newer)
+    assert wanted(bed, "tags-web")["image"] != image
+
+
+@pytest.mark.parametrize(
+    "stack, command",
+    [
+        ("whole", "stack rollback --to 1"),
+        ("single", "rollback web"),
+        ("removed", "compose down"),
+        ("updated", "update web --env A=1"),
+        ("same", "compose up -d"),
+    ],
+)
+def test_a_slow_deployment_does_not_overwrite_a_later_command(bed, stack, command):
+    for release in "12":
+        here = checkout(bed, stack, release, unbuilt(bed, release))
+        bed.cli(*UP, cwd=here)
+    with slow_build(bed, checkout(bed, stack, "3"), status=1):
+        bed.cli(*command.split(), cwd=here)
+
+
+def test_scaling_and_one_off_commands_do_not_overtake_a_deployment(bed):
+    sleeper = {"image": bed.image, "command": "sleep 900", **QUICK}
+    here = checkout(bed, "daily", "1", {"web": sleeper, "tool": {**sleeper, "depends_on": ["web"]}})
+    bed.cli(*UP, "web", cwd=here)
+    with slow_build(bed, checkout(bed, "daily", "2"), status=0):
+        bed.cli("compose", "run", "--rm", "tool", "true", cwd=here, stdin="")
+        bed.cli("scale", "daily-web", 0)
+        bed.cli("stop", "daily-web")
+
+
+def test_a_deployment_wins_if_an_earlier_one_lands_after_its_plan(bed):
+    done = bed.where / "done"
+    orphan = {"command": f"sh -c 'trap : TERM; until [ -e {done} ]; do sleep 0.1; done'", "stop_grace_period": "60s"}
+    bed.up("late", {"services": {**unbuilt(bed, "1"), "orphan": orphan}})
+    with slow_build(bed, checkout(bed, "late", "2"), status=0):
+        later = bed.spawn(*UP, "--remove-orphans", cwd=checkout(bed, "late", "3", unbuilt(bed, "last")))
+        until("the removal", lambda: bed.json("ps", "late-orphan")["services"][0]["status"] == "removing")
+    done.touch()
+    errors = later.communicate(timeout=PATIENCE)[1]
+    assert later.returncode == 0, errors
+    assert "last" in wanted(bed, "late-web")["command"]
+
+
+def test_a_rejected_pull_does_not_move_the_tag(bed):
+    with contextlib.closing(FakeRegistry()) as registry:
+        web = {"image": f"{registry.address}/app", **IDLE}
+        good = checkout(bed, "pulls", "1", {"web": web})
+        bad = checkout(bed, "pulls", "2", {"web": {**web, "secrets": ["no"]}}, secrets={"no": {"external": True}})
+        first = registry.push("app", "1")["digest"]
+        bed.cli(*UP, cwd=good)
+        second = registry.push("app", "2")["digest"]
+        for words, here, status, digest in [
+            ("up -d --pull always", bad, 1, first),
+            ("run --pull always web true", bad, 1, first),
+            ("run --pull always web true", good, 0, second),
+        ]:
+            bed.cli("compose", *words.split(), cwd=here, status=status, stdin="")
+            bed.cli(*UP, cwd=good)
+            assert bed.json("ps", "pulls-web")["services"][0]["digest"] == digest, words
+
+
+def test_a_rejected_deployment_keeps_secrets_and_orphans(bed):
+    def release(number: str, names: str, size: int, **others) -> pathlib.Path:
+        services = unbuilt(bed, "true", secrets=list(names)) | others
+        here = checkout(bed, "files", number, services, secrets={name: {"file": "value"} for name in names})
+        (here / "value").write_text(number * size)
+        return here
+
+    bed.cli(*UP, cwd=release("1", "a", 1, orphan={"image": bed.image, **IDLE}))
+    before, too_large = bed.json("secret", "ls"), release("2", "abcd", 450_000)
+    for words in "up -p files --remove-orphans", "compose up -d --remove-orphans", "compose run web", "up -p files":
+        assert "1,500 KB" in bed.text(*words.split(), cwd=too_large, status=1, stdin="")
+        assert bed.json("secret", "ls") == before, words
+        bed.cli("ps", "files-orphan")
+
+
+@pytest.mark.parametrize("stack, command", [("plain", "scale web 2 --wait 60s"), ("docker", "compose scale web=2")])
+def test_a_scale_that_is_overtaken_fails(bed, stack, command):
+    nowhere = {"replicas": 0, "placement": {"constraints": ["node.hostname==absent"]}}
+    here = checkout(bed, stack, "1", unbuilt(bed, "true", deploy=nowhere))
+    bed.cli(*UP, cwd=here)
+    with bed.spawn(*command.split(), cwd=here) as waiting:
+        until("the new count", lambda: bed.json("ps", f"{stack}-web")["services"][0]["count"] == 2)
+        bed.cli("scale", f"{stack}-web", 0)
+        errors = waiting.communicate(timeout=PATIENCE)[1]
+    assert waiting.returncode == 1 and "superseded" in errors, errors
