@@ -53,7 +53,8 @@ class Handler(BaseHTTPRequestHandler):
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         headers = {name: value for name, value in self.headers.items() if name != "Expect"} | {"Connection": "close"}
         if self.path == "/redirect":
-            self.respond(307, {"Location": f"//{self.server.address}"})
+            with contextlib.suppress(OSError):
+                self.respond(307, {"Location": f"//{self.server.address}"})
         elif self.command == "GET" or PASSED.search(self.path.encode() + body):
             with contextlib.suppress(OSError):
                 self.stream(headers, body)

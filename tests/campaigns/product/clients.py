@@ -9,7 +9,7 @@ from collections.abc import Callable
 
 from product.model import Guarantee, Stack, Violation
 
-INTERVAL = 0.3
+INTERVAL = 0.5
 
 
 def ask(address: str, port: int, request: str, seconds: float = 5) -> str:

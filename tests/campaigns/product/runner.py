@@ -23,6 +23,10 @@ from product.plan import TENANTS, Plan, Round, Step
 from product.trial import Trial
 from product.turn import COLLEAGUE, Turn
 
+# Agents read /proc/net/tcp of each container, which scans the machine's whole socket table unless it has its own.
+SMALL_SOCKET_TABLES = """f=/proc/sys/net/ipv4/tcp_child_ehash_entries
+    echo "w $f - - - - 512" >/etc/tmpfiles.d/sockets.conf; systemd-tmpfiles --create sockets.conf"""
+
 
 class Runner:
     def __init__(self, trial: Trial, keep_going: bool):
@@ -42,6 +46,8 @@ class Runner:
 
     def set_up(self) -> None:
         trial = self.trial
+        for machine in trial.hosts.machines:
+            machine.run(SMALL_SOCKET_TABLES)
         permissions = {user: [f"run {role} in images"] for _, user, role in TENANTS}
         permissions["ada"] = ["run red as root", "host"]
         permissions[COLLEAGUE] = ["run red as root", "run blue as root", "host"]
