@@ -15,5 +15,5 @@ set_tests_properties(campaign_product PROPERTIES LABELS integration TIMEOUT 480 
   ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>")
 conclave_pytest(test_product_model test_product_model.py 60)
 # The campaign links its own static program. This target subjects the source to the warnings and to lint.
-add_library(campaign_part OBJECT product/part.c)
+add_library(campaign_part OBJECT product/part.c product/drbd/store.c)
 target_link_libraries(campaign_part PRIVATE conclave_options)

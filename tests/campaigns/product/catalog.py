@@ -13,7 +13,7 @@ EXCLUDED = {
         members add, members replace, agent forget, agent gone, agent revoke""",
     "It is a remedy for a fault, so recovery.py runs it.": "join, members remove",
     "It is another front end for the requests of the batch commands.": "sbatch, srun, scancel, scontrol",
-    "It needs a replicated volume, which hosts that share a kernel cannot have.": "volume verify, volume repair",
+    "It needs a replicated volume, so only the DRBD profile runs it.": "volume verify, volume repair",
 }
 
 

@@ -6,11 +6,12 @@ import pathlib
 from collections.abc import Callable, Collection
 from typing import Any
 
-from testbed import installed
+from testbed import guests, installed
 
 from product import plan, runner
 from product.applications import FEATURES
 from product.catalog import ACTIONS, CLIENT_FAULTS, FAULTS
+from product.drbd import runner as drbd
 
 
 @dataclasses.dataclass(frozen=True)
@@ -23,4 +24,5 @@ class Profile:
 
 PROFILES = {
     "hosts": Profile(installed.prepare, plan.draw, runner.run_plan, [*ACTIONS, *FAULTS, *CLIENT_FAULTS, *FEATURES]),
+    "drbd": Profile(guests.prepare, drbd.draw, drbd.run_plan, drbd.NAMES),
 }

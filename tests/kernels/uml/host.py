@@ -38,6 +38,12 @@ class Host:
         subprocess.run(["mkfs.ext4", "-q", "-m", "0", "-T", "default", "-E", "nodiscard,assume_storage_prezeroed=1",
                         self._disk, f"{disk_mb}M"], stdout=subprocess.DEVNULL, check=True)
 
+    def pin(self, index: int) -> None:
+        """Keeps the guest on one CPU from its next boot. Each of its system calls switches between two processes,
+        which takes much longer across the CPUs of a busy machine."""
+        cpus = sorted(os.sched_getaffinity(0))
+        self._command[:0] = ["taskset", "--cpu-list", str(cpus[index % len(cpus)])]
+
     # ---- commands ----
 
     def attempt(self, script: str, timeout: float = 120) -> tuple[int, str]:
