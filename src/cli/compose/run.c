@@ -32,6 +32,7 @@ struct compose_run {
     struct flag_list volumes, published, labels, cap_add, cap_drop, env_files;
     const char *entrypoint, *name, *pull, *builder;
     bool build, quiet, no_deps, remove, remove_orphans, service_ports, use_aliases;
+    bool write_stated; /* --write=VALUE overrides x-run-write */
 };
 
 static struct stack_texts texts_of(const struct flag_list *list) {
@@ -199,17 +200,22 @@ static int service_prepare(struct compose_run *r, struct compose_service *servic
     ServiceView *deployed = NULL;
     struct buf changes;
     service->has_count = false;
+    if (!r->write_stated) r->job.write |= service->run_write;
     int rc = service_look(client, service->name, &client->arena, &deployed);
     if (rc == 0) rc = service_source_check(client, deployed, project->source, "use another project name with -p");
     if (rc == 0 && !r->c.dry_run) rc = order_begin(client);
     if (rc == 0) rc = image_builds_run(client, &r->images, &service, 1);
     if (rc == 0) rc = values_plan(client, values, &project->stack, service, deployed);
+    r->job.writable_mounts = stack_run_writable_mounts(service->spec);
     if (rc == 0 && !r->job.write) rc = local_edits_mount(&r->c, values, service->spec);
     if (rc || r->c.dry_run) return rc;
     buf_init(&changes, COMPOSE_FILE_MAX);
     (void)service_compare(client, service, deployed, &changes);
     buf_done(&changes);
+    /* Anonymous volumes stay writable, but are no longer counted in the job. */
+    size_t with_anonymous = stack_run_writable_mounts(service->spec);
     anonymous_volumes_replace(client, service->spec);
+    r->job.writable_mounts -= with_anonymous - stack_run_writable_mounts(service->spec);
     a->definition = (char *)service_json(client, service);
     a->source = (char *)project->source;
     a->digest = (char *)service->digest;
@@ -265,7 +271,7 @@ static int run(struct compose_run *r) {
 CLI_COMMAND("compose", "run", compose_run_main, "SERVICE [COMMAND...]",
             .help = "run a one-off command in a new container");
 int compose_run_main(int argc, char **argv) {
-    struct compose_run r = {.job = {.client = &r.c.client, .asked = CONCLAVE__CATALOG__ONE_OFF__INIT},
+    struct compose_run r = {.job = {.client = &r.c.client, .asked = CONCLAVE__CATALOG__ONE_OFF__INIT, .argc = argc},
                             .session = SESSION_DEFAULTS};
     const struct flag table[] = {
         SESSION_FLAGS(r.session, r.job.env),
@@ -292,5 +298,7 @@ int compose_run_main(int argc, char **argv) {
         {0}};
     int code;
     if (compose_begin(&r.c, table, argc, argv, &code)) return code;
+    for (int i = 1; i < argc - (int)r.c.operands.count; i++)
+        r.write_stated |= !strncmp(argv[i], "--write=", strlen("--write="));
     return compose_end(&r.c, run(&r));
 }

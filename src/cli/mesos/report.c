@@ -6,8 +6,6 @@
 
 #include "wire/json_write.h"
 
-#define PLAIN_LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-+=.,:/@"
-
 const char *program_name(enum mesos_program program) {
     return program == MESOS_MASTER ? "master" : "agent";
 }
@@ -15,17 +13,6 @@ const char *program_name(enum mesos_program program) {
 const char *verdict_name(enum verdict verdict) {
     static const char *const names[] = {"honoured", "noted", "needs TLS", "refused"};
     return names[verdict];
-}
-
-const char *shell_word(struct arena *arena, const char *text) {
-    if (*text && !text[strspn(text, PLAIN_LETTERS)]) return text;
-    char *word = arena_alloc(arena, 4 * strlen(text) + 3), *end = word;
-    if (!word) return "''";
-    *end++ = '\'';
-    for (; *text; text++)
-        end = stpcpy(end, *text == '\'' ? "'\\''" : (char[]){*text, '\0'});
-    (void)stpcpy(end, "'");
-    return word;
 }
 
 /* ---- for people ---- */

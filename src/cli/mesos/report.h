@@ -4,6 +4,7 @@
 #define CONCLAVE_CLI_MESOS_REPORT_H
 
 #include "cli/mesos/users.h"
+#include "cli/term/shell_word.h"
 
 struct import {
     struct translation programs[MESOS_PROGRAMS];
@@ -16,7 +17,5 @@ int report_print_json(const struct import *import, struct err *err);
 
 const char *program_name(enum mesos_program program); /* "master" */
 const char *verdict_name(enum verdict verdict);
-/* Returns the text as one word for a shell. */
-const char *shell_word(struct arena *arena, const char *text);
 
 #endif

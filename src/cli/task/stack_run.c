@@ -19,6 +19,7 @@
 #include "cli/task/exec.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/plain.h"
+#include "cli/term/shell_word.h"
 #include "services/spec/spec_one_off.h"
 
 #define POLL_MS         100
@@ -52,6 +53,15 @@ static bool has_started(const CopyRow *run) {
     return run->state && !strcmp(run->state, "TASK_RUNNING");
 }
 
+size_t stack_run_writable_mounts(const Conclave__Services__Spec *spec) {
+    size_t count = 0;
+    for (size_t i = 0; i < spec->n_volumes; i++)
+        count += spec_volume_writes(spec->volumes[i]);
+    for (size_t i = 0; i < spec->n_configs; i++)
+        count += spec->configs[i]->writable != 0;
+    return count;
+}
+
 /* Returns ERR_BUSY while the task has not started. Otherwise the session has taken place, or never will. */
 static int job_enter(struct stack_run *r, const ServiceView *view) {
     const ServiceRow *job = view ? view->services[0] : NULL;
@@ -59,6 +69,7 @@ static int job_enter(struct stack_run *r, const ServiceView *view) {
         return err_set(&r->client->err, ERR_CLOSED, "%s was removed or could not be scheduled within five minutes",
                        r->job);
     const CopyRow *run = view->n_copies ? view->copies[0] : NULL;
+    r->guarded = !r->write && stack_run_writable_mounts(service_wanted(view).spec) < r->writable_mounts;
     if (r->asked.detached && run && has_started(run)) return 0;
     if (run && run->task && run->state && !strcmp(run->state, "TASK_RUNNING"))
         return exec_enter(&r->client->o, run->task, job->framework, r->wish, exec_session_run, &r->client->err);
@@ -123,6 +134,29 @@ static void request_complete(struct stack_run *r) {
         a->environment[a->n_environment++] = (char *)r->env.items[i];
 }
 
+/* Prints the command line with --write after the subcommand. The kernel's record also has the global flags. */
+static void write_hint_print(const struct stack_run *r) {
+    FILE *file = fopen("/proc/self/cmdline", "re");
+    char *word = NULL;
+    size_t size = 0;
+    int left = 0;
+    if (!file) return;
+    while (getdelim(&word, &size, '\0', file) > 0)
+        left++;
+    rewind(file);
+    fputs("conclave: the command failed with read-only mounts; if it can safely write to them while the service is "
+          "running, use:\n ",
+          stderr);
+    for (; getdelim(&word, &size, '\0', file) > 0; left--) {
+        bool overrides = left > (int)r->asked.n_command && !strncmp(word, "--write=", strlen("--write="));
+        if (!overrides) fprintf(stderr, " %s", shell_word(&r->client->arena, word));
+        if (left == r->argc) fputs(" --write", stderr);
+    }
+    (void)fputc('\n', stderr);
+    free(word);
+    (void)fclose(file);
+}
+
 int stack_run(struct stack_run *r, const char *service) {
     r->wish.owns_task = true;
     request_complete(r);
@@ -132,13 +166,17 @@ int stack_run(struct stack_run *r, const char *service) {
     if (made) rc = job_follow(r);
     if (rc < 0) (void)fail(&r->client->err);
     if (*r->job && (rc || !r->asked.detached)) job_remove(r);
+    if (rc > 0 && rc != EXIT_INTERRUPTED && r->guarded) write_hint_print(r);
     if (rc >= 0) return rc;
     return made && rc == ERR_INVALID ? -EXIT_CANNOT_RUN : -EXIT_NO_STATUS;
 }
 
 static int deployed_run(struct stack_run *r, const char *service) {
     ServiceView *view = NULL;
-    if (service_need(r->client, service, &view) == 0) return abs(stack_run(r, view->services[0]->name));
+    if (service_need(r->client, service, &view) == 0) {
+        r->writable_mounts = stack_run_writable_mounts(service_wanted(view).spec);
+        return abs(stack_run(r, view->services[0]->name));
+    }
     (void)fail(&r->client->err);
     return EXIT_NO_STATUS;
 }
@@ -150,7 +188,7 @@ CLI_COMMAND("stack", "run", stack_run_main, "SERVICE [COMMAND...]",
                      "running copy writes to are mounted read-only.");
 int stack_run_main(int argc, char **argv) {
     struct service_client c = {0};
-    struct stack_run r = {.client = &c, .asked = CONCLAVE__CATALOG__ONE_OFF__INIT};
+    struct stack_run r = {.client = &c, .asked = CONCLAVE__CATALOG__ONE_OFF__INIT, .argc = argc};
     Conclave__Catalog__OneOff *a = &r.asked;
     const char *entrypoint = NULL, *user = NULL, *directory = NULL;
     bool no_terminal = false, usual = false;

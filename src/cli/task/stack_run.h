@@ -13,8 +13,11 @@ struct stack_run {
     struct exec_wish wish;           /* the caller sets `terminal` and `no_stdin` */
     struct flag_list env;
     bool write, beside_exclusive;
+    size_t writable_mounts;         /* of the service, from stack_run_writable_mounts */
+    int argc;                       /* of the subcommand, to find its place in the command line */
     char job[SERVICE_NAME_MAX + 1]; /* set once the job exists */
     /* private */
+    bool guarded; /* The job has fewer writable mounts than the service. */
     char id[ONE_OFF_ID_DIGITS + 1], said[512];
 };
 
@@ -26,6 +29,7 @@ struct stack_run {
             "run even if the service is exclusive (x-exclusive) and already running"                                   \
     }
 
+size_t stack_run_writable_mounts(const Conclave__Services__Spec *spec);
 /* `service` is a name in the cluster. Returns the command's exit status, or 0 once a detached command has started.
  * An error is printed, and returned as the negated exit status of conclave stack run. */
 int stack_run(struct stack_run *r, const char *service);

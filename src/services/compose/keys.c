@@ -136,6 +136,7 @@ const struct stack_key stack_service_keys[] = {
     NOTED("x-fetch", NULL, ONLY_PLAIN),
     NOTED("x-options", NULL, ONLY_PLAIN),
     SAME("x-role"),
+    READ("x-run-write", stack_run_write_read),
     READ("x-shared-paths", stack_shared_paths_read),
     READ("x-confined", stack_confined_read),
     READ("x-socket-families", stack_socket_families_read),

@@ -23,9 +23,9 @@ extern void (*const stack_steps[])(struct stack_reader *r);
 typedef void stack_key_reader(struct stack_reader *r, const struct tree_item *item);
 
 /* process.c */
-stack_key_reader stack_confined_read, stack_stdio_read, stack_socket_families_read, stack_entrypoint_read,
-    stack_command_read, stack_pairs_read, stack_label_file_read, stack_env_file_read, stack_environment_read,
-    stack_test_read, stack_timing_read, stack_health_read;
+stack_key_reader stack_confined_read, stack_stdio_read, stack_run_write_read, stack_socket_families_read,
+    stack_entrypoint_read, stack_command_read, stack_pairs_read, stack_label_file_read, stack_env_file_read,
+    stack_environment_read, stack_test_read, stack_timing_read, stack_health_read;
 /* Adds KEY=VALUE to x-options as a correction (stack_corrects), from feature level 4 on. */
 void stack_parameter_add(struct stack_reader *r, char *option);
 void stack_health_step(struct stack_reader *r);

@@ -42,6 +42,14 @@ void stack_stdio_read(struct stack_reader *r, const struct tree_item *item) {
         (void)stack_set(r, item, r->path, "true");
 }
 
+/* Earlier releases ignored this key, so an invalid value is not an error. It leaves the safeguard in place. */
+void stack_run_write_read(struct stack_reader *r, const struct tree_item *item) {
+    const char *text = item->value->kind == TREE_TEXT ? item->value->text : NULL;
+    r->service->run_write = text && stack_is_among(text, YES);
+    if (!text || (*text && !r->service->run_write && !stack_is_among(text, NO)))
+        stack_note(r, item, "ignoring this value; use true or false");
+}
+
 /* ---- commands ---- */
 
 /* Returns the words of a list or of a line. */

@@ -231,7 +231,7 @@ void stack_option(struct stack_reader *r, const struct tree_item *item, const ch
 static const char *place_of(const char *key) {
     if (stack_is_among(key, "|x-replicated|x-size|x-keep|x-per-copy|")) return "a top-level volume definition";
     if (stack_is_among(key, "|x-failover|")) return "the top level of the file";
-    return stack_is_among(key, "|x-exclusive|x-exclusive-lease|") ? "the service itself" : NULL;
+    return stack_is_among(key, "|x-exclusive|x-exclusive-lease|x-run-write|") ? "the service itself" : NULL;
 }
 
 static bool has_row(const struct stack_key *key, const char *name) {

@@ -39,7 +39,7 @@ static const struct rule {
     {"services.*.volumes_from.*", OPTIONS, "|ro|rw|", .field = 1},
     {"volumes.*.driver_opts.o", OPTIONS, "|ro|rw|bind|rbind|", .field = 0},
 
-    {"services.*.x-exclusive", .spelling = SWITCH},
+    {"services.*.x-exclusive|x-run-write", .spelling = SWITCH},
 
     {"services.*.scale|pids_limit|cpu_quota|cpu_period|mem_limit|mem_reservation|shm_size", .spelling = INTEGER},
     {"services.*.healthcheck.retries", .spelling = INTEGER},
