@@ -35,7 +35,9 @@ enum {
     LAUNCH_LEASE_MS = 530 << 3,
     LAUNCH_STORAGE = 540 << 3 | 2,
     LAUNCH_DENIED_SOCKETS = 694 << 3,
-    LAUNCH_ROUTED_PORT = 770 << 3
+    LAUNCH_ROUTED_PORT = 770 << 3,
+    LAUNCH_REPORTS_UNOPENED = 830 << 3,
+    LAUNCH_EXPOSED_PORT = 831 << 3
 };
 
 #define CLUSTER_ID_BYTES 16
@@ -104,7 +106,7 @@ static size_t launch_bound(const Conclave__Link__Launch *l, size_t resources_len
         bound += CANONICAL_FIELD_MAX + message_size(l->volumes[i]);
     for (size_t i = 0; i < l->n_storage; i++)
         bound += CANONICAL_FIELD_MAX + message_size(l->storage[i]);
-    bound += l->n_routed_ports * CANONICAL_FIELD_MAX;
+    bound += (l->n_routed_ports + l->n_exposed_ports + 1) * CANONICAL_FIELD_MAX;
     return bound + (l->has_framework_info ? l->framework_info.len : 0);
 }
 
@@ -138,6 +140,10 @@ int order_launch_encode(const Conclave__Link__Launch *launch, const struct resou
     if (launch->has_denied_sockets) p = canonical_put_number(p, LAUNCH_DENIED_SOCKETS, launch->denied_sockets);
     for (size_t i = 0; i < launch->n_routed_ports; i++)
         p = canonical_put_number(p, LAUNCH_ROUTED_PORT, launch->routed_ports[i]);
+    if (launch->has_reports_unopened)
+        p = canonical_put_number(p, LAUNCH_REPORTS_UNOPENED, launch->reports_unopened != 0);
+    for (size_t i = 0; i < launch->n_exposed_ports; i++)
+        p = canonical_put_number(p, LAUNCH_EXPOSED_PORT, launch->exposed_ports[i]);
     CHECK((size_t)(p - begin) <= bound);
     ret->len += (size_t)(p - begin);
     return 0;

@@ -221,6 +221,7 @@ static bool describe(struct instance *task, const struct launch_task *launched) 
     checkups_describe(task, info);
     step_check_init(task, info);
     port_check_init(task, launched->routed_ports, launched->routed_port_n);
+    if (launched->reports_unopened) port_check_expose(task, launched->exposed_ports, launched->exposed_port_n);
     return task->name && task->role && (task->warning || !warning[0]);
 }
 

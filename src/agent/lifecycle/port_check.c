@@ -14,12 +14,45 @@
 #define STARTUP_MS        5000 /* A copy has this long to open its port. */
 #define CLOSED_RECHECK_MS 2000
 #define OPEN_RECHECK_MS   30000
+#define EXPOSED_EAGER_MS  60000 /* Dependents may be waiting, so a copy is checked often for this long. */
+#define EAGER_RECHECK_MS  250
 #define TABLE_LINES_MAX   1024
 
 void port_check_init(struct instance *task, const uint32_t *ports, size_t count) {
     for (size_t i = 0; i < count && i < ROUTED_PORTS_MAX; i++)
         task->listening.routed[i] = (uint16_t)ports[i];
     task->listening.report.numbers[PORT_AWAITED] = task->listening.routed[0];
+}
+
+void port_check_expose(struct instance *task, const uint32_t *ports, size_t count) {
+    for (size_t i = 0; i < count && i < ROUTED_PORTS_MAX; i++)
+        task->listening.exposed[i] = (uint16_t)ports[i];
+    task->listening.exposure = EXPOSED_UNREAD;
+}
+
+struct image_ports {
+    uint16_t numbers[PREPARER_EXPOSED_BYTES / 2 + 1];
+    size_t count;
+};
+
+static struct image_ports image_ports_read(const struct instance *task, int work_fd) {
+    char text[PREPARER_EXPOSED_BYTES + 1];
+    struct image_ports ret = {0};
+    if (container_dir_text(work_fd, task->path, PREPARER_EXPOSED, text, sizeof text) != 0) return ret;
+    for (char *rest = text, *word; (word = strsep(&rest, " "));) {
+        uint64_t port;
+        if (number_parse(word, strlen(word), UINT16_MAX, &port)) ret.numbers[ret.count++] = (uint16_t)port;
+    }
+    return ret;
+}
+
+void port_check_begin(struct instance *task, int work_fd) {
+    struct task_listening *check = &task->listening;
+    if (check->exposure != EXPOSED_UNREAD || !task->path) return;
+    uint16_t first = check->exposed[0] ? check->exposed[0] : image_ports_read(task, work_fd).numbers[0];
+    if (container_dir_has(work_fd, task->path, PREPARER_CHECK)) first = 0;
+    check->exposure = first ? EXPOSED_WATCHED : EXPOSED_IGNORED;
+    check->report.numbers[PORT_UNOPENED] = first;
 }
 
 const struct port_report *port_check_report(const struct instance *task) {
@@ -48,28 +81,50 @@ static bool table_read(pid_t pid, const char *name, struct tcp_listeners *ret) {
 /* Prefers an exposed port on which the copy really listens. */
 static void alternatives_find(const struct instance *task, int work_fd, const struct tcp_listeners *listeners,
                               struct port_report *report) {
-    char exposed[PREPARER_EXPOSED_BYTES + 1];
+    const struct image_ports exposed = image_ports_read(task, work_fd);
     uint16_t *ports = report->numbers;
-    if (container_dir_text(work_fd, task->path, PREPARER_EXPOSED, exposed, sizeof exposed) != 0) *exposed = '\0';
-    for (char *rest = exposed, *word; !ports[PORT_LISTENING] && (word = strsep(&rest, " "));) {
-        uint64_t port;
-        if (!number_parse(word, strlen(word), UINT16_MAX, &port)) continue;
-        if (tcp_listeners_have(listeners, (uint16_t)port, false)) ports[PORT_LISTENING] = (uint16_t)port;
-        if (ports[PORT_LISTENING] || !ports[PORT_EXPOSED]) ports[PORT_EXPOSED] = (uint16_t)port;
+    for (size_t i = 0; !ports[PORT_LISTENING] && i < exposed.count; i++) {
+        uint16_t port = exposed.numbers[i];
+        if (tcp_listeners_have(listeners, port, false)) ports[PORT_LISTENING] = port;
+        if (ports[PORT_LISTENING] || !ports[PORT_EXPOSED]) ports[PORT_EXPOSED] = port;
     }
     for (size_t i = 0; !ports[PORT_LISTENING] && i < listeners->count; i++)
         if (!listeners->items[i].loopback) ports[PORT_LISTENING] = listeners->items[i].port;
     if (tcp_listeners_have(listeners, ports[PORT_CLOSED], true)) ports[PORT_LISTENING] = ports[PORT_CLOSED];
 }
 
-bool port_check_run(struct instance *task, int work_fd, uint64_t now_ms) {
+static bool listeners_read(const struct instance *task, struct tcp_listeners *ret) {
+    pid_t pid = runner_shim_pid(task);
+    return pid && table_read(pid, "tcp", ret) && table_read(pid, "tcp6", ret);
+}
+
+/* A loopback address does not count, because some databases listen there while they initialize. */
+static bool exposed_check(struct instance *task, int work_fd, uint64_t now_ms) {
+    struct task_listening *check = &task->listening;
+    port_check_begin(task, work_fd);
+    if (check->exposure != EXPOSED_WATCHED || now_ms < check->exposed_next_ms) return false;
+    const struct image_ports image = image_ports_read(task, work_fd);
+    struct tcp_listeners listeners = {0};
+    bool is_open = !listeners_read(task, &listeners);
+    for (size_t i = 0; i < ROUTED_PORTS_MAX && check->exposed[i]; i++)
+        is_open |= tcp_listeners_have(&listeners, check->exposed[i], false);
+    for (size_t i = 0; i < image.count; i++)
+        is_open |= tcp_listeners_have(&listeners, image.numbers[i], false);
+    bool is_eager = now_ms < task->workload.up_ms + EXPOSED_EAGER_MS;
+    check->exposed_next_ms = now_ms + (is_eager ? EAGER_RECHECK_MS : OPEN_RECHECK_MS);
+    if (!is_open) return true;
+    check->exposure = EXPOSED_IGNORED;
+    check->report.numbers[PORT_UNOPENED] = 0;
+    check->unreported = true;
+    return true;
+}
+
+static bool routed_check(struct instance *task, int work_fd, uint64_t now_ms) {
     struct task_listening *check = &task->listening;
     if (!check->routed[0] || now_ms < check->next_ms) return false;
-    if (task->workload.state != WORKLOAD_RUNNING || task->workload.kill != KILL_NONE) return false;
     struct tcp_listeners listeners = {0};
-    struct port_report report = {0};
-    pid_t pid = runner_shim_pid(task);
-    bool known = pid && table_read(pid, "tcp", &listeners) && table_read(pid, "tcp6", &listeners);
+    struct port_report report = {.numbers[PORT_UNOPENED] = check->report.numbers[PORT_UNOPENED]};
+    bool known = listeners_read(task, &listeners);
     uint16_t closed = 0;
     for (size_t i = 0; known && !closed && i < ROUTED_PORTS_MAX; i++)
         if (!tcp_listeners_have(&listeners, check->routed[i], false)) closed = check->routed[i];
@@ -83,4 +138,10 @@ bool port_check_run(struct instance *task, int work_fd, uint64_t now_ms) {
     check->unreported |= memcmp(&report, &check->report, sizeof report) != 0;
     check->report = report;
     return true;
+}
+
+bool port_check_run(struct instance *task, int work_fd, uint64_t now_ms) {
+    if (task->workload.state != WORKLOAD_RUNNING || task->workload.kill != KILL_NONE) return false;
+    bool ran = exposed_check(task, work_fd, now_ms);
+    return routed_check(task, work_fd, now_ms) || ran;
 }

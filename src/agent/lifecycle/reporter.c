@@ -28,6 +28,7 @@
 #define STATUS_BYTES_MAX  TASK_BYTES_MAX
 
 struct reporter {
+    size_t next_checked; /* position in the task table at which the port checks continue */
     struct reporter_options options;
     struct queue due;      /* instance.delivering.in_send */
     struct queue gathered; /* likewise; they become due together */
@@ -142,7 +143,7 @@ static bool wait_status_read(const struct store *store, const struct instance *e
     return end.kind == EXIT_STATUS || end.kind == EXIT_SIGNAL;
 }
 
-static int status_of(const struct reporter *r, const struct instance *task, const struct workload_update *update,
+static int status_of(const struct reporter *r, struct instance *task, const struct workload_update *update,
                      const uint8_t uuid[16], const Mesos__V1__TaskStatus *given, struct buf *ret) {
     const struct task_parent *parent = task->parent;
     char address[64], digest[2 * IMAGE_DIGEST_TEXT], volumes[IMAGE_VOLUMES_BYTES + 1], paths[HOST_PATHS_BYTES + 1];
@@ -157,6 +158,7 @@ static int status_of(const struct reporter *r, const struct instance *task, cons
     buf_init(&end, STATUS_BYTES_MAX);
     bool has_end = task->workload.batch && task_state_terminal(update->state) &&
                    task_end_print(r->options.store->work_fd, task, update->state == TASK_FINISHED, &end) == 0;
+    if (update->state == TASK_RUNNING) port_check_begin(task, r->options.store->work_fd);
     const struct status_facts facts = {.agent_id = r->options.store->agent_id,
                                        .ip = address_of(r, task, address, sizeof address),
                                        .digest = digest_of(r, task, digest, sizeof digest),
@@ -342,13 +344,19 @@ static void progress_report(struct reporter *r, struct instance *task, uint64_t 
 void reporter_tick(struct reporter *r) {
     const struct task_table *tasks = r->options.tasks;
     uint64_t now = clock_mono_ms(), checked_ms = now;
+    /* A round of checks may take several ticks, or tasks that are always due would starve those after them. */
+    size_t position = 0, first_checked = r->next_checked;
+    r->next_checked = 0;
     for (struct instance *t = task_table_next(tasks, NULL); t; t = task_table_next(tasks, t)) {
         if (t->workload.state == WORKLOAD_PREPARING) progress_report(r, t, now);
-        if (checked_ms < now + PORT_CHECKS_MS && port_check_run(t, r->options.store->work_fd, now)) {
+        bool has_turn = position >= first_checked && checked_ms < now + PORT_CHECKS_MS;
+        if (!has_turn && position > first_checked && !r->next_checked) r->next_checked = position;
+        position++;
+        if (has_turn && port_check_run(t, r->options.store->work_fd, now)) {
             reporter_health(r, t);
             checked_ms = clock_mono_ms();
         }
-        if (checked_ms < now + PORT_CHECKS_MS && step_check_run(t, now)) checked_ms = clock_mono_ms();
+        if (has_turn && step_check_run(t, now)) checked_ms = clock_mono_ms();
         if (t->delivering.sends == 0 || !updates_head(&t->updates)) continue;
         if (now - t->delivering.sent_ms >= reporter_pause_ms(t->delivering.sends)) reporter_due(r, t);
     }

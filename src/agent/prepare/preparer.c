@@ -109,7 +109,7 @@ static int image_read(struct preparer *p, const char *entry_path, struct err *er
         rc = err_sys(err, errno, "setting the sandbox owner");
     if (rc == 0) rc = image_check_take(job, entry, err);
     if (rc == 0) rc = image_volumes_find(job, config, &p->writable, err);
-    if (rc == 0 && job->order->has_address) image_ports_save(job, config);
+    if (rc == 0 && (job->order->has_address || job->order->image_volumes)) image_ports_save(job, config);
     if (rc == 0) rc = stop_signal_save(job, json_string_value(json_object_get(config, "StopSignal")), err);
     return rc ? rc : oci_process_make(job, config, image_user_home(root, job->user.uid), &p->process, err);
 }

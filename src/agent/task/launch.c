@@ -84,6 +84,9 @@ static int content_read(struct launch *l, const Conclave__Link__Launch *m) {
     l->tasks[0].storage_n = m->n_storage;
     l->tasks[0].routed_ports = m->routed_ports;
     l->tasks[0].routed_port_n = m->n_routed_ports;
+    l->tasks[0].exposed_ports = m->exposed_ports;
+    l->tasks[0].exposed_port_n = m->n_exposed_ports;
+    l->tasks[0].reports_unopened = m->reports_unopened;
     l->tasks[0].attachment = m->attachment;
     l->tasks[0].framework_user = m->user;
     l->tasks[0].all_networks = m->all_networks;

@@ -11,6 +11,7 @@
 #include "cli/service/restarts.h"
 #include "cli/service/stack_client.h"
 #include "services/body/tree.h"
+#include "services/spec/exposed_ports.h"
 #include "services/spec/spec_order.h"
 #include "wire/health/services.h"
 
@@ -162,7 +163,35 @@ static bool is_completed_step(const ServiceView *view) {
     return restart && restart->implied && !view->services[0]->trouble && !strcmp(view->services[0]->status, "finished");
 }
 
-static int copies_judge(const struct startup *s, const struct startup_member *m, const ServiceView *view) {
+static bool has_health_check(const ServiceView *view) {
+    const Conclave__Services__Health *health = service_wanted(view).spec->health;
+    bool found = health && !health->of_image;
+    for (size_t i = 0; i < view->n_copies; i++)
+        found |= view->copies[i]->image_check;
+    return found;
+}
+
+/* The leader delays only new versions, so this command waits for the port on behalf of a one-off container. */
+static bool port_holds(const struct startup *s, struct startup_member *m, const ServiceView *view) {
+    const Dependency *need = need_of(s, s->dependent, m);
+    for (size_t i = 0; need && dependency_condition(need) == CONDITION_HEALTHY && i < view->n_copies; i++) {
+        const CopyRow *copy = view->copies[i];
+        if (!copy->unopened_port) continue;
+        bool is_recent = !m->was_active || clock_wall_ms() < copy->started_wall_ms + PORT_WAIT_MS;
+        if (is_recent && !m->port_wait_ms) {
+            m->port_wait_ms = clock_mono_ms();
+            service_say(&s->compose->client, "%s: no health check; waiting up to %d s for port %u", m->name,
+                        PORT_WAIT_MS / 1000, copy->unopened_port);
+        }
+        if (is_recent && clock_mono_ms() < m->port_wait_ms + PORT_WAIT_MS) return true;
+        fprintf(stderr, "conclave: note: %s is not listening on port %u; continuing anyway\n", m->name,
+                copy->unopened_port);
+        break;
+    }
+    return false;
+}
+
+static int copies_judge(const struct startup *s, struct startup_member *m, const ServiceView *view) {
     struct service_client *client = &s->compose->client;
     const ServiceRow *row = view->services[0];
     const struct goal goal = goal_of(s, m);
@@ -185,8 +214,9 @@ static int copies_judge(const struct startup *s, const struct startup_member *m,
     if (deployment_verdict_of(&rules, &facts) != DEPLOYMENT_SUCCEEDED) return WAIT_AS_USUAL;
     service_doubt_warn(row);
     const char *state = m->was_active ? "running" : "started";
-    if (facts.accepted) service_say(client, "%s: %s", m->name, goal.condition == CONDITION_HEALTHY ? "healthy" : state);
-    return WAIT_SUCCEEDED;
+    if (goal.condition == CONDITION_HEALTHY) state = has_health_check(view) ? "healthy" : "running (no health check)";
+    if (facts.accepted) service_say(client, "%s: %s", m->name, state);
+    return port_holds(s, m, view) ? WAIT_LONGER : WAIT_SUCCEEDED;
 }
 
 static int member_judge(void *ctx, struct awaited *service, const ServiceView *view) {
@@ -197,6 +227,7 @@ static int member_judge(void *ctx, struct awaited *service, const ServiceView *v
         stack_report("%s: not healthy after %" PRIu64 " s; see conclave why %s", m->name, s->wait_timeout_s, m->name);
         return WAIT_FAILED;
     }
+    if (m->port_wait_ms) return port_holds(s, m, view) ? WAIT_LONGER : WAIT_SUCCEEDED;
     if (m->action) return action_take(s, m, view, &service->version);
     if (replaced_copies_kill(s, view)) return s->compose->client.err.code;
     bool is_steady = !row->stopped && !row->deployment && !row->waits_for && row->version == service->version;

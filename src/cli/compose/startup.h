@@ -17,6 +17,7 @@ struct startup_member {
     enum startup_action action; /* taken once its dependencies have settled */
     bool was_active;            /* before the command */
     uint64_t known_end_ms;      /* Copies that ended until then belong to an earlier run. */
+    uint64_t port_wait_ms;      /* private: when the wait for its port began */
     bool has_settled, has_failed;
 };
 

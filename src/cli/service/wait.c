@@ -35,7 +35,7 @@ struct watch {
     uint64_t steady_ms; /* since when all copies are ready and have this checksum of their ids; 0: they are not */
     uint32_t checksum;
     uint64_t probed_ms; /* when a copy was last asked for its health */
-    bool update_failed, health_told, skip_told;
+    bool update_failed, health_told, skip_told, unchecked_told;
     bool unpinned; /* its version had no digest at the last look */
     bool stays;    /* the update has turned out to be needless, and its new copy leaves */
     char said[400];
@@ -372,6 +372,40 @@ static enum outcome start_judge(struct watch *w, const ServiceView *view) {
 
 /* ---- order ---- */
 
+static bool awaits_port(const ServiceRow *s) {
+    for (size_t i = 0; reason_is(s, SERVICE_REASON_DEPENDENCY_PENDING) && i < s->n_depends_on; i++)
+        if (s->depends_on[i]->unopened_port) return true;
+    return false;
+}
+
+/* Says once which conditions were met without a health check. */
+static void unchecked_note(struct watch *w, const ServiceRow *s) {
+    char text[400];
+    if (w->unchecked_told || s->waits_for || awaits_port(s) || !w->awaited.version || w->awaited.count_only) return;
+    w->unchecked_told = true;
+    for (size_t i = 0; i < s->n_depends_on; i++) {
+        const Conclave__Catalog__Awaited *other = s->depends_on[i];
+        if (other->unopened_port)
+            (void)snprintf(text, sizeof text,
+                           "%.100s has no health check and is not listening on port %u; continuing anyway",
+                           other->service, other->unopened_port);
+        else
+            (void)snprintf(text, sizeof text,
+                           "%.100s has no health check, so service_healthy cannot tell whether it is ready; add a "
+                           "healthcheck to it",
+                           other->service);
+        if (other->unchecked) remark(w, "note", text);
+    }
+}
+
+/* The leader ends this wait by itself, so only an explicit time limit applies. */
+static enum outcome port_wait_judge(struct watch *w, const ServiceRow *s) {
+    if (!w->how->ms) w->begun_ms = w->since_ms = clock_mono_ms();
+    if (time_over(w, 0)) return give_up(w, "%s The service will then start automatically.", s->reason);
+    progress_say(w, s->reason);
+    return GOES_ON;
+}
+
 /* The version has no time limit while this command follows what it waits for. */
 static enum outcome held_judge(struct watch *w, const ServiceRow *s) {
     const struct watch *other = w->all;
@@ -473,6 +507,7 @@ static enum outcome judge(struct watch *w, const ServiceView *view) {
         return SUCCEEDED;
     }
     if (s->waits_for && !(s->job && s->cron)) return held_judge(w, s);
+    if (awaits_port(s) && !s->cron) return port_wait_judge(w, s);
     if (spec_is_awaited(spec) && s->version < w->awaited.version) return reverted_run_judge(w, view);
     if (spec_is_awaited(spec)) return run_judge(w, view);
     if (s->job) return job_judge(w, view);
@@ -525,6 +560,7 @@ static enum outcome count_judge(const struct watch *w, const ServiceRow *s) {
 
 static int outcome_update(struct watch *w, const ServiceView *view) {
     const struct wait_hooks *hooks = &w->how->hooks;
+    if (view) unchecked_note(w, view->services[0]);
     int verdict = view && hooks->judge ? hooks->judge(hooks->ctx, &w->awaited, view) : WAIT_AS_USUAL;
     if (verdict < 0) return verdict;
     if (verdict == WAIT_AS_USUAL)

@@ -17,7 +17,9 @@
 #include "scheduler/state/services/builds.h"
 #include "scheduler/state/obligations.h"
 #include "scheduler/state/services/services.h"
+#include "scheduler/state/services/unchecked.h"
 #include "services/proxy/backends.h"
+#include "services/spec/exposed_ports.h"
 #include "services/spec/spec_options.h"
 #include "services/spec/spec_sockets.h"
 #include "services/spec/spec_storage.h"
@@ -277,9 +279,13 @@ void agents_send_launch(struct agents *a, const struct task *task) {
     launch.n_storage = storage_count;
     launch.denied_sockets = sockets_denied(a->lead->state, version);
     launch.has_denied_sockets = launch.denied_sockets != 0;
-    uint32_t routed_ports[ROUTED_PORTS_MAX];
+    uint32_t routed_ports[ROUTED_PORTS_MAX], exposed_ports[ROUTED_PORTS_MAX];
     launch.routed_ports = routed_ports;
     launch.n_routed_ports = version ? checked_ports(version->parsed, routed_ports) : 0;
+    launch.has_reports_unopened = launch.reports_unopened = version && spec_reports_unopened(version->parsed);
+    launch.exposed_ports = exposed_ports;
+    if (launch.reports_unopened)
+        launch.n_exposed_ports = spec_exposed_ports(version->parsed, exposed_ports, ROUTED_PORTS_MAX);
     launch.has_lease_ms = lock != NULL;
     launch.lease_ms = lock ? lock->lease_ms : 0;
     launch.has_drain_ms = task->in_slot;

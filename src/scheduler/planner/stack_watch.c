@@ -9,6 +9,7 @@
 #include "scheduler/state/services/port_report.h"
 #include "scheduler/state/services/service_steps.h"
 #include "scheduler/state/services/setup_steps.h"
+#include "services/spec/exposed_ports.h"
 #include "wire/health/services.h"
 
 #define RUN_WORK      20000 /* in records examined */
@@ -121,6 +122,11 @@ static bool copies_review(struct review *r, const struct service *s, const struc
     return deployment_verdict_of(&rules, &facts) == DEPLOYMENT_SUCCEEDED;
 }
 
+/* Waiting for a port never fails a deployment. */
+static uint64_t port_wait_allowance_ms(const struct state *state, const struct version *version) {
+    return order_wait(state, version).state == ORDER_MET ? PORT_WAIT_MS : 0;
+}
+
 static void member_review(struct review *r, const struct version *version) {
     const struct service *s = state_service(r->state, version->service);
     if (!s || s->stopped) return;
@@ -133,7 +139,7 @@ static void member_review(struct review *r, const struct version *version) {
     progress_add(r, s->revision + s->phase + wanted->cleared + wanted->succeeded);
     progress_add(r, s->job ? 0 : s->progress_ms);
     if (version_held(wanted) && !(s->job && (r->revision->restored || !spec_is_awaited(wanted->parsed)))) {
-        await(r, s, rollout->deadline_ms);
+        await(r, s, rollout->deadline_ms + port_wait_allowance_ms(r->state, wanted));
     } else if (s->job) {
         job_review(r, s, wanted);
     } else if (!copies_review(r, s, wanted) || s->phase != SERVICE_STEADY) {

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "scheduler/planner/job_clock.h"
 #include "scheduler/planner/placement.h"
+#include "scheduler/planner/port_wait.h"
 #include "scheduler/planner/private.h"
 #include "scheduler/planner/push_wait.h"
 #include "scheduler/planner/weight.h"
@@ -418,13 +419,14 @@ static void slots_visit(struct visit *v, bool grows) {
     if (more && note->commands == 0) (void)bits_add(&p->due, note->number);
 }
 
-/* Releases a version that waits only for completed setup steps, if apply does not (order_clears). The put changes
- * nothing else, and makes no stack revision because it has no source. */
+/* Releases a version that waits only for completed setup steps, or whose port wait is over, if apply does not
+ * (order_clears). The put changes nothing else, and makes no stack revision because it has no source. */
 static void release_plan(const struct visit *v) {
     const struct service *service = v->service;
     const struct version *wanted = state_version(v->state, service->version);
     if (service->stopped || v->note->commands > 0 || !version_held(wanted)) return;
-    if (order_wait(v->state, wanted).state != ORDER_MET) return;
+    bool met = order_wait(v->state, wanted).state == ORDER_MET;
+    if (met ? port_wait_holds(v->planner, v->note, service) : !port_wait_is_over(v->planner, v->note, service)) return;
     (void)planner_propose(v->planner, v->note,
                           COMMAND(service_put, .name = service->name, .spec = wanted->parsed, .has_no_deps = true,
                                   .no_deps = true, .has_if_revision = true, .if_revision = service->revision),
@@ -446,6 +448,7 @@ void service_visit(struct planner *p, struct service_note *note, const struct se
                       .steps = steps};
     note->retry_ms = 0;
     enum step step = service_step(v.state, service, p->now.cluster_ms);
+    if (step == STEP_clear && port_wait_holds(p, note, service)) step = STEP_none;
     if (step == STEP_none || step == STEP_grow) {
         slots_visit(&v, step == STEP_grow);
         release_plan(&v);

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/number.h"
+#include "services/spec/exposed_ports.h"
 #include "services/spec/spec_container.h"
 #include "wire/overlay/layout.h"
 #include "wire/container_values.h"
@@ -61,6 +62,20 @@ uint16_t spec_first_inside_port(const Conclave__Services__Spec *spec) {
     for (size_t i = 0; i < spec->n_expose; i++)
         if ((port.inside = inside_parse(spec->expose[i], &port.udp)) && !port.udp) return port.inside;
     return 0;
+}
+
+size_t spec_exposed_ports(const Conclave__Services__Spec *spec, uint32_t *ret, size_t max) {
+    size_t count = 0;
+    for (size_t i = 0; i < spec_public_port_count(spec) && count < max; i++)
+        if (!spec_public_port(spec, i).udp) ret[count++] = spec_public_port(spec, i).inside;
+    for (size_t i = 0; i < spec->n_expose && count < max; i++) {
+        bool udp = false;
+        uint16_t port = inside_parse(spec->expose[i], &udp);
+        if (port && !udp) ret[count++] = port;
+    }
+    for (size_t i = 0; i < spec->n_port_names && count < max; i++)
+        if (spec_port(spec, i).inside && !spec_port(spec, i).udp) ret[count++] = spec_port(spec, i).inside;
+    return count;
 }
 
 static bool on_network(const Conclave__Services__Spec *spec, size_t among, const char *name, size_t len) {

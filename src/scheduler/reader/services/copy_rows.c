@@ -8,8 +8,10 @@
 #include "scheduler/frameworks/events.h"
 #include "scheduler/state/networks.h"
 #include "scheduler/state/services/locks.h"
+#include "scheduler/state/services/port_report.h"
 #include "scheduler/state/services/setup_steps.h"
 #include "scheduler/state/services/slot_phase.h"
+#include "scheduler/state/services/unchecked.h"
 #include "wire/resources_mesos.h"
 #include "wire/resources_need.h"
 #include "wire/task_view.h"
@@ -151,19 +153,6 @@ static void lock_write(struct json_writer *w, const struct state *state, const s
     if (lock && task && task->number == lock->number) member_u64(w, "fence", task->launch.index);
 }
 
-/* A copy also counts as healthy if its image turns out to have no health check. */
-static bool passes_image_check(const struct state *state, const struct version *version, const struct task *task) {
-    struct arena arena;
-    bool found = false;
-    if (!task || !task->healthy || !version->parsed->health || !version->parsed->health->of_image) return false;
-    arena_init(&arena, ROW_ARENA_MAX);
-    const Mesos__V1__TaskStatus *status = event_status(state, task, false, &arena);
-    for (size_t i = 0; status && status->labels && i < status->labels->n_labels; i++)
-        found |= !strcmp(status->labels->labels[i]->key, LABEL_IMAGE_CHECK);
-    arena_done(&arena);
-    return found;
-}
-
 static void copy_write(struct json_writer *w, const struct view *view, const struct slot *slot, bool old) {
     const struct state *state = view->state;
     const struct service *service = state_service(state, slot->service);
@@ -180,7 +169,10 @@ static void copy_write(struct json_writer *w, const struct view *view, const str
     member_u64(w, "failures", old || slot_is_withheld(view->state, slot) ? 0 : slot->failures);
     if (task || end) task_members(w, state, task ? task : end);
     if (task && task->has_healthy) member_bool(w, "healthy", task->healthy);
-    if (passes_image_check(state, version, task)) member_bool(w, "image_check", true);
+    if (copy_passes_image_check(state, version, task)) member_bool(w, "image_check", true);
+    uint16_t unopened =
+        task && spec_reports_unopened(version->parsed) ? copy_port_report(state, task).numbers[PORT_UNOPENED] : 0;
+    if (unopened) member_u64(w, "unopened_port", unopened);
     if (whereabouts_find(state, slot, task, &at)) {
         whereabouts_write(w, &at);
     } else {

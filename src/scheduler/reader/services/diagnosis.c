@@ -27,6 +27,7 @@
 #include "scheduler/state/services/service_steps.h"
 #include "scheduler/state/services/setup_steps.h"
 #include "scheduler/state/services/slot_phase.h"
+#include "scheduler/state/services/unchecked.h"
 #include "scheduler/state/silence.h"
 
 #define REASON_BYTES  4096
@@ -677,7 +678,7 @@ static const char *status_of(const struct exam *e) {
         e->d->facts.has_fault = status != NULL;
         if (status) return status;
     }
-    const struct order_wait wait = order_wait(e->view->state, e->wanted);
+    const struct order_wait wait = order_wait_with_ports(e->view->state, e->wanted);
     if (wait.dependency) {
         order_say(e->view->state, e->service, wait, &e->d->reason);
         reason_classify(e, SERVICE_REASON_DEPENDENCY_PENDING);

@@ -5,6 +5,8 @@
 
 #include "base/released_text.h"
 #include "scheduler/state/services/cold_start.h"
+#include "scheduler/state/services/unchecked.h"
+#include "services/spec/exposed_ports.h"
 
 static const char *const goals[] = {"start", "be healthy", "finish"};
 
@@ -33,8 +35,14 @@ void order_say(const struct state *state, const struct service *service, struct 
         (void)buf_printf(ret, "It");
     else
         (void)buf_printf(ret, "Version %" PRIu64, wanted->ordinal);
-    (void)buf_printf(ret, RELEASED_WAITS_FOR "%s to %s", wait.dependency->service,
-                     goals[dependency_condition(wait.dependency)]);
+    const struct unchecked unchecked = unchecked_find(state, wanted, wait.dependency);
+    if (unchecked.unopened_port && order_judge(state, wanted, wait.dependency) == ORDER_MET)
+        (void)buf_printf(
+            ret, RELEASED_WAITS_FOR "%s to listen on port %u, for up to %d s, because that service has no health check",
+            wait.dependency->service, unchecked.unopened_port, PORT_WAIT_MS / 1000);
+    else
+        (void)buf_printf(ret, RELEASED_WAITS_FOR "%s to %s", wait.dependency->service,
+                         goals[dependency_condition(wait.dependency)]);
     obstacle_say(state, wait, ret);
     if (!service->job && service->counts.ready) (void)buf_printf(ret, "; the old copies keep serving in the meantime");
 }
@@ -54,6 +62,7 @@ bool cold_start_say(const struct view *view, const struct slot *slot, struct buf
     return awaited != NULL;
 }
 
+/* A port wait is not reported as waits_for, because released clients give up on that after 10 seconds. */
 void order_write(struct json_writer *w, const struct state *state, const struct service *service) {
     const struct version *wanted = state_version(state, service->version);
     const struct order_wait wait = order_wait(state, wanted);
@@ -62,10 +71,13 @@ void order_write(struct json_writer *w, const struct state *state, const struct 
     for (size_t i = 0; i < wanted->parsed->n_depends_on; i++) {
         const Conclave__Services__Dependency *dependency = wanted->parsed->depends_on[i];
         enum order_state found = version_held(wanted) ? order_judge(state, wanted, dependency) : ORDER_MET;
+        const struct unchecked unchecked = unchecked_find(state, wanted, dependency);
         json_begin_object(w);
         member_string(w, "service", dependency->service);
         member_string(w, "condition", condition_name(dependency_condition(dependency)));
         member_string(w, "state", found == ORDER_MET ? "met" : found == ORDER_PENDING ? "waiting" : "blocked");
+        if (unchecked.applies) member_bool(w, "unchecked", true);
+        if (unchecked.unopened_port) member_u64(w, "unopened_port", unchecked.unopened_port);
         json_end_object(w);
     }
     json_end_array(w);

@@ -1,0 +1,106 @@
+# SPDX-License-Identifier: Apache-2.0
+"""service_healthy on a dependency without a health check."""
+
+import json
+
+import pytest
+import releases
+from apart import needs_root
+from images import tool
+from testbed import PATIENCE, Testbed, isolate, until
+
+pytestmark = needs_root
+
+IDLE = {"command": ["sleep", "1000"], "stop_grace_period": "0s"}
+GATED = ["sh", "-c", "until [ -e /tmp/go ]; do sleep 0.1; done; . /tmp/go; exec httpd -f -p 8000 -h /www"]
+
+
+@pytest.fixture(scope="module")
+def released():
+    return releases.program("9409f4fe")
+
+
+@pytest.fixture(scope="module")
+def bed(released):
+    with Testbed(isolate("port_wait") / "c", images=True) as made:
+        yield made
+
+
+def write(bed, stack, db):
+    """Returns the flags that select the stack."""
+    base = IDLE | {"image": bed.image}
+    web = base | {"depends_on": {"db": {"condition": "service_healthy"}}}
+    bed.stack_file(stack).write_text(json.dumps({"services": {"db": base | db, "web": web}}))
+    return "-p", stack, "-f", bed.stack_file(stack)
+
+
+def assert_waits(bed, stack):
+    web = f"{stack}-web"
+
+    def reason():
+        return bed.text("why", web, status=None)
+
+    def has_started():
+        return b"TASK_RUNNING" in bed.api("GET", f"services/{web}").body
+
+    until("the dependency runs", lambda: "port 8000" in reason() or has_started())
+    assert not bed.copies(web) and "has no health check" in reason()
+
+
+def finish(process):
+    output = "".join(process.communicate(timeout=PATIENCE))
+    assert process.returncode == 0, output
+    return output
+
+
+@pytest.fixture(scope="module", autouse=True)
+def never_listening(bed, released):
+    """These commands wait for the whole time, so they run beside the other tests."""
+    db = {"expose": [8000]}
+    commands = [
+        bed.spawn("up", "--atomic", *write(bed, "deaf", db)),
+        bed.spawn("compose", *write(bed, "deafrun", db), "run", "web", "true"),
+        bed.spawn("up", *write(bed, "older", db), program=released),
+    ]
+    yield commands
+    for command in commands:
+        command.kill()
+        command.wait()
+
+
+@pytest.mark.parametrize("source", ["expose", "image"])
+def test_a_new_version_waits_for_the_port(bed, source):
+    db = {"expose": [8000, 9000]}
+    if source == "image":
+        tool("umoci", "config", "--image", bed.image[4:], "--tag", "exposed", "--config.exposedports", "8000/tcp")
+        db = {"image": bed.image.replace(":base", ":exposed")}
+    up = bed.spawn("compose", *write(bed, source, db | {"command": GATED}), "up", "-d")
+    assert_waits(bed, source)
+    bed.shell(f"{source}-db", "touch /tmp/go")
+    output = finish(up)
+    assert "db: running (no health check)" in output and "continuing anyway" not in output
+
+
+def test_a_dependency_that_fails_during_the_wait_blocks_nothing(bed):
+    bed.cli("up", "-d", *write(bed, "crash", {"expose": [8000], "command": GATED, "restart": "no"}))
+    assert_waits(bed, "crash")
+    bed.shell("crash-db", "echo exit 1 >/tmp/new; mv /tmp/new /tmp/go", status=None)
+    until("the dependent service starts", lambda: bed.copies("crash-web"))
+
+
+def test_a_health_check_or_the_lack_of_ports_means_no_wait(bed):
+    checked = {"expose": [8000], "healthcheck": {"test": ["CMD", "true"], "interval": "100ms"}}
+    output = bed.text("compose", *write(bed, "checked", checked), "up", "-d")
+    assert "db: healthy" in output and "no health check" not in output
+    output = bed.text("up", *write(bed, "portless", {}))
+    assert "db has no health check" in output and "listen" not in output
+
+
+def test_the_wait_ends_with_a_note_and_does_not_recur(bed, never_listening):
+    up, run, _ = map(finish, never_listening)
+    assert all("not listening on port 8000; continuing anyway" in output for output in (up, run))
+    flags = write(bed, "deaf", {"expose": [8000]})
+    bed.cli("compose", *flags, "stop")
+    assert "to listen on port" not in bed.text("compose", *flags, "start")
+    db, web = (bed.copies(f"deaf-{name}")[0] for name in ("db", "web"))
+    assert db["unopened_port"] == 8000 and web["started_wall_ms"] < db["started_wall_ms"] + 30000
