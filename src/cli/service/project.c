@@ -62,7 +62,11 @@ static const char *environment_get(void *arg, const char *name) {
 }
 
 static struct stack_host host_of(struct project *p) {
-    return (struct stack_host){.arg = p, .variable = environment_get, .file = file_append, .stat = stack_path_stat};
+    return (struct stack_host){.arg = p,
+                               .variable = environment_get,
+                               .file = file_append,
+                               .stat = stack_path_stat,
+                               .resolve = stack_path_resolve};
 }
 
 const char *project_usual_file(void) {

@@ -45,15 +45,15 @@ static bool service_uses(struct inquiry *q, size_t index, const char *name, enum
     for (size_t i = 0; i < row->n_volumes; i++)
         has_volume |= !strcmp(row->volumes[i], name);
     if (use == STACK_USE_DATA) return has_volume;
-    if (use == STACK_USE_OLDER ? row->has_created_level : !has_volume) return false;
+    if ((use == STACK_USE_OLDER && row->has_created_level) || (use == STACK_USE_NESTED && !has_volume)) return false;
     if (!q->details[index] && q->rc == 0)
         q->rc = service_look(q->client, row->name, &q->client->arena, &q->details[index]);
     if (q->rc || !q->details[index]) return false;
     const Conclave__Services__Spec *spec = service_wanted(q->details[index]).spec;
-    if (use == STACK_USE_OLDER) {
+    if (use != STACK_USE_NESTED) {
         for (size_t i = 0; i < spec->n_configs; i++)
             if (!strcmp(spec->configs[i]->name, name)) return true;
-        return has_volume;
+        return use == STACK_USE_OLDER && has_volume;
     }
     size_t len = strlen(name);
     for (size_t i = 0; i < spec->n_volumes; i++)

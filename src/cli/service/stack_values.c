@@ -4,9 +4,11 @@
 #include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "cli/service/note_filter.h"
@@ -55,6 +57,13 @@ int stack_path_stat(void *arg, const char *path, struct stack_entry *ret, struct
     }
     free(entries);
     return 0;
+}
+
+bool stack_path_resolve(void *arg, const char *path, struct buf *ret) {
+    char real[PATH_MAX];
+    (void)arg;
+    ssize_t len = realpath(path, real) ? (ssize_t)strlen(real) : readlink(path, real, sizeof real);
+    return len > 0 && buf_append(ret, real, (size_t)len) == 0;
 }
 
 static int value_send(struct service_client *c, const struct planned_value *p, bool dry_run,

@@ -13,6 +13,7 @@ struct values_plan { /* begins as all zeros, and lives in the client's arena */
 
 /* The callback `stat` of a stack's host, for this machine's files. */
 int stack_path_stat(void *arg, const char *path, struct stack_entry *ret, struct buf *names, struct err *err);
+bool stack_path_resolve(void *arg, const char *path, struct buf *ret);
 
 /* Gives the service's secrets and configs the versions that they will have. `before` may be NULL. */
 int values_plan(struct service_client *c, struct values_plan *plan, const struct stack *stack,

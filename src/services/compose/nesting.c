@@ -7,6 +7,9 @@
 #include "services/spec/local_keys.h"
 #include "wire/container_values.h"
 
+#define RESOLVE_STEPS_MAX 64 /* missing directories and dangling links in one path */
+#define RESOLVED_BYTES    4096
+
 struct local_path {
     struct local_path *next;
     const char *path, *source, *key;
@@ -20,17 +23,20 @@ struct local_path {
     bool nested, has_nested;
     bool files_read;
     struct stack_value *files;
+    const char *real;                /* with symbolic links resolved; NULL: not known yet */
+    const struct local_path *linked; /* the mount that a symbolic link leads into, or NULL */
+    bool redirected;                 /* it is treated as a path in `linked` */
 };
 
 struct nesting {
     struct local_path *paths;
+    const struct local_path *as_written; /* the paths before symbolic links were followed; NULL: there are no links */
 };
 
 /* ---- names ---- */
 
-/* Returns the way from the stack's directory, which is the same in every checkout. */
-static const char *path_relative(struct stack_reader *r, const char *path) {
-    const char *base = stack_format(r, "%s/", strcmp(r->directory, "/") ? r->directory : "");
+static const char *path_from(struct stack_reader *r, const char *directory, const char *path) {
+    const char *base = stack_format(r, "%s/", strcmp(directory, "/") ? directory : "");
     const char *whole = stack_format(r, "%s/", path), *up = "";
     size_t common = 0;
     for (size_t i = 0; base[i] && base[i] == whole[i]; i++)
@@ -38,6 +44,11 @@ static const char *path_relative(struct stack_reader *r, const char *path) {
     for (const char *at = base + common; (at = strchr(at, '/')); at++)
         up = stack_format(r, "../%s", up);
     return stack_format(r, "%s%s", up, common > strlen(path) ? "" : path + common);
+}
+
+/* Returns the way from the stack's directory, which is the same in every checkout. */
+static const char *path_relative(struct stack_reader *r, const char *path) {
+    return path_from(r, r->directory, path);
 }
 
 static bool is_inside(const char *path, const char *directory) {
@@ -73,6 +84,22 @@ static struct local_path *path_get(struct stack_reader *r, const char *path, con
         **at = (struct local_path){.path = path, .source = source, .key = key_of(r, path, source)};
     }
     return *at;
+}
+
+static const struct local_path *link_find(struct stack_reader *r, const char *path) {
+    for (const struct local_path *p = r->nesting->as_written; p && stack_spend(r, r->whole, 1); p = p->next)
+        if (p->linked && !strcmp(p->path, path)) return p;
+    return NULL;
+}
+
+/* Returns the path that a mount's source stands for. */
+static struct local_path *source_get(struct stack_reader *r, const struct tree_item *item, const char *source) {
+    const char *path = stack_path(r, item, source);
+    const struct local_path *link = link_find(r, path);
+    if (!link || !link->redirected) return path_get(r, path, source);
+    const char *rest = link->real + strlen(link->linked->real);
+    return path_get(r, stack_format(r, "%s%s", link->linked->path, rest),
+                    stack_format(r, "%s%s", link->linked->source, rest));
 }
 
 /* ---- collecting the mounts; their errors are reported later, and only for enabled services ---- */
@@ -115,7 +142,7 @@ static void mount_collect(struct stack_reader *r, const struct tree_item *servic
     if (is_path ? !*source || *source == '/' : *source != '.') return;
     if (!stack_spend(r, item, strlen(source))) return;
     const struct compose_service *enabled = stack_service(r, service->key);
-    struct local_path *p = path_get(r, stack_path(r, item, source), source);
+    struct local_path *p = source_get(r, item, source);
     p->mounted = true;
     p->written |= !read_only;
     p->chosen |= enabled && r->stack->chosen[enabled - r->stack->file.services];
@@ -179,13 +206,106 @@ static void path_decide(struct stack_reader *r, struct local_path *p) {
     p->outer->has_nested |= p->nested;
 }
 
-static void nesting_decide(struct stack_reader *r) {
-    r->nesting = stack_alloc(r, sizeof *r->nesting);
+/* ---- symbolic links ---- */
+
+/* The target of a link may not exist yet, as in a fresh checkout. */
+static const char *path_resolve(struct stack_reader *r, const char *path, unsigned *steps) {
+    struct buf found;
+    if (!strcmp(path, "/") || ++*steps > RESOLVE_STEPS_MAX || !stack_spend(r, r->whole, strlen(path))) return path;
+    buf_init(&found, RESOLVED_BYTES);
+    bool exists = r->host->resolve(r->host->arg, path, &found);
+    const char *target = exists ? stack_format(r, "%.*s", (int)found.len, (const char *)found.data) : NULL;
+    buf_done(&found);
+    if (target && !strcmp(target, path)) return path;
+    const char *parent = target && *target == '/' ? "/" : path_resolve(r, stack_path_join(r, path, ".."), steps);
+    if (!target) return stack_path_join(r, parent, strrchr(path, '/') + 1);
+    return path_resolve(r, stack_path_join(r, parent, target), steps);
+}
+
+static const char *real_of(struct stack_reader *r, struct local_path *p) {
+    if (!p->real) p->real = path_resolve(r, p->path, &(unsigned){0});
+    return p->real;
+}
+
+/* Returns the path that leads to the same place without a link. `base` is the stack's resolved directory. */
+static struct local_path *direct_get(struct stack_reader *r, struct local_path *p, const char *base) {
+    const char *relative = path_from(r, base, real_of(r, p));
+    return path_get(r, stack_path_join(r, r->directory, relative), stack_format(r, "./%s", relative));
+}
+
+static bool is_deployed(struct stack_reader *r, const struct local_path *p) {
+    return cluster_uses(r, p, STACK_USE_DATA) || cluster_uses(r, p, STACK_USE_CONFIG);
+}
+
+/* Prefers an existing volume, then the outermost directory, then a deployed name, and then a path without a link. */
+static bool is_better_holder(struct stack_reader *r, struct local_path *a, struct local_path *b, const char *base) {
+    bool has_data = cluster_uses(r, a, STACK_USE_DATA);
+    if (has_data != cluster_uses(r, b, STACK_USE_DATA)) return has_data;
+    if (strcmp(a->real, b->real) != 0) return is_inside(b->real, a->real);
+    if (is_deployed(r, a) != is_deployed(r, b)) return is_deployed(r, a);
+    if (direct_get(r, b, base) == b) return false;
+    return direct_get(r, a, base) == a || strcmp(a->path, b->path) < 0;
+}
+
+/* Returns the other mount or volume that contains the path only by way of a link, or NULL. */
+static struct local_path *holder_find(struct stack_reader *r, struct local_path *p, const char *base) {
+    struct local_path *best = NULL;
+    for (struct local_path *q = r->nesting->paths; q && stack_spend(r, r->whole, 1); q = q->next) {
+        if (q == p || (strcmp(real_of(r, q), p->real) != 0 && !is_inside(p->real, q->real))) continue;
+        if (!q->mounted && !cluster_uses(r, q, STACK_USE_DATA)) continue;
+        if (!strcmp(q->real, p->real) && !is_better_holder(r, q, p, base)) continue;
+        if (!best || is_better_holder(r, q, best, base)) best = q;
+    }
+    return best && strcmp(p->path, stack_format(r, "%s%s", best->path, p->real + strlen(best->real))) ? best : NULL;
+}
+
+/* A deployed mount stays where its data is. So does a link inside another mount, because it is uploaded as a
+ * directory of that mount, where services may write to it. */
+static bool may_redirect(struct stack_reader *r, const struct local_path *p) {
+    if (!p->linked || !stack_cluster(r) || is_deployed(r, p)) return false;
+    /* A service that is not being deployed must not change how a deployed one mounts the directory. */
+    enum stack_use prepared = strcmp(p->real, p->linked->real) ? STACK_USE_NESTED : STACK_USE_DATA;
+    if (!p->chosen && is_deployed(r, p->linked) && !cluster_uses(r, p->linked, prepared)) return false;
+    for (const struct local_path *up = parent_get(r, p); up; up = parent_get(r, up)) {
+        if (up->mounted) return may_redirect(r, up);
+        if (cluster_uses(r, up, STACK_USE_DATA)) return false;
+    }
+    return true;
+}
+
+/* Returns whether any mount leads through a link. */
+static bool links_follow(struct stack_reader *r) {
+    const char *base = path_resolve(r, r->directory, &(unsigned){0});
+    bool found = false;
+    for (struct local_path *p = r->nesting->paths; p && p->mounted; p = p->next) {
+        /* This adds the target's parents, one of which may have a volume although it is no longer mounted. */
+        for (const struct local_path *up = direct_get(r, p, base); up && up != p; up = parent_get(r, up))
+            found = true;
+    }
+    for (struct local_path *p = r->nesting->paths; found && p && p->mounted; p = p->next)
+        p->linked = holder_find(r, p, base);
+    for (struct local_path *p = r->nesting->paths; found && p && p->mounted; p = p->next)
+        p->redirected = may_redirect(r, p);
+    return found;
+}
+
+/* ---- all mounts ---- */
+
+static void mounts_collect(struct stack_reader *r) {
     for (const struct tree_item *service = r->stack->defined->first; service; service = service->next) {
         const struct tree_item *list = stack_find(service, "volumes");
         for (const struct tree_item *item = list ? list->value->first : NULL; item && stack_spend(r, item, 256);
              item = item->next)
             mount_collect(r, service, item);
+    }
+}
+
+static void nesting_decide(struct stack_reader *r) {
+    r->nesting = stack_alloc(r, sizeof *r->nesting);
+    mounts_collect(r);
+    if (r->host->resolve && links_follow(r)) {
+        *r->nesting = (struct nesting){.as_written = r->nesting->paths};
+        mounts_collect(r);
     }
     for (struct local_path *p = r->nesting->paths; p && p->mounted; p = p->next) {
         p->outer = outer_find(r, p);
@@ -246,7 +366,13 @@ static const char *separation_advice(struct stack_reader *r, const struct local_
 struct nested_mount stack_nesting_find(struct stack_reader *r, const struct tree_item *item, const char *source) {
     if (!r->nesting) nesting_decide(r);
     const char *path = stack_path(r, item, source);
-    struct local_path *p = path_get(r, path, source);
+    struct local_path *p = source_get(r, item, source);
+    const struct local_path *link = link_find(r, path);
+    if (link && !link->redirected && link->chosen && link->linked->mounted && (link->written || link->linked->written))
+        stack_note(r, item,
+                   "a symbolic link connects %.60s with %.60s, but they are stored separately, so writes through one "
+                   "are not visible through the other (see \"Nested mounts\" in docs/SECRETS.md)",
+                   source, link->linked->source);
     if (p->nested) {
         stack_note(r, item, "%.60s is inside %.60s, so it is stored in volume %s", source, p->outer->source,
                    name_of(r, p->outer));
@@ -257,5 +383,5 @@ struct nested_mount stack_nesting_find(struct stack_reader *r, const struct tree
         stack_note(r, item, "%.60s is inside %.60s, but writes to one mount are not visible in the other; %s", source,
                    p->outer->source, separation_advice(r, p));
     if (p->has_nested) return (struct nested_mount){p->key, true, .files = files_read(r, item, p)};
-    return (struct nested_mount){.key = key_of(r, path, source)};
+    return (struct nested_mount){.key = link && link->redirected ? p->key : key_of(r, path, source)};
 }
