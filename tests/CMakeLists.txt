@@ -1,3 +1,5 @@
+include("${PROJECT_SOURCE_DIR}/cmake/RootLabel.cmake")
+
 # Which planted bugs there are, and which corrections of the guard are off.
 add_library(conclave_switches STATIC mutants/switches.c)
 target_compile_definitions(conclave_switches PUBLIC CONCLAVE_TEST_SWITCHES)

@@ -64,7 +64,10 @@ def main() -> int:
     cases = [case for case in table.CASES if re.search(options.pattern, case.name) or options.pattern in case.rules]
     if not cases:
         parser.error(f"no case matches {options.pattern}")
-    return print_table() if options.table else run_cases(cases)
+    if options.table:
+        return print_table()
+    claims.need_root("conformance", "tasks with volumes and other users")
+    return run_cases(cases)
 
 
 if __name__ == "__main__":

@@ -2,20 +2,17 @@
 """What the pytest files of this directory share: a network and mounts of their own, and a cluster in them."""
 
 import contextlib
-import os
 import pathlib
 import socket
 import socketserver
 import struct
 import threading
 
-import pytest
 from cluster import Cluster
 from executor_rig import Executors
+from marks import needs_root as needs_root
 from rig import PATIENCE, WHERE
 from testbed.isolation import isolate
-
-needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root for containers")
 
 
 def enter(name: str) -> None:

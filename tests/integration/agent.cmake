@@ -5,5 +5,5 @@ foreach(name test_agent_process test_agent_masters test_agent_health test_agent_
   target_compile_definitions(${name} PRIVATE "AGENT_PROGRAM=\"$<TARGET_FILE:agent_program>\"")
   add_dependencies(${name} agent_program)
 endforeach()
-set_tests_properties(test_agent_volumes PROPERTIES SKIP_RETURN_CODE 77)
+conclave_label_root(test_agent_volumes)
 conclave_pytest(test_batch_tasks test_batch_tasks.py 600)

@@ -15,7 +15,7 @@ import sys
 import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-from claims import check, run  # noqa: E402
+from claims import check, need_root, run  # noqa: E402
 from cluster import BINARY, TOP, Cluster, wait_until  # noqa: E402
 from framework import Framework  # noqa: E402
 from task_processes import task_processes  # noqa: E402
@@ -28,10 +28,9 @@ SLEEP = "6006.25"   # seconds that nobody else sleeps
 
 
 def enter() -> None:
-    """Runs this program again in a PID and a mount namespace, as their root."""
-    users = [] if os.geteuid() == 0 else ["--user", "--map-root-user"]
+    """Runs this program again in a PID and a mount namespace."""
     os.environ[INSIDE] = "1"
-    os.execvp("unshare", ["unshare", *users, "--pid", "--mount", "--fork", "--mount-proc", "--kill-child", sys.executable, *sys.argv])
+    os.execvp("unshare", ["unshare", "--pid", "--mount", "--fork", "--mount-proc", "--kill-child", sys.executable, *sys.argv])
 
 
 def sleepers() -> list:
@@ -253,6 +252,7 @@ class Containment:
 
 
 def main() -> int:
+    need_root("containment", "namespaces and mounts")
     if INSIDE not in os.environ:
         enter()
     shutil.rmtree(WHERE, ignore_errors=True)

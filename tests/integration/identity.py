@@ -13,7 +13,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-from claims import check, run  # noqa: E402
+from claims import check, need_root, run  # noqa: E402
 from cluster import TOP, Cluster, Node, request, wait_until  # noqa: E402
 from framework import Framework  # noqa: E402
 from scheduler_api import task_info  # noqa: E402
@@ -198,6 +198,7 @@ CLAIMS = [an_agent_restarted_with_less_keeps_its_tasks, an_agent_that_stays_away
           of_two_agents_on_one_directory_the_first_stays, a_directory_of_another_machine_is_taken_over_only_when_told]
 
 if __name__ == "__main__":
+    need_root("identity", "namespaces")
     shutil.rmtree(WHERE, ignore_errors=True)
     chosen = [claim for claim in CLAIMS if not sys.argv[1:] or claim.__name__ in sys.argv[1:]]
     failures = run([(claim.__name__.replace("_", " "), claim) for claim in chosen])

@@ -12,7 +12,10 @@ import pytest
 from batch_user import WAIT_S, batch_cluster, wait
 from cluster import USUAL_ELECTIONS, request
 from images import Registry
+from marks import needs_root
 from run_cli import BINARY
+
+pytestmark = needs_root
 
 FOREVER = "exec sleep 1000"
 

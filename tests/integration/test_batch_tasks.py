@@ -13,7 +13,10 @@ import tempfile
 import pytest
 from cluster import TOP, Cluster, paths_below, wait_until
 from framework import Framework
+from marks import needs_root
 from scheduler_api import task_info
+
+pytestmark = needs_root
 
 WAIT_S = 60
 OF_BATCH = {

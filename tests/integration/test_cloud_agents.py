@@ -6,6 +6,9 @@ import signal
 
 import pytest
 from cluster import Cluster, request, wait_until
+from marks import needs_root
+
+pytestmark = needs_root
 
 PATIENCE = 120
 SMALL = "cpus:1;mem:512;disk:512;ports:[31000-31099]"

@@ -10,6 +10,9 @@ import time
 
 from batch_user import batch_cluster, wait
 from cluster import wait_until
+from marks import needs_root
+
+pytestmark = needs_root
 
 DEFAULT_GRACE_S = 10
 SLACK_S = 5

@@ -4,6 +4,9 @@
 import pathlib
 
 from cluster import Cluster
+from marks import needs_root
+
+pytestmark = needs_root
 
 PATIENCE = 120
 # It finds its group of the controller `pids`, which in version 2 is its only one.

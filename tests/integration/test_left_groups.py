@@ -8,6 +8,9 @@ import subprocess
 import pytest
 from enclosed import make_group, own_groups, remove_group
 from left_groups import sweep
+from marks import needs_root
+
+pytestmark = needs_root
 
 
 @pytest.fixture

@@ -11,6 +11,9 @@ import subprocess
 
 import pytest
 from cluster import Cluster, Node, request, wait_until
+from marks import needs_root
+
+pytestmark = needs_root
 
 PATIENCE = 60
 MKFS = {"btrfs": ("mkfs.btrfs", "-q"), "xfs": ("mkfs.xfs", "-q", "-m", "reflink=1")}

@@ -14,7 +14,10 @@ import jsonschema
 import pytest
 from cluster import TOP, request, wait_until
 from images import empty_image
+from marks import needs_root
 from secured import SecuredCluster, run_directory
+
+pytestmark = needs_root
 
 PATIENCE = 60
 PREFIX = "/conclave/v1"

@@ -9,8 +9,11 @@ import shlex
 
 import pytest
 from cluster import Cluster, request, wait_until
+from marks import needs_root
 from run_cli import run_cli
 from task_processes import task_processes
+
+pytestmark = needs_root
 
 WAIT_S = 90
 POISON = "applied-by-nobody"  # tests/mutants/program.c

@@ -6,7 +6,10 @@ import json
 import pytest
 from api_table import OPERATIONS, PATHS, PREFIX
 from cluster import request
+from marks import needs_root
 from testbed import Testbed
+
+pytestmark = needs_root
 
 PATIENCE = 60
 CHANGES = [entry for entry in OPERATIONS if entry[0] != "GET"]

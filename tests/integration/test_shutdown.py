@@ -17,13 +17,13 @@ from cluster import Node, request
 from executor_api import Executor, executor_info
 from faketime import clock_fake, clock_set
 from framework import Framework
+from marks import needs_root
 from run_cli import BINARY, run_cli
 from scheduler_api import task_info
 from testbed import Testbed
 
 WAIT_S = 60
 CAUSE = "its host was shut down"
-needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root for namespaces")
 
 
 class ShutdownTestbed(Testbed):

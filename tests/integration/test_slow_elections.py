@@ -21,8 +21,11 @@ import releases
 from cluster import Cluster, Node, wait_until
 from cluster import request as ask
 from distance import CLONE_NEWNET, Distance
+from marks import needs_root
 from run_cli import BINARY
 from slow_sync import SlowDisk
+
+pytestmark = needs_root
 
 CALM_S = 60
 _numbers = itertools.count(1)

@@ -9,7 +9,10 @@ import subprocess
 import pytest
 from cluster import Cluster, request, wait_until
 from distance import CLONE_NEWNET, Distance
+from marks import needs_root
 from slow_sync import SlowDisk
+
+pytestmark = needs_root
 
 PATIENCE = 60
 

@@ -14,8 +14,8 @@ from run_cli import ANY, TOP, run_cli
 sys.path.append(str(TOP / "tools" / "dev"))
 from ctest_counts import count  # noqa: E402
 from judge import judge  # noqa: E402
+from marks import needs_root
 
-needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root for namespaces")
 
 
 def run(*command, cwd: pathlib.Path | None = None, **variables: str) -> subprocess.CompletedProcess:

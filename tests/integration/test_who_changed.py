@@ -9,8 +9,11 @@ import subprocess
 
 import pytest
 from cluster import Cluster, request, wait_until
+from marks import needs_root
 from run_cli import BINARY
 from secured import SecuredCluster
+
+pytestmark = needs_root
 
 PATIENCE = 60
 QUICK = ("--set", "x-drain=0s", "--set", "deploy.update_config.monitor=0s", "--set", "stop_grace_period=1s")

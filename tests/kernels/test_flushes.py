@@ -5,9 +5,12 @@ import shutil
 import releases
 from fsyncs import WRITE_CACHE, await_write_through, sync_during, sync_has_returned
 from keeper import VOLUME, Keeper
+from marks import needs_root
 from meters import volume_path
 from stage import drbd, sides, until
 from uml.site import Site, running
+
+pytestmark = needs_root
 
 DISCONNECT = "drbdsetup disconnect $(cat /run/conclave-replicas/*/endpoints) --force"
 

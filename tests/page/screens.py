@@ -16,7 +16,7 @@ import urllib.parse
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from chromium import LOOKS, expect, open_tab  # noqa: E402
-from claims import check, equal, run  # noqa: E402
+from claims import check, equal, need_root, run  # noqa: E402
 from cluster import HTTP, TOP, request, wait_until  # noqa: E402
 from framework import Framework  # noqa: E402
 from own_api import ask, get, get_when  # noqa: E402
@@ -617,6 +617,7 @@ class Screens:
 
 
 def main() -> int:
+    need_root("page", "tasks with volumes")
     shutil.rmtree(WHERE, ignore_errors=True)
     cluster = Shop(WHERE, agents=2)
     try:

@@ -4,6 +4,7 @@ import sys
 from pathlib import Path
 
 sys.path += [str(Path(__file__).resolve().parents[1] / directory) for directory in (".", "dev")]
+import root_label
 import tiers
 from budget import Budget
 from inputs import Inputs
@@ -18,6 +19,7 @@ def main() -> int:
     try:
         table = Table((TOP / TABLE).read_text(), programs)
         faults = table.faults(tree) + tiers.faults(programs, inputs) + Budget(table, inputs).faults()
+        faults += root_label.faults(programs, TOP)
     except TableError as error:
         faults = [str(error)]
     print(*faults, f"selection: {len(programs)} programs, {len(faults)} faults", sep="\n")
