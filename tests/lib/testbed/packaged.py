@@ -49,7 +49,7 @@ class Packaged(Backend):
         self._masters = self.machines[:count]
         output = first.sh("conclave init")
         self._token = re.findall(r"shown only now:\s+(\S+)", output)[0]
-        shutil.copy(first.path("/etc/conclave/ca.pem"), self.layout.where)
+        (self.layout.where / "ca.pem").write_text(first.sh("cat /etc/conclave/ca.pem"))
         for host, token in zip(self._masters[1:], re.findall(r"cvj_\w+", output), strict=False):
             host.sh(f"conclave join {first.address} {token}")
         first.sh("conclave config set encryption on")
