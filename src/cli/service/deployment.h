@@ -14,9 +14,8 @@ struct deployment {
     struct project *project;
     const char *message;
     bool atomic;
-    bool confirmed; /* a change of the git repository only causes a warning */
-    bool
-        is_incidental; /* it only starts or scales services, so it does not protect unchanged ones from older deployments */
+    bool confirmed;     /* a change of the git repository only causes a warning */
+    bool is_incidental; /* it does not protect unchanged services from older deployments */
     /* private */
     uint64_t ticket;
     struct git_origin origin;
@@ -26,7 +25,9 @@ struct deployment {
 
 /* Gives any other ordered command its ticket, unless the client has one or the cluster is below feature level 5. */
 int order_begin(struct service_client *c);
-/* After a conflict: whether the service was changed since `before` (may be NULL) by a command that began earlier than this one, or by an automatic rollback. If so, this command should try again with *ret_now. Preserves the client's error. */
+/* After a conflict: whether the service was changed since `before` (may be NULL) by a command that began earlier
+ * than this one, or by an automatic rollback. If so, this command should try again with *ret_now. Preserves the
+ * client's error. */
 bool order_permits_retry(struct service_client *c, const char *name, const ServiceView *before, ServiceView **ret_now);
 
 /* Call this before anything slow, such as a build. It also warns if the git repository has changed. */

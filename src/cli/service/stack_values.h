@@ -22,7 +22,8 @@ int values_plan(struct service_client *c, struct values_plan *plan, const struct
 int values_plan_renew(struct service_client *c, const struct values_plan *plan);
 /* Sets those that have changed. */
 int values_apply(struct service_client *c, const struct values_plan *plan);
-/* Removes the versions that values_apply has added, unless the masters have accepted the deployment. Preserves the client's error. */
+/* Removes the versions that values_apply has added, unless the masters have accepted the deployment. Preserves the
+ * client's error. */
 void values_withdraw(struct service_client *c, const struct values_plan *plan);
 /* Names the edits that have not arrived after all, because a copy has written to their volume since the plan. */
 void values_confirm(struct service_client *c, const struct values_plan *plan);

@@ -60,7 +60,8 @@ struct up {
 
 /* Builds the images, has the masters check every service, and prints the plan. It changes no service. */
 int up_plan(struct up *u);
-/* Uploads secrets and configs, and has the masters check the deployment with them. Call it before any step that cannot be undone. */
+/* Uploads secrets and configs, and has the masters check the deployment with them. Call it before any step that
+ * cannot be undone. */
 int up_stage(struct up *u);
 /* Makes the planned changes. If this or up_stage fails, the caller must call values_withdraw. */
 int up_apply(struct up *u);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Secrets and configs as records of the state. Pure. Nothing here can open a value: scheduler/node/keyring.h does.
  *
- * A record is one version of a name in a role, and its value never changes. A service's specification names a version, so new
+ * A record is one immutable version of a name in a role. A service's specification names a version, so new
  * content is an ordinary update, and a rollback finds the old value. A version stays while it is the newest, or while
  * a version of a service names it (invariant secrets_outlive_their_users). */
 #ifndef CONCLAVE_SCHEDULER_STATE_SECRETS_H

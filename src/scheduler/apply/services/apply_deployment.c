@@ -55,7 +55,8 @@ static bool was_removed_later(const struct state *state, const struct stack_reco
     return false;
 }
 
-/* Whether a put of the same specification would replace the image. Resolving the tag again is harmless unless it would undo a rollback. */
+/* Whether a put of the same specification would replace the image. Resolving the tag again is harmless unless it
+ * would undo a rollback. */
 static bool changes_build(const struct state *state, const Conclave__Log__ServicePut *c, const struct service *known,
                           bool after_rollback) {
     const struct version *wanted = state_version(state, known->version), *newest = service_version_before(known, NULL);

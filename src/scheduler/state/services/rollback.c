@@ -8,7 +8,8 @@
 #include "scheduler/state/secrets.h"
 #include "services/spec/stored_spec.h"
 
-/* Returns the version that has replaced the target's secret `i`, or NULL. That is the one which the service mounts, or the latest one if it mounts none. */
+/* Returns the version that has replaced the target's secret `i`, or NULL. That is the one which the service mounts,
+ * or the latest one if it mounts none. */
 static const struct secret *replacement_find(const struct secret_rollback *r, size_t i) {
     const Conclave__Services__SecretUse *use = r->target->secrets[i];
     const Conclave__Services__Spec *now = r->service ? state_version(r->state, r->service->version)->parsed : NULL;

@@ -18,7 +18,8 @@ struct secret_rollback {
     const Conclave__Services__Spec *target;
 };
 
-/* Returns the target with the secret versions that are in use now, for stored_spec_free, or NULL if it has them already. Configs are not affected. */
+/* Returns the target with the secret versions that are in use now, for stored_spec_free, or NULL if it has them
+ * already. Configs are not affected. */
 Conclave__Services__Spec *rollback_secrets_keep(const struct secret_rollback *r);
 /* Whether the target's secret `i` was rotated outside the stack's Compose file. If so, it writes a warning. */
 bool rollback_reverts_secret(const struct secret_rollback *r, size_t i, char ret[SECRET_WARNING_BYTES]);
