@@ -5,6 +5,8 @@ import dataclasses
 from collections.abc import Callable
 from typing import Any, Literal, TypeVar
 
+from product.model import Guarantee
+
 Function = TypeVar("Function", bound=Callable[..., Any])
 
 # command_table.EXEMPT lists the commands that send no change to the masters.
@@ -26,7 +28,8 @@ class Action:
     scope: Literal["site", "role", "cluster"] = "site"
     needs: tuple[str, ...] = ()  # features of the stack
     rivals: tuple[str, ...] = ()  # actions that a colleague may run before this one has ended
-    disruptive: bool = False  # It may stop any stack's copies, so its round is judged like one with a fault.
+    # If set, the action affects every stack: commands of its round may fail, and only these requests must succeed.
+    leaves: Guarantee | None = None
 
 
 @dataclasses.dataclass(frozen=True)

@@ -14,6 +14,11 @@ from product.trial import Trial
 OUTAGE_SECONDS = 60 + 30  # The rule's minute, and an allowance for a busy test machine.
 PROPAGATION_SECONDS = 30
 AT_REST = ("running", "finished", "scheduled")
+# docs/reference/CONTAINER-RUNTIME.md: the bridge network belongs to the agent, which creates it on first use.
+AGENT_BRIDGE = re.compile(
+    r"""\w+: (link conclave0|# Warning.*|rule (}|table ip (nat|mangle) {|chain (PRE|POST)ROUTING {|type .* accept;"""
+    r"""|oifname != "conclave0" .* masquerade|iifname != "lo" ip daddr 127.0.0.0/8 counter drop))"""
+)
 
 
 def describe(trial: Trial, stack: Stack) -> str:
@@ -179,5 +184,6 @@ def check_no_crashes(trial: Trial) -> None:
 
 
 def check_no_leftovers(trial: Trial) -> None:
-    if left := [one for machine in trial.hosts.machines for one in machine.leftovers()]:
+    found = [one for machine in trial.hosts.machines for one in machine.leftovers()]
+    if left := [one for one in found if not AGENT_BRIDGE.fullmatch(one)]:
         raise Violation("cleanup", "something is left after everything was removed", "\n".join(left[:30]))

@@ -70,14 +70,15 @@ class Runner:
         """Most steps get a working stack. The others act on whatever the previous step has left."""
         trial, stack = self.trial, turn.stack
         rules.check_untouched(trial, stack)
-        stack.action, stack.fingerprint = turn.step.name, None
+        stack.action = turn.step.name
+        if not stack.clean:
+            stack.disrupt()
         if turn.rng.random() < 0.75 and not stack.clean:
             repair(turn.on_behalf_of(stack, "a"))
             if trial.calm:
                 rules.settle(trial, stack)
         turn.strict &= stack.clean
-        if not turn.strict:
-            stack.disrupt()
+        stack.fingerprint = None
 
     def perform(self, step: Step) -> None:
         trial, action, turn = self.trial, ACTIONS[step.name], Turn(self.trial, step)
@@ -96,7 +97,7 @@ class Runner:
                 rules.settle(trial, stack)
             elif trial.calm:
                 rules.check_facts(trial, step.lane)
-        if stack:
+        if stack and trial.calm:
             stack.action = ""
 
     def run_lanes(self, steps: list[Step]) -> None:
@@ -127,15 +128,17 @@ class Runner:
 
     def run_round(self, one: Round) -> None:
         trial = self.trial
-        disruptive = [step.name for step in one.steps if ACTIONS[step.name].disruptive]
+        disruptive = [step.name for step in one.steps if ACTIONS[step.name].leaves is not None]
         busy = {step.lane for step in one.steps}
         trial.calm = not one.fault and not disruptive
         trial.idle = [stack for name, stack in trial.stacks.items() if stack.clean and name not in busy]
         if disruptive:
             trial.idle = []
         for stack in trial.stacks.values():
-            stack.action = one.fault.name if one.fault else ""
-            if disruptive or one.fault and not FAULTS[one.fault.name].harmless:
+            stack.action = " and ".join(disruptive + ([one.fault.name] if one.fault else []))
+            for name in disruptive:
+                stack.disrupt(ACTIONS[name].leaves)
+            if one.fault and not (FAULTS[one.fault.name].harmless and stack in trial.idle):
                 stack.disrupt()
         trial.note("# A round begins. Different users act at the same time.")
         trial.lanes_done.clear()

@@ -33,6 +33,8 @@ class Turn:
         self.rng = random.Random(f"{trial.plan.seed} {self.label}")
         self.user = user or (self.app.owner if step.lane else "")
         self.is_old = self.rng.random() < trial.plan.old_clients and trial.old_program != trial.bed.program
+        if step.lane and self.app.has("worker", "linked-mount"):
+            self.is_old = False  # docs/SECRETS.md#nested-mounts: the client resolves the link.
         self.strict = trial.calm  # whether a valid command must succeed
         self.directory = trial.where
         self.commands = 0
@@ -51,11 +53,11 @@ class Turn:
     def wait(self) -> str:
         return f"--wait {self.trial.patience:.0f}s"
 
-    def on_behalf_of(self, stack: Stack, suffix: str = "") -> "Turn":
+    def on_behalf_of(self, stack: Stack, suffix: str = "", release: Release | None = None) -> "Turn":
         """A turn of the stack's owner, without a client fault or a rival."""
         step = dataclasses.replace(self.step, lane=stack.app.name, client_fault="", rival="")
         turn = Turn(self.trial, step, suffix)
-        turn.check_out(stack.files)
+        turn.check_out(release or stack.files)
         return turn
 
     def pick(self, *choices: Any) -> Any:
@@ -152,10 +154,12 @@ class Turn:
             outcome = self.attempt(line)
         if self.rival and self.rival.changed:
             self.strict = False
-            # docs/reference/STACK-REVISIONS.md#overlapping-deployments: an older client's rollback has no ticket.
-            has_order = not (self.rival.is_old and self.rival.step.name == "stack-rollback")
+            # docs/reference/STACK-REVISIONS.md#overlapping-deployments: older clients have tickets only for `up`.
+            has_order = not (self.rival.is_old and self.rival.step.name != "deploy")
             outcome.overtaken = self.rival.changed.ok and has_order
             outcome.unordered = not outcome.overtaken
+            if self.rival.step.name == "update" and not builds:  # It keeps the rest of what was deployed.
+                outcome.overtaken, outcome.unordered = False, True
         self.changed = outcome
         return outcome if may_fail else self.require(outcome)
 

@@ -7,11 +7,13 @@ from collections.abc import Hashable
 from typing import Any
 
 from product import rules
-from product.applications import BASE_IMAGE, INVALID, MISTAKES, Release, daemon, route
+from product.applications import BASE_IMAGE, INVALID, MISTAKES, Release, compose_file, daemon, route
 from product.catalog import action
 from product.model import Guarantee, Outcome, Violation
-from product.remedies import follow_flags
+from product.remedies import follow_flags, help_of
 from product.turn import Turn
+
+RENAMED = "renamed"
 
 
 def edit(turn: Turn, **changes: Any) -> Release:
@@ -30,8 +32,6 @@ def submit(turn: Turn, release: Release, line: str, may_fail: bool = False) -> O
     """Deploys the release that is checked out, and updates the model."""
     stack, app = turn.stack, turn.app
     builds = app.has("build") and (line.startswith("up") or "--build" in line)
-    if app.has("worker", "linked-mount"):
-        turn.is_old = False  # docs/SECRETS.md#nested-mounts: the client resolves the link.
     if release.schema != stack.schema:
         stack.disrupt(Guarantee.WEB)  # docs/VOLUMES.md#how-volumes-affect-updates-and-failures
         stack.schema = None
@@ -67,7 +67,7 @@ def repair(turn: Turn) -> None:
     submit(turn, edit(turn, image=BASE_IMAGE), turn.pick(f"up {turn.wait}", "compose up -d --wait"))
 
 
-@action("up, compose up, image push", weight=5, rivals=("deploy", "stack-rollback"))
+@action("up, compose up, image push", weight=5, rivals=("deploy", "stack-rollback", "update"))
 def deploy(turn: Turn) -> None:
     changes = turn.pick({}, {}, {"schema": turn.label}, {"secret": turn.label}, {"replicas": turn.pick(1, 2)})
     if not turn.app.has("build"):
@@ -140,6 +140,24 @@ def deploy_exiting(turn: Turn) -> None:
         rules.watch_outage(turn.trial, turn.stack)
 
 
+@action("up")
+def rename_service(turn: Turn) -> None:
+    """Renames a service, and then undoes that. See docs/reference/UPDATES.md#renamed-services."""
+    if not turn.strict:
+        return
+    name, release = turn.pick("web", *turn.app.databases), edit(turn)
+    file = compose_file(turn.app, release)
+    services = file["services"]
+    services[RENAMED] = services.pop(name) | {"networks": {"default": {"aliases": [name]}}}
+    for needs in (one["depends_on"] for one in services.values() if name in one.get("depends_on", {})):
+        needs[RENAMED] = needs.pop(name)
+    if name != "web" or release.schema != turn.stack.schema:
+        turn.stack.disrupt(Guarantee.WEB)
+    line = f"up {turn.wait} --remove-orphans{turn.pick('', ' --atomic')}"
+    turn.run(f"{line} --message {RENAMED} -f {turn.file('renamed.yaml', json.dumps(file))}")
+    submit(turn.on_behalf_of(turn.stack, release=release), release, line)
+
+
 @action("compose build", needs=("build",))
 def build(turn: Turn) -> None:
     edit(turn)
@@ -156,10 +174,16 @@ def history(turn: Turn) -> Any:
     return turn.trial.get(f"stacks/{turn.app.name}/history?role={turn.app.role}")
 
 
+def keep_secrets(turn: Turn) -> str:
+    is_supported = not turn.is_old and "--keep-secrets" in help_of("rollback")
+    return " --keep-secrets" if turn.rng.random() < 0.3 and is_supported and turn.stack.clean else ""
+
+
 def record_return(turn: Turn, outcome: Outcome, release: str | None) -> None:
     """Notes a rollback to `release`, which is None if the model cannot tell."""
     stack = turn.stack
-    stack.secret.forget()
+    if "--keep-secrets" not in outcome.line:
+        stack.secret.forget()
     if release in stack.builds:
         stack.release.record(outcome, release)
         stack.build.record(outcome, *stack.builds[release])
@@ -177,9 +201,12 @@ def stack_rollback(turn: Turn) -> None:
         return
     number = turn.pick(listed["rollback_to"], turn.pick(*sorted(revisions)[:-1] or revisions))
     release = revisions[number].get("message")
+    if any(one["name"].endswith(RENAMED) for one in revisions[number].get("services", [])):
+        return  # The model knows each service by one name.
     is_sound = release in stack.builds and revisions[number]["action"] == "up"
     stack.disrupt(Guarantee.WEB if is_sound else Guarantee.NONE)
     target = "" if stack.clean and number == listed["rollback_to"] else f" --to {number}"
+    target += keep_secrets(turn)
     outcome = follow_flags(turn, turn.change(f"stack rollback{target}", may_fail=True), "--force", "--from-files")
     if "--from-files" in outcome.line:
         stack.secret.permit((turn.directory / "token").read_text())

@@ -4,17 +4,22 @@
 from typing import Any
 
 from product.catalog import action
+from product.model import Guarantee
 from product.turn import Turn
 
 
-@action("agent drain, agent undrain", scope="cluster", disruptive=True)
+@action("agent drain, agent undrain", scope="cluster", leaves=Guarantee.WEB)
 def drain(turn: Turn) -> None:
-    machine = turn.machine()
-    turn.change(f"agent drain --wait {machine}{turn.pick('', ' --move-volumes', ' --within 3s')}", may_fail=True)
+    """docs/OPERATING.md#drain-or-remove-a-host: without a deadline, copies move without downtime."""
+    machine, flags = turn.machine(), turn.pick("", " --move-volumes", " --within 3s")
+    if "--within" in flags:
+        for stack in turn.trial.stacks.values():
+            stack.disrupt()
+    turn.change(f"agent drain --wait {machine}{flags}", may_fail=True)
     turn.finish_with(f"agent undrain {machine}")
 
 
-@action("maintenance add, maintenance down, maintenance up", scope="cluster", disruptive=True, weight=0.5)
+@action("maintenance add, maintenance down, maintenance up", scope="cluster", leaves=Guarantee.NONE, weight=0.5)
 def maintain(turn: Turn) -> None:
     machine = turn.machine()
     turn.run(f"maintenance add {machine} --in 1s --for 1h")
@@ -36,7 +41,7 @@ def release_brake(turn: Turn) -> None:
     turn.change("agent release-brake", may_fail=True)
 
 
-@action("members transfer", scope="cluster", disruptive=True)
+@action("members transfer", scope="cluster", leaves=Guarantee.ALL)
 def transfer_leadership(turn: Turn) -> None:
     turn.change("members transfer")
 

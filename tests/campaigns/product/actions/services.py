@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Commands for the running services of a stack."""
 
-from product.actions.deployments import edit, record_return, submit
+from product.actions.deployments import edit, keep_secrets, record_return, submit
 from product.catalog import action
 from product.model import Guarantee, Violation
 from product.turn import Turn
@@ -53,7 +53,8 @@ def rollback(turn: Turn) -> None:
     earlier = [one for one in releases_by_version(turn).items() if one[1] in turn.stack.builds][1:]
     if earlier:
         version, release = turn.pick(*earlier)
-        outcome = turn.change(f"rollback {turn.wait} --to {version} {turn.app.name}-web", may_fail=True)
+        line = f"rollback {turn.wait} --to {version}{keep_secrets(turn)} {turn.app.name}-web"
+        outcome = turn.change(line, may_fail=True)
         record_return(turn, outcome, release)
         turn.stack.clean &= outcome.ok
 
