@@ -110,8 +110,9 @@ static bool exposed_check(struct instance *task, int work_fd, uint64_t now_ms) {
         is_open |= tcp_listeners_have(&listeners, check->exposed[i], false);
     for (size_t i = 0; i < image.count; i++)
         is_open |= tcp_listeners_have(&listeners, image.numbers[i], false);
-    bool is_eager = now_ms < task->workload.up_ms + EXPOSED_EAGER_MS;
-    check->exposed_next_ms = now_ms + (is_eager ? EAGER_RECHECK_MS : OPEN_RECHECK_MS);
+    /* Reading the socket table is expensive, so the interval grows with the age of the copy. */
+    uint64_t age_ms = now_ms > task->workload.up_ms ? now_ms - task->workload.up_ms : 0;
+    check->exposed_next_ms = now_ms + (age_ms < EXPOSED_EAGER_MS ? EAGER_RECHECK_MS + age_ms / 16 : OPEN_RECHECK_MS);
     if (!is_open) return true;
     check->exposure = EXPOSED_IGNORED;
     check->report.numbers[PORT_UNOPENED] = 0;

@@ -55,7 +55,7 @@ static inline uint64_t prepull_version(const struct prepull *pull) {
 struct prepull *prepulls_want(struct prepulls *table, const struct version *version, uint32_t agent, uint64_t now_ms);
 /* The same for a standby machine (standby_images.h), which delays no step. Call this at least every 10 seconds. */
 struct prepull *prepulls_keep(struct prepulls *table, const struct version *version, uint32_t agent, uint64_t now_ms);
-/* The same for a start check (start_checks.h). Its entry has PREPULL_CHECK_BIT in `version`, and `created_ms` is set. */
+/* The same for a start check (start_checks.h). Its entry has PREPULL_CHECK_BIT in `version`, and `created_ms`. */
 struct prepull *prepulls_check(struct prepulls *table, const struct version *version, uint32_t agent, uint64_t now_ms);
 /* Returns the version's entry after `pull`, or NULL. NULL begins. */
 const struct prepull *prepulls_next(const struct prepulls *table, uint64_t version, const struct prepull *pull);

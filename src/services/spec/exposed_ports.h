@@ -10,7 +10,7 @@
 
 #define PORT_WAIT_MS 30000 /* from the start of the dependency's copy */
 
-/* Writes up to `max` of the TCP ports inside the copy that the service publishes or exposes, and returns their count. */
+/* Writes up to `max` TCP ports inside the copy that the service publishes or exposes, and returns their count. */
 size_t spec_exposed_ports(const Conclave__Services__Spec *spec, uint32_t *ret, size_t max);
 
 #endif
