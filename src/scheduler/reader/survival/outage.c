@@ -101,13 +101,18 @@ static void home_say(struct saying *s, const struct volume *v) {
         REMEDY("Run conclave volume show %s to see why the volume has no secondary and how to fix it.", v->name);
         return;
     }
-    if (v->secondary_current && v->stage == STAGE_READY && !v->unconfirmed)
+    if (v->secondary_current && v->stage == STAGE_READY && !v->unconfirmed) {
         WHY("The secondary of volume %s is on %.64s, but the secondaries of related volumes are on a different "
             "machine.",
             v->name, secondary->hostname);
-    else
-        WHY("The secondary of volume %s on %.64s is not up to date: the volume is %s.", v->name, secondary->hostname,
-            replication_state_name(v));
+        if (state_config(s->state)->level < REPLICA_GROUP_LEVEL)
+            REMEDY("Raise the feature level (see conclave upgrade check). ");
+        REMEDY("The secondaries move together once the volumes are healthy, and one machine has disk space for all of "
+               "them and meets the constraints of their services; see conclave volume ls.");
+        return;
+    }
+    WHY("The secondary of volume %s on %.64s is not up to date: the volume is %s.", v->name, secondary->hostname,
+        replication_state_name(v));
     REMEDY("Run conclave volume ls to see what the volume is waiting for.");
 }
 

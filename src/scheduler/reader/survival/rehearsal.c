@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "scheduler/planner/weight.h"
 #include "scheduler/reader/survival/images.h"
 #include "scheduler/reader/survival/successor.h"
 #include "scheduler/state/services/cold_start.h"
@@ -12,10 +13,11 @@
 
 #define LIST_BYTES   (1u << 30)
 #define BUDGET_LEAST 10000
-#define BUDGET_EACH  16    /* for each service */
-#define ORDER_DEPTH  8     /* of dependencies that wait for each other */
-#define TARGETS_MAX  256   /* dependencies that are looked at for one service */
-#define RIVAL_MS     15000 /* a copy may wait so long for an eviction, while later ones take its room */
+#define BUDGET_EACH  16     /* for each service */
+#define JOB_BUDGET   200000 /* for matching the constraints of jobs */
+#define ORDER_DEPTH  8      /* of dependencies that wait for each other */
+#define TARGETS_MAX  256    /* dependencies that are looked at for one service */
+#define RIVAL_MS     15000  /* a copy may wait so long for an eviction, while later ones take its room */
 #define SEVERAL      UINT32_MAX
 #define LOST_ZONE    (UINT32_MAX - 1)
 #define UNCONFIRMED  (UINT32_MAX - 2) /* all its copies are on silent agents, so each may be the last one */
@@ -136,9 +138,38 @@ static bool relies_on(const struct note *note, uint32_t unit) {
     return note->sole == unit || note->sole == UNCONFIRMED;
 }
 
+/* Returns a machine that meets the version's constraints if all such machines are lost together, or NULL. */
+static const struct agent *sole_match(struct rehearsal *r, const struct version *version) {
+    const struct agent *match = NULL;
+    for (const struct agent *a = NULL; (a = state_agent_next(r->view->state, a ? a->number : 0));) {
+        r->job_budget -= (int64_t)judgement_weight(version->parsed);
+        if (r->job_budget < 0) return NULL;
+        if (a->status != AGENT_ACTIVE || placement_unmet(version, a)) continue;
+        if (match && failure_unit(r, match->number) != failure_unit(r, a->number)) return NULL;
+        match = a;
+    }
+    return match;
+}
+
+/* A job has no copy between its runs, but its constraints and the volumes that it reads or writes still decide where
+ * they start. */
+static void job_note(struct rehearsal *r, const struct service *job, const struct version *version) {
+    const struct state *state = r->view->state;
+    const struct home home = job_home(state, job);
+    const struct agent *agents[2] = {NULL, NULL};
+    if (home.volume)
+        agents[0] = volume_agent(state, home.volume);
+    else if (version->parsed->n_constraints)
+        agents[0] = sole_match(r, version);
+    if (home.other) agents[1] = volume_agent(state, home.other);
+    for (size_t i = 0; i < 2; i++)
+        if (agents[i]) edge_add(&r->jobs, agents[i]->number, job->number);
+}
+
 static void service_note(struct rehearsal *r, const struct service *service) {
     const struct version *version = state_version(r->view->state, service->version);
     struct note *note = slab_put(&r->notes, service->number);
+    if (service->job && !service->stopped && version->parsed->schedule->cron) job_note(r, service, version);
     if (service->job || service->stopped) return;
     note->sole = sole_agent(r, service, true);
     note->serves = note->sole != 0 && note->sole != UNCONFIRMED;
@@ -153,9 +184,11 @@ static void service_note(struct rehearsal *r, const struct service *service) {
 void rehearsal_init(struct rehearsal *r, const struct view *view, const char *zone) {
     const struct state *state = view->state;
     *r = (struct rehearsal){.view = view, .budget = BUDGET_LEAST + BUDGET_EACH * (int64_t)state_service_count(state)};
+    r->job_budget = JOB_BUDGET;
     buf_init(&r->outages, LIST_BYTES);
     buf_init(&r->dependents, LIST_BYTES);
     buf_init(&r->secondaries, LIST_BYTES);
+    buf_init(&r->jobs, LIST_BYTES);
     buf_init(&r->copies, LIST_BYTES);
     slab_init(&r->notes, sizeof(struct note));
     rooms_init(&r->rooms, view, zone);
@@ -169,13 +202,15 @@ void rehearsal_init(struct rehearsal *r, const struct view *view, const char *zo
     }
     edges_sort(&r->dependents);
     edges_sort(&r->secondaries);
-    r->outages.failed = r->dependents.failed || r->secondaries.failed;
+    edges_sort(&r->jobs);
+    r->outages.failed = r->dependents.failed || r->secondaries.failed || r->jobs.failed;
 }
 
 void rehearsal_done(struct rehearsal *r) {
     buf_done(&r->outages);
     buf_done(&r->dependents);
     buf_done(&r->secondaries);
+    buf_done(&r->jobs);
     buf_done(&r->copies);
     slab_done(&r->notes);
     rooms_done(&r->rooms);
@@ -346,23 +381,28 @@ static void copies_replace(struct rehearsal *r, const struct agent *agent, bool 
     }
 }
 
-/* A job has no copy between its runs, but its volume still decides where they start. */
-static void jobs_strand(struct rehearsal *r, const struct agent *agent) {
+static struct outage job_outage(struct rehearsal *r, const struct service *job, const struct agent *agent) {
     const struct state *state = r->view->state;
-    for (const struct volume *v = NULL; (v = neighbour_after(state_volumes_of(state, agent), v));)
-        for (const struct claim *claim = NULL; (claim = volume_claim_after(v, claim));) {
-            const struct service *job = state_service_by_name(state, claim->service);
-            if (!job || !job->job || job->stopped || strcmp(service_role(state, job), v->role) != 0) continue;
-            const struct version *version = state_version(state, job->version);
-            const struct spec_mount *mount = policy_mount(&version->policy, v->name);
-            if (!mount || !version->parsed->schedule->cron) continue;
-            const struct volume *anchor = volume_swap_hindrance(state, v);
-            if (!anchor && !rooms_in_lost_zone(&r->rooms, volume_secondary(state, v))) continue;
-            outage_add(r, (struct outage){.service = job,
-                                          .ms = OUTAGE_ENDLESS,
-                                          .cause = anchor ? CAUSE_HOME : CAUSE_SAME_ZONE,
-                                          .volume = anchor ? anchor : v});
-        }
+    const struct home home = job_home(state, job);
+    if (!home.volume) {
+        rooms_lose(&r->rooms, agent);
+        const struct place place = room_search(&r->rooms, state_version(state, job->version), false);
+        return (struct outage){.service = job, .ms = OUTAGE_ENDLESS, .cause = CAUSE_NO_PLACE, .place = place};
+    }
+    struct outage o = job_wait(state, job, volume_agent(state, home.volume) == agent ? home.volume : home.other);
+    if (o.ms != OUTAGE_ENDLESS && rooms_in_lost_zone(&r->rooms, o.place.agent)) {
+        o.cause = CAUSE_SAME_ZONE;
+        o.ms = OUTAGE_ENDLESS;
+    }
+    return o;
+}
+
+/* A run that only starts late is no outage. */
+static void jobs_strand(struct rehearsal *r, const struct agent *agent) {
+    for (uint64_t number = 0; (number = edge_after(&r->jobs, agent->number, number));) {
+        const struct outage o = job_outage(r, state_service(r->view->state, number), agent);
+        if (o.ms == OUTAGE_ENDLESS) outage_add(r, o);
+    }
 }
 
 static void writes_hold(struct rehearsal *r, const struct agent *agent, bool leaderless) {

@@ -18,9 +18,10 @@ struct rehearsal {
     struct brake_forecast brake;        /* before any loss */
     struct slab_table notes;            /* by service */
     struct buf dependents, secondaries; /* sorted edges, from a service and from an agent */
+    struct buf jobs;                    /* sorted edges, from an agent to the jobs that can run only there */
     struct buf copies;                  /* of the machine at hand */
     uint64_t round;                     /* counts the losses */
-    int64_t budget;
+    int64_t budget, job_budget;
 };
 
 /* Unless `zone` is "", its agents count as one machine, for which its first active agent stands. */

@@ -3,6 +3,7 @@
 
 #include "base/lease.h"
 #include "scheduler/agents/machine_probes.h"
+#include "scheduler/planner/sharing.h"
 #include "scheduler/state/services/locks.h"
 #include "scheduler/state/services/status_labels.h"
 #include "scheduler/state/silence.h"
@@ -80,4 +81,23 @@ struct outage successor_wait(const struct view *view, const struct slot *slot, c
     if (delay_ms == UINT64_MAX) return endless(o, CAUSE_KEPT);
     o.ms = time_add(silence_ms(state, copy), delay_ms);
     return o;
+}
+
+struct home job_home(const struct state *state, const struct service *job) {
+    return sharing_home(state, &(struct slot){.service = job->number, .version = job->version, .index = 1});
+}
+
+/* A run can wait for free resources, so only a machine that can never take it is an outage. */
+struct outage job_wait(const struct state *state, const struct service *job, const struct volume *volume) {
+    const struct version *version = state_version(state, job->version);
+    struct outage o = home_leave(state, &version->policy, volume_agent(state, volume),
+                                 (struct outage){.service = job, .volume = volume});
+    if (o.ms == OUTAGE_ENDLESS) return o;
+    struct placement why = placement_of_standby(state, volume, o.place.agent, NULL);
+    if (why.misfit == MISFIT_NONE || why.misfit == MISFIT_FULL)
+        why = placement_without_volumes(state, version, o.place.agent);
+    if (why.misfit == MISFIT_NONE || why.misfit == MISFIT_FULL) return o;
+    o.place.result = PLACE_NONE;
+    o.place.why = (struct placement){why.misfit, why.what ? why.what : ""};
+    return endless(o, CAUSE_NO_PLACE);
 }

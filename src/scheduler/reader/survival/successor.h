@@ -13,4 +13,9 @@
 /* It does not look for room. If only one machine can take the successor, `place.agent` is that one. */
 struct outage successor_wait(const struct view *view, const struct slot *slot, const struct task *copy);
 
+/* Returns where the next run of a job would start. */
+struct home job_home(const struct state *state, const struct service *job);
+/* The same as successor_wait for the next run of a job, if the machine of `volume`, its home, is lost. */
+struct outage job_wait(const struct state *state, const struct service *job, const struct volume *volume);
+
 #endif
