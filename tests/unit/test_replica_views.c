@@ -409,7 +409,7 @@ static void a_full_volume_and_one_that_cannot_grow_raise_alarms(void **unused) {
     rig_run(&rig, 20000);
     (void)STEP(PROGRESS, .why = (char *)"h1: no room");
     assert_has(alarms(), "alarm VOLUME_FAULT\nrows reported an error on h1: no room");
-    assert_has(reason_if("current", true), "The volume will grow to 2G when");
+    assert_has(reason_if("current", true), "The volume has not grown to 2G yet");
     (void)STEP(GROW, );
     (void)STEP(PROGRESS, );
     assert_string_equal(alarms(), "");
@@ -437,7 +437,6 @@ static void conversions_and_sizes_are_announced(void **unused) {
     current_make(rows());
     assert_string_equal(notes_of(REPLICATED), "");
     assert_has(notes_of(DB(", x-replicated: 'rows:512M'")), "remains at 1G");
-    assert_has(notes_of(DB(", x-replicated: 'rows:2G'")), "will grow from 1G to 2G");
     assert_has(notes_of(DB(", x-replicated: 'rows:false'")), "will be converted to a local volume");
     put(DB(", x-replicated: 'rows:false'"));
     assert_has(text_of(&events), "Volume rows is being converted to a local volume");

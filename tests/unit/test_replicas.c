@@ -8,6 +8,7 @@
 #include "planner_rig.h"
 #include "scheduler/networks/distributor.h"
 #include "scheduler/planner/failback.h"
+#include "scheduler/planner/mount_groups.h"
 #include "scheduler/planner/replica_verdict.h"
 #include "scheduler/state/quota.h"
 #include "scheduler/state/volumes/homes.h"
@@ -88,10 +89,15 @@ static struct replica_witnesses *witnesses_of(void *ctx, const struct volume *v)
 }
 
 static void volume_reconcile(const struct volume *v) {
-    const struct replica_scene scene = {rig.w.state, rig.now_ms, true, false, sides_of, witnesses_of, NULL};
+    struct mount_groups groups;
+    const struct replica_scene scene = {rig.w.state, rig.now_ms, true, false, sides_of, witnesses_of, NULL, &groups};
     struct replica_plan plan;
     uint32_t cursor = 0;
-    if (!replica_plan_urgent(&scene, v, &plan) && !replica_plan_routine(&scene, v, &cursor, &plan)) return;
+    mount_groups_init(&groups);
+    mount_groups_refresh(&groups, rig.w.state, rig.now_ms);
+    bool planned = replica_plan_urgent(&scene, v, &plan) || replica_plan_routine(&scene, v, &cursor, &plan);
+    mount_groups_clear(&groups);
+    if (!planned) return;
     if (plan.hands_over)
         (void)RIG_DO(&rig, volume_move, .volume = v->number, .agent_id = volume_secondary(rig.w.state, v)->id);
     else
@@ -480,7 +486,7 @@ static void it_grows_only_when_both_machines_have_room(void **unused) {
     kill_machine(primary_of("rows"));
     assert_int_equal(copy()->state, TASK_RUNNING);
     serve(ROWS("256M"));
-    assert_int_equal(volume("rows")->size, MEGABYTES(64)); /* Nobody knows the room of the dead machine. */
+    assert_int_equal(volume("rows")->size, MEGABYTES(64)); /* These agents are too old to grow alone. */
     rooms[dead] = MEGABYTES(191);
     dead = rig.silent = rig.dead = 0;
     run(5000);
@@ -569,7 +575,7 @@ static void with_encryption_both_sides_get_a_block_and_a_view(void **unused) {
 /* ---- the previous secondary, verifies and repairs ---- */
 
 static const char *choice_refusal(enum replica_choice choice) {
-    const struct replica_scene scene = {rig.w.state, rig.now_ms, true, false, sides_of, witnesses_of, NULL};
+    const struct replica_scene scene = {rig.w.state, rig.now_ms, true, false, sides_of, witnesses_of, NULL, NULL};
     return replica_choice_refusal(&scene, volume("rows"), choice);
 }
 

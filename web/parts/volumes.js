@@ -110,7 +110,9 @@ const COLUMNS = {
   State: (one) => html`<${Badge} word=${one.state} tone=${tone(one)} />`,
   Machine: (one) => machineText(one.machine, one.agent_id),
   Secondary: secondaryCell,
-  Size: (one) => (one.replication ? `${bytes(one.bytes)} of ${bytes(one.replication.size)}` : bytes(one.bytes)),
+  Size: (one) => (one.replication
+    ? `${bytes(one.bytes)} of ${bytes(one.replication.usable_size ?? one.replication.size)}`
+    : bytes(one.bytes)),
   'Used by': (one) => (one.users?.length ? one.users.map(userText) : '–'),
   Actions: buttons,
 };

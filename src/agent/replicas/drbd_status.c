@@ -106,6 +106,7 @@ static bool entry_read(const char *states, const char *rest, struct side_facts *
         return false;
     f->out_of_sync = kilobytes << 10;
     f->read_sectors = counter_read(line, "dr:") * 2;
+    f->written_kb = counter_read(line, "dw:");
     f->received_kb = counter_read(line, "nr:");
     f->io.pending = counter_read(line, "ap:");
     f->io.at_disk = counter_read(line, "lo:");

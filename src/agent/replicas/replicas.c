@@ -38,6 +38,7 @@ static void side_drop(struct replicas *r, size_t at) {
     if (!replica_number(s->place.run)) (void)tree_remove(AT_FDCWD, s->place.run, NULL);
     replica_free(s);
     memmove(r->sides + at, r->sides + at + 1, (--r->n - at) * sizeof *r->sides);
+    r->probe_ms = 0; /* The report that drops the side must include the space that it has freed. */
     r->changed = true;
 }
 
@@ -130,9 +131,9 @@ static void timer_set(struct replicas *r, uint64_t ms) {
 }
 
 void replicas_run(struct replicas *r) {
-    capability_probe(r);
     for (size_t i = r->n; i-- > 0;)
         if (r->sides[i]->removed && !r->sides[i]->files.worker && !r->sides[i]->heartbeat.worker) side_drop(r, i);
+    capability_probe(r);
     orders_give(r);
     for (size_t i = 0; i < r->n; i++) {
         struct replica *s = r->sides[i];

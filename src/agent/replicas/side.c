@@ -146,11 +146,23 @@ static void link_prepare(struct side *s) {
     s->wanted.checksums = side_wants_checksums(s);
 }
 
+/* Call this before `facts` replace the previous ones. DRBD resets its counters at an attach, and they wrap around. */
+static void conversion_observe(struct side *s, const struct side_facts *facts) {
+    const struct side_facts *before = &s->facts;
+    if (view_of(s)->stage == STAGE_READY) s->converted_bytes = 0;
+    if (view_of(s)->stage == STAGE_READY || !facts->files_busy || facts->open || !before->primary) return;
+    if (facts->written_kb > before->written_kb)
+        s->converted_bytes += (uint64_t)(facts->written_kb - before->written_kb) << 10;
+    if (facts->read_sectors > before->read_sectors)
+        s->converted_bytes += (uint64_t)(facts->read_sectors - before->read_sectors) * SECTOR_BYTES;
+}
+
 void side_observe(struct side *s, const struct side_facts *facts, uint64_t now_ms) {
     bool has_failed = s->facts.disk > DISK_DISKLESS && facts->exists && facts->disk == DISK_DISKLESS;
     uint32_t sectors_read = facts->read_sectors - s->facts.read_sectors;
     if (has_failed) s->retry_ms[ACT_ATTACH] = now_ms + ATTACH_RETRY_MS;
     if (facts->received_kb != s->facts.received_kb) s->received_ms = now_ms;
+    conversion_observe(s, facts);
     s->facts = *facts;
     s->now_ms = now_ms;
     link_observe(s);
@@ -235,6 +247,16 @@ static void evidence_make(const struct side *s, struct replica_evidence *ret) {
     ret->linked_session = s->wanted.linked_session;
     ret->proven_session = s->wanted.proven_session;
     ret->clean_key = s->wanted.clean_key;
+    if (s->facts.disk <= DISK_DISKLESS) return;
+    ret->device_bytes = s->facts.device_bytes;
+    ret->backing_bytes = s->facts.backing_bytes;
+}
+
+/* The peer may have grown the file system, so a new primary knows its size only after it has tried ACT_GROW. */
+static uint64_t usable_size_of(const struct side *s) {
+    if (!s->facts.open) return 0;
+    if (s->wanted.file_system_bytes >= s->facts.device_bytes) return s->facts.device_bytes;
+    return s->failures && s->failed == ACT_GROW ? s->wanted.file_system_bytes : 0;
 }
 
 void side_report_disk(const struct side *s, struct replica_report *report) {
@@ -274,6 +296,8 @@ void side_report(struct side *s, struct replica_report *ret) {
     ret->port = s->wanted.number;
     memcpy(ret->key, s->wanted.key, sizeof ret->key);
     ret->bytes = f->open ? s->bytes : 0;
+    ret->usable_size = usable_size_of(s);
+    ret->converted_bytes = s->converted_bytes;
     ret->verified = s->verify.finished;
     ret->differing = s->verify.differing;
     ret->repaired = s->file_system.repaired;
@@ -329,6 +353,7 @@ static void action_succeeded(struct side *s, enum side_action action) {
     }
     if (action == ACT_FILL) s->wanted.filled = true;
     if (action == ACT_EMPTY) s->wanted.emptied = view_of(s)->stage == STAGE_EMPTYING;
+    if (action == ACT_GROW) s->retry_ms[ACT_MEASURE] = 0;
     if (action == ACT_FILL || action == ACT_GROW) s->wanted.file_system_bytes = s->growing_to;
 }
 

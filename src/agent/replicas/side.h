@@ -30,6 +30,7 @@ struct side_facts {
     struct io_counters io;
     uint32_t percent;        /* of the resync or the verify */
     uint32_t read_sectors;   /* from the local disk; it wraps around */
+    uint32_t written_kb;     /* to the local disk; likewise */
     uint32_t received_kb;    /* from the peer; likewise */
     uint64_t out_of_sync;    /* bytes that are marked in the bitmap */
     uint64_t device_bytes;   /* of the DRBD device */
@@ -132,6 +133,7 @@ struct side {
     unsigned refusals, failures;
     enum side_action failed;
     uint64_t growing_to;
+    uint64_t converted_bytes; /* read from and written to the device by the running conversion */
     struct {
         enum verify_phase phase;
         uint64_t id, bytes_read; /* of the one that is running; id 0: it was not ordered */
@@ -182,6 +184,8 @@ bool side_is_unfilled(const struct replica_metadata *metadata);
 bool side_may_be_blank(const struct replica_metadata *metadata, const uint8_t self[16]);
 bool side_discards(const struct replica_order *order, const uint8_t self[16]);
 bool side_forces(const struct replica_metadata *metadata, enum replica_disk disk);
+/* Whether ACT_RESIZE may enlarge the device without asking the peer. */
+bool side_may_force_resize(const struct replica_metadata *metadata, const struct side_facts *facts);
 /* Whether DRBD accepts new requests without waiting for its peer or the agent. A change of write_cache requires this,
  * because it waits for blocked submitters while it holds a lock that DRBD's handshake needs. */
 bool side_accepts_io(const struct side_facts *facts);

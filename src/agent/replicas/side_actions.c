@@ -44,12 +44,13 @@ static bool must_disconnect(const struct side *s) {
     if (s->violation || !side_link_fits(s) || side_is_chosen(s) || (is_leaving(s) && is_primary(s))) return true;
     if (f->link == LINK_CONNECTING)
         return !side_wants_link(s) || !side_link_is_as_ordered(s) || s->wanted.checksums != side_wants_checksums(s);
-    if (side_drops_peer(s) || proof_needs_resync(s) || link_blocks_attach(s)) return true;
+    if (side_drops_peer(s) || side_grows_alone(s) || proof_needs_resync(s) || link_blocks_attach(s)) return true;
     return is_primary(s) && f->peer_primary && side_begins_alone(s);
 }
 
 static bool must_resize(const struct side *s) {
     const struct side_facts *f = &s->facts;
+    if (side_grows_alone(s)) return true;
     bool peer_agrees = side_is_in_sync(s) || !uuid_is_set(view_of(s)->secondary);
     return f->backing_bytes < view_of(s)->size || (f->primary && peer_agrees && f->device_bytes < view_of(s)->size);
 }

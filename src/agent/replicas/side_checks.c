@@ -26,6 +26,10 @@ bool side_forces(const struct replica_metadata *metadata, enum replica_disk disk
     return metadata->sole_source && (disk == DISK_OUTDATED || (disk == DISK_INCONSISTENT && metadata->salvageable));
 }
 
+bool side_may_force_resize(const struct replica_metadata *metadata, const struct side_facts *f) {
+    return f->primary && !f->suspended && f->link == LINK_STANDALONE && !metadata->order.view.current;
+}
+
 bool side_accepts_io(const struct side_facts *f) {
     return f->exists && !f->suspended && !f->handshaking && f->disk != DISK_UNKNOWN;
 }

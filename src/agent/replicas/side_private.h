@@ -49,6 +49,7 @@ bool side_begins_alone(const struct side *s);
 bool side_serves_from_peer(const struct side *s);
 bool side_needs_last_peer(const struct side *s);
 bool side_drops_peer(const struct side *s);
+bool side_grows_alone(const struct side *s);
 bool side_wants_link(const struct side *s);
 bool side_must_invalidate(const struct side *s);
 

@@ -107,7 +107,25 @@ bool side_drops_peer(const struct side *s) {
            heartbeat_probe(&s->heartbeat) < PROBE_OVERDUE;
 }
 
+/* Whether the device is to be enlarged without the secondary. The side stays standalone for that, because a handshake
+ * during a forced resize would agree on the old size. A resize that fails must not keep the secondary away. */
+bool side_grows_alone(const struct side *s) {
+    const struct side_facts *f = &s->facts;
+    if (!is_primary(s) || !f->primary || f->suspended || !side_may_write_alone(s)) return false;
+    if (f->link == LINK_CONNECTED && f->peer_disk != DISK_DISKLESS) return false;
+    if (s->failures && s->failed == ACT_RESIZE) return false;
+    return f->device_bytes < view_of(s)->size && f->backing_bytes >= view_of(s)->size;
+}
+
 /* ---- whether to connect ---- */
+
+/* DRBD rejects a peer whose disk is smaller than the device, so a secondary that missed a resize is enlarged first. */
+static bool secondary_is_too_small(const struct side *s) {
+    const struct replica_evidence *peer = &s->advice.peer;
+    uint64_t needed = is_primary(s) ? s->facts.device_bytes : peer->device_bytes;
+    uint64_t backing = is_primary(s) ? peer->backing_bytes : s->facts.backing_bytes;
+    return !view_of(s)->current && backing && backing < needed;
+}
 
 /* Rule 5: after a boot, DRBD may choose the direction of the resync only if the peer has no better claim. */
 static bool rebooted_may_link(const struct side *s) {
@@ -146,6 +164,7 @@ bool side_wants_link(const struct side *s) {
     const struct replica_order *order = &s->wanted.order;
     if (!uuid_is_set(order->view.secondary) || !order->address || !order->peer_port) return false;
     if (is_leaving(s) || side_needs_last_peer(s) || side_must_invalidate(s)) return false;
+    if (side_grows_alone(s) || secondary_is_too_small(s)) return false;
     if (side_is_complete(s)) return !is_primary(s) || complete_primary_may_link(s);
     if (s->wanted.trust == TRUST_ROLLED_BACK) return is_sync_target(s) && (!is_primary(s) || order->view.current);
     return s->wanted.trust != TRUST_REBOOTED || rebooted_may_link(s);

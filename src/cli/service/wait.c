@@ -14,6 +14,7 @@
 #include "cli/term/print.h"
 #include "cli/service/logs.h"
 #include "cli/service/show.h"
+#include "cli/service/volume_find.h"
 #include "services/spec/proxy_labels.h"
 #include "services/spec/spec_order.h"
 #include "wire/health/services.h"
@@ -31,8 +32,9 @@ struct watch {
     struct awaited awaited;
     enum outcome outcome;
     uint64_t begun_ms;
-    uint64_t since_ms;  /* the time limit counts from here */
-    uint64_t steady_ms; /* since when all copies are ready and have this checksum of their ids; 0: they are not */
+    uint64_t since_ms;        /* the time limit counts from here */
+    uint64_t steady_ms;       /* since when all copies are ready and have this checksum of their ids; 0: they are not */
+    uint64_t converted_bytes; /* of its volumes, when the deadline last expired */
     uint32_t checksum;
     uint64_t probed_ms; /* when a copy was last asked for its health */
     bool update_failed, health_told, skip_told, unchecked_told;
@@ -308,9 +310,23 @@ static const char *run_preparation(const ServiceView *view) {
     return NULL;
 }
 
+/* Whether a conversion of the service's volumes has advanced or ended since the last call. */
+static bool conversion_advanced(struct watch *w, const ServiceRow *s) {
+    VolumeList *list = NULL;
+    struct arena arena;
+    const uint64_t before = w->converted_bytes;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    int rc = volumes_get(w->c, &(struct volume_query){.service = s->name, .role = s->role}, &arena, &list);
+    if (rc == 0) w->converted_bytes = 0;
+    for (size_t i = 0; rc == 0 && i < list->n_volumes; i++)
+        if (list->volumes[i]->replication) w->converted_bytes += list->volumes[i]->replication->converted_bytes;
+    arena_done(&arena);
+    return w->converted_bytes != before;
+}
+
 /* Copies get as long for their pulls, downloads and health checks as they would in an update. A command of a plain file
  * is not waited for beyond its downloads. */
-static bool starts_slowly(const struct watch *w, const ServiceView *view) {
+static bool starts_slowly(struct watch *w, const ServiceView *view) {
     const Conclave__Services__Spec *spec = service_wanted(view).spec;
     struct policy policy;
     const ServiceRow *s = view->services[0];
@@ -320,7 +336,10 @@ static bool starts_slowly(const struct watch *w, const ServiceView *view) {
     if (!may_be_slow || troubled || spec_read(spec, &policy, NULL)) return false;
     uint64_t deadline_ms = policy.update.deadline_ms;
     policy_done(&policy);
-    return clock_mono_ms() - w->begun_ms < deadline_ms;
+    if (clock_mono_ms() - w->begun_ms < deadline_ms) return true;
+    if (!run_preparation(view) || !conversion_advanced(w, s)) return false;
+    w->begun_ms = w->since_ms;
+    return true;
 }
 
 static enum outcome start_report(struct watch *w, const ServiceView *view, const struct tally *t, bool succeeded) {

@@ -44,8 +44,10 @@ static const char *state_cell(const void *row, char ret[CELL_BYTES]) {
 static const char *size_cell(const void *row, char ret[CELL_BYTES]) {
     const VolumeRow *v = row;
     char used[24], size[24];
-    if (v->replication)
-        return cell_printf(ret, "%s of %s", size_text(v->bytes, used), size_text(v->replication->size, size));
+    const Conclave__Catalog__Replication *r = v->replication;
+    if (r)
+        return cell_printf(ret, "%s of %s", size_text(v->bytes, used),
+                           size_text(r->has_usable_size ? r->usable_size : r->size, size));
     return *v->name == '/' ? NULL : size_text(v->bytes, ret);
 }
 
@@ -62,7 +64,8 @@ static const char *secondary_cell(const void *row, char ret[CELL_BYTES]) {
 static const char *note_cell(const void *row, char ret[CELL_BYTES]) {
     const VolumeRow *v = row;
     (void)ret;
-    return v->trouble || v->move_failure ? v->reason : NULL;
+    bool grows = v->replication && v->replication->has_wanted_size;
+    return v->trouble || v->move_failure || grows ? v->reason : NULL;
 }
 
 static const struct column columns[] = {

@@ -56,6 +56,7 @@
 #include "scheduler/agents/machine_probes.h"
 #include "scheduler/agents/standbys.h"
 #include "scheduler/agents/storage_list.h"
+#include "scheduler/planner/mount_groups.h"
 #include "scheduler/node/members.h"
 #include "scheduler/planner/prepulls.h"
 #include "wire/arena.h"
@@ -124,6 +125,7 @@ struct agents_rollback { /* of rollback.c, for one term: the most recent detecti
 
 struct agents_replicas { /* of replicas.c, for one term */
     struct slab_table volumes;
+    struct mount_groups groups;
     uint64_t looked; /* the volume behind which the look at all goes on */
 };
 

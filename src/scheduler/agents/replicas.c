@@ -33,10 +33,12 @@ struct proposal {
 
 void agents_replicas_init(struct agents *a) {
     slab_init(&a->replicas.volumes, sizeof(struct replica_soft));
+    mount_groups_init(&a->replicas.groups);
 }
 
 void agents_replicas_clear(struct agents *a) {
     slab_done(&a->replicas.volumes);
+    mount_groups_clear(&a->replicas.groups);
     a->replicas.looked = 0;
 }
 
@@ -89,7 +91,8 @@ struct replica_scene agents_replica_scene(struct agents *a) {
                                   .rolled_back = agents_rollback_left_ms(a) > 0,
                                   .sides_of = sides_of,
                                   .witnesses_of = witnesses_of,
-                                  .ctx = a};
+                                  .ctx = a,
+                                  .groups = &a->replicas.groups};
 }
 
 /* ---- proposals ---- */
@@ -154,6 +157,7 @@ static void volume_reconcile(struct agents *a, const struct volume *v) {
     if (outdates && !primary_hears(a, v, soft)) return;
     if (!planned && now_ms >= soft->routine_ms) {
         soft->routine_ms = now_ms + ROUTINE_MS;
+        mount_groups_refresh(&a->replicas.groups, scene.state, now_ms);
         planned = replica_plan_routine(&scene, v, &soft->cursor, &plan);
     }
     if (planned) plan_propose(a, v, &plan);

@@ -3,16 +3,16 @@
 
 #include <stdio.h>
 
+#include "scheduler/planner/mount_groups.h"
 #include "scheduler/planner/placement.h"
+#include "scheduler/planner/replica_secondary.h"
 #include "scheduler/planner/replica_status.h"
 #include "scheduler/planner/replica_verdict.h"
 #include "scheduler/state/drain.h"
 
-#define CANDIDATES_MAX        256   /* machines that one search judges */
-#define FAILING_MS            60000 /* A secondary that has no disk for so long is replaced. */
-#define CONVERSION_FAILURE_MS 3000  /* in which the tasks that waited fail, and so count against their version */
-#define BLOCKED_MS            30000 /* An agent that has not responded for this long may be blocked by its disk. */
-#define RECONNECT_MS          10000
+#define CONVERSION_FAILURE_MS 3000   /* in which the tasks that waited fail, and so count against their version */
+#define BLOCKED_MS            30000  /* An agent that has not responded for this long may be blocked by its disk. */
+#define FOLLOW_MS             120000 /* after a failover, in which the volumes that are mounted with it follow */
 #define PERCENT_NEWS          5
 #define SIZE_NEWS             32 /* a size is news when it has changed by this part */
 
@@ -168,122 +168,33 @@ bool replica_plan_urgent(const struct replica_scene *scene, const struct volume 
 
 /* ---- the secondary's machine ---- */
 
-/* A side of the same name may be overwritten only if the log accounts for it. */
-static bool has_unknown_side(const struct state *state, const struct volume *v, const struct agent_sides *sides) {
-    for (size_t i = 0; i < sides->count; i++) {
-        const struct replica_view *view = &sides->reports[i].view;
-        if (is_named(view, v->role, v->name) &&
-            !(uuid_same(view->mark, v->mark) && volume_accounts_for(state, v, view)))
-            return true;
-    }
-    return false;
-}
-
-const char *replica_move_obstacle(const struct replica_scene *scene, const struct volume *v) {
-    if (v->phase != VOLUME_MOVING || !volume_on_device(v) || v->unconfirmed) return NULL;
-    const struct agent *target = state_agent_by_uuid(scene->state, v->target);
-    if (!target || volume_has_side_on(v, target)) return NULL;
-    const struct agent_sides sides = scene->sides_of(scene->ctx, target);
-    return has_unknown_side(scene->state, v, &sides)
-               ? "the target holds another replica of that name; see conclave volume ls --unknown"
-               : NULL;
-}
-
-static bool may_stand_by(const struct volume_status *vs, const struct agent *agent) {
-    const struct volume *v = vs->v;
-    if (agent == vs->primary.agent || agent == vs->secondary.agent || !agent_replicates(agent)) return false;
-    const struct agent_sides sides = vs->scene->sides_of(vs->scene->ctx, agent);
-    if (!sides.reported || sides.count >= AGENT_REPLICAS_MAX) return false;
-    for (size_t i = 0; i < sides.count; i++)
-        if (sides.reports[i].evidence.probe == PROBE_HUNG) return false;
-    if (has_unknown_side(vs->state, v, &sides)) return false;
-    return !state_volume_at(vs->state, v->role, v->name, agent->uuid) &&
-           !volume_standing_by(vs->state, v->role, v->name, agent);
-}
-
-/* Lower is better, and UINT32_MAX is impossible: another zone, then room, then few sides. */
-static uint32_t candidate_cost(const struct volume_status *vs, const struct agent *agent) {
-    if (!may_stand_by(vs, agent) || agent_drains(agent) || agent->vacating || agent->shutdown_wall_ms)
-        return UINT32_MAX;
-    const struct side_status side = side_status_of(vs->scene, vs->v, agent);
-    if (!side.any && side.all.room < vs->v->size) return UINT32_MAX;
-    enum misfit misfit = placement_of_standby(vs->state, vs->v, agent, NULL).misfit;
-    if (misfit != MISFIT_NONE && misfit != MISFIT_FULL) return UINT32_MAX;
-    uint32_t same_zone = !strcmp(agent->zone, vs->primary.agent->zone), full = misfit == MISFIT_FULL;
-    return (2 * same_zone + full) * AGENT_REPLICAS_MAX + (uint32_t)side.all.count;
-}
-
-static const struct agent *candidate_find(const struct volume_status *vs, uint32_t *cursor) {
-    const struct agent *best = NULL;
-    uint32_t least = UINT32_MAX;
-    for (unsigned n = 0; n < CANDIDATES_MAX; n++) {
-        const struct agent *agent = state_agent_next(vs->state, *cursor);
-        *cursor = agent ? agent->number : 0;
-        if (!agent) break;
-        uint32_t cost = candidate_cost(vs, agent);
-        if (cost < least) best = agent, least = cost;
-    }
-    return best;
-}
-
-static bool is_given_up(const struct volume_status *vs) {
-    return uuid_is_set(vs->v->secondary) && (!vs->secondary.agent || agent_given_up(vs->secondary.agent));
-}
-
-/* Returns why another secondary is needed, or NULL. */
-static const char *replacement_cause(const struct volume_status *vs) {
-    const struct side_status *s = &vs->secondary;
-    uint64_t stale_ms = vs->v->secondary_current ? 0 : vs->scene->cluster_ms - vs->v->stale_ms;
-    if (!uuid_is_set(vs->v->secondary)) return "the volume had no secondary";
-    if (is_given_up(vs)) return "the previous secondary's machine was marked as gone";
-    if (s->agent->move_volumes) return "the previous secondary's machine is drained";
-    if (s->any && s->any->disk == DISK_DISKLESS && *s->any->error && stale_ms >= FAILING_MS)
-        return "the previous secondary's disk is failing";
-    if (s->evidence.probe == PROBE_HUNG && stale_ms >= FAILING_MS) return "the previous secondary's disk is hung";
-    /* A long verify ends with a reconnect, which must not cost the secondary its place. */
-    bool catching_up =
-        vs->primary.now->connected
-            ? vs->primary.now->syncing || vs->primary.now->peer_disk > DISK_DISKLESS
-            : s->now && vs->primary.all.steady_ms < RECONNECT_MS && s->evidence.proven_session && s->now->complete;
-    if (stale_ms >= REPLICA_REPLACE_MS && !catching_up) return "the previous secondary did not reconnect";
-    bool is_misfit = s->agent->status == AGENT_ACTIVE &&
-                     placement_of_standby(vs->state, vs->v, s->agent, NULL).misfit == MISFIT_CONSTRAINT;
-    return is_misfit ? "the service could not run on the previous secondary's machine" : NULL;
-}
-
-/* Returns the oldest of the volume and its companions that is replicated. */
-static const struct volume *companion_leading(const struct volume_status *vs) {
-    const struct volume *all[VOLUMES_MOVING_MAX];
-    for (uint32_t i = 0, count = volume_companions(vs->state, vs->v, all); i < count; i++)
-        if (all[i]->stage == STAGE_READY) return all[i];
-    return vs->v;
-}
-
 static bool secondary_plan(const struct volume_status *vs, uint32_t *cursor, struct replica_plan *ret) {
     const struct replica_report *p = vs->primary.now;
     if (vs->v->stage != STAGE_READY || vs->v->waits || !p || !p->open || !p->complete || is_stalled(&vs->primary))
         return false;
-    const struct volume *leading = companion_leading(vs);
-    const struct agent *next;
-    const char *why;
-    if (vs->v->phase == VOLUME_MOVING) {
-        next = state_agent_by_uuid(vs->state, vs->v->target);
-        why = "the volume is being moved to that machine";
-    } else if (leading != vs->v) {
-        next = volume_secondary(vs->state, leading);
-        why = "volumes that are mounted together must be on the same machine";
-    } else {
-        why = replacement_cause(vs);
-        next = why ? candidate_find(vs, cursor) : NULL;
+    const struct secondary_change change = secondary_change_find(vs, cursor);
+    return change.why && secondary_name(vs, change.agent, change.why, ret);
+}
+
+/* Whether a volume that is mounted with this one has just failed over without it, and cannot fail back. A fault that
+ * affects one device, or an idle volume on a failed disk, causes that. */
+static bool is_left_behind(const struct volume_status *vs) {
+    const struct volume_list *there = state_volumes_of(vs->state, vs->secondary.agent);
+    if (!mount_groups_join(vs->scene->groups, vs->v, vs->v)) return false;
+    for (const struct volume *other = NULL; (other = neighbour_after(there, other));) {
+        if (!other->failover_ms || vs->scene->cluster_ms >= other->failover_ms + FOLLOW_MS) continue;
+        if (other->secondary_current || other->syncing || other->phase != VOLUME_KEPT) continue;
+        if (uuid_same(other->secondary, vs->v->home) && mount_groups_join(vs->scene->groups, vs->v, other))
+            return vs->v->failover_ms < other->failover_ms;
     }
-    return (next ? may_stand_by(vs, next) : is_given_up(vs)) && secondary_name(vs, next, why, ret);
+    return false;
 }
 
 /* A move that has failed or was cancelled is not begun again. */
 static bool hand_over_plan(const struct volume_status *vs, struct replica_plan *ret) {
     const struct agent *from = vs->primary.agent, *to = vs->secondary.agent;
     if (vs->v->phase != VOLUME_KEPT || *vs->v->failure || !vs->primary.all.reported || !to) return false;
-    if (!agent_sheds_copies(from, false) && !from->shutdown_wall_ms) return false;
+    if (!agent_sheds_copies(from, false) && !from->shutdown_wall_ms && !is_left_behind(vs)) return false;
     if (agent_drains(to) || to->vacating || to->shutdown_wall_ms || !companions_are_ready(vs)) return false;
     ret->hands_over = placement_of_standby(vs->state, vs->v, to, NULL).misfit == MISFIT_NONE;
     return ret->hands_over;
@@ -291,18 +202,12 @@ static bool hand_over_plan(const struct volume_status *vs, struct replica_plan *
 
 /* ---- growing ---- */
 
-static bool lacks_room(const struct volume_status *vs, const struct side_status *side) {
-    return side->any && side->all.room < vs->v->growth;
-}
-
-static bool can_grow(const struct volume_status *vs, const struct side_status *side) {
-    return side->now && side->now->disk > DISK_DISKLESS && !lacks_room(vs, side);
-}
-
-/* A size cannot be taken back, so the log gets none that a machine could not hold. */
 static bool growth_plan(const struct volume_status *vs, struct replica_plan *ret) {
-    return vs->v->growth && can_grow(vs, &vs->primary) &&
-           (!uuid_is_set(vs->v->secondary) || can_grow(vs, &vs->secondary)) && plan(vs, REPLICA_STEP(GROW), NULL, ret);
+    if (!vs->v->growth || !vs->primary.now || (vs->v->secondary_current && !vs->secondary.now)) return false;
+    /* The present size is logged first, so that the new one is not shown before it is real. */
+    if (state_config(vs->state)->level >= REPLICA_SIZES_LEVEL && vs->primary.now->usable_size && !vs->v->usable_size)
+        return false;
+    return volume_growth_wait(vs, vs->v->growth) == GROWTH_READY && plan(vs, REPLICA_STEP(GROW), NULL, ret);
 }
 
 /* ---- verifies and repairs ---- */
@@ -343,8 +248,9 @@ static bool repair_end_plan(const struct volume_status *vs, struct replica_plan 
 
 static const char *trouble_of(const struct volume_status *vs, const struct side_status *side) {
     if (side->any && *side->any->error) return side->any->error;
-    return lacks_room(vs, side) ? "its disk has too little free space for the new x-size; make room, or lower that"
-                                : NULL;
+    return side_lacks_room(side, vs->v->growth)
+               ? "its disk has too little free space for the new x-size; make room, or lower that"
+               : NULL;
 }
 
 static void trouble_say(const struct volume_status *vs, char ret[VOLUME_FAILURE_MAX + 1]) {
@@ -358,6 +264,21 @@ static bool differs_by(uint64_t a, uint64_t b, uint64_t least) {
     return (a > b ? a - b : b - a) > least;
 }
 
+struct sizes {
+    uint64_t usable, converted;
+    enum growth_wait wait;
+};
+
+/* The last known size stays until the primary reports another, unless its agent is too old to ever do so. */
+static struct sizes sizes_of(const struct volume_status *vs, const struct replica_report *p) {
+    struct sizes ret = {0};
+    if (state_config(vs->state)->level < REPLICA_SIZES_LEVEL) return ret;
+    if (p->evidence.device_bytes || !p->open) ret.usable = p->usable_size ? p->usable_size : vs->v->usable_size;
+    if (vs->v->stage != STAGE_READY) ret.converted = p->converted_bytes;
+    if (volume_is_growing(vs->v)) ret.wait = volume_growth_wait(vs, vs->v->growth);
+    return ret;
+}
+
 static bool progress_plan(const struct volume_status *vs, struct replica_plan *ret) {
     const struct volume *v = vs->v;
     /* A side with a hung disk may be unable to take a new epoch. */
@@ -366,7 +287,10 @@ static bool progress_plan(const struct volume_status *vs, struct replica_plan *r
     trouble_say(vs, ret->why);
     bool verified = p->verified == v->verify && v->verified != v->verify;
     bool measured = p->bytes && differs_by(p->bytes, v->bytes, v->bytes / SIZE_NEWS);
-    if (!verified && !measured && !strcmp(ret->why, v->trouble) && p->syncing == v->syncing &&
+    const struct sizes sizes = sizes_of(vs, p);
+    bool resized =
+        sizes.usable != v->usable_size || sizes.converted != v->converted_bytes || sizes.wait != v->growth_wait;
+    if (!verified && !measured && !resized && !strcmp(ret->why, v->trouble) && p->syncing == v->syncing &&
         !differs_by(p->percent, v->synced_percent, PERCENT_NEWS - 1))
         return false;
     (void)plan(vs, REPLICA_STEP(PROGRESS), *ret->why ? ret->why : NULL, ret);
@@ -377,6 +301,12 @@ static bool progress_plan(const struct volume_status *vs, struct replica_plan *r
     ret->step.has_verified = ret->step.has_differing = verified;
     ret->step.verified = verified ? p->verified : 0;
     ret->step.differing = p->differing;
+    ret->step.has_usable_size = sizes.usable != 0;
+    ret->step.usable_size = sizes.usable;
+    ret->step.has_converted_bytes = sizes.converted != 0;
+    ret->step.converted_bytes = sizes.converted;
+    ret->step.has_growth_wait = sizes.wait != GROWTH_READY;
+    ret->step.growth_wait = sizes.wait;
     return true;
 }
 

@@ -32,6 +32,9 @@ struct replica_witnesses {
     /* The position in the orders of this epoch. It stays the same, because agents write each change to disk. */
     uint64_t ordered_epoch;
     struct timeline_position ordered_at;
+    /* The agent on which a secondary has failed, and until when the volume's group must not send it back there. */
+    uint32_t avoided_agent;
+    uint64_t avoided_until_ms;
 };
 
 struct mount_groups;

@@ -79,6 +79,30 @@ bool companions_are_ready(const struct volume_status *vs) {
     return true;
 }
 
+/* ---- growth ---- */
+
+static bool has_disk(const struct side_status *side) {
+    return side->any && side->any->disk > DISK_DISKLESS;
+}
+
+bool side_lacks_room(const struct side_status *side, uint64_t bytes) {
+    return has_disk(side) && side->all.room < bytes;
+}
+
+/* A size cannot be taken back, so the log gets none that a machine is known to have no room for. Nor does it get one
+ * that the primary cannot apply now. */
+enum growth_wait volume_growth_wait(const struct volume_status *vs, uint64_t bytes) {
+    const struct replica_report *p = vs->primary.any;
+    if (!has_disk(&vs->primary) || vs->v->waits || vs->v->unconfirmed) return GROWTH_PRIMARY_DOWN;
+    if (side_lacks_room(&vs->primary, bytes)) return GROWTH_PRIMARY_FULL;
+    if (!uuid_is_set(vs->v->secondary)) return GROWTH_READY;
+    if (side_lacks_room(&vs->secondary, bytes)) return GROWTH_SECONDARY_FULL;
+    if (p->syncing) return GROWTH_SYNCING;
+    if (vs->v->secondary_current) return has_disk(&vs->secondary) ? GROWTH_READY : GROWTH_SECONDARY_SILENT;
+    if (p->connected && p->peer_disk > DISK_DISKLESS) return GROWTH_SYNCING;
+    return p->evidence.device_bytes ? GROWTH_READY : GROWTH_OLD_AGENT;
+}
+
 /* ---- requests of operators ---- */
 
 static const char *side_refusal(const struct side_status *side) {

@@ -45,6 +45,9 @@ struct side_fault {
 };
 /* Finds a loss of redundancy that the log does not show yet, by the rule in wire/health/volumes.h. */
 struct side_fault volume_unlogged_fault(const struct volume_status *vs);
+bool side_lacks_room(const struct side_status *side, uint64_t bytes);
+/* Says why the volume cannot grow now to `bytes` more than the size in the log. */
+enum growth_wait volume_growth_wait(const struct volume_status *vs, uint64_t bytes);
 /* Whether the volume and all that are mounted with it could fail over now. */
 bool companions_are_ready(const struct volume_status *vs);
 

@@ -9,6 +9,7 @@
 #include "scheduler/state/services/port_report.h"
 #include "scheduler/state/services/service_steps.h"
 #include "scheduler/state/services/setup_steps.h"
+#include "scheduler/state/volumes/replicas.h"
 #include "services/spec/exposed_ports.h"
 #include "wire/health/services.h"
 
@@ -127,6 +128,16 @@ static uint64_t port_wait_allowance_ms(const struct state *state, const struct v
     return order_wait(state, version).state == ORDER_MET ? PORT_WAIT_MS : 0;
 }
 
+/* A volume conversion that advances is progress, for its users and for the services that wait for them. */
+static void conversions_review(struct review *r, const struct service *s, const struct policy *policy) {
+    for (uint32_t i = 0; state_replicated_count(r->state) && i < policy->mount_count; i++) {
+        const struct volume_list *family = state_family(r->state, service_role(r->state, s), policy->mounts[i].name);
+        r->work++;
+        for (const struct volume *v = NULL; family && family->replicated && (v = family_after(family, v)); r->work++)
+            if (v->converted_bytes) progress_add(r, v->converted_bytes);
+    }
+}
+
 static void member_review(struct review *r, const struct version *version) {
     const struct service *s = state_service(r->state, version->service);
     if (!s || s->stopped) return;
@@ -138,6 +149,7 @@ static void member_review(struct review *r, const struct version *version) {
     if (update == UPDATE_WAS_ROLLED_BACK) fail_with_version(r, s, version);
     progress_add(r, s->revision + s->phase + wanted->cleared + wanted->succeeded);
     progress_add(r, s->job ? 0 : s->progress_ms);
+    conversions_review(r, s, &wanted->policy);
     if (version_held(wanted) && !(s->job && (r->revision->restored || !spec_is_awaited(wanted->parsed)))) {
         await(r, s, rollout->deadline_ms + port_wait_allowance_ms(r->state, wanted));
     } else if (s->job) {

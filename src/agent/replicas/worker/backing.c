@@ -229,6 +229,16 @@ static bool is_missing(int dir_fd, const char *name) {
     return faccessat(dir_fd, name, F_OK, 0) != 0 && errno == ENOENT;
 }
 
+/* A minor that has connected without a disk has the primary's size, and rejects a smaller disk. A failure is left for
+ * ACT_RESIZE to report. */
+static void stale_files_grow(const struct worker *w, int dir_fd) {
+    const char *const names[] = {REPLICA_META, REPLICA_IMAGE};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        int fd = file_open(dir_fd, names[i], 0, NULL);
+        if (fd < 0 || file_grow(w, fd, names[i], NULL)) return;
+    }
+}
+
 int backing_open(const struct worker *w, struct backing_device *ret_image, struct backing_device *ret_meta,
                  struct err *err) {
     int dir_fd = directory_open(w, err);
@@ -238,6 +248,7 @@ int backing_open(const struct worker *w, struct backing_device *ret_image, struc
         return err_set(err, ERR_NOT_FOUND, "the primary's image or meta file is missing; restore it to %.60s/%.60s",
                        w->job.work, w->place.directory);
     }
+    if (side_discards(&w->job.metadata.order, w->job.self)) stale_files_grow(w, dir_fd);
     int rc = loop_open(w, dir_fd, REPLICA_META, 0, ret_meta, err);
     if (rc == 0) rc = loop_open(w, dir_fd, REPLICA_IMAGE, 0, ret_image, err);
     return rc ? rc : drbd_apply_activity_log(w, ret_meta->path, err);

@@ -40,9 +40,13 @@ int device_attach(struct worker *w, struct err *err) {
     if (!state.exists) rc = minor_make(w, err);
     if (rc == 0) rc = helper_register(w, err);
     if (rc == 0) rc = backing_open(w, &image, &meta, err);
-    if (rc == 0) rc = drbd_attach(w, &image, &meta, err);
+    if (rc) return rc;
+    bool unused = !state.primary && state.link == LINK_STANDALONE;
+    rc = drbd_attach(w, &image, &meta, err);
+    /* A minor remembers the size of its last peer, and rejects a disk that has outgrown it. A new minor does not. */
+    if (rc && unused && state.exists) (void)drbd_down(w, NULL);
+    if (rc) return rc;
     /* On a device that is in use this could block, so it is left to ACT_DISABLE_FLUSHES. */
-    bool unused = rc == 0 && !state.primary && state.link == LINK_STANDALONE;
     return unused && image.synchronous ? write_cache_disable(w, err) : rc;
 }
 
@@ -103,7 +107,8 @@ int device_demote(struct worker *w, struct err *err) {
 
 /* ---- size and comparison ---- */
 
-/* The new blocks are zeros on both sides, so the secondary need not become inconsistent for them. */
+/* The new blocks are zeros on both sides, so a connected secondary need not become inconsistent for them.
+ * Without a connection, DRBD marks them for the next resync. */
 int device_resize(struct worker *w, struct err *err) {
     struct side_facts state;
     int rc = backing_grow(w, err);
@@ -111,9 +116,7 @@ int device_resize(struct worker *w, struct err *err) {
     if (rc || !state.primary || state.suspended) return rc;
     if (state.link == LINK_CONNECTED && state.peer_disk == DISK_UP_TO_DATE && !state.resyncing && !state.verifying)
         return drbd_resize(w, true, err);
-    if (state.link == LINK_STANDALONE && !uuid_is_set(w->job.metadata.order.view.secondary))
-        return drbd_resize(w, false, err);
-    return 0;
+    return side_may_force_resize(&w->job.metadata, &state) ? drbd_resize(w, false, err) : 0;
 }
 
 int device_verify(struct worker *w, struct err *err) {

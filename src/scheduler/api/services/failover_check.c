@@ -24,7 +24,6 @@ struct candidate {
     const struct state *state;
     const Conclave__Services__Spec *spec;
     const struct version *stored; /* or NULL */
-    uint32_t count;
     int64_t *budget;
 };
 
@@ -48,15 +47,19 @@ static struct machines machines_count(const struct candidate *c, bool replicates
     return ret;
 }
 
-/* The new version will find the volumes that the stored one has learned. False: the specification is invalid. */
-static bool policy_predict(const struct candidate *c, struct policy *ret) {
-    if (spec_read(c->spec, ret, NULL)) return false;
-    if (c->stored && c->spec->image && !c->spec->global && !c->spec->schedule) {
-        policy_written_files_add(ret, c->spec, c->stored->written_files);
-        if (c->stored->parsed->image && !strcmp(c->stored->parsed->image, c->spec->image))
-            policy_image_volumes_add(ret, c->spec, c->stored->image_volumes);
+bool put_policy_predict(const struct state *state, const Conclave__Log__ServicePut *put, struct policy *ret) {
+    const struct service *known = state_service_by_name(state, put->name);
+    const struct version *stored = known ? state_version(state, known->version) : NULL;
+    const Conclave__Services__Spec *spec = put->spec;
+    uint32_t count = known ? known->count : 1;
+    if (put->has_count) count = put->count;
+    if (spec_read(spec, ret, NULL)) return false;
+    if (stored && spec->image && !spec->global && !spec->schedule) {
+        policy_written_files_add(ret, spec, stored->written_files);
+        if (stored->parsed->image && !strcmp(stored->parsed->image, spec->image))
+            policy_image_volumes_add(ret, spec, stored->image_volumes);
     }
-    policy_paths_add(ret, c->spec, c->count <= 1, c->stored ? c->stored->remote_paths : "");
+    policy_paths_add(ret, spec, count <= 1, stored ? stored->remote_paths : "");
     return true;
 }
 
@@ -133,12 +136,11 @@ static int put_check(const struct state *state, const Conclave__Log__ServicePut 
     if (state_config(state)->level < FAILOVER_LEVEL)
         return err_set(err, ERR_EXISTS, "x-failover requires feature level %d; see conclave upgrade check",
                        FAILOVER_LEVEL);
-    struct candidate c = {.state = state, .spec = put->spec, .count = known ? known->count : 1, .budget = budget};
+    struct candidate c = {.state = state, .spec = put->spec, .budget = budget};
     struct policy policy;
     struct machines machines;
     if (known) c.stored = state_version(state, known->version);
-    if (put->has_count) c.count = put->count;
-    if (!policy_predict(&c, &policy)) return 0; /* apply reports what is wrong */
+    if (!put_policy_predict(state, put, &policy)) return 0; /* apply reports what is wrong */
     enum obstacle_to_failover obstacle = obstacle_find(&c, &policy, &machines);
     int rc = 0;
     if (obstacle != FAILOVER_POSSIBLE && !stored_has_obstacle(&c, obstacle))

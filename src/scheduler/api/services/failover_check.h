@@ -4,6 +4,10 @@
 #define CONCLAVE_SCHEDULER_API_SERVICES_FAILOVER_CHECK_H
 
 #include "scheduler/api/volumes/volume_advice.h"
+#include "services/spec/spec.h"
+
+/* Reads the put's policy, with the volumes that the stored version has learned. False: the specification is invalid. */
+bool put_policy_predict(const struct state *state, const Conclave__Log__ServicePut *put, struct policy *ret);
 
 /* Returns ERR_EXISTS with the remedy. An obstacle that the stored version has too is left to the alarm, so that a stack
  * can still be deployed in a cluster that has lost machines. `notes` may be NULL. */

@@ -16,6 +16,7 @@
 #include "scheduler/api/services/copy_kills.h"
 #include "scheduler/api/services/deployment_query.h"
 #include "scheduler/api/services/failover_check.h"
+#include "scheduler/api/services/replica_space.h"
 #include "scheduler/api/services/host_ports.h"
 #include "scheduler/api/services/label_rights.h"
 #include "scheduler/api/services/one_off.h"
@@ -313,10 +314,11 @@ static void propose(const struct call *call, struct change *c, const struct comm
         (removal && deployment_query_read(call, call->arena, &removal->deployment, &err)) ||
         rights_check(call, c->name, command, &err) || quota_check(call->lead->state, c, command, &err) ||
         routes_check(call, c, command, &err) ||
-        (put &&
-         (volume_put_check(call->lead->state, put, &c->notes, &err) ||
-          lost_volumes_check(call->parts->agents, &put, 1, &err) ||
-          failover_check(call->lead->state, put, &c->notes, &err) || port_claims_check(call->lead, &put, 1, &err)))) {
+        (put && (volume_put_check(call->lead->state, put, &c->notes, &err) ||
+                 lost_volumes_check(call->parts->agents, &put, 1, &err) ||
+                 failover_check(call->lead->state, put, &c->notes, &err) ||
+                 replica_space_check(agents_replica_scene(call->parts->agents), &put, 1, &c->notes, &err) ||
+                 port_claims_check(call->lead, &put, 1, &err)))) {
         call_reply_text(call, err_http_status(err.code), err.text);
         return;
     }
@@ -610,6 +612,7 @@ static void bodies_propose(struct aside *aside) {
     if (rc == 0) rc = volume_puts_check(call->lead->state, puts, count, &b->err);
     if (rc == 0) rc = lost_volumes_check(call->parts->agents, puts, count, &b->err);
     if (rc == 0) rc = failover_check_puts(call->lead->state, puts, count, &b->err);
+    if (rc == 0) rc = replica_space_check(agents_replica_scene(call->parts->agents), puts, count, NULL, &b->err);
     if (rc == 0) rc = volume_quota_check_puts(call->lead->state, puts, count, args->dry_run, &b->err);
     for (size_t i = 0; i < count && rc == 0; i++)
         put_secrets_settle(call->lead->state, puts[i], args->dry_run);

@@ -65,9 +65,6 @@ static void change_note(const struct replica_request *w, const struct spec_mount
         return;
     else if (v->size > mount->replicated_bytes)
         NOTE("volume %.60s remains at %s because volumes cannot shrink", v->name, replica_size_text(v->size, size));
-    else if (v->size < mount->replicated_bytes)
-        NOTE("volume %.60s will grow from %s to %s if both machines have enough free space; this cannot be undone",
-             v->name, replica_size_text(v->size, size), wanted);
 }
 
 static bool is_plain_companion(const struct replica_request *w, const struct spec_mount *mount) {
@@ -175,6 +172,18 @@ static void one_copy_alarm(const struct state *state, const struct volume *v, st
     if (is_initial_sync(state, v)) alarms_last_only_warns(ret);
 }
 
+static void full_alarm(const struct state *state, const struct volume *v, struct alarms *ret) {
+    char size[REPLICA_SIZE_TEXT], why[GROWTH_TEXT_BYTES];
+    if (volume_is_growing(v))
+        alarms_add(ret, "VOLUME_FULL", 0, "the volume grows as soon as that is resolved; until then, delete files",
+                   "volume %.60s is full or nearly full, and has not grown to %s because %s", v->name,
+                   replica_size_text(volume_size_wanted(v), size), growth_status_text(state, v, why));
+    else
+        alarms_add(ret, "VOLUME_FULL", 0, "increase the volume's x-size, or delete files",
+                   "volume %.60s is full or nearly full", v->name);
+    alarms_last_about(ret, v->number);
+}
+
 void replicated_volume_alarms(const struct state *state, struct alarms *ret) {
     struct alarm_quota waiting = {0}, faulty = {0}, full = {0}, differing = {0};
     struct alarm_quota alone[2] = {0}; /* Warnings must not take the places of alarms. */
@@ -198,10 +207,6 @@ void replicated_volume_alarms(const struct state *state, struct alarms *ret) {
             alarms_last_about(ret, v->number);
             alarms_last_only_warns(ret);
         }
-        if (volume_is_nearly_full(v) && alarm_quota_take(&full, v->role)) {
-            alarms_add(ret, "VOLUME_FULL", 0, "increase the volume's x-size, or delete files",
-                       "volume %.60s is full or nearly full", v->name);
-            alarms_last_about(ret, v->number);
-        }
+        if (volume_is_nearly_full(v) && alarm_quota_take(&full, v->role)) full_alarm(state, v, ret);
     }
 }

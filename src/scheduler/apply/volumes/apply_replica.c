@@ -47,6 +47,7 @@ static void plain_set(struct apply *a, struct volume *v) {
     v->stale_ms = v->chosen = v->restored = v->verify = v->verified = v->differing = v->synced_percent = 0;
     v->unconfirmed = v->syncing = v->initial_sync = false;
     v->failover_ms = v->verified_ms = v->repair = v->repaired = v->verify_mode = 0;
+    v->usable_size = v->converted_bytes = v->growth_wait = 0;
     text_set(&v->repair_error, "");
     memset(v->rolled_back, 0, sizeof v->rolled_back);
     previous_forget(v);
@@ -87,7 +88,21 @@ void replication_follow(struct apply *a, const struct volume *found, const struc
         volume_stage_set(a->state, v, stage, size, growth);
 }
 
+/* The time that a conversion takes is no fault of the new version, so each advance restarts the update deadline. */
+static void deadlines_restart(struct apply *a, const struct volume *v) {
+    if (state_config(a->state)->level < REPLICA_SIZES_LEVEL) return;
+    for (const struct task *task = NULL; (task = volume_task_after(a->state, v, task));) {
+        const struct slot *found = state_slot_of_task(a->state, task->number);
+        if (!found || !found->replace_ms || found->ready_ms) continue;
+        struct slot *slot = slot_change(a->state, found->number);
+        slot->replace_ms = slot_time(a->state->cluster_ms);
+        slot_changed(a->state, slot);
+    }
+}
+
 static void conversion_end(struct apply *a, struct volume *v, bool done, const char *why) {
+    if (done) deadlines_restart(a, v);
+    v->converted_bytes = 0;
     if (!done) v->turned = a->state->task_next;
     text_set(&v->trouble, done ? "" : why);
     if ((v->stage == STAGE_FILLING) != done) {
@@ -232,6 +247,7 @@ static void view_take(struct apply *a, const struct replica_view *view) {
     v->generation = view->generation;
     v->epoch = view->epoch;
     v->secondary_current = view->current;
+    v->usable_size = v->converted_bytes = v->growth_wait = 0;
     v->initial_sync = false;
     v->stale_ms = a->state->cluster_ms;
     v->made = VOLUME_MARKED;
@@ -272,6 +288,10 @@ static enum outcome_code progress_take(struct apply *a, const struct volume *fou
     v->syncing = c->has_synced_percent;
     v->synced_percent = c->synced_percent;
     if (c->has_bytes) v->bytes = c->bytes;
+    if (v->stage != STAGE_READY && c->converted_bytes > v->converted_bytes) deadlines_restart(a, v);
+    v->converted_bytes = c->converted_bytes;
+    v->usable_size = c->usable_size;
+    v->growth_wait = c->growth_wait;
     if (c->verified && c->verified == v->verify) {
         v->verified = c->verified;
         v->differing = c->differing;

@@ -2,6 +2,7 @@
 #include "scheduler/reader/volumes/replica_reasons.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "scheduler/reader/misfits.h"
 #include "scheduler/reader/volumes/volume_reasons.h"
@@ -215,6 +216,38 @@ static bool alone_say(const struct state *state, const struct volume *v, struct 
     return true;
 }
 
+/* ---- growth ---- */
+
+const char *growth_wait_text(const struct state *state, const struct volume *v, enum growth_wait wait,
+                             char ret[GROWTH_TEXT_BYTES]) {
+    static const struct {
+        bool of_primary;
+        const char *text;
+    } waits[] = {
+        [GROWTH_PRIMARY_DOWN] = {true, "is unavailable"},
+        [GROWTH_PRIMARY_FULL] = {true, "has too little free disk space"},
+        [GROWTH_SECONDARY_FULL] = {false, "has too little free disk space"},
+        [GROWTH_SECONDARY_SILENT] = {false, "is still in sync, but its agent is not responding"},
+        [GROWTH_SYNCING] = {false, "is being resynced or verified"},
+        [GROWTH_OLD_AGENT] = {true, "needs an agent of version 0.5.0 to grow without the secondary"},
+    };
+    if (wait == GROWTH_READY || (size_t)wait >= sizeof waits / sizeof *waits) return NULL;
+    bool of_primary = waits[wait].of_primary;
+    (void)snprintf(ret, GROWTH_TEXT_BYTES, "its %s on %.40s %.100s", of_primary ? "primary" : "secondary",
+                   of_primary ? volume_machine(state, v) : volume_secondary_machine(state, v), waits[wait].text);
+    return ret;
+}
+
+const char *growth_status_text(const struct state *state, const struct volume *v, char ret[GROWTH_TEXT_BYTES]) {
+    enum growth_wait wait = (enum growth_wait)v->growth_wait;
+    if (wait == GROWTH_READY && v->syncing) wait = GROWTH_SYNCING;
+    if (!is_active(volume_agent(state, v))) wait = GROWTH_PRIMARY_DOWN;
+    if (growth_wait_text(state, v, wait, ret)) return ret;
+    if (*v->trouble) return "one of its machines reports an error";
+    if (state_config(state)->level < REPLICA_SIZES_LEVEL) return "it is waiting for the agents of its replicas";
+    return "the resize is in progress";
+}
+
 /* ---- all of it ---- */
 
 static bool move_say(const struct state *state, const struct volume *v, struct buf *ret) {
@@ -249,14 +282,15 @@ static bool sides_say(const struct state *state, const struct volume *v, struct 
 
 bool replica_say(const struct state *state, const struct volume *v, struct buf *ret) {
     size_t before = ret ? ret->len : 0;
-    char size[REPLICA_SIZE_TEXT];
+    char size[REPLICA_SIZE_TEXT], why[GROWTH_TEXT_BYTES];
     bool trouble = sides_say(state, v, ret), full = volume_is_nearly_full(v);
     if (full)
-        SAY("%sThe volume is full or nearly full; increase x-size or delete files.", ret->len > before ? " " : "");
+        SAY("%sThe volume is full or nearly full%s.", ret->len > before ? " " : "",
+            volume_is_growing(v) ? "" : "; increase x-size or delete files");
     if (v->repair != v->repaired) SAY("%sThe file system is being repaired.", ret->len > before ? " " : "");
-    if (v->growth)
-        SAY("%sThe volume will grow to %s when both machines have enough free space.", ret->len > before ? " " : "",
-            replica_size_text(volume_size_wanted(v), size));
+    if (volume_is_growing(v))
+        SAY("%sThe volume has not grown to %s yet, because %s.", ret->len > before ? " " : "",
+            replica_size_text(volume_size_wanted(v), size), growth_status_text(state, v, why));
     if (*v->trouble) SAY("%sAn agent reports: %s.", ret->len > before ? " " : "", v->trouble);
     return trouble || full || *v->trouble;
 }

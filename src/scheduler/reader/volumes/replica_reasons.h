@@ -14,4 +14,11 @@ bool replica_say(const struct state *state, const struct volume *volume, struct 
 /* Whether the volume leaves a drained machine without a command, by a change of roles. It may be NULL, or plain. */
 bool replica_hands_over(const struct state *state, const struct volume *volume);
 
+#define GROWTH_TEXT_BYTES 200
+/* Returns why the volume cannot grow yet, as a clause; or NULL for GROWTH_READY. */
+const char *growth_wait_text(const struct state *state, const struct volume *volume, enum growth_wait wait,
+                             char ret[GROWTH_TEXT_BYTES]);
+/* The same for a growing volume, by what the log knows. It never returns NULL. */
+const char *growth_status_text(const struct state *state, const struct volume *volume, char ret[GROWTH_TEXT_BYTES]);
+
 #endif

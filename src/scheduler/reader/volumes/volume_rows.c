@@ -82,6 +82,9 @@ static void replication_write(struct json_writer *w, const struct state *state, 
     const struct agent *secondary = volume_secondary(state, v);
     member_object(w, "replication");
     member_u64(w, "size", v->size);
+    member_u64(w, "usable_size", volume_size_usable(v));
+    if (volume_is_growing(v)) member_u64(w, "wanted_size", volume_size_wanted(v));
+    if (v->converted_bytes) member_u64(w, "converted_bytes", v->converted_bytes);
     member_u64(w, "epoch", v->epoch);
     member_string(w, "state", replication_state_name(v));
     member_bool(w, "current", volume_secondary_is_current(v));
