@@ -23,9 +23,9 @@ VIEW_CURRENT = 11
 ORDER_VERIFY, ORDER_REPAIR = 4, 10
 
 
-def fields_of(packed: bytes) -> dict:
-    """Decodes one level of a protobuf message."""
-    rest, fields = iter(packed), {}
+def pairs_of(packed: bytes) -> list:
+    """Decodes one level of a protobuf message into field numbers and values."""
+    rest, pairs = iter(packed), []
 
     def varint(byte: int) -> int:
         return byte if byte < 128 else byte & 127 | varint(next(rest)) << 7
@@ -33,8 +33,13 @@ def fields_of(packed: bytes) -> dict:
     for first in rest:
         number, kind = divmod(varint(first), 8)
         value = {1: 8, 5: 4}.get(kind) or varint(next(rest))
-        fields[number] = bytes(next(rest) for _ in range(value)) if kind else value
-    return fields
+        pairs.append((number, bytes(next(rest) for _ in range(value)) if kind else value))
+    return pairs
+
+
+def fields_of(packed: bytes) -> dict:
+    """Keeps only the last value of a repeated field."""
+    return dict(pairs_of(packed))
 
 
 def uuid_of(number: int) -> bytes:

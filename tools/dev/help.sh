@@ -67,6 +67,7 @@ Fault injection and fuzzing:
                                 disks             restored, hung and corrupted disks
                                 rollback          masters that restart from earlier disks
                                 flushes           fsync after a reconnect and a resize on Linux 6.12
+                                reshape           growth without the secondary, its move, and a slow conversion
                                 stuck_io          alarm and failover for I/O that is stuck in DRBD
                                 losses            10 losses of the secondary under load, on both kernels
                                 upgrade           upgrade from and downgrade to 0.3.0

@@ -67,7 +67,14 @@ static const char *perform(struct host *h, const struct job *job) {
         h->rebooted = false;
         return NULL;
     case ACT_ATTACH:
-        return drbd_attach(h, side_may_be_blank(metadata, h->uuid));
+        return drbd_attach(h, side_may_be_blank(metadata, h->uuid), metadata->order.view.size);
+    case ACT_RESIZE:
+        return drbd_resize(h, metadata);
+    case ACT_FILL:
+        h->disk.file_system_bytes = h->disk.device_bytes;
+        return NULL;
+    case ACT_GROW:
+        return drbd_file_system_grow(h);
     case ACT_CONNECT:
         return connect_by(h, metadata);
     case ACT_DISCONNECT:
@@ -173,6 +180,7 @@ static void order_take(struct host *h, struct replica_order *order) {
         order->advice.peer.proven_session = before.proven_session;
     if (model.bug == BUG_DIRECTION_UNSETTLED && order->advice.peer_state == PEER_COMPLETE)
         order->advice.peer_state = PEER_INCOMPLETE;
+    if (model.bug == BUG_SMALL_PEER_CONNECTS) order->advice.peer.device_bytes = order->advice.peer.backing_bytes = 0;
     side_order(&h->side, order, random);
     if (now->trust == TRUST_ROLLED_BACK && before.trust != now->trust) SAY("h%u detects a rollback", h->index);
     if (now->trust == TRUST_ROLLED_BACK && h->disk.exists && before.trust != now->trust && !model.rollbacks)
@@ -195,7 +203,7 @@ static void orders_take(struct host *h) {
 static void side_turn(struct host *h) {
     struct side_facts facts = drbd_facts(h);
     if (model.bug == BUG_DIFFERENCES_KEPT && facts.disk == DISK_UP_TO_DATE) facts.out_of_sync = 0;
-    if (model.bug == BUG_ABORTED_VERIFY_COUNTS) h->side.verify.bytes_read = SIZE;
+    if (model.bug == BUG_ABORTED_VERIFY_COUNTS) h->side.verify.bytes_read = facts.device_bytes;
     side_observe(&h->side, &facts, model.now_ms);
     uint64_t spent = h->side.spent_epoch;
     side_report(&h->side, &h->report);

@@ -37,7 +37,7 @@ static uint64_t marked_bytes(const struct disk *disk) {
     uint64_t count = 0;
     for (size_t i = 0; i < ROWS / 64; i++)
         if (disk->marks.bits[i]) count += (uint64_t)__builtin_popcountll(disk->marks.bits[i]);
-    return count * (SIZE / ROWS);
+    return count * (disk->device_bytes / ROWS);
 }
 
 /* Each extent of the activity log has 8 rows. */
@@ -117,9 +117,23 @@ static void resync_begin(struct host *target, struct host *source) {
     target->device.synced_ms = after_ms(TICK_MS, chance(20) ? 6000 : 800);
 }
 
+/* The device takes the size of the smaller disk, but DRBD never shrinks one that has usable data. */
+static bool sizes_negotiate(struct host *a, struct host *b) {
+    struct disk *x = &a->disk, *y = &b->disk;
+    if (!is_attached(a) || !is_attached(b)) return true;
+    uint64_t size = x->backing_bytes < y->backing_bytes ? x->backing_bytes : y->backing_bytes;
+    if ((size < x->device_bytes && !x->inconsistent) || (size < y->device_bytes && !y->inconsistent)) {
+        model.size_refusals++;
+        return false;
+    }
+    x->device_bytes = y->device_bytes = size;
+    return true;
+}
+
 /* Returns false if DRBD refuses. */
 static bool disks_negotiate(struct host *a, struct host *b) {
     struct host *const both[] = {a, b};
+    if (!sizes_negotiate(a, b)) return false;
     int source = is_attached(a) && is_attached(b) ? generations_compare(a, b) : 0;
     struct host *target = source == A_IS_SOURCE ? b : source == B_IS_SOURCE ? a : NULL;
     if (source == SPLIT_BRAIN || (target && target->device.primary && target->device.disk >= DISK_CONSISTENT))
@@ -166,7 +180,9 @@ static void resync_end(struct host *target, struct host *source) {
         rows.bits[i] = (source->disk.rows.bits[i] & marked) | (target->disk.rows.bits[i] & ~marked);
     }
     source->disk.marks = (struct rows){0};
+    const uint64_t backing_bytes = target->disk.backing_bytes;
     target->disk = source->disk;
+    target->disk.backing_bytes = backing_bytes;
     target->disk.rows = rows;
     target->device.exposed = source->disk.current;
     target->device.synced_ms = 0;
@@ -179,7 +195,7 @@ static void resync_end(struct host *target, struct host *source) {
 static void verify_end(struct host *h, struct host *peer) {
     h->device.verified_ms = 0;
     if (!is_attached(h) || !is_attached(peer) || chance(15)) return;
-    h->device.read_sectors += SIZE / 512;
+    h->device.read_sectors += (uint32_t)(h->disk.device_bytes / 512);
     for (size_t i = 0; i < ROWS / 64; i++) {
         uint64_t differing = h->disk.rows.bits[i] ^ peer->disk.rows.bits[i];
         h->disk.marks.bits[i] |= differing;
@@ -236,6 +252,7 @@ static void acknowledge(const struct host *h, const struct host *holder, unsigne
         for (size_t i = 0; i < ROWS / 64; i++)
             model.acknowledged.bits[i] &= holder->disk.rows.bits[i];
     }
+    if (h->disk.device_bytes < holder->disk.file_system_bytes && is_attached(h)) model.broken = "file_system_fits";
     row_set(&model.acknowledged, row);
     if (h != model.master_rollbacks.discarded) row_set(&model.master_rollbacks.written, row);
     model.acknowledged_count++;
@@ -284,12 +301,12 @@ void drbd_power_cut(struct host *h) {
     h->device = (struct device){0};
 }
 
-const char *drbd_attach(struct host *h, bool may_be_blank) {
+const char *drbd_attach(struct host *h, bool may_be_blank, uint64_t size) {
     struct device *d = &h->device;
     if (lasts(h->failing_ms)) return "Input/output error";
     if (!h->disk.exists && !may_be_blank) return "its files are missing";
     if (!h->disk.exists) {
-        h->disk = (struct disk){.exists = true, .inconsistent = true};
+        h->disk = (struct disk){.exists = true, .inconsistent = true, .backing_bytes = size, .device_bytes = size};
         marks_fill(&h->disk);
     }
     if (is_attached(h)) return NULL;
@@ -363,6 +380,31 @@ const char *drbd_verify(struct host *h) {
     return NULL;
 }
 
+/* Block 0 stands for the new blocks, which a forced resize marks. */
+const char *drbd_resize(struct host *h, const struct replica_metadata *metadata) {
+    const struct side_facts f = drbd_facts(h);
+    if (!is_attached(h) || lasts(h->failing_ms)) return "Input/output error";
+    if (h->disk.backing_bytes < metadata->order.view.size) {
+        if (lasts(h->full_ms)) return "No space left on device";
+        h->disk.backing_bytes = metadata->order.view.size;
+    }
+    if (f.primary && session_works(h) && f.peer_disk == DISK_UP_TO_DATE && !f.resyncing && !f.verifying) {
+        (void)sizes_negotiate(h, peer_of(h));
+    } else if (side_may_force_resize(metadata, &f) && h->disk.device_bytes < h->disk.backing_bytes) {
+        h->disk.device_bytes = h->disk.backing_bytes;
+        row_set(&h->disk.marks, 0);
+        model.lone_resizes++;
+    }
+    return NULL;
+}
+
+const char *drbd_file_system_grow(struct host *h) {
+    if (!is_attached(h) || !h->device.primary) return "Input/output error";
+    if (h->disk.file_system_bytes < h->disk.device_bytes) h->disk.file_system_bytes = h->disk.device_bytes;
+    if (session_works(h) && is_attached(peer_of(h))) peer_of(h)->disk.file_system_bytes = h->disk.file_system_bytes;
+    return NULL;
+}
+
 void drbd_invalidate(struct host *h) {
     disk_state_set(h, DISK_INCONSISTENT);
     marks_fill(&h->disk);
@@ -395,8 +437,8 @@ struct side_facts drbd_facts(const struct host *h) {
                                .received_kb = h->disk.last_row,
                                .out_of_sync = is_attached(h) ? marked_bytes(&h->disk) : 0,
                                .files_busy = h->jobs[LANE_FILES].action != ACT_NOTHING,
-                               .device_bytes = d->exists ? SIZE : 0,
-                               .backing_bytes = d->exists ? SIZE : 0,
+                               .device_bytes = d->exists ? h->disk.device_bytes : 0,
+                               .backing_bytes = is_attached(h) ? h->disk.backing_bytes : 0,
                                .open = d->open,
                                .in_use = d->writer,
                                .plain_kept = h->has_plain,

@@ -77,7 +77,15 @@ static bool is_delicate(void) {
     return false;
 }
 
+static void reshape_tick(void) {
+    uint64_t kind = rng_below(&model.rng, 300);
+    if (kind < 2) masters_ask_growth();
+    if (kind == 2) victim_draw()->full_ms = until_ms();
+    if (kind == 3 && the_volume()) model.regroup_epoch = the_volume()->epoch;
+}
+
 void faults_tick(void) {
+    if (model.reshapes) reshape_tick();
     for (struct host *h = model.hosts; model.restores_disks && model.acknowledged_count && h < model.hosts + HOSTS;
          h++) {
         if (chance(5)) snapshot_take(h, &h->snapshots[0]);
@@ -99,7 +107,8 @@ void faults_tick(void) {
 
 void faults_heal(void) {
     SAY("all is healed");
-    model.slow_ms = 0;
+    model.slow_ms = model.regroup_epoch = 0;
     for (struct host *h = model.hosts; h < model.hosts + HOSTS; h++)
-        h->off_ms = h->frozen_ms = h->failing_ms = h->hung_ms = h->killed_ms = h->cut_ms = h->unheard_ms = 0;
+        h->off_ms = h->frozen_ms = h->failing_ms = h->hung_ms = h->killed_ms = h->cut_ms = h->unheard_ms = h->full_ms =
+            0;
 }

@@ -2,11 +2,27 @@
  * The masters as one state and one log. An entry of an old leader may commit after a new one has begun. */
 #include "model.h"
 
+#include "scheduler/planner/replica_secondary.h"
+#include "scheduler/state/volumes/volume_change.h"
+
 #define CAPABILITIES (CAPABILITY_KEEPS_VOLUMES | CAPABILITY_REPLICATES)
 #define SILENCE_MS   3000 /* then a link is closed */
 
 __typeof__(replica_step_is_timely) __real_replica_step_is_timely, __wrap_replica_step_is_timely;
 __typeof__(volume_swap_hindrance) __real_volume_swap_hindrance, __wrap_volume_swap_hindrance;
+__typeof__(secondary_change_find) __real_secondary_change_find, __wrap_secondary_change_find;
+
+/* The model has one volume, so this stands for a mount group whose other secondaries are on the third host. */
+struct secondary_change __wrap_secondary_change_find(const struct volume_status *vs, uint32_t *cursor) {
+    bool regroups = vs->v->epoch == model.regroup_epoch && vs->v->secondary_current && vs->v->phase == VOLUME_KEPT;
+    for (const struct host *h = model.hosts; regroups && h < model.hosts + HOSTS; h++) {
+        const struct agent *agent = state_agent(vs->state, h->index + 1);
+        if (volume_has_side_on(vs->v, agent) || !h->reported || h->has_report) continue;
+        model.regroups++;
+        return (struct secondary_change){agent, "its group is there"};
+    }
+    return __real_secondary_change_find(vs, cursor);
+}
 
 bool __wrap_replica_step_is_timely(const struct volume *volume, const Conclave__Log__ReplicaStep *step) {
     return model.bug == BUG_EPOCH_IGNORED || __real_replica_step_is_timely(volume, step);
@@ -123,7 +139,7 @@ static struct agent_sides sides_of(void *ctx, const struct agent *agent) {
                                 .steady_ms = model.now_ms - h->changed_ms,
                                 .reports = &h->seen,
                                 .count = h->has_report,
-                                .room = REPLICA_BYTES_MOST,
+                                .room = lasts(h->full_ms) ? 0 : REPLICA_BYTES_MOST,
                                 .address = h->index + 1};
 }
 
@@ -192,6 +208,17 @@ void masters_tick(void) {
     for (struct host *h = model.hosts; h < model.hosts + HOSTS; h++)
         host_serve(&scene, h);
     if (the_volume() && !is_proposing(true)) volume_reconcile(&scene, the_volume());
+}
+
+/* This is what the launch of a version with a larger x-size records. */
+void masters_ask_growth(void) {
+    const struct volume *v = the_volume();
+    if (!v || v->stage != STAGE_READY || v->unconfirmed) return;
+    SAY("x-size is raised");
+    volume_stage_set(model.rig.w.state, volume_change(model.rig.w.state, v), STAGE_READY, v->size, SIZE);
+    /* Any command settles the touched record. */
+    const struct command *idle = COMMAND(volume_stay, .volume = v->number, .move = UINT64_MAX, .why = (char *)"idle");
+    assert_int_equal(world_apply(&model.rig.w, make_packed(idle->message)), OUTCOME_NO_CHANGE);
 }
 
 /* ---- back-ups ---- */

@@ -9,7 +9,7 @@
  *   rollbacks.c all masters restart from earlier disks without being told
  *   scenes.c    directed schedules for what random faults seldom find
  *
- * The invariants are synced_writes_stay, one_primary and last_copy_stays. When all has healed, the volume must
+ * The invariants are synced_writes_stay, one_primary, last_copy_stays and file_system_fits. When all has healed, the volume must
  * become current. */
 #ifndef CONCLAVE_TESTS_REPLICAS_MODEL_H
 #define CONCLAVE_TESTS_REPLICAS_MODEL_H
@@ -53,6 +53,7 @@
     X(HANG_UNSEEN, "a hung disk is not reported")                                                                      \
     X(BLOCKED_UNSEEN, "an agent that its disk has blocked is taken for one that was stopped")                          \
     X(STALLED_GOES_ALONE, "a primary with an overdue heartbeat may write alone")                                       \
+    X(SMALL_PEER_CONNECTS, "a secondary that has missed a resize connects before it is enlarged")                      \
     X(MISSING_RECORD_DELETES, "a replica without a record is deleted")                                                 \
     X(OUTDATED_RECORD_ORDERS, "masters that were rolled back give orders by their outdated record")                    \
     X(POSITION_IGNORED, "a view from a lost history passes for an old one")
@@ -73,9 +74,11 @@ struct disk { /* It outlives a power cut. */
     bool exists, inconsistent, outdated, crashed;
     uint64_t current, bitmap, history[HISTORY]; /* DRBD's generation identifiers */
     unsigned history_count;
-    struct rows rows;  /* each is one block */
-    struct rows marks; /* DRBD's bitmap. A resync copies only what either side has marked */
-    unsigned last_row; /* its extent is in the activity log */
+    uint64_t backing_bytes, device_bytes; /* the image, and the size that DRBD last agreed on */
+    uint64_t file_system_bytes;           /* part of the data, so a resync copies it */
+    struct rows rows;                     /* each is one block */
+    struct rows marks;                    /* DRBD's bitmap. A resync copies only what either side has marked */
+    unsigned last_row;                    /* its extent is in the activity log */
 };
 
 struct snapshot { /* of all that a host has on its disk */
@@ -137,7 +140,7 @@ struct host {
     unsigned index;
     uint8_t uuid[16];
     /* Each fault lasts until that time. */
-    uint64_t off_ms, frozen_ms, failing_ms, hung_ms, killed_ms, cut_ms, unheard_ms;
+    uint64_t off_ms, frozen_ms, failing_ms, hung_ms, killed_ms, cut_ms, unheard_ms, full_ms;
     bool halts;
     struct disk disk;
     struct device device;
@@ -190,7 +193,10 @@ struct model {
     struct entry entries[IN_FLIGHT];
     unsigned entry_count;
     struct buf backup;
-    unsigned steps[REPLICA_STEP(PROGRESS) + 1], restores;
+    unsigned steps[REPLICA_STEP(GROW) + 1], restores;
+    bool reshapes;          /* in this seed, the volume grows and its secondary is moved */
+    uint64_t regroup_epoch; /* at this epoch, its mount group wants the secondary on the third host */
+    unsigned lone_resizes, size_refusals, regroups;
     struct {
         bool enabled; /* in this seed, in place of restored backups and restored agents */
         unsigned count, forks;
@@ -224,7 +230,10 @@ static inline bool host_computes(const struct host *h) {
 
 void drbd_tick(void);
 void drbd_power_cut(struct host *h);
-const char *drbd_attach(struct host *h, bool may_be_blank);
+const char *drbd_attach(struct host *h, bool may_be_blank, uint64_t size);
+/* ACT_RESIZE and ACT_GROW. */
+const char *drbd_resize(struct host *h, const struct replica_metadata *metadata);
+const char *drbd_file_system_grow(struct host *h);
 const char *drbd_connect(struct host *h, unsigned peer, const uint8_t secret[16], bool discards, bool checksums);
 void drbd_disconnect(struct host *h);
 const char *drbd_promote(struct host *h, bool fenced, bool forced);
@@ -254,6 +263,7 @@ const struct volume *the_volume(void); /* NULL: restored masters do not know it 
 void link_drop(struct host *h);
 void leader_change(uint64_t down_ms);
 void masters_back_up(void);
+void masters_ask_growth(void);
 void masters_restore(void);
 void masters_propose(const struct command *command, bool of_plan);
 

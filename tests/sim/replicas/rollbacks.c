@@ -53,7 +53,7 @@ void rollbacks_follow_step(Conclave__Log__ReplicaStep__What what) {
 void rollbacks_tick(void) {
     const struct host *discarded = model.master_rollbacks.discarded;
     if (discarded && !discarded->device.primary) model.master_rollbacks.discarded = NULL;
-    for (size_t i = 0; model.master_rollbacks.enabled && i <= model.row / 64; i++) {
+    for (size_t i = 0; !model.rollbacks && i <= model.row / 64; i++) {
         uint64_t missing = model.master_rollbacks.written.bits[i];
         for (const struct host *h = model.hosts; h < model.hosts + HOSTS; h++)
             missing &= ~h->disk.rows.bits[i];

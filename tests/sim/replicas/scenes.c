@@ -234,6 +234,48 @@ static void rollback_forks_the_volume(void) {
     expect(model.master_rollbacks.forked && the_volume()->unconfirmed, "forked_volume_waits");
 }
 
+static void grows_alone(void) {
+    const uint64_t wanted = the_volume()->size + SIZE;
+    run(15000);
+    masters_ask_growth();
+    AWAIT(the_volume()->usable_size == wanted, PATIENCE_MS, "grows_without_secondary");
+    expect(primary->disk.file_system_bytes == wanted, "size_is_real");
+}
+
+static void grows_whatever_ails_the_secondary(void) {
+    uint64_t *const faults[] = {&secondary->cut_ms, &secondary->failing_ms, &secondary->frozen_ms};
+    for (size_t i = 0; i < ARRAY_SIZE(faults); i++) {
+        *faults[i] = FOREVER;
+        grows_alone();
+        *faults[i] = 0;
+        await_current();
+    }
+}
+
+static void secondary_returns_without_room(void) {
+    host_power_cut(secondary, FOREVER);
+    grows_alone();
+    secondary->off_ms = 0;
+    secondary->full_ms = FOREVER;
+    run(PATIENCE_MS);
+    expect(!model.size_refusals && !model.wipes && *the_volume()->trouble, "small_secondary_waits");
+    host_power_cut(primary, model.now_ms + 3000);
+    AWAIT(acknowledges(), PATIENCE_MS, "primary_needs_no_small_secondary");
+    secondary->full_ms = 0;
+    await_current();
+}
+
+static void moved_secondary_stays_until_the_sync(void) {
+    struct host *third = &model.hosts[0 + 1 + 2 - primary->index - secondary->index];
+    third->cut_ms = FOREVER;
+    model.regroup_epoch = the_volume()->epoch;
+    run(PATIENCE_MS);
+    expect(host_of(the_volume()->secondary) == third && secondary->disk.exists, "previous_secondary_stays");
+    third->cut_ms = 0;
+    await_current();
+    expect(host_of(the_volume()->home) == primary && !secondary->disk.exists, "only_the_secondary_moves");
+}
+
 const char *scenes_run(enum bug bug) {
     static void (*const scenes[])(void) = {late_step,
                                            unwitnessed_restores,
@@ -250,7 +292,10 @@ const char *scenes_run(enum bug bug) {
                                            both_hang,
                                            options_differ,
                                            diskless_primary_meets_diverged_secondary,
-                                           rollback_forks_the_volume};
+                                           rollback_forks_the_volume,
+                                           grows_whatever_ails_the_secondary,
+                                           secondary_returns_without_room,
+                                           moved_secondary_stays_until_the_sync};
     const char *traced = getenv("SCENE");
     for (size_t i = 0; i < ARRAY_SIZE(scenes); i++) {
         uint32_t level = scenes[i] == rollback_forks_the_volume ? REPLICA_CARE_LEVEL : STATE_LEVEL_MAX;

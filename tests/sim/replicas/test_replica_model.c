@@ -24,7 +24,8 @@ static bool is_well(uint64_t since_ms) {
         else
             sides += view->origin == state_origin(state) || view->epoch <= v->restored;
     }
-    return v && v->phase == VOLUME_KEPT && volume_is_whole() && sides == 2 && model.now_ms > since_ms;
+    if (!v || volume_is_growing(v) || host_of(v->home)->disk.file_system_bytes < v->size) return false;
+    return v->phase == VOLUME_KEPT && volume_is_whole() && sides == 2 && model.now_ms > since_ms;
 }
 
 static void sides_show(void) {
@@ -43,6 +44,7 @@ static void sides_show(void) {
 static const char *seed_run(uint64_t seed, enum bug bug, bool traces) {
     model_open(seed, STATE_LEVEL_MAX, bug, traces);
     model.restores_disks = seed % 4 != 0;
+    model.reshapes = seed % 3 == 0;
     for (uint64_t end_ms = model.now_ms + FAULTS_MS; lasts(end_ms) && !model.broken; model_tick())
         faults_tick();
     faults_heal();
@@ -59,6 +61,7 @@ static const char *seed_run(uint64_t seed, enum bug bug, bool traces) {
 static const char *rollback_seed_run(uint64_t seed, enum bug bug, bool traces) {
     model_open(seed, seed % 2 ? REPLICA_CARE_LEVEL : STATE_LEVEL_MAX, bug, traces);
     model.master_rollbacks.enabled = true;
+    model.reshapes = seed % 3 == 0;
     uint64_t rollback_ms = after_ms(FAULTS_MS / 4, FAULTS_MS * 3 / 4), end_ms = model.now_ms + FAULTS_MS;
     for (; (lasts(end_ms) || !model.master_rollbacks.count) && !model.broken; model_tick()) {
         faults_tick();
@@ -93,7 +96,7 @@ static void rolled_back_masters_delete_no_last_copy(void **unused) {
 
 static void every_seed_keeps_every_write_and_heals(void **unused) {
     unsigned swaps = 0, alone = 0, waits = 0, secondaries = 0, restores = 0, red = 0;
-    unsigned rollbacks = 0, clones = 0, verifies = 0, choices = 0, excused = 0;
+    unsigned rollbacks = 0, clones = 0, verifies = 0, choices = 0, excused = 0, lone_resizes = 0, regroups = 0;
     (void)unused;
     for (uint64_t seed = first_seed; seed <= last_seed; seed++) {
         const char *broken = seed_run(seed, BUG_NONE, first_seed == last_seed);
@@ -109,14 +112,18 @@ static void every_seed_keeps_every_write_and_heals(void **unused) {
         verifies += model.verifies;
         choices += model.choices;
         excused += model.excused_losses;
+        lone_resizes += model.lone_resizes;
+        regroups += model.regroups;
     }
     print_message("%u swaps, %u stale secondaries, %u waits, %u new secondaries, %u restores\n", swaps, alone, waits,
                   secondaries, restores);
     print_message("%u rollbacks, %u clones, %u verifies, %u choices, %u losses beyond the stated limits\n", rollbacks,
                   clones, verifies, choices, excused);
+    print_message("%u resizes without the secondary, %u moves of a current secondary\n", lone_resizes, regroups);
     assert_int_equal(red, 0);
     if (last_seed - first_seed >= BUG_SEEDS)
-        assert_true(swaps && alone && waits && secondaries && restores && rollbacks && clones && verifies);
+        assert_true(swaps && alone && waits && secondaries && restores && rollbacks && clones && verifies &&
+                    lone_resizes && regroups);
 }
 
 static void each_planted_bug_breaks_an_invariant(void **unused) {
