@@ -132,6 +132,15 @@ def test_commands_beside_a_file_keep_to_its_role(teams, two, monkeypatch):
     assert teams.revisions() == {"app-db": theirs}
 
 
+def test_a_stack_in_a_hidden_role_is_not_reported_as_removed(teams, two, monkeypatch):
+    monkeypatch.chdir(two[0].parent)
+    for line in "down", "stop", "compose down", "compose stop", "down -p app --role blog":
+        assert "you have no permissions in role" in teams.says("bo", *line.split(), status=1)
+    teams.says("ada", "down")
+    for line in "down", "compose down", "down -p app":
+        teams.says("ada", *line.split())
+
+
 def test_a_file_without_a_role_changes_no_service_of_a_team_unasked(teams, two):
     before = teams.revisions()
     own = stack("own", web=teams.service(environment={"OF": "admin"}))

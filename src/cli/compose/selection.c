@@ -92,6 +92,7 @@ int compose_deployed(struct compose *c, struct stack_texts services, unsigned al
     int rc = stack_find(c, services);
     if (rc == 0 && !client->shows_only) rc = stack_roles_sure(client, client->stack);
     if (rc == 0) rc = services_of_source(client, client->stack, &all);
+    if (rc == 0 && !all->n_services && !client->shows_only) rc = stack_roles_visible(client, client->stack);
     for (size_t i = 0; rc == 0 && i < services.count; i++)
         rc = name_check(c, all, services.items[i]);
     if (rc) return rc;

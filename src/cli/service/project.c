@@ -453,6 +453,7 @@ static int stack_names_find(struct project *p, const char *stack, bool by_file) 
     if (rc == 0) rc = by_file ? project_read_roles(p, stack) : stack_roles_of_name(p->client, stack);
     if (rc == 0 && !p->client->shows_only) rc = stack_roles_sure(p->client, stack);
     if (rc == 0) rc = services_of_source(p->client, stack, &all);
+    if (rc == 0 && !all->n_services && !p->client->shows_only) rc = stack_roles_visible(p->client, stack);
     if (rc) return rc;
     p->is_stack = true;
     p->source = stack;

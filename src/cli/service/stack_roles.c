@@ -102,3 +102,16 @@ int stack_roles_sure(struct service_client *c, const char *stack) {
                    "x-role; specify the role with --role",
                    c->roles.assumed, stack);
 }
+
+int stack_roles_visible(struct service_client *c, const char *stack) {
+    const struct stack_roles named = c->role ? (struct stack_roles){.items = &c->role, .count = 1} : c->roles;
+    /* A file without a role also ends up in the default role once its stack has been removed. */
+    if (named.count == 0 || (!c->role && stack_roles_have(&named, "*"))) return 0;
+    const struct caller caller = caller_ask(c);
+    for (size_t i = 0; i < named.count; i++)
+        if (caller_views_role(&caller, named.items[i])) return 0;
+    return err_set(&c->err, ERR_FORBIDDEN,
+                   "cannot change stack %.63s: you have no permissions in role %.60s; check your user with conclave "
+                   "user show",
+                   stack, named.items[0]);
+}

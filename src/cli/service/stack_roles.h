@@ -15,5 +15,8 @@ int stack_roles_of_name(struct service_client *c, const char *stack);
 int stack_roles_of_file(struct service_client *c, const struct compose_file *file);
 /* ERR_EXISTS if a role is only assumed, which is not enough for a change. */
 int stack_roles_sure(struct service_client *c, const char *stack);
+/* For a change that has found no services. Fails if the caller could not have seen any, because "nothing to do" would
+ * then be a false success. */
+int stack_roles_visible(struct service_client *c, const char *stack);
 
 #endif
