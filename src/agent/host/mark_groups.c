@@ -20,7 +20,8 @@
 static int own_group_open(void) {
     int before = open("/proc/thread-self/ns/cgroup", O_RDONLY | O_CLOEXEC), fs = -1, top = -1;
     if (before < 0) return -1;
-    bool entered = unshare(CLONE_NEWCGROUP) == 0;
+    /* Root of a user namespace may leave the host's cgroup namespace but not return, so try that first. */
+    bool entered = setns(before, CLONE_NEWCGROUP) == 0 && unshare(CLONE_NEWCGROUP) == 0;
     if (entered) fs = sys_fsopen("cgroup2", FSOPEN_CLOEXEC);
     if (fs >= 0 && sys_fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL) == 0) top = sys_fsmount(fs, FSMOUNT_CLOEXEC, 0);
     int sys = errno;
