@@ -15,9 +15,12 @@
 #include "scheduler/state/command.h"
 #include "scheduler/state/state.h"
 
+/* Hosts with systemd do not pass the environment on, so the product campaign overwrites this in a copy of the file. */
+static const char *volatile built_in = "<the name of the planted bug>";
+
 bool mutant(const char *name) {
     const char *wanted = getenv("CONCLAVE_MUTANT");
-    return wanted && strcmp(wanted, name) == 0;
+    return strcmp(wanted ? wanted : built_in, name) == 0;
 }
 
 /* ---- those that the simulator has, too (consensus.c, replica.c) ---- */

@@ -42,5 +42,9 @@ int __wrap_spec_read(const Conclave__Services__Spec *spec, struct policy *ret, s
     int rc = __real_spec_read(spec, ret, err);
     if (rc == 0 && ret && mutant("drain-skipped")) ret->drain_ms = 0;
     if (rc == 0 && ret && mutant("update-at-once")) ret->update.parallelism++;
+    if (rc == 0 && ret && mutant("update-stops-all")) { /* for the product campaign */
+        ret->update.parallelism = UINT16_MAX;
+        ret->update.stop_first = true;
+    }
     return rc;
 }

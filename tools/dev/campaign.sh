@@ -2,18 +2,20 @@
 # ./dev campaign NAME [ARG...]: real processes under faults, judged by ledgers and clients' records.
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
+program=conclave${CONCLAVE_MUTANT:+_mutant} script=main.py
+[[ ${1:-} != product-mutants ]] || program=conclave_mutant script=mutants.py
 if [[ -z ${CONCLAVE_BIN:-} ]]; then # a binary that is given is used as it is
     bash tools/dev/deps.sh build unit integration
     build_preset dev
-    export CONCLAVE_BIN=$CONCLAVE_TOP/build/dev/conclave${CONCLAVE_MUTANT:+_mutant}
+    export CONCLAVE_BIN=$CONCLAVE_TOP/build/dev/$program
 fi
 if [[ ${1:-} == convert ]]; then # once, before the parts run in namespaces of their own
     bash tools/dev/deps.sh build releases
     bash tools/dev/release.sh 5b80e55 >/dev/null
 fi
-if [[ ${1:-} == product ]]; then
+if [[ ${1:-} == product || ${1:-} == product-mutants ]]; then
     bash tools/dev/deps.sh build releases
-    exec bash tools/dev/fixed_path.sh /usr/bin/python3 -B tests/campaigns/product/main.py "${@:2}"
+    exec bash tools/dev/fixed_path.sh /usr/bin/python3 -B "tests/campaigns/product/$script" "${@:2}"
 fi
 if [[ ${1:-} == resends ]]; then # its arguments are those of pytest
     bash tools/dev/deps.sh containers
