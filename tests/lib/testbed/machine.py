@@ -45,6 +45,9 @@ class SavedDisk:
     path: Path
     master_only: bool
 
+    def __str__(self) -> str:
+        return self.path.name
+
 
 class MemoryDisk:
     """A private tmpfs, so that filling it cannot affect the test machine."""

@@ -6,6 +6,7 @@ import json
 import random
 import shlex
 import subprocess
+import time
 from typing import Any
 
 from testbed import ANY
@@ -178,8 +179,14 @@ class Project:
             self.check_serving()
             self.check_volumes()
 
-        if not self.is_deployed:
-            self.trial.eventually(self.deploy)
+        deadline = time.monotonic() + self.trial.patience
+        while not self.is_deployed:
+            try:
+                self.deploy()
+            except Violation as failure:
+                if time.monotonic() > deadline:
+                    raise Violation("availability", "a stack cannot be deployed", failure.details) from None
+                time.sleep(2)
         self.trial.eventually(check)
 
     def run_backup(self, failure: str) -> None:

@@ -38,12 +38,12 @@ class Choice(Step):
 
 def draw(seed: int, length: int, only: Collection[str] = (), without: Collection[str] = ()) -> Plan:
     rng, numbers = Random(seed), itertools.count(1)
-    enabled = set(only or [name for name in NAMES if Random(f"{seed} {name}").random() < 0.6]).difference(without)
+    enabled = set(only or [name for name in NAMES if Random(f"{seed} {name}").random() < 0.75]).difference(without)
     action_weights = {name: actions.WEIGHTS[one] for name, one in ACTIONS.items() if name in enabled} or {"deploy": 1}
     fault_weights = {name: faults.WEIGHTS[one] for name, one in FAULTS.items() if name in enabled}
 
     def step(weights: dict[str, int], lane: str = "") -> Choice:
-        name, *alternatives = rng.choices(list(weights), list(weights.values()), k=4)
+        name, *alternatives = rng.choices(list(weights), list(weights.values()), k=8)
         return Choice(next(numbers), name, lane, alternatives=(*alternatives, "deploy"))
 
     rounds = []
