@@ -116,7 +116,7 @@ class Project:
     def deploy(self, **changes: Any) -> None:
         self.wanted = dataclasses.replace(self.wanted, **changes)
         outcome = self.up(self.wanted)
-        self.is_deployed, self.may_grow_later = outcome.ok, "grow" in outcome.stderr
+        self.is_deployed, self.may_grow_later = outcome.ok, "stays at" in outcome.stderr
         self.require(outcome)
 
     def down(self) -> Outcome:
