@@ -22,7 +22,8 @@ def bed(tmp_path):
 def writer(name, **deploy):
     command = ["sh", "-c", "trap exit TERM; sleep infinity & wait"]
     keys = {"command": command, "user": "root", "network_mode": "host", "restart": "always"}
-    return keys | {"volumes": [f"{name}:{MOUNTS[name]}"], "deploy": deploy}
+    patient = {"update_config": {"x-deadline": f"{2 * PATIENCE_S}s"}}
+    return keys | {"volumes": [f"{name}:{MOUNTS[name]}"], "deploy": patient | deploy}
 
 
 def up(bed, size, **services):
@@ -93,7 +94,7 @@ def test_a_job_reads_both_volumes_after_a_failover(bed):
     backup = {"command": "cat /mnt/data /srv/data", "user": "root", "network_mode": "host"}
     backup |= {"volumes": ["rows:/mnt:ro", "files:/srv:ro"], "x-schedule": {"cron": "0 3 29 2 *"}}
     up(bed, "64M", db=writer("rows"), web=placed("files", "!= h2"), backup=backup)
-    until("the secondary has moved", lambda: sides(bed, "rows") == (first, third), seconds=60)
+    until("the secondary has moved", lambda: sides(bed, "rows") == (first, third))
     until("the old secondary is deleted", lambda: not second.run(f"ls {second.work_dir}/replicas"))
     assert "shop-backup" not in bed.text("doctor", "--survives", "--machine", "h1", status=ANY)
 

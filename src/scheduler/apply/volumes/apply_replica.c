@@ -387,6 +387,8 @@ static void step_take(struct apply *a, const struct volume *found, const Conclav
     if (found->unconfirmed) confirm(volume_change(a->state, found));
     struct volume *v = epoch_raise(a, found);
     if (c->what == REPLICA_STEP(ALONE) || c->what == REPLICA_STEP(TRUST)) stale_set(a, v);
+    /* A new device has been allocated and attached, which is progress before any byte is copied. */
+    if (c->what == REPLICA_STEP(ALONE) && v->stage == STAGE_FILLING && !v->converted_bytes) deadlines_restart(a, v);
     if (c->what == REPLICA_STEP(TRUST)) v->chosen = v->epoch;
     if (c->what == REPLICA_STEP(WAIT)) v->waits = true;
     if (c->what == REPLICA_STEP(PLAIN)) plain_set(a, v);
