@@ -9,8 +9,8 @@
  *   rollbacks.c all masters restart from earlier disks without being told
  *   scenes.c    directed schedules for what random faults seldom find
  *
- * The invariants are synced_writes_stay, one_primary, last_copy_stays and file_system_fits. When all has healed, the volume must
- * become current. */
+ * The invariants are synced_writes_stay, one_primary, last_copy_stays and file_system_fits. When all has healed, the
+ * volume must become current. */
 #ifndef CONCLAVE_TESTS_REPLICAS_MODEL_H
 #define CONCLAVE_TESTS_REPLICAS_MODEL_H
 
