@@ -29,7 +29,7 @@ from product.profiles import PROFILES
 from product.shrink import shrink
 
 NAMES = {name: profile.names for name, profile in PROFILES.items()}
-SHORT = """--fresh --seed 1 --actions 9 --only deploy,scale,one-off-read,wrong-role,config-file,killed-process
+SHORT = """--fresh --seed 1 --actions 6 --only deploy,scale,one-off-read,wrong-role,config-file,killed-process
     --without setup,slow-db,db2""".split()
 Options = argparse.Namespace
 

@@ -86,7 +86,7 @@ def settle(trial: Trial, stack: Stack) -> None:
         trial.eventually(lambda: check_serving(trial, stack))
         stack.guarantee, stack.fingerprint = Guarantee.ALL, trial.fingerprint(stack)
     else:
-        stack.disrupt()
+        stack.disrupt(Guarantee.WEB)
 
 
 def check_untouched(trial: Trial, stack: Stack) -> None:

@@ -18,7 +18,7 @@ from product.actions.deployments import repair
 from product.applications import compile_part
 from product.catalog import ACTIONS, FAULTS
 from product.interference import install_slow_builder, issue_proxy_certificate
-from product.model import Stack, Violation
+from product.model import Guarantee, Stack, Violation
 from product.plan import TENANTS, Plan, Round, Step
 from product.trial import Trial
 from product.turn import COLLEAGUE, Turn
@@ -72,7 +72,7 @@ class Runner:
         rules.check_untouched(trial, stack)
         stack.action = turn.step.name
         if not stack.clean:
-            stack.disrupt()
+            stack.disrupt(Guarantee.WEB)
         if turn.rng.random() < 0.75 and not stack.clean:
             repair(turn.on_behalf_of(stack, "a"))
             if trial.calm:

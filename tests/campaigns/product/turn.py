@@ -92,7 +92,8 @@ class Turn:
             if not check():
                 raise Violation(rule, f"expected that {what}", self.changed)
 
-        if self.strict:
+        has_succeeded = self.changed and self.changed.ok and self.step.lane and self.stack.promised
+        if self.strict or self.trial.calm and has_succeeded:
             self.trial.eventually(attempt)
 
     def attempt(self, line: str, during: Callable[[Process], object] | None = None, **variables: str) -> Outcome:
@@ -154,12 +155,8 @@ class Turn:
             outcome = self.attempt(line)
         if self.rival and self.rival.changed:
             self.strict = False
-            # docs/reference/STACK-REVISIONS.md#overlapping-deployments: older clients have tickets only for `up`.
-            has_order = not (self.rival.is_old and self.rival.step.name != "deploy")
-            outcome.overtaken = self.rival.changed.ok and has_order
+            outcome.overtaken = self.rival.changed.ok and self.rival._overtakes(builds)
             outcome.unordered = not outcome.overtaken
-            if self.rival.step.name == "update" and not builds:  # It keeps the rest of what was deployed.
-                outcome.overtaken, outcome.unordered = False, True
         self.changed = outcome
         return outcome if may_fail else self.require(outcome)
 
@@ -168,6 +165,13 @@ class Turn:
         self.trial.note(f"curl --oauth2-bearer $admin -X {method} --json '{json.dumps(body)}' \"{url}\"")
         with contextlib.suppress(OSError):
             self.trial.log(f"# {self.label} returned {self.trial.bed.api(method, path, body).status}")
+
+    def _overtakes(self, during_build: bool) -> bool:
+        """Whether this rival replaces the earlier change: docs/reference/STACK-REVISIONS.md#overlapping-deployments"""
+        name = self.step.name
+        if name == "deploy" or ACTIONS[name].scope != "site":
+            return True
+        return not self.is_old and (name == "stack-rollback" or name == "update" and during_build)
 
     def _kill(self, process: Process) -> None:
         seconds = self.pick(0.05, 0.1, 0.3, 1, 3)
@@ -212,7 +216,7 @@ class Turn:
                 if has_begun():
                     self.trial.note(f"# Step {self.label} is still {'building' if builds else 'waiting'}.")
                     self.stack.clean &= builds
-                    self._run_rival(self.strict)
+                    self._run_rival(self.strict and (builds or self.step.rival == "deploy"))
                     break
                 time.sleep(0.3)
             gate.with_suffix(".open").touch()

@@ -14,6 +14,7 @@ from product.remedies import follow_flags, help_of
 from product.turn import Turn
 
 RENAMED = "renamed"
+RIVALS = ("deploy", "stack-rollback") * 2 + ("update", "scale", "restart", "kill-task", "move-volume", "rotate-secret")
 
 
 def edit(turn: Turn, **changes: Any) -> Release:
@@ -67,7 +68,7 @@ def repair(turn: Turn) -> None:
     submit(turn, edit(turn, image=BASE_IMAGE), turn.pick(f"up {turn.wait}", "compose up -d --wait"))
 
 
-@action("up, compose up, image push", weight=5, rivals=("deploy", "stack-rollback", "update"))
+@action("up, compose up, image push", weight=5, rivals=RIVALS)
 def deploy(turn: Turn) -> None:
     changes = turn.pick({}, {}, {"schema": turn.label}, {"secret": turn.label}, {"replicas": turn.pick(1, 2)})
     if not turn.app.has("build"):
@@ -97,6 +98,8 @@ def deploy_flawed(turn: Turn, service: str, flaw: str) -> None:
     outcome = submit(turn, edit(turn, flawed_service=service, flaw=flaw), up_line(turn), may_fail=True)
     if outcome.ok and turn.strict:
         raise Violation("success", f"a deployment that cannot work ({flaw}) exited with 0", outcome)
+    if turn.strict and (service == "web" or "--atomic" in outcome.line):
+        turn.stack.release.allowed.discard(turn.label)
 
 
 @action("up, compose up", weight=2)
@@ -182,6 +185,8 @@ def keep_secrets(turn: Turn) -> str:
 def record_return(turn: Turn, outcome: Outcome, release: str | None) -> None:
     """Notes a rollback to `release`, which is None if the model cannot tell."""
     stack = turn.stack
+    if release and "push" not in outcome.output:  # docs/IMAGES.md#remove-the-images-of-old-versions
+        turn.require(outcome)
     if "--keep-secrets" not in outcome.line:
         stack.secret.forget()
     if release in stack.builds:

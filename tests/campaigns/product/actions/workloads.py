@@ -43,7 +43,7 @@ def one_off_write(turn: Turn) -> None:
         return
     if outcome.ok:
         raise Violation("data", "a one-off command wrote to the volume of a running database", outcome)
-    advised = re.search(r"conclave (.*--write.*/part write \S+ \w+)", outcome.stderr)
+    advised = re.search(r"((?:stack|compose) run .*--write.*/part write \S+ \w+)", outcome.stderr)
     if not advised or not turn.attempt(advised[1]).ok:
         raise Violation("remedies", "a command that fails on a read-only volume gets no working remedy", outcome)
 
@@ -67,15 +67,23 @@ def batch(turn: Turn) -> None:
     def listed() -> list[Any]:
         return turn.trial.get(f"batches?name={name}").get("batches", [])
 
-    if not turn.change(f"batch run -d --hold --name {name} --array 1-2 {in_image(turn)} /part sleep 1").ok:
+    flags = f"-d --hold --retries 20 --name {name} --array 1-2 {in_image(turn)}"
+    if not turn.change(f"batch run {flags} /part sleep 1").ok:
         return
     turn.expect("the batch exists once", lambda: len(listed()) == 1)
     verbs = turn.pick(["release"], ["hold", "release"], ["release", "cancel", "wait", "retry"])
     if not [turn.attempt(f"batch {verb} {name}") for verb in verbs][-1].ok or "cancel" in verbs:
         return
-    turn.run(f"batch wait {name}")
-    turn.run(f"batch rm {name}")
-    turn.expect("the batch is removed", lambda: not listed())
+
+    def finish() -> None:
+        if turn.trial.calm and listed() and "MASTERS_ROLLED_BACK" not in turn.trial.tolerated_alarms:
+            turn.strict = True
+            turn.run(f"batch wait {name}")
+            turn.run(f"batch rm {name}")
+            turn.expect("the batch is removed", lambda: not listed())
+
+    finish()
+    turn.trial.undo.append(finish)
 
 
 @action("run", scope="role")
