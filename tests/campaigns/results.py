@@ -18,10 +18,10 @@ RUNS = TOP / "build" / "campaigns"
 Row = dict[str, Any]
 
 
-def prefer_to_compilers(factor: int = 4) -> None:
+def prefer_to_compilers() -> None:
     """Gives an enclosed part a larger CPU share, because some rules are about time."""
     for group in groups():
-        for name, weight in ("cpu.shares", str(1024 * factor)), ("cpu.weight", str(100 * factor)):
+        for name, weight in ("cpu.shares", "4096"), ("cpu.weight", "400"):
             if (group / name).exists():
                 (group / name).write_text(weight)
 

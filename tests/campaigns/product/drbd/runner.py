@@ -11,7 +11,6 @@ from random import Random
 from typing import Any
 
 from cluster import Timeout
-from results import prefer_to_compilers
 from testbed import Testbed
 from testbed.guests import KERNELS, Guests
 
@@ -148,7 +147,6 @@ class Runner:
 
 
 def run_plan(plan: Plan, where: pathlib.Path, old_program: str, keep_going: bool) -> dict[str, Any]:
-    prefer_to_compilers(16)  # Guests need about four times the CPU of hosts in namespaces.
     build_image(where)
     linux = list(KERNELS)[plan.seed % len(KERNELS)]
     hosts = functools.partial(Guests, linux=linux, disk_mb=DISK_MB)
