@@ -114,14 +114,14 @@ def restored_host(turn: Turn) -> Iterator[bool]:
                 if volume["number"] not in old:
                     lost.append((trial.stacks[name], database))
     machine.power_on()
-    recover(turn)
+    recover(turn, saved_at)
     for stack, database in lost:
         start_empty(turn.on_behalf_of(stack), database)
 
 
 @fault()
 def restored_masters(turn: Turn) -> Iterator[bool]:
-    trial, masters = turn.trial, turn.trial.hosts.masters
+    trial, masters, saved_at = turn.trial, turn.trial.hosts.masters, time.monotonic()
     trial.note(f"# {turn.label} The disks of all masters are saved.")
     disks = [machine.save_disk(master_only=True) for machine in masters]
     yield False
@@ -138,4 +138,4 @@ def restored_masters(turn: Turn) -> Iterator[bool]:
             stack.withdraw()
     for machine in masters:
         machine.start("master")
-    recover(turn)
+    recover(turn, saved_at)

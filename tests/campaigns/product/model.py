@@ -101,6 +101,8 @@ class Stack:
         self.builds: dict[str, set[Hashable]] = {}  # of each release without a flaw
         self.promised = False  # After healing, the site must work without further commands.
         self.clean = False  # In addition, every part must be steady and have no problem.
+        self.was_rolled_back = False  # since its last deployment
+        self.emptied_at = 0.0  # when a user last removed its volumes
         self.schema: str | None = None  # of the running databases, if known
         self.guarantee = Guarantee.NONE
         self.disruptions = 0

@@ -48,7 +48,7 @@ def keep_restored_state(turn: Turn, alarm: str) -> None:
 
 
 def start_empty(turn: Turn, database: str) -> None:
-    """Removes a volume that came to its machine after the disk was saved."""
+    """Removes a volume whose data no longer exists."""
     turn.stack.withdraw()
     turn.stack.tag.permit(None)
     turn.strict = True
@@ -58,8 +58,8 @@ def start_empty(turn: Turn, database: str) -> None:
     turn.trial.clients[turn.app.name].release_rows(database)
 
 
-def recover(turn: Turn) -> None:
-    """Returns when all masters work and all agents are connected."""
+def recover(turn: Turn, saved_at: float) -> None:
+    """Brings back all masters and agents, and repeats the volume removals that the restore has undone."""
     trial = turn.trial
 
     def attempt() -> None:
@@ -71,3 +71,10 @@ def recover(turn: Turn) -> None:
         rules.check_members(trial)
 
     trial.eventually(attempt)
+    for stack in trial.stacks.values():
+        if stack.emptied_at > saved_at:
+            for database in stack.app.databases:
+                start_empty(turn.on_behalf_of(stack), database)
+    for one in trial.get("volumes").get("volumes", []):
+        if one["name"].startswith("copy"):  # Nobody needs the volumes of copy-volume.
+            turn.attempt(f"volume rm --role {one['role']} --machine {one['machine']} {one['name']}")

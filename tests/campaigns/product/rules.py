@@ -68,6 +68,8 @@ def check_at_rest(trial: Trial, stack: Stack) -> None:
         # A failed run stays a problem until the next run. A risk is a problem of a site that works.
         if one["job"] or one.get("reason_code") == "FAILOVER_AT_RISK" and one["phase"] == "steady":
             continue
+        if one.get("reason_code") == "ROLLED_BACK" and one["phase"] == "steady" and stack.was_rolled_back:
+            continue  # docs/ALERTS.md#alert-types: only `up` or a change clears it, and a rollback may change nothing.
         if one["trouble"] or one["status"] not in AT_REST:
             summary = f"a working site stays {one['status']} with {one.get('reason_code')}"
             raise Violation("truth", summary, describe(trial, stack))

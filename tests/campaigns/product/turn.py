@@ -6,6 +6,7 @@ import dataclasses
 import json
 import os
 import random
+import re
 import shlex
 import subprocess
 import tempfile
@@ -125,7 +126,7 @@ class Turn:
         assert outcome.status != 64, outcome
         if outcome.status < 0 and outcome.status != -9:
             raise Violation("cleanup", "the CLI crashed", outcome)
-        outcome.rejected = outcome.status > 0 and "nothing was changed" in outcome.stderr
+        outcome.rejected = outcome.status > 0 and bool(re.search("(nothing|no service) was changed", outcome.stderr))
         return outcome
 
     def require(self, outcome: Outcome) -> Outcome:

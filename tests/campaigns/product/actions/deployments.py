@@ -58,7 +58,7 @@ def submit(turn: Turn, release: Release, line: str, may_fail: bool = False) -> O
         stack.promised |= stack.clean
         stack.schema = release.schema if stack.clean else None
     if stack.clean and not outcome.is_void:
-        stack.files = release
+        stack.files, stack.was_rolled_back = release, False
     return outcome
 
 
@@ -185,6 +185,7 @@ def keep_secrets(turn: Turn) -> str:
 def record_return(turn: Turn, outcome: Outcome, release: str | None) -> None:
     """Notes a rollback to `release`, which is None if the model cannot tell."""
     stack = turn.stack
+    stack.was_rolled_back = True
     if release and "push" not in outcome.output:  # docs/IMAGES.md#remove-the-images-of-old-versions
         turn.require(outcome)
     if "--keep-secrets" not in outcome.line:

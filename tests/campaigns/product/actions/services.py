@@ -50,7 +50,8 @@ def releases_by_version(turn: Turn) -> dict[int, str]:
 
 @action("rollback")
 def rollback(turn: Turn) -> None:
-    earlier = [one for one in releases_by_version(turn).items() if one[1] in turn.stack.builds][1:]
+    others = turn.stack.builds.keys() - turn.stack.release.allowed
+    earlier = [(version, release) for version, release in releases_by_version(turn).items() if release in others]
     if earlier:
         version, release = turn.pick(*earlier)
         line = f"rollback {turn.wait} --to {version}{keep_secrets(turn)} {turn.app.name}-web"

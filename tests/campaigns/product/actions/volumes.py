@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Commands that move, replace or remove the volumes of a stack."""
 
+import time
 from typing import Any
 
 from product.catalog import action
@@ -51,6 +52,7 @@ def remove_data(turn: Turn) -> None:
     turn.stack.withdraw()
     turn.stack.tag.permit(None)
     turn.change("compose down -v --yes")
+    turn.stack.emptied_at = time.monotonic()
     for database in turn.app.databases:
         turn.trial.clients[turn.app.name].release_rows(database)
     turn.expect("the volume is removed", lambda: not home(turn))
