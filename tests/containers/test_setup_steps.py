@@ -115,6 +115,16 @@ def test_a_step_that_is_run_again_may_exit_before_it_is_healthy(site, level, com
     assert "condition" not in site.up(services, "--plan", volumes=VOLUMES)
 
 
+def test_compose_accepts_the_exit_of_a_step_with_a_restart_policy(site, level):
+    project(f"stated{level}", {})
+    site.up({"step": exiting("test ! -e /data/exit || exit 0", restart="no"), "app": needing("step")}, "-d",
+            volumes=VOLUMES)
+    site.sh("app", "touch /data/exit")
+    first = site.task("step", "finished")
+    site.text("compose", "up", "-d", "--wait")
+    assert site.task("step", "finished") != first
+
+
 def test_a_completed_step_does_not_block_a_service_that_also_needs_a_slow_one(site, level):
     project(f"slow{level}", {})
     services = {"step": exiting("echo run >>/data/runs"), "db": PLAIN | CHECK | SHARED, "app": needing("step", "db")}

@@ -62,16 +62,18 @@ static const Dependency *need_of(const struct startup *s, const Conclave__Servic
 struct goal {
     enum condition condition; /* the strongest one that any dependent has */
     bool is_required;
+    bool is_needed_healthy; /* by a dependent, and not only by --wait */
 };
 
 static struct goal goal_of(const struct startup *s, const struct startup_member *m) {
-    struct goal goal = {CONDITION_STARTED, s->wait};
+    struct goal goal = {.condition = CONDITION_STARTED, .is_required = s->wait};
     if (s->wait) goal.condition = m->spec->schedule ? CONDITION_COMPLETED : CONDITION_HEALTHY;
     for (size_t i = 0; i <= s->count; i++) {
         const Dependency *need = need_of(s, i < s->count ? s->members[i].spec : s->dependent, m);
         if (!need || dependency_condition(need) == CONDITION_STARTED) continue;
         if (dependency_condition(need) > goal.condition) goal.condition = dependency_condition(need);
         goal.is_required |= !need->has_required || need->required;
+        goal.is_needed_healthy |= dependency_condition(need) == CONDITION_HEALTHY;
     }
     return goal;
 }
@@ -157,10 +159,12 @@ static struct deployment_rules rules_of(const struct startup *s, const struct st
     return deployment_rules_completed();
 }
 
-/* Under an implied restart policy, only a setup step finishes without a problem. */
-static bool is_completed_step(const ServiceView *view) {
+/* Of the services that have an implied restart policy or are needed healthy, only a setup step finishes without a
+ * problem. */
+static bool is_completed_step(const ServiceView *view, struct goal goal) {
     const Conclave__Services__Restart *restart = service_wanted(view).spec->restart;
-    return restart && restart->implied && !view->services[0]->trouble && !strcmp(view->services[0]->status, "finished");
+    bool must_run = goal.is_needed_healthy || (restart && restart->implied);
+    return must_run && !view->services[0]->trouble && !strcmp(view->services[0]->status, "finished");
 }
 
 static bool has_health_check(const ServiceView *view) {
@@ -197,7 +201,7 @@ static int copies_judge(const struct startup *s, struct startup_member *m, const
     const struct goal goal = goal_of(s, m);
     const struct deployment_rules rules = rules_of(s, m, goal);
     struct deployment_facts facts = {.wanted = !row->count && (row->job || row->global) ? 1 : row->count};
-    if (is_completed_step(view)) return WAIT_AS_USUAL;
+    if (is_completed_step(view, goal)) return WAIT_AS_USUAL;
     for (size_t i = 0; i < view->n_copies; i++) {
         const CopyRow *copy = view->copies[i];
         const Conclave__Catalog__End *end = recent_end(m, copy);
