@@ -45,7 +45,7 @@ int sysctls_check(struct job *job, struct err *err) {
     const struct container_texts *all = &job->request.sysctls;
     int rc = 0;
     if (!all->n || unshare(CLONE_NEWNET | CLONE_NEWIPC) != 0) return 0;
-    /* This value limits ip_local_port_range, and may be lower in the task's network than in a new one. */
+    /* This value limits the local port range, and may be lower in the task's network than in a new one. */
     (void)text_file_write("/proc/sys/net/ipv4/ip_unprivileged_port_start", "0");
     for (size_t i = 0; rc == 0 && i < all->n; i++)
         if (!needs_network(all->items[i])) rc = sysctl_set(job, all->items[i], err);
