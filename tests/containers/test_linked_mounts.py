@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Relative mounts that lead into another mount through a symbolic link."""
 
+import shutil
+
 import pytest
 import releases
 from apart import needs_root
@@ -53,6 +55,25 @@ def test_new_mounts_are_nested_by_their_resolved_paths(bed):
     bed.down("new")
     bed.up("new", file_of(web=["./dangling:/later"]))
     assert bed.shell("new-web", "cat /later/rows").stdout == "row\n"
+
+
+def test_a_mount_stays_when_its_link_is_replaced(bed):
+    top = checkout(bed, "copy", public="data/public")
+    file = file_of(app=["./data:/data"], web=["./public:/public"])
+    bed.up("copy", file)
+    bed.shell("copy-web", "echo row >/public/upload")
+    before = bed.copies("copy-web")[0]["task"]
+    (top / "public").unlink()
+    shutil.copytree(top / "data/public", top / "public")
+    notes = bed.up("copy", file).stderr
+    assert bed.copies("copy-web")[0]["task"] == before
+    assert "no longer a symbolic link" in notes
+    assert "volume rm" not in bed.up("copy", file_of(web=["./public:/public"]), "--remove-orphans").stderr
+    assert bed.shell("copy-web", "cat /public/upload").stdout == "row\n"
+
+    (top / "public").rename(top / "other")
+    assert "mount the previous source" in bed.up("copy", file_of(web=["./other:/public"])).stderr
+    assert bed.shell("copy-web", "ls /public").stdout == "page\n"
 
 
 def test_the_outer_mount_can_be_the_link(bed):

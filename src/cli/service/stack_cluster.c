@@ -39,6 +39,24 @@ static bool volume_exists(struct inquiry *q, const char *name) {
     return v->exists;
 }
 
+/* Returns NULL if the service is gone or a request has failed. */
+static const Conclave__Services__Spec *spec_get(struct inquiry *q, size_t index) {
+    if (!q->details[index] && q->rc == 0)
+        q->rc = service_look(q->client, q->services->services[index]->name, &q->client->arena, &q->details[index]);
+    return q->rc || !q->details[index] ? NULL : service_wanted(q->details[index]).spec;
+}
+
+/* Only services with volumes have the labels that the reader asks for. */
+static const char *cluster_label(void *arg, const char *key) {
+    struct inquiry *q = arg;
+    for (size_t i = 0; i < q->services->n_services; i++) {
+        const Conclave__Services__Spec *spec = q->services->services[i]->n_volumes ? spec_get(q, i) : NULL;
+        for (size_t k = 0; spec && k < spec->n_deploy_labels; k++)
+            if (!strcmp(spec->deploy_labels[k]->key, key)) return spec->deploy_labels[k]->value;
+    }
+    return NULL;
+}
+
 static bool service_uses(struct inquiry *q, size_t index, const char *name, enum stack_use use) {
     const ServiceRow *row = q->services->services[index];
     bool has_volume = false;
@@ -46,10 +64,8 @@ static bool service_uses(struct inquiry *q, size_t index, const char *name, enum
         has_volume |= !strcmp(row->volumes[i], name);
     if (use == STACK_USE_DATA) return has_volume;
     if ((use == STACK_USE_OLDER && row->has_created_level) || (use == STACK_USE_NESTED && !has_volume)) return false;
-    if (!q->details[index] && q->rc == 0)
-        q->rc = service_look(q->client, row->name, &q->client->arena, &q->details[index]);
-    if (q->rc || !q->details[index]) return false;
-    const Conclave__Services__Spec *spec = service_wanted(q->details[index]).spec;
+    const Conclave__Services__Spec *spec = spec_get(q, index);
+    if (!spec) return false;
     if (use != STACK_USE_NESTED) {
         for (size_t i = 0; i < spec->n_configs; i++)
             if (!strcmp(spec->configs[i]->name, name)) return true;
@@ -96,7 +112,7 @@ static void uncorrected_link(const struct compose_file *file, const struct compo
 int stack_read_for_cluster(struct service_client *c, struct stack_request request, const struct stack_host *host,
                            struct stack *stack, struct stack *ret_uncorrected) {
     struct inquiry q = {.client = c};
-    const struct stack_cluster cluster = {&q, cluster_uses};
+    const struct stack_cluster cluster = {&q, cluster_uses, cluster_label};
     int rc = 0;
     if (stack->needs_cluster) q.rc = inquiry_begin(&q, stack);
     if (q.rc == 0 && q.services) {

@@ -26,14 +26,23 @@ static bool fails_over(const VolumeRow *v) {
     return v->replication && v->replication->current && !v->trouble;
 }
 
+static bool has_other_user(const VolumeRow *v, const char *service) {
+    for (size_t i = 0; service && i < v->n_users; i++)
+        if (v->users[i]->exists && strcmp(v->users[i]->service, service) != 0) return true;
+    return false;
+}
+
 /* Prints a note for each current volume of the query. */
 static void notes_print(struct service_client *c, const struct volume_query *q,
                         const char *(*what)(const VolumeRow *v)) {
     VolumeList *list = NULL;
     unsigned reported = 0;
     if (volumes_get(c, q, &c->arena, &list)) return;
-    for (size_t i = 0; i < list->n_volumes; i++)
-        if (list->volumes[i]->current && reported++ < NOTES_MAX) note_print(list->volumes[i], what(list->volumes[i]));
+    for (size_t i = 0; i < list->n_volumes; i++) {
+        const VolumeRow *v = list->volumes[i];
+        if (v->current && reported++ < NOTES_MAX)
+            note_print(v, has_other_user(v, q->service) ? "is preserved; another service still uses it" : what(v));
+    }
     if (reported > NOTES_MAX)
         fprintf(stderr, "conclave: note: the same applies to %u more volumes; see conclave volume ls\n",
                 reported - NOTES_MAX);

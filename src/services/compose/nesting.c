@@ -9,6 +9,7 @@
 
 #define RESOLVE_STEPS_MAX 64 /* missing directories and dangling links in one path */
 #define RESOLVED_BYTES    4096
+#define LINK_LABEL        "x-conclave.link.%s" /* has the key of a link; the value is the relative path of its target */
 
 struct local_path {
     struct local_path *next;
@@ -26,9 +27,17 @@ struct local_path {
     const char *real;                /* with symbolic links resolved; NULL: not known yet */
     const struct local_path *linked; /* the mount that a symbolic link leads into, or NULL */
     bool redirected;                 /* it is treated as a path in `linked` */
+    bool was_link;                   /* `real` is where it led when it was deployed */
+};
+
+struct link_record {
+    struct link_record *next;
+    Conclave__Services__Spec *spec;
+    Conclave__Services__Pair label;
 };
 
 struct nesting {
+    struct link_record *records;
     struct local_path *paths;
     const struct local_path *as_written; /* the paths before symbolic links were followed; NULL: there are no links */
 };
@@ -273,11 +282,49 @@ static bool may_redirect(struct stack_reader *r, const struct local_path *p) {
     return true;
 }
 
+/* If a deployed link has been deleted or replaced by a copy, its mount stays in the volume that has the data. */
+static void former_link_restore(struct stack_reader *r, struct local_path *p, const char *base) {
+    const struct stack_cluster *cluster = stack_cluster(r);
+    if (!cluster || !cluster->label || direct_get(r, p, base) != p) return;
+    const char *target = cluster->label(cluster->arg, stack_format(r, LINK_LABEL, p->key));
+    if (!target || is_deployed(r, p)) return;
+    struct local_path *old = path_get(r, stack_path_join(r, r->directory, target), stack_format(r, "./%s", target));
+    for (const struct local_path *up = old; up && !p->was_link; up = parent_get(r, up))
+        p->was_link = cluster_uses(r, up, STACK_USE_DATA);
+    if (p->was_link) p->real = real_of(r, old);
+}
+
+static void link_remember(struct stack_reader *r, const struct local_path *link, const struct local_path *target) {
+    struct link_record *record = stack_alloc(r, sizeof *record);
+    *record = (struct link_record){r->nesting->records, r->spec, CONCLAVE__SERVICES__PAIR__INIT};
+    record->label.key = stack_format(r, LINK_LABEL, link->key);
+    record->label.value = (char *)path_relative(r, target->path);
+    r->nesting->records = record;
+}
+
+void stack_nesting_links_record(struct stack_reader *r) {
+    for (struct link_record *record = r->nesting ? r->nesting->records : NULL; record; record = record->next) {
+        Conclave__Services__Spec *spec = record->spec;
+        size_t at = 0, count = spec->n_deploy_labels;
+        while (at < count && strcmp(spec->deploy_labels[at]->key, record->label.key) < 0)
+            at++;
+        if (at < count && !strcmp(spec->deploy_labels[at]->key, record->label.key)) continue;
+        if (!stack_spend(r, r->whole, count * sizeof(void *))) return;
+        Conclave__Services__Pair **labels = stack_alloc(r, (count + 1) * sizeof *labels);
+        for (size_t i = 0; i < count; i++)
+            labels[i + (i >= at)] = spec->deploy_labels[i];
+        labels[at] = &record->label;
+        spec->deploy_labels = labels;
+        spec->n_deploy_labels++;
+    }
+}
+
 /* Returns whether any mount leads through a link. */
 static bool links_follow(struct stack_reader *r) {
     const char *base = path_resolve(r, r->directory, &(unsigned){0});
     bool found = false;
     for (struct local_path *p = r->nesting->paths; p && p->mounted; p = p->next) {
+        former_link_restore(r, p, base);
         /* This adds the target's parents, one of which may have a volume although it is no longer mounted. */
         for (const struct local_path *up = direct_get(r, p, base); up && up != p; up = parent_get(r, up))
             found = true;
@@ -373,6 +420,12 @@ struct nested_mount stack_nesting_find(struct stack_reader *r, const struct tree
                    "a symbolic link connects %.60s with %.60s, but they are stored separately, so writes through one "
                    "are not visible through the other (see \"Nested mounts\" in docs/SECRETS.md)",
                    source, link->linked->source);
+    if (link && link->redirected) link_remember(r, link, p);
+    if (link && link->redirected && link->was_link)
+        stack_note(r, item,
+                   "%.60s is no longer a symbolic link, but its mount keeps the files of %.60s; to mount it "
+                   "separately, rename it",
+                   source, p->source);
     if (p->nested) {
         stack_note(r, item, "%.60s is inside %.60s, so it is stored in volume %s", source, p->outer->source,
                    name_of(r, p->outer));

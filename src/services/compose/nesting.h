@@ -19,5 +19,7 @@ struct nested_mount {
 
 /* `source` is as the file has it. Adds a note if overlapping mounts cannot share their files. */
 struct nested_mount stack_nesting_find(struct stack_reader *r, const struct tree_item *item, const char *source);
+/* Labels each service with the links that its mounts have followed. Call it when all services are read. */
+void stack_nesting_links_record(struct stack_reader *r);
 
 #endif

@@ -116,6 +116,7 @@ static void volume_forget(struct stack *stack, const char *name) {
 }
 
 void stack_relative_step(struct stack_reader *r) {
+    stack_nesting_links_record(r);
     for (size_t i = 0; i < r->stack->file.count; i++)
         directories_settle(r, r->stack->file.services[i].spec);
     (void)stack_enter(r, "volumes");

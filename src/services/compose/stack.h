@@ -57,6 +57,8 @@ enum stack_use {                   /* how the cluster uses the name of a relativ
 struct stack_cluster { /* a cluster at feature level 4 or later */
     void *arg;
     bool (*uses)(void *arg, const char *name, enum stack_use use);
+    /* Returns the value of this deploy label in any deployed service of the stack, or NULL. Optional. */
+    const char *(*label)(void *arg, const char *key);
 };
 
 /* What the command line asks for. */

@@ -58,6 +58,13 @@ static bool new_volume_find(const struct state *state, const Conclave__Log__Serv
 }
 
 static void renamed_warn(const char *new_name, const char *old_name, struct volume_notes *ret) {
+    if (strstr(new_name, "_local_") && strstr(old_name, "_local")) { /* Relative mounts have no `name` key. */
+        VOLUME_NOTE(ret,
+                    "volume %.80s is new, while the service's data is in %.80s; to use that data, mount the previous "
+                    "source again",
+                    new_name, old_name);
+        return;
+    }
     VOLUME_NOTE(ret,
                 "volume %.80s is new and starts empty, while the service's data is in %.80s; if this is a rename, "
                 "set name: %.80s on the volume",
