@@ -34,7 +34,7 @@ def released():
 def bed(released):
     made = Testbed(isolate("start_checks") / "c", images=True)
     files = entry("bin/crlf", SLEEP.replace(b"\n", b"\r\n")), entry("bin/text", SLEEP, mode=0o644), link("opt", "/data")
-    (made.where / "more.tar").write_bytes(tar(*files))
+    (made.where / "more.tar").write_bytes(tar(*files, entry("srv/private", SLEEP, mode=0o700)))
     tool("umoci", "raw", "add-layer", "--image", made.image.removeprefix("oci:"), made.where / "more.tar")
     with made:
         yield made
@@ -70,11 +70,25 @@ MISTAKES = {
     "ulimit": ({"ulimits": {"nofile": 2**31 - 1}}, "hard limit"),
     "volume-on-file": ({"volumes": ["data:/bin/text"]}, "cannot be mounted on a file"),
     "file-on-directory": ({"volumes": ["data:/data", "/etc/passwd:/www:ro"]}, "cannot be mounted on a directory"),
+    "shipped-directory": ({"volumes": ["data:/data", "./dir:/bin/text:ro"]}, "cannot be mounted on a file"),
+    "shipped-file": ({"volumes": ["data:/data", "./dir/run:/www:ro"]}, "cannot be mounted on a directory"),
+    "shipped-writable": ({"volumes": ["data:/data", "./dir/run:/www"]}, "cannot be mounted on a directory"),
+    "root-only": ({"command": ["/srv/private"], "user": "1234"}, "only root may execute it"),
+    "tmpfs": ({"command": ["/srv/private"], "tmpfs": ["/srv"]}, "a tmpfs hides"),
+    "hostname": ({"hostname": "a" * 70}, "at most 64"),
 }
+
+
+def script_write(bed, stack):
+    script = bed.stack_file(stack).parent / "dir/run"
+    script.parent.mkdir()
+    script.write_bytes(SLEEP)
+    script.chmod(0o755)
 
 
 @pytest.fixture(scope="module")
 def database(bed):
+    script_write(bed, "typo")
     up(bed, "typo", db=DB)
     return "typo-db"
 
@@ -97,6 +111,40 @@ def test_a_command_without_an_image_is_checked_too(bed, change):
     until("the update ends", lambda: bed.json("ps", "plain")["services"][0]["phase"] == "steady")
     assert serving(bed, "plain") == old
     assert "the new copy cannot start on" in json.dumps(bed.json("ps", "plain"))
+
+
+def test_a_program_that_is_mounted_into_a_tmpfs_is_accepted(bed, stack):
+    script_write(bed, stack)
+    up(bed, stack, db=DB)
+    volumes = ["data:/data", "./dir/run:/srv/private:ro", "./dir:/www:ro"]
+    up(bed, stack, db=DB | {"command": ["/srv/private"], "user": "1234", "tmpfs": ["/srv"], "volumes": volumes})
+    bed.shell(f"{stack}-db", "test -f /www/run")
+
+
+def test_anonymous_volumes_are_renewed_only_after_the_check(bed, stack):
+    up(bed, stack, db=DB | {"volumes": ["/anonymous"], "user": "root"})
+    bed.shell(f"{stack}-db", "touch /anonymous/row")
+    file = bed.stack_file(stack)
+    renew = "compose", "-p", stack, "-f", file, "up", "-d", "-V"
+    file.write_text(file.read_text().replace('"root"', '"rot"'))
+    assert "user 'rot' not found" in bed.cli(*renew, status=1).stderr
+    bed.shell(f"{stack}-db", "test -e /anonymous/row")
+    file.write_text(file.read_text().replace('"rot"', '"0"'))
+    bed.cli(*renew)
+    bed.shell(f"{stack}-db", "test ! -e /anonymous/row")
+
+
+def test_orphans_are_removed_only_after_the_check(bed, stack):
+    up(bed, stack, db=DB)
+    old = serving(bed, f"{stack}-db")
+    assert "user 'rot' not found" in up(bed, stack, "--remove-orphans", status=1, db2=DB | {"user": "rot"})
+    archive = bed.where / "pushed.tar"
+    tool("skopeo", "--insecure-policy", "copy", bed.image, f"oci-archive:{archive}")
+    bed.cli("image", "push", archive, "db:1")
+    pushed = DB | {"image": "images.conclave/db:1", "user": "rot"}
+    assert "user 'rot' not found" in up(bed, stack, "--remove-orphans", status=1, db2=pushed)
+    assert serving(bed, f"{stack}-db") == old
+    up(bed, stack, "--remove-orphans", db2=DB)
 
 
 def test_an_atomic_deployment_keeps_the_database_if_another_service_cannot_start(bed, stack):

@@ -8,6 +8,7 @@
 #include "agent/engine/engine.h"
 #include "base/clock.h"
 #include "base/hash.h"
+#include "conclave/secrets.pb-c.h"
 #include "wire/container_values.h"
 #include "wire/names.h"
 #include "wire/protobuf.h"
@@ -185,6 +186,20 @@ int pull_requests_take(struct pull_requests *r, const uint8_t *payload, size_t l
     return valid ? 0 : err_set(err, ERR_PARSE, "the pull request is malformed");
 }
 
+/* The parcel of a check may only describe mounts. */
+static bool has_registry_credentials(const Conclave__Images__PullRequest *request, struct arena *arena) {
+    if (!request->has_credentials) return false;
+    const Conclave__Secrets__Parcel *parcel = protobuf_load(&conclave__secrets__parcel__descriptor,
+                                                            request->credentials.data, request->credentials.len, arena);
+    bool found = !parcel;
+    for (size_t i = 0; parcel && i < parcel->n_items; i++) {
+        const Conclave__Secrets__Item *item = parcel->items[i];
+        found |= item->use == CONCLAVE__SECRETS__ITEM__USE__PULL;
+        if (item->value.len) explicit_bzero(item->value.data, item->value.len);
+    }
+    return found;
+}
+
 int pull_requests_check_order(void *engine, const Conclave__Images__PullRequest *request, struct buf *ret,
                               struct err *err) {
     const Conclave__Images__StartCheck *check = request->check;
@@ -203,7 +218,8 @@ int pull_requests_check_order(void *engine, const Conclave__Images__PullRequest 
     order.image_digest = request->digest;
     arena_init(&launch.arena, ARENA_BYTES);
     task.info = protobuf_load(&mesos__v1__task_info__descriptor, check->task.data, check->task.len, &launch.arena);
-    int rc = task.info ? engine_launch_preview(engine, &launch, request->has_credentials, ret, err)
+    bool role_pulls = has_registry_credentials(request, &launch.arena);
+    int rc = task.info ? engine_launch_preview(engine, &launch, role_pulls, ret, err)
                        : err_set(err, ERR_PARSE, "the task of the start check is malformed");
     arena_done(&launch.arena);
     return rc;

@@ -15,6 +15,7 @@
 #include "agent/prepare/gpu_files.h"
 #include "agent/prepare/host_mounts.h"
 #include "agent/prepare/paths.h"
+#include "agent/prepare/secret_files.h"
 #include "agent/prepare/sysctl.h"
 #include "base/array.h"
 
@@ -95,6 +96,8 @@ static struct root_view view_make(const struct job *job, const struct task_root 
 /* ---- the command ---- */
 
 struct command {
+    const struct job *job;
+    const struct task_root *root;
     const char *program, *directory;
     const char *search_path; /* NULL: unknown */
 };
@@ -103,11 +106,14 @@ static void search_path_take(const char *variable, struct command *ret) {
     if (!strncmp(variable, "PATH=", strlen("PATH="))) ret->search_path = variable + strlen("PATH=");
 }
 
-static struct command command_of(const struct job *job, const json_t *process) {
+static struct command command_of(const struct job *job, const struct task_root *root) {
+    const json_t *process = root->process;
     const Conclave__Prepare__Order *order = job->order;
     const Mesos__V1__Environment *own = order->command->environment;
     const json_t *env = json_object_get(process, "env");
-    struct command ret = {.program = order->command->shell ? "/bin/sh" : order->command->value,
+    struct command ret = {.job = job,
+                          .root = root,
+                          .program = order->command->shell ? "/bin/sh" : order->command->value,
                           .directory = order->working_dir ? order->working_dir : order->sandbox};
     if (process) {
         ret.program = json_string_value(json_array_get(json_object_get(process, "args"), 0));
@@ -139,12 +145,38 @@ static const char *interpreter_fault(const struct root_view *view, const char *p
     return text_of("the script's interpreter %.100s does not exist", *view->root ? name : "on its first line");
 }
 
+/* A tmpfs starts empty, so only another mount can put a program into it. */
+static bool is_in_tmpfs(const struct command *command, const char *path) {
+    const struct container_request *r = &command->job->request;
+    for (const struct container_volume *v = r->volumes; command->root->process && v < r->volumes + r->volume_n; v++) {
+        if (v->kind != VOLUME_TMPFS || *v->target != '/') continue;
+        const struct root_view view = view_make(command->job, command->root, v);
+        const char *real = path_resolve(&view, path), *target = path_resolve(&view, v->target);
+        if (real && target && path_within(real, target)) return true;
+    }
+    return false;
+}
+
+/* The group bits are also the mask of an ACL, so without them only a capability lets another user run the file. */
+static bool requires_root(const struct root_view *view, const struct command *command, const char *path) {
+    struct stat st;
+    const struct job *job = command->job;
+    if (!command->root->process || job->user.uid == 0 || job->request.granted || job->request.privileged) return false;
+    const char *real = path_resolve(view, path);
+    return real && lstat(text_of("%s%s", view->root, real), &st) == 0 && st.st_uid == 0 && !(st.st_mode & 0011);
+}
+
 /* Returns false if the file certainly cannot run. If it exists nevertheless, *fault says why. */
 static bool may_run(const struct root_view *view, const struct command *command, const char *path, const char **fault) {
     if (*path != '/') path = text_of("%s/%s", command->directory, path);
     enum file_kind kind = file_kind(view, path);
+    if (kind == FILE_UNKNOWN && is_in_tmpfs(command, path)) {
+        *fault = "a tmpfs hides its directory; mount the tmpfs elsewhere";
+        return false;
+    }
     if (kind == FILE_UNKNOWN || kind == FILE_MISSING) return kind == FILE_UNKNOWN;
     *fault = kind == FILE_EXECUTABLE ? interpreter_fault(view, path) : "it is not an executable file; check its mode";
+    if (!*fault && requires_root(view, command, path)) *fault = "only root may execute it; check its mode and the user";
     return !*fault;
 }
 
@@ -202,13 +234,16 @@ static int host_source_check(const struct job *job, const struct task_root *root
 int start_check_root(struct job *job, const struct task_root *root, struct err *err) {
     const struct container_request *r = &job->request;
     for (const struct container_volume *v = r->volumes; v < r->volumes + r->volume_n; v++) {
-        /* A subpath or a secret may be either a file or a directory. */
+        /* A subpath may be either a file or a directory. */
         bool is_directory = v->kind == VOLUME_TMPFS || (v->kind == VOLUME_NAMED && !job->order->subpaths);
         job->step = text_of("mount the volume %.150s", v->target);
         if (is_directory && mount_point_check(job, root, v, true, err)) return err->code;
+        const Conclave__Secrets__Item *item = secret_find(job, CONCLAVE__SECRETS__ITEM__USE__MOUNT, v->target);
+        if (v->kind == VOLUME_SECRET && item && root->process && mount_point_check(job, root, v, item->directory, err))
+            return err->code;
     }
     const struct root_view view = view_make(job, root, NULL);
-    const struct command command = command_of(job, root->process);
+    const struct command command = command_of(job, root);
     if (!command.program || !command.directory) return 0;
     enum file_kind kind = file_kind(&view, command.directory);
     job->step = text_of("enter the working directory %.150s", command.directory);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Predicts from a task's root directory whether its command can start, without mounting its volumes. Another task may
- * still change a volume, so a path that leads through any mount always passes. */
+ * still change a volume, so a path that leads through any mount but a tmpfs always passes. */
 #ifndef CONCLAVE_AGENT_PREPARE_START_CHECK_H
 #define CONCLAVE_AGENT_PREPARE_START_CHECK_H
 

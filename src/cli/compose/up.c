@@ -210,6 +210,7 @@ static int deploy(struct compose_up *u) {
     up->ignore_orphans = !up->remove_orphans && compose_variable_is_true("COMPOSE_IGNORE_ORPHANS");
     int rc = up_plan(up);
     if (rc == 0 && (u->renew_volumes || up->client->ticket)) rc = up_stage(up);
+    if (rc == 0 && (u->renew_volumes || up->orphans.before.count || up->plain.count)) rc = up_starts_check(up);
     for (size_t i = 0; rc == 0 && i < up->count; i++) {
         u->startup.members[u->startup.count++] =
             (struct startup_member){up->services[i]->name, .spec = up->services[i]->spec};

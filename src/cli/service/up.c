@@ -6,6 +6,9 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/clock.h"
+#include "base/exit_status.h"
+#include "base/rng.h"
 #include "cli/image/push.h"
 #include "cli/service/down.h"
 #include "cli/service/names.h"
@@ -17,9 +20,13 @@
 #include "cli/service/stack_roles.h"
 #include "cli/service/volume_find.h"
 #include "cli/service/volume_notes.h"
+#include "cli/term/interrupt.h"
 #include "cli/term/plain.h"
 #include "services/spec/spec_order.h"
 #include "wire/names.h"
+
+#define START_CHECK_MS      120000 /* for all services, including their pulls */
+#define START_CHECK_POLL_MS 100
 
 /* ---- the plan ---- */
 
@@ -418,6 +425,48 @@ int up_stage(struct up *u) {
     return err_wrap(&u->client->err, "%s was changed", u->client->ticket ? "nothing" : "no service");
 }
 
+/* Returns ERR_BUSY while the check runs. A rejected request passes, because older masters have no such check. */
+static int start_check_poll(struct service_client *c, const struct compose_service *service, uint32_t attempt) {
+    const Conclave__Images__Pull *result = NULL;
+    struct arena lasting = c->arena;
+    int rc = 0;
+    arena_init(&c->arena, CLIENT_ANSWER_MAX);
+    const struct api_call *call = API_JSON(pull_service_image, service_json(c, service), &result, .name = service->name,
+                                           .attempt = attempt, .ticket = c->ticket, .check = true);
+    if (service_post(c, call, NULL)) {
+        c->err = (struct err){0};
+    } else if (result->state == CONCLAVE__IMAGES__PULL_STATUS__STATE__PULLING) {
+        rc = ERR_BUSY;
+    } else if (result->state == CONCLAVE__IMAGES__PULL_STATUS__STATE__FAILED && result->message) {
+        text_plain(result->message);
+        service_warn("%s: %s", service->name, result->message);
+        rc = err_set(&c->err, ERR_IO, "no service was changed, because the new copy of %s cannot start", service->name);
+    }
+    arena_done(&c->arena);
+    c->arena = lasting;
+    return rc;
+}
+
+int up_starts_check(struct up *u) {
+    uint64_t deadline_ms = clock_mono_ms() + START_CHECK_MS;
+    uint32_t attempt;
+    if (u->plan_only || u->no_start || !u->client->ticket) return 0;
+    random_bytes(&attempt, sizeof attempt);
+    for (size_t i = 0; i < u->count; i++) {
+        const struct compose_service *s = u->changes[i].put;
+        bool starts = s->spec->schedule ? !s->spec->schedule->cron && !spec_is_off(s->spec) : !s->has_count || s->count;
+        if (!starts || !s->spec->image || (u->changes[i].before && u->keeps_version[i])) continue;
+        int rc;
+        while ((rc = start_check_poll(u->client, s, attempt)) == ERR_BUSY && !interrupted()) {
+            if (clock_mono_ms() >= deadline_ms) return 0;
+            interrupt_sleep_ms(START_CHECK_POLL_MS);
+        }
+        if (interrupted()) return EXIT_INTERRUPTED;
+        if (rc) return rc;
+    }
+    return 0;
+}
+
 /* A put that starts nothing still gives the service the ticket, and commits its staged image. */
 static int skipped_claim(struct up *u, size_t i) {
     struct service_client *c = u->client;
@@ -467,6 +516,7 @@ static int up(struct up *u, struct stack_texts names) {
     if (rc == 0) rc = up_plan(u);
     if (rc || u->plan_only) return rc;
     if (u->client->ticket && (u->orphans.before.count || u->plain.count)) rc = up_stage(u);
+    if (rc == 0 && (u->orphans.before.count || u->plain.count)) rc = up_starts_check(u);
     if (rc == 0) rc = up_apply(u);
     if (rc) values_withdraw(u->client, &u->values);
     return rc ? rc : up_await(u);

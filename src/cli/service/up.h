@@ -63,6 +63,8 @@ int up_plan(struct up *u);
 /* Uploads secrets and configs, and has the masters check the deployment with them. Call it before any step that
  * cannot be undone. */
 int up_stage(struct up *u);
+/* Fails if a changed service is certain not to start. Call it before stopping or removing a service. */
+int up_starts_check(struct up *u);
 /* Makes the planned changes. If this or up_stage fails, the caller must call values_withdraw. */
 int up_apply(struct up *u);
 /* Waits for them as `waiting` says, and removes the orphans that the new services replace. */

@@ -38,6 +38,7 @@ struct user_pull { /* a pull that belongs to no service version */
     const Conclave__Services__Spec *spec;
     const char *digest;            /* empty: resolve the tag */
     const struct service *service; /* whose machine is preferred, or NULL */
+    const char *checked_name;      /* the service name for a start check after the pull; NULL: no check */
 };
 
 struct prepull;

@@ -19,6 +19,7 @@
 #include "scheduler/node/authenticate.h"
 #include "scheduler/node/keyring.h"
 #include "services/spec/spec_options.h"
+#include "services/spec/templates.h"
 #include "wire/protobuf.h"
 
 #define REPEAT_MS       1000
@@ -45,10 +46,11 @@ static void state_set(const struct agents *a, struct prepull *pull, enum prepull
 }
 
 static void send_with_credentials(struct agents *a, const struct agent_link *l, struct prepull *pull,
-                                  const char *secret, Conclave__Images__PullRequest *request) {
+                                  const Conclave__Services__Spec *spec, Conclave__Images__PullRequest *request) {
     Conclave__Log__LaunchId no_launch = CONCLAVE__LOG__LAUNCH_ID__INIT;
     struct secret_payload payload;
-    secret_payload_for_pull(a->lead->state, keyring_keys(a->lead->keyring), request->role, secret, &payload);
+    secret_payload_for_pull(a->lead->state, keyring_keys(a->lead->keyring), request->role, spec->pull_secret, &payload);
+    if (request->check) secret_payload_mounts_add(a->lead->state, request->role, spec, &payload);
     if (payload.failure.code) {
         state_set(a, pull, request->check ? PREPULL_SKIPPED : PREPULL_FAILED, payload.failure.text);
     } else {
@@ -62,6 +64,12 @@ static void send_with_credentials(struct agents *a, const struct agent_link *l, 
         explicit_bzero(packed, request->credentials.len);
     }
     secret_payload_done(&payload);
+}
+
+/* Every agent rejects such a task. The result of a template is always made valid. */
+static bool has_invalid_host_name(const Conclave__Services__Spec *spec) {
+    const char *name = spec_option(spec, "hostname");
+    return name && *name && !strstr(name, "{{") && !container_name_valid(name, "._-", 64);
 }
 
 /* The pull has the same permissions and credentials as the launch of a copy (orders.c). */
@@ -78,8 +86,10 @@ static void request_send(struct agents *a, const struct agent_link *l, struct pr
         !access_checked(a->lead) || spec->host || spec_options_need_host(spec);
     request.has_confined = request.confined = spec->confined;
     request.has_health_check = request.health_check = spec->health && spec->health->of_image;
-    if (spec->pull_secret)
-        send_with_credentials(a, l, pull, spec->pull_secret, &request);
+    if (check && has_invalid_host_name(spec))
+        state_set(a, pull, PREPULL_FAILED, "hostname must consist of at most 64 letters, digits and ._-");
+    else if (spec->pull_secret || (check && spec_secret(spec, 0)))
+        send_with_credentials(a, l, pull, spec, &request);
     else
         (void)agents_send(a, l->link, LINK_BULK, FRAME(PULL_REQUEST), &request.base);
 }
@@ -195,6 +205,36 @@ static struct prepull *user_pull_begin(struct agents *a, const struct user_pull 
     return pull;
 }
 
+/* Checks the image that `pull` has fetched. The service may run elsewhere, so a fault of the machine is no failure. */
+static void user_check(struct agents *a, const struct agent_link *l, const struct user_pull *wanted,
+                       const struct prepull *pull, struct prepull *ret) {
+    const struct agent *agent = state_agent(a->lead->state, pull->agent);
+    struct prepull *entry = prepulls_find_user(&a->prepulls, wanted->id + 1);
+    ret->state = PREPULL_SKIPPED;
+    if (pull->state != PREPULL_READY || !agent || !l || !l->link) return;
+    if (!(l->capabilities & CONCLAVE__LINK__CAPABILITY__CHECKS_STARTS)) return;
+    if (!entry) entry = prepulls_add_user(&a->prepulls, wanted->id + 1, pull->agent);
+    if (!entry || entry->agent != pull->agent) return;
+    entry->wanted_ms = pull->wanted_ms;
+    if (entry->state == PREPULL_PULLING && entry->wanted_ms >= entry->sent_ms + REPEAT_MS &&
+        link_backlog(l->link) <= BACKLOG_MAX) {
+        Conclave__Images__StartCheck check = CONCLAVE__IMAGES__START_CHECK__INIT;
+        const char *digest = *pull->digest && image_name_moves(wanted->spec->image) ? pull->digest : NULL;
+        struct arena arena;
+        arena_init(&arena, COPY_LAUNCH_ARENA_BYTES);
+        check.task = spec_preview(wanted->spec, wanted->checked_name, wanted->role, digest, agent, &arena);
+        check.user = (char *)"nobody"; /* the user of the framework that owns all services */
+        entry->sent_ms = entry->wanted_ms;
+        if (check.task.len)
+            request_send(a, l, entry, wanted->spec, wanted->role, digest, &check);
+        else
+            state_set(a, entry, PREPULL_SKIPPED, "the service definition is invalid");
+        arena_done(&arena);
+    }
+    entry->canceled = entry->state != PREPULL_PULLING;
+    state_set(a, ret, entry->machine_specific ? PREPULL_SKIPPED : entry->state, entry->message);
+}
+
 void agents_user_pull(struct agents *a, const struct user_pull *wanted, struct prepull *ret) {
     *ret = (struct prepull){.state = PREPULL_PULLING};
     struct prepull *pull = prepulls_find_user(&a->prepulls, wanted->id);
@@ -208,7 +248,8 @@ void agents_user_pull(struct agents *a, const struct user_pull *wanted, struct p
         pull->sent_ms = pull->wanted_ms;
         request_send(a, l, pull, wanted->spec, wanted->role, wanted->digest, NULL);
     }
-    /* If the agent is gone, a later request chooses another one. */
-    pull->canceled = !is_linked || pull->state != PREPULL_PULLING;
     *ret = *pull;
+    if (wanted->checked_name && pull->state != PREPULL_PULLING) user_check(a, l, wanted, pull, ret);
+    /* If the agent is gone, a later request chooses another one. */
+    pull->canceled = !is_linked || ret->state != PREPULL_PULLING;
 }

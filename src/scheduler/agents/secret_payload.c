@@ -171,7 +171,25 @@ void secret_payload_for_pull(const struct state *state, const struct keys *keys,
                              struct secret_payload *ret) {
     *ret = (struct secret_payload){.message = CONCLAVE__SECRETS__PARCEL__INIT};
     arena_init(&ret->arena, ARENA_BYTES);
-    (void)item_add(&(struct packing){state, keys, role, ret}, &(struct task_secret){ITEM_USE(PULL), "", name}, 0);
+    if (name)
+        (void)item_add(&(struct packing){state, keys, role, ret}, &(struct task_secret){ITEM_USE(PULL), "", name}, 0);
+}
+
+void secret_payload_mounts_add(const struct state *state, const char *role, const Conclave__Services__Spec *spec,
+                               struct secret_payload *secrets) {
+    Conclave__Secrets__Parcel *m = &secrets->message;
+    const Conclave__Services__SecretUse *use;
+    if (!m->items) m->items = memory(secrets, ITEMS_MAX * sizeof *m->items);
+    for (size_t i = 0; m->n_items < ITEMS_MAX && (use = spec_secret(spec, i)); i++) {
+        const struct secret *secret = state_secret(state, role, use->name, use->version);
+        if (!secret || use->variable || use->seed) continue;
+        Conclave__Secrets__Item *item = m->items[m->n_items++] = memory(secrets, sizeof *item);
+        conclave__secrets__item__init(item);
+        item->use = ITEM_USE(MOUNT);
+        item->target = (char *)spec_secret_path(spec, i, memory(secrets, SECRET_PATH_BYTES));
+        item->value.data = memory(secrets, 0);
+        item->directory = item->has_directory = !strcmp(secret->kind, SECRET_KIND_DIRECTORY);
+    }
 }
 
 void secret_payload_done(struct secret_payload *secrets) {

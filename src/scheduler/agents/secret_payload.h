@@ -21,9 +21,12 @@ struct secret_payload {
  * ends with secret_payload_done, which wipes the values. */
 bool secret_payload_make(const struct state *state, const struct keys *keys, const struct task *task,
                          const struct version *version, struct secret_payload *ret);
-/* Opens only the registry credentials in the role's secret `name`, for a pre-pull. Check ret->failure. */
+/* Opens only the registry credentials in the role's secret `name`, if any, for a pre-pull. Check ret->failure. */
 void secret_payload_for_pull(const struct state *state, const struct keys *keys, const char *role, const char *name,
                              struct secret_payload *ret);
+/* Adds an item without a value for each mounted secret or config, so that a start check knows the directories. */
+void secret_payload_mounts_add(const struct state *state, const char *role, const Conclave__Services__Spec *spec,
+                               struct secret_payload *secrets);
 void secret_payload_done(struct secret_payload *secrets);
 
 /* Refuses a framework's task that names a secret which the role lacks: ERR_INVALID. */

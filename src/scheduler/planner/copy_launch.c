@@ -63,19 +63,39 @@ static struct task_recipe recipe_of(const struct state *state, const struct vers
                                 .docker_process = service_created_at_level_4(service)};
 }
 
-ProtobufCBinaryData copy_preview(const struct state *state, const struct version *version, const struct agent *agent,
-                                 struct arena *arena) {
-    struct task_recipe recipe = recipe_of(state, version, agent, arena);
-    const struct copy_identity copy = {
-        .service = recipe.name, .version = version->ordinal, .slot = 1, .host = agent->hostname};
+static ProtobufCBinaryData preview_of(struct task_recipe recipe, uint64_t ordinal, const struct agent *agent,
+                                      struct arena *arena) {
+    const struct copy_identity copy = {.service = recipe.name, .version = ordinal, .slot = 1, .host = agent->hostname};
     recipe.task_id = recipe.name;
-    recipe.taken = &version->policy.need.amounts;
+    recipe.taken = &recipe.policy->need.amounts;
     recipe.copy = &copy;
     Mesos__V1__TaskInfo *task = spec_task(&recipe, arena);
     /* HTTP and TCP checks would be invalid without their ports. */
     if (task->health_check && !task->health_check->command) task->health_check = NULL;
     task->check = NULL;
     return packed(arena, &task->base);
+}
+
+ProtobufCBinaryData copy_preview(const struct state *state, const struct version *version, const struct agent *agent,
+                                 struct arena *arena) {
+    return preview_of(recipe_of(state, version, agent, arena), version->ordinal, agent, arena);
+}
+
+ProtobufCBinaryData spec_preview(const Conclave__Services__Spec *spec, const char *name, const char *role,
+                                 const char *digest, const struct agent *agent, struct arena *arena) {
+    struct policy policy = {0};
+    if (spec_read(spec, &policy, NULL)) return (ProtobufCBinaryData){0};
+    const struct task_recipe recipe = {.spec = spec,
+                                       .policy = &policy,
+                                       .name = name,
+                                       .agent_id = agent->id,
+                                       .allocation_role = role,
+                                       .digest = digest,
+                                       .image_volumes = "",
+                                       .docker_process = true};
+    ProtobufCBinaryData task = preview_of(recipe, 1, agent, arena);
+    policy_done(&policy);
+    return task;
 }
 
 static Conclave__Log__TaskLaunch *launch_of(const struct state *state, const struct slot *slot,

@@ -14,5 +14,8 @@ Conclave__Log__Accept *copy_launch(const struct state *state, const struct slot 
 /* Returns the packed TaskInfo for a start check. It has no slot and no assigned ports, and does not force a pull. */
 ProtobufCBinaryData copy_preview(const struct state *state, const struct version *version, const struct agent *agent,
                                  struct arena *arena);
+/* The same for a specification that is not deployed. The result is empty if the specification is invalid. */
+ProtobufCBinaryData spec_preview(const Conclave__Services__Spec *spec, const char *name, const char *role,
+                                 const char *digest, const struct agent *agent, struct arena *arena);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * POST services/NAME/pull has an agent pull the image of the service in the request body, and records the digest for
  * the service's stack (pulled_tags.h). The caller needs the permissions to deploy that service, which is not
- * changed. */
+ * changed. With check=1, the agent runs the start check after the pull, and nothing is recorded. */
 #include <string.h>
 
 #include "base/err_cause.h"
@@ -40,6 +40,7 @@ static int body_read(const struct call *call, const char *name, struct user_pull
     if (rc) return rc;
     ret->spec = put.spec;
     ret->service = known;
+    ret->digest = put.digest && image_digest_valid(put.digest) ? put.digest : "";
     ret->role = known ? service_role(call->lead->state, known) : "*";
     if (put.role) ret->role = put.role;
     if (strlen(ret->role) > STATE_ID_MAX || !role_valid(ret->role))
@@ -47,6 +48,13 @@ static int body_read(const struct call *call, const char *name, struct user_pull
     if (!put.spec->stack || !put.spec->image || image_name_fault(put.spec->image))
         return err_set(err, ERR_INVALID, "The request body must be a service of a stack, with a valid image");
     return 0;
+}
+
+/* Without a digest in the request, a deployment may keep the running image, which is not the one that was checked. */
+static bool may_keep_other_image(const struct state *state, const struct user_pull *wanted, const char *checked) {
+    const struct version *running = wanted->service ? state_version(state, wanted->service->version) : NULL;
+    if (*wanted->digest || !running || !running->parsed->image || !*running->digest) return false;
+    return !strcmp(running->parsed->image, wanted->spec->image) && strcmp(running->digest, checked) != 0;
 }
 
 static void progress_serve(const struct call *call, struct user_pull *wanted, bool dry_run, bool cached) {
@@ -64,14 +72,17 @@ static void progress_serve(const struct call *call, struct user_pull *wanted, bo
         out.has_pulled_wall_ms = true;
         out.pulled_wall_ms = tag->pulled_wall_ms;
     }
-    wanted->digest = tag && cached ? tag->digest : "";
+    if (!wanted->checked_name) wanted->digest = tag && cached ? tag->digest : "";
     if (!dry_run) {
         agents_user_pull(call->parts->agents, wanted, &pull);
+        if (wanted->checked_name && pull.state == PREPULL_FAILED &&
+            may_keep_other_image(call->lead->state, wanted, pull.digest))
+            pull.state = PREPULL_SKIPPED;
         out.has_state = true;
         out.state = states[pull.state];
         out.message = pull.message;
     }
-    if (pull.state == PREPULL_READY && *pull.digest && !*wanted->digest)
+    if (pull.state == PREPULL_READY && *pull.digest && !*wanted->digest && !wanted->checked_name)
         digest_record(call, wanted, pull.digest);
     else
         reply_message(call->x, &out.base);
@@ -87,9 +98,10 @@ void serve_pull_service_image(struct call *call) {
         call_reply_text(call, err_http_status(err.code), err.text);
     } else {
         /* Only identical requests of one role share a pull. */
-        const uint64_t parts[] = {args->attempt, args->cached, hash64_of(wanted.role, strlen(wanted.role)),
+        const uint64_t parts[] = {args->attempt, args->cached, args->check, hash64_of(wanted.role, strlen(wanted.role)),
                                   hash64_of(call->request->body, call->request->body_len)};
         wanted.id = hash64_of(parts, sizeof parts);
+        wanted.checked_name = args->check ? name : NULL;
         progress_serve(call, &wanted, args->dry_run, args->cached);
     }
 }
