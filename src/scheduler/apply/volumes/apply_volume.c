@@ -72,6 +72,24 @@ static enum outcome_code agent_check(struct apply *a, const struct agent *agent,
     return OUTCOME_OK;
 }
 
+/* Agents report generations, so one that would overflow is ignored. */
+static uint64_t id_above(uint64_t id, uint64_t used) {
+    return used >= id && used < INT64_MAX ? used + 1 : id;
+}
+
+/* The ID of a move becomes the generation of its copies, which must be the newest. It is the log index, unless masters
+ * that were rolled back have learned of a move with a later one. */
+static uint64_t move_id_next(const struct apply *a, const struct volume *const *movers, uint32_t count) {
+    uint64_t id = a->index;
+    if (state_config(a->state)->level < REPLICA_ADOPT_LEVEL) return id;
+    for (const struct volume *v = NULL; (v = state_moving_after(a->state, v));)
+        id = id_above(id, v->move);
+    for (uint32_t i = 0; i < count; i++)
+        for (const struct volume *v = NULL; (v = family_after(movers[i]->family, v));)
+            id = id_above(id_above(id, v->generation), v->move);
+    return id;
+}
+
 enum outcome_code apply_volume_move(struct apply *a, const Conclave__Log__VolumeMove *c) {
     const struct volume *volume = state_volume(a->state, c->volume), *movers[VOLUMES_MOVING_MAX];
     enum outcome_code code = OUTCOME_OK;
@@ -96,16 +114,16 @@ enum outcome_code apply_volume_move(struct apply *a, const Conclave__Log__Volume
                             target->hostname, AGENT_VOLUMES_MAX);
     for (uint32_t i = 0; i < count; i++)
         if (mover_check(a, movers[i], target)) return OUTCOME_REFUSED;
-    /* The index names the move, and becomes the generation of its copies. */
     for (const struct volume *v = NULL; (v = state_moving_after(a->state, v));)
         if (v->move == a->index) return apply_refuse(a, "Another volume move was started concurrently: try again");
     if (volume->move == a->index)
         return apply_refuse(a, "The volume's previous move has just finished: try again in a moment");
+    uint64_t id = move_id_next(a, movers, count);
     for (uint32_t i = 0; i < count; i++) {
         struct volume *mover = volume_change(a->state, movers[i]);
         volume_phase_set(a->state, mover, VOLUME_MOVING);
         memcpy(mover->target, target->uuid, sizeof mover->target);
-        mover->move = a->index;
+        mover->move = id;
         text_set(&mover->failure, "");
     }
     volume_tell(a, volume);
