@@ -109,7 +109,7 @@ int stack_roles_visible(struct service_client *c, const char *stack) {
     if (named.count == 0 || (!c->role && stack_roles_have(&named, "*"))) return 0;
     const struct caller caller = caller_ask(c);
     for (size_t i = 0; i < named.count; i++)
-        if (caller_views_role(&caller, named.items[i])) return 0;
+        if (caller_views_role(&caller, named.items[i]) || caller_runs(&caller, named.items[i], NULL)) return 0;
     return err_set(&c->err, ERR_FORBIDDEN,
                    "cannot change stack %.63s: you have no permissions in role %.60s; check your user with conclave "
                    "user show",
