@@ -139,6 +139,7 @@ def deploy_invalid(turn: Turn) -> None:
 def deploy_exiting(turn: Turn) -> None:
     """The release passes its health check, but exits with 0 every few seconds."""
     turn.stack.withdraw()
+    turn.attempt(f"down {turn.app.name}-web")  # An update would notice the first exit, and roll back.
     if submit(turn, edit(turn, flawed_service="web", flaw="exit"), up_line(turn), may_fail=True).ok and turn.strict:
         rules.watch_outage(turn.trial, turn.stack)
 
