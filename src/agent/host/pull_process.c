@@ -158,9 +158,8 @@ static int credentials_open(const ProtobufCBinaryData *parcel) {
 
 static int preparer_spawn(struct pull_process *p, uv_loop_t *loop, const Conclave__Images__PullRequest *request,
                           int program_fd, int secrets_fd) {
-    char program[32];
-    char *argv[] = {(char[]){"conclave-prepare"}, request->check ? (char[]){"check"} : (char[]){"pull"}, request->image,
-                    NULL};
+    char program[32], check[] = "check", pull[] = "pull";
+    char *argv[] = {(char[]){"conclave-prepare"}, request->check ? check : pull, request->image, NULL};
     char *env[] = {crash_point_variable(), NULL};
     uv_stdio_container_t stdio[] = {[STDERR_FILENO] = {.flags = UV_INHERIT_FD, .data.fd = p->errors_fd},
                                     [PREPARER_FD_PROGRAM] = {.flags = UV_INHERIT_FD, .data.fd = program_fd},
