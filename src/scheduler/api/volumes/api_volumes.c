@@ -23,7 +23,7 @@ void serve_list_volumes(struct call *call) {
 /* ---- changes ---- */
 
 /* Apply refuses what is unsafe. This refuses a machine on which the volume's copies could not start. */
-/* Below that level, the log index becomes the new generation. The source's agent would never give way to a lower one. */
+/* Below that level, the log index becomes the new generation. The source's agent never yields to a lower one. */
 static bool would_lower_generation(const struct state *state, const struct volume *volume) {
     return state_config(state)->level < REPLICA_ADOPT_LEVEL && !volume_replicated(volume) &&
            volume->generation > state_applied_index(state);
