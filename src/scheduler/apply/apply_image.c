@@ -9,7 +9,7 @@
 #include "scheduler/state/images.h"
 #include "scheduler/state/services/stacks.h"
 
-/* Pushing a build again makes it the newest of its name, and gives it a whole day anew. With a ticket, the tag moves
+/* Pushing a build again moves the tag to it, and restarts its one-day retention period. With a ticket, the tag moves
  * later (apply_staging.c). */
 enum outcome_code apply_image_put(struct apply *a, const Conclave__Log__ImagePut *c) {
     struct state *state = a->state;
