@@ -11,6 +11,7 @@
 #include "conclave/log.pb-c.h"
 #include "conclave/maintenance.pb-c.h"
 #include "conclave/output.pb-c.h"
+#include "conclave/point_api.pb-c.h"
 #include "conclave/roles.pb-c.h"
 #include "conclave/secrets.pb-c.h"
 #include "conclave/stacks.pb-c.h"
