@@ -240,7 +240,8 @@ bool replicas_standing(const struct replicas *r, const char *role, const char *n
     const struct replica *s = side_find(r, role, name);
     if (!s) return false;
     const struct replica_view *view = has_view(s) ? &s->side.wanted.order.view : &s->report.view;
-    *ret = (struct replica_standing){.stage = view->stage,
+    *ret = (struct replica_standing){.epoch = view->epoch,
+                                     .stage = view->stage,
                                      .primary = uuid_same(view->primary, r->options.store->uuid),
                                      .filled = s->side.wanted.filled || view->stage != STAGE_FILLING,
                                      .serves = serves(s),

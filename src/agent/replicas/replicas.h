@@ -67,6 +67,7 @@ void replicas_describe(const struct replicas *r, struct replicas_list *room, Con
 
 struct replica_standing { /* what a side means for the users of its volume */
     uint8_t mark[16];
+    uint64_t epoch;
     enum replica_stage stage;
     bool primary;
     bool filled;            /* the data are in the device, so a plain directory with that mark does not count */

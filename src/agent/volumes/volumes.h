@@ -19,6 +19,7 @@
 #include "agent/task/launch.h"
 #include "agent/store/store.h"
 #include "agent/store/task_table.h"
+#include "conclave/point_link.pb-c.h"
 #include "net/http.h"
 
 #define VOLUME_STREAM_PATH  "/volumes/stream"
@@ -37,6 +38,8 @@ struct volumes_options { /* all pointers are borrowed */
     bool shares_kernel;  /* with all other agents, because it is reached by loopback */
     /* Sends the list to the leader. After an error it is sent again later. */
     int (*send)(void *ctx, const Conclave__Link__Volumes *list);
+    /* The same for the restore points, from level 5 on. */
+    int (*send_points)(void *ctx, const Conclave__PointLink__Report *report);
     /* Whether an order's fence is that of the newest leader. */
     bool (*obeys)(void *ctx, const Conclave__Link__Fence *fence);
     void *ctx;
@@ -57,6 +60,8 @@ void volumes_welcome(struct volumes *v, uint32_t level);
 void volumes_leader_lost(struct volumes *v);
 /* Takes a VOLUME_ORDERS frame. */
 int volumes_orders_take(struct volumes *v, const uint8_t *payload, size_t len, struct err *err);
+/* Takes a POINT_ORDERS frame. */
+int volumes_point_orders_take(struct volumes *v, const uint8_t *payload, size_t len, struct err *err);
 
 /* The host shuts down. Each replicated volume is given up as soon as no task uses it. */
 void volumes_halt(struct volumes *v);
