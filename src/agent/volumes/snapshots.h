@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Carries out the leader's snapshot orders. A copier (copier/capture.h) copies the files and pauses the writers. This
+ * module checks the volumes before and afterwards, names the writers, and publishes the result. */
+#ifndef CONCLAVE_AGENT_VOLUMES_SNAPSHOTS_H
+#define CONCLAVE_AGENT_VOLUMES_SNAPSHOTS_H
+
+#include "conclave/point_link.pb-c.h"
+
+struct volumes;
+
+/* Replaces the list of orders, and cancels the snapshots that it omits. The orders are copied. */
+void snapshots_take(struct volumes *v, Conclave__PointLink__SnapshotOrder *const *orders, size_t n);
+/* Fills in the state of a job. `ret->error` is valid until the next snapshots_take. */
+void snapshots_progress(const struct volumes *v, uint64_t job, Conclave__PointLink__Progress *ret);
+/* Starts waiting snapshots, and ends those whose volumes have moved or failed over. */
+void snapshots_run(struct volumes *v);
+
+#endif
