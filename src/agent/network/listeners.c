@@ -7,15 +7,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/network/kernel/sockets.h"
 #include "agent/network/public_addresses.h"
 
 #define TAKEN_MS    10000
 #define WORD_DIGITS 8
 
-struct rival { /* a socket at a public port */
-    uint32_t key;
-    bool of_host;
+struct scan {
+    struct topology *topology;
+    const struct tenants *tenants;
+    const struct slab_table *wanted;
+    bool udp;
+    uint64_t now_ms;
 };
 
 /* The kernel prints each four bytes of an address as one number of this processor. */
@@ -36,6 +38,7 @@ bool listener_read(const char *line, struct listener *ret) {
     ret->port = (uint32_t)strtoul(port, NULL, 16);
     ret->state = (uint32_t)strtoul(state, NULL, 16);
     ret->inode = (uint32_t)strtoul(inode, NULL, 10);
+    ret->mark = 0;
     ret->ipv4 = len == WORD_DIGITS || strspn(local, "0") == len ||
                 (len == sizeof local - 1 && strspn(local, "0") >= 16 && word_read(local + 16) == 0xffff);
     return true;
@@ -50,44 +53,37 @@ static bool would_lose_clients(const struct topology *p, const struct listener *
     return !topology_peer(p, l->address) && (!ipv4_is_loopback(l->address) || l->address == INADDR_LOOPBACK);
 }
 
-/* Adds the key of each socket at a wanted port to `found`, by its inode. TCP's listeners come first, so its connections
- * need not be read. */
-static void file_look(const struct topology *p, const char *path, bool udp, const struct slab_table *wanted,
-                      struct slab_table *found) {
+static void on_listener(void *ctx, const struct listener *l) {
+    const struct scan *scan = ctx;
+    struct topology *p = scan->topology;
+    uint32_t key = l->port << 1 | scan->udp;
+    const uint32_t *bound = slab_get(scan->wanted, key);
+    if (!bound || (scan->udp && l->state != TCP_CLOSE) || !would_lose_clients(p, l, *bound)) return;
+    bool of_host = !(l->mark & SOCKET_MARK_MASK) || (l->mark & ~SOCKET_MARK_MASK);
+    if (!of_host && !tenants_have_port(scan->tenants, (uint16_t)l->port)) return;
+    uint64_t *seen_ms = slab_get(&p->ports_taken, key);
+    p->stale_all |= !seen_ms;
+    *(uint64_t *)(seen_ms ? seen_ms : slab_put(&p->ports_taken, key)) = scan->now_ms;
+}
+
+/* TCP's listeners come first, so its connections need not be read. */
+static void file_scan(struct scan *scan, const char *path) {
     FILE *file = fopen(path, "re");
     char line[512];
     for (struct listener l; file && fgets(line, sizeof line, file);) {
         if (!listener_read(line, &l)) continue;
-        if (!udp && l.state != TCP_LISTEN) break;
-        uint32_t key = l.port << 1 | udp;
-        const uint32_t *bound = slab_get(wanted, key);
-        if (!bound || (udp && l.state != TCP_CLOSE) || !would_lose_clients(p, &l, *bound)) continue;
-        if (!slab_get(found, l.inode)) *(struct rival *)slab_put(found, l.inode) = (struct rival){.key = key};
+        if (!scan->udp && l.state != TCP_LISTEN) break;
+        on_listener(scan, &l);
     }
     if (file) (void)fclose(file);
 }
 
-static void on_listener(void *ctx, uint32_t inode, uint32_t mark) {
-    struct rival *rival = slab_get(ctx, inode);
-    if (rival) rival->of_host = !(mark & SOCKET_MARK_MASK) || (mark & ~SOCKET_MARK_MASK);
-}
-
 static void protocol_look(struct topology *p, const struct tenants *tenants, bool udp, const struct slab_table *wanted,
                           uint64_t now_ms) {
-    struct slab_table found;
-    const struct rival *rival;
-    slab_init(&found, sizeof(struct rival));
-    file_look(p, udp ? "/proc/net/udp" : "/proc/net/tcp", udp, wanted, &found);
-    file_look(p, udp ? "/proc/net/udp6" : "/proc/net/tcp6", udp, wanted, &found);
-    /* A socket that has gone between the two looks counts for nothing, or a task could win by closing it in time. */
-    bool told = slab_count(&found) && listeners_marks(udp, on_listener, &found);
-    for (uint64_t inode = 0; (rival = slab_next(&found, inode, &inode)); inode++) {
-        if (told && !rival->of_host && !tenants_have_port(tenants, (uint16_t)(rival->key >> 1))) continue;
-        uint64_t *seen_ms = slab_get(&p->ports_taken, rival->key);
-        p->stale_all |= !seen_ms;
-        *(uint64_t *)(seen_ms ? seen_ms : slab_put(&p->ports_taken, rival->key)) = now_ms;
-    }
-    slab_done(&found);
+    struct scan scan = {p, tenants, wanted, udp, now_ms};
+    if (listeners_list(udp, on_listener, &scan)) return;
+    file_scan(&scan, udp ? "/proc/net/udp" : "/proc/net/tcp");
+    file_scan(&scan, udp ? "/proc/net/udp6" : "/proc/net/tcp6");
 }
 
 void listeners_look(struct topology *p, const struct tenants *tenants, uint64_t now_ms) {

@@ -4,13 +4,8 @@
 #ifndef CONCLAVE_AGENT_NETWORK_LISTENERS_H
 #define CONCLAVE_AGENT_NETWORK_LISTENERS_H
 
+#include "agent/network/kernel/sockets.h"
 #include "agent/network/tenants.h"
-
-struct listener {
-    uint32_t address; /* 0: all of IPv4 */
-    uint32_t port, state, inode;
-    bool ipv4; /* It may get clients of IPv4. */
-};
 
 /* Reads a line of /proc/net/tcp or its like: "0: 0100007F:0050 00000000:0000 0A ...". The heading is no such line. */
 bool listener_read(const char *line, struct listener *ret);

@@ -10,7 +10,7 @@
 #include "agent/network/kernel/netlink.h"
 
 struct visit {
-    void (*each)(void *ctx, uint32_t inode, uint32_t mark);
+    void (*each)(void *ctx, const struct listener *listener);
     void *ctx;
 };
 
@@ -18,10 +18,19 @@ static void on_socket(void *ctx, struct netlink_bytes payload) {
     const struct visit *visit = ctx;
     struct inet_diag_msg socket = {0};
     uint32_t mark = netlink_u32(netlink_split(payload, &socket, sizeof socket), INET_DIAG_MARK);
-    visit->each(visit->ctx, socket.idiag_inode, mark);
+    const uint32_t *words = socket.id.idiag_src;
+    bool is_v4 = socket.idiag_family == AF_INET;
+    bool is_mapped_or_any = !words[0] && !words[1] && (words[2] == htonl(0xffff) || (!words[2] && !words[3]));
+    const struct listener listener = {.address = ntohl(words[is_v4 ? 0 : 3]),
+                                      .port = ntohs(socket.id.idiag_sport),
+                                      .state = socket.idiag_state,
+                                      .inode = socket.idiag_inode,
+                                      .mark = mark,
+                                      .ipv4 = is_v4 || is_mapped_or_any};
+    visit->each(visit->ctx, &listener);
 }
 
-bool listeners_marks(bool udp, void (*each)(void *ctx, uint32_t inode, uint32_t mark), void *ctx) {
+bool listeners_list(bool udp, void (*each)(void *ctx, const struct listener *listener), void *ctx) {
     static const uint8_t families[] = {AF_INET, AF_INET6};
     struct visit visit = {each, ctx};
     int fd = netlink_open(NETLINK_SOCK_DIAG);
