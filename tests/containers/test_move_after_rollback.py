@@ -28,6 +28,10 @@ def test_the_service_follows_its_volume(monkeypatch):
         bed.cluster.ready()
         until("the database runs again", lambda: [copy["host"] for copy in bed.copies("shop-db")] == [second])
         until("a rejection", lambda: "feature level 5" in bed.text("volume", "move", "shop_data", third, status=1))
+        bed.cli("agent", "drain", "--move-volumes", second)
+        until("the drain gives up", lambda: "feature level 5" in bed.text("volume", "show", "shop_data"))
+        until("the database still runs", lambda: [copy["host"] for copy in bed.copies("shop-db")] == [second])
+        bed.cli("agent", "undrain", second)
         bed.raise_level(5)
         bed.cli("volume", "move", "shop_data", third)
         assert bed.shell("shop-db", "cat /data/rows").stdout == "row\n"

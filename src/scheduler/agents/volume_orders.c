@@ -180,11 +180,19 @@ bool volume_orders_make(const struct state *state, const struct agent *agent, co
     return !arena->error;
 }
 
+/* Below that level, the log index becomes the new generation. The source's agent never yields to a lower one. */
+bool move_lowers_generation(const struct state *state, const struct volume *volume) {
+    if (volume_replicated(volume)) return false;
+    if (volume->phase == VOLUME_MOVING) return volume->generation >= volume->move;
+    return state_config(state)->level < REPLICA_ADOPT_LEVEL && volume->generation > state_applied_index(state);
+}
+
 /* A move waits for a home that is only unreachable, because its copies could run nowhere else either. */
 const char *volume_move_hopeless(const struct state *state, const struct volume *volume) {
     const struct agent *home = volume_agent(state, volume), *target = state_agent_by_uuid(state, volume->target);
     if (!target || target->status != AGENT_ACTIVE) return "the other machine became unreachable";
     if (target->ephemeral) return "the other machine became ephemeral";
     if (!home || agent_given_up(home)) return "its machine was given up";
+    if (move_lowers_generation(state, volume)) return "after a rollback of the masters, this requires feature level 5";
     return volume_broken(volume) ? "its directory is missing, or was replaced" : NULL;
 }

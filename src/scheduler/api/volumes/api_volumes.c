@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "conclave/catalog.pb-c.h"
+#include "scheduler/agents/volume_orders.h"
 #include "scheduler/api/answer.h"
 #include "scheduler/api/changes/proposal.h"
 #include "scheduler/api/handlers.h"
@@ -23,12 +24,6 @@ void serve_list_volumes(struct call *call) {
 /* ---- changes ---- */
 
 /* Apply refuses what is unsafe. This refuses a machine on which the volume's copies could not start. */
-/* Below that level, the log index becomes the new generation. The source's agent never yields to a lower one. */
-static bool would_lower_generation(const struct state *state, const struct volume *volume) {
-    return state_config(state)->level < REPLICA_ADOPT_LEVEL && !volume_replicated(volume) &&
-           volume->generation > state_applied_index(state);
-}
-
 static void move_serve(const struct call *call, const struct volume *volume, const char *machine) {
     const struct state *state = call->lead->state;
     const struct agent *target = call_machine(call, machine);
@@ -45,7 +40,7 @@ static void move_serve(const struct call *call, const struct volume *volume, con
     else if (why.misfit == MISFIT_NOT_READY)
         call_reply_format(call, 409, "%.64s %s: see conclave status, or choose another machine", target->hostname,
                           misfit_words(why.misfit, target));
-    else if (volume_agent(state, volume) != target && would_lower_generation(state, volume))
+    else if (volume_agent(state, volume) != target && move_lowers_generation(state, volume))
         call_reply_text(call, 409,
                         "The masters were rolled back to before this volume's last move, so moving it requires "
                         "feature level 5: see conclave upgrade check");
