@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
-from cluster import Endpoint, request
+from cluster import HTTP, Endpoint, connect
 from testbed import Testbed
 from webhook_receiver import Receiver
 
@@ -45,6 +45,7 @@ class Trial:
         self.performed: list[str] = []
         self.began = time.monotonic()
         self._leader: Endpoint | None = None
+        self._connections: dict[int, http.client.HTTPConnection] = {}  # by thread
 
     def note(self, line: str, output: str = "") -> None:
         """Adds a line to the transcript. Only the long transcript has times and output."""
@@ -95,16 +96,28 @@ class Trial:
         deadline = time.monotonic() + 3 * self.patience
         while time.monotonic() < deadline:
             with contextlib.suppress(OSError, http.client.HTTPException):
-                leader = self._leader = self._leader or self.bed.leader()
-                status, _, body = request(leader, "GET", f"/conclave/v1/{path}", None, LATEST)
+                status, body = self._read(path)
                 if status in (200, 404):
                     return json.loads(body) if status == 200 else {}
             self.forget_leader()
             time.sleep(0.5)
         raise Violation("availability", "the API does not respond", path)
 
+    def _read(self, path: str) -> tuple[int, bytes]:
+        """Reuses connections, because TLS handshakes would take a large share of the campaign's CPU time."""
+        leader = self._leader = self._leader or self.bed.leader()
+        connection = self._connections.pop(threading.get_ident(), None)
+        if not connection or not connection.sock:
+            connection = http.client.HTTPConnection(leader, None if ":" in leader else HTTP)
+            connection.sock = connect(leader, 5)
+        connection.request("GET", f"/conclave/v1/{path}", headers=leader.headers | LATEST)
+        response = connection.getresponse()
+        body = response.read()
+        self._connections[threading.get_ident()] = connection
+        return response.status, body
+
     def forget_leader(self) -> None:
-        self._leader = None
+        self._leader, self._connections = None, {}
 
     def services(self, stack: Stack) -> dict[str, Any]:
         """The stack's services and jobs, by their names in its file."""
