@@ -34,6 +34,7 @@ def released():
 def bed(released):
     made = Testbed(isolate("start_checks") / "c", images=True)
     files = entry("bin/crlf", SLEEP.replace(b"\n", b"\r\n")), entry("bin/text", SLEEP, mode=0o644), link("opt", "/data")
+    files += entry("bin/bare", b"exec sleep 1000\n"), link("dangling", "/var/absent/target")
     (made.where / "more.tar").write_bytes(tar(*files, entry("srv/private", SLEEP, mode=0o700)))
     tool("umoci", "raw", "add-layer", "--image", made.image.removeprefix("oci:"), made.where / "more.tar")
     with made:
@@ -64,6 +65,7 @@ MISTAKES = {
     "program": ({"command": ["slep"]}, "slep: executable file not found"),
     "mode": ({"command": ["/bin/text"]}, "not an executable file"),
     "crlf": ({"command": ["crlf"]}, "Windows line endings"),
+    "no-shebang": ({"command": ["bare"]}, "does not begin with #!"),
     "no-command": ({"command": []}, "no default command"),
     "directory": ({"working_dir": "/bin/text"}, "not a directory"),
     "sysctl": ({"sysctls": {"net.core.somaxcon": 5}}, "sysctl net.core.somaxcon"),
@@ -121,6 +123,13 @@ def test_a_program_that_is_mounted_into_a_tmpfs_is_accepted(bed, stack):
     bed.shell(f"{stack}-db", "test -f /www/run")
 
 
+def test_a_missing_working_directory_and_mount_points_in_an_upload_are_created(bed, stack):
+    script_write(bed, stack)
+    volumes = ["./dir:/www:ro", "data:/www/deep/data", "/etc/passwd:/www/users:ro"]
+    up(bed, stack, db=DB | {"working_dir": "/dangling", "volumes": volumes})
+    bed.shell(f"{stack}-db", "test -d /var/absent/target -a -s /www/users && touch /www/deep/data/row && ! touch /www/x")
+
+
 def test_anonymous_volumes_are_renewed_only_after_the_check(bed, stack):
     up(bed, stack, db=DB | {"volumes": ["/anonymous"], "user": "root"})
     bed.shell(f"{stack}-db", "touch /anonymous/row")
@@ -138,6 +147,9 @@ def test_orphans_are_removed_only_after_the_check(bed, stack):
     up(bed, stack, db=DB)
     old = serving(bed, f"{stack}-db")
     assert "user 'rot' not found" in up(bed, stack, "--remove-orphans", status=1, db2=DB | {"user": "rot"})
+    for volumes in DB["volumes"], []:
+        unfit = DB | MISTAKES["device"][0] | {"volumes": volumes}
+        assert "no service was changed" in up(bed, stack, "--remove-orphans", status=1, db2=unfit)
     archive = bed.where / "pushed.tar"
     tool("skopeo", "--insecure-policy", "copy", bed.image, f"oci-archive:{archive}")
     bed.cli("image", "push", archive, "db:1")

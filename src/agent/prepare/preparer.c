@@ -177,6 +177,15 @@ static int task_view_finish(struct preparer *p, struct err *err) {
     return mounts_attach(&p->job, &p->mounts, err);
 }
 
+/* The runtime creates a missing working directory, but not the missing target of a symbolic link. */
+static void working_directory_provide(const struct preparer *p) {
+    const struct root_view view = root_view_make(&p->job, &(struct task_root){p->image, p->process, p->writable}, NULL);
+    const char *directory = json_string_value(json_object_get(p->process, "cwd"));
+    const char *real = root_view_resolve(&view, directory);
+    if (real && strcmp(real, directory) != 0 && root_view_kind(&view, real) == FILE_MISSING)
+        (void)path_make(path_open(AT_FDCWD, p->image, O_PATH, 0), real, false, &(struct job_user){0});
+}
+
 static int prepare(struct preparer *p, struct err *err) {
     int rc = job_open(&p->job, err);
     if (rc == 0) rc = secrets_read(&p->job, err);
@@ -192,6 +201,7 @@ static int prepare(struct preparer *p, struct err *err) {
     if (rc == 0) rc = mounts_open(&p->job, p->image, &p->mounts, err);
     if (rc) return rc;
     p->job.step = "set up the container";
+    if (p->image) working_directory_provide(p);
     return p->image ? bundle_make(&p->job, p->process, p->writable, &p->mounts, err) : task_view_finish(p, err);
 }
 

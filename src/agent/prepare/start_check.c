@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "agent/prepare/start_check.h"
 
-#include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <inttypes.h>
-#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -12,85 +11,16 @@
 #include <unistd.h>
 
 #include "agent/prepare/cni.h"
-#include "agent/prepare/gpu_files.h"
 #include "agent/prepare/host_mounts.h"
 #include "agent/prepare/paths.h"
 #include "agent/prepare/secret_files.h"
 #include "agent/prepare/sysctl.h"
-#include "base/array.h"
+#include "base/text_file.h"
 
-#define LINKS_MAX     40  /* per path, as in Linux */
 #define SHEBANG_BYTES 256 /* that Linux reads of a script */
-
-/* ---- paths as the task sees them ---- */
-
-struct root_view {
-    const char *root;
-    json_t *mounts; /* resolved targets */
-};
-
-enum file_kind { FILE_UNKNOWN, FILE_MISSING, FILE_DIRECTORY, FILE_EXECUTABLE, FILE_OTHER };
-
-static bool is_mounted(const struct root_view *view, const char *path) {
-    for (size_t i = 0; i < json_array_size(view->mounts); i++)
-        if (path_within(path, json_string_value(json_array_get(view->mounts, i)))) return true;
-    return false;
-}
-
-/* Follows symbolic links inside the root. Returns NULL if the path leads through a mount, or cannot be resolved. */
-static const char *path_resolve(const struct root_view *view, const char *path) {
-    char *rest = text_of("%s", path), next[PATH_MAX], target[PATH_MAX], done[PATH_MAX] = "/", whole[2 * PATH_MAX];
-    unsigned links = 0;
-    for (const char *name; (name = strsep(&rest, "/")) != NULL;) {
-        if (snprintf(whole, sizeof whole, "%s/%s", done, name) >= PATH_MAX || !path_normalise(whole, next)) return NULL;
-        if (is_mounted(view, next) || snprintf(whole, sizeof whole, "%s%s", view->root, next) >= PATH_MAX) return NULL;
-        ssize_t len = readlink(whole, target, sizeof target);
-        if (len < 0 && errno != EINVAL && errno != ENOENT && errno != ENOTDIR) return NULL;
-        if (len <= 0) {
-            memcpy(done, next, strlen(next) + 1);
-            continue;
-        }
-        if (++links > LINKS_MAX) return NULL;
-        if (*target == '/') done[1] = '\0';
-        rest = text_of("%.*s/%s", (int)len, target, rest ? rest : "");
-    }
-    return text_of("%s", done);
-}
-
-static enum file_kind file_kind(const struct root_view *view, const char *path) {
-    struct stat st;
-    const char *real = path_resolve(view, path);
-    if (!real) return FILE_UNKNOWN;
-    if (lstat(text_of("%s%s", view->root, real), &st) != 0)
-        return errno == ENOENT || errno == ENOTDIR ? FILE_MISSING : FILE_UNKNOWN;
-    if (S_ISDIR(st.st_mode)) return FILE_DIRECTORY;
-    return S_ISREG(st.st_mode) && (st.st_mode & 0111) ? FILE_EXECUTABLE : FILE_OTHER;
-}
 
 static bool is_file(enum file_kind kind) {
     return kind == FILE_EXECUTABLE || kind == FILE_OTHER;
-}
-
-static void mount_add(struct root_view *view, const char *target) {
-    const char *real = *target == '/' ? path_resolve(view, target) : NULL;
-    if (real) (void)json_array_append_new(view->mounts, json_string_nocheck(real));
-}
-
-/* The view has all mounts but `except`, which may be NULL. */
-static struct root_view view_make(const struct job *job, const struct task_root *root,
-                                  const struct container_volume *except) {
-    static const char *const system[] = {"/proc", "/sys", "/dev", CONTAINER_SANDBOX, GPU_PROGRAMS};
-    const char *const masked[] = {"/tmp", "/var/tmp", job->order->work};
-    struct root_view view = {root->path, json_array()};
-    for (size_t i = 0; i < ARRAY_SIZE(system); i++)
-        mount_add(&view, system[i]);
-    for (size_t i = 0; !root->process && i < ARRAY_SIZE(masked); i++)
-        mount_add(&view, masked[i]);
-    for (size_t i = 0; i < json_array_size(root->volumes); i++)
-        mount_add(&view, json_string_value(json_array_get(root->volumes, i)));
-    for (size_t i = 0; i < job->request.volume_n; i++)
-        if (&job->request.volumes[i] != except) mount_add(&view, job->request.volumes[i].target);
-    return view;
 }
 
 /* ---- the command ---- */
@@ -128,18 +58,39 @@ static struct command command_of(const struct job *job, const struct task_root *
     return ret;
 }
 
+/* Whether a rule of binfmt_misc may apply to a text file: by its extension, or by a magic number that is text. */
+static bool host_may_interpret(const char *path, char first) {
+    const char *extension = strrchr(path, '.');
+    char rule[1024];
+    glob_t rules;
+    bool found = false;
+    if (glob("/proc/sys/fs/binfmt_misc/*", 0, NULL, &rules) != 0) return false;
+    for (size_t i = 0; !found && i < rules.gl_pathc; i++)
+        found = text_file_read(AT_FDCWD, rules.gl_pathv[i], rule, sizeof rule) &&
+                (strstr(rule, text_of("\nmagic %02x", (unsigned char)first)) ||
+                 (extension && strstr(rule, text_of("\nextension %s", extension))));
+    globfree(&rules);
+    return found;
+}
+
 /* Returns why a script's interpreter cannot run, or NULL. */
 static const char *interpreter_fault(const struct root_view *view, const char *path) {
     char head[SHEBANG_BYTES + 1] = "";
-    const char *real = path_resolve(view, path);
+    const char *real = root_view_resolve(view, path);
     int fd = real ? open(text_of("%s%s", view->root, real), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC) : -1;
     if (fd < 0) return NULL;
-    bool is_script = read(fd, head, SHEBANG_BYTES) > 2 && !strncmp(head, "#!", 2) && strchr(head, '\n');
+    ssize_t len = read(fd, head, SHEBANG_BYTES);
     (void)close(fd);
-    if (!is_script) return NULL;
+    if (strncmp(head, "#!", 2) != 0) {
+        /* The shim passes such a script to the shell, but a container runtime does not. */
+        bool is_text = len >= 0 && strlen(head) == (size_t)len;
+        if (!*view->root || !is_text || host_may_interpret(path, *head)) return NULL;
+        return "the script does not begin with #!; add a first line such as #!/bin/sh";
+    }
+    if (!strchr(head, '\n')) return NULL;
     char *name = head + 2 + strspn(head + 2, " \t");
     name[strcspn(name, " \t\n")] = '\0';
-    if (*name != '/' || file_kind(view, name) != FILE_MISSING) return NULL;
+    if (*name != '/' || root_view_kind(view, name) != FILE_MISSING) return NULL;
     if (strchr(name, '\r')) return "the script has Windows line endings; convert them to LF";
     /* The task's user may not be allowed to read a file of the host, so its content is not quoted. */
     return text_of("the script's interpreter %.100s does not exist", *view->root ? name : "on its first line");
@@ -150,8 +101,8 @@ static bool is_in_tmpfs(const struct command *command, const char *path) {
     const struct container_request *r = &command->job->request;
     for (const struct container_volume *v = r->volumes; command->root->process && v < r->volumes + r->volume_n; v++) {
         if (v->kind != VOLUME_TMPFS || *v->target != '/') continue;
-        const struct root_view view = view_make(command->job, command->root, v);
-        const char *real = path_resolve(&view, path), *target = path_resolve(&view, v->target);
+        const struct root_view view = root_view_make(command->job, command->root, v);
+        const char *real = root_view_resolve(&view, path), *target = root_view_resolve(&view, v->target);
         if (real && target && path_within(real, target)) return true;
     }
     return false;
@@ -162,14 +113,14 @@ static bool requires_root(const struct root_view *view, const struct command *co
     struct stat st;
     const struct job *job = command->job;
     if (!command->root->process || job->user.uid == 0 || job->request.granted || job->request.privileged) return false;
-    const char *real = path_resolve(view, path);
+    const char *real = root_view_resolve(view, path);
     return real && lstat(text_of("%s%s", view->root, real), &st) == 0 && st.st_uid == 0 && !(st.st_mode & 0011);
 }
 
 /* Returns false if the file certainly cannot run. If it exists nevertheless, *fault says why. */
 static bool may_run(const struct root_view *view, const struct command *command, const char *path, const char **fault) {
     if (*path != '/') path = text_of("%s/%s", command->directory, path);
-    enum file_kind kind = file_kind(view, path);
+    enum file_kind kind = root_view_kind(view, path);
     if (kind == FILE_UNKNOWN && is_in_tmpfs(command, path)) {
         *fault = "a tmpfs hides its directory; mount the tmpfs elsewhere";
         return false;
@@ -199,8 +150,8 @@ static int program_check(const struct root_view *view, const struct command *com
 static int mount_point_check(const struct job *job, const struct task_root *root, const struct container_volume *v,
                              bool is_directory, struct err *err) {
     if (*v->target != '/') return 0;
-    const struct root_view view = view_make(job, root, v);
-    enum file_kind kind = file_kind(&view, v->target);
+    const struct root_view view = root_view_make(job, root, v);
+    enum file_kind kind = root_view_kind(&view, v->target);
     if (kind == FILE_MISSING && !root->process)
         return err_set(err, ERR_NOT_FOUND, "for a task without an image, the path must exist on the agent");
     if (is_directory && is_file(kind))
@@ -242,10 +193,10 @@ int start_check_root(struct job *job, const struct task_root *root, struct err *
         if (v->kind == VOLUME_SECRET && item && root->process && mount_point_check(job, root, v, item->directory, err))
             return err->code;
     }
-    const struct root_view view = view_make(job, root, NULL);
+    const struct root_view view = root_view_make(job, root, NULL);
     const struct command command = command_of(job, root);
     if (!command.program || !command.directory) return 0;
-    enum file_kind kind = file_kind(&view, command.directory);
+    enum file_kind kind = root_view_kind(&view, command.directory);
     job->step = text_of("enter the working directory %.150s", command.directory);
     if (is_file(kind)) return err_set(err, ERR_INVALID, "it is not a directory");
     /* In an image, the runtime creates a missing working directory. */

@@ -4,15 +4,7 @@
 #ifndef CONCLAVE_AGENT_PREPARE_START_CHECK_H
 #define CONCLAVE_AGENT_PREPARE_START_CHECK_H
 
-#include <jansson.h>
-
-#include "agent/prepare/job.h"
-
-struct task_root {
-    const char *path;      /* the mounted image, or "" for a plain command */
-    const json_t *process; /* from oci_process_make; NULL for a plain command */
-    const json_t *volumes; /* from image_volumes_find, or NULL */
-};
+#include "agent/prepare/root_view.h"
 
 /* Checks the working directory, the program, its interpreter, and the mount points of volumes. */
 int start_check_root(struct job *job, const struct task_root *root, struct err *err);

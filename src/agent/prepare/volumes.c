@@ -85,14 +85,32 @@ static int by_target(const void *a, const void *b) {
     return strcmp(((const struct container_volume *)a)->target, ((const struct container_volume *)b)->target);
 }
 
+/* The runtime cannot create mount points in a read-only mount. An uploaded directory is the task's private copy, so
+ * they are added here. The runtime reports one that could not be created. */
+static int mount_points_add(const struct job *job, const struct mounted *parent, const struct mounted *end,
+                            struct err *err) {
+    struct mount_attr writable = {.attr_clr = MOUNT_ATTR_RDONLY}, original = {.attr_set = parent->attributes};
+    for (const struct mounted *m = parent + 1; parent->directory && m < end; m++) {
+        if (!path_within(m->target, parent->target) || sys_mount_setattr(parent->fd, "", AT_EMPTY_PATH, &writable) != 0)
+            continue;
+        (void)close(path_make(parent->fd, m->target + strlen(parent->target), !m->directory, &job->user));
+        if (sys_mount_setattr(parent->fd, "", AT_EMPTY_PATH, &original) != 0)
+            return err_sys(err, errno, "making %.150s read-only", parent->target);
+    }
+    return 0;
+}
+
 int mounts_open(struct job *job, const char *image, struct mounts *mounts, struct err *err) {
     struct container_request *r = &job->request;
+    const struct mounted *opened = mounts->items + mounts->n;
     int rc = named_volumes_lock(job, err);
     qsort(r->volumes, r->volume_n, sizeof *r->volumes, by_target);
     for (size_t i = 0; rc == 0 && i < r->volume_n; i++) {
         job->step = text_of("mount the volume %.150s", r->volumes[i].target);
         rc = volume_open(job, &r->volumes[i], image, mounts, err);
     }
+    for (size_t i = 0; rc == 0 && i < r->volume_n; i++)
+        if (r->volumes[i].kind == VOLUME_SECRET) rc = mount_points_add(job, &opened[i], opened + r->volume_n, err);
     return rc ? rc : host_mounts_report(job, err);
 }
 

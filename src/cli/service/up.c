@@ -22,6 +22,7 @@
 #include "cli/service/volume_notes.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/plain.h"
+#include "services/spec/spec_options.h"
 #include "services/spec/spec_order.h"
 #include "wire/names.h"
 
@@ -425,8 +426,19 @@ int up_stage(struct up *u) {
     return err_wrap(&u->client->err, "%s was changed", u->client->ticket ? "nothing" : "no service");
 }
 
+/* What a machine lacks may still be created by another service of the deployment. */
+static bool check_has_failed(const struct up *u, const struct compose_service *service,
+                             const Conclave__Images__Pull *result) {
+    if (result->state != CONCLAVE__IMAGES__PULL_STATUS__STATE__UNFIT)
+        return result->state == CONCLAVE__IMAGES__PULL_STATUS__STATE__FAILED;
+    for (size_t i = 0; i < u->count; i++)
+        if (u->changes[i].put != service && spec_may_change_host(u->changes[i].put->spec)) return false;
+    return true;
+}
+
 /* Returns ERR_BUSY while the check runs. A rejected request passes, because older masters have no such check. */
-static int start_check_poll(struct service_client *c, const struct compose_service *service, uint32_t attempt) {
+static int start_check_poll(struct up *u, const struct compose_service *service, uint32_t attempt) {
+    struct service_client *c = u->client;
     const Conclave__Images__Pull *result = NULL;
     struct arena lasting = c->arena;
     int rc = 0;
@@ -437,7 +449,7 @@ static int start_check_poll(struct service_client *c, const struct compose_servi
         c->err = (struct err){0};
     } else if (result->state == CONCLAVE__IMAGES__PULL_STATUS__STATE__PULLING) {
         rc = ERR_BUSY;
-    } else if (result->state == CONCLAVE__IMAGES__PULL_STATUS__STATE__FAILED && result->message) {
+    } else if (check_has_failed(u, service, result) && result->message) {
         text_plain(result->message);
         service_warn("%s: %s", service->name, result->message);
         rc = err_set(&c->err, ERR_IO, "no service was changed, because the new copy of %s cannot start", service->name);
@@ -457,7 +469,7 @@ int up_starts_check(struct up *u) {
         bool starts = s->spec->schedule ? !s->spec->schedule->cron && !spec_is_off(s->spec) : !s->has_count || s->count;
         if (!starts || !s->spec->image || (u->changes[i].before && u->keeps_version[i])) continue;
         int rc;
-        while ((rc = start_check_poll(u->client, s, attempt)) == ERR_BUSY && !interrupted()) {
+        while ((rc = start_check_poll(u, s, attempt)) == ERR_BUSY && !interrupted()) {
             if (clock_mono_ms() >= deadline_ms) return 0;
             interrupt_sleep_ms(START_CHECK_POLL_MS);
         }

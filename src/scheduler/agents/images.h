@@ -42,7 +42,8 @@ struct user_pull { /* a pull that belongs to no service version */
 };
 
 struct prepull;
-/* Starts or continues the pull on one agent, and reports its state. A pull that is no longer requested is canceled. */
+/* Starts or continues the pull on one agent, and reports its state. A pull that is no longer requested is canceled.
+ * A check fails with `machine_specific` only if it has failed on every machine that could run the service. */
 void agents_user_pull(struct agents *a, const struct user_pull *wanted, struct prepull *ret);
 
 #endif

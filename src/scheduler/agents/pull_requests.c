@@ -18,6 +18,7 @@
 #include "scheduler/agents/secret_payload.h"
 #include "scheduler/node/authenticate.h"
 #include "scheduler/node/keyring.h"
+#include "scheduler/state/volumes/volumes.h"
 #include "services/spec/spec_options.h"
 #include "services/spec/templates.h"
 #include "wire/protobuf.h"
@@ -25,6 +26,7 @@
 #define REPEAT_MS       1000
 #define READY_REPEAT_MS 10000
 #define FRAMES_PER_TICK 128
+#define CHECKED_AGENTS  8
 #define SEARCH_WEIGHT   16384      /* bounds the time for choosing an agent */
 #define BACKLOG_MAX     (1u << 20) /* bytes; requests must not crowd out launches */
 
@@ -180,24 +182,46 @@ static bool can_pull(struct agents *a, const Conclave__Services__Spec *spec, con
            !placement_spec_unmet(spec, agent);
 }
 
-/* The machine of a current copy has most of the layers. Otherwise the choice is stable, for the same reason. */
-static const struct agent *puller_choose(struct agents *a, const struct user_pull *wanted) {
-    const struct state *state = a->lead->state;
-    const struct slot *slot = wanted->service ? service_slot_after(wanted->service, NULL) : NULL;
-    const struct task *copy = slot ? state_task(state, slot->task) : NULL;
-    const struct agent *agent = copy ? state_agent(state, copy->agent) : NULL;
-    if (can_pull(a, wanted->spec, agent)) return agent;
-    agent = state_agent_next(state, 0);
-    for (uint32_t cost = 0; agent && cost < SEARCH_WEIGHT; cost += judgement_weight(wanted->spec)) {
-        if (can_pull(a, wanted->spec, agent)) return agent;
-        agent = state_agent_next(state, agent->number);
+/* Returns the only machine that has one of the service's volumes, or NULL. */
+static const struct agent *volume_home_find(const struct state *state, const struct user_pull *wanted) {
+    for (size_t i = 0; i < wanted->spec->n_volumes; i++) {
+        const char *mount = wanted->spec->volumes[i];
+        char name[STATE_ID_MAX + 1];
+        (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(mount, ":"), mount);
+        const struct volume_list *family = is_host_path(name) ? NULL : state_family(state, wanted->role, name);
+        const struct volume *only = family && family->count == 1 ? family_after(family, NULL) : NULL;
+        if (only && only->phase == VOLUME_KEPT) return volume_agent(state, only);
     }
     return NULL;
 }
 
-static struct prepull *user_pull_begin(struct agents *a, const struct user_pull *wanted, struct prepull *ret) {
-    const struct agent *agent = puller_choose(a, wanted);
-    struct prepull *pull = agent ? prepulls_add_user(&a->prepulls, wanted->id, agent->number) : NULL;
+struct pullers {
+    const struct agent *agents[CHECKED_AGENTS];
+    unsigned count;
+    bool complete; /* the service can run on no other machine */
+};
+
+/* The machine of a current copy has most of the layers. Otherwise the order is stable, for the same reason. */
+static struct pullers pullers_choose(struct agents *a, const struct user_pull *wanted) {
+    const struct state *state = a->lead->state;
+    const struct agent *home = wanted->checked_name ? volume_home_find(state, wanted) : NULL;
+    if (can_pull(a, wanted->spec, home)) return (struct pullers){{home}, 1, true};
+    const struct slot *slot = wanted->service ? service_slot_after(wanted->service, NULL) : NULL;
+    const struct task *copy = slot ? state_task(state, slot->task) : NULL;
+    const struct agent *current = copy ? state_agent(state, copy->agent) : NULL, *agent = state_agent_next(state, 0);
+    const unsigned max = wanted->checked_name ? CHECKED_AGENTS : 1;
+    struct pullers ret = {0};
+    if (can_pull(a, wanted->spec, current)) ret.agents[ret.count++] = current;
+    for (uint32_t cost = 0; agent && ret.count < max && cost < SEARCH_WEIGHT; cost += judgement_weight(wanted->spec)) {
+        if (agent != current && can_pull(a, wanted->spec, agent)) ret.agents[ret.count++] = agent;
+        agent = state_agent_next(state, agent->number);
+    }
+    ret.complete = !agent;
+    return ret;
+}
+
+static struct prepull *user_pull_begin(struct agents *a, uint64_t id, const struct agent *agent, struct prepull *ret) {
+    struct prepull *pull = agent ? prepulls_add_user(&a->prepulls, id, agent->number) : NULL;
     if (!pull)
         state_set(a, ret, PREPULL_SKIPPED,
                   agent ? "the cluster has too many pulls in progress; try again shortly"
@@ -205,7 +229,7 @@ static struct prepull *user_pull_begin(struct agents *a, const struct user_pull 
     return pull;
 }
 
-/* Checks the image that `pull` has fetched. The service may run elsewhere, so a fault of the machine is no failure. */
+/* Checks the image that `pull` has fetched. A fault of the machine is remembered while others are checked. */
 static void user_check(struct agents *a, const struct agent_link *l, const struct user_pull *wanted,
                        const struct prepull *pull, struct prepull *ret) {
     const struct agent *agent = state_agent(a->lead->state, pull->agent);
@@ -231,14 +255,16 @@ static void user_check(struct agents *a, const struct agent_link *l, const struc
             state_set(a, entry, PREPULL_SKIPPED, "the service definition is invalid");
         arena_done(&arena);
     }
-    entry->canceled = entry->state != PREPULL_PULLING;
-    state_set(a, ret, entry->machine_specific ? PREPULL_SKIPPED : entry->state, entry->message);
+    entry->canceled = entry->state != PREPULL_PULLING && !entry->machine_specific;
+    ret->machine_specific = entry->machine_specific;
+    state_set(a, ret, entry->state, entry->message);
 }
 
-void agents_user_pull(struct agents *a, const struct user_pull *wanted, struct prepull *ret) {
+static void user_pull_run(struct agents *a, const struct user_pull *wanted, const struct agent *agent,
+                          struct prepull *ret) {
     *ret = (struct prepull){.state = PREPULL_PULLING};
     struct prepull *pull = prepulls_find_user(&a->prepulls, wanted->id);
-    if (!pull) pull = user_pull_begin(a, wanted, ret);
+    if (!pull) pull = user_pull_begin(a, wanted->id, agent, ret);
     if (!pull) return;
     const struct agent_link *l = agents_link_of(a, pull->agent);
     bool is_linked = l && l->link;
@@ -251,5 +277,16 @@ void agents_user_pull(struct agents *a, const struct user_pull *wanted, struct p
     *ret = *pull;
     if (wanted->checked_name && pull->state != PREPULL_PULLING) user_check(a, l, wanted, pull, ret);
     /* If the agent is gone, a later request chooses another one. */
-    pull->canceled = !is_linked || ret->state != PREPULL_PULLING;
+    pull->canceled = !is_linked || (ret->state != PREPULL_PULLING && !ret->machine_specific);
+}
+
+void agents_user_pull(struct agents *a, const struct user_pull *wanted, struct prepull *ret) {
+    const struct pullers pullers = pullers_choose(a, wanted);
+    struct user_pull attempt = *wanted;
+    user_pull_run(a, &attempt, pullers.agents[0], ret);
+    for (unsigned i = 1; i < pullers.count && ret->machine_specific; i++) {
+        attempt.id += 2; /* one ID for the pull, and one for the check */
+        user_pull_run(a, &attempt, pullers.agents[i], ret);
+    }
+    if (ret->machine_specific && !pullers.complete) ret->state = PREPULL_SKIPPED;
 }

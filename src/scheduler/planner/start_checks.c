@@ -10,12 +10,6 @@
 #define SETUP_MS          30000 /* A service may still be setting up its host for this long after it has started. */
 #define SERVICES_PER_WORK 16
 
-static bool has_host_mount(const Conclave__Services__Spec *spec) {
-    for (size_t i = 0; i < spec->n_volumes; i++)
-        if (*spec->volumes[i] == '/') return true;
-    return false;
-}
-
 bool start_check_applies(const struct version *version) {
     const Conclave__Services__Spec *spec = version->parsed;
     return spec->image || spec->n_arguments || spec->working_dir || spec->network_mode || spec->cpu_limit ||
@@ -29,8 +23,7 @@ static bool is_related(const Conclave__Services__Spec *spec, const struct servic
 }
 
 static bool may_change_host(const struct planner *p, const struct service *s, const struct version *wanted) {
-    const Conclave__Services__Spec *spec = wanted->parsed;
-    if (spec->image && !has_host_mount(spec) && !spec_options_need_host(spec)) return false;
+    if (!spec_may_change_host(wanted->parsed)) return false;
     if (s->stopped || version_held(wanted)) return false;
     if (s->job) return s->open > 0;
     if (s->phase == SERVICE_UPDATING || s->slot_count < s->count) return true;

@@ -82,3 +82,9 @@ const char *spec_options_need_host(const Conclave__Services__Spec *spec) {
     request.bounding = request.added; /* the default set needs no right */
     return container_needs_host(&request);
 }
+
+bool spec_may_change_host(const Conclave__Services__Spec *spec) {
+    for (size_t i = 0; i < spec->n_volumes; i++)
+        if (*spec->volumes[i] == '/') return true;
+    return !spec->image || spec_options_need_host(spec);
+}

@@ -11,6 +11,8 @@
 int spec_options_check(const Conclave__Services__Spec *spec, struct err *err);
 /* Names the first option that needs the right `host`, or returns NULL. */
 const char *spec_options_need_host(const Conclave__Services__Spec *spec);
+/* Whether a copy could create a device or a path on its host. */
+bool spec_may_change_host(const Conclave__Services__Spec *spec);
 /* Fills in an initialised message, which borrows from `fetch`. */
 void spec_fetch_uri(const Conclave__Services__Fetch *fetch, Mesos__V1__CommandInfo__URI *ret);
 

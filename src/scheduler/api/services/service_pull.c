@@ -79,7 +79,7 @@ static void progress_serve(const struct call *call, struct user_pull *wanted, bo
             may_keep_other_image(call->lead->state, wanted, pull.digest))
             pull.state = PREPULL_SKIPPED;
         out.has_state = true;
-        out.state = states[pull.state];
+        out.state = pull.state == PREPULL_FAILED && pull.machine_specific ? STATUS(UNFIT) : states[pull.state];
         out.message = pull.message;
     }
     if (pull.state == PREPULL_READY && *pull.digest && !*wanted->digest && !wanted->checked_name)
