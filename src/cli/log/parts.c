@@ -63,6 +63,13 @@ static const struct row {
     {"replica_step", "volume#volume step=what why=why", NULL},
     {"volume_abandon", "volume#volume", NULL},
     {"volume_remove", "volume#volume", NULL},
+    {"volume_snapshot", "volume#volumes cause=cause stack=stack job=job", NULL},
+    {"volume_restore", "volume#volume volume=new_name point=point job=job", NULL},
+    {"volume_job_step", "job=job step=what", NULL},
+    {"volume_job_cancel", "job=job", NULL},
+    {"point_inventory", "volume=found.volume point=found.id point=absent", NULL},
+    {"point_remove", "point=points reason=reason", NULL},
+    {"protection_set", "volume=protections.volume volume=cleared stack=stack role=role", NULL},
     {"maintenance_schedule", "host=windows.machines.hostname ip=windows.machines.ip", "schedule"},
     {"maintenance_down", "host=machines.hostname ip=machines.ip", "schedule"},
     {"maintenance_up", "host=machines.hostname ip=machines.ip", "schedule"},
@@ -116,6 +123,9 @@ static void value_tell(struct walk *w, const ProtobufCFieldDescriptor *f, const 
     } else if (f->type == PROTOBUF_C_TYPE_ENUM) {
         const ProtobufCEnumValue *known = protobuf_c_enum_descriptor_get_value(f->descriptor, ((const int *)values)[i]);
         tell(w, w->key, known ? known->name : "?");
+    } else if (f->type == PROTOBUF_C_TYPE_FIXED64) { /* the ID of a restore point or volume job */
+        (void)snprintf(text, sizeof text, "%012" PRIx64, ((const uint64_t *)values)[i]);
+        tell(w, w->key, text);
     } else {
         CHECK(f->type == PROTOBUF_C_TYPE_UINT64 || f->type == PROTOBUF_C_TYPE_UINT32);
         (void)snprintf(text, sizeof text, "%s%" PRIu64, w->numbered ? "#" : "",

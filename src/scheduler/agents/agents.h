@@ -63,6 +63,8 @@ struct replica_scene agents_replica_scene(struct agents *a);
 struct prepulls *agents_prepulls(struct agents *a);
 /* Whether the agent's program keeps volumes, although it may not have reported them yet. */
 bool agents_keep_volumes(struct agents *a, const struct agent *agent);
+/* Whether the agent has reported that its file system can clone files, which keeps snapshot pauses short. */
+bool agents_have_reflinks(struct agents *a, const struct agent *agent);
 /* Appends the VolumeLayout.subpaths that the agent has reported for a volume, if any. */
 void agents_volume_layout(struct agents *a, const struct agent *agent, const char *role, const char *name,
                           struct buf *ret);

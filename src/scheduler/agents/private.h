@@ -12,6 +12,7 @@
  *   lookup.c     where the copies of a service are, for DNS
  *   permit.c     whether an agent may answer an HTTP request
  *   volumes.c    what an agent reports of its volumes, and what it is told to do with them
+ *   points.c     the same for restore points, and the steps of volume jobs
  *   replicas.c   the same for the sides of replicated volumes
  *   unknown_replicas.c   replicas that the log does not account for
  *   image_copies.c  which agents have a pushed image, and are to keep it
@@ -107,6 +108,13 @@ struct link_volumes {  /* of volumes.c, for one Welcome */
     uint64_t orders;   /* hash of the last VOLUME_ORDERS; 0: none were sent */
     uint64_t drained;  /* the volume that a drain has last tried to move */
     uint32_t target;   /* the agent at which its search for a machine has ended */
+};
+
+struct link_points {              /* of points.c, for one Welcome */
+    struct points_report *report; /* its last POINTS frame; NULL: none yet */
+    bool proposing;
+    bool logged;     /* the state has everything in `report` */
+    uint64_t orders; /* hash of the last POINT_ORDERS; 0: none were sent */
 };
 
 struct link_replicas { /* of replicas.c: the sides in its last VOLUMES frame */
@@ -236,6 +244,7 @@ struct agent_link {
     uint64_t storage_sent; /* hash of the last STORAGE_SERVERS since that Welcome; 0: none was sent */
     uint64_t capabilities; /* of its Hello */
     struct link_volumes volumes;
+    struct link_points points;
     struct link_replicas replicas;
     struct link_images images;
     struct link_networks networks;
@@ -399,6 +408,7 @@ struct agents {
     uint8_t volume_secret[16]; /* from which the tokens of this term's moves follow */
     uint64_t move_ended_ms;    /* when a VolumeStay was last proposed */
     struct agents_replicas replicas;
+    struct agents_points *points; /* of points.c, for one term; may be NULL */
     struct agents_rollback rollback;
     struct agents_images images;
     struct prepulls prepulls;

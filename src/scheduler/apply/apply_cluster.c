@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "scheduler/apply/services/apply_services.h"
 #include "scheduler/state/config.h"
+#include "scheduler/state/points/points.h"
 #include "scheduler/state/silence.h"
 #include "scheduler/state/timeline.h"
 
@@ -29,6 +30,9 @@ static enum outcome_code config_merge(struct apply *a, const Conclave__Log__Conf
     if (c->has_level) merged.level = c->level;
     /* A new cluster replaces failed voters. The seed cannot say so, because it may have only fields of level 1. */
     if (!merged.set && merged.level >= MEMBER_REPLACE_LEVEL) merged.voter_replace_ms = VOTER_REPLACE_DEFAULT_MS;
+    /* Lower levels must store 0, so the default is set when the level is reached. */
+    if (a->state->config.level < POINTS_LEVEL && merged.level >= POINTS_LEVEL)
+        merged.trash_keep_ms = TRASH_KEEP_DEFAULT_MS;
     /* A seed always has the key, and lower levels do not record who has set it. There only the value can tell. */
     bool chosen = (merged.set && c->has_agent_timeout_ms) || merged.agent_timeout_ms != AGENT_TIMEOUT_USUAL_MS;
     if (chosen && merged.level >= SILENCE_LEVEL) merged.agent_timeout_chosen = true;

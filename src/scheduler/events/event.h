@@ -120,6 +120,16 @@
     X(volume_repair_failed, true, "Volume $d")                                                                         \
     X(volume_verified, false, "The replicas of volume $d are identical")                                               \
     X(volume_differs, true, "Volume $d")                                                                               \
+    X(volume_trashed, false, "Volume $d")                                                                              \
+    X(volume_snapshot_created, false, "Snapshot $d was created on $h")                                                 \
+    X(volume_snapshot_failed, true, "The snapshot of volume $d")                                                       \
+    X(volume_restoring, false, "Volume $d")                                                                            \
+    X(volume_restored, false, "Volume $d")                                                                             \
+    X(volume_restore_failed, true, "The restore of volume $d")                                                         \
+    X(restore_point_expired, false, "Restore point $d on $h has expired")                                              \
+    X(restore_point_purged, false, "Restore point $d on $h is being deleted")                                          \
+    X(restore_point_evicted, true, "Restore point $d on $h was deleted to free disk space")                            \
+    X(restore_point_damaged, true, "Restore point $d on $h is damaged")                                                \
     X(secret_set, false, "$d was set")                                                                                 \
     X(secret_removed, false, "$d was removed")                                                                         \
     X(reservation_added, false, "$h keeps $d")                                                                         \

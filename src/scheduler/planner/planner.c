@@ -45,6 +45,8 @@ static struct service_note *note_follow(struct planner *p, const struct service 
         queue_init(&note->singles);
         pull_targets_init(&note->pulls);
     }
+    if (note->held_by != service->held_by) walk_begin(p, note);
+    note->held_by = service->held_by;
     if (note->revision == service->revision && note->phase == service->phase && note->proven == service->proven)
         return note;
     if (note->revision != service->revision) {

@@ -94,6 +94,7 @@ struct pull_targets { /* the machines that pull the image for the service's next
 
 struct service_note {
     uint64_t number;
+    uint64_t held_by;  /* of the service, when it was last followed */
     uint64_t revision; /* these three decide the steps of all slots, so a change has them all looked at */
     uint32_t phase;
     bool proven;

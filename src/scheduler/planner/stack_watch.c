@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "scheduler/state/points/volume_jobs.h"
 #include "scheduler/state/services/order.h"
 #include "scheduler/state/services/port_report.h"
 #include "scheduler/state/services/service_steps.h"
@@ -206,6 +207,10 @@ static bool revision_review(struct review *r, const struct stack_record *stack, 
 static uint64_t stack_examine(struct stack_watch *w, const struct stack_record *stack, struct review *r) {
     struct timer *timer = slab_get(&w->timers, stack->number);
     if (!timer) timer = slab_put(&w->timers, stack->number);
+    if (stack_restore_job(r->state, stack->role, stack->name)) { /* its services are down through no fault of theirs */
+        timer->since_ms = r->now_ms;
+        return 0;
+    }
     bool in_progress = revision_in_progress(r->revision);
     if ((in_progress && !revision_review(r, stack, timer)) || r->now_ms < timer->retry_ms) return r->work;
     timer->retry_ms = r->now_ms + RETRY_MS;

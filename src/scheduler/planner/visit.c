@@ -9,6 +9,7 @@
 #include "scheduler/planner/push_wait.h"
 #include "scheduler/planner/weight.h"
 #include "scheduler/state/drain.h"
+#include "scheduler/state/points/volume_jobs.h"
 #include "scheduler/state/services/locks.h"
 #include "scheduler/state/services/order.h"
 #include "scheduler/state/quota.h"
@@ -252,6 +253,7 @@ static bool may_begin_more(const struct visit *v) {
 /* Returns the step that is to be proposed for the slot; STEP_launch if it waits in the pool. */
 static enum step slot_plan(struct visit *v, const struct slot *slot) {
     enum step due = slot_step(v->state, slot, v->planner->now.cluster_ms);
+    if (due != STEP_retire && slot_is_held(v->state, slot)) return due;
     if (due == STEP_launch && slot_is_withheld(v->state, slot)) return STEP_none;
     silence_note(v, slot);
     /* A lock may become free without a change of the slot. */

@@ -114,6 +114,13 @@
     X(stack_purge, StackPurge, 4)                                                                                      \
     X(tag_pulled, TagPulled, 4)                                                                                        \
     X(request_record, RequestRecord, 5)                                                                                \
+    X(point_inventory, PointInventory, 5)                                                                              \
+    X(point_remove, PointRemove, 5)                                                                                    \
+    X(protection_set, ProtectionSet, 5)                                                                                \
+    X(volume_snapshot, VolumeSnapshot, 5)                                                                              \
+    X(volume_restore, VolumeRestore, 5)                                                                                \
+    X(volume_job_step, VolumeJobStep, 5)                                                                               \
+    X(volume_job_cancel, VolumeJobCancel, 5)                                                                           \
     X(volume_remove, VolumeRemove, 2)
 
 /* X(field of Command, noun, verb, what it does): the commands that operators give. From a row follow the route
@@ -142,6 +149,10 @@
 #define LEVEL_FIELDS(X)                                                                                                \
     X(log, config, 1000, STATE_LEVEL_MAX + 1)                                                                          \
     X(log, command, 5, 5)                                                                                              \
+    X(log, config, 940, 5)                                                                                             \
+    X(log, volume_remove, 940, 5)                                                                                      \
+    X(log, stack_rollback, 940, 5)                                                                                     \
+    X(log, stack_rollback, 941, 5)                                                                                     \
     X(log, deployment, 920, 5)                                                                                         \
     X(log, stack_rollback, 920, 5)                                                                                     \
     X(log, service_rollback, 920, 5)                                                                                   \

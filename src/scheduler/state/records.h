@@ -117,6 +117,8 @@
       "verification interval for replicated volumes; 0 means 30 days")                                                 \
     X(677, voter_replace_ms, U64, 0, 0, 31536000000,                                                                   \
       "time before a standby master replaces a failed voter (600000 in new clusters); 0 means never")                  \
+    X(940, trash_keep_ms, U64, 0, 0, 31536000000,                                                                      \
+      "time that removed volumes stay in the trash (604800000 from level 5); 0 turns the trash off")                   \
     X(305, encryption, U32, 0, 0, 1, "if 1, stack traffic between machines is encrypted with WireGuard")               \
     X(306, key_generation, U32, 0, 0, 4294967295, "change this number to rotate the WireGuard keys of all agents")
 

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "scheduler/state/batches/change.h"
 #include "scheduler/state/holdings.h"
+#include "scheduler/state/points/point_change.h"
 #include "scheduler/state/services/service_change.h"
 #include "scheduler/state/timeline.h"
 #include "scheduler/state/volumes/volume_change.h"
@@ -140,6 +141,7 @@ void state_begin_incarnation(struct state *state, uint32_t incarnation, uint64_t
     state->principals_unconfirmed = state_access_on(state);
     join_tokens_expire(state, UINT64_MAX);
     volumes_begin_incarnation(state);
+    volume_jobs_begin_incarnation(state);
     services_begin_incarnation(state);
     locks_begin_incarnation(state);
     batches_begin_incarnation(state);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Creates, loads, checks and frees all tables of tables.h, by calling the hooks of their modules. */
 #include "scheduler/state/batches/change.h"
+#include "scheduler/state/points/point_change.h"
 #include "scheduler/state/services/stack_change.h"
 #include "scheduler/state/state_private.h"
 #include "scheduler/state/volumes/volume_change.h"

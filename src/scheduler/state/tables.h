@@ -97,7 +97,24 @@
     INDEX(retired_names)                                                                                               \
     COUNTER(914, retired_name_last, U64)                                                                               \
     COUNTER(915, service_revision_floor, U64)                                                                          \
-    COUNTER(916, stack_revision_floor, U64)
+    COUNTER(916, stack_revision_floor, U64)                                                                            \
+    TABLE(37, point, POINT, struct point, SMALL, "role name machine kind cause", points, point_last,                   \
+          .link = points_link, .check = points_fault)                                                                  \
+    INDEX(point_ids)                                                                                                   \
+    INDEX(point_names) /* the first point of each volume name */                                                       \
+    INDEX(point_homes) /* the first point of each agent */                                                             \
+    COUNTER(940, point_last, U64)                                                                                      \
+    TABLE(38, protection, PROTECTION, struct protection, SMALL, "role name enabled schedule", protections,             \
+          protection_last, .link = protections_link, .check = protections_fault)                                       \
+    INDEX(protection_names)                                                                                            \
+    COUNTER(941, protection_last, U64)                                                                                 \
+    TABLE(39, volume_job, VOLUME_JOB, struct volume_job, EXEMPT, "role stack cause phase", volume_jobs,                \
+          volume_job_last, .check = volume_jobs_fault)                                                                 \
+    TABLE(40, volume_job_item, VOLUME_JOB_ITEM, struct volume_job_item, EXEMPT, "job name machine", volume_job_items,  \
+          volume_job_item_last, NO_HOOKS)                                                                              \
+    COUNTER(942, volume_job_last, U64)                                                                                 \
+    COUNTER(943, volume_job_item_last, U64)                                                                            \
+    COUNTER(944, volume_jobs_active, U64)
 
 #define TABLES_SKIP(...)
 #define TABLES(X)         STATE_TABLES(X, TABLES_SKIP, TABLES_SKIP)
@@ -114,6 +131,7 @@
 #include "scheduler/state/maintenance.h"
 #include "scheduler/state/networks.h"
 #include "scheduler/state/notices.h"
+#include "scheduler/state/points/point_records.h"
 #include "scheduler/state/principals.h"
 #include "scheduler/state/requests/idempotency.h"
 #include "scheduler/state/requests/retired_names.h"

@@ -89,6 +89,20 @@ uint64_t timeline_removed_epoch(const struct state *state, const uint8_t mark[16
     return epoch;
 }
 
+/* A purge is a second entry, under the complement of the ID. */
+void timeline_add_purge(struct state *state, const uint8_t mark[16]) {
+    const struct entry purge = {~removal_id(state, mark), EVERY_EPOCH};
+    list_append(&state->removed_volumes, purge);
+    list_append(&state->leader.removed_volumes, purge);
+}
+
+bool timeline_has_purge(const struct state *state, const uint8_t mark[16]) {
+    uint64_t id = ~removal_id(state, mark);
+    for (size_t i = 0; i < entry_count(&state->removed_volumes); i++)
+        if (entry_at(&state->removed_volumes, i).id == id) return true;
+    return false;
+}
+
 /* ---- snapshots ---- */
 
 void timeline_load(struct state *state) {

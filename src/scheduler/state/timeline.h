@@ -25,12 +25,15 @@ bool timeline_lacks(const struct state *state, struct timeline_position position
 bool timeline_forgot(const struct state *state, struct timeline_position position);
 /* Returns the highest epoch that a logged removal of the volume covers, or 0 if no removal is known. */
 uint64_t timeline_removed_epoch(const struct state *state, const uint8_t mark[16]);
+/* Whether the replicas of a removed volume bypass the trash. */
+bool timeline_has_purge(const struct state *state, const uint8_t mark[16]);
 
 /* ---- for apply and snapshots ---- */
 
 /* Call this before the leader record changes. */
 void timeline_end_term(struct state *state);
 void timeline_add_removal(struct state *state, const uint8_t mark[16], uint64_t epoch);
+void timeline_add_purge(struct state *state, const uint8_t mark[16]); /* only from level 5 */
 /* Call this after the leader record was read from a snapshot. */
 void timeline_load(struct state *state);
 void timeline_done(struct state *state);

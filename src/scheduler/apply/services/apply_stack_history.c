@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/name_set.h"
 #include "scheduler/apply/services/apply_stacks.h"
+#include "scheduler/state/points/rollback_data.h"
 #include "services/spec/service_history.h"
 
 #define COMMAND_STACKS_MAX 32 /* that get a revision from one command; each one costs a pass over all services */
@@ -218,6 +219,7 @@ static struct revision *deployment_record(struct apply *a, const struct stack_re
     revision->base = base;
     revision->creates = before.count == 0;
     revision->ticket = d->ticket;
+    revision->point_count = ticket_point_count(a->state, stack, d->ticket);
     revision->atomic = d->atomic;
     text_set(&revision->user, command_user(s->command));
     text_set(&revision->message, d->message);
@@ -367,7 +369,7 @@ static void moved_services_unmark(struct state *state) {
 }
 
 void stacks_follow(struct apply *a, const Conclave__Log__Command *c) {
-    if (!state_keeps_revisions(a->state) || c->stack_verdict) return;
+    if (!state_keeps_revisions(a->state) || c->stack_verdict || c->volume_job_step || c->volume_job_cancel) return;
     if (a->outcome->code != OUTCOME_OK && a->outcome->code != OUTCOME_NO_CHANGE) return;
     if (c->stack_rollback) {
         const struct revision *latest =

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/name_set.h"
+#include "scheduler/apply/points/apply_points.h"
 #include "scheduler/apply/services/apply_stacks.h"
 #include "scheduler/state/services/order.h"
 
@@ -124,29 +125,48 @@ static bool stack_claim(struct state *state, const struct stack_record *stack, c
     return true;
 }
 
-/* `manual` is NULL for an automatic rollback, which takes no ticket and so overtakes nothing. */
-static enum outcome_code restore(struct apply *a, const struct revision *target,
-                                 const Conclave__Log__StackRollback *manual) {
-    const struct stack_record *stack = revision_stack(a->state, target);
-    enum restore_mode mode = RESTORE_AUTOMATIC;
-    if (manual) mode = manual->force ? RESTORE_FORCED : RESTORE_MANUAL;
-    const struct revision *latest = stack_latest(stack);
-    struct restore_plan *plan = restore_plan_new(a->state, target, mode, manual && manual->keep_secrets);
-    enum outcome_code code;
-    if (manual && plan_order_check(a, plan, manual->ticket) != OUTCOME_OK)
-        code = OUTCOME_REFUSED;
-    else if (plan->obstacle_count)
-        code = apply_refuse(a, "%s", plan->obstacles[0].text);
-    else if (!plan->changes && latest->status == REVISION_DEPLOYED &&
-             (latest == target || latest->restored == target->ordinal))
-        code = OUTCOME_NO_CHANGE;
-    else
-        code = restore_plan_judge(a->state, plan, a->outcome);
-    if (code == OUTCOME_OK) plan_apply(a, target, plan, mode == RESTORE_AUTOMATIC ? latest->ticket : 0);
-    bool claims = manual && (code == OUTCOME_OK || (code == OUTCOME_NO_CHANGE && manual->ticket));
-    if (claims && stack_claim(a->state, stack, plan, rollback_ticket(a->state, manual->ticket))) code = OUTCOME_OK;
+/* An automatic rollback has no ticket, and so overtakes nothing. */
+static enum outcome_code plan_check(struct apply *a, const struct revision *target, const struct restore_plan *plan,
+                                    uint64_t ticket) {
+    const struct revision *latest = stack_latest(revision_stack(a->state, target));
+    if (plan_order_check(a, plan, ticket) != OUTCOME_OK) return OUTCOME_REFUSED;
+    if (plan->obstacle_count) return apply_refuse(a, "%s", plan->obstacles[0].text);
+    if (!plan->changes && latest->status == REVISION_DEPLOYED &&
+        (latest == target || latest->restored == target->ordinal))
+        return OUTCOME_NO_CHANGE;
+    return restore_plan_judge(a->state, plan, a->outcome);
+}
+
+static enum outcome_code automatic_rollback(struct apply *a, const struct revision *target) {
+    struct restore_plan *plan = restore_plan_new(a->state, target, RESTORE_AUTOMATIC, false);
+    enum outcome_code code = plan_check(a, target, plan, 0);
+    if (code == OUTCOME_OK) plan_apply(a, target, plan, stack_latest(revision_stack(a->state, target))->ticket);
     restore_plan_free(plan);
     return code;
+}
+
+/* Creates the revision of a rollback that has a volume job. */
+static void job_plan_apply(struct apply *a, struct volume_job *job, const struct revision *target,
+                           const struct restore_plan *plan) {
+    const struct stack_record *stack = revision_stack(a->state, target);
+    plan_apply(a, target, plan, 0);
+    struct revision *revision = revision_change(a->state, stack_latest(stack));
+    text_set(&revision->user, job->user);
+    if (job->with_data) revision->data_ticket = job->ticket;
+    job->revision = revision->ordinal;
+    rollback_services_hold(a, job, plan);
+    (void)stack_claim(a->state, stack, plan, job->ticket);
+}
+
+/* A rollback that only takes volumes from the trash creates its revision at once, as released clients expect. */
+static enum outcome_code job_start(struct apply *a, const struct revision *target, const struct restore_plan *plan,
+                                   const Conclave__Log__StackRollback *c) {
+    if (!c->job || state_volume_job_by_id(a->state, c->job))
+        return apply_refuse(a, "The rollback restores data, so it needs a new job ID");
+    struct volume_job *job =
+        rollback_job_begin(a, revision_stack(a->state, target), c, &plan->data, rollback_ticket(a->state, c->ticket));
+    if (!c->with_data) job_plan_apply(a, job, target, plan);
+    return OUTCOME_OK;
 }
 
 static enum outcome_code not_found(struct apply *a, const char *name) {
@@ -154,16 +174,57 @@ static enum outcome_code not_found(struct apply *a, const char *name) {
     return OUTCOME_NOT_FOUND;
 }
 
-enum outcome_code apply_stack_rollback(struct apply *a, const Conclave__Log__StackRollback *c) {
+/* Returns NULL and sets *ret_code if the rollback no longer fits the stack. */
+static const struct revision *target_find(struct apply *a, const Conclave__Log__StackRollback *c,
+                                          enum outcome_code *ret_code) {
     const struct stack_record *stack = state_stack(a->state, c->role, c->stack);
     const struct revision *target = stack ? stack_revision(stack, c->to) : NULL;
-    if (!target || !revision_size(target)) return not_found(a, c->stack);
-    if (stack_latest(stack)->number != c->latest) {
-        (void)apply_refuse(a, "The stack was modified by another request: see conclave stack history, and try again");
-        return OUTCOME_CONFLICT;
+    if (!target || !revision_size(target)) {
+        *ret_code = not_found(a, c->stack);
+        return NULL;
     }
-    enum outcome_code code = restore(a, target, c);
+    if (stack_latest(stack)->number == c->latest) return target;
+    (void)apply_refuse(a, "The stack was modified by another request: see conclave stack history, and try again");
+    *ret_code = OUTCOME_CONFLICT;
+    return NULL;
+}
+
+enum outcome_code apply_stack_rollback(struct apply *a, const Conclave__Log__StackRollback *c) {
+    enum outcome_code code = OUTCOME_OK;
+    const struct revision *target = target_find(a, c, &code);
+    if (!target) return code;
+    const struct stack_record *stack = revision_stack(a->state, target);
+    struct restore_plan *plan = restore_plan_of_command(a->state, target, c, NULL);
+    code = plan_check(a, target, plan, c->ticket);
+    if (code == OUTCOME_OK && (plan->data.count || plan->data.waits)) {
+        code = job_start(a, target, plan, c);
+    } else if (code == OUTCOME_OK || (code == OUTCOME_NO_CHANGE && c->ticket)) {
+        if (code == OUTCOME_OK) plan_apply(a, target, plan, 0);
+        if (stack_claim(a->state, stack, plan, rollback_ticket(a->state, c->ticket))) code = OUTCOME_OK;
+    }
+    restore_plan_free(plan);
     if (code == OUTCOME_OK) stack_settle(a, stack);
+    return code;
+}
+
+enum outcome_code rollback_continue(struct apply *a, struct volume_job *job, bool commit) {
+    const Conclave__Log__StackRollback c = {.stack = job->stack,
+                                            .role = job->role,
+                                            .to = job->to,
+                                            .latest = job->latest,
+                                            .force = job->force,
+                                            .keep_secrets = job->keep_secrets,
+                                            .with_data = true};
+    enum outcome_code code = OUTCOME_OK;
+    const struct revision *target = target_find(a, &c, &code);
+    if (!target) return code;
+    const struct stack_record *stack = revision_stack(a->state, target);
+    struct restore_plan *plan = restore_plan_of_command(a->state, target, &c, job);
+    code = plan_check(a, target, plan, job->ticket);
+    if (code == OUTCOME_OK && commit) job_plan_apply(a, job, target, plan);
+    if (code == OUTCOME_OK && !commit) rollback_services_hold(a, job, plan);
+    restore_plan_free(plan);
+    if (code == OUTCOME_OK && commit) stack_settle(a, stack);
     return code;
 }
 
@@ -182,7 +243,7 @@ static void atomic_undo(struct apply *a, struct revision *failed) {
         creation_undo(a, failed);
         text_set(&failed->notes,
                  "the stack was not running before, so its new services were removed; volumes are kept\n");
-    } else if (base && restore(a, base, NULL) != OUTCOME_OK) {
+    } else if (base && automatic_rollback(a, base) != OUTCOME_OK) {
         (void)snprintf(note, sizeof note, "the automatic rollback was rejected: %s\n", a->outcome->reason);
         text_set(&failed->notes, note);
     }

@@ -9,6 +9,7 @@
 #include "scheduler/apply/volumes/apply_volumes.h"
 #include "scheduler/apply/volumes/apply_written_files.h"
 #include "scheduler/state/bounds.h"
+#include "scheduler/state/points/points.h"
 
 #define SIZE_NEWS 32 /* a size is news when it has changed by this part */
 
@@ -198,8 +199,10 @@ const struct volume *lineage_newer(const struct volume *volume) {
 }
 
 void lineage_settle(struct apply *a, const struct volume *volume) {
-    if (volume->phase == VOLUME_STRAY && !volume_persistent(volume) && is_void(volume))
+    if (volume->phase == VOLUME_STRAY && !volume_persistent(volume) && is_void(volume)) {
         volume_phase_set(a->state, volume, VOLUME_REMOVING);
+        if (state_keeps_points(a->state)) volume_change(a->state, volume)->disposal = DISPOSAL_DELETE;
+    }
     const struct volume *newest = newest_of_mark(volume);
     if (!newest) return;
     if (newest->phase == VOLUME_STRAY) volume_phase_set(a->state, newest, VOLUME_KEPT);
@@ -273,6 +276,7 @@ static void found_follow(struct apply *a, const struct agent *agent, const Found
 /* ---- no directory ---- */
 
 static bool absence_ends(const struct volume *v) {
+    if (v->restore_job) return false;
     return !volume_relied_on(v) && v->phase != VOLUME_MOVING && (v->phase != VOLUME_KEPT || v->made != VOLUME_MARKED);
 }
 
@@ -287,7 +291,8 @@ static bool absence_follow(struct apply *a, const struct agent *agent, uint64_t 
     if (!volume || volume->tally.touched || volume_agent(a->state, volume) != agent || !absence_is_news(volume))
         return false;
     successor_tell(a, volume);
-    if (!resources_empty(&volume->wiped)) volume_tell(a, volume); /* its disk is free */
+    if (!resources_empty(&volume->wiped)) volume_tell(a, volume);                          /* its disk is free */
+    if (volume_replicated(volume) && state_keeps_points(a->state)) volume_tell(a, volume); /* its secondary can go */
     if (!absence_ends(volume))
         volume_change(a->state, volume)->found = FOUND(MISSING);
     else if (volume_persistent(volume))

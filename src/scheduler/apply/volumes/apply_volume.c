@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "scheduler/apply/apply_conversion.h"
+#include "scheduler/apply/points/apply_points.h"
 #include "scheduler/apply/volumes/apply_volumes.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/timeline.h"
@@ -19,6 +20,13 @@ static enum outcome_code refuse_moving(struct apply *a, const struct volume *vol
                         volume->name);
 }
 
+static enum outcome_code refuse_restoring(struct apply *a, const struct volume *volume) {
+    if (!volume->restore_job)
+        return apply_refuse(a, "%.60s is only partly restored: run conclave volume restore again", volume->name);
+    return apply_refuse(a, "%.60s is being restored: wait, or cancel the restore with conclave volume restore --cancel",
+                        volume->name);
+}
+
 static enum outcome_code refuse_path(struct apply *a, const struct volume *volume) {
     return apply_refuse(a,
                         "Cannot move host path %.40s: stop its services, copy the files, run conclave volume rm, and "
@@ -30,6 +38,7 @@ static enum outcome_code refuse_path(struct apply *a, const struct volume *volum
 
 static enum outcome_code mover_check(struct apply *a, const struct volume *v, const struct agent *target) {
     if (v->phase == VOLUME_MOVING) return refuse_moving(a, v);
+    if (v->restore_job || v->held) return refuse_restoring(a, v);
     if (volume_is_path(v)) return refuse_path(a, v);
     if (volume_persistent(v))
         return apply_refuse(a, "Cannot move %.60s: a framework's persistent volume is tied to its reservation",
@@ -215,6 +224,8 @@ static enum outcome_code choice_check(struct apply *a, const struct volume *volu
     bool ends_move = volume_on_device(volume) && state_cares_for_replicas(a->state);
     for (const struct volume *v = NULL; (v = family_after(volume->family, v));)
         if (v->phase == VOLUME_MOVING && !(ends_move && v == volume)) return refuse_moving(a, v);
+    for (const struct volume *v = NULL; (v = family_after(volume->family, v));)
+        if (v->restore_job && !(ends_move && v == volume)) return refuse_restoring(a, v);
     const struct service *first = chooser_after(a->state, volume, only, NULL);
     if (only && !first)
         return apply_refuse(a,
@@ -292,6 +303,7 @@ enum outcome_code apply_volume_abandon(struct apply *a, const Conclave__Log__Vol
                             volume->name);
     if (!volume_current(volume)) return OUTCOME_NO_CHANGE;
     if (volume->phase == VOLUME_MOVING) return refuse_moving(a, volume);
+    if (volume->restore_job) return refuse_restoring(a, volume);
     const struct task *task = running_task(a->state, volume);
     if (task) return apply_refuse(a, "%.60s is using this volume: stop it first with conclave stop NAME", task->id);
     if (volume_is_path(volume)) return path_forget(a, volume);
@@ -305,22 +317,29 @@ enum outcome_code apply_volume_remove(struct apply *a, const Conclave__Log__Volu
     const struct volume *volume = state_volume(a->state, c->volume);
     if (!volume) return not_found(a);
     if (volume->phase == VOLUME_MOVING) return refuse_moving(a, volume);
+    if (volume->restore_job) return refuse_restoring(a, volume);
     const struct service *service = wanted_by(a->state, volume);
     const struct task *task = volume_task_after(a->state, volume, NULL);
     const struct agent *agent = volume_agent(a->state, volume);
     if (service) return apply_refuse(a, "%.63s uses this volume: stop it first with conclave stop NAME", service->name);
     if (task) return apply_refuse(a, "%.60s still has this volume open: try again after it exits", task->id);
     if (volume_is_path(volume)) return path_forget(a, volume);
+    bool abandoned = !agent || agent_given_up(agent); /* nobody would delete the directory */
+    bool repeated = volume->phase == VOLUME_REMOVING && (!c->purge || volume->disposal == DISPOSAL_PURGE);
+    if (state_keeps_points(a->state) && !repeated) {
+        removal_points_follow(a, volume, c->purge);
+        if (!abandoned) removal_origin_keep(a, volume, c->purge);
+    }
     claims_drop(a->state, volume);
     /* A replica that is offline outlives the record. A local volume may still have one from before its conversion. */
     if (volume->epoch && volume->phase != VOLUME_REMOVING)
         timeline_add_removal(a->state, volume->mark, volume_replicated(volume) ? EVERY_EPOCH : volume->epoch);
-    if (!agent || agent_given_up(agent)) { /* nobody would delete the directory */
+    if (abandoned) {
         if (volume_replicated(volume)) volume_tell(a, volume);
         volume_drop(a->state, volume);
         return OUTCOME_OK;
     }
-    if (volume->phase == VOLUME_REMOVING) return OUTCOME_NO_CHANGE;
+    if (repeated) return OUTCOME_NO_CHANGE;
     if (volume_persistent(volume)) persistent_destroy(a, volume);
     volume_phase_set(a->state, volume, VOLUME_REMOVING);
     volume_tell(a, volume);

@@ -39,6 +39,7 @@ enum cold_cause slot_cold_cause(const struct state *state, const struct slot *sl
     if (old) return copy_halts(state, old) ? COLD_MACHINE : COLD_NONE;
     const struct task *last = slot->task ? state_task(state, slot->task) : slot_end(state, slot, 0);
     if (last && went_with_machine(state, last)) return COLD_MACHINE;
+    if (last && last->launch.index < service->released_index) return COLD_STOPPED;
     return service_stopped_after(state, service, last) ? COLD_STOPPED : COLD_NONE;
 }
 

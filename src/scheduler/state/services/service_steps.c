@@ -3,6 +3,7 @@
 
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/drain.h"
+#include "scheduler/state/points/volume_jobs.h"
 #include "scheduler/state/volumes/homes.h"
 #include "scheduler/state/services/displaced.h"
 #include "scheduler/state/services/order.h"
@@ -376,6 +377,12 @@ bool slot_may_vacate(const struct state *state, const struct slot *slot) {
            state_agent(state, state_task(state, slot->task)->agent)->status == AGENT_ACTIVE;
 }
 
+/* A restore stops the slot's tasks, and suspends everything else, including the deadline of an update. */
+static enum step held_step(const struct slot *slot) {
+    if (slot->task && !slot->stop_ms) return STEP_vacate;
+    return slot->old_task && !slot->old_stop_ms ? STEP_withdraw : STEP_none;
+}
+
 enum step slot_step(const struct state *state, const struct slot *slot, uint64_t cluster_ms) {
     const struct service *service = state_service(state, slot->service);
     const struct look l = {.state = state,
@@ -388,6 +395,7 @@ enum step slot_step(const struct state *state, const struct slot *slot, uint64_t
     if (pin_due(&l)) return STEP_pin;
     if (kill_due(&l, slot->task, slot->stop_ms) || kill_due(&l, slot->old_task, slot->old_stop_ms)) return STEP_kill;
     if (!slot_wanted(service, slot)) return unwanted_step(&l);
+    if (slot_is_held(state, slot)) return held_step(slot);
     if (copy_unreachable(state, slot->task) || copy_unreachable(state, slot->old_task)) return unreachable_step(&l);
     if (vacate_due(&l)) return STEP_vacate;
     if (service->job) return run_step(&l);

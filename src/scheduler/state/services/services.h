@@ -89,7 +89,9 @@ struct service_before { /* a service as the last command that changed it found i
     X(570, restarts, U64)           /* copies and runs that ended unasked and got another attempt; from level 3 on */  \
     X(700, ticket, U64)             /* of the latest deployment that changed it: stacks.h */                           \
     X(701, replaced, FLAG)          /* the latest revision of its stack removes it */                                  \
-    X(694, restricts_sockets, FLAG) /* it was created at level 4 or later: services/spec/spec_sockets.h */
+    X(694, restricts_sockets, FLAG) /* it was created at level 4 or later: services/spec/spec_sockets.h */             \
+    X(940, held_by, U64) /* number of the volume job that keeps its copies stopped (points/volume_jobs.h), or 0 */     \
+    X(941, released_index, U64) /* of the entry that ended the last such hold */
 
 struct service {
     SERVICE_RECORD(RECORD_FIELD_MEMBER)

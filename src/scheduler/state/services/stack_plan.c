@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/name_set.h"
 #include "scheduler/state/images.h"
+#include "scheduler/state/points/rollback_data.h"
 #include "scheduler/state/secrets.h"
 #include "scheduler/state/services/rollback.h"
 #include "scheduler/state/volumes/volumes.h"
@@ -28,6 +29,9 @@ struct draft {
     struct map foreign_places; /* in `foreign`, from 1 */
     struct map noted_secrets;  /* name_set.h */
     bool notes_cut, keep_secrets;
+    bool with_data;
+    const struct volume_job *job; /* has already chosen the data; NULL: this plan does */
+    struct map reverted;          /* name_set.h: the volumes whose data returns to the time of the revision */
 };
 
 static void note_add(struct draft *d, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
@@ -145,10 +149,11 @@ static const char *written_next(const struct version *v, size_t *at) {
     return NULL;
 }
 
-static void written_collect(const struct version *v, struct map *names) {
+/* `except` may be NULL. */
+static void written_collect(const struct version *v, const struct map *except, struct map *names) {
     const char *name;
     for (size_t at = 0; (name = written_next(v, &at));)
-        (void)name_set_add(names, name);
+        if (!except || !name_set_find(except, name)) (void)name_set_add(names, name);
 }
 
 static const char *written_among(const struct version *v, const struct map *names) {
@@ -156,12 +161,6 @@ static const char *written_among(const struct version *v, const struct map *name
     for (size_t at = 0; (name = written_next(v, &at));)
         if (name_set_find(names, name)) break;
     return name;
-}
-
-static bool images_differ(const struct version *a, const struct version *b) {
-    if (!a->parsed->image || !b->parsed->image) return false;
-    return *a->digest && *b->digest ? strcmp(a->digest, b->digest) != 0
-                                    : strcmp(a->parsed->image, b->parsed->image) != 0;
 }
 
 static uint64_t age_of(const struct version *version) {
@@ -225,7 +224,7 @@ struct writers {
 };
 
 static void writer_consider(struct writers *w, const struct version *v, uint64_t write) {
-    if (!images_differ(w->target, v)) {
+    if (!version_images_differ(w->target, v)) {
         if (v->wrote_index > w->own_write && written_among(v, &w->volumes)) w->own_write = v->wrote_index;
     } else if (age_of(v) > age_of(w->target) && write > w->newer_write && written_among(v, &w->volumes)) {
         w->newer = v;
@@ -255,8 +254,9 @@ static const struct version *newer_writer(const struct draft *d, const struct re
     struct writers w = {.target = target};
     if (!target->policy.writes && !target->parsed->n_storage) return NULL;
     if (target->parsed->schedule && !target->parsed->schedule->cron) return NULL; /* it will not run */
-    if (service && !service->stopped && !images_differ(target, state_version(d->state, service->version))) return NULL;
-    written_collect(target, &w.volumes);
+    if (service && !service->stopped && !version_images_differ(target, state_version(d->state, service->version)))
+        return NULL;
+    written_collect(target, &d->reverted, &w.volumes);
     writers_find(d, item, &w);
     if (w.newer) *ret_volume = written_among(w.newer, &w.volumes);
     map_done(&w.volumes);
@@ -293,8 +293,49 @@ static void deleted_volumes_note(struct draft *d, const struct restore_item *ite
         const struct volume *volume = family_after(family, NULL);
         while (volume && volume->phase == VOLUME_REMOVING)
             volume = family_after(family, volume);
-        if (!volume) note_add(d, "volume %s was deleted, so %s gets an empty volume", name, item->name);
+        if (volume || name_set_find(&d->reverted, name)) continue;
+        if (data_plan_covers(d->state, &d->plan->data, d->stack->role, name))
+            note_add(d, "volume %s of %s is restored from the trash", name, item->name);
+        else
+            note_add(d, "volume %s was deleted, so %s gets an empty volume", name, item->name);
     }
+}
+
+static void kept_volumes_note(struct draft *d, const struct restore_item *item) {
+    const char *name;
+    for (size_t at = 0; d->with_data && (name = written_next(item->target, &at));)
+        if (!name_set_find(&d->reverted, name) && !data_plan_covers(d->state, &d->plan->data, d->stack->role, name))
+            note_add(d, "volume %s of %s has no usable snapshot from that time, so its data is not rolled back", name,
+                     item->name);
+}
+
+static void snapshots_plan(struct draft *d) {
+    struct data_plan *data = &d->plan->data;
+    if (!d->job && d->with_data) rollback_snapshots_add(d->state, d->revision, d->mode == RESTORE_FORCED, data);
+    for (uint32_t i = 0; i < data->count; i++)
+        (void)name_set_add(&d->reverted, data->items[i].name);
+    for (uint32_t i = 0; d->job && i < d->job->item_count; i++)
+        (void)name_set_add(&d->reverted, volume_job_item(d->state, d->job, i)->name);
+}
+
+static void data_check(struct draft *d) {
+    struct data_plan *data = &d->plan->data;
+    const char *role = d->stack->role, *name = d->stack->name;
+    if (d->job || !(data->count || data->waits || data->obstacle.code)) return;
+    if (stack_restore_job(d->state, role, name)) {
+        data->obstacle.code = NULL;
+        (void)data_obstacle_set(
+            &data->obstacle, "busy",
+            "data of stack %.63s is already being restored: wait, or run conclave volume restore --cancel", name);
+    }
+    if (data->waits && d->with_data)
+        (void)data_obstacle_set(&data->obstacle, "pending", "volumes of stack %.63s are still being removed: try again",
+                                name);
+    (void)volume_job_limit_check(d->state, role, &data->obstacle);
+    if (!data->obstacle.code) return;
+    struct restore_obstacle o = {.code = data->obstacle.code, .name = name};
+    (void)snprintf(o.text, sizeof o.text, "%s", data->obstacle.text);
+    if (d->plan->obstacle_count < PLAN_OBSTACLES_MAX) d->plan->obstacles[d->plan->obstacle_count++] = o;
 }
 
 /* ---- services ---- */
@@ -389,10 +430,14 @@ static void member_plan(struct draft *d, struct restore_item *item, struct revis
     item->action = action_of(d, item);
     if (restore_item_puts(item)) requirements_check(d, item);
     if (item->action != RESTORE_KEEP) secrets_note(d, item);
+    if (restore_item_puts(item) && !d->job && d->mode != RESTORE_AUTOMATIC && state_keeps_points(d->state))
+        rollback_trash_add(d->state, member.version, member.count, d->mode == RESTORE_FORCED, &d->plan->data);
+    kept_volumes_note(d, item);
     if (!restore_item_puts(item)) return;
     deleted_volumes_note(d, item);
     if (spec_is_awaited(item->put.spec) && !spec_is_off(item->put.spec))
-        note_add(d, "job %s is not run again, and its changes to data are not undone", item->name);
+        note_add(d, "job %s is not run again%s", item->name,
+                 d->with_data ? "" : ", and its changes to data are not undone");
     d->plan->puts[d->plan->put_count++] = &item->put;
 }
 
@@ -409,7 +454,7 @@ static void removals_plan(const struct draft *d) {
     bool needs_port = false;
     for (struct restore_item *item = plan->items; item < plan->items + plan->count; item++) {
         if (restore_item_puts(item)) {
-            written_collect(item->target, &volumes);
+            written_collect(item->target, NULL, &volumes);
             needs_port |= has_fixed_port(item->put.spec);
         } else if (item->action == RESTORE_REMOVE) { /* these come last */
             const struct version *v = state_version(d->state, item->service->version);
@@ -420,10 +465,10 @@ static void removals_plan(const struct draft *d) {
     map_done(&volumes);
 }
 
-struct restore_plan *restore_plan_new(const struct state *state, const struct revision *target, enum restore_mode mode,
-                                      bool keep_secrets) {
-    struct restore_plan *plan = calloc(1, sizeof *plan);
-    struct draft d = {state, revision_stack(state, target), target, mode, .plan = plan, .keep_secrets = keep_secrets};
+static struct restore_plan *plan_make(struct draft d) {
+    const struct state *state = d.state;
+    const struct revision *target = d.revision;
+    struct restore_plan *plan = d.plan = calloc(1, sizeof *plan);
     size_t members = revision_size(target), room = members + 1;
     CHECK(plan);
     for (const struct service *s = NULL; (s = stack_service_after(state, d.stack, s));)
@@ -438,17 +483,33 @@ struct restore_plan *restore_plan_new(const struct state *state, const struct re
         if (!revision_find(state, target, s->name).version)
             plan->items[plan->count++] = (struct restore_item){s->name, RESTORE_REMOVE, .service = s};
     foreign_collect(&d);
+    snapshots_plan(&d);
     for (size_t i = 0; i < members; i++)
         member_plan(&d, &plan->items[i], revision_member(state, target, i));
     for (size_t i = 0; i < plan->count; i++)
         plan->changes |= plan->items[i].action != RESTORE_UNCHANGED && plan->items[i].action != RESTORE_KEEP;
+    plan->changes |= plan->data.count || d.job;
+    data_check(&d);
     removals_plan(&d);
     if (d.notes_cut) (void)buf_append_str(&plan->notes, NOTES_CUT);
     CHECK(buf_append_byte(&plan->notes, '\0') == 0);
     buf_done(&d.foreign);
     map_done(&d.foreign_places);
     map_done(&d.noted_secrets);
+    map_done(&d.reverted);
     return plan;
+}
+
+struct restore_plan *restore_plan_new(const struct state *state, const struct revision *target, enum restore_mode mode,
+                                      bool keep_secrets) {
+    return plan_make((struct draft){state, revision_stack(state, target), target, mode, .keep_secrets = keep_secrets});
+}
+
+struct restore_plan *restore_plan_of_command(const struct state *state, const struct revision *target,
+                                             const Conclave__Log__StackRollback *c, const struct volume_job *job) {
+    return plan_make((struct draft){state, revision_stack(state, target), target,
+                                    c->force ? RESTORE_FORCED : RESTORE_MANUAL, .keep_secrets = c->keep_secrets,
+                                    .with_data = c->with_data, .job = job});
 }
 
 void restore_plan_free(struct restore_plan *plan) {

@@ -6,6 +6,7 @@
 #define CONCLAVE_SCHEDULER_STATE_SERVICES_STACK_PLAN_H
 
 #include "base/buf.h"
+#include "scheduler/state/points/data_plan.h"
 #include "scheduler/state/services/stacks.h"
 
 #define PLAN_OBSTACLES_MAX 50 /* further ones are not reported */
@@ -43,6 +44,7 @@ struct restore_plan {           /* borrows from the state */
     struct buf notes; /* lines, followed by a NUL */
     struct restore_obstacle obstacles[PLAN_OBSTACLES_MAX];
     size_t obstacle_count;
+    struct data_plan data; /* the volumes that a manual rollback restores; its obstacle is also in `obstacles` */
 };
 
 static inline bool restore_item_puts(const struct restore_item *item) {
@@ -51,6 +53,9 @@ static inline bool restore_item_puts(const struct restore_item *item) {
 
 struct restore_plan *restore_plan_new(const struct state *state, const struct revision *target, enum restore_mode mode,
                                       bool keep_secrets);
+/* Plans a manual rollback with the command's options. If `job` is not NULL, that job has already chosen the data. */
+struct restore_plan *restore_plan_of_command(const struct state *state, const struct revision *target,
+                                             const Conclave__Log__StackRollback *c, const struct volume_job *job);
 void restore_plan_free(struct restore_plan *plan);
 /* Returns what apply would decide about the plan's puts, and changes nothing (apply_stack_rollback.c). */
 enum outcome_code restore_plan_judge(const struct state *state, const struct restore_plan *plan, struct outcome *ret);

@@ -151,3 +151,9 @@ bool versions_alike(const struct version *a, const struct version *b) {
     return a == b || (a->spec.len == b->spec.len && !strcmp(a->digest, b->digest) &&
                       !memcmp(a->spec.data, b->spec.data, a->spec.len));
 }
+
+bool version_images_differ(const struct version *a, const struct version *b) {
+    if (!a->parsed->image || !b->parsed->image) return false;
+    return *a->digest && *b->digest ? strcmp(a->digest, b->digest) != 0
+                                    : strcmp(a->parsed->image, b->parsed->image) != 0;
+}

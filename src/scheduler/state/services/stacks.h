@@ -103,6 +103,8 @@ const char *version_stack_name(const struct version *version); /* NULL for a one
 const struct version *version_in_effect(const struct state *state, const struct version *version);
 /* Whether an atomic deployment in progress would return to this version if it failed. */
 bool version_backs_atomic(const struct state *state, const struct version *version);
+/* Whether both have an image, and its name or build differs. */
+bool version_images_differ(const struct version *a, const struct version *b);
 /* Whether both have the same specification and image build. */
 bool versions_alike(const struct version *a, const struct version *b);
 

@@ -256,6 +256,7 @@ struct obstacle volumes_obstacle(const struct state *state, const struct version
         if (agent->ephemeral && (volume ? !volume->claim_count : mount->writes))
             return (struct obstacle){OBSTACLE_EPHEMERAL, volume};
         if (volume && volume_persistent(volume)) return (struct obstacle){OBSTACLE_PERSISTENT, volume};
+        if (volume && volume->held) return (struct obstacle){OBSTACLE_HELD, volume};
         if (volume && !is_usable(state, volume)) return (struct obstacle){OBSTACLE_PHASE, volume};
         if (volume && volume->unconfirmed) return (struct obstacle){OBSTACLE_UNCONFIRMED, volume};
         if ((other = volume_standing_by(state, role, mount->name, agent)))

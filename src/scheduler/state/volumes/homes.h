@@ -52,6 +52,7 @@ enum obstacle_kind {
     OBSTACLE_UNREPORTED,     /* the agent has not reported its volumes, or its program cannot */
     OBSTACLE_EPHEMERAL,      /* the agent is, and would become a home */
     OBSTACLE_PHASE,          /* its `volume` is not KEPT */
+    OBSTACLE_HELD,           /* its `volume` is being restored, or was left incomplete by a restore */
     OBSTACLE_PERSISTENT,     /* its `volume` is a framework's */
     OBSTACLE_ARRIVING,       /* `volume` is being moved to it */
     OBSTACLE_UNSEALED,       /* `volume` is the old directory of a move, and could still launch */

@@ -147,6 +147,14 @@ void volume_home_set(struct state *state, struct volume *v, const uint8_t home[1
     }
 }
 
+static void removal_forget(struct volume *volume) {
+    volume->disposal = DISPOSAL_TRASH;
+    volume->was_current = false;
+    volume->last_revision = 0;
+    text_set(&volume->last_stack, "");
+    text_set(&volume->last_writers, "");
+}
+
 void volume_phase_set(struct state *state, const struct volume *found, enum volume_phase phase) {
     struct volume *volume = volume_change(state, found);
     volume_count(state, volume, -1);
@@ -158,6 +166,7 @@ void volume_phase_set(struct state *state, const struct volume *found, enum volu
         resources_done(&volume->wiped);
         if (home) agent_restock(state, agent_get(state, home->number));
     }
+    if (phase != VOLUME_REMOVING) removal_forget(volume);
     if (phase == VOLUME_MOVING) return;
     memset(volume->target, 0, sizeof volume->target);
     volume->copied = 0;

@@ -151,7 +151,7 @@ bool volume_broken(const struct volume *volume) {
 
 bool volume_movable(const struct volume *volume) {
     return volume->phase == VOLUME_KEPT && volume->made != VOLUME_UNMADE && !volume_broken(volume) &&
-           !volume_persistent(volume) && !volume_is_path(volume) &&
+           !volume_persistent(volume) && !volume_is_path(volume) && !volume->restore_job && !volume->held &&
            (!volume_replicated(volume) || (volume->stage == STAGE_READY && !volume->unconfirmed && !volume->waits));
 }
 

@@ -51,6 +51,12 @@ enum volume_made {                  /* what a launch must find */
                    VOLUME_MARKED    /* the directory with the mark */
 };
 
+enum volume_disposal { /* what happens to the data of a removed volume, from level 5 */
+                       DISPOSAL_TRASH,
+                       DISPOSAL_DELETE, /* the trash was off, or the data is left over from a cancelled move */
+                       DISPOSAL_PURGE   /* its restore points are deleted too */
+};
+
 struct volume_list { /* the volumes of a family, or those of a home; oldest first */
     struct queue volumes;
     uint32_t count;
@@ -109,7 +115,18 @@ struct volume_list { /* the volumes of a family, or those of a home; oldest firs
     X(810, failover_ms, U64)   /* of the last failover, or of a later CURRENT (failback.h); 0: no failback is open */  \
     X(930, usable_size, U64)   /* of its file system, as the primary last reported; 0: unknown */                      \
     X(931, converted_bytes, U64) /* read and written so far by the running conversion */                               \
-    X(932, growth_wait, U32)     /* enum growth_wait */
+    X(932, growth_wait, U32)     /* enum growth_wait */                                                                \
+    X(940, disposal, U32)        /* enum volume_disposal; this and the next four are set only while it is REMOVING */  \
+    X(941, was_current, FLAG)                                                                                          \
+    X(942, last_stack, TEXT) /* the origin of its data, because its claims are gone */                                 \
+    X(943, last_revision, U64)                                                                                         \
+    X(944, last_writers, TEXT)                                                                                         \
+    X(945, restore_job, U64)       /* number of the job that is restoring it (points/volume_jobs.h), or 0 */           \
+    X(946, held, FLAG)             /* no task may use it */                                                            \
+    X(947, incomplete, FLAG)       /* a restore ended while it was replacing the data, so the volume stays held */     \
+    X(948, scheduled_wall_ms, U64) /* when its last scheduled snapshot was attempted */                                \
+    X(949, snapshot_failures, U32) /* scheduled snapshots that have failed in a row */                                 \
+    X(950, snapshot_error, TEXT)
 
 struct volume {
     VOLUME_RECORD(RECORD_FIELD_MEMBER)

@@ -1,0 +1,209 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/state/points/rollback_data.h"
+
+#include <string.h>
+
+#include "scheduler/state/points/point_origin.h"
+#include "scheduler/state/volumes/replicas.h"
+#include "services/spec/spec_order.h"
+
+struct point_list { /* one more than a job takes, so that data_plan_add reports the limit */
+    const struct point *items[VOLUME_JOB_ITEMS_MAX + 1];
+    uint32_t count;
+};
+
+/* --force does not skip data that only needs another attempt. */
+static void obstacle_report(struct data_plan *plan, bool force, const struct data_obstacle *o) {
+    if (!strcmp(o->code, "pending") || !strcmp(o->code, "busy"))
+        (void)data_obstacle_set(&plan->obstacle, o->code, "%s", o->text);
+    else if (!force)
+        (void)data_obstacle_set(&plan->obstacle, o->code, "%s; to roll back without this data, add --force", o->text);
+}
+
+static void item_add(const struct state *state, const struct point *point, bool force, struct data_plan *plan) {
+    struct data_obstacle obstacle = {0};
+    const struct data_item item = {point, point_volume(state, point), point->name};
+    if (!data_plan_add(state, plan, item, &obstacle)) obstacle_report(plan, force, &obstacle);
+}
+
+/* ---- the data from before a change ---- */
+
+const struct revision *stack_data_rollback_default(const struct stack_record *stack) {
+    const struct revision *latest = stack_latest(stack);
+    if (stack->removed_wall_ms || !latest->restored) return stack_rollback_default(stack);
+    return stack_revision(stack, latest->data_restored ? latest->ordinal - 1 : latest->restored);
+}
+
+/* Restored masters issue tickets again, so only the newest point of each volume counts. */
+static void ticket_points_find(const struct state *state, const struct stack_record *stack, uint64_t ticket,
+                               struct point_list *ret) {
+    ret->count = 0;
+    for (const struct point *p = NULL; ticket && (p = state_point_next(state, p ? p->number : 0));) {
+        if (p->ticket != ticket || p->removing || strcmp(p->role, stack->role) != 0) continue;
+        if (*p->stack && strcmp(p->stack, stack->name) != 0) continue;
+        uint32_t i = 0;
+        while (i < ret->count && !(uuid_same(ret->items[i]->mark, p->mark) && !strcmp(ret->items[i]->name, p->name)))
+            i++;
+        if (i < ret->count && point_is_newer(p, ret->items[i])) ret->items[i] = p;
+        if (i == ret->count && i <= VOLUME_JOB_ITEMS_MAX) ret->items[ret->count++] = p;
+    }
+}
+
+uint32_t ticket_point_count(const struct state *state, const struct stack_record *stack, uint64_t ticket) {
+    struct point_list points;
+    ticket_points_find(state, stack, ticket, &points);
+    return points.count;
+}
+
+/* Whether the deployment ran a migration, or changed the image of a writer. */
+static bool may_have_changed_data(const struct state *state, const struct revision *r, const struct revision *target) {
+    for (size_t i = 0; r->action == REVISION_UP && i < revision_size(r); i++) {
+        const struct revision_member member = revision_member(state, r, i);
+        const struct version *v = member.version,
+                             *old = revision_find(state, target, version_service_name(state, v)).version;
+        if (!member.changed) continue;
+        if (spec_is_awaited(v->parsed) && !spec_is_off(v->parsed)) return true;
+        if (v->policy.writes && old && version_images_differ(old, v)) return true;
+    }
+    return false;
+}
+
+/* Returns the first revision after the target that saved data or should have, or NULL. */
+static const struct revision *undone_revision(const struct state *state, const struct revision *target) {
+    const struct stack_record *stack = revision_stack(state, target);
+    const struct revision *r;
+    for (uint64_t ordinal = target->ordinal + 1; (r = stack_revision(stack, ordinal)); ordinal++)
+        if (r->point_count || may_have_changed_data(state, r, target)) break;
+    return r;
+}
+
+void rollback_snapshots_add(const struct state *state, const struct revision *target, bool force,
+                            struct data_plan *plan) {
+    const struct stack_record *stack = revision_stack(state, target);
+    const struct revision *undone = undone_revision(state, target);
+    struct data_obstacle obstacle = {0};
+    struct point_list points = {0};
+    if (!undone && stack->removed_wall_ms) return; /* the trash has its data */
+    if (undone && undone->point_count)
+        ticket_points_find(state, stack, undone->data_ticket ? undone->data_ticket : undone->ticket, &points);
+    if (!undone || points.count == 0) {
+        (void)data_obstacle_set(&plan->obstacle, "no_snapshot",
+                                "there is no snapshot of the data of revision %" PRIu64
+                                ": roll back without --with-data, or see conclave volume history. Set x-backup to get "
+                                "a snapshot before each migration",
+                                target->ordinal);
+        return;
+    }
+    if (points.count < undone->point_count) {
+        (void)data_obstacle_set(&obstacle, "no_snapshot",
+                                "only %" PRIu32 " of the %" PRIu32 " restore points from before revision %" PRIu64
+                                " still exist",
+                                points.count, undone->point_count, undone->ordinal);
+        obstacle_report(plan, force, &obstacle);
+    }
+    for (uint32_t i = 0; i < points.count; i++)
+        item_add(state, points.items[i], force, plan);
+}
+
+/* ---- the trash ---- */
+
+struct wanted { /* the volumes of one name that a service mounts */
+    const struct state *state;
+    const char *role, *name, *service;
+    uint32_t count;
+    bool exists; /* a current volume has this name */
+};
+
+/* Live data always wins, so beside existing volumes only a slot without one gets trashed data. */
+static bool writers_are_wanted(const struct wanted *w, const char *writers) {
+    struct point_writer writer;
+    if (!w->exists) return true;
+    while (w->count > 1 && point_writer_next(&writers, &writer))
+        if (!strcmp(writer.service, w->service) && writer.index <= w->count &&
+            !state_claim(w->state, w->role, w->name, writer.service, writer.index))
+            return true;
+    return false;
+}
+
+/* An agent without capabilities has not reported since it registered, and may have a trash. */
+static bool is_going_to_trash(const struct state *state, const struct volume *v) {
+    const struct agent *agent = volume_agent(state, v);
+    return v->phase == VOLUME_REMOVING && v->was_current && v->disposal == DISPOSAL_TRASH && agent &&
+           !agent_given_up(agent) && (!agent->capabilities || agent_keeps_points(agent));
+}
+
+/* Returns whether any wanted data has not reached the trash yet. Older entries must not be used in its place. */
+static bool removals_await(const struct wanted *w, bool force, struct data_plan *plan) {
+    bool pending = false;
+    for (const struct volume *v = NULL; (v = family_after(state_family(w->state, w->role, w->name), v));) {
+        if (!is_going_to_trash(w->state, v) || !writers_are_wanted(w, v->last_writers)) continue;
+        struct data_obstacle obstacle = {0};
+        if (point_agent_check(volume_agent(w->state, v), v->machine, &obstacle) || !strcmp(obstacle.code, "pending")) {
+            plan->waits = pending = true;
+        } else {
+            obstacle_report(plan, force, &obstacle);
+            pending |= w->count <= 1;
+        }
+    }
+    return pending;
+}
+
+/* Several volumes of one name are restored only if different copies of a service wrote them in one revision. */
+static bool fits_plan(const struct data_plan *plan, const struct point *p) {
+    for (uint32_t i = 0; i < plan->count; i++) {
+        const struct point *other = plan->items[i].point;
+        if (strcmp(other->name, p->name) != 0) continue;
+        if (uuid_same(other->home, p->home) || point_writers_compare(other->writers, p->writers) != WRITERS_SIBLINGS)
+            return false;
+        if (other->kind == p->kind && other->revision != p->revision) return false;
+    }
+    return true;
+}
+
+/* Walks the trashed volumes from the newest to the oldest. */
+static const struct point *trashed_before(const struct wanted *w, const struct point *later) {
+    const struct point *best = NULL;
+    for (const struct point *p = NULL; (p = point_of_name_after(w->state, w->role, w->name, p));) {
+        if (p->cause != POINT_CAUSE(REMOVAL) || !p->has_origin || p->removing) continue;
+        if ((!later || point_is_newer(later, p)) && (!best || point_is_newer(p, best))) best = p;
+    }
+    return best;
+}
+
+static void trashed_add(const struct wanted *w, bool force, struct data_plan *plan) {
+    const struct point *p = NULL;
+    for (unsigned n = 0; n <= VOLUME_JOB_ITEMS_MAX && !plan->obstacle.code && (p = trashed_before(w, p)); n++)
+        if (writers_are_wanted(w, p->writers) && fits_plan(plan, p) && !point_volume(w->state, p))
+            item_add(w->state, p, force, plan);
+}
+
+void rollback_trash_add(const struct state *state, const struct version *version, uint32_t count, bool force,
+                        struct data_plan *plan) {
+    for (uint32_t i = 0; i < version->policy.mount_count; i++) {
+        struct wanted w = {state, version_role(state, version), version->policy.mounts[i].name,
+                           version_service_name(state, version), .count = count};
+        for (const struct volume *v = NULL; !w.exists && (v = family_after(state_family(state, w.role, w.name), v));)
+            w.exists = volume_current(v);
+        if ((!w.exists || count > 1) && !removals_await(&w, force, plan)) trashed_add(&w, force, plan);
+    }
+}
+
+/* The target's versions are used, because a recreated version does not list its written files until they exist. */
+void rollback_trash_plan(const struct state *state, const struct volume_job *job, struct data_plan *ret) {
+    const struct stack_record *stack = state_stack(state, job->role, job->stack);
+    const struct revision *target = stack ? stack_revision(stack, job->to) : NULL;
+    memset(ret, 0, sizeof *ret);
+    for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));) {
+        if (s->held_by != job->number || s->removed) continue;
+        const struct version *version = target ? revision_find(state, target, s->name).version : NULL;
+        rollback_trash_add(state, version ? version : state_version(state, s->version), s->count, job->force, ret);
+    }
+}
+
+bool data_plan_covers(const struct state *state, const struct data_plan *plan, const char *role, const char *name) {
+    for (uint32_t i = 0; i < plan->count; i++)
+        if (!strcmp(plan->items[i].name, name)) return true;
+    for (const struct volume *v = NULL; plan->waits && (v = family_after(state_family(state, role, name), v));)
+        if (is_going_to_trash(state, v)) return true;
+    return false;
+}
