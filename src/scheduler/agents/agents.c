@@ -13,6 +13,7 @@
 #include "net/link_channel.h"
 #include "scheduler/agents/batch_task.h"
 #include "scheduler/agents/hello.h"
+#include "scheduler/agents/points.h"
 #include "scheduler/node/shares.h"
 #include "scheduler/node/turn.h"
 #include "wire/arena.h"
@@ -179,6 +180,13 @@ static void frame_pong(struct agent_link *l, const uint8_t *payload, size_t len,
         agents_use_set(l->owner, l, (struct host_use){use->cpu_milli, use->processors, use->mem_used_mb, use->mem_mb});
 }
 
+static void frame_points(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len) {
+    if (link_points_take(l, payload, len))
+        agents_link_due(a, l, DUE_VOLUMES);
+    else
+        agents_refuse(a, l, "invalid list of restore points", false);
+}
+
 /* A bad list ends the link, and a new Hello follows. Else the agent would wait in the merge for ever. */
 static void frame_task_list(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len,
                             struct arena *arena) {
@@ -242,6 +250,8 @@ static void on_frame(void *ctx, struct link *link, uint16_t type, const uint8_t 
         frame_message(a, l, payload, len, &arena);
     else if (type == FRAME(VOLUMES) && ours)
         agents_volumes_take(a, l, payload, len);
+    else if (type == FRAME(POINTS) && ours)
+        frame_points(a, l, payload, len);
     else if (type == FRAME(IMAGES_HELD) && ours)
         agents_images_take(a, l, payload, len, &arena);
     else if (type == FRAME(IMAGE_WANTED) && ours)
@@ -380,6 +390,7 @@ static void link_serve(struct agents *a, struct agent_link *l) {
     if (l->state != LINK_WELCOME) return;
     if (due & DUE_MEMBERS) agents_send_members(a, l);
     if (due & DUE_NAMES) agents_send_names(a, l);
+    if ((due & DUE_NAMES) && (l->capabilities & CAPABILITY_KEEPS_POINTS)) due |= DUE_VOLUMES; /* the trash setting */
     if ((due & DUE_VOLUMES) || ((due & DUE_PING) && (l->volumes.again || l->replicas.count)))
         agents_volumes_serve(a, l);
     if (due & (DUE_IMAGES | DUE_NAMES)) agents_images_serve(a, l); /* The second follows any new configuration. */
@@ -423,6 +434,7 @@ static void soft_drop(struct agents *a) {
     slab_done(&a->soft);
     lease_book_clear(&a->lease_book);
     agents_replicas_clear(a);
+    agents_points_clear(a);
     agents_images_clear(a);
     prepulls_clear(&a->prepulls);
     machine_probes_clear(a);
@@ -495,6 +507,7 @@ bool agents_tick_step(struct agents *a, uint64_t now_ms) {
     case TICK_VOLUMES:
         agents_leases_tick(a);
         agents_replicas_tick(a);
+        agents_points_tick(a);
         agents_moves_watch(a, now_ms);
         break;
     case TICK_IMAGES:
@@ -586,6 +599,7 @@ static void agents_closed(void *ctx) {
     slab_done(&a->soft);
     lease_book_clear(&a->lease_book);
     agents_replicas_clear(a);
+    agents_points_clear(a);
     agents_images_clear(a);
     prepulls_clear(&a->prepulls);
     machine_probes_clear(a);

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "scheduler/agents/agent_condition.h"
+#include "scheduler/agents/points_report.h"
 #include "scheduler/agents/private.h"
 
 #define CROWD_MS_EACH 20 /* so 50 late agents a second are a crowd */
@@ -211,6 +212,7 @@ void agents_list_join(struct queue *to, struct queue *from) {
 void agents_link_drop(struct agent_link *l) {
     if (l->link || l->uses) return;
     buf_done(&l->volumes.report);
+    points_report_free(l->points.report);
     free(l->replicas.reports);
     free(l->images.held);
     free(l->images.usage);

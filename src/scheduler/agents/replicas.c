@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "scheduler/agents/agent_condition.h"
+#include "scheduler/agents/points.h"
 #include "scheduler/agents/private.h"
 #include "scheduler/planner/replica_status.h"
 #include "scheduler/planner/replica_verdict.h"
@@ -321,10 +322,13 @@ bool agents_replicas_order(struct agents *a, const struct agent_link *l, struct 
     size_t count = orders ? replica_orders_make(&scene, agent, orders) : 0;
     struct replica_order_message *messages = arena_alloc(arena, count * sizeof *messages);
     ret->replicas = arena_alloc(arena, count * sizeof(Conclave__Link__ReplicaOrder *));
+    const struct volume_job_scene points = agents_point_scene(a);
     for (size_t i = 0; !arena->error && i < count; i++) {
-        ret->replicas[ret->n_replicas++] = replica_order_write(&orders[i], &messages[i]);
+        if (orders[i].removes && replica_disposal(&points, agent, &orders[i].view) == REPLICA_AWAITS_PRIMARY) continue;
+        Conclave__Link__ReplicaOrder *order = replica_order_write(&orders[i], &messages[i]);
+        ret->replicas[ret->n_replicas++] = order;
         if (pulls_itself && !orders[i].removes && uuid_same(orders[i].view.secondary, agent->uuid))
-            images_add(state, volume_of_view(state, &orders[i].view), arena, ret->replicas[i]);
+            images_add(state, volume_of_view(state, &orders[i].view), arena, order);
     }
     return !arena->error;
 }

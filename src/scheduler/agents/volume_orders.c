@@ -7,6 +7,7 @@
 
 #include "base/hex.h"
 #include "net/credential.h"
+#include "scheduler/state/points/volume_jobs.h"
 #include "scheduler/state/volumes/homes.h"
 #include "scheduler/state/volumes/replicas.h"
 #include "scheduler/state/volumes/written_files.h"
@@ -110,12 +111,17 @@ static bool is_at_rest(const struct state *state, const struct volume *volume) {
            !volume_move_hopeless(state, volume);
 }
 
+static bool needs_mark(const struct state *state, const struct volume *v) {
+    return volume_relied_on(v) || v->found == FOUND(REPLACED) ||
+           (v->found && (v->restore_job || volume_snapshot_job(state, v)));
+}
+
 /* Returns 0 if nothing is wanted of the volume's own agent. */
 static Conclave__Link__VolumeOrder__What wanted_at_home(const struct state *state, const struct volume *v) {
     switch ((enum volume_phase)v->phase) {
     case VOLUME_KEPT:
         if (v->found == FOUND(ARRIVED)) return volume_awaits_seal(state, v) ? 0 : ORDER(KEEP);
-        return v->made == VOLUME_UNMARKED && (volume_relied_on(v) || v->found == FOUND(REPLACED)) ? ORDER(KEEP) : 0;
+        return v->made == VOLUME_UNMARKED && needs_mark(state, v) ? ORDER(KEEP) : 0;
     case VOLUME_MOVING:
         return is_at_rest(state, v) ? ORDER(SERVE) : 0;
     case VOLUME_LEFT:

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "scheduler/agents/points.h"
 #include "scheduler/agents/private.h"
 #include "scheduler/agents/volume_orders.h"
 #include "scheduler/planner/placement.h"
@@ -119,6 +120,8 @@ static bool report_follow(struct agents *a, struct agent_link *l, const struct a
     Conclave__Link__Volumes *report = report_parse(l, arena);
     l->volumes.again = !report; /* for want of memory */
     if (!report) return false;
+    /* A removed volume keeps its record until its trash entry has one, so that a rollback always finds one of them. */
+    if (link_points_are_pending(a, l)) report->incomplete = true;
     size_t absent_count = news_find(a->lead->state, agent, report, absent);
     size_t view_count = views_find(a->lead->state, &l->replicas, arena, views);
     size_t adopted_count = adoptions_find(a, agent, arena, adopted);
@@ -142,9 +145,10 @@ static void orders_send(struct agents *a, struct agent_link *l, const struct age
     Conclave__Link__VolumeOrders orders = CONCLAVE__LINK__VOLUME_ORDERS__INIT;
     Conclave__Link__Fence fence = agents_fence(a->lead);
     orders.fence = &fence;
+    bool ready = volume_orders_make(a->lead->state, agent, a->volume_secret, arena, &orders) &&
+                 agents_replicas_order(a, l, arena, &orders) && link_points_order(a, l, &orders, arena);
     buf_clear(&a->out);
-    if (!volume_orders_make(a->lead->state, agent, a->volume_secret, arena, &orders) ||
-        !agents_replicas_order(a, l, arena, &orders) || protobuf_print(&orders.base, &a->out)) {
+    if (!ready || protobuf_print(&orders.base, &a->out)) {
         l->volumes.again = true;
         return;
     }
@@ -162,7 +166,9 @@ void agents_volumes_serve(struct agents *a, struct agent_link *l) {
         return;
     l->volumes.again = false;
     arena_init(&arena, AGENTS_ARENA_MAX);
-    if (report_follow(a, l, agent, &arena)) orders_send(a, l, agent, &arena);
+    bool points_known = link_points_follow(a, l, agent, &arena);
+    if (report_follow(a, l, agent, &arena) && points_known) orders_send(a, l, agent, &arena);
+    l->volumes.again |= !points_known;
     arena_done(&arena);
 }
 

@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "scheduler/agents/hello.h"
+#include "scheduler/agents/points_report.h"
 #include "scheduler/agents/private.h"
 #include "scheduler/state/config.h"
 #include "scheduler/state/obligations.h"
@@ -206,6 +207,8 @@ static void link_welcome(struct agents *a, struct agent_link *l, const Conclave_
     l->reports_dropped = false;
     l->volumes.reported = false;
     l->volumes.orders = 0;
+    points_report_free(l->points.report);
+    l->points = (struct link_points){.proposing = l->points.proposing};
     buf_done(&l->list); /* This and the next are left if the link was welcome in an earlier term. */
     free(l->images.held);
     free(l->images.usage);

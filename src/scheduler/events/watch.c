@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "scheduler/events/point_news.h"
 #include "scheduler/events/replica_news.h"
 #include "scheduler/state/secrets.h"
 #include "scheduler/state/batches/batches.h"
@@ -60,6 +61,8 @@ static const char *task_reason(const struct state *state, const struct task *tas
 static const char *stop_reason(const struct state *state, const struct slot *slot, const struct task *task) {
     const struct service *service = state_service(state, slot->service);
     if (service->stopped) return service->removed ? "its service was removed" : "its service was stopped";
+    if (slot_is_held(state, slot))
+        return service->held_by ? "its stack's data is being restored" : "its volume is being restored";
     if (service->job) return "it is being replaced by a later run";
     if (!slot_wanted(service, slot)) return "its service was scaled down";
     if (task->number == slot->task && slot->spent_ms && !slot->stop_ms) return "it failed its health check";
@@ -201,7 +204,7 @@ static void version_events(struct event_watch *w, const struct state *state, con
     bool reverted = c->service_put_all && moved && s->version < s->before.version; /* by an edit */
     if (moved && (reverted || c->service_rollback || c->service_stop || c->service_remove))
         tell_service(w, s, EVENT_service_rolled_back, "version %" PRIu64 " by an operator", wanted->ordinal);
-    else if (moved && (c->stack_rollback || c->stack_verdict))
+    else if (moved && (c->stack_rollback || c->stack_verdict || c->volume_job_step))
         tell_service(w, s, EVENT_service_rolled_back, "version %" PRIu64 " with its stack", wanted->ordinal);
     else if (moved && left && left->same_build && !requested)
         tell_service(w, s, EVENT_service_same_build, "version %" PRIu64, wanted->ordinal);
@@ -342,15 +345,19 @@ static void tell_batch_removed(struct event_watch *w, const struct state *state,
 /* ---- volumes ---- */
 
 /* The event belongs to one of the volume's services, which is the same on every master. */
-static void tell_volume(struct event_watch *w, const struct state *state, const struct volume *volume,
-                        enum cluster_event_type type, const char *more, const char *cause) {
+static void name_writer(struct event_watch *w, const struct volume *volume) {
     const struct claim *oldest = NULL;
-    char detail[EVENT_TEXT_MAX + 1];
     for (const struct claim *claim = NULL; (claim = volume_claim_after(volume, claim));)
         if (claim->slot && (!oldest || claim->number < oldest->number)) oldest = claim;
+    if (oldest) w->next.texts[EVENT_SERVICE] = oldest->service;
+}
+
+static void tell_volume(struct event_watch *w, const struct state *state, const struct volume *volume,
+                        enum cluster_event_type type, const char *more, const char *cause) {
+    char detail[EVENT_TEXT_MAX + 1];
     w->next.texts[EVENT_HOST] = volume->machine;
     name_agent(w, volume_agent(state, volume));
-    if (oldest) w->next.texts[EVENT_SERVICE] = oldest->service;
+    name_writer(w, volume);
     (void)snprintf(detail, sizeof detail, "%.60s%s%.160s", volume->name, more, cause);
     tell(w, type, detail);
 }
@@ -361,9 +368,9 @@ static void volume_events(struct event_watch *w, const struct state *state, cons
          turned = v->phase != before.phase;
     if (!before.existed)
         tell_volume(w, state, v,
-                    v->predecessor                  ? EVENT_volume_moved
-                    : c->accept || c->agent_operate ? EVENT_volume_created
-                                                    : EVENT_volume_found,
+                    v->predecessor                                    ? EVENT_volume_moved
+                    : c->accept || c->agent_operate || v->restore_job ? EVENT_volume_created
+                                                                      : EVENT_volume_found,
                     "", "");
     else if (c->volume_choose && c->volume_choose->volume == v->number)
         tell_volume(w, state, v, EVENT_volume_chosen, "", "");
@@ -377,6 +384,32 @@ static void volume_events(struct event_watch *w, const struct state *state, cons
     if (volume_broken(v) && !was_broken && volume_current(v)) tell_volume(w, state, v, EVENT_volume_broken, "", "");
     struct replica_news news;
     if (replica_news_find(state, v, before, c, w->compared, &news)) tell_volume(w, state, v, news.type, "", news.more);
+}
+
+static void tell_point(struct event_watch *w, const struct point_news *news) {
+    name_agent(w, news->agent);
+    if (news->volume) name_writer(w, news->volume);
+    tell(w, news->type, news->detail);
+}
+
+static void point_events(struct event_watch *w, const struct state *state, const struct point *point,
+                         const Conclave__Log__Command *c) {
+    struct point_news news;
+    if (point_news_find(state, point, c, &news)) tell_point(w, &news);
+}
+
+static void volume_job_events(struct event_watch *w, const struct state *state, const struct volume_job *job) {
+    struct point_news news;
+    for (uint32_t i = 0; i < job->item_count; i++)
+        if (job_item_news_find(state, job, i, &news)) tell_point(w, &news);
+}
+
+static void eviction_events(struct event_watch *w, const struct state *state, const Conclave__Log__PointInventory *c) {
+    struct point_news news;
+    for (size_t i = 0; i < c->n_evicted; i++) {
+        eviction_news_make(state, c, i, &news);
+        tell_point(w, &news);
+    }
 }
 
 /* ---- agents and frameworks ---- */
@@ -620,6 +653,7 @@ static void command_events(struct event_watch *w, const struct state *state, con
     if (c->member_promoted && state_config(state)->level >= MEMBER_REPLACE_LEVEL)
         tell_master(w, EVENT_master_promoted, c->member_promoted->id);
     if (c->lease_end) tell_lease_end(w);
+    if (c->point_inventory) eviction_events(w, state, c->point_inventory);
     if (c->batch_change && w->removed_of) tell_batch_removed(w, state, c->batch_change->batch);
     agent_events(w, state, c, outcome);
     maintenance_events(w, state, c);
@@ -658,6 +692,8 @@ void event_watch_after(struct event_watch *w, const struct state *state, uint64_
             tell_agent(w, EVENT_agent_vacating, one->record);
         if (one->kind == RECORD_SLOT) slot_events(w, state, one->record, one->before.slot);
         if (one->kind == RECORD_VOLUME) volume_events(w, state, one->record, one->before.volume, command);
+        if (one->kind == RECORD_POINT) point_events(w, state, one->record, command);
+        if (one->kind == RECORD_VOLUME_JOB) volume_job_events(w, state, one->record);
         if (one->kind == RECORD_BATCH) batch_events(w, state, one->record, command);
         if (one->kind == RECORD_SERVICE) service_events(w, state, one->record, command);
         if (one->kind == RECORD_REVISION) revision_events(w, state, one->record);

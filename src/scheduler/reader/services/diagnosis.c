@@ -21,6 +21,7 @@
 #include "scheduler/reader/volumes/volume_reasons.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/holdings.h"
+#include "scheduler/state/points/volume_jobs.h"
 #include "scheduler/state/quota.h"
 #include "scheduler/state/services/builds.h"
 #include "scheduler/state/services/locks.h"
@@ -50,6 +51,7 @@ struct exam {
     struct finding unplaced, crashing, unhealthy, given_up, unchecked, silent, unreachable, overdue, homebound, halting,
         preparing;
     struct finding due;    /* for a launch, with or without a home */
+    struct finding held;   /* by a restore */
     struct finding locked; /* it has no copy, and an exclusive one before may still run */
     struct spread spread;
     struct exit_loop loop;
@@ -154,6 +156,10 @@ static void slot_examine(struct exam *e, const struct slot *slot) {
     e->resting += slot->rested && !task && !slot_is_withheld(state, slot);
     e->d->ready += slot_endpoint(state, slot) != NULL;
     e->d->updated += slot->version == e->service->version && !phase_replaces(slot_phase(slot));
+    if (result == SLOT_OPEN && slot_is_held(state, slot)) {
+        finding_add(&e->held, slot);
+        return;
+    }
     if (is_overdue(e, slot)) finding_add(&e->overdue, slot);
     if (result != SLOT_OPEN) {
         e->finished += result == SLOT_FINISHED;
@@ -276,6 +282,12 @@ static const char *placing_trouble(const struct exam *e) {
 
 static const char *home_trouble(const struct exam *e) {
     const struct slot *slot = e->homebound.example;
+    if (e->held.example) {
+        say_who(e, e->held.count, "waits ", "wait ");
+        e->d->stuck = hold_say(e->view->state, e->held.example, &e->d->reason) == HOME_WAIT_STUCK &&
+                      e->service->phase != SERVICE_STEADY;
+        return "waiting";
+    }
     if (!slot) return NULL;
     const struct home home = placement_home(e->view->state, slot);
     say_who(e, e->homebound.count, "waits ", "wait for their volumes; one of them waits ");

@@ -8,6 +8,7 @@
 #include "scheduler/planner/failback.h"
 #include "scheduler/reader/misfits.h"
 #include "scheduler/reader/volumes/replica_reasons.h"
+#include "scheduler/state/points/volume_jobs.h"
 #include "scheduler/state/services/displaced.h"
 
 #define SAY(...) (ret ? (void)buf_printf(ret, __VA_ARGS__) : (void)0)
@@ -119,11 +120,40 @@ static bool awaits_pull(const struct state *state, const struct task *task) {
            !state_service(state, slot->service)->job && state_version(state, slot->version)->parsed->image;
 }
 
+static void restore_phase_say(const struct volume_job *job, struct buf *ret) {
+    SAY(" (%s%s%s)", volume_job_phase_name(job), *job->detail ? ": " : "", job->detail);
+}
+
+static enum home_wait restore_say(const struct state *state, const struct volume *v, struct buf *ret) {
+    if (!v->restore_job) {
+        SAY("%s is only partly restored; run conclave volume restore %s again", v->name, v->name);
+        return HOME_WAIT_STUCK;
+    }
+    SAY("%s is being restored", v->name);
+    restore_phase_say(state_volume_job(state, v->restore_job), ret);
+    return HOME_WAIT_PASSES;
+}
+
+enum home_wait hold_say(const struct state *state, const struct slot *slot, struct buf *ret) {
+    const struct volume_job *job = state_volume_job(state, state_service(state, slot->service)->held_by);
+    if (!job) {
+        SAY("because volume ");
+        return restore_say(state, slot_held_volume(state, slot), ret);
+    }
+    SAY("because the data of stack %s is being restored", job->stack);
+    restore_phase_say(job, ret);
+    return HOME_WAIT_PASSES;
+}
+
 bool volume_say(const struct state *state, const struct volume *v, struct buf *ret) {
     const struct task *task;
     switch ((enum volume_phase)v->phase) {
     case VOLUME_KEPT:
-        return kept_say(state, v, ret);
+        if (!v->restore_job && !v->held) return kept_say(state, v, ret);
+        SAY("Volume ");
+        (void)restore_say(state, v, ret);
+        SAY(".");
+        return !v->restore_job;
     case VOLUME_MOVING:
         if (volume_replicated(v)) return replica_say(state, v, ret);
         task = volume_task_after(state, v, NULL);
@@ -159,6 +189,7 @@ bool volume_say(const struct state *state, const struct volume *v, struct buf *r
 
 static enum home_wait obstacle_say(const struct state *state, struct obstacle obstacle, struct buf *ret) {
     const struct volume *v = obstacle.volume;
+    if (obstacle.kind == OBSTACLE_HELD) return restore_say(state, v, ret);
     if (obstacle.kind == OBSTACLE_LIMIT) {
         SAY("the cluster state has reached its size limit; delete a volume with conclave volume rm");
     } else if (obstacle.kind == OBSTACLE_QUOTA) {

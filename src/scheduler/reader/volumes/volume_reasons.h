@@ -31,6 +31,8 @@ enum home_wait {
  * `ret` may be NULL. */
 enum home_wait home_wait_say(const struct view *view, const struct slot *slot, const struct home *home,
                              struct buf *ret);
+/* The same for a slot that a restore holds (slot_is_held). */
+enum home_wait hold_say(const struct state *state, const struct slot *slot, struct buf *ret);
 /* Says why a copy that writes does not leave its machine. */
 const char *home_stay_text(const struct policy *policy);
 /* Whether a service that writes the volume asks for it to be replicated. */

@@ -1,0 +1,242 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/agents/point_orders.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/hex.h"
+#include "net/credential.h"
+#include "scheduler/planner/replica_verdict.h"
+#include "scheduler/state/points/point_origin.h"
+#include "scheduler/state/timeline.h"
+
+#define TOKEN_BYTES 16
+
+#define NEW(o, type, name) ARENA_MESSAGE((o)->arena, Conclave__PointLink__##type, CONCLAVE__POINT_LINK__##name##__INIT)
+/* Appends to a repeated field, unless the arena is full. */
+#define APPEND(o, message, field, value)                                                                               \
+    do {                                                                                                               \
+        (message)->field = list_grow((o)->arena, (message)->field, (message)->n_##field);                              \
+        if ((message)->field) (message)->field[(message)->n_##field++] = (value);                                      \
+    } while (0)
+
+_Static_assert(CAPABILITY_KEEPS_POINTS == CONCLAVE__LINK__CAPABILITY__KEEPS_POINTS, "as in link.proto");
+
+struct ordering {
+    const struct volume_job_scene *scene;
+    const struct state *state;
+    const struct agent *agent;
+    const uint8_t *secret;
+    struct arena *arena;
+    Conclave__PointLink__Orders *orders;
+};
+
+/* The entries are pointers or IDs. The capacity doubles whenever the count is a power of two. */
+static void *list_grow(struct arena *arena, void *list, size_t count) {
+    if (count == 0) return arena_alloc(arena, sizeof(uint64_t));
+    if (!list || (count & (count - 1))) return list;
+    return arena_grow(arena, list, count * sizeof(uint64_t), 2 * count * sizeof(uint64_t));
+}
+
+static ProtobufCBinaryData mark_of(const struct volume *volume) {
+    return (ProtobufCBinaryData){sizeof volume->mark, (uint8_t *)(uintptr_t)volume->mark};
+}
+
+/* Both `volume` and `job` may be NULL. */
+static Conclave__Points__Origin *origin_make(const struct ordering *o, const struct volume *volume,
+                                             const struct volume_job *job) {
+    Conclave__Points__Origin *message =
+        ARENA_MESSAGE(o->arena, Conclave__Points__Origin, CONCLAVE__POINTS__ORIGIN__INIT);
+    struct point_origin origin;
+    struct point_writer writer;
+    if (!message || !volume) return message;
+    volume_origin(o->state, volume, &origin);
+    if (job && *job->stack) origin.stack = job->stack;
+    if (*origin.stack && strlen(origin.stack) <= STATE_ID_MAX) message->stack = (char *)origin.stack;
+    message->revision = job && job->from ? job->from : origin.revision;
+    message->has_revision = message->revision != 0;
+    message->ticket = job ? job->ticket : 0;
+    message->has_ticket = message->ticket != 0;
+    message->replicated_bytes = volume->size;
+    message->has_replicated_bytes = volume_on_device(volume);
+    for (const char *at = origin.writers; point_writer_next(&at, &writer);) {
+        Conclave__Points__Writer *entry =
+            ARENA_MESSAGE(o->arena, Conclave__Points__Writer, CONCLAVE__POINTS__WRITER__INIT);
+        if (!entry) break;
+        entry->service = arena_strndup(o->arena, writer.service, strlen(writer.service));
+        entry->index = writer.index;
+        APPEND(o, message, writers, entry);
+    }
+    return message;
+}
+
+/* ---- removals ---- */
+
+static bool is_in_trash(const struct state *state, const struct replica_view *view) {
+    for (const struct point *p = NULL; (p = point_of_name_after(state, view->role, view->name, p));)
+        if (p->cause == POINT_CAUSE(REMOVAL) && p->has_origin && uuid_same(p->mark, view->mark)) return true;
+    return false;
+}
+
+static bool was_removed(const struct state *state, const struct replica_view *view) {
+    return timeline_removed_epoch(state, view->mark) == EVERY_EPOCH;
+}
+
+/* A replica is deleted only if the data is known to exist elsewhere, or a user has asked for that. */
+enum replica_disposal replica_disposal(const struct volume_job_scene *scene, const struct agent *agent,
+                                       const struct replica_view *view) {
+    const struct state *state = scene->state;
+    const struct volume *v = volume_of_view(state, view);
+    if (replica_verdict(state, agent, view) != REPLICA_OBSOLETE) return REPLICA_TO_TRASH;
+    if (v && volume_replicated(v) && v->phase == VOLUME_REMOVING) {
+        const struct agent *primary = volume_agent(state, v);
+        if (v->disposal != DISPOSAL_TRASH) return REPLICA_TO_DELETE;
+        bool awaits = primary && primary != agent && scene->reporter_of(scene->ctx, primary).connected;
+        return awaits ? REPLICA_AWAITS_PRIMARY : REPLICA_TO_TRASH;
+    }
+    if (!v || was_removed(state, view))
+        return timeline_has_purge(state, view->mark) || is_in_trash(state, view) ? REPLICA_TO_DELETE : REPLICA_TO_TRASH;
+    bool is_converted_original = !volume_replicated(v) && uuid_same(view->primary, agent->uuid);
+    return is_converted_original ? REPLICA_TO_TRASH : REPLICA_TO_DELETE;
+}
+
+static void volume_removal_add(const struct ordering *o, const struct volume *v) {
+    Conclave__PointLink__Removal *removal = NEW(o, Removal, REMOVAL);
+    if (!removal) return;
+    removal->role = v->role;
+    removal->name = v->name;
+    removal->mark = mark_of(v);
+    removal->has_purge = removal->purge = v->disposal != DISPOSAL_TRASH;
+    if (v->was_current) removal->origin = origin_make(o, v, NULL);
+    if (v->was_current && !removal->purge) o->orders->trash = true; /* it was on when the volume was removed */
+    APPEND(o, o->orders, removals, removal);
+}
+
+/* Only data that was up to date gets an origin, because a rollback restores such entries without asking. */
+static void replica_removal_add(const struct ordering *o, const Conclave__Link__ReplicaOrder *message) {
+    struct replica_order order;
+    if (!replica_order_read(message, &order) || !order.removes) return;
+    const struct volume *v = volume_of_view(o->state, &order.view);
+    if (v && v->phase == VOLUME_REMOVING && uuid_same(v->home, o->agent->uuid)) return; /* it is listed already */
+    Conclave__PointLink__Removal *removal = NEW(o, Removal, REMOVAL);
+    if (!removal) return;
+    removal->role = message->view->role;
+    removal->name = message->view->name;
+    removal->mark = message->view->mark;
+    removal->has_purge = removal->purge = replica_disposal(o->scene, o->agent, &order.view) == REPLICA_TO_DELETE;
+    bool is_current = v ? v->was_current && v->secondary_current && uuid_same(v->secondary, o->agent->uuid)
+                        : order.view.current && was_removed(o->state, &order.view);
+    if (is_current) removal->origin = origin_make(o, v, NULL);
+    APPEND(o, o->orders, removals, removal);
+}
+
+/* ---- jobs ---- */
+
+static Conclave__PointLink__Target *target_make(const struct ordering *o, const struct volume *v) {
+    Conclave__PointLink__Target *target = NEW(o, Target, TARGET);
+    if (!target) return NULL;
+    target->role = v->role;
+    target->name = v->name;
+    target->mark = mark_of(v);
+    target->generation = v->generation;
+    target->has_epoch = target->has_size = volume_replicated(v);
+    target->epoch = volume_job_epoch(v);
+    target->size = v->size;
+    return target;
+}
+
+/* Returns the item's volume if an order can name it. A directory without a mark first gets one (volume_orders.c). */
+static const struct volume *volume_if_ready(const struct state *state, const struct volume_job *job,
+                                            const struct volume_job_item *item) {
+    if (volume_job_item_fault(state, job, item)) return NULL;
+    const struct volume *v = state_volume(state, item->volume);
+    return v->made == VOLUME_MARKED || item->creates ? v : NULL;
+}
+
+static void snapshot_add(const struct ordering *o, const struct volume_job *job) {
+    Conclave__PointLink__SnapshotOrder *order = NEW(o, SnapshotOrder, SNAPSHOT_ORDER);
+    bool is_open = false;
+    if (!order) return;
+    order->job = job->id;
+    order->cause = (Conclave__Points__Cause)job->cause;
+    order->max_pause_ms = job->max_pause_ms;
+    for (uint32_t i = 0; i < job->item_count; i++) {
+        const struct volume_job_item *item = volume_job_item(o->state, job, i);
+        if (*item->error || !uuid_same(item->home, o->agent->uuid)) continue;
+        const struct volume *v = volume_if_ready(o->state, job, item);
+        Conclave__PointLink__SnapshotOrder__Item *entry = NEW(o, SnapshotOrder__Item, SNAPSHOT_ORDER__ITEM);
+        if (!v || !entry) return;
+        entry->volume = target_make(o, v);
+        entry->point = item->point;
+        entry->origin = origin_make(o, v, job);
+        APPEND(o, order, items, entry);
+        is_open |= !item->done;
+    }
+    if (is_open) APPEND(o, o->orders, snapshots, order);
+}
+
+static ProtobufCBinaryData token_make(const struct ordering *o, uint64_t point) {
+    uint8_t *token = arena_alloc(o->arena, TOKEN_BYTES);
+    char name[32], secret[33];
+    (void)snprintf(name, sizeof name, "point." POINT_ID_FORMAT, point);
+    hex16_text(o->secret, secret);
+    if (token) credential_hash(name, secret, token);
+    return (ProtobufCBinaryData){TOKEN_BYTES, token};
+}
+
+static void source_add(const struct ordering *o, const struct point *point) {
+    Conclave__PointLink__Source *source = NEW(o, Source, SOURCE);
+    if (!source) return;
+    source->point = point->id;
+    source->token = token_make(o, point->id);
+    APPEND(o, o->orders, sources, source);
+}
+
+static void restore_add(const struct ordering *o, const struct volume_job *job, uint32_t i) {
+    const struct volume_job_item *item = volume_job_item(o->state, job, i);
+    const struct point *point = state_point(o->state, item->point);
+    const struct agent *source = point ? point_agent(o->state, point) : NULL;
+    const struct volume *v = volume_if_ready(o->state, job, item);
+    if (source && source == o->agent) source_add(o, point);
+    bool is_home = v && uuid_same(v->home, o->agent->uuid);
+    if (!v || !(is_home || volume_has_side_on(v, o->agent))) return;
+    Conclave__PointLink__RestoreOrder *order = NEW(o, RestoreOrder, RESTORE_ORDER);
+    if (!order) return;
+    order->job = job->id;
+    order->item = i;
+    order->step = is_home ? restore_step_of(job) : RESTORE_STEP(PREPARE);
+    order->volume = target_make(o, v);
+    order->point = item->point;
+    order->bytes = point ? point->bytes : item->bytes;
+    order->replaced = item->replaced ? item->replaced : volume_job_point_id(job, i, o->agent->uuid);
+    order->origin = origin_make(o, v, job);
+    order->has_creates = order->creates = item->creates || (!volume_replicated(v) && v->found == FOUND(MISSING));
+    order->has_standby = order->standby = !is_home;
+    if (source && source != o->agent) {
+        order->source = source->http;
+        order->source_certificate = *source->certificate ? source->certificate : NULL;
+        order->has_token = true;
+        order->token = token_make(o, item->point);
+    }
+    APPEND(o, o->orders, restores, order);
+}
+
+bool point_orders_make(const struct volume_job_scene *scene, const struct agent *agent,
+                       const Conclave__Link__VolumeOrders *volume_orders, const uint8_t secret[16], struct arena *arena,
+                       Conclave__PointLink__Orders *ret) {
+    const struct state *state = scene->state;
+    const struct ordering o = {scene, state, agent, secret, arena, ret};
+    ret->trash = state_config(state)->trash_keep_ms != 0;
+    for (const struct volume *v = NULL; (v = neighbour_after(state_volumes_of(state, agent), v));)
+        if (v->phase == VOLUME_REMOVING) volume_removal_add(&o, v);
+    for (size_t i = 0; i < volume_orders->n_replicas; i++)
+        replica_removal_add(&o, volume_orders->replicas[i]);
+    for (const struct volume_job *job = NULL; (job = active_volume_job_after(state, job));) {
+        if (!volume_job_restores(job)) snapshot_add(&o, job);
+        for (uint32_t i = 0; volume_job_restores(job) && i < job->item_count; i++)
+            restore_add(&o, job, i);
+    }
+    for (const struct point *p = NULL; (p = point_of_agent_after(state, agent, p));)
+        if (p->removing) APPEND(&o, ret, deletions, p->id);
+    return !arena->error;
+}

@@ -1,0 +1,164 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/agents/points.h"
+
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/rng.h"
+#include "scheduler/agents/agent_condition.h"
+#include "scheduler/agents/points_report.h"
+#include "scheduler/planner/point_policy.h"
+#include "wire/protobuf.h"
+
+#define JOBS_PER_TICK 8
+#define POLICY_GAP_MS 500 /* between two complete scans */
+
+struct agents_points {
+    struct slab_table timers; /* struct volume_job_timer, by job number */
+    uint64_t last_job;
+    struct point_policy policy;
+    uint64_t policy_ms;
+    uint32_t proposals; /* that have not been applied yet; nothing new is planned before they are */
+    bool is_cleared;    /* the term is over, and the last proposal frees this */
+};
+
+/* ---- reports and orders ---- */
+
+static bool link_keeps_points(const struct agents *a, const struct agent_link *l) {
+    return state_keeps_points(a->lead->state) && (l->capabilities & CAPABILITY_KEEPS_POINTS);
+}
+
+bool link_points_take(struct agent_link *l, const uint8_t *payload, size_t len) {
+    points_report_free(l->points.report);
+    l->points.report = points_report_parse(payload, len);
+    l->points.logged = false;
+    return l->points.report != NULL;
+}
+
+bool link_points_are_pending(const struct agents *a, const struct agent_link *l) {
+    return link_keeps_points(a, l) && !l->points.logged;
+}
+
+bool agents_have_reflinks(struct agents *a, const struct agent *agent) {
+    const struct agent_link *l = agents_link_of(a, agent->number);
+    return l && l->points.report && l->points.report->message->reflinks;
+}
+
+static void inventory_done(void *ctx, int status, const struct outcome *outcome) {
+    struct agent_link *l = ctx;
+    CHECK_MAGIC(l, AGENT_LINK_MAGIC);
+    l->uses--;
+    l->points.proposing = false;
+    l->volumes.again = true;
+    if (status == 0 && outcome->code == OUTCOME_OK) agents_link_due(l->owner, l, DUE_VOLUMES);
+    agents_link_drop(l);
+}
+
+bool link_points_follow(struct agents *a, struct agent_link *l, const struct agent *agent, struct arena *arena) {
+    Conclave__Log__PointInventory news;
+    if (!link_points_are_pending(a, l) || !l->points.report) return true;
+    if (l->points.proposing) return false;
+    if (!points_report_news(l->points.report, a->lead->state, agent, arena, &news)) return false;
+    l->points.logged = !news.n_found && !news.n_absent;
+    if (l->points.logged) return true;
+    l->points.proposing = leader_propose(a->lead, NULL, COMMAND_OF(point_inventory, &news), inventory_done, l) == 0;
+    l->uses += l->points.proposing;
+    return false;
+}
+
+/* A blocked agent answers pings, but follows no order. */
+static struct point_reporter reporter_of(void *ctx, const struct agent *agent) {
+    const struct agent_link *l = agents_link_here(ctx, agent->number);
+    if (!l || !l->points.report || !link_keeps_points(ctx, l) || (l->condition && l->condition->blocked_ms))
+        return (struct point_reporter){0};
+    return (struct point_reporter){true, l->points.logged ? l->points.report->message : NULL};
+}
+
+struct volume_job_scene agents_point_scene(struct agents *a) {
+    return (struct volume_job_scene){a->lead->state, a->listening.now_ms, reporter_of, a};
+}
+
+bool link_points_order(struct agents *a, struct agent_link *l, const Conclave__Link__VolumeOrders *volume_orders,
+                       struct arena *arena) {
+    if (!link_keeps_points(a, l)) return true;
+    const struct volume_job_scene scene = agents_point_scene(a);
+    Conclave__PointLink__Orders orders = CONCLAVE__POINT_LINK__ORDERS__INIT;
+    Conclave__Link__Fence fence = agents_fence(a->lead);
+    orders.fence = &fence;
+    buf_clear(&a->out);
+    if (!point_orders_make(&scene, state_agent(scene.state, l->agent), volume_orders, a->volume_secret, arena,
+                           &orders) ||
+        protobuf_print(&orders.base, &a->out))
+        return false;
+    uint64_t hash = hash64_of(a->out.data, a->out.len) | 1;
+    if (hash != l->points.orders && agents_send(a, l->link, LINK_BULK, FRAME(POINT_ORDERS), &orders.base)) return false;
+    l->points.orders = hash;
+    return true;
+}
+
+/* ---- jobs and policy ---- */
+
+static void on_applied(void *ctx, int status, const struct outcome *outcome) {
+    struct agents_points *points = ctx;
+    (void)status;
+    (void)outcome;
+    if (--points->proposals == 0 && points->is_cleared) free(points);
+}
+
+static void propose(void *ctx, const struct command *command) {
+    struct agents *a = ctx;
+    if (leader_propose(a->lead, NULL, command, on_applied, a->points) == 0) a->points->proposals++;
+}
+
+static uint64_t job_id(void *ctx) {
+    uint64_t id;
+    (void)ctx;
+    random_bytes(&id, sizeof id);
+    return id | 1;
+}
+
+static bool is_connected(void *ctx, const struct agent *agent) {
+    return agents_link_here(ctx, agent->number) != NULL;
+}
+
+static void jobs_run(struct agents *a) {
+    const struct volume_job_scene scene = agents_point_scene(a);
+    struct agents_points *points = a->points;
+    const struct volume_job *job = state_volume_job(scene.state, points->last_job);
+    struct volume_job_plan plan;
+    for (unsigned n = 0; n < JOBS_PER_TICK && (job = active_volume_job_after(scene.state, job)); n++) {
+        struct volume_job_timer *timer = slab_get(&points->timers, job->number);
+        if (!timer) timer = slab_put(&points->timers, job->number);
+        if (volume_job_plan(&scene, job, timer, &plan)) propose(a, COMMAND_OF(volume_job_step, &plan.step));
+    }
+    points->last_job = job ? job->number : 0;
+    for (uint64_t number = 0; slab_next(&points->timers, number, &number); number++) {
+        job = state_volume_job(scene.state, number);
+        if (!job || !volume_job_is_active(job)) slab_drop(&points->timers, number);
+    }
+}
+
+void agents_points_tick(struct agents *a) {
+    if (!state_keeps_points(a->lead->state)) return;
+    if (!a->points) {
+        a->points = calloc(1, sizeof *a->points);
+        CHECK(a->points);
+        slab_init(&a->points->timers, sizeof(struct volume_job_timer));
+        a->points->policy =
+            (struct point_policy){.propose = propose, .job_id = job_id, .is_connected = is_connected, .ctx = a};
+    }
+    if (a->points->proposals) return;
+    jobs_run(a);
+    if (a->listening.now_ms < a->points->policy_ms) return;
+    if (!point_policy_run(&a->points->policy, a->lead->state, leader_cluster_ms(a->lead), clock_wall_ms()))
+        a->points->policy_ms = a->listening.now_ms + POLICY_GAP_MS;
+}
+
+void agents_points_clear(struct agents *a) {
+    if (!a->points) return;
+    slab_done(&a->points->timers);
+    a->points->is_cleared = true;
+    if (!a->points->proposals) free(a->points);
+    a->points = NULL;
+}

@@ -1,0 +1,153 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/planner/point_policy.h"
+
+#include <string.h>
+
+#include "scheduler/state/command.h"
+#include "scheduler/state/points/data_plan.h"
+#include "scheduler/state/points/point_origin.h"
+#include "scheduler/state/points/protections.h"
+#include "scheduler/state/services/stacks.h"
+#include "scheduler/state/volumes/replicas.h"
+
+#define POINT_WORK      20000 /* records that one run examines */
+#define VOLUME_WORK     500
+#define PROTECTION_WORK 100
+
+/* ---- expiry ---- */
+
+/* A volume that was restored from the trash has a new mark, but the same writers. */
+static bool are_of_one_volume(const struct point *a, const struct point *b) {
+    return uuid_same(a->mark, b->mark) || (*a->writers && !strcmp(a->writers, b->writers));
+}
+
+/* Only snapshots that could be restored now count, so failures never push out the last good one. A successor must be
+ * later both in the log and by its clock, because either order alone can be wrong. */
+static bool is_superseded(const struct state *state, const struct point *point, uint64_t cluster_ms, int *work) {
+    if (!point->keep) return false;
+    uint32_t keep = snapshot_keep(state, point), successors = 0;
+    if (point->keep > keep) keep = point->keep;
+    bool is_recent = cluster_ms < time_add(point->since_ms, DEPLOYMENT_SNAPSHOT_KEEP_MS);
+    if (point->cause == POINT_CAUSE(DEPLOYMENT) && is_recent && keep < STACK_REVISIONS) keep = STACK_REVISIONS;
+    for (const struct point *p = point; successors < keep && (p = point_of_name_after(state, p->role, p->name, p));
+         (*work)--) {
+        if (p->cause != point->cause || !point_is_usable(p) || !point_is_newer(p, point) ||
+            !are_of_one_volume(p, point))
+            continue;
+        const struct agent *agent = point_agent(state, p);
+        successors += agent && agent->status == AGENT_ACTIVE;
+    }
+    return successors >= keep;
+}
+
+static bool has_expired(const struct state *state, const struct point *point, uint64_t cluster_ms, int *work) {
+    const struct volume_list *family = point->orphaned ? state_family(state, point->role, point->name) : NULL;
+    if (family) *work -= (int)family->count;
+    bool expired = cluster_ms >= point_expiry_ms(state, point) || is_superseded(state, point, cluster_ms, work);
+    if (expired) *work -= VOLUME_JOBS_ACTIVE_MAX;
+    return expired && !point_is_in_use(state, point);
+}
+
+static void points_scan(struct point_policy *policy, const struct state *state, uint64_t cluster_ms) {
+    uint64_t expired[COMMAND_POINTS_MAX], gone[COMMAND_POINTS_MAX];
+    size_t expired_count = 0, gone_count = 0;
+    for (int work = POINT_WORK; work > 0 && expired_count + gone_count < COMMAND_POINTS_MAX; work -= 10) {
+        const struct point *point = state_point_next(state, policy->last_point);
+        policy->last_point = point ? point->number : 0;
+        if (!point) break;
+        const struct agent *agent = point_agent(state, point);
+        if (!agent || agent_given_up(agent))
+            gone[gone_count++] = point->id;
+        else if (!point->removing && has_expired(state, point, cluster_ms, &work))
+            expired[expired_count++] = point->id;
+    }
+    if (expired_count)
+        policy->propose(policy->ctx, COMMAND(point_remove, .points = expired, .n_points = expired_count,
+                                             .reason = POINT_REMOVAL(EXPIRY)));
+    if (gone_count)
+        policy->propose(policy->ctx, COMMAND(point_remove, .points = gone, .n_points = gone_count,
+                                             .reason = POINT_REMOVAL(AGENT_GONE)));
+}
+
+/* ---- the schedule ---- */
+
+/* A snapshot waits for a move, conversion or restore to end, and for a machine to return. */
+static bool is_due(const struct point_policy *policy, const struct state *state, const struct volume *v,
+                   uint64_t wall_ms) {
+    if (!volume_has_data(v) || wall_ms < volume_snapshot_due_ms(state, v)) return false;
+    if (v->phase != VOLUME_KEPT || v->found == FOUND(ARRIVED) || v->restore_job) return false;
+    if (volume_replicated(v) && (v->stage != STAGE_READY || v->unconfirmed)) return false;
+    const struct agent *agent = volume_agent(state, v);
+    return agent && agent->capabilities && agent->status == AGENT_ACTIVE && !agent->silent &&
+           policy->is_connected(policy->ctx, agent);
+}
+
+/* Each machine takes one scheduled snapshot at a time, and half of the job limits stay free for users. */
+static bool has_capacity(const struct state *state, const struct volume *v) {
+    uint32_t all = 0, of_role = 0;
+    for (const struct volume_job *job = NULL; (job = active_volume_job_after(state, job)); all++) {
+        const struct volume_job_item *first = volume_job_item(state, job, 0);
+        if (job->cause == POINT_CAUSE(SCHEDULE) && first && uuid_same(first->home, v->home)) return false;
+        of_role += !strcmp(job->role, v->role);
+    }
+    return all < VOLUME_JOBS_ACTIVE_MAX / 2 && of_role < VOLUME_JOBS_OF_ROLE_MAX / 2;
+}
+
+/* The due volumes of one stack on one machine share an instant. */
+static void snapshot_propose(const struct point_policy *policy, const struct state *state, const struct volume *first,
+                             uint64_t wall_ms) {
+    uint64_t volumes[VOLUME_JOB_ITEMS_MAX];
+    const char *stack = volume_stack_name(first);
+    size_t count = 0;
+    for (const struct volume *v = NULL; count < VOLUME_JOB_ITEMS_MAX && (v = neighbour_after(first->neighbours, v));)
+        if (!strcmp(v->role, first->role) && !strcmp(volume_stack_name(v), stack) && is_due(policy, state, v, wall_ms))
+            volumes[count++] = v->number;
+    policy->propose(policy->ctx, COMMAND(volume_snapshot, .job = policy->job_id(policy->ctx), .volumes = volumes,
+                                         .n_volumes = count, .cause = POINT_CAUSE(SCHEDULE)));
+}
+
+static void volumes_scan(struct point_policy *policy, const struct state *state, uint64_t wall_ms) {
+    for (int work = VOLUME_WORK; work > 0; work--) {
+        const struct volume *v =
+            state_protection_next(state, 0) ? state_volume_next(state, policy->last_scheduled) : NULL;
+        policy->last_scheduled = v ? v->number : 0;
+        if (!v) return;
+        if (!is_due(policy, state, v, wall_ms)) continue;
+        work -= 10;
+        if (!has_capacity(state, v) || volume_snapshot_job(state, v)) continue;
+        snapshot_propose(policy, state, v, wall_ms);
+        return;
+    }
+}
+
+/* ---- settings that nothing uses ---- */
+
+/* A stack that has not changed since level 4 has no stack record. */
+static bool source_has_services(const struct state *state, const char *source) {
+    for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));)
+        if (!strcmp(s->source, source)) return true;
+    return false;
+}
+
+static void protections_scan(struct point_policy *policy, const struct state *state, uint64_t wall_ms) {
+    for (int work = PROTECTION_WORK; work > 0; work--) {
+        const struct protection *p = state_protection_next(state, policy->last_protection);
+        policy->last_protection = p ? p->number : 0;
+        if (!p) return;
+        if (wall_ms < time_add(p->since_wall_ms, STACK_REMOVED_KEEP_MS) || state_stack(state, p->role, p->stack))
+            continue;
+        if (state_family(state, p->role, p->name) || point_of_name_after(state, p->role, p->name, NULL)) continue;
+        if (source_has_services(state, p->stack)) return;
+        char *name = p->name;
+        policy->propose(policy->ctx,
+                        COMMAND(protection_set, .role = p->role, .stack = p->stack, .cleared = &name, .n_cleared = 1));
+        return;
+    }
+}
+
+bool point_policy_run(struct point_policy *policy, const struct state *state, uint64_t cluster_ms, uint64_t wall_ms) {
+    points_scan(policy, state, cluster_ms);
+    volumes_scan(policy, state, wall_ms);
+    protections_scan(policy, state, wall_ms);
+    return policy->last_point || policy->last_scheduled;
+}
