@@ -11,6 +11,7 @@
 #include "cli/image/push.h"
 #include "cli/service/deployment.h"
 #include "cli/service/down.h"
+#include "cli/service/points/client.h"
 #include "cli/service/stack_client.h"
 
 struct down {
@@ -79,9 +80,29 @@ static int nearby_file_read(struct compose *c) {
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
+/* Secrets from files are deleted with their services, so the rollback has to upload them again. */
+static void undo_report(struct compose *c, const char *role) {
+    const struct stack_ref stack = {&c->client, c->client.stack, role};
+    Conclave__Stacks__Rollback body = CONCLAVE__STACKS__ROLLBACK__INIT;
+    const Conclave__Stacks__Changed *plan = NULL;
+    StackHistory *history = NULL;
+    bool needs_files = false;
+    char until[32];
+    body.has_dry_run = body.dry_run = true;
+    if (stack_history_get(&stack, &c->client.arena, &history) == 0 && history->removed_wall_ms)
+        (void)stack_send(&stack, API_BODY(roll_back_stack, &body, &plan), NULL);
+    if (!plan) return;
+    for (size_t i = 0; i < plan->n_obstacles; i++)
+        needs_files |= !strcmp(plan->obstacles[i]->code, "missing_secret");
+    stack_report("to bring back the stack with its data until %.16sZ, run: conclave stack rollback %s%s%s",
+                 wall_text(history->expires_wall_ms, until), stack.name, role_argument(&c->client, role),
+                 needs_files ? " --from-files" : "");
+}
+
 static int down(struct compose *c, const struct down *d) {
     struct deployed_services services;
     VolumeList *volumes = NULL;
+    bool trashed = false;
     int rc = compose_choice_check(c, "--rmi", d->images, "local|all");
     if (rc == 0)
         rc =
@@ -97,7 +118,8 @@ static int down(struct compose *c, const struct down *d) {
     }
     if (rc == 0 && d->timeout_s != NO_TIMEOUT) rc = compose_stop(c, services, d->timeout_s);
     if (rc == 0) rc = compose_remove(c, services);
-    if (rc == 0) rc = compose_volumes_delete(c, volumes);
+    if (rc == 0) rc = compose_volumes_delete(c, volumes, &trashed);
+    if (rc == 0 && volumes && trashed) undo_report(c, volumes->volumes[0]->role);
     return rc || !d->images ? rc : images_remove(c, c->has_file && !strcmp(d->images, "all"));
 }
 
@@ -134,7 +156,7 @@ static int stopped_remove(struct compose *c, bool stop, bool force, bool with_vo
     if (count == 0 || !(force || c->dry_run || compose_confirm("Are you sure?"))) return 0;
     if (with_volumes) rc = compose_volumes_select(c, services, VOLUMES_ANONYMOUS, &volumes);
     if (rc == 0) rc = compose_remove(c, services);
-    return rc ? rc : compose_volumes_delete(c, volumes);
+    return rc ? rc : compose_volumes_delete(c, volumes, NULL);
 }
 
 CLI_COMMAND("compose", "rm", compose_rm_main, "[SERVICE...]", .help = "remove stopped services");

@@ -53,7 +53,7 @@ static int flags_check(struct compose_up *u) {
         {f->abort_on_exit && f->abort_on_failure, "--abort-on-container-exit", "--abort-on-container-failure"},
         {f->attach.count && f->attach_dependencies, "--attach", "--attach-dependencies"},
         {u->up.deployment.atomic && u->renew_volumes, "--atomic",
-         "--renew-anon-volumes, because a rollback cannot restore deleted volumes"},
+         "--renew-anon-volumes, because an automatic rollback does not restore volumes"},
         {u->up.deployment.atomic && u->up.no_start, "--atomic",
          "--no-start, because only running services show whether a deployment has succeeded"},
     };
@@ -210,14 +210,15 @@ static int deploy(struct compose_up *u) {
     up->ignore_orphans = !up->remove_orphans && compose_variable_is_true("COMPOSE_IGNORE_ORPHANS");
     int rc = up_plan(up);
     if (rc == 0 && (u->renew_volumes || up->client->ticket)) rc = up_stage(up);
-    if (rc == 0 && (u->renew_volumes || up->orphans.before.count || up->plain.count)) rc = up_starts_check(up);
+    if (rc == 0 && (u->renew_volumes || up_needs_checks(up))) rc = up_starts_check(up);
+    if (rc == 0) rc = up_protect(up);
     for (size_t i = 0; rc == 0 && i < up->count; i++) {
         u->startup.members[u->startup.count++] =
             (struct startup_member){up->services[i]->name, .spec = up->services[i]->spec};
         if (up->changes[i].before) rc = member_prepare(u, i);
     }
     for (size_t i = 0; rc == 0 && i < up->count; i++)
-        rc = compose_volumes_delete(u->compose, u->renewed[i]);
+        rc = compose_volumes_delete(u->compose, u->renewed[i], NULL);
     if (rc) values_withdraw(up->client, &up->values);
     if (rc || up->plan_only) return rc;
     u->foreground.follow.since_ms = start_time_ms(up);

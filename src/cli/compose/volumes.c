@@ -154,11 +154,11 @@ int compose_volumes_select(struct compose *c, struct deployed_services services,
     return roles_check(c, *ret);
 }
 
-int compose_volumes_delete(struct compose *c, const VolumeList *list) {
+int compose_volumes_delete(struct compose *c, const VolumeList *list, bool *ret_trashed) {
     for (size_t i = 0; list && i < list->n_volumes; i++) {
         const VolumeRow *v = list->volumes[i];
         if (c->dry_run) service_say(&c->client, "%s on %s: would be deleted", v->name, v->machine);
-        int rc = c->dry_run ? 0 : volume_remove(&c->client, v);
+        int rc = c->dry_run ? 0 : volume_remove(&c->client, v, ret_trashed);
         if (rc && rc != ERR_NOT_FOUND) return err_wrap(&c->client.err, "cannot delete volume %.80s", v->name);
     }
     return 0;

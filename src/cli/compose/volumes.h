@@ -15,7 +15,7 @@ enum volume_scope {
 
 int compose_volumes_select(struct compose *c, struct deployed_services services, enum volume_scope scope,
                            VolumeList **ret);
-/* The services must be stopped or removed. `list` may be NULL. */
-int compose_volumes_delete(struct compose *c, const VolumeList *list);
+/* The services must be stopped or removed. `list` may be NULL. For `ret_trashed`, see volume_remove. */
+int compose_volumes_delete(struct compose *c, const VolumeList *list, bool *ret_trashed);
 
 #endif

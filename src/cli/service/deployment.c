@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "cli/image/words.h"
+#include "cli/service/points/client.h"
 #include "cli/service/stack_client.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/plain.h"
@@ -183,6 +184,17 @@ static int rollback_follow(const struct stack_ref *stack, const RevisionRow *rol
     return interrupted() ? EXIT_INTERRUPTED : 1;
 }
 
+/* The data of a revision is in the snapshots from before the next deployment, which may be an earlier attempt. */
+static void data_rollback_hint(const struct stack_ref *stack, const StackHistory *history, uint64_t target) {
+    bool has_data = false;
+    for (size_t i = 0; target && i < history->n_revisions; i++)
+        has_data |= history->revisions[i]->revision > target && history->revisions[i]->saved_volumes;
+    if (!has_data || history->removed_wall_ms) return;
+    stack_report("to also restore the data from before the deployment, run: conclave stack rollback %s%s --with-data "
+                 "--to %" PRIu64,
+                 stack->name, role_argument(stack->client, history->role), target);
+}
+
 static int failure_report(const struct deployment *d, const struct stack_ref *stack, const StackHistory *history,
                           const RevisionRow *own) {
     const RevisionRow *rollback = revision_of(d, history, "rollback");
@@ -195,9 +207,14 @@ static int failure_report(const struct deployment *d, const struct stack_ref *st
     else
         stack_report("revision %" PRIu64 " of stack %s is not running completely", own->revision, stack->name);
     notes_report(own);
-    if (rollback) return rollback_follow(stack, rollback);
+    if (rollback) {
+        int rc = rollback_follow(stack, rollback);
+        data_rollback_hint(stack, history, rollback->restored);
+        return rc;
+    }
     stack_running_report(history);
     if (history->rollback_to && !history->removed_wall_ms) stack_rollback_hint(history, history->rollback_to);
+    data_rollback_hint(stack, history, history->rollback_to);
     return 1;
 }
 

@@ -2,8 +2,10 @@
  * conclave stack rollback shows the masters' plan for restoring a revision, submits it and waits for their verdict. */
 #include <inttypes.h>
 
+#include "base/clock.h"
 #include "cli/service/deployment.h"
 #include "cli/service/note_filter.h"
+#include "cli/service/points/client.h"
 #include "cli/service/secret_client.h"
 #include "cli/service/stack_client.h"
 #include "cli/service/stack_values.h"
@@ -12,7 +14,9 @@
 #include "cli/term/print.h"
 #include "services/spec/spec_secrets.h"
 
-#define PROGRESS_MS 5000
+#define PROGRESS_MS     5000
+#define PENDING_MS      15000 /* for an obstacle that is expected to go away */
+#define PENDING_POLL_MS 250
 
 typedef Conclave__Stacks__Changed Plan;
 
@@ -23,7 +27,7 @@ struct rollback {
     struct stack_ref stack;
     struct rollback_secrets secrets;
     uint64_t to;
-    bool force, plan_only, from_files;
+    bool force, plan_only, from_files, with_data;
 };
 
 /* Asks for a dry run if `plan` is NULL, and otherwise for exactly that plan. */
@@ -32,6 +36,7 @@ static int rollback_send(const struct rollback *r, const Plan *plan, Plan **ret,
     body.to = plan ? plan->to : r->to;
     body.has_to = body.to != 0;
     body.has_force = body.force = r->force;
+    body.has_with_data = body.with_data = r->with_data;
     body.has_keep_secrets = body.keep_secrets = r->secrets.keep;
     body.has_ticket = r->client.ticket != 0;
     body.ticket = r->client.ticket;
@@ -39,6 +44,19 @@ static int rollback_send(const struct rollback *r, const Plan *plan, Plan **ret,
     body.has_if_revision = plan != NULL;
     body.if_revision = plan ? plan->revision : 0;
     return stack_send(&r->stack, API_BODY(roll_back_stack, &body, ret), ret_unsure);
+}
+
+static bool is_pending(const Plan *plan) {
+    for (size_t i = 0; i < plan->n_obstacles; i++)
+        if (!strcmp(plan->obstacles[i]->code, "pending")) return true;
+    return false;
+}
+
+static int plan_get(const struct rollback *r, Plan **ret) {
+    for (uint64_t end_ms = clock_mono_ms() + PENDING_MS;; interrupt_sleep_ms(PENDING_POLL_MS)) {
+        int rc = rollback_send(r, NULL, ret, NULL);
+        if (rc || !is_pending(*ret) || clock_mono_ms() >= end_ms) return rc;
+    }
 }
 
 static void correction_note(const struct stack_value *value, const char *role, const char *situation) {
@@ -81,6 +99,12 @@ static void plan_print(const struct service_client *c, const Plan *plan) {
     service_say(c, "stack %s: roll back to revision %" PRIu64, plan->stack, plan->to);
     for (size_t i = 0; i < plan->n_services; i++)
         service_say(c, "%s: %s", plan->services[i]->name, plan->services[i]->action);
+    for (size_t i = 0; i < plan->n_volumes; i++) {
+        const Conclave__Stacks__VolumeRestore *v = plan->volumes[i];
+        char time[32];
+        service_say(c, "%s: restore the data of %.19sZ (%s %s on %s)", v->name, wall_text(v->data_wall_ms, time),
+                    v->kind, v->point, v->machine);
+    }
     for (size_t i = 0; i < plan->n_notes; i++)
         stack_report("note: %s", plan->notes[i]);
     for (size_t i = 0; i < plan->n_warnings; i++)
@@ -97,11 +121,12 @@ static int plan_submit(struct rollback *r, Plan *plan) {
     bool unsure = false;
     int rc = rollback_send(r, plan, &result, &unsure);
     c->sent = rc == 0 || unsure;
-    if (rc == 0 && result->revision == plan->revision) result->changed = false; /* only the ticket was recorded */
+    bool only_took_ticket = rc == 0 && result->revision == plan->revision && !result->job;
+    if (only_took_ticket) result->changed = false;
     if (rc == 0) *plan = *result;
     if (rc == 0 || !unsure) return rc;
     const struct err refusal = c->err;
-    if (rc == ERR_NO_QUORUM || stack_history_get(&r->stack, &c->arena, &history))
+    if (rc == ERR_NO_QUORUM || plan->n_volumes || stack_history_get(&r->stack, &c->arena, &history))
         return err_wrap(&c->err, "the rollback may have been applied (see conclave stack history)");
     const RevisionRow *next = history_revision(history, ++plan->revision);
     c->err = refusal;
@@ -166,22 +191,41 @@ static int verdict_follow(struct rollback *r, const Plan *plan) {
     return interrupted() ? EXIT_INTERRUPTED : 1;
 }
 
+/* Updates the plan's revision, which a rollback with data records only when it replaces the data. */
+static int data_follow(struct rollback *r, Plan *plan) {
+    struct service_client *c = &r->client;
+    VolumeJob *job = NULL;
+    bool has_replaced = false;
+    int rc = volume_job_await(c, plan->job, r->waiting.ms, &job);
+    if (job && job->revision) plan->revision = job->revision;
+    if (rc) return rc;
+    restored_volumes_print(c, job);
+    for (size_t i = 0; i < job->n_volumes; i++)
+        has_replaced |= job->volumes[i]->replaced != NULL;
+    if (r->with_data && has_replaced)
+        stack_report("to undo this, run: conclave stack rollback %s%s --with-data --to %" PRIu64, plan->stack,
+                     role_argument(c, plan->role), job->from_revision);
+    return 0;
+}
+
 static int rollback(struct rollback *r, const char *operand) {
     struct service_client *c = &r->client;
     Plan *plan = NULL;
-    bool unsure = false;
     if (r->from_files && r->plan_only)
         return err_set(&c->err, ERR_INVALID, "--from-files and --plan cannot be combined");
     int rc = stack_ref_find(&r->project, operand, &r->stack);
     if (rc == 0 && !r->plan_only) rc = order_begin(c);
     if (rc == 0 && !r->plan_only && r->secrets.keep) rc = keep_secrets_check(c);
-    if (rc == 0) rc = rollback_send(r, NULL, &plan, &unsure);
+    if (rc == 0 && r->with_data) rc = points_require(c);
+    if (rc == 0) rc = plan_get(r, &plan);
     if (rc) return rc;
     c->role = r->stack.role = plan->role;
     if (r->from_files && (rc = values_supply(r, &plan))) return rc;
     rc = plan_execute(r, &plan);
     if (rc) return rc;
+    if (plan->job && !r->waiting.detach) rc = data_follow(r, plan);
     if (c->o.output != OUTPUT_TABLE) print_row(&plan->base);
+    if (rc) return rc;
     if (plan->n_obstacles) return err_set(&c->err, ERR_EXISTS, "no service was changed");
     if (r->plan_only) return 0;
     if (plan->changed && !r->waiting.detach) return verdict_follow(r, plan);
@@ -190,11 +234,14 @@ static int rollback(struct rollback *r, const char *operand) {
     return 0;
 }
 
-CLI_COMMAND("stack", "rollback", stack_rollback_main, "[STACK]", .help = "restore an earlier revision of a whole stack",
-            .about = "By default, this undoes the last deployment, or restores a stack that was removed in the last 24 "
-                     "hours.\nIt does not rerun jobs, delete volumes or undo changes to data.",
-            .examples = "conclave stack rollback\n"
-                        "conclave stack rollback shop --to 3 --plan\n");
+CLI_COMMAND(
+    "stack", "rollback", stack_rollback_main, "[STACK]", .help = "restore an earlier revision of a whole stack",
+    .about =
+        "By default, this undoes the last deployment, or restores a stack that was removed in the last 24 "
+        "hours.\nRemoved volumes come back from the trash. Other data changes only with --with-data. No job is rerun.",
+    .examples = "conclave stack rollback\n"
+                "conclave stack rollback --with-data\n"
+                "conclave stack rollback shop --to 3 --plan\n");
 int stack_rollback_main(int argc, char **argv) {
     static struct rollback r = {.project.client = &r.client};
     const struct flag table[] = {
@@ -203,7 +250,8 @@ int stack_rollback_main(int argc, char **argv) {
         STACK_ROLE_FLAG(r.client),
         {"to", FLAG_U64, &r.to, 1, UINT32_MAX, false, "REVISION", "revision to restore; see conclave stack history"},
         {"force", FLAG_BOOL, &r.force, 0, 0, false, "",
-         "downgrade an image even if a newer one has written to the service's volume"},
+         "downgrade an image even if a newer one has written to its volume; skip data that cannot be restored"},
+        {"with-data", FLAG_BOOL, &r.with_data, .help = "also restore the snapshots from before the undone deployment"},
         ROLLBACK_SECRETS_FLAGS(r.secrets),
         {"from-files", FLAG_BOOL, &r.from_files, 0, 0, false, "",
          "upload missing secrets and configs from the files that the Compose file names"},

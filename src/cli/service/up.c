@@ -410,7 +410,20 @@ int up_plan(struct up *u) {
         stale_plan_retry(u, plan_make(u, &u->together), NULL))
         return err_wrap(&c->err, "nothing was changed");
     if (p->is_stack && !u->ignore_orphans) rc = orphans_plan(p, u->changes, u->count, u->remove_orphans, &u->orphans);
-    return rc ? rc : images_require(u);
+    if (rc == 0) rc = images_require(u);
+    if (rc) return rc;
+    return protection_plan_make(p, (struct planned_services){u->changes, u->keeps_version, u->count}, u->no_snapshot,
+                                &u->protection);
+}
+
+bool up_needs_checks(const struct up *u) {
+    return u->orphans.before.count || u->plain.count || u->protection.takes_snapshot;
+}
+
+int up_protect(struct up *u) {
+    if (u->plan_only) return 0;
+    int rc = protection_snapshots_take(u->project, &u->protection);
+    return rc ? rc : protection_settings_store(u->project, &u->protection);
 }
 
 /* The plan checks a single service without the dependencies of the others, and without its new secrets. */
@@ -527,8 +540,9 @@ static int up(struct up *u, struct stack_texts names) {
     if (rc == 0) rc = project_role_apply(u->project);
     if (rc == 0) rc = up_plan(u);
     if (rc || u->plan_only) return rc;
-    if (u->client->ticket && (u->orphans.before.count || u->plain.count)) rc = up_stage(u);
-    if (rc == 0 && (u->orphans.before.count || u->plain.count)) rc = up_starts_check(u);
+    if (u->client->ticket && up_needs_checks(u)) rc = up_stage(u);
+    if (rc == 0 && up_needs_checks(u)) rc = up_starts_check(u);
+    if (rc == 0) rc = up_protect(u);
     if (rc == 0) rc = up_apply(u);
     if (rc) values_withdraw(u->client, &u->values);
     return rc ? rc : up_await(u);

@@ -9,6 +9,7 @@
 #include "cli/service/image_builds.h"
 #include "cli/service/note_filter.h"
 #include "cli/service/orphans.h"
+#include "cli/service/points/protection.h"
 #include "cli/service/stack_values.h"
 #include "cli/service/take_over.h"
 
@@ -19,7 +20,7 @@ struct up {
     struct deployment deployment;
     struct image_builds images;
     struct stack_texts names; /* of the services on the command line */
-    bool take_route, plan_only, remove_orphans, ignore_orphans, no_deps, no_start;
+    bool take_route, plan_only, remove_orphans, ignore_orphans, no_deps, no_start, no_snapshot;
     bool no_recreate; /* an existing service keeps its specification */
 
     /* Set by up_plan, with dependencies first. */
@@ -36,6 +37,7 @@ struct up {
     struct take_over plain;
     struct orphans orphans;
     struct values_plan values;
+    struct protection_plan protection;
     struct note_filter notes;
     bool differs, starts;                  /* some service does */
     bool together;                         /* the masters take all puts in one request */
@@ -51,6 +53,8 @@ struct up {
          .help = "remove stack services that are no longer defined in the file"},                                      \
         {"take-route", FLAG_BOOL, &(u).take_route, .value = "",                                                        \
          .help = "take Traefik routes that another stack in the same role also defines"},                              \
+        {"no-snapshot", FLAG_BOOL, &(u).no_snapshot, .value = "",                                                      \
+         .help = "skip the snapshot that x-backup takes before a migration or an image change"},                       \
         {"atomic", FLAG_BOOL, &(u).deployment.atomic, .value = "",                                                     \
          .help = "roll the whole stack back if any part of the deployment fails"},                                     \
     {                                                                                                                  \
@@ -65,6 +69,10 @@ int up_plan(struct up *u);
 int up_stage(struct up *u);
 /* Fails if a changed service is certain not to start. Call it before stopping or removing a service. */
 int up_starts_check(struct up *u);
+/* Whether the plan removes a service or takes a snapshot before its puts, and so needs the previous two phases. */
+bool up_needs_checks(const struct up *u);
+/* Takes the snapshot before a risky deployment, and stores the x-backup settings. Call it before any other change. */
+int up_protect(struct up *u);
 /* Makes the planned changes. If this or up_stage fails, the caller must call values_withdraw. */
 int up_apply(struct up *u);
 /* Waits for them as `waiting` says, and removes the orphans that the new services replace. */

@@ -23,6 +23,10 @@ static struct machine machine_resolve(const struct service_client *c, const char
     return (struct machine){lookup_has_name((const Conclave__Admin__Agent *)agent, typed) ? id : typed, id};
 }
 
+const char *volume_machine_filter(const struct service_client *c, const char *machine, struct arena *arena) {
+    return machine_resolve(c, machine, arena).asked;
+}
+
 static bool machine_is(struct machine m, const char *id, const char *host) {
     if (m.id && id) return !strcmp(m.id, id);
     return m.asked && ((id && !strcmp(m.asked, id)) || (host && !strcmp(m.asked, host)));
@@ -142,6 +146,7 @@ int volume_send(struct service_client *c, const VolumeRow *volume, enum api_id a
         body.service = (char *)members->service;
         body.side = (char *)members->side;
         body.has_repair = body.repair = members->repair;
+        body.has_purge = body.purge = members->purge;
     }
     int rc =
         service_post(c, api_variant(action, API_BODY(move_volume, &body, ret, .number = volume->number)), ret_unsure);

@@ -38,12 +38,14 @@ enum volume_side {
 enum volume_side volume_side_on(struct service_client *c, const VolumeRow *volume, const char *machine);
 /* Whether a machine, which is named as in a query, is the agent with this ID and host name. */
 bool volume_machine_matches(struct service_client *c, const char *machine, const char *agent_id, const char *host);
+/* Returns the argument `machine` that selects this machine, which is named as in a query and may be NULL. */
+const char *volume_machine_filter(const struct service_client *c, const char *machine, struct arena *arena);
 /* Returns the row of that number, or NULL. */
 VolumeRow *volume_of_number(const VolumeList *list, uint64_t number);
 
 struct volume_body { /* NULL: the member is left out */
     const char *machine, *service, *side;
-    bool repair;
+    bool repair, purge;
 };
 /* Sends one of the operations that take a VolumeChange. `members` may be NULL. */
 int volume_send(struct service_client *c, const VolumeRow *volume, enum api_id action,

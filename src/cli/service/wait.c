@@ -605,10 +605,11 @@ static int watch_look(struct watch *w, bool alone) {
         w->health_told = service_health_tell(w->c, view);
         w->probed_ms = clock_mono_ms();
     }
-    if (w->outcome != GOES_ON && w->c->o.output != OUTPUT_TABLE) {
+    bool prints = w->outcome != GOES_ON && !w->c->omits_rows;
+    if (prints && w->c->o.output != OUTPUT_TABLE) {
         if (view) print_row(&view->services[0]->base);
         if (!view) removed_print(w->awaited.name);
-    } else if (w->outcome == SUCCEEDED && view && w->steady_ms && alone && view->n_copies <= COPIES_SHOWN) {
+    } else if (prints && w->outcome == SUCCEEDED && view && w->steady_ms && alone && view->n_copies <= COPIES_SHOWN) {
         service_copies_print(view);
     }
     arena_done(&arena);

@@ -1,17 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
- * conclave volume rm, choose and abandon. */
+ * conclave volume choose and abandon. */
 #include <stdio.h>
 #include <string.h>
 
-#include "base/clock.h"
-#include "cli/volume/remove.h"
-#include "cli/volume/unknown.h"
-#include "cli/term/interrupt.h"
-#include "cli/term/print.h"
 #include "cli/service/volume_find.h"
-
-#define LOOK_MS    100
-#define REMOVAL_MS 30000 /* then the command leaves the removal to the agent */
+#include "cli/term/print.h"
 
 struct change {
     struct service_client client;
@@ -25,81 +18,9 @@ static int change_send(struct service_client *c, const VolumeRow *volume, enum a
     Conclave__Catalog__VolumeChanged *changed = NULL;
     bool unsure = false;
     int rc = volume_send(c, volume, action, body, &changed, &unsure);
-    if (rc == ERR_NOT_FOUND && unsure && action == API_delete_volume) return 0; /* the first attempt has removed it */
     if (rc == 0 && c->o.output != OUTPUT_TABLE) print_row(&changed->base);
     return rc;
 }
-
-/* ---- rm ---- */
-
-/* A name alone must not delete the data when its owner means the old directory of a move. */
-static int only_one_check(struct change *ch) {
-    VolumeList *list = NULL;
-    const struct volume_query same = {.name = ch->volume->name, .role = ch->volume->role};
-    int rc = ch->query.machine ? 0 : volumes_get(&ch->client, &same, &ch->client.arena, &list);
-    if (rc || !list || list->n_volumes < 2) return rc;
-    return err_set(&ch->client.err, ERR_EXISTS,
-                   "%.40s exists on both %.40s (%s) and %.40s (%s); select one with --machine", same.name,
-                   list->volumes[0]->machine, list->volumes[0]->state, list->volumes[1]->machine,
-                   list->volumes[1]->state);
-}
-
-/* Returns 1 while the record is there, and 0 when it is gone. */
-static int removal_look(struct service_client *c, const VolumeRow *v) {
-    const struct volume_query same = {.name = v->name, .role = v->role};
-    VolumeList *list = NULL;
-    struct arena arena;
-    arena_init(&arena, CLIENT_ANSWER_MAX);
-    int rc = volumes_get(c, &same, &arena, &list);
-    if (rc == 0) rc = volume_of_number(list, v->number) != NULL;
-    arena_done(&arena);
-    return rc;
-}
-
-int volume_remove(struct service_client *c, const VolumeRow *v) {
-    int rc = change_send(c, v, API_delete_volume, NULL);
-    if (rc) return rc;
-    for (uint64_t end_ms = clock_mono_ms() + REMOVAL_MS; (rc = removal_look(c, v)) == 1; interrupt_sleep_ms(LOOK_MS))
-        if (!v->reachable || clock_mono_ms() >= end_ms) {
-            service_say(c, "%s on %s: its agent deletes it as soon as it can; conclave volume ls shows it until then",
-                        v->name, v->machine);
-            return 0;
-        }
-    if (rc == 0)
-        service_say(c, "%s on %s: %s", v->name, v->machine,
-                    *v->name == '/' ? "forgotten; the files of a host path stay where they are"
-                    : v->reachable  ? "deleted"
-                                    : "forgotten; the directory stays on that machine, which was given up");
-    return rc;
-}
-
-CLI_COMMAND("volume", "rm", volume_rm_main, "VOLUME [VOLUME...]", .help = "delete a volume that no service uses");
-int volume_rm_main(int argc, char **argv) {
-    static struct change ch;
-    bool unknown = false;
-    const struct flag table[] = {
-        OPTION_FLAGS(ch.client.o),
-        VOLUME_FLAGS(ch.query),
-        {"unknown", FLAG_BOOL, &unknown, .help = "delete a replica that conclave volume ls --unknown lists"},
-        {"force,f", FLAG_ABSENT,
-         .help = "a volume cannot be deleted while a service uses it; remove the service first"},
-        {0}};
-    int rest, code, rc = 0;
-    if (service_client_begin(&ch.client, table, argc, argv, &rest, &code)) return code;
-    for (; rest < argc && rc == 0; rest++) {
-        ch.query.name = argv[rest];
-        if (unknown) {
-            rc = unknown_replica_remove(&ch.client, &ch.query);
-            continue;
-        }
-        rc = volume_find(&ch.client, &ch.query, &ch.volume);
-        if (rc == 0) rc = only_one_check(&ch);
-        if (rc == 0) rc = volume_remove(&ch.client, ch.volume);
-    }
-    return service_client_end(&ch.client, rc);
-}
-
-/* ---- choose and abandon ---- */
 
 static bool is_in_doubt(const Conclave__Catalog__Replication *r) {
     return !strcmp(r->state, "waiting") || !strcmp(r->state, "unconfirmed") || r->rolled_back;

@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Deletes a volume, for `volume rm` and `compose down --volumes`. */
+ * Removes a volume, for `volume rm` and the Compose commands. */
 #ifndef CONCLAVE_CLI_VOLUME_REMOVE_H
 #define CONCLAVE_CLI_VOLUME_REMOVE_H
 
 #include "cli/service/volume_find.h"
 
-/* Waits for the deletion, and prints the result. ERR_EXISTS: the volume is in use. */
-int volume_remove(struct service_client *c, const VolumeRow *v);
+/* Waits for the removal, and prints the result and how to undo it. Sets *ret_trashed, which may be NULL, if the data
+ * goes to the trash. ERR_EXISTS: the volume is in use. */
+int volume_remove(struct service_client *c, const VolumeRow *v, bool *ret_trashed);
+/* Returns 0 once a removed volume is no longer listed, 1 if its agent is unreachable or too slow, or an error. */
+int volume_removal_await(struct service_client *c, const VolumeRow *v);
 
 #endif

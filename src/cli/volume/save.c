@@ -14,6 +14,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "cli/client/api.h"
+#include "cli/service/points/client.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/print.h"
 #include "cli/volume/transfer.h"
@@ -25,7 +26,10 @@
 struct save {
     struct service_client client;
     struct volume_query query;
-    bool live;
+    bool live, snapshot;
+    uint64_t max_pause_ms;
+    const char *from;
+    const PointRow *point; /* that is saved instead of the volume, or NULL */
     const char *file;
     char path[PATH_MAX], partial[PATH_MAX + 32]; /* "": it writes to a pipe or a device */
     FILE *out;
@@ -103,9 +107,11 @@ static bool on_data(void *ctx, const uint8_t *data, size_t len) {
 /* Another master is asked only as long as nothing has been written. */
 static int stream_get(struct save *s, const VolumeRow *v, struct err *err) {
     const struct options *o = &s->client.o;
-    const struct api_call *call =
-        API(export_volume, NULL, .agent = v->agent_id, .role = v->role, .name = v->name, .while_in_use = s->live);
-    struct api_encoded encoded = api_encode(call, &(struct request){.timeout_ms = TRANSFER_SILENCE_MS});
+    const struct api_call *call = API(export_volume, NULL, .agent = v->agent_id, .role = v->role, .name = v->name,
+                                      .while_in_use = s->live, .point = s->point ? s->point->id : NULL);
+    /* A follower may not know a new snapshot yet. */
+    const struct request how = {.timeout_ms = TRANSFER_SILENCE_MS, .headers = {s->point ? READ_LINEARIZABLE : NULL}};
+    struct api_encoded encoded = api_encode(call, &how);
     int rc = ERR_CLOSED;
     for (size_t i = 0; i < o->master_count && !s->begun && !interrupted(); i++) {
         rc = client_bytes(o->masters[i], &encoded.request, on_data, s, err);
@@ -138,14 +144,49 @@ int volume_download(const struct options *o, const VolumeRow *volume, FILE *out,
 
 static void saved_tell(const struct save *s, const VolumeRow *v) {
     char size[24], time[32];
-    if (s->out != stdout && s->client.o.output != OUTPUT_TABLE) print_row(&v->base);
+    if (s->out != stdout && s->client.o.output != OUTPUT_TABLE) print_row(s->point ? &s->point->base : &v->base);
     fprintf(s->out == stdout || s->client.o.output != OUTPUT_TABLE ? stderr : stdout, "%s on %s: saved %s in %s%s\n",
             v->name, v->machine, size_text(s->reader.bytes, size),
             duration_text((int64_t)(clock_mono_ms() - s->progress.begun_ms), time),
             s->live ? "; files modified during the save may be inconsistent" : "");
 }
 
-static int volume_save(struct save *s) {
+/* ---- the source ---- */
+
+/* Selects a restore point, and describes it in the fields of `ret` that a transfer uses. */
+static int point_select(struct save *s, const struct volume_query *q, const char *id, VolumeRow *ret) {
+    PointRow *point = NULL;
+    int rc = point_find(&s->client, q, id, &point);
+    if (rc) return rc;
+    if (strcmp(point->state, "available") != 0)
+        return err_set(&s->client.err, ERR_EXISTS, "restore point %s on %.64s is %s; see conclave volume history",
+                       point->id, point->machine, point->state);
+    s->point = point;
+    *ret = (VolumeRow){.name = point->volume,
+                       .role = point->role,
+                       .machine = point->machine,
+                       .agent_id = point->agent_id,
+                       .bytes = point->bytes};
+    return 0;
+}
+
+static int snapshot_select(struct save *s, VolumeRow *v) {
+    const struct snapshot_request request = {&v, 1, .max_pause_ms = s->max_pause_ms, .temporary = true};
+    VolumeJob *job = NULL;
+    int rc = snapshot_take(&s->client, &request, &job);
+    if (rc) return rc;
+    if (job->n_volumes != 1) return err_set(&s->client.err, ERR_PARSE, "the master returned an incomplete snapshot");
+    return point_select(s, &(struct volume_query){.name = v->name, .role = v->role}, job->volumes[0]->point, v);
+}
+
+/* A failure is harmless, because a temporary snapshot expires. */
+static void snapshot_release(struct save *s) {
+    struct err ignored;
+    if (s->snapshot && s->point)
+        (void)api_change(&s->client.o, API(delete_restore_point, NULL, .point = s->point->id), NULL, &ignored);
+}
+
+static int volume_select(struct save *s, VolumeRow *ret) {
     struct err *err = &s->client.err;
     VolumeRow *v = NULL;
     int rc = volume_find(&s->client, &s->query, &v);
@@ -162,29 +203,45 @@ static int volume_save(struct save *s) {
                        "the directory of volume %.60s has been replaced; see conclave volume show for next steps, or "
                        "pass --machine %.60s to save it anyway",
                        v->name, v->machine);
+    *ret = *v;
+    return 0;
+}
+
+static int volume_save(struct save *s) {
+    struct err *err = &s->client.err;
+    VolumeRow source, *v = &source;
+    if (s->live + s->snapshot + (s->from != NULL) > 1)
+        return err_set(err, ERR_INVALID, "specify only one of --snapshot, --from and --live");
+    if (s->max_pause_ms && !s->snapshot) return err_set(err, ERR_INVALID, "--max-pause requires --snapshot");
+    int rc = s->from ? point_select(s, &s->query, s->from, v) : volume_select(s, v);
+    if (rc) return rc;
     stream_begin(s, v, "saved");
     interrupt_catch();
     interrupt_catch_hangup();
     rc = output_open(s, err);
+    if (rc == 0 && s->snapshot) rc = snapshot_select(s, v);
     if (rc == 0) rc = stream_get(s, v, err);
     if (rc == 0) rc = output_finish(s, err);
     if (rc == 0) saved_tell(s, v);
     if (rc && s->out) output_spoil(s);
     if (s->out && s->out != stdout) (void)fclose(s->out);
+    snapshot_release(s);
     buf_done(&s->held);
     volume_reader_done(&s->reader);
     return rc && interrupted() && !s->sys ? EXIT_INTERRUPTED : rc;
 }
 
 CLI_COMMAND("volume", "save", volume_save_main, "VOLUME FILE", .help = "save a volume's files to a tar archive",
-            .about =
-                "Use - as FILE for standard output. Stop the tasks that write to the volume first, or pass --live.\nAn "
-                "existing FILE is overwritten. The archive is not compressed, regardless of its file extension.");
+            .about = "Use - as FILE for standard output. If tasks are writing to the volume, pass --snapshot.\nAn "
+                     "existing FILE is overwritten. The archive is not compressed, regardless of its file extension.");
 int volume_save_main(int argc, char **argv) {
     static struct save s = {.query.any_side = true}; /* A script that names a machine outlives a failover. */
     const struct flag table[] = {
         OPTION_FLAGS(s.client.o),
         VOLUME_FLAGS(s.query),
+        {"snapshot", FLAG_BOOL, &s.snapshot, .help = "save a consistent, temporary snapshot while the services run"},
+        MAX_PAUSE_FLAG(s.max_pause_ms),
+        {"from", FLAG_STRING, &s.from, 1, 64, false, "POINT", "save this restore point; see conclave volume history"},
         {"live", FLAG_BOOL, &s.live, 0, 0, false, "",
          "save even while a task is writing to the volume; a database saved this way may be unusable"},
         {0}};

@@ -35,6 +35,7 @@ static const char *users_cell(const void *row, char ret[CELL_BYTES]) {
 static const char *state_cell(const void *row, char ret[CELL_BYTES]) {
     const VolumeRow *v = row;
     char size[24];
+    if (v->restore_job) return "restoring";
     if (v->moving_to && v->replication) return cell_printf(ret, "moving to %.40s", v->moving_to);
     if (v->moving_to) return cell_printf(ret, "moving to %.40s, %s", v->moving_to, size_text(v->copied_bytes, size));
     return cell_printf(ret, "%.20s%s", v->state, v->reachable ? "" : ", away");
@@ -65,7 +66,7 @@ static const char *note_cell(const void *row, char ret[CELL_BYTES]) {
     const VolumeRow *v = row;
     (void)ret;
     bool grows = v->replication && v->replication->has_wanted_size;
-    return v->trouble || v->move_failure || grows ? v->reason : NULL;
+    return v->trouble || v->move_failure || v->restore_job || grows ? v->reason : NULL;
 }
 
 static const struct column columns[] = {

@@ -7,6 +7,7 @@
 #include "base/alarms.h"
 #include "base/clock.h"
 #include "scheduler/api/alarms.h"
+#include "scheduler/api/points/point_alarms.h"
 #include "scheduler/api/volumes/volume_advice.h"
 #include "scheduler/agents/agents.h"
 #include "scheduler/frameworks/events.h"
@@ -96,6 +97,7 @@ void api_alarms_collect(const struct call *call, struct alarms *ret) {
     keyring_alarms(parts->lead->keyring, ret);
     planning_alarms(parts->planning, ret);
     if (parts->lead->current) volume_alarms(parts->lead->state, ret);
+    if (parts->lead->current) point_alarms(parts->lead->state, clock_wall_ms(), ret);
     if (parts->lead->current) alarms_of_join_tokens(parts->lead->state, ret);
     notifier_alarms(parts->notifier, ret);
     if (parts->lead->current && state_principals_unconfirmed(parts->lead->state))

@@ -157,6 +157,13 @@ const void *call_body(const struct call *call, struct err *err) {
     return json_parse_exact(operation->request, text, len, call->arena, &message, err) ? NULL : message;
 }
 
+const void *call_body_or_reply(const struct call *call) {
+    struct err err;
+    const void *body = call_body(call, &err);
+    if (!body) call_reply_text(call, err_http_status(err.code), err.text);
+    return body;
+}
+
 void reply_proposal_refused(struct http_exchange *x, int rc) {
     if (rc == ERR_LIMIT)
         http_reply_text(x, 413, "The call exceeds the replicated log's 1 MiB size limit");

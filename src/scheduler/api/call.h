@@ -67,6 +67,8 @@ bool call_query_text(const struct call *call, const char *name, char *ret, size_
 bool call_query_forward(const struct call *call, struct buf *target);
 /* Parses the body as the operation's request message into the call's arena. Unknown fields are an error. */
 const void *call_body(const struct call *call, struct err *err);
+/* The same, but returns NULL after sending the error response. */
+const void *call_body_or_reply(const struct call *call);
 
 /* Replies with an error that has a specific enum err_cause. */
 void call_reply_cause(const struct call *call, int status, int cause, const char *text);

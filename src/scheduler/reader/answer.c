@@ -28,6 +28,7 @@
 #include "scheduler/reader/survival/survival.h"
 #include "scheduler/reader/proxy/routing.h"
 #include "scheduler/reader/proxy/traefik.h"
+#include "scheduler/reader/volumes/point_rows.h"
 #include "scheduler/reader/volumes/volume_rows.h"
 #include "wire/prometheus.h"
 
@@ -141,6 +142,7 @@ static const struct {
     [QUESTION_FRAMEWORK_ROWS] = {rows_frameworks, 0, NULL},
     [QUESTION_MACHINES] = {machines_write, SOFT_AGENTS, NULL},
     [QUESTION_VOLUMES] = {volumes_write, 0, NULL},
+    [QUESTION_POINTS] = {points_write, 0, NULL},
     [QUESTION_SURVIVAL] = {survival_write, SOFT_AGENTS | SOFT_MEMBERS, NULL},
     [QUESTION_STACKS] = {stacks_write, SOFT_AGENTS | SOFT_MEMBERS, NULL},
     [QUESTION_RESERVATIONS] = {reservations_write, 0, NULL},

@@ -8,6 +8,7 @@
 #include "scheduler/planner/weight.h"
 #include "scheduler/reader/proxy/routing.h"
 #include "scheduler/state/batches/batches.h"
+#include "scheduler/state/points/points.h"
 #include "services/spec/spec_failover.h"
 
 #define SHORT_ROWS   100   /* written; a row of an agent or task has some 650 bytes */
@@ -221,7 +222,7 @@ static bool services_are_short(const struct question *q, const struct state *sta
     if (q->kind == QUESTION_TARGETS) return services + slots <= SHORT_ROWS;
     if (q->kind == QUESTION_APPS) return APP_ROWS * services + slots <= SHORT_ROWS;
     if (q->kind == QUESTION_WHY || q->kind == QUESTION_DEMAND || q->kind == QUESTION_TROUBLES) written += agents;
-    if (q->kind == QUESTION_SERVICE_METRICS) written += state_volume_count(state);
+    if (q->kind == QUESTION_SERVICE_METRICS) written += state_volume_count(state) + state_point_count(state);
     if (q->kind == QUESTION_SERVICES && q->copies) written += slots;
     if (q->kind == QUESTION_SERVICE && one) {
         written += paged;
@@ -308,6 +309,10 @@ bool question_is_short(const struct question *q, const struct state *state) {
     case QUESTION_VOLUMES: /* each row looks at the tasks of its machine */
         written = state_volume_count(state);
         passed = written * (COMPARED + counts.tasks_live);
+        break;
+    case QUESTION_POINTS:
+        written = state_point_count(state);
+        passed = written * COMPARED;
         break;
     case QUESTION_SURVIVAL:
         return survival_is_short(state, agents, tasks);

@@ -38,6 +38,7 @@ const struct stack_key stack_volume_keys[] = {
     LOOKED_UP("name"),
     LOOKED_UP("external"),
     LOOKED_UP("driver_opts"),
+    LOOKED_UP("x-backup"),
     LOOKED_UP("x-keep"),
     LOOKED_UP("x-per-copy"),
     LOOKED_UP("x-replicated"),

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "services/compose/keys.h"
 
+#include "services/compose/backup.h"
 #include "services/compose/failover.h"
 #include "services/compose/host_mounts.h"
 #include "services/compose/key_rows.h"
@@ -205,6 +206,7 @@ const struct stack_key stack_top_keys[] = {
     LOOKED_UP("name"),
     LOOKED_UP("include"),
     READ(STACK_FAILOVER_KEY, stack_failover_read),
+    LOOKED_UP(STACK_BACKUP_KEY),
     READ("volumes", stack_volumes_read),
 
     READ("configs", stack_values_declare),
@@ -218,7 +220,17 @@ const struct stack_key stack_top_keys[] = {
 };
 
 void (*const stack_steps[])(struct stack_reader *r) = {
-    stack_health_step,  stack_volumes_from_step, stack_networks_step,  stack_relative_step,
-    stack_beside_step,  stack_order_step,        stack_resources_step, stack_host_mounts_step,
-    stack_storage_step, stack_replicas_step,     stack_failover_step,  NULL,
+    stack_health_step,
+    stack_volumes_from_step,
+    stack_networks_step,
+    stack_relative_step,
+    stack_beside_step,
+    stack_order_step,
+    stack_resources_step,
+    stack_host_mounts_step,
+    stack_storage_step,
+    stack_replicas_step,
+    stack_failover_step,
+    stack_backup_step,
+    NULL,
 };

@@ -3,6 +3,7 @@
  * extend, then it is merged onto what it includes, and at last onto the files before it. */
 #include <ctype.h>
 
+#include "services/compose/backup.h"
 #include "services/compose/extras.h"
 #include "services/compose/failover.h"
 #include "services/compose/keys.h"
@@ -70,7 +71,8 @@ static const struct tree *value_copy(struct stack_reader *r, const struct tree_i
         placed.origin = item->origin;
         if (depth == 0 && inner->key && stack_key_resembles_failover(inner))
             stack_note(r, &placed, "%.60s: " STACK_FAILOVER_HINT, inner->key);
-        if (depth == 0 && is_unread_extension(inner) && !(extras && extras->wants_model)) continue;
+        bool is_unread = depth == 0 && is_unread_extension(inner) && !stack_backup_key_check(r, &placed);
+        if (is_unread && !(extras && extras->wants_model)) continue;
         size_t entered = depth > 1 && inner->key ? stack_enter(r, inner->key) : strlen(r->path);
         const struct tree *value = value_copy(r, &placed, depth + 1);
         stack_leave(r, entered);

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/saved_text.h"
+#include "services/compose/backup.h"
 #include "services/compose/failover.h"
 #include "services/compose/load.h"
 #include "services/compose/replicas.h"
@@ -222,6 +223,7 @@ static int document_read(struct plain *p, const struct buf *text) {
     const struct tree_item *services = tree_find(r->top, "services"), *name = tree_find(r->top, "name");
     if ((rc = top_check(p, services))) return rc;
     if (name && name->value->kind == TREE_TEXT && *name->value->text) file->name = name->value->text;
+    r->stack->backup = stack_backup_read(r, &(struct tree_item){.value = r->top}, &p->variables);
     file->services = stack_alloc(r, services->value->count * sizeof *file->services);
     for (const struct tree_item *item = services->value->first; item && rc == 0; item = item->next)
         rc = service_read(p, item, &file->services[file->count++]);

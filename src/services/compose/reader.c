@@ -230,6 +230,7 @@ void stack_option(struct stack_reader *r, const struct tree_item *item, const ch
 /* Returns where an extension belongs that is easily put in another place, or NULL. */
 static const char *place_of(const char *key) {
     if (stack_is_among(key, "|x-replicated|x-size|x-keep|x-per-copy|")) return "a top-level volume definition";
+    if (stack_is_among(key, "|x-backup|")) return "the top level of the file, or a top-level volume definition";
     if (stack_is_among(key, "|x-failover|")) return "the top level of the file";
     return stack_is_among(key, "|x-exclusive|x-exclusive-lease|x-run-write|") ? "the service itself" : NULL;
 }

@@ -103,11 +103,23 @@ struct stack_remarks { /* by file and line; those of a plain file in the order i
     size_t count;
 };
 
+#define BACKUP_SCHEDULE_MAX 200 /* bytes */
+#define BACKUP_KEEP_MAX     1000
+#define BACKUP_PAUSE_MAX_MS 3600000
+
+struct stack_backup { /* the key x-backup */
+    bool is_set, enabled;
+    const char *schedule;        /* NULL: not given */
+    uint64_t keep, max_pause_ms; /* 0: not given */
+    const char *fault;           /* why the key is ignored, or NULL */
+};
+
 struct stack_volume { /* a named volume that some service mounts */
     struct stack_volume *next;
-    const char *key, *name; /* in the file, and in the cluster */
-    bool external;          /* it must exist already */
-    bool declared;          /* in the top-level volumes section */
+    const char *key, *name;     /* in the file, and in the cluster */
+    bool external;              /* it must exist already */
+    bool declared;              /* in the top-level volumes section */
+    struct stack_backup backup; /* its own key, completed from the top-level one */
 };
 
 struct stack_value { /* a secret or a config whose bytes the files have, or what lies beside them */
@@ -154,7 +166,7 @@ struct stack_build {               /* the key `build` of a service; paths are ab
     bool pull;                     /* always pull the base images */
 };
 
-struct stack { /* a plain file has only `file`, `mistakes` and `err` */
+struct stack { /* a plain file has only `file`, `backup`, `mistakes` and `err` */
     const char *name;
     const char *first_file;
     struct compose_file file;   /* the services that the profiles enable, under their names in the cluster */
@@ -163,6 +175,7 @@ struct stack { /* a plain file has only `file`, `mistakes` and `err` */
     const struct tree *defined; /* all services of the files */
     struct stack_volume *volumes;
     struct stack_value *values;
+    struct stack_backup backup;
     struct stack_remarks mistakes, notes;
     bool needs_cluster;   /* the result may depend on stack_request.cluster */
     bool corrected;       /* or on stack_request.uncorrected */

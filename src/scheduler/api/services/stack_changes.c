@@ -5,10 +5,12 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/err_cause.h"
 #include "base/name_set.h"
 #include "conclave/stacks.pb-c.h"
 #include "scheduler/api/changes/proposal.h"
 #include "scheduler/api/changes/response_formats.h"
+#include "scheduler/api/points/point_calls.h"
 #include "scheduler/api/run_rights.h"
 #include "scheduler/api/services/label_rights.h"
 #include "scheduler/api/services/port_claims.h"
@@ -18,6 +20,7 @@
 #include "scheduler/api/services/stack_calls.h"
 #include "scheduler/api/services/storage_rights.h"
 #include "scheduler/api/services/volume_quota.h"
+#include "scheduler/state/points/rollback_data.h"
 #include "scheduler/state/services/rollback.h"
 #include "scheduler/state/services/stack_plan.h"
 
@@ -41,14 +44,6 @@ static struct draft *draft_begin(const struct stack_record *stack, struct draft 
 static void propose(const struct call *call, struct draft *draft, const struct command *command) {
     call_propose_with(call, command, (struct proposal_options){.raw_draft = {draft->text.len, draft->text.data}});
     buf_done(&draft->text);
-}
-
-/* NULL: the call is answered. */
-static const void *body_read(const struct call *call) {
-    struct err err;
-    const void *body = call_body(call, &err);
-    if (!body) call_reply_text(call, err_http_status(err.code), err.text);
-    return body;
 }
 
 /* ---- rollback ---- */
@@ -126,11 +121,47 @@ static void warnings_write(struct json_writer *w, const struct state *state, con
     map_done(&named);
 }
 
+/* `job` is 0 for a dry run. */
+static void data_write(struct json_writer *w, const struct data_plan *data, uint64_t job) {
+    char id[POINT_ID_TEXT];
+    if (!data->count && !data->waits) return;
+    if (job) member_string(w, "job", point_id_text(job, id));
+    member_array(w, "volumes");
+    for (const struct data_item *item = data->items; item < data->items + data->count; item++) {
+        json_begin_object(w);
+        member_string(w, "name", item->name);
+        member_string(w, "point", point_id_text(item->point->id, id));
+        member_string(w, "kind", point_kind_word(item->point));
+        member_u64(w, "data_wall_ms", item->point->wall_ms);
+        member_string(w, "machine", item->point->machine);
+        json_end_object(w);
+    }
+    json_end_array(w);
+}
+
+static Conclave__Log__StackRollback command_of(const struct state *state, const struct revision *target,
+                                               const Conclave__Stacks__Rollback *body) {
+    const struct stack_record *stack = revision_stack(state, target);
+    Conclave__Log__StackRollback command = CONCLAVE__LOG__STACK_ROLLBACK__INIT;
+    command.stack = stack->name;
+    command.role = stack->role;
+    command.to = target->ordinal;
+    command.latest = stack_latest(stack)->number;
+    command.has_force = command.force = body->force;
+    command.has_ticket = body->ticket != 0;
+    command.ticket = body->ticket;
+    command.has_keep_secrets = command.keep_secrets = body->keep_secrets;
+    command.has_with_data = command.with_data = body->with_data;
+    command.has_job = state_keeps_points(state);
+    command.job = command.has_job ? volume_job_id_new() : 0;
+    return command;
+}
+
 static void rollback_plan(const struct call *call, const struct revision *target,
                           const Conclave__Stacks__Rollback *body) {
     const struct stack_record *stack = revision_stack(call->lead->state, target);
-    struct restore_plan *plan =
-        restore_plan_new(call->lead->state, target, body->force ? RESTORE_FORCED : RESTORE_MANUAL, body->keep_secrets);
+    Conclave__Log__StackRollback command = command_of(call->lead->state, target, body);
+    struct restore_plan *plan = restore_plan_of_command(call->lead->state, target, &command, NULL);
     struct err err;
     if (plan_check(call, plan, &err)) {
         call_reply_text(call, err_http_status(err.code), err.text);
@@ -140,27 +171,28 @@ static void rollback_plan(const struct call *call, const struct revision *target
         struct draft draft;
         plan_write(&draft_begin(stack, &draft)->w, target, plan);
         warnings_write(&draft.w, call->lead->state, plan);
+        data_write(&draft.w, &plan->data, body->dry_run ? 0 : command.job);
         if (body->dry_run) {
             stack_changed_reply(call, (ProtobufCBinaryData){draft.text.len, draft.text.data}, plan->changes,
                                 stack_latest(stack)->ordinal);
             buf_done(&draft.text);
         } else {
-            propose(call, &draft,
-                    COMMAND(stack_rollback, .stack = stack->name, .role = stack->role, .to = target->ordinal,
-                            .latest = stack_latest(stack)->number, .has_force = body->force, .force = body->force,
-                            .has_ticket = body->ticket != 0, .ticket = body->ticket,
-                            .has_keep_secrets = body->keep_secrets, .keep_secrets = body->keep_secrets));
+            propose(call, &draft, COMMAND_OF(stack_rollback, &command));
         }
     }
     restore_plan_free(plan);
 }
 
 void stack_rollback_serve(const struct call *call, const struct stack_record *stack) {
-    const Conclave__Stacks__Rollback *body = body_read(call);
+    const Conclave__Stacks__Rollback *body = call_body_or_reply(call);
     if (!body) return;
     const struct revision *target =
-        body->has_to ? stack_revision(stack, body->to) : stack_rollback_target(call->lead->state, stack);
-    if (body->has_if_revision && body->if_revision != stack_latest(stack)->ordinal)
+        body->with_data ? stack_data_rollback_default(stack) : stack_rollback_target(call->lead->state, stack);
+    if (body->has_to) target = stack_revision(stack, body->to);
+    if (body->with_data && !state_keeps_points(call->lead->state))
+        call_reply_cause(call, 409, ERR_CAUSE_LEVEL_TOO_LOW,
+                         "A rollback with data requires feature level 5: see conclave upgrade check");
+    else if (body->has_if_revision && body->if_revision != stack_latest(stack)->ordinal)
         call_reply_text(call, 412,
                         "The stack was modified by another request: see conclave stack history, and try again");
     else if (!target && body->has_to)
@@ -180,7 +212,7 @@ void stack_rollback_serve(const struct call *call, const struct stack_record *st
 
 /* An abort can roll back services that the caller may not deploy, so it is reserved for the deployment's author. */
 void stack_abort_serve(const struct call *call, const struct stack_record *stack) {
-    const Conclave__Stacks__Abort *body = body_read(call);
+    const Conclave__Stacks__Abort *body = call_body_or_reply(call);
     const struct revision *latest = stack_latest(stack);
     if (!body) return;
     if (latest->action != REVISION_UP || !body->ticket || latest->ticket != body->ticket)

@@ -39,6 +39,7 @@ static void revision_write(struct json_writer *w, const struct state *state, con
     member_bool(w, "atomic", r->atomic);
     number_write(w, "restored", r->restored);
     number_write(w, "ticket", r->ticket);
+    number_write(w, "saved_volumes", r->point_count);
     text_write(w, "failure", r->failure);
     stack_notes_write(w, r->notes);
     member_array(w, "services");

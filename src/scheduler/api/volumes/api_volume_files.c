@@ -9,6 +9,7 @@
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/relay.h"
 #include "scheduler/api/volumes/reserved_machines.h"
+#include "scheduler/reader/volumes/point_rows.h"
 #include "scheduler/state/quota.h"
 #include "scheduler/state/volumes/volumes.h"
 
@@ -25,6 +26,7 @@ static void archive_pass(const struct call *call, const struct agent *agent, con
     url_component(role, &target);
     (void)buf_append_str(&target, "&name=");
     url_component(call->args->name, &target);
+    if (*call->args->point) (void)buf_printf(&target, "&point=" POINT_ID_FORMAT, point_id_parse(call->args->point));
     (void)snprintf(name, sizeof name, "%s.tar", call->args->name);
     bool good = call_query_forward(call, &target);
     if (good && buf_append_byte(&target, '\0'))
@@ -48,6 +50,13 @@ static bool load_check(const struct call *call, const struct agent *agent, const
     return false;
 }
 
+/* An older agent would ignore the parameter, and send the live volume instead. */
+static bool stores_point(const struct call *call, const struct agent *agent) {
+    const struct point *point = state_point(call->lead->state, point_id_parse(call->args->point));
+    return point && !point->removing && agent_keeps_points(agent) && point_agent(call->lead->state, point) == agent &&
+           !strcmp(point->role, call->args->role) && !strcmp(point->name, call->args->name);
+}
+
 void serve_volume_archive(struct call *call) {
     const char *role = call->args->role, *id = call->args->agent;
     bool imports = call->operation->id == API_import_volume;
@@ -64,6 +73,8 @@ void serve_volume_archive(struct call *call) {
         call_reply_format(call, 409,
                           "%.64s does not report volumes: check for outdated versions with conclave upgrade check",
                           agent->hostname);
+    else if (*call->args->point && !stores_point(call, agent))
+        call_reply_format(call, 404, "Restore point not found on %.64s: see conclave volume history", agent->hostname);
     else if (agent->ephemeral && imports)
         call_reply_format(call, 409, "%.64s is ephemeral and cannot store persistent volumes: choose another machine",
                           agent->hostname);

@@ -12,6 +12,7 @@
 #include "scheduler/api/volumes/reserved_machines.h"
 #include "scheduler/planner/replica_plan.h"
 #include "scheduler/reader/misfits.h"
+#include "scheduler/state/points/points.h"
 #include "scheduler/state/volumes/replicas.h"
 
 void serve_list_volumes(struct call *call) {
@@ -89,6 +90,30 @@ static void repair_serve(const struct call *call, const struct volume *volume, b
                      NULL);
 }
 
+/* Returns why the volume's data would not go to the trash, or NULL. */
+static const char *no_trash_reason(const struct state *state, const struct volume *volume) {
+    const struct agent *agent = volume_agent(state, volume);
+    if (volume_is_path(volume)) return "the files of a host path stay where they are";
+    if (!agent || agent_given_up(agent)) return "its machine was given up";
+    if (!state_keeps_points(state)) return "the trash requires feature level 5";
+    if (volume->phase == VOLUME_REMOVING && volume->disposal != DISPOSAL_TRASH) return "it is already being deleted";
+    if (!state_config(state)->trash_keep_ms) return "the cluster setting trash_keep_ms is 0";
+    if (!agent_keeps_points(agent)) return "its agent runs an older release";
+    return volume->found == FOUND(MISSING) ? "its directory is missing" : NULL;
+}
+
+/* Below the level of the trash, every removal is a purge. */
+static void remove_serve(const struct call *call, const struct volume *volume, bool purge) {
+    const struct state *state = call->lead->state;
+    Conclave__Catalog__VolumeChanged draft = CONCLAVE__CATALOG__VOLUME_CHANGED__INIT;
+    draft.no_trash = (char *)(purge ? "it is purged" : no_trash_reason(state, volume));
+    draft.has_trash_ms = !draft.no_trash;
+    draft.trash_ms = state_config(state)->trash_keep_ms;
+    purge &= state_keeps_points(state);
+    call_propose(call, COMMAND(volume_remove, .volume = volume->number, .has_purge = purge, .purge = purge),
+                 &draft.base);
+}
+
 static int body_read(const struct call *call, enum api_id id, Conclave__Catalog__VolumeChange *ret, struct err *err) {
     const Conclave__Catalog__VolumeChange *body = call->request->body_len ? call_body(call, err) : ret;
     if (!body) return err->code;
@@ -103,6 +128,8 @@ static int body_read(const struct call *call, enum api_id id, Conclave__Catalog_
         return err_set(
             err, ERR_INVALID,
             "side: this field is only valid for the choose action, and must be primary, secondary or previous");
+    if (ret->has_purge && id != API_delete_volume)
+        return err_set(err, ERR_INVALID, "purge: this field is only valid for DELETE");
     if (ret->has_repair && id != API_verify_volume)
         return err_set(err, ERR_INVALID, "repair: this field is only valid for the verify action");
     return 0;
@@ -125,7 +152,7 @@ static void change_serve(const struct call *call, const struct volume *volume, e
     else if (rc)
         call_reply_text(call, err_http_status(err.code), err.text);
     else if (id == API_delete_volume)
-        call_propose(call, COMMAND(volume_remove, .volume = number), NULL);
+        remove_serve(call, volume, body.purge);
     else if (id == API_move_volume)
         move_serve(call, volume, body.machine);
     else if (id == API_cancel_volume_move)

@@ -9,6 +9,7 @@
 #include "scheduler/reader/services/copy_rows.h"
 #include "scheduler/reader/demand.h"
 #include "scheduler/reader/services/diagnosis.h"
+#include "scheduler/reader/volumes/point_rows.h"
 #include "scheduler/state/volumes/host_paths.h"
 #include "scheduler/state/networks.h"
 #include "scheduler/reader/machines.h"
@@ -429,6 +430,7 @@ void service_metrics_write(struct json_writer *w, const struct question *q, cons
     job_metrics_write(w, &l);
     failover_metrics_write(w, view, &l);
     volume_metrics_write(w, view);
+    point_metrics_write(w, view);
     demand_metrics_write(w, q, view);
     role_metrics_write(w, view);
     listing_done(&l);

@@ -6,8 +6,11 @@
 #include <string.h>
 
 #include "scheduler/reader/reservation_rows.h"
+#include "scheduler/reader/volumes/point_rows.h"
 #include "scheduler/reader/volumes/replica_reasons.h"
 #include "scheduler/reader/volumes/volume_reasons.h"
+#include "scheduler/state/points/protections.h"
+#include "scheduler/state/points/volume_jobs.h"
 #include "scheduler/state/volumes/host_paths.h"
 #include "services/spec/spec_subpaths.h"
 #include "wire/prometheus.h"
@@ -134,6 +137,8 @@ static void row_write(struct json_writer *w, const struct state *state, const st
     if (target) member_string(w, "moving_to", target->hostname);
     if (target) member_u64(w, "copied_bytes", v->copied);
     if (*v->failure) member_string(w, "move_failure", v->failure);
+    const struct volume_job *restore = state_volume_job(state, v->restore_job);
+    if (restore) member_string(w, "restore_job", point_id_text(restore->id, (char[POINT_ID_TEXT]){0}));
     json_end_object(w);
     buf_done(&reason);
 }
@@ -208,7 +213,14 @@ static void label_append(struct buf *ret, const char *key, const char *value) {
         if (*value == '"' || *value == '\\' || *value == '\n') (void)buf_append_byte(ret, '\\');
         (void)buf_append_byte(ret, *value == '\n' ? 'n' : (uint8_t)*value);
     }
-    (void)buf_append_str(ret, "\",");
+    (void)buf_append_byte(ret, '"');
+}
+
+void volume_series_begin(struct buf *ret, const char *metric, const char *role, const char *name) {
+    buf_clear(ret);
+    (void)buf_append_str(ret, metric);
+    label_append(ret, "{volume", name);
+    label_append(ret, ",role", role);
 }
 
 static double bytes_of(const struct state *state, const struct volume *v) {
@@ -235,6 +247,10 @@ static double synced_of(const struct state *state, const struct volume *v) {
     return volume_secondary_is_current(v) ? 1 : v->syncing ? v->synced_percent / 100.0 : 0;
 }
 
+static double snapshot_failed_of(const struct state *state, const struct volume *v) {
+    return volume_snapshot_error(state, v) != NULL;
+}
+
 struct gauge {
     const char *name, *help;
     double (*value)(const struct state *state, const struct volume *volume);
@@ -252,13 +268,10 @@ static void gauge_write(struct json_writer *w, const struct view *view, const st
     for (const struct volume *v = NULL; view_goes_on(view, w) && (v = next(state, v ? v->number : 0));) {
         const struct agent *secondary = volume_secondary(state, v);
         if (!caller_sees_role(view->caller, v->role)) continue;
-        buf_clear(&series);
-        (void)buf_printf(&series, "%s{", gauge->name);
-        label_append(&series, "volume", v->name);
-        label_append(&series, "role", v->role);
-        label_append(&series, "machine", volume_machine(state, v));
-        if (gauge->of_replicated) label_append(&series, "secondary", secondary ? secondary->hostname : "");
-        if (buf_printf(&series, "number=\"%" PRIu64 "\"}%c", v->number, '\0')) continue;
+        volume_series_begin(&series, gauge->name, v->role, v->name);
+        label_append(&series, ",machine", volume_machine(state, v));
+        if (gauge->of_replicated) label_append(&series, ",secondary", secondary ? secondary->hostname : "");
+        if (buf_printf(&series, ",number=\"%" PRIu64 "\"}%c", v->number, '\0')) continue;
         prometheus_put(w->out, (const char *)series.data, type, gauge->help, gauge->value(state, v));
         type = NULL;
     }
@@ -270,6 +283,8 @@ void volume_metrics_write(struct json_writer *w, const struct view *view) {
     static const struct gauge gauges[] = {
         {"conclave_volume_bytes", "disk space used by the volume", bytes_of, false},
         {"conclave_volume_trouble", "1 if the volume needs attention; see conclave volume show", trouble_of, false},
+        {"conclave_volume_snapshot_failed", "1 if the last snapshot of a volume with x-backup has failed",
+         snapshot_failed_of, false},
         {"conclave_replicated_size_bytes", "configured size (x-size) of a replicated volume", size_of, true},
         {"conclave_replicated_current", "1 if the secondary replica is up to date", current_of, true},
         {"conclave_replicated_synced_ratio", "resync progress; 1 when the secondary is up to date", synced_of, true},

@@ -8,5 +8,7 @@
 
 void volumes_write(struct json_writer *w, const struct question *q, const struct view *view);
 void volume_metrics_write(struct json_writer *w, const struct view *view);
+/* Replaces `ret` with a metric's name and its first two labels, without the closing brace. */
+void volume_series_begin(struct buf *ret, const char *metric, const char *role, const char *name);
 
 #endif

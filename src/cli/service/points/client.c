@@ -1,0 +1,181 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/service/points/client.h"
+
+#include <strings.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/err_cause.h"
+#include "cli/image/words.h"
+#include "cli/service/stack_client.h"
+#include "cli/term/interrupt.h"
+
+#define POLL_MS     50
+#define PROGRESS_MS 3000
+
+const char *role_argument(struct service_client *c, const char *role) {
+    return strcmp(role, "*") ? word_format(&c->arena, " --role %s", role) : "";
+}
+
+static int error_explain(struct service_client *c, int rc) {
+    if (rc == 0 || !revisions_unsupported(c)) return rc;
+    return err_with_cause(
+        &c->err, ERR_CAUSE_LEVEL_TOO_LOW,
+        err_set(&c->err, ERR_EXISTS, "snapshots and the trash require feature level 5; see conclave upgrade check"));
+}
+
+/* ---- restore points ---- */
+
+int points_require(struct service_client *c) {
+    return error_explain(c, service_get(c, API(list_restore_points, NULL, .limit = 1)));
+}
+
+int points_get(struct service_client *c, const struct volume_query *q, struct arena *arena, PointList **ret) {
+    const char *machine = volume_machine_filter(c, q->machine, arena);
+    const struct api_call *call = API(list_restore_points, ret, .limit = UINT32_MAX, .name = q->name, .role = q->role,
+                                      .source = q->source, .machine = machine);
+    return error_explain(c, service_get_in(c, call, arena));
+}
+
+int points_of_volume(struct service_client *c, const struct volume_query *q, PointList **ret) {
+    if (!*q->name) return err_set(&c->err, ERR_INVALID, "the volume name is empty; see conclave volume history");
+    int rc = points_get(c, q, &c->arena, ret);
+    if (rc) return rc;
+    const PointList *list = *ret;
+    if (list->n_points == 0)
+        return err_set(&c->err, ERR_NOT_FOUND, "volume %.60s has no restore points%s%.60s; see conclave volume history",
+                       q->name, q->machine ? " on " : "", q->machine ? q->machine : "");
+    for (size_t i = 1; i < list->n_points; i++)
+        if (strcmp(list->points[i]->role, list->points[0]->role) != 0)
+            return err_set(&c->err, ERR_EXISTS,
+                           "roles %.40s and %.40s both have restore points of %.60s; select one with --role",
+                           list->points[0]->role, list->points[i]->role, q->name);
+    return 0;
+}
+
+int point_find(struct service_client *c, const struct volume_query *q, const char *id, PointRow **ret) {
+    PointList *list = NULL;
+    int rc = points_get(c, q, &c->arena, &list);
+    *ret = NULL;
+    for (size_t i = 0; rc == 0 && i < list->n_points; i++) {
+        PointRow *point = list->points[i];
+        if (strncasecmp(point->id, id, strlen(id)) != 0 || strcmp(point->volume, q->name) != 0) continue;
+        if (*ret)
+            return err_set(&c->err, ERR_EXISTS, "'%.20s' matches restore points %s and %s; specify the whole ID", id,
+                           (*ret)->id, point->id);
+        *ret = point;
+    }
+    if (rc || *ret) return rc;
+    return err_set(&c->err, ERR_NOT_FOUND, "volume %.60s has no restore point '%.20s'; see conclave volume history",
+                   q->name, id);
+}
+
+/* ---- jobs ---- */
+
+static bool is_running(const VolumeJob *job) {
+    return !strcmp(job->state, "running");
+}
+
+/* Prints the progress unless it equals `last`, which is then updated. */
+static void progress_report(const VolumeJob *job, char *last, size_t size) {
+    char line[512], copied[24];
+    const char *phase = job->phase ? job->phase : "in progress";
+    if (job->reason)
+        (void)snprintf(line, sizeof line, "%.20s: %.400s", phase, job->reason);
+    else if (job->copied_bytes)
+        (void)snprintf(line, sizeof line, "%.20s, %s copied", phase, size_text(job->copied_bytes, copied));
+    else
+        (void)snprintf(line, sizeof line, "%.20s", phase);
+    if (strcmp(line, last) != 0) stack_report("%s: %s", job->kind, line);
+    (void)snprintf(last, size, "%s", line);
+}
+
+static int job_follow(struct service_client *c, const char *id, uint64_t wait_ms) {
+    uint64_t begun_ms = clock_mono_ms(), reported_ms = begun_ms;
+    char last[512] = "";
+    interrupt_catch();
+    for (; !interrupted() && (!wait_ms || clock_mono_ms() - begun_ms < wait_ms); interrupt_sleep_ms(POLL_MS)) {
+        const VolumeJob *job = NULL;
+        struct arena arena;
+        arena_init(&arena, CLIENT_ANSWER_MAX);
+        int rc = service_get_in(c, API(get_volume_job, &job, .job = id), &arena);
+        bool running = rc == 0 && is_running(job);
+        if (running && clock_mono_ms() - reported_ms >= PROGRESS_MS) {
+            progress_report(job, last, sizeof last);
+            reported_ms = clock_mono_ms();
+        }
+        arena_done(&arena);
+        if (!running) return rc;
+    }
+    return 0;
+}
+
+int volume_job_await(struct service_client *c, const char *id, uint64_t wait_ms, VolumeJob **ret) {
+    *ret = NULL;
+    int rc = job_follow(c, id, wait_ms);
+    if (interrupted()) {
+        stack_report("the snapshot or restore continues in the background; see conclave volume history");
+        return EXIT_INTERRUPTED;
+    }
+    if (rc == 0) rc = service_get(c, API(get_volume_job, ret, .job = id));
+    if (rc) return err_wrap(&c->err, "the result is unknown (see conclave volume history)");
+    const VolumeJob *job = *ret;
+    if (!strcmp(job->state, "done")) return 0;
+    if (job->reason) stack_report("%s", job->reason); /* It may be too long for an error's text. */
+    if (is_running(job))
+        return err_set(&c->err, ERR_IO, "the %s has not finished, and continues in the background", job->kind);
+    if (job->committed)
+        return err_set(&c->err, ERR_IO, "the restore has failed while replacing the data; see conclave volume ls");
+    return err_set(&c->err, ERR_IO, "the %s has failed; no data was changed", job->kind);
+}
+
+void restored_volumes_print(const struct service_client *c, const VolumeJob *job) {
+    char time[32];
+    for (size_t i = 0; i < job->n_volumes; i++) {
+        const Conclave__PointApi__JobVolume *v = job->volumes[i];
+        service_say(c, "%s on %s: restored to %.19sZ (restore point %s)", v->name, v->machine,
+                    wall_text(v->data_wall_ms, time), v->point);
+    }
+}
+
+/* ---- snapshots ---- */
+
+bool volume_row_has_data(const VolumeRow *volume) {
+    if (!volume->current || volume->persistent || *volume->name == '/') return false;
+    if (strcmp(volume->state, "new") != 0) return strcmp(volume->state, "missing") != 0;
+    for (size_t i = 0; i < volume->n_users; i++)
+        if (volume->users[i]->task) return true; /* Its agent has not reported the directory yet. */
+    return false;
+}
+
+static void snapshot_report(const struct service_client *c, const VolumeJob *job) {
+    bool spans_machines = false;
+    for (size_t i = 0; i < job->n_volumes; i++) {
+        const Conclave__PointApi__JobVolume *v = job->volumes[i];
+        char size[24], pause[32];
+        service_say(c, "%s on %s: snapshot %s taken (%s, paused for %s)", v->name, v->machine, v->point,
+                    size_text(v->bytes, size), duration_text((int64_t)((v->pause_us + 999) / 1000), pause));
+        spans_machines |= strcmp(job->volumes[0]->machine, v->machine) != 0;
+    }
+    if (spans_machines) stack_report("note: volumes on different machines are not captured at the same instant");
+}
+
+int snapshot_take(struct service_client *c, const struct snapshot_request *request, VolumeJob **ret) {
+    Conclave__PointApi__Snapshot body = CONCLAVE__POINT_API__SNAPSHOT__INIT;
+    const Conclave__PointApi__Changed *started = NULL;
+    *ret = NULL;
+    body.volumes = arena_alloc(&c->arena, request->count * sizeof *body.volumes);
+    CHECK(body.volumes);
+    for (; body.n_volumes < request->count; body.n_volumes++)
+        body.volumes[body.n_volumes] = request->volumes[body.n_volumes]->number;
+    body.has_max_pause_ms = request->max_pause_ms != 0;
+    body.max_pause_ms = request->max_pause_ms;
+    body.has_ticket = request->ticket != 0;
+    body.ticket = request->ticket;
+    body.stack = (char *)request->stack;
+    body.has_temporary = body.temporary = request->temporary;
+    int rc = error_explain(c, service_post(c, API_BODY(create_volume_snapshot, &body, &started), NULL));
+    if (rc == 0) rc = volume_job_await(c, started->job, request->wait_ms, ret);
+    if (rc == 0 && !request->temporary) snapshot_report(c, *ret);
+    return rc;
+}

@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * What x-backup adds to `up`: it stores the file's settings, and takes a snapshot before a risky deployment. */
+#ifndef CONCLAVE_CLI_SERVICE_POINTS_PROTECTION_H
+#define CONCLAVE_CLI_SERVICE_POINTS_PROTECTION_H
+
+#include "cli/service/project.h"
+
+struct protection_plan {
+    struct role_plan *roles; /* private */
+    bool takes_snapshot;
+};
+
+struct planned_services { /* the services that the command deploys */
+    const struct service_change *changes;
+    const bool *keeps_version;
+    size_t count;
+};
+
+/* Compares the file with the cluster, and prints the result as part of the plan. */
+int protection_plan_make(struct project *p, struct planned_services services, bool no_snapshot,
+                         struct protection_plan *ret);
+/* Takes the planned snapshots. Call it right before the first change. A failure is only a warning for volumes that
+ * this file does not protect itself. */
+int protection_snapshots_take(struct project *p, const struct protection_plan *plan);
+int protection_settings_store(struct project *p, const struct protection_plan *plan);
+
+#endif

@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Lists, creates, restores and deletes restore points. */
+#include <stdio.h>
+
+#include "conclave/point_api.pb-c.h"
+#include "scheduler/api/answer.h"
+#include "scheduler/api/changes/proposal.h"
+#include "scheduler/api/handlers.h"
+#include "scheduler/api/points/point_calls.h"
+#include "scheduler/api/volumes/reserved_machines.h"
+#include "scheduler/state/points/data_plan.h"
+
+void serve_list_restore_points(struct call *call) {
+    struct question q;
+    call_question(call, QUESTION_POINTS, &q);
+    (void)snprintf(q.volume, sizeof q.volume, "%s", call->args->name);
+    call_answer(call, &q);
+}
+
+void serve_delete_restore_point(struct call *call) {
+    const struct point *point = call_point(call);
+    if (!point || !call_owns_volumes(call, point->role)) return;
+    uint64_t id = point->id;
+    call_propose(call, COMMAND(point_remove, .n_points = 1, .points = &id, .reason = POINT_REMOVAL(PURGE)), NULL);
+}
+
+static void obstacle_reply(const struct call *call, const struct data_obstacle *obstacle) {
+    if (!strcmp(obstacle->code, "pending"))
+        reply_unavailable(call->x, obstacle->text);
+    else if (!strcmp(obstacle->code, "invalid"))
+        call_reply_text(call, 400, obstacle->text);
+    else
+        call_reply_text(call, strcmp(obstacle->code, "not_found") ? 409 : 404, obstacle->text);
+}
+
+static void job_propose(const struct call *call, const struct command *command, uint64_t job) {
+    Conclave__PointApi__Changed draft = CONCLAVE__POINT_API__CHANGED__INIT;
+    char id[POINT_ID_TEXT];
+    draft.job = point_id_text(job, id);
+    call_propose(call, command, &draft.base);
+}
+
+/* Returns false after an error response. */
+static bool volume_check(const struct call *call, uint64_t number) {
+    const struct volume *volume = state_volume(call->lead->state, number);
+    if (volume && caller_sees_role(call->caller, volume->role)) return call_owns_volumes(call, volume->role);
+    call_reply_text(call, 404, "Volume not found: list volumes with GET /conclave/v1/volumes");
+    return false;
+}
+
+void serve_create_volume_snapshot(struct call *call) {
+    const Conclave__PointApi__Snapshot *body = call_body_or_reply(call);
+    Conclave__Log__VolumeSnapshot snapshot = CONCLAVE__LOG__VOLUME_SNAPSHOT__INIT;
+    struct data_obstacle obstacle = {0};
+    if (!body) return;
+    for (size_t i = 0; i < body->n_volumes; i++)
+        if (!volume_check(call, body->volumes[i])) return;
+    snapshot.job = volume_job_id_new();
+    snapshot.n_volumes = body->n_volumes;
+    snapshot.volumes = body->volumes;
+    snapshot.has_max_pause_ms = body->has_max_pause_ms;
+    snapshot.max_pause_ms = body->max_pause_ms;
+    snapshot.has_ticket = body->ticket != 0;
+    snapshot.ticket = body->ticket;
+    snapshot.stack = body->stack;
+    snapshot.cause = body->temporary ? POINT_CAUSE(EXPORT) : POINT_CAUSE(MANUAL);
+    if (body->ticket) snapshot.cause = POINT_CAUSE(DEPLOYMENT);
+    if (body->ticket && body->temporary)
+        call_reply_text(call, 400, "The fields ticket and temporary cannot be combined");
+    else if (snapshot_check(call->lead->state, &snapshot, &obstacle))
+        job_propose(call, COMMAND_OF(volume_snapshot, &snapshot), snapshot.job);
+    else
+        obstacle_reply(call, &obstacle);
+}
+
+void serve_restore_volume(struct call *call) {
+    const struct state *state = call->lead->state;
+    const struct point *point = call_point(call);
+    if (!point || !call_owns_volumes(call, point->role)) return;
+    const Conclave__PointApi__Restore *body = call_body_or_reply(call);
+    if (!body || (body->has_volume && !volume_check(call, body->volume))) return;
+    Conclave__Log__VolumeRestore restore = CONCLAVE__LOG__VOLUME_RESTORE__INIT;
+    struct data_plan plan = {0};
+    restore.job = volume_job_id_new();
+    restore.point = point->id;
+    restore.has_volume = body->has_volume;
+    restore.volume = body->volume;
+    restore.new_name = body->name;
+    if (!data_plan_of_restore(state, &restore, &plan))
+        obstacle_reply(call, &plan.obstacle);
+    else if (!body->name || volume_target_check(call, point_agent(state, point), point->role))
+        job_propose(call, COMMAND_OF(volume_restore, &restore), restore.job);
+}

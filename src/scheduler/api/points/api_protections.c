@@ -1,0 +1,82 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Lists and changes the x-backup settings of a role's volumes. */
+#include "base/check.h"
+#include "conclave/point_api.pb-c.h"
+#include "scheduler/api/changes/proposal.h"
+#include "scheduler/api/handlers.h"
+#include "scheduler/api/points/point_calls.h"
+#include "scheduler/state/points/protections.h"
+
+static void row_write(struct json_writer *w, const struct protection *p) {
+    json_begin_object(w);
+    member_string(w, "volume", p->name);
+    member_bool(w, "enabled", p->enabled);
+    if (*p->schedule) member_string(w, "schedule", p->schedule);
+    if (p->keep) member_u64(w, "keep", p->keep);
+    if (p->max_pause_ms) member_u64(w, "max_pause_ms", p->max_pause_ms);
+    if (*p->stack) member_string(w, "stack", p->stack);
+    json_end_object(w);
+}
+
+void serve_list_volume_protections(struct call *call) {
+    const char *role = call->args->role;
+    bool sees_role = caller_sees_role(call->caller, role);
+    struct json_writer w;
+    struct buf body;
+    buf_init(&body, CALL_ANSWER_MAX);
+    json_writer_init(&w, &body);
+    json_begin_object(&w);
+    member_array(&w, "protections");
+    const struct protection *p = NULL;
+    while (sees_role && (p = state_protection_next(call->lead->state, p ? p->number : 0)))
+        if (!strcmp(p->role, role)) row_write(&w, p);
+    json_end_array(&w);
+    json_end_object(&w);
+    call_reply_json(call, &body);
+    buf_done(&body);
+}
+
+static int command_fill(const Conclave__PointApi__Protections *body, struct arena *arena,
+                        Conclave__Log__ProtectionSet *ret, struct err *err) {
+    size_t count = body->n_protections;
+    if (count == 0 || count > COMMAND_PROTECTIONS_MAX)
+        return err_set(err, ERR_INVALID, "protections: expected 1 to %d entries", COMMAND_PROTECTIONS_MAX);
+    Conclave__Log__Protection *entries = arena_alloc(arena, count * sizeof *entries);
+    ret->protections = arena_alloc(arena, count * sizeof(Conclave__Log__Protection *));
+    ret->cleared = arena_alloc(arena, count * sizeof(char *));
+    CHECK(entries && ret->protections && ret->cleared);
+    for (size_t i = 0; i < count; i++) {
+        const Conclave__PointApi__Protection *given = body->protections[i];
+        Conclave__Log__Protection *entry = &entries[i];
+        conclave__log__protection__init(entry);
+        entry->volume = given->volume;
+        entry->enabled = given->enabled;
+        entry->schedule = given->schedule;
+        entry->has_keep = given->has_keep;
+        entry->keep = given->keep;
+        entry->has_max_pause_ms = given->has_max_pause_ms;
+        entry->max_pause_ms = given->max_pause_ms;
+        if (!given->has_enabled && (given->schedule || given->has_keep || given->has_max_pause_ms))
+            return err_set(err, ERR_INVALID, "enabled: this field is required with schedule, keep and max_pause_ms");
+        if (protection_check(entry, err)) return err->code;
+        if (given->has_enabled)
+            ret->protections[ret->n_protections++] = entry;
+        else
+            ret->cleared[ret->n_cleared++] = given->volume;
+    }
+    return 0;
+}
+
+void serve_set_volume_protections(struct call *call) {
+    Conclave__Log__ProtectionSet set = CONCLAVE__LOG__PROTECTION_SET__INIT;
+    struct err err;
+    if (!call_owns_volumes(call, call->args->role)) return;
+    const Conclave__PointApi__Protections *body = call_body_or_reply(call);
+    if (!body) return;
+    set.role = (char *)call->args->role;
+    set.stack = *call->args->source ? (char *)call->args->source : NULL;
+    if (command_fill(body, call->arena, &set, &err))
+        call_reply_text(call, 400, err.text);
+    else
+        call_propose(call, COMMAND_OF(protection_set, &set), NULL);
+}
