@@ -2,7 +2,7 @@
 # Nightly backup and on-demand restore of a database and a volume, using restic. See docs/BACKUPS.md.
 name: site
 
-x-backup: &backup
+x-restic: &backup
   build: .
   environment:
     PGHOST: db

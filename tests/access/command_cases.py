@@ -106,6 +106,9 @@ CONCURRENT = {
         conclave volume ls => 0 host3
         conclave volume show v$N => 0 host3
         conclave volume save v$N out.tar && mkdir out && tar xf out.tar -C out && cmp data out/data
+        conclave volume snapshot v$N => 0 taken
+        conclave volume history v$N => 0 snapshot
+        conclave volume restore v$N => 0 restored
         conclave volume verify v$N => 1 replicated
         conclave volume repair v$N => 1 replicated
         conclave volume choose v$N host3

@@ -106,6 +106,12 @@ inside       404 DELETE volumes/archive?role=private&name=v&agent=none&load=1
 principal    404 DELETE volumes/999
 principal    404 POST   volumes/999/move,volumes/999/cancel,volumes/999/choose,volumes/999/abandon,volumes/999/verify
 principal    404 POST   volumes/999/repair
+principal    200 GET    restore-points,volume-protections?role=private
+principal    404 GET    volume-jobs/999
+principal    404 DELETE restore-points/999
+principal    404 POST   restore-points/999/restore,volume-jobs/999/cancel
+principal    404 POST   volume-snapshots {"volumes": [999]}
+inside       200 POST   volume-protections?role=private {"protections": [{"volume": "none"}]}
 principal 200|307 GET   unknown-replicas
 principal 404|307 DELETE unknown-replicas/none
 operate      200 PUT    config {"history_tasks": 9000}

@@ -146,6 +146,16 @@ STORIES = {
         Step("conclave volume abandon v --role heir --machine a2"),
         Step("conclave volume rm v --role heir --machine a2"),
     ],
+    "restore points": [
+        Step(
+            "conclave volume snapshot p",
+            before="conclave volume load p empty.tar --machine a1",
+            after="test $(conclave volume history p | grep -c manual) = 1",
+        ),
+        Step("conclave volume restore p", after="test $(conclave volume history p | grep -c replaced) = 1"),
+        Step("conclave volume save p p.tar --snapshot", after="eventually lacks export conclave volume history p"),
+        Step("conclave volume rm --purge p", before="conclave volume rm p", after="lacks a1 conclave volume history p"),
+    ],
     "image": [
         Step("conclave image push empty.tar i:1"),
         Step("conclave image rm i:1", "conclave image push empty.tar i:1", "has i:1 conclave image ls"),

@@ -265,6 +265,25 @@ def volumes(user: User) -> None:
     assert "restored" not in user.run("conclave volume ls")
 
 
+@guide("SNAPSHOTS.md")
+def snapshots(user: User) -> None:
+    start(user)
+    file = "/var/lib/postgresql/data/table"
+    user.write("compose.yaml", user.block("x-backup: true"))
+    user.type("conclave up", "enable snapshots")
+    user.run(f"conclave task exec shop-db.1 'echo row >{file}'")
+    user.type("SCHEMA=2", r"snapshot \w+ taken")
+    user.run(f"conclave task exec shop-db.1 rm {file}")
+    user.type("--with-data", "restored to", "rolled back to revision 1")
+    user.type("volume history", "manual", "replaced", "deployment")
+    user.type("volume save")
+    user.run("tar -xOf orders.tar", "^row$")
+    user.type("stack rollback", "restored to")
+    user.run(f"conclave task exec shop-db.1 cat {file}", "^row$")
+    user.type("--purge")
+    assert "old_orders" not in user.run("conclave volume ls && conclave volume history")
+
+
 @guide("IMAGES.md")
 def images(user: User) -> None:
     start(user)

@@ -338,6 +338,20 @@ class Screens:
         self.cluster.change("DELETE", "services/orders", {})
         self.tab.sees("orders.1 (down)", "table")
 
+    def a_restore_point_is_listed_and_restored(self) -> None:
+        self.tab.sees("trash (removal)")
+        self._accessible()
+        [point] = get(self.cluster.leading(), "restore-points")["points"]
+        self._submit(f"Restore rows from {point['id']}", New="rows")
+        self.tab.sees("already exists", "[role=alert]")
+        self.tab.click("Cancel")
+        self._act(f"Restore rows from {point['id']}", New="saved")
+        [saved] = get(self.cluster.leading(), "volumes?name=saved")["volumes"]
+        equal((saved["state"], saved["machine"]), ("kept", point["machine"]), "the restored volume")
+        self.cluster.change("DELETE", f"volumes/{saved['number']}", {"purge": True})
+        self.cluster.change("DELETE", f"restore-points/{point['id']}", {})
+        expect(self.page.get_by_role("heading", name="Restore points")).to_have_count(0)
+
     def a_replicated_volume_shows_both_sides(self) -> None:
         """This host has no DRBD, so a plain volume's row gets a secondary on its way to the page."""
         sides = {"size": 1 << 30, "epoch": 3, "state": "syncing", "current": False, "synced_percent": 40,

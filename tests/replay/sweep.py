@@ -56,6 +56,8 @@ BODIES = {
     "/commands/framework_teardown": {"framework_id": FRAMEWORK},
     "/commands/.*": {"agent_id": AGENT},
     "/volumes/.*/move": {"machine": "a2"},
+    "/volume-snapshots": {"volumes": [1]},
+    "/volume-protections": {"protections": [{"volume": "data", "enabled": True}]},
     "/secrets/.*": {"text": "other", "kind": "config"},
     "/images": IMAGE | {"name": "tool:2"},
     "/maintenance/schedule": {"windows": [{"machines": [{"hostname": "a1"}], "start_ns": 2**62}]},

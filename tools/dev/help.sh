@@ -83,6 +83,7 @@ Applications and compatibility:
                                 applications      update and stop nginx, PostgreSQL, Redis and Celery under load
                                 real_names        test Docker-style DNS names with nginx and etcd
                                 shop [PART...]    run examples/shop on three hosts with faults (see --help)
+                                shop_data         undo a migration and a removal of examples/shop
                                 failover          cut power to a site behind a floating IP address (see --help)
                                 tenant_nginx      run nginx as a user who is restricted to images
                                 wagtail_site      build Wagtail, serve it over HTTPS and deploy an update

@@ -51,7 +51,8 @@ export function Form({ title, text, verb, danger, disabled, act, done, children 
     try {
       const answer = await act(Object.fromEntries(new FormData(event.target)));
       if (dialog.peek() === mine) close();
-      tell(answer?.changed === false ? 'No changes were needed.' : done);
+      const result = typeof done === 'function' ? done(answer) : done;
+      tell(answer?.changed === false ? 'No changes were needed.' : result);
     } catch (failure) {
       if (dialog.peek() === mine) setState({ error: sentence(failure.message) });
       else tell(sentence(failure.message));

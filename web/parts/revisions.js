@@ -18,7 +18,7 @@ import { Form, open } from './dialog.js';
  * @typedef {{name: string, action: string}} ServiceChange
  * @typedef {{code: string, text: string}} Obstacle
  * @typedef {{changed: boolean, services: ServiceChange[], notes: string[], obstacles: Obstacle[],
- *   warnings?: string[]}} Plan
+ *   warnings?: string[], volumes?: {name: string, data_wall_ms: number}[]}} Plan
  */
 
 /** @type {Record<string, string>} */
@@ -39,6 +39,7 @@ function Effects({ plan, target }) {
   };
   return html`
     <${Table} rows=${plan.services} id=${(/** @type {ServiceChange} */ one) => one.name} columns=${columns} />
+    ${plan.volumes?.map((one) => html`<p>${one.name} returns from the trash as of ${moment(one.data_wall_ms)}.</p>`)}
     ${plan.notes.map((text) => html`<p>${text}</p>`)}
     ${!plan.changed && !plan.obstacles.length && html`<p>The stack already matches this revision.</p>`}`;
 }
@@ -69,7 +70,8 @@ function RollbackForm({ history: { stack, role, revisions }, to }) {
   const target = revisions.find((one) => one.revision === to);
   return html`
     <${Form} title="Roll ${stack} back to revision ${to}" verb=${force ? 'Force rollback' : 'Roll back'} danger=${force}
-      text="Data in volumes is not restored, and migrations are not undone." done="${stack} is being rolled back."
+      text="Existing volumes keep their data. To also undo a migration, run conclave stack rollback --with-data."
+      done="${stack} is being rolled back."
       disabled=${!preview.data?.changed || remaining.length > 0}
       act=${(/** @type {{keep?: string}} */ form) => send({ force, ...secretChoice(form) })}>
       <${Loaded} from=${preview}>${(/** @type {Plan} */ plan) => html`<${Effects} ...${{ plan, target }} />`}<//>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A table of named volumes with what can be done to each, for the screens of volumes, of a service and of a machine.
 import { change, useRead } from '../lib/api.js';
-import { bytes, percent } from '../lib/format.js';
+import { bytes, duration, percent } from '../lib/format.js';
 import { html } from '../lib/html.js';
 import { machineLink, serviceLink } from '../lib/route.js';
 import { Badge, Bar, Card, Table } from './basics.js';
@@ -52,8 +52,11 @@ const FORMS = {
     act: () => post(volume, 'abandon'),
   }),
   Delete: (volume) => ({
-    danger: true, done: `${volume.name} is being deleted.`,
-    text: `All files in the volume (${bytes(volume.bytes)}) will be deleted. This cannot be undone.`,
+    danger: true,
+    done: (/** @type {{trash_ms?: number}} */ { trash_ms: ms }) =>
+      (ms ? `${volume.name} goes to the trash for up to ${duration(ms)}.` : `${volume.name} is being deleted.`),
+    text: `The volume (${bytes(volume.bytes)}) goes to the trash, and is then listed under restore points. `
+      + 'If the trash is turned off or the cluster is not fully upgraded, its files are deleted permanently.',
     act: () => change('DELETE', `volumes/${volume.number}`),
   }),
 };

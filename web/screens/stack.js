@@ -10,6 +10,7 @@ import { SecretCard } from '../parts/secrets.js';
 import { StackActions } from '../parts/stack_actions.js';
 import { listed } from '../parts/stacks.js';
 import { Urls } from '../parts/urls.js';
+import { PointCard } from '../parts/points.js';
 import { VolumeCard } from '../parts/volumes.js';
 import { Ready, Reason, troubleTone } from './services.js';
 
@@ -118,6 +119,7 @@ export function Stack({ id, role }) {
     <${RevisionCard} from=${revisions} />
     <${MemberCard} title="Images" members=${members.filter((one) => one.image)} columns=${IMAGES} />
     <${VolumeCard} query=${{ source: id, role: own }} />
+    <${PointCard} query=${{ source: id, role: own }} />
     <${SecretCard} services=${answer.data?.services.map((one) => one.name) ?? []} />
     <${StackLogs} members=${members} copies=${answer.data?.copies ?? []} />`;
 }

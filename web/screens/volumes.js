@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// All named volumes: where each lies, how large it is, and who uses it.
+// All named volumes with their machines, sizes and users, and their restore points.
 import { useRead } from '../lib/api.js';
 import { html } from '../lib/html.js';
 import { Card, Empty, Loaded, pageQuery, Pager, Search, Title } from '../parts/basics.js';
+import { PointCard } from '../parts/points.js';
 import { VolumeTable } from '../parts/volumes.js';
 
 /** @type {(props: {search?: string, kept: boolean}) => unknown} */
@@ -24,4 +25,5 @@ export const Volumes = ({ search }) => html`
         <${VolumeTable} volumes=${volumes} empty=${html`<${NoVolumes} search=${search} kept=${kept} />`} />
         <${Pager} shown=${volumes.length} more=${more} />`}
     <//>
-  <//>`;
+  <//>
+  <${PointCard} query=${{ search }} />`;

@@ -142,10 +142,7 @@ void restored_volumes_print(const struct service_client *c, const VolumeJob *job
 
 bool volume_row_has_data(const VolumeRow *volume) {
     if (!volume->current || volume->persistent || *volume->name == '/') return false;
-    if (strcmp(volume->state, "new") != 0) return strcmp(volume->state, "missing") != 0;
-    for (size_t i = 0; i < volume->n_users; i++)
-        if (volume->users[i]->task) return true; /* Its agent has not reported the directory yet. */
-    return false;
+    return strcmp(volume->state, "new") != 0 && strcmp(volume->state, "missing") != 0;
 }
 
 static void snapshot_report(const struct service_client *c, const VolumeJob *job) {
