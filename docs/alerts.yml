@@ -62,6 +62,12 @@ groups:
         annotations:
           summary: "The service or job {{ $labels.service }} is unhealthy."
           next: "conclave why {{ $labels.service }}"
+      - alert: ConclaveSnapshotFails
+        expr: max by (role, volume) (conclave_volume_snapshot_failed) > 0
+        for: 15m
+        annotations:
+          summary: "Snapshots of the volume {{ $labels.volume }} are failing."
+          next: "conclave volume snapshot {{ $labels.volume }}"
       - alert: ConclaveDiskFills
         expr: conclave_disk_free_bytes < 2 * conclave_disk_reserve_bytes
         for: 10m

@@ -4,7 +4,7 @@ set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
 [[ ${1:-} =~ ^(applications|crash_matrix|encrypted_tunnel|failover|figures|first_pull|real_names|shop|shop_data|tenant_nginx|traefik|tunnel|wagtail_site)$ ]] ||
     usage_error "say applications, crash_matrix, encrypted_tunnel, failover, figures, first_pull, real_names, shop," \
-        "tenant_nginx, traefik, tunnel or wagtail_site"
+        "shop_data, tenant_nginx, traefik, tunnel or wagtail_site"
 if [[ -z ${CONCLAVE_BIN:-} ]]; then # a binary that is given is used as it is
     bash tools/dev/deps.sh build unit containers
     build_release

@@ -18,7 +18,7 @@ PLAIN = """/ /page /health /ready /version /redirect /metrics /metrics/snapshot 
     for word in """status agents agents/release-brake frameworks tasks stacks volumes http_sd traefik overview machines
     frameworks/why demand masters series diff files/read files/browse files/download exec volumes/archive stats whoami
     audit ca join events hash read snapshots snapshot archive log files/times files/tasks usage images
-    images/upload survival unknown-replicas""".split()
+    images/upload survival unknown-replicas restore-points volume-jobs volume-snapshots volume-protections""".split()
 ]
 
 
@@ -61,6 +61,8 @@ def every_route_gets_a_large_body(s: Scene, size: int) -> None:
         ("maintenance/schedule", "windows", b'{"start_ns":1}'),
         ("commands/agent_drain", "agent_id", b"1"),
         ("volumes/1/move", "machine", b"1"),
+        ("volume-snapshots", "volumes", b"1"),
+        ("volume-protections", "protections", b'{"volume":"a"}'),
     ):
         s.ask("POST", f"{OWN}/{path}", listed(key, element), range(400, 500))
     s.ask("POST", f"{OWN}/commands/agent_drain", b'{"agent_id":"' + b"\\u00e9" * (size // 6 - 4) + b'"}', (404, 413))

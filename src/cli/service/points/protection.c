@@ -188,10 +188,17 @@ static const Protection *setting_in_effect(const struct project *p, const struct
     return stored ? stored : setting_find(plan->stored, "", p->source);
 }
 
+/* A replicated volume has its own file system, so its files are never cloned. */
+static bool is_cloned(const Protections *stored, const VolumeRow *volume) {
+    for (size_t i = 0; !volume->replication && i < stored->n_reflink_agents; i++)
+        if (texts_equal(stored->reflink_agents[i], volume->agent_id)) return true;
+    return false;
+}
+
 static void size_note(const struct service_client *c, const VolumeRow *volume, const Protection *setting) {
     uint64_t limit_ms = setting->max_pause_ms ? setting->max_pause_ms : SNAPSHOT_PAUSE_DEFAULT_MS;
     char limit[32];
-    if (volume->reflinks || volume->bytes < limit_ms * NOTED_BYTES_PER_PAUSE_MS) return;
+    if (volume->bytes < limit_ms * NOTED_BYTES_PER_PAUSE_MS) return;
     service_note(c,
                  "volume %s is so large that its snapshots may exceed the pause limit of %s while it is busy; raise "
                  "max-pause in x-backup, %sor protect a dump in a separate volume instead",
@@ -215,7 +222,7 @@ static int snapshot_plan(struct project *p, struct planned_services services, bo
         if (!volume_row_has_data(volume) || !is_written_by_file(p, volume)) continue;
         const Protection *setting = setting_in_effect(p, plan, volume->name, &of_file);
         if (!setting || !setting->enabled) continue;
-        size_note(c, volume, setting);
+        if (!is_cloned(plan->stored, volume)) size_note(c, volume, setting);
         for (size_t k = 0; !at_risk && k < services.count; k++)
             at_risk = changes_image(&services.changes[k]) && writes_volume(services.changes[k].put, volume);
         if (!at_risk || no_snapshot) continue;
