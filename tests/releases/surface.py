@@ -206,6 +206,7 @@ class Probes:
         if cluster.status()["level"] >= 5:
             self.commands_add("volume ls --unknown", "volume rm --unknown nothing")
             self.routes_add("unknown-replicas", "", "DELETE unknown-replicas/none {}")
+            self.restore_points_add()
 
     def level_3_add(self) -> None:
         level = surface_level_3
@@ -223,6 +224,15 @@ class Probes:
         self.routes_add(level.MASTER_ROUTES, "", level.MASTER_CHANGES)
         self.slurm_add(level.SLURM_COMMANDS)
         self.all["key stack-4 ", "failover "] = self.failover_stack
+
+    def restore_points_add(self) -> None:
+        job = json.loads(self.cluster.must("volume", "snapshot", "data", "--json"))
+        self.ids["JOB"] = job["id"]
+        self.commands_add("volume snapshot data;volume history data",
+                          "volume restore nothing;volume rm --purge nothing;stack rollback shop --with-data --plan")
+        self.routes_add("restore-points volume-protections volume-jobs/JOB", "",
+                        "POST volume-snapshots {}\nPOST volume-protections {}\nPOST volume-jobs/JOB/cancel {}\n"
+                        "POST restore-points/1/restore {}\nDELETE restore-points/1 {}")
 
     def failover_stack(self) -> set:
         """The metric exists only while a stack has x-failover."""

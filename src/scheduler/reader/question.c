@@ -282,7 +282,9 @@ bool question_is_short(const struct question *q, const struct state *state) {
     case QUESTION_ROLE_SHARES:
     case QUESTION_FRAMEWORK_WHY:
         return !q->copies && roles_count(state) + frameworks_count(state) <= SHORT_ROWS &&
-               COMPARED * (agents + state_service_count(state) + state_volume_count(state)) <= SHORT_PASSED;
+               COMPARED *
+                       (agents + state_service_count(state) + state_volume_count(state) + state_point_count(state)) <=
+                   SHORT_PASSED;
     case QUESTION_AGENT_ROWS:
         written = agents;
         passed = 2 * agents;

@@ -13,6 +13,7 @@
 #include "scheduler/state/domains.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/holdings.h"
+#include "scheduler/state/points/points.h"
 #include "scheduler/state/quota.h"
 #include "scheduler/state/volumes/volumes.h"
 #include "wire/prometheus.h"
@@ -30,6 +31,7 @@ struct cluster {
 struct tally { /* of a role */
     struct resources offered;
     uint32_t frameworks, services;
+    uint64_t snapshot_bytes;
     uint64_t counts[QUOTA_COUNTS]; /* with the roles below it */
     uint64_t weights;              /* of those right below it that are in use, and of its own leaves */
     bool subscribed;               /* to it, or to a role below it */
@@ -308,6 +310,11 @@ static void tallies_make(const struct view *view, struct slab_table *ret) {
     for (const struct volume *v = NULL; (v = state_volume_next(state, v ? v->number : 0));)
         for (const struct role *r = role_nearest(state, v->role); r; r = state_role(state, r->above))
             tally_of(ret, r->number)->counts[COUNT_VOLUMES]++;
+    for (const struct point *p = NULL; (p = state_point_next(state, p ? p->number : 0));) {
+        if (p->kind != POINT_KIND(SNAPSHOT) || p->removing) continue;
+        for (const struct role *r = role_nearest(state, p->role); r; r = state_role(state, r->above))
+            tally_of(ret, r->number)->snapshot_bytes += p->own_bytes;
+    }
     tallies_weigh(state, ret);
 }
 
@@ -360,6 +367,7 @@ static void terms_write(struct json_writer *w, const struct role *role, const st
     if (*role->limit) member_string(w, "limit", role->limit);
     if (*role->mounts) member_string(w, "mounts", role->mounts);
     if (role->max_image_mb) member_u64(w, "max_image_mb", role->max_image_mb);
+    if (tally->snapshot_bytes) member_u64(w, "snapshot_bytes", tally->snapshot_bytes);
     role_consumed(role, &consumed);
     member_array(w, "amounts");
     for (uint32_t i = 0; (name = amount_name(role, &consumed, total, i)); i++) {

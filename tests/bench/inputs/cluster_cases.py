@@ -68,6 +68,13 @@ def every_route_gets_a_large_body(s: Scene, size: int) -> None:
     s.ask("POST", f"{OWN}/commands/agent_drain", b'{"agent_id":"' + b"\\u00e9" * (size // 6 - 4) + b'"}', (404, 413))
 
 
+@case(1000, "command:protection_set")
+def volume_protections(s: Scene, size: int) -> None:
+    names = [{"volume": f"{'v' * 200}{n}"} for n in range(size)]
+    for entries in [name | {"enabled": True, "schedule": "0 3 29 2 *"} for name in names], names:
+        s.ask("POST", f"{OWN}/volume-protections", {"protections": entries})
+
+
 @case(1000, "command:config_set")
 def configuration(s: Scene, size: int) -> None:
     s.ask("PUT", f"{OWN}/config", {"public_ports": ",".join(["80"] * size)}, (200, 400))

@@ -35,6 +35,9 @@ REASONS = {
     "It needs an agent that has the image. It walks at most 2,000 images, and a removal the versions too.": """
         command:image_put command:image_use command:image_remove""",
     "It needs an agent that has pulled the image. It walks at most 4,000 tags.": "command:tag_pulled",
+    "It needs an agent that stores restore points. It names at most 256 volumes, or 250 points in each list.": """
+        command:point_inventory command:point_remove command:volume_snapshot command:volume_restore
+        command:volume_job_step command:volume_job_cancel""",
     "It has no fields, and stores one idempotency key.": "command:request_record",
 }
 

@@ -18,6 +18,14 @@ static void row_write(struct json_writer *w, const struct protection *p) {
     json_end_object(w);
 }
 
+static void reflink_agents_write(struct json_writer *w, const struct call *call) {
+    const struct state *state = call->lead->state;
+    member_array(w, "reflink_agents");
+    for (const struct agent *a = NULL; call->lead->current && (a = state_agent_next(state, a ? a->number : 0));)
+        if (agents_have_reflinks(call->parts->agents, a) && state_volumes_of(state, a)) json_string(w, a->id);
+    json_end_array(w);
+}
+
 void serve_list_volume_protections(struct call *call) {
     const char *role = call->args->role;
     bool sees_role = caller_sees_role(call->caller, role);
@@ -31,6 +39,7 @@ void serve_list_volume_protections(struct call *call) {
     while (sees_role && (p = state_protection_next(call->lead->state, p ? p->number : 0)))
         if (!strcmp(p->role, role)) row_write(&w, p);
     json_end_array(&w);
+    reflink_agents_write(&w, call);
     json_end_object(&w);
     call_reply_json(call, &body);
     buf_done(&body);
