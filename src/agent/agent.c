@@ -537,6 +537,11 @@ static int volumes_send(void *ctx, const Conclave__Link__Volumes *list) {
     return master_link_send(uplink_masters(a->uplink), LINK_BULK, CONCLAVE__LINK__FRAME_TYPE__VOLUMES, &list->base);
 }
 
+static int points_send(void *ctx, const Conclave__PointLink__Report *report) {
+    const struct agent_process *a = ctx;
+    return master_link_send(uplink_masters(a->uplink), LINK_BULK, CONCLAVE__LINK__FRAME_TYPE__POINTS, &report->base);
+}
+
 static bool volumes_obey(void *ctx, const Conclave__Link__Fence *fence) {
     return master_link_obeys(uplink_masters(((struct agent_process *)ctx)->uplink), fence);
 }
@@ -554,6 +559,7 @@ static int volumes_start(struct agent_process *a, struct err *err) {
                                                 ipv4_is_loopback(host) || !strcmp(ip, "::1") ||
                                                 !strncmp(a->config.endpoint, "localhost:", strlen("localhost:")),
                                             .send = volumes_send,
+.send_points = points_send,
                                             .obeys = volumes_obey,
                                             .ctx = a};
     a->volumes = volumes_open(&options);
@@ -576,6 +582,7 @@ static int engine_start(struct agent_process *a, struct err *err) {
         .few_files = a->few_files,
         .kept_max = (size_t)a->config.kept_max,
         .surplus_images = {images_surplus_bytes, images_surplus_release, a->images},
+        .points = point_evictor_of(a->volumes),
         .kept_age_ms = a->config.kept_age_s * 1000,
         .executor_timeout_ms = a->config.executor_timeout_s * 1000,
         .send = send_update,

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "agent/common/disk_room.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <string.h>
@@ -8,8 +9,11 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "agent/common/sealed.h"
 #include "base/clock.h"
 #include "base/err_cause.h"
+#include "base/hash.h"
+#include "base/text_file.h"
 
 #define RESERVE_BYTES (256u << 20) /* a tenth of the disk if that is less */
 #define FLOOR_BYTES   (128u << 20) /* likewise; twice ROOM_DISK_FULL, where that alarm ends */
@@ -24,8 +28,13 @@
  * bit down, an ID consists of the size in KiB, a tag that tells equal requests apart, and the enum disk_need. */
 #define REQUESTS   (UINT64_C(1) << 60)
 #define REJECTIONS (2 * REQUESTS)
+#define ROLES (4 * REQUESTS) /* A request also locks the byte here + a hash of its ID and its role. */
 #define SIZE_SHIFT 20
 #define KIB_MAX    ((REQUESTS >> SIZE_SHIFT) - 1)
+
+#define NOTICE_FILE ".notice"
+
+static const char *requester;
 
 struct disk_room disk_room_of(int disk_fd) {
     struct statvfs disk;
@@ -119,6 +128,37 @@ void disk_request_set_rejected(int fd, uint64_t id, bool rejected) {
     (void)fcntl(fd, F_OFD_SETLK, &range);
 }
 
+/* ---- roles ---- */
+
+static struct flock role_range(short type, uint64_t id, const char *role) {
+    return range_of(type, ROLES + (hash64_of(role, strlen(role)) ^ id) % REQUESTS, 1);
+}
+
+void disk_request_set_role(const struct disk_request *request, const char *role) {
+    if (!role) return;
+    struct flock range = role_range(F_RDLCK, request->id, role);
+    (void)fcntl(request->fd, F_OFD_SETLK, &range);
+}
+
+bool disk_request_has_role(int fd, uint64_t id, const char *role) {
+    struct flock range = role_range(F_WRLCK, id, role);
+    return fcntl(fd, F_OFD_GETLK, &range) == 0 && range.l_type != F_UNLCK;
+}
+
+void disk_requester_set(const char *role) {
+    requester = role;
+}
+
+bool disk_notice_set(int cache_fd, const char *text) {
+    if (!*text) return unlinkat(cache_fd, NOTICE_FILE, 0) == 0 || errno == ENOENT;
+    return file_replace(cache_fd, NOTICE_FILE, text, strlen(text), false, NULL) == 0;
+}
+
+const char *disk_notice_get(int cache_fd, char ret[DISK_NOTICE_BYTES]) {
+    if (!text_file_read(cache_fd, NOTICE_FILE, ret, DISK_NOTICE_BYTES)) *ret = '\0';
+    return ret;
+}
+
 /* ---- waiting ---- */
 
 /* Waits without stating a size, and returns the space that is free in the end. A different device number can be a
@@ -129,6 +169,7 @@ static struct disk_room room_await(int cache_fd, int disk_fd, uint64_t bytes, ui
     const struct disk_room before = now, cache_before = disk_room_of(cache_fd);
     bool separate = !disk_is_same(cache_fd, disk_fd);
     int wanted = now.bytes < bytes || now.inodes < inodes ? disk_signal_give(cache_fd, DISK_WANTED) : -1;
+    if (wanted >= 0) disk_request_set_role(&(struct disk_request){.fd = wanted}, requester);
     bool stale = disk_signal_stands(cache_fd, DISK_EXHAUSTED); /* It answers an earlier request. */
     uint64_t until_ms = clock_mono_ms() + PATIENCE_MS;
     for (bool last = wanted < 0; !last && (now.bytes < bytes || now.inodes < inodes); now = disk_room_of(disk_fd)) {
@@ -152,6 +193,7 @@ bool disk_space_await(int cache_fd, int disk_fd, uint64_t bytes, enum disk_need 
     if (!disk_is_same(cache_fd, disk_fd))
         return need == DISK_REQUIRED && room_await(cache_fd, disk_fd, bytes, 0).bytes >= bytes;
     if (!disk_request_open(cache_fd, bytes, need, &request)) return false;
+    disk_request_set_role(&request, requester);
     uint64_t until_ms = clock_mono_ms() + PATIENCE_MS;
     while (now.bytes < bytes && !disk_request_is_rejected(&request) && clock_mono_ms() < until_ms) {
         (void)poll(NULL, 0, LOOK_MS);

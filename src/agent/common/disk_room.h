@@ -15,6 +15,7 @@
 #include "base/err.h"
 
 #define DISK_NEARLY_FULL "the agent's disk is nearly full"
+#define DISK_NOTICE_BYTES 144
 
 enum disk_signal {
     DISK_WANTED,   /* by an operation: it needs an unknown amount of space */
@@ -50,12 +51,21 @@ struct disk_request {
 /* Asks the agent to make `bytes` free in total. Returns false if the request cannot be sent. */
 bool disk_request_open(int cache_fd, uint64_t bytes, enum disk_need need, struct disk_request *ret);
 bool disk_request_is_rejected(const struct disk_request *request);
+/* A request may evict the protected restore points of its own role. `role` may be NULL. */
+void disk_request_set_role(const struct disk_request *request, const char *role);
+/* Sets the role for all later waits of this helper process. The text is borrowed. */
+void disk_requester_set(const char *role);
+/* Returns `ret`: "", or a clause for the end of an error message, about space that the agent may not free. */
+const char *disk_notice_get(int cache_fd, char ret[DISK_NOTICE_BYTES]);
 
 /* The agent's side. `fd` is CACHE_DIRECTORY, open for reading. The list has the smallest requests first. */
 size_t disk_requests_list(int fd, uint64_t *ret_ids, size_t max);
 uint64_t disk_request_bytes(uint64_t id);
 enum disk_need disk_request_need(uint64_t id);
 void disk_request_set_rejected(int fd, uint64_t id, bool rejected);
+/* ID 0 stands for DISK_WANTED. */
+bool disk_request_has_role(int fd, uint64_t id, const char *role);
+bool disk_notice_set(int cache_fd, const char *text);
 
 bool disk_is_same(int a_fd, int b_fd);
 /* Blocks until `bytes` are free in total, or the agent rejects the request. Returns whether they are free. */

@@ -50,6 +50,7 @@ struct engine_options {
     size_t kept_max;                            /* directories of ended tasks */
     uint64_t kept_age_ms;
     struct surplus_images surplus_images;
+    struct point_evictor points;
     uint64_t executor_timeout_ms;
     /* Sends an update to the leader. 0: queued; ERR_BUSY: call engine_pump when it can go on; ERR_CLOSED: there is no
      * leader, call engine_report_all when there is one. */

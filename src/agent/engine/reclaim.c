@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -12,6 +13,7 @@
 #include "agent/common/disk_room.h"
 #include "agent/common/preparer.h"
 #include "agent/lifecycle/disk_limits.h"
+#include "base/array.h"
 #include "base/clock.h"
 #include "wire/resources_use.h"
 
@@ -80,6 +82,8 @@ struct step { /* the situation at one moment */
     bool pressure;            /* the disk is about to be full, and an eviction is possible */
 };
 
+static const struct point_demand emergency = {.emergency = true}, no_role = {0};
+
 static void on_step(uv_timer_t *timer);
 
 static void step_within(struct reclaim *r, uint64_t ms) {
@@ -116,16 +120,19 @@ static bool is_full(const struct reclaim *r, const struct step *s) {
 
 /* If the floor is out of reach, a little space still lets the agent record what its running tasks do. */
 static bool records_serve(struct reclaim *r, const struct step *s) {
-    return is_full(r, s) && (free_up_to(r, s, (struct shortfall){.bytes = s->room.floor, .partial = true}) ||
-                             free_up_to(r, s, (struct shortfall){.inodes = floor_inodes(s), .partial = true}) ||
-                             free_up_to(r, s, (struct shortfall){.bytes = MIN(NEWS_BYTES, s->room.floor)}));
+    const struct shortfall bytes = {.bytes = s->room.floor, .partial = true, .points = &emergency};
+    const struct shortfall inodes = {.inodes = floor_inodes(s), .partial = true, .points = &emergency};
+    const struct shortfall least = {.bytes = MIN(NEWS_BYTES, s->room.floor)};
+    return is_full(r, s) && (free_up_to(r, s, bytes) || free_up_to(r, s, inodes) || free_up_to(r, s, least));
 }
 
 static bool margin_serve(struct reclaim *r, const struct step *s) {
     struct shortfall target = {.partial = true, .sandbox_age_ms = SETTLE_MS};
     target.bytes = r->filling ? MAX(s->room.reserve, s->room.bytes + s->room.floor / 2) : 0;
     r->filling = false;
+    if (s->room.bytes < s->room.reserve) target.points = s->room.bytes < s->room.floor ? &emergency : &no_role;
     if (free_up_to(r, s, target)) return true;
+    target.points = NULL;
     target.bytes = s->room.reserve;
     target.inodes = margin_inodes(s);
     target.sandbox_age_ms = YOUNG_MS;
@@ -168,13 +175,23 @@ static void starts_allow(struct reclaim *r) {
     step_within(r, 1); /* Tasks start at the end of a loop iteration, so the loop must not go to sleep. */
 }
 
+static bool starts_are_of_role(const void *ctx, const char *role) {
+    const struct reclaim *r = ctx;
+    for (const struct instance *task = NULL; (task = task_table_next(r->tasks, task));)
+        if (can_be_delayed(task) && disk_limits_unwritten(task) && strcmp(task->role ? task->role : "*", role) != 0)
+            return false;
+    return true;
+}
+
 static bool starts_serve(struct reclaim *r, const struct step *s) {
     if (!r->starts_waiting_ms) return false;
     const struct promises sum = promises_sum(r, s->room.bytes + r->store->reclaimable_bytes);
-    if (sum.starting && (free_up_to(r, s, (struct shortfall){.bytes = sum.starting + sum.running + s->room.floor}) ||
-                         free_up_to(r, s, (struct shortfall){.bytes = sum.starting + s->room.floor}) ||
-                         free_up_to(r, s, (struct shortfall){.bytes = sum.starting})))
-        return true;
+    const struct point_demand demand = {.is_of_role = starts_are_of_role, .ctx = r};
+    const struct shortfall targets[] = {{.bytes = sum.starting + sum.running + s->room.floor, .points = &no_role},
+                                        {.bytes = sum.starting + s->room.floor, .points = &demand},
+                                        {.bytes = sum.starting, .points = &demand}};
+    for (size_t i = 0; sum.starting && i < ARRAY_SIZE(targets); i++)
+        if (free_up_to(r, s, targets[i])) return true;
     starts_allow(r);
     return false;
 }
@@ -186,8 +203,8 @@ static bool is_unbacked(const struct reclaim *r, const struct step *s) {
 
 static bool running_serve(struct reclaim *r, const struct step *s) {
     uint64_t bytes = is_unbacked(r, s) ? promises_sum(r, s->room.bytes + r->store->reclaimable_bytes).running : 0;
-    return bytes && (free_up_to(r, s, (struct shortfall){.bytes = bytes + s->room.floor}) ||
-                     free_up_to(r, s, (struct shortfall){.bytes = bytes}));
+    return bytes && (free_up_to(r, s, (struct shortfall){.bytes = bytes + s->room.floor, .points = &no_role}) ||
+                     free_up_to(r, s, (struct shortfall){.bytes = bytes, .points = &no_role}));
 }
 
 /* ---- requests from operations ---- */
@@ -233,12 +250,19 @@ static bool has_settled(struct reclaim *r, const struct step *s) {
     return s->now_ms - r->settled_ms >= SETTLE_MS;
 }
 
+static bool request_is_of_role(const void *ctx, const char *role) {
+    const struct disk_request *request = ctx;
+    return disk_request_has_role(request->fd, request->id, role);
+}
+
 static bool requests_serve(struct reclaim *r, const struct step *s) {
     uint64_t available = r->cache_separate ? disk_room_of(r->cache_fd).bytes : s->room.bytes;
     for (size_t i = 0; i < s->requests.count; i++) {
         uint64_t id = s->requests.ids[i];
         if (disk_request_bytes(id) <= available) continue;
-        const struct shortfall lack = {.bytes = disk_request_bytes(id) - available, .only_caches = r->cache_separate};
+        const struct disk_request request = {r->cache_fd, id};
+        const struct point_demand demand = {.is_of_role = request_is_of_role, .ctx = &request};
+        const struct shortfall lack = {.bytes = disk_request_bytes(id) - available, .only_caches = r->cache_separate, .points = &demand};
         if (reclaimable_delete(r->data, &lack)) return true;
         if (disk_request_need(id) == DISK_REQUIRED) {
             if (!has_settled(r, s)) continue;
@@ -252,7 +276,9 @@ static bool requests_serve(struct reclaim *r, const struct step *s) {
 
 /* If some space was freed, that may be enough. If it is not, the operation asks again. */
 static bool unsized_serve(struct reclaim *r, const struct step *s) {
-    struct shortfall piece = {.partial = true};
+    const struct disk_request request = {.fd = r->cache_fd};
+    const struct point_demand demand = {.is_of_role = request_is_of_role, .ctx = &request};
+    struct shortfall piece = {.partial = true, .points = r->cache_separate ? NULL : &demand};
     if (!r->unsized_waits) return false;
     if (s->room.few_inodes)
         piece.inodes = floor_inodes(s) / 2 + 1;
@@ -304,7 +330,11 @@ static bool pressure_serve(struct reclaim *r, const struct step *s) {
     const struct shortfall target = pressure_target(r, s);
     if (!s->pressure) return false;
     if (free_up_to(r, s, target)) return true;
-    if (disk_eviction_step(r->eviction, &s->room, target.bytes, target.inodes)) {
+    /* Restore points give way before a task is killed, but only once the shortage is no longer a prediction. */
+    const struct shortfall actual = {.bytes = MIN(target.bytes, s->room.reserve), .points = &emergency};
+    if (free_up_to(r, s, actual)) return true;
+    bool points_suffice = s->room.inodes >= target.inodes && reclaimable_has_points(r->data, target.bytes - s->room.bytes);
+    if (!points_suffice && disk_eviction_step(r->eviction, &s->room, target.bytes, target.inodes)) {
         r->evicted_for = target;
         r->evicted_for.partial = r->evicted_for.spare_caches = true;
     }
@@ -389,6 +419,7 @@ static const char *alarm_judge(struct reclaim *r) {
 
 const char *reclaim_tick(struct reclaim *r) {
     r->promised = promises_sum(r, UINT64_MAX).all;
+    reclaimable_recount(r->data);
     if (!uv_is_active((uv_handle_t *)&r->timer)) on_step(&r->timer);
     return alarm_judge(r);
 }

@@ -46,6 +46,7 @@ struct reclaimable {
     bool shrinking;
     unsigned shrink_failures;
     uint64_t shrink_paused_until_ms;
+    uint64_t cached_bytes; /* all but the restore points, as last measured */
     uv_work_t work;
     bool measuring; /* while true, the worker thread owns the fields below */
     struct measured_sandbox *sandboxes;
@@ -119,6 +120,19 @@ static uint64_t surplus_bytes(const struct reclaimable *r) {
     return r->options.surplus.bytes ? r->options.surplus.bytes(r->options.surplus.ctx) : 0;
 }
 
+static uint64_t points_bytes(const struct reclaimable *r, const struct point_demand *demand) {
+    const struct point_evictor *points = &r->options.points;
+    return demand && points->volumes ? points->bytes(points->volumes, demand) : 0;
+}
+
+bool reclaimable_has_points(const struct reclaimable *r, uint64_t bytes) {
+    return points_bytes(r, &(struct point_demand){.emergency = true}) > bytes;
+}
+
+void reclaimable_recount(struct reclaimable *r) {
+    r->options.store->reclaimable_bytes = r->cached_bytes + points_bytes(r, &(struct point_demand){.emergency = true});
+}
+
 static void sizes_store(struct reclaimable *r) {
     uint64_t total = r->idle_bytes + r->recent_bytes + surplus_bytes(r);
     for (struct kept *k = NULL; (k = kept_next(r->options.tasks, k));) {
@@ -129,7 +143,8 @@ static void sizes_store(struct reclaimable *r) {
         }
         total += k->bytes;
     }
-    r->options.store->reclaimable_bytes = total;
+    r->cached_bytes = total;
+    reclaimable_recount(r);
 }
 
 static void on_measured(uv_work_t *work, int status) {
@@ -246,16 +261,22 @@ bool reclaimable_delete(struct reclaimable *r, const struct shortfall *s) {
     uint64_t idle = caches ? r->idle_bytes : 0, recent = caches ? r->recent_bytes : 0;
     uint64_t surplus = s->only_caches ? 0 : surplus_bytes(r);
     const struct amount sandboxes = sandboxes_total(r, s);
-    if (!s->partial && surplus + idle + recent + sandboxes.bytes < s->bytes) return false;
+    uint64_t points = s->only_caches ? 0 : points_bytes(r, s->points);
+    if (!s->partial && surplus + idle + recent + sandboxes.bytes + points < s->bytes) return false;
     if (surplus) {
         r->options.surplus.release(r->options.surplus.ctx);
         return true;
     }
-    return caches_delete(r, s->bytes, idle) || sandboxes_delete(r, s, true) || caches_delete(r, s->bytes, recent) ||
-           (covers(sandboxes, s) && sandboxes_delete(r, s, false));
+    if (caches_delete(r, s->bytes, idle) || sandboxes_delete(r, s, true) || caches_delete(r, s->bytes, recent)) return true;
+    if (covers(sandboxes, s) && sandboxes_delete(r, s, false)) return true;
+    /* A user's data is not deleted for a gain that would make no difference. */
+    bool helps = points + sandboxes.bytes >= s->bytes || points >= LARGE_BYTES;
+    return points && helps && r->options.points.evict(r->options.points.volumes, s->points);
 }
 
 bool reclaimable_is_busy(const struct reclaimable *r) {
+    const struct point_evictor *points = &r->options.points;
+    if (points->volumes && points->is_busy(points->volumes)) return true;
     return r->measuring || r->shrinking || retention_is_evicting(r->options.retention);
 }
 

@@ -6,6 +6,7 @@
  *   3. large sandboxes of ended tasks
  *   4. the other cached images and files, such as an image that was just pulled for an update
  *   5. small sandboxes, which hold little but logs, and only if deleting them meets the demand
+ *   6. restore points (agent/volumes/point_eviction.h), never for a mere margin
  *
  * Nothing else is reachable from here: no volume, no live task's sandbox, and no cache entry that a task has locked. */
 #ifndef CONCLAVE_AGENT_ENGINE_RECLAIMABLE_H
@@ -15,6 +16,7 @@
 
 #include "agent/engine/retention.h"
 #include "agent/store/store.h"
+#include "agent/volumes/point_eviction.h"
 
 struct reclaimable; /* opaque */
 
@@ -31,6 +33,7 @@ struct reclaimable_options { /* all are borrowed */
     struct task_table *tasks;
     struct retention *retention;
     struct surplus_images surplus;
+    struct point_evictor points;
 };
 
 struct shortfall {
@@ -39,6 +42,7 @@ struct shortfall {
     bool spare_caches;       /* keep cached images and files */
     bool only_caches;        /* they are on a different file system than the rest */
     uint64_t sandbox_age_ms; /* keep younger sandboxes */
+    const struct point_demand *points; /* NULL: keep all restore points */
 };
 
 struct reclaimable *reclaimable_new(const struct reclaimable_options *options); /* NULL without memory */
@@ -49,8 +53,12 @@ void reclaimable_close(struct reclaimable *r);
 bool reclaimable_is_busy(const struct reclaimable *r);
 /* Starts a measurement. Unless it is `complete`, it skips the sandboxes of successful batch tasks. */
 void reclaimable_measure(struct reclaimable *r, bool complete);
+/* Updates store->reclaimable_bytes for the current restore points, which need no measurement. */
+void reclaimable_recount(struct reclaimable *r);
 /* Starts deleting from the first class that has data, and no more than the shortfall needs. Returns false if, according
  * to the last measurement, deleting would not help. */
 bool reclaimable_delete(struct reclaimable *r, const struct shortfall *shortfall);
+/* Whether evicting restore points could free this much in an emergency. */
+bool reclaimable_has_points(const struct reclaimable *r, uint64_t bytes);
 
 #endif

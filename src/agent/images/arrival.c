@@ -9,6 +9,7 @@
 
 #include "agent/common/crash_point.h"
 #include "agent/common/disk_room.h"
+#include "agent/common/preparer.h"
 #include "agent/common/pushed_files.h"
 #include "agent/common/sealed.h"
 #include "agent/images/shelf.h"
@@ -60,9 +61,13 @@ static int disk_check(const struct shelf *shelf, struct arrival *a, struct err *
     const struct disk_room room = disk_room_of(shelf->work_fd);
     a->space_needed = a->lacking && room.bytes < room.reserve + a->lacking ? room.reserve + a->lacking : 0;
     if (!a->space_needed) return 0;
+    char notice[DISK_NOTICE_BYTES];
+    int cache_fd = openat(shelf->work_fd, CACHE_DIRECTORY, O_PATH | O_CLOEXEC);
+    (void)disk_notice_get(cache_fd, notice);
+    if (cache_fd >= 0) (void)close(cache_fd);
     return err_with_cause(
         err, ERR_CAUSE_DISK_FULL,
-        err_set(err, ERR_LIMIT, "the image requires another %" PRIu64 " MB, but " DISK_NEARLY_FULL, MB_UP(a->lacking)));
+        err_set(err, ERR_LIMIT, "the image requires another %" PRIu64 " MB, but " DISK_NEARLY_FULL "%s", MB_UP(a->lacking), notice));
 }
 
 void arrival_find_missing(const struct shelf *shelf, struct arrival *a) {

@@ -174,7 +174,7 @@ int hello_make(const struct agent_profile *profile, const struct store *store, c
     hello.capabilities |= CONCLAVE__LINK__CAPABILITY__HOLDS_LEASES;
     hello.capabilities |= CONCLAVE__LINK__CAPABILITY__AWAITS_CLIENTS;
     hello.capabilities |= CONCLAVE__LINK__CAPABILITY__MOUNTS_STORAGE | CONCLAVE__LINK__CAPABILITY__MOUNTS_SUBPATHS;
-    hello.capabilities |= CONCLAVE__LINK__CAPABILITY__KEEPS_IMAGES;
+    hello.capabilities |= CONCLAVE__LINK__CAPABILITY__KEEPS_IMAGES | CONCLAVE__LINK__CAPABILITY__KEEPS_POINTS;
     hello.capabilities |= CONCLAVE__LINK__CAPABILITY__PREPULLS | CONCLAVE__LINK__CAPABILITY__CHECKS_STARTS;
     hello.has_ephemeral = hello.ephemeral = profile->ephemeral;
     if (*profile->domain.zone) hello.region = unconst(profile->domain.region);

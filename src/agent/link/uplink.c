@@ -96,6 +96,8 @@ static int frame_take(struct uplink *u, uint16_t type, const uint8_t *payload, s
     switch (type) {
     case FRAME(VOLUME_ORDERS):
         return u->volumes ? volumes_orders_take(u->volumes, payload, len, err) : 0;
+    case FRAME(POINT_ORDERS):
+        return u->volumes ? volumes_point_orders_take(u->volumes, payload, len, err) : 0;
     case FRAME(IMAGE_ORDERS):
         return u->options.images ? images_orders_take(u->options.images, payload, len, err) : 0;
     case FRAME(IMAGE_FOUND):

@@ -51,6 +51,7 @@ int job_open(struct job *ret, struct err *err) {
     if (!ret->order) return err_set(err, ERR_CORRUPT, "incompatible format version");
     for (size_t i = 0; i < ret->order->n_tool_env; i++)
         (void)putenv(ret->order->tool_env[i]);
+    disk_requester_set(ret->order->role);
     user_take(ret->order->user, &ret->user);
     rc = container_request_read(ret->order->container, &ret->request, err);
     const char *user = ret->order->command->user;
@@ -59,7 +60,9 @@ int job_open(struct job *ret, struct err *err) {
 }
 
 _Noreturn void job_fail(const struct job *job, int status, const struct err *err) {
-    char *line = text_of("Cannot %s: %s", job->step, err->text);
+    char notice[DISK_NOTICE_BYTES] = "";
+    if (disk_room_lacked(err)) (void)disk_notice_get(PREPARER_FD_CACHE, notice);
+    char *line = text_of("Cannot %s: %s%s", job->step, err->text, notice);
     for (char *at = line; (at = strchr(at, '\n')) != NULL;)
         *at = ' ';
     (void)dprintf(STDERR_FILENO, "%s\n", line);

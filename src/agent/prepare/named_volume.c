@@ -20,6 +20,7 @@
 #include "agent/common/tree.h"
 #include "agent/volumes/disk/locks.h"
 #include "agent/volumes/disk/replica_place.h"
+#include "agent/volumes/disk/restore_intent.h"
 #include "base/text_file.h"
 
 #define WAIT_MS 20
@@ -162,6 +163,7 @@ int named_volume_open(const struct job *job, const struct container_volume *v, c
     int replicated = side_mount(job, v->source, &place, err);
     if (replicated < 0) return replicated;
     int directory = volume_directory_open(&place), rc = volume_inspect(&place, &state, err);
+    if (rc == 0) rc = volume_whole_check(&place, err);
     if (rc) return rc;
     if (directory < 0 || volume_judge(&state, &(struct volume_precondition){0}) != VOLUME_USE)
         return err_set(

@@ -24,7 +24,6 @@
 #include "wire/secrets/tree.h"
 
 #define NOTE_INCOMING "incoming" /* a file on its way into the volume */
-#define NOTE_BROUGHT  "brought-" /* and a hash of a service's name; it has a hash of the files that this brought last */
 
 struct shipment {
     const struct job *job;

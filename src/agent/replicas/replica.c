@@ -277,6 +277,8 @@ static void action_begin(struct lane *lane, enum side_action action) {
     memcpy(job.key, s->place.key, sizeof job.key);
     (void)snprintf(job.work, sizeof job.work, "%s", o->store->work);
     task_id_encode(s->report.view.role, job.role_directory);
+    if (action == ACT_OPEN || action == ACT_EMPTY || action == ACT_REMOVE)
+        o->trash_describe(o->ctx, &s->side.wanted.order.view, action == ACT_REMOVE, &job.trash);
     bool routine = action == ACT_SAVE || action == ACT_HEARTBEAT || action == ACT_MEASURE;
     log_event(routine ? LOG_DEBUG : LOG_INFO, "replica_action", "directory=%s action=%s epoch=%" PRIu64,
               s->place.directory, side_action_name(action), s->report.view.epoch);

@@ -21,6 +21,7 @@
 
 struct replicas; /* opaque */
 struct container_options;
+struct point_file;
 struct uv_loop_s;
 
 struct plain_facts { /* as in struct side_facts */
@@ -33,6 +34,8 @@ struct replicas_options { /* all pointers are borrowed */
     uint32_t advertised; /* the agent's IPv4 address; 0: it has none */
     bool shares_kernel;  /* with all other agents */
     struct plain_facts (*plain_look)(void *ctx, const struct replica_view *view);
+    /* Describes the trash entry for the `image`, or else the plain directory. Leaves `ret` empty if it is not kept. */
+    void (*trash_describe)(void *ctx, const struct replica_view *view, bool image, struct point_file *ret);
     void (*on_changed)(void *ctx); /* a report, a standing or the capabilities */
     void *ctx;
 };

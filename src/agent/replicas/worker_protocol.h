@@ -9,6 +9,7 @@
 #include <limits.h>
 
 #include "agent/replicas/side.h"
+#include "agent/volumes/disk/point_place.h"
 #include "agent/volumes/disk/replica_place.h"
 
 #define WORKER_NAME    "conclave-drbd"
@@ -27,6 +28,7 @@ struct worker_job {
     char work[PATH_MAX];
     char key[REPLICA_KEY_BYTES];
     char role_directory[256];
+    struct point_file trash; /* for the data that the action removes; empty: it is deleted */
 };
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The slow work on volumes, done on the loop's thread pool: measuring them, and emptying the trash. */
+ * The slow work on volumes, done on the loop's thread pool: measuring them, and deleting discarded directories. */
 #include <dirent.h>
 #include <fcntl.h>
 #include <stdatomic.h>
@@ -9,6 +9,8 @@
 
 #include "agent/common/disk_usage.h"
 #include "agent/common/tree.h"
+#include "agent/volumes/disk/directories.h"
+#include "agent/volumes/disk/replica_place.h"
 #include "agent/volumes/volumes_private.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -17,7 +19,7 @@
 #define SLICE_US       100000
 #define SLICE_MAX_US   1000000 /* A longer one was stopped, and must not put off the next for hours. */
 #define PAUSE_FACTOR   25      /* measuring pauses so many times as long as it has worked */
-#define TRASH_AGAIN_MS 60000
+#define DELETE_AGAIN_MS 60000
 
 struct background {
     struct volumes *owner;
@@ -35,7 +37,7 @@ struct background {
     uv_work_t emptying;
     bool empties;
     uint64_t empty_ms; /* not before */
-    struct err trash_error;
+    struct err delete_error;
 };
 
 /* ---- measuring ---- */
@@ -105,52 +107,58 @@ static void measure(struct background *c) {
     c->measures = c->walk && uv_queue_work(c->owner->options.loop, &c->measuring, slice_measure, on_slice_done) == 0;
 }
 
-/* ---- the trash ---- */
+/* ---- deleting ---- */
 
-static DIR *listing_open(int dir_fd, const char *path) {
-    int fd = openat(dir_fd, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    DIR *dir = fd < 0 ? NULL : fdopendir(fd);
-    if (!dir && fd >= 0) (void)close(fd);
-    return dir;
+static bool is_discarded(const char *name) {
+    return strncmp(name, VOLUME_DISCARDED, strlen(VOLUME_DISCARDED)) == 0 && name[strlen(VOLUME_DISCARDED)];
 }
 
-static bool is_trash(const char *name) {
-    return strncmp(name, VOLUME_TRASH, strlen(VOLUME_TRASH)) == 0 && name[strlen(VOLUME_TRASH)];
-}
-
-static void role_empty(struct background *c, int volumes_fd, const char *role) {
-    DIR *dir = listing_open(volumes_fd, role);
+static void parent_empty(struct background *c, int dir_fd, const char *parent) {
+    DIR *dir = dir_list(dir_fd, parent);
     for (const struct dirent *e; dir && !atomic_load(&c->closing) && (e = readdir(dir)) != NULL;)
-        if (is_trash(e->d_name) && unlinkat(dirfd(dir), e->d_name, 0) != 0 &&
-            tree_remove(dirfd(dir), e->d_name, &c->trash_error) != 0)
-            (void)err_wrap(&c->trash_error, VOLUMES_DIRECTORY "/%s", role);
+        if (is_discarded(e->d_name) && unlinkat(dirfd(dir), e->d_name, 0) != 0 &&
+            tree_remove(dirfd(dir), e->d_name, &c->delete_error) != 0)
+            (void)err_wrap(&c->delete_error, "%s", parent);
     if (dir) (void)closedir(dir);
 }
 
-static void trash_empty(uv_work_t *work) {
+static void discarded_delete(uv_work_t *work) {
     struct background *c = work->data;
-    DIR *dir = listing_open(c->owner->options.store->work_fd, VOLUMES_DIRECTORY);
-    c->trash_error.code = 0;
+    DIR *dir = dir_list(c->owner->options.store->work_fd, VOLUMES_DIRECTORY);
+    c->delete_error.code = 0;
     for (const struct dirent *e; dir && (e = readdir(dir)) != NULL;)
-        if (e->d_name[0] != '.') role_empty(c, dirfd(dir), e->d_name);
+        if (e->d_name[0] != '.') parent_empty(c, dirfd(dir), e->d_name);
     if (dir) (void)closedir(dir);
+    parent_empty(c, c->owner->options.store->work_fd, REPLICAS_DIRECTORY);
 }
 
 static void on_emptied(uv_work_t *work, int status) {
     struct background *c = work->data;
     (void)status;
     c->empties = false;
-    if (!c->trash_error.code) return;
-    log_event(LOG_WARN, "volume_not_deleted", "%s", c->trash_error.text);
-    c->empty_ms = clock_mono_ms() + TRASH_AGAIN_MS;
+    if (!c->delete_error.code) {
+        background_run(c);
+        return;
+    }
+    log_event(LOG_WARN, "volume_not_deleted", "%s", c->delete_error.text);
+    c->empty_ms = clock_mono_ms() + DELETE_AGAIN_MS;
 }
 
 void background_run(struct background *c) {
     if (atomic_load(&c->closing)) return;
     measure(c);
-    if (!c->owner->trash_waits || c->empties || clock_mono_ms() < c->empty_ms) return;
-    c->owner->trash_waits = false;
-    c->empties = uv_queue_work(c->owner->options.loop, &c->emptying, trash_empty, on_emptied) == 0;
+    if (!c->owner->deletion_waits || c->empties || clock_mono_ms() < c->empty_ms) return;
+    c->owner->deletion_waits = false;
+    c->empties = uv_queue_work(c->owner->options.loop, &c->emptying, discarded_delete, on_emptied) == 0;
+}
+
+void background_delete_now(struct background *c) {
+    c->empty_ms = 0;
+    background_run(c);
+}
+
+bool background_is_deleting(const struct background *c) {
+    return c->empties || (c->owner->deletion_waits && clock_mono_ms() >= c->empty_ms);
 }
 
 struct background *background_new(struct volumes *v) {

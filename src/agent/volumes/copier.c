@@ -15,6 +15,7 @@
 #include "agent/common/last_line.h"
 #include "agent/common/preparer.h"
 #include "agent/host/spawn.h"
+#include "wire/names.h"
 
 #define READ_BYTES   (60u << 10)
 #define SOCKET_BYTES (1 << 20)
@@ -30,6 +31,7 @@ struct copier {
     unsigned handles; /* not closed yet */
     int errors_fd, signal;
     int64_t status;
+    char role_variable[sizeof COPIER_ROLE_VARIABLE + ID_BYTES_MAX + 1];
     bool exited, drained, finished;
     char buffer[]; /* of a packer */
 };
@@ -58,7 +60,8 @@ static void end_report(struct copier *c) {
     else if (c->status)
         last_line_read(c->errors_fd, why, sizeof why);
     bool cut = c->signal == SIGKILL || c->signal == SIGTERM || c->status == COPIER_CUT;
-    events->ended(c->ctx, cut ? COPIER_CUT : c->signal || c->status ? COPIER_FAILED : COPIER_DONE, why);
+    enum copier_status status = c->signal || c->status > COPIER_NO_SPACE ? COPIER_FAILED : (enum copier_status)c->status;
+    events->ended(c->ctx, cut ? COPIER_CUT : status, why);
 }
 
 static void on_exited(uv_process_t *process, int64_t status, int signal) {
@@ -139,7 +142,8 @@ int copier_program_open(void) {
 static int child_spawn(uv_loop_t *loop, struct copier *c, const char *mode, int directory_fd, int cache_fd,
                        int program_fd) {
     char program[32];
-    char *argv[] = {(char[]){"conclave-copy"}, (char *)(uintptr_t)mode, NULL}, *env[] = {crash_point_variable(), NULL};
+    char *argv[] = {(char[]){"conclave-copy"}, (char *)(uintptr_t)mode, NULL};
+    char *env[] = {c->role_variable, crash_point_variable(), NULL};
     bool packs = c->events->data != NULL;
     uv_stdio_container_t stdio[] = {
         [STDERR_FILENO] = {.flags = UV_INHERIT_FD, .data.fd = c->errors_fd},
@@ -158,7 +162,7 @@ static int child_spawn(uv_loop_t *loop, struct copier *c, const char *mode, int 
     return CRASH_POINT(packs ? "volume send" : "volume receive", uv_spawn(loop, &c->process, &options));
 }
 
-int copier_start(uv_loop_t *loop, int work_fd, const char *mode, int directory_fd, const struct copier_events *events,
+int copier_start(uv_loop_t *loop, int work_fd, const char *role, const char *mode, int directory_fd, const struct copier_events *events,
                  void *ctx, struct copier **ret, struct err *err) {
     struct copier *c = malloc(sizeof *c + (events->data ? READ_BYTES : 0));
     int errors_fd = memfd_create("stderr", MFD_CLOEXEC), program_fd = c && errors_fd >= 0 ? copier_program_open() : -1;
@@ -169,6 +173,7 @@ int copier_start(uv_loop_t *loop, int work_fd, const char *mode, int directory_f
         return err_sys(err, sys, "loading the volume copier");
     }
     *c = (struct copier){.events = events, .ctx = ctx, .errors_fd = errors_fd, .handles = 2};
+    (void)snprintf(c->role_variable, sizeof c->role_variable, COPIER_ROLE_VARIABLE "=%s", role ? role : "");
     (void)uv_pipe_init(loop, &c->stream, 0);
     if (!events->data) (void)mkdirat(work_fd, CACHE_DIRECTORY, 0700);
     int cache_fd = openat(work_fd, CACHE_DIRECTORY, O_PATH | O_DIRECTORY | O_CLOEXEC);

@@ -22,8 +22,9 @@ struct copier_events {
     void (*ended)(void *ctx, enum copier_status status, const char *why);
 };
 
-/* `events` is borrowed. No event comes from inside a call. */
-int copier_start(struct uv_loop_s *loop, int work_fd, const char *mode, int directory_fd,
+/* `events` is borrowed. No event comes from inside a call. If the copier needs disk space, it may evict the protected
+ * restore points of `role`, which may be NULL. */
+int copier_start(struct uv_loop_s *loop, int work_fd, const char *role, const char *mode, int directory_fd,
                  const struct copier_events *events, void *ctx, struct copier **ret, struct err *err);
 /* Kills it. No event follows. */
 void copier_stop(struct copier *c);

@@ -32,7 +32,7 @@ struct load {
 static void load_free(struct load *l) {
     if (l->copier) copier_stop(l->copier);
     volume_unstage(&l->volume->place);
-    l->owner->trash_waits = true;
+    l->owner->deletion_waits = true;
     l->volume->load = NULL;
     l->volume->refs--;
     slot_pool_release(&l->owner->archives, &l->slot);
@@ -96,7 +96,7 @@ static void on_ended(void *ctx, enum copier_status status, const char *why) {
     (void)snprintf(l->error, sizeof l->error, "%s", why);
     if (!l->x) {
         volume_unstage(&l->volume->place);
-        l->owner->trash_waits = true;
+        l->owner->deletion_waits = true;
     } else if (status != COPIER_DONE) {
         load_refuse(l, 400, why);
     } else if (target_check(l->volume, &err) != 0 || volume_install(&l->volume->place, NULL, &err) != 0) {
@@ -116,7 +116,7 @@ static int load_begin(struct volumes *v, struct volume *volume, const struct loa
     if (!l) return err_set(err, ERR_BUSY, "too many volume transfers are in progress: try again later");
     const char *mode = piece->privileges ? COPIER_UNPACK : COPIER_UNPACK_UNPRIVILEGED;
     int fd = volume_stage(&volume->place, err);
-    rc = fd < 0 ? fd : copier_start(v->options.loop, v->options.store->work_fd, mode, fd, &events, l, &l->copier, err);
+    rc = fd < 0 ? fd : copier_start(v->options.loop, v->options.store->work_fd, volume->role, mode, fd, &events, l, &l->copier, err);
     if (fd >= 0) (void)close(fd);
     if (rc) {
         free(l);

@@ -2,7 +2,7 @@
  * Searches the leader's current orders. */
 #include <openssl/crypto.h>
 
-#include "agent/volumes/volumes_private.h"
+#include "agent/volumes/points_private.h"
 
 const struct order *order_find(const struct volumes *v, const struct volume *volume, int what) {
     for (size_t i = 0; i < v->order_n; i++)
@@ -17,12 +17,19 @@ const struct order *order_of_token(const struct volumes *v, const uint8_t token[
     return found;
 }
 
+bool order_grants_point(const struct volumes *v, const uint8_t token[16], uint64_t id) {
+    const Conclave__PointLink__Orders *orders = v->points->orders;
+    for (size_t i = 0; orders && i < orders->n_sources; i++)
+        if (orders->sources[i]->point == id && CRYPTO_memcmp(orders->sources[i]->token.data, token, 16) == 0) return true;
+    return false;
+}
+
 struct volume_precondition order_precondition(const struct order *o) {
     return (struct volume_precondition){o->is->has_expect ? (int)o->is->expect : EXPECT(MARK), o->is->mark.data,
                                         o->is->generation};
 }
 
 bool volume_in_transfer(const struct volumes *v, const struct volume *volume, bool writes) {
-    return order_find(v, volume, ORDER(SERVE)) || volume_arrives(volume) || volume->load ||
+    return order_find(v, volume, ORDER(SERVE)) || volume_arrives(volume) || volume->load || volume->restore_unfinished ||
            (writes && volume->write_blockers);
 }

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/volumes/volumes_private.h"
+#include "agent/volumes/points_private.h"
 #include "base/log.h"
 #include "wire/protobuf.h"
 
@@ -42,19 +42,19 @@ static int discard(struct volumes *v, struct order *o, struct err *err) {
     if (o->done || volume_in_use(volume) || volume->senders || volume->load || volume_arrives(volume) ||
         order_find(v, volume, ORDER(SERVE)))
         return 0;
-    int rc = volume_discard(&volume->place, err);
-    v->trash_waits = true;
+    int rc = trash_volume(volume, o->is->mark.data, err);
+    v->deletion_waits = true;
     if (rc) return rc;
     log_event(LOG_INFO, "volume_removed", "directory=%s", volume->place.directory);
     o->done = true;
     return 0;
 }
 
-static int fetch(struct volumes *v, struct order *o, struct err *err) {
+static int fetch(struct order *o, struct err *err) {
     struct volume *volume = o->volume;
     o->done = true;
     if (volume->fetch || volume_has_mark(&volume->state, o->is->mark.data, o->is->move)) return 0;
-    volume->fetch = fetch_start(v, volume, o->is);
+    volume->fetch = fetch_start(volume, o->is);
     o->done = volume->fetch != NULL;
     return o->done ? 0 : err_set(err, ERR_NOMEM, "out of memory");
 }
@@ -73,7 +73,7 @@ static int order_run(struct volumes *v, struct order *o, struct err *err) {
         o->done = true;
         return 0;
     case ORDER(FETCH):
-        return fetch(v, o, err);
+        return fetch(o, err);
     default:
         o->done = true;
         return 0;
@@ -166,6 +166,7 @@ int volumes_orders_take(struct volumes *v, const uint8_t *payload, size_t len, s
     v->order_arena = arena, v->orders = orders, v->order_n = n;
     transfers_reap(v);
     orders_run(v);
+    point_sizes_run(v);
     volumes_report(v);
     background_run(v->background);
     return 0;

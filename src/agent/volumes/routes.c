@@ -2,11 +2,28 @@
  * The agent's HTTP routes for the files of volumes. */
 #include <string.h>
 
+#include "agent/volumes/points.h"
 #include "agent/volumes/volumes_private.h"
 #include "base/hex.h"
 #include "base/number.h"
 
+/* Returns false if the request is not for a restore point. An invalid ID gives 0, which no point has. */
+static bool point_query(const struct http_request *request, uint64_t *ret_id) {
+    char name[16];
+    int rc = http_query_get(request->query, "point", name, sizeof name);
+    if (rc || !point_name_parse(name, ret_id)) *ret_id = 0;
+    return rc != ERR_NOT_FOUND;
+}
+
 /* ---- for the agent that fetches ---- */
+
+static void point_serve(struct volumes *v, struct http_exchange *x, uint64_t id, const uint8_t token[16]) {
+    struct stored_point *point = points_find(v, id);
+    if (point)
+        sender_start_point(v, point, x, token);
+    else
+        http_reply_format(x, 410, "%.40s no longer stores the restore point", v->options.hostname);
+}
 
 /* 410 tells the target that trying again would not help. */
 void volumes_stream_handle(struct volumes *v, const struct http_request *request) {
@@ -14,8 +31,14 @@ void volumes_stream_handle(struct volumes *v, const struct http_request *request
     struct http_exchange *x = request->exchange;
     struct err err = {0};
     uint8_t token[16];
-    const struct order *order = text && hex16_parse(text, token) ? order_of_token(v, token) : NULL;
-    if (!order || (v->options.tls && !request->secure) || strcmp(request->method, "GET") != 0) {
+    uint64_t id;
+    bool valid = text && hex16_parse(text, token) && (!v->options.tls || request->secure) && strcmp(request->method, "GET") == 0;
+    if (valid && point_query(request, &id) && order_grants_point(v, token, id)) {
+        point_serve(v, x, id, token);
+        return;
+    }
+    const struct order *order = valid ? order_of_token(v, token) : NULL;
+    if (!order) {
         http_reply_text(x, 403, "No volume transfer found for this token on the source agent");
         return;
     }
@@ -63,6 +86,16 @@ static void save(struct volumes *v, struct volume *volume, const struct http_req
         sender_start(v, volume, x, live, NULL);
 }
 
+/* The master has checked the permission for the volume, so the point must be one of that volume. */
+static void point_save(const struct volume *volume, uint64_t id, struct http_exchange *x) {
+    struct stored_point *point = points_find(volume->owner, id);
+    if (point && strcmp(point->metadata->role, volume->role) == 0 && strcmp(point->metadata->volume, volume->name) == 0)
+        sender_start_point(volume->owner, point, x, NULL);
+    else
+        http_reply_format(x, 404, "%s does not store this restore point of %s: see `conclave volume history`",
+                          volume->owner->options.hostname, volume->name);
+}
+
 static bool piece_read(const struct http_request *request, struct load_piece *ret) {
     char offset[24] = "0";
     uint8_t bytes[16];
@@ -78,6 +111,7 @@ void volumes_archive_handle(struct volumes *v, const struct http_request *reques
     char role[ID_BYTES_MAX + 1], name[VOLUME_NAME_BYTES];
     struct http_exchange *x = request->exchange;
     struct load_piece piece;
+    uint64_t id;
     if (http_query_get(request->query, "role", role, sizeof role) != 0 || !role_valid(role) ||
         http_query_get(request->query, "name", name, sizeof name) != 0 || !volume_name_valid(name)) {
         http_reply_text(x, 400,
@@ -87,6 +121,8 @@ void volumes_archive_handle(struct volumes *v, const struct http_request *reques
     struct volume *volume = volume_get(v, role, name);
     if (!volume || volume_refresh(volume, NULL) == ERR_NOMEM) {
         http_reply_text(x, 503, "The agent is out of memory");
+    } else if (strcmp(request->method, "GET") == 0 && point_query(request, &id)) {
+        point_save(volume, id, x);
     } else if (strcmp(request->method, "GET") == 0) {
         save(v, volume, request);
     } else if (strcmp(request->method, "POST") == 0 && is_set(request, "compare")) {

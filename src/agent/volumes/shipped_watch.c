@@ -72,7 +72,7 @@ bool volume_watch(struct volume *volume) {
 void volume_unwatch(struct volumes *v, struct volume *volume) {
     if (!volume_is_placeholder(&volume->state) || volume->refs || volume_in_use(volume) || !volume_watch(volume))
         return;
-    if (volume_discard(&volume->place, NULL) == 0) v->trash_waits = true;
+    if (volume_discard(&volume->place, NULL) == 0) v->deletion_waits = true;
     (void)volume_refresh(volume, NULL);
 }
 

@@ -9,7 +9,8 @@
 #include <unistd.h>
 
 #include "agent/volumes/disk/locks.h"
-#include "agent/volumes/volumes_private.h"
+#include "agent/volumes/disk/restore_intent.h"
+#include "agent/volumes/points_private.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "wire/protobuf.h"
@@ -83,6 +84,14 @@ int volume_refresh(struct volume *volume, struct err *err) {
     return 0;
 }
 
+int volume_restore_replay(struct volume *volume, struct err *err) {
+    int rc = restore_intent_replay(&volume->place, err);
+    volume->owner->unfinished_restores -= volume->restore_unfinished;
+    volume->restore_unfinished = rc != 0;
+    volume->owner->unfinished_restores += volume->restore_unfinished;
+    return rc;
+}
+
 bool volume_in_use(const struct volume *volume) {
     return volume->users || volume_is_locked(&volume->place);
 }
@@ -128,7 +137,7 @@ static void role_scan(struct volumes *v, int volumes_fd, const char *role_direct
     if (!dir) return;
     for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
         const char *name = e->d_name + (e->d_name[0] == '.');
-        if (name[0] == '.' && name[1]) v->trash_waits = true;
+        if (name[0] == '.' && name[1]) v->deletion_waits = true;
         if (volume_name_valid(name) && (v->n >= SCANNED_MAX || !entry_get(v, role_directory, name)))
             v->incomplete = true;
     }
@@ -153,7 +162,8 @@ void volumes_scan(struct volumes *v, bool recover) {
     for (size_t i = 0; i < v->n; i++) {
         struct volume *volume = v->table[i];
         if (recover) volume_recover(&volume->place);
-        bool known = volume_refresh(volume, NULL) == 0;
+        if (recover || volume->restore_unfinished) (void)volume_restore_replay(volume, NULL);
+        bool known = volume_refresh(volume, NULL) == 0 && !volume->restore_unfinished;
         if (known && v->recovered) volume_unwatch(v, volume);
         if (known && !volume->state.marked && volume->state.entry == ENTRY_NONE && !volume->users && !volume->refs &&
             !volume_side(volume, NULL)) {
@@ -165,6 +175,7 @@ void volumes_scan(struct volumes *v, bool recover) {
         }
     }
     v->n = kept;
+    points_scan(v, recover);
     v->scan_ms = clock_mono_ms() + SCAN_MS + v->n * SCAN_EACH_MS;
 }
 
@@ -220,7 +231,8 @@ static void list_fill(const struct volumes *v, Conclave__Log__VolumeFound *rows,
 }
 
 void volumes_report(struct volumes *v) {
-    if (!v->reporting) return;
+    /* The leader must know a trash entry before it learns that the volume is gone. */
+    if (!v->reporting || !points_report(v)) return;
     Conclave__Link__Volumes list = CONCLAVE__LINK__VOLUMES__INIT;
     Conclave__Log__VolumeFound *rows = calloc(v->n + 1, sizeof *rows);
     struct replicas_list replicas;

@@ -3,6 +3,7 @@
 
 #include "agent/task/tenancy.h"
 #include "agent/volumes/disk/locks.h"
+#include "agent/volumes/restore.h"
 #include "agent/volumes/volumes_private.h"
 #include "base/clock.h"
 
@@ -22,7 +23,7 @@ bool volumes_have_other_tenant(const struct volumes *v, uint64_t tenant_id) {
 void volumes_welcome(struct volumes *v, uint32_t level) {
     v->level = level;
     v->reporting = level >= 2;
-    v->reported = (struct hash128){0};
+    v->reported = v->points->reported = (struct hash128){0};
     replicas_welcome(v->replicas, level);
     if (!v->reporting) return;
     volumes_scan(v, false);
@@ -31,7 +32,7 @@ void volumes_welcome(struct volumes *v, uint32_t level) {
 }
 
 void volumes_leader_lost(struct volumes *v) {
-    v->reporting = false;
+    v->reporting = v->points->orders_current = false;
     orders_drop(v);
     replicas_leader_lost(v->replicas);
 }
@@ -51,6 +52,8 @@ static struct plain_facts plain_look(void *ctx, const struct replica_view *view)
 /* A task hears that the files could not be copied before the leader does, which then ends the attempt. */
 static void on_changed(void *ctx) {
     struct volumes *v = ctx;
+    points_scan(v, false); /* A worker may have moved data to the trash. */
+    point_orders_run(v);
     senders_reap(v);
     claims_grant(v);
     volumes_report(v);
@@ -63,7 +66,8 @@ static struct replicas *replicated_open(struct volumes *v) {
                                                     .advertised = o->advertised,
                                                     .shares_kernel = o->shares_kernel,
                                                     .plain_look = plain_look,
-                                                    .on_changed = on_changed,
+                                                    .trash_describe = trash_describe_replica,
+.on_changed = on_changed,
                                                     .ctx = v});
 }
 
@@ -92,6 +96,8 @@ static void on_tick(uv_timer_t *timer) {
         if (v->table[i]->writers) (void)volume_watch(v->table[i]);
     claims_grant(v);
     orders_run(v);
+    point_orders_run(v);
+    point_eviction_run(v);
     loads_reap(v);
     background_run(v->background);
     volumes_report(v);
@@ -102,9 +108,11 @@ struct volumes *volumes_open(const struct volumes_options *options) {
     if (!v) return NULL;
     v->options = *options;
     v->background = background_new(v);
-    if (v->background) v->replicas = replicated_open(v);
+    v->points = points_new(options->store->work_fd);
+    if (v->background && v->points) v->replicas = replicated_open(v);
     if (!v->replicas) {
         if (v->background) background_free(v->background);
+        points_free(v->points);
         free(v);
         return NULL;
     }
@@ -121,6 +129,8 @@ struct volumes *volumes_open(const struct volumes_options *options) {
 void volumes_close(struct volumes *v) {
     v->closing = true;
     background_close(v->background);
+    (void)restores_take(v, NULL, 0, NULL);
+    point_sizes_stop(v);
     replicas_close(v->replicas);
     volumes_leader_lost(v);
     loads_reap(v);
@@ -130,6 +140,7 @@ void volumes_close(struct volumes *v) {
 void volumes_free(struct volumes *v) {
     if (!v) return;
     claims_free(v);
+    points_free(v->points);
     replicas_free(v->replicas);
     background_free(v->background);
     for (size_t i = 0; i < v->n; i++) {

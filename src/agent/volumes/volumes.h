@@ -9,6 +9,10 @@
  *   routes.c              HTTP, which leads to sender.c (a move's source, and save) and load.c
  *   fetch.c               a move's target
  *   replicated.c          what a side of a replicated volume (agent/replicas) means for all these
+ *   receiver.h            the download of a move or a restore
+ *   points.h              restore points; point_orders.c and point_report.c talk to the leader about them
+ *   trash.c               which removed data becomes a restore point
+ *   restore.h             restoring one; point_eviction.h deletes them when the disk is needed
  *   copier.h              the program that reads and writes the tar of each of these
  *   background.c          measuring and deleting, beside the loop */
 #ifndef CONCLAVE_AGENT_VOLUMES_VOLUMES_H

@@ -15,6 +15,8 @@
 #define ARCHIVES_MAX        11 /* saves and loads, of which one role gets 8 */
 #define LOAD_ID_BYTES       65
 
+struct stored_point;
+
 struct arrival { /* a replica that is being fetched, as the leader is to see it */
     bool listed; /* in the place of what is on the disk */
     struct volume_mark mark;
@@ -40,6 +42,8 @@ struct volume {
     bool measured;
     bool uncounted;      /* only inside volumes_service_bytes */
     uint64_t measure_ms; /* when it is due */
+    uint64_t trash_full_ms; /* since when a full disk has kept it out of the trash; or 0 */
+    bool restore_unfinished; /* a recorded restore could not be completed; each scan retries */
 };
 
 struct order {
@@ -67,7 +71,9 @@ struct volumes {
     struct slot_pool archives; /* saves and loads, which must not delay those */
     struct background *background;
     struct replicas *replicas;
-    bool trash_waits; /* something may lie there */
+    struct points *points;
+    unsigned unfinished_restores; /* volumes with `restore_unfinished` */
+    bool deletion_waits; /* a discarded directory may exist */
     bool recovered;   /* all tasks of an earlier agent have their claims */
     bool closing;
 };
@@ -82,6 +88,8 @@ void volumes_scan(struct volumes *v, bool recover);
 struct volume *volume_get(struct volumes *v, const char *role, const char *name);
 /* Reads its state from the disk. */
 int volume_refresh(struct volume *volume, struct err *err);
+/* Completes a local restore that has begun (disk/restore_intent.h). */
+int volume_restore_replay(struct volume *volume, struct err *err);
 /* Whether a task has it, or a container that the agent does not know. */
 bool volume_in_use(const struct volume *volume);
 /* Judges the precondition by the state as last seen, and writes the mark if that follows. Sets *ret_verdict in any
@@ -139,15 +147,19 @@ const struct order *order_find(const struct volumes *v, const struct volume *vol
 struct volume_precondition order_precondition(const struct order *o);
 /* Returns the order to serve that has this token, or NULL. It takes the same time for every token. */
 const struct order *order_of_token(const struct volumes *v, const uint8_t token[16]);
+/* Whether the token lets its bearer read this restore point. */
+bool order_grants_point(const struct volumes *v, const uint8_t token[16], uint64_t id);
 /* Whether a task that reads or `writes` must not take the volume, because it is being copied. */
 bool volume_in_transfer(const struct volumes *v, const struct volume *volume, bool writes);
 
 /* Answers the exchange with the stream, or with an error. `token` is that of its order, or NULL. */
 void sender_start(struct volumes *v, struct volume *volume, struct http_exchange *x, bool live, const uint8_t *token);
+/* The same for a restore point. The response begins only when the point has been verified. */
+void sender_start_point(struct volumes *v, struct stored_point *point, struct http_exchange *x, const uint8_t *token);
 /* Cuts the streams whose orders have ended or whose data are elsewhere now, and all when the agent stops. */
 void senders_reap(struct volumes *v);
 
-struct fetch *fetch_start(struct volumes *v, struct volume *volume, const Conclave__Link__VolumeOrder *order);
+struct fetch *fetch_start(struct volume *volume, const Conclave__Link__VolumeOrder *order);
 void fetch_stop(struct fetch *f);
 bool fetch_is_for(const struct fetch *f, const Conclave__Link__VolumeOrder *order);
 
@@ -168,5 +180,8 @@ void background_close(struct background *c);
 void background_free(struct background *c);
 /* Begins what is due. */
 void background_run(struct background *c);
+/* Deletes the discarded directories, even if an earlier attempt has just failed. */
+void background_delete_now(struct background *c);
+bool background_is_deleting(const struct background *c);
 
 #endif

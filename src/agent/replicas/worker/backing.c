@@ -18,11 +18,12 @@
 #include "agent/replicas/kernel.h"
 #include "agent/replicas/metadata.h"
 #include "agent/replicas/worker/drbd.h"
+#include "agent/volumes/disk/directories.h"
+#include "agent/volumes/disk/loop_device.h"
 #include "base/text_file.h"
 
 #define BLANK      ".blank"
 #define MEBIBYTE   (UINT64_C(1) << 20)
-#define LOOP_TRIES 20 /* Another process may take the free device first. */
 
 static int directory_open(const struct worker *w, struct err *err) {
     int fd = openat(w->work_fd, w->place.directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -99,9 +100,11 @@ static int file_open(int dir_fd, const char *name, int flags, struct err *err) {
     return fd < 0 ? err_sys(err, errno, "opening the %s file", name) : fd;
 }
 
-static bool space_await(const struct worker *w, int fd, uint64_t bytes) {
+static bool space_await(const struct worker *w, int fd, uint64_t bytes, char ret_notice[DISK_NOTICE_BYTES]) {
+    disk_requester_set(w->job.metadata.order.view.role);
     int cache_fd = openat(w->work_fd, CACHE_DIRECTORY, O_PATH | O_CLOEXEC);
     bool available = disk_space_await(cache_fd, fd, bytes + SPARED_BYTES, DISK_OPTIONAL);
+    (void)disk_notice_get(cache_fd, ret_notice);
     if (cache_fd >= 0) (void)close(cache_fd);
     return available;
 }
@@ -112,9 +115,10 @@ static int file_grow(const struct worker *w, int fd, const char *name, struct er
     off_t bytes = (off_t)bytes_for(w, name);
     if (fstat(fd, &st) != 0) return err_sys(err, errno, "inspecting the %s file", name);
     if (st.st_size >= bytes) return 0;
-    if (!space_await(w, fd, (uint64_t)(bytes - st.st_size)))
-        return err_set(err, ERR_LIMIT, "not enough free space on the agent's disk for an x-size of %" PRIu64 "M",
-                       w->job.metadata.order.view.size / MEBIBYTE);
+    char notice[DISK_NOTICE_BYTES];
+    if (!space_await(w, fd, (uint64_t)(bytes - st.st_size), notice))
+        return err_set(err, ERR_LIMIT, "not enough free space on the agent's disk for an x-size of %" PRIu64 "M%s",
+                       w->job.metadata.order.view.size / MEBIBYTE, notice);
     int rc = CRASH_POINT("replica", fallocate(fd, 0, st.st_size, bytes - st.st_size));
     if (rc && errno == EOPNOTSUPP) rc = CRASH_POINT("replica", ftruncate(fd, bytes));
     if (rc == 0 && CRASH_POINT("replica", fsync(fd)) == 0) return 0;
@@ -137,24 +141,6 @@ static void holes_reserve(int fd) {
  * always honor the sync attribute. With this limit it rejects both, and the kernel writes zeros where it needs them. */
 static bool loop_disable_discard(const char *loop) {
     return text_file_write(text_of("/sys/block/%s/queue/discard_max_bytes", loop), "0") == 0;
-}
-
-/* Both sides need the same size of sectors, so a disk with larger ones goes without direct I/O. */
-static int loop_make(int file_fd, const char **ret_path, struct err *err) {
-    struct loop_config config = {.fd = (uint32_t)file_fd, .block_size = 512, .info.lo_flags = LO_FLAGS_AUTOCLEAR};
-    int control = open("/dev/loop-control", O_RDWR | O_CLOEXEC);
-    for (int tries = 0; control >= 0 && tries < LOOP_TRIES; tries++) {
-        int number = ioctl(control, LOOP_CTL_GET_FREE);
-        if (number < 0) break;
-        *ret_path = text_of("/dev/loop%d", number);
-        int fd = open(*ret_path, O_RDWR | O_CLOEXEC);
-        if (fd >= 0 && ioctl(fd, LOOP_CONFIGURE, &config) == 0) {
-            (void)ioctl(fd, LOOP_SET_DIRECT_IO, 1UL);
-            return 0;
-        }
-        if (errno != EBUSY && errno != ENXIO) break;
-    }
-    return err_sys(err, errno, "setting up a loop device");
 }
 
 /* Returns whether each write of a loop device to the file will be on the disk when it completes. */
@@ -187,8 +173,10 @@ static int loop_open(const struct worker *w, int dir_fd, const char *name, int f
     if (rc) return rc;
     holes_reserve(fd);
     bool synchronous = sync_attribute_set(fd);
-    rc = loop_make(fd, &ret->path, err);
-    if (rc) return rc;
+    char path[LOOP_PATH_BYTES];
+    rc = loop_device_attach(fd, path, err);
+    if (rc < 0) return rc;
+    ret->path = text_of("%s", path);
     bool only_writes = loop_disable_discard(basename(ret->path));
     /* The attribute does not cover what was written before it was set. */
     ret->synchronous = synchronous && only_writes && CRASH_POINT("replica", fsync(fd)) == 0;
@@ -273,10 +261,19 @@ int backing_grow(const struct worker *w, struct err *err) {
     return rc ? rc : loop_grow(w, dir_fd, REPLICA_IMAGE, err);
 }
 
+/* If the disk is full, deleting `meta` frees enough space for the next attempt. */
+static int image_trash(const struct worker *w, int dir_fd, struct err *err) {
+    if (!w->job.trash.len || is_missing(dir_fd, REPLICA_IMAGE)) return 0;
+    int entry = point_entry_make(w->work_fd, REPLICAS_DIRECTORY, &w->job.trash, err);
+    if (unlinkat(dir_fd, REPLICA_META, 0) != 0 && errno != ENOENT) return err_sys(err, errno, "removing the meta file");
+    return entry < 0 ? entry : dir_rename("point trash", dir_fd, REPLICA_IMAGE, entry, POINT_IMAGE, err);
+}
+
 int backing_delete(const struct worker *w, bool metadata_too, struct err *err) {
     int dir_fd = directory_open(w, err);
     if (dir_fd < 0) return dir_fd == ERR_NOT_FOUND ? 0 : dir_fd;
-    int rc = files_delete(dir_fd, err);
+    int rc = image_trash(w, dir_fd, err);
+    if (rc == 0) rc = files_delete(dir_fd, err);
     if (rc || !metadata_too) return rc;
     rc = tree_remove(w->work_fd, w->place.directory, err);
     return rc ? rc : directory_sync(w->work_fd, REPLICAS_DIRECTORY, err);

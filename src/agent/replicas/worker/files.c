@@ -11,8 +11,10 @@
 #include <unistd.h>
 
 #include "agent/common/crash_point.h"
+#include "agent/common/disk_room.h"
 #include "agent/replicas/kernel.h"
 #include "agent/replicas/worker/worker.h"
+#include "agent/volumes/disk/restore_intent.h"
 
 #define EXT4_RESIZE  _IOW('f', 16, uint64_t) /* EXT4_IOC_RESIZE_FS; its argument is the number of blocks */
 #define COPY_SECONDS (7 * 24 * 3600)
@@ -28,7 +30,13 @@ int plain_discard(const struct worker *w, struct err *err) {
     struct volume_state s;
     int rc = plain_inspect(w, &plain, &s, err);
     if (rc || !s.marked || !uuid_same(s.mark.id, w->job.metadata.order.view.mark)) return rc;
-    return volume_condition(&s) == FOUND(REPLACED) ? 0 : volume_discard(&plain, err);
+    if (volume_condition(&s) == FOUND(REPLACED)) return 0;
+    if (w->job.trash.len && volume_has_directory(&s)) {
+        /* The device has the same files, so a full disk must not keep the volume from serving. */
+        rc = volume_move_to_trash(&plain, &w->job.trash, err);
+        if (rc == 0 || !disk_room_lacked(err)) return rc;
+    }
+    return volume_discard(&plain, err);
 }
 
 /* Copies the entry `name` of one directory into another. "." is all of it, with its own owner, mode and times. */
@@ -46,6 +54,8 @@ static int data_copy(int from_fd, int to_fd, struct err *err) {
 
 /* A preparer that was killed may have left the image's files half moved. */
 static int source_open(const struct volume_place *p, int *ret_data, int *ret_notes, struct err *err) {
+    int rc = volume_whole_check(p, err);
+    if (rc) return rc;
     *ret_notes = volume_notes_open(p);
     *ret_data = *ret_notes < 0 ? -1 : volume_directory_open(p);
     if (*ret_data < 0) return err_sys(err, errno, "opening the directory");

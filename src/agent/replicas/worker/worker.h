@@ -83,7 +83,7 @@ int files_fill(struct worker *w, struct err *err);
 int files_empty(struct worker *w, struct err *err);
 int files_grow(struct worker *w, struct err *err);
 int files_measure(struct worker *w, struct err *err);
-/* Discards the plain directory if it has the volume's mark. */
+/* Moves the plain directory to the trash, or discards it, if it has the volume's mark. */
 int plain_discard(const struct worker *w, struct err *err);
 
 #endif

@@ -5,6 +5,7 @@
 #include <linux/capability.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/prctl.h>
@@ -14,6 +15,8 @@
 #include <unistd.h>
 
 #include "agent/volumes/copier/cp.h"
+#include "agent/common/disk_room.h"
+#include "agent/volumes/copier/point_modes.h"
 #include "agent/volumes/copier/protocol.h"
 #include "agent/volumes/copier/tar.h"
 #include "agent/volumes/disk/replica_place.h"
@@ -28,6 +31,7 @@ static int side_pack(bool live, struct err *err) {
     int rc =
         fchdir(COPIER_FD_DIRECTORY) == 0 ? replica_namespace_enter(err) : err_sys(err, errno, "finding the device");
     if (rc == 0) rc = replica_mount_open(".", &place, err);
+    if (rc == 0) rc = volume_whole_check(&place, err);
     if (rc) return rc;
     int fd = volume_directory_open(&place), notes = fd < 0 ? -1 : volume_notes_open(&place);
     if (notes < 0) return err_sys(err, errno, "opening the directory");
@@ -69,12 +73,21 @@ static enum copier_status cp_main(char **argv) {
     return COPIER_FAILED;
 }
 
+static enum copier_status status_of(const char *mode, int rc, const struct err *err) {
+    bool of_point = strncmp(mode, COPIER_POINT_PREFIX, strlen(COPIER_POINT_PREFIX)) == 0;
+    if (rc == 0) return COPIER_DONE;
+    if (of_point && rc == ERR_CORRUPT) return COPIER_DAMAGED;
+    if (of_point && disk_room_lacked(err)) return COPIER_NO_SPACE;
+    return rc == ERR_CLOSED || rc == ERR_CORRUPT ? COPIER_CUT : COPIER_FAILED;
+}
+
 int main(int argc, char **argv) {
     struct err err = {0};
     const char *mode = argc == 2 ? argv[1] : "";
     int rc;
     (void)prctl(PR_SET_NAME, "conclave-copy");
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
+    disk_requester_set(getenv(COPIER_ROLE_VARIABLE));
     (void)signal(SIGPIPE, SIG_IGN);
     (void)setsockopt(STDOUT_FILENO, SOL_SOCKET, SO_SNDBUF, &(int){SOCKET_BYTES}, sizeof(int));
 #ifndef CONCLAVE_SANITIZED
@@ -87,10 +100,16 @@ int main(int argc, char **argv) {
         rc = side_pack(strcmp(mode, COPIER_PACK_SIDE_LIVE) == 0, &err);
     else if (strcmp(mode, COPIER_UNPACK) == 0 || strcmp(mode, COPIER_UNPACK_UNPRIVILEGED) == 0)
         rc = tar_unpack(COPIER_FD_DIRECTORY, strcmp(mode, COPIER_UNPACK) == 0, &err);
+    else if (strcmp(mode, COPIER_POINT_SAVE) == 0 || strcmp(mode, COPIER_POINT_SEND) == 0)
+        rc = point_pack(strcmp(mode, COPIER_POINT_SEND) == 0, &err);
+    else if (strncmp(mode, COPIER_POINT_MEASURE, strlen(COPIER_POINT_MEASURE)) == 0)
+        rc = point_measure(mode + strlen(COPIER_POINT_MEASURE), &err);
+    else if (strcmp(mode, COPIER_POINT_RESTORE) == 0)
+        rc = point_restore(&err);
     else
         rc = err_set(&err, ERR_INVALID, "this is an internal agent helper; do not run it directly");
     for (char *at = err.text; (at = strchr(at, '\n')) != NULL;) /* A file's name may have anything. */
         *at = '?';
     if (rc) (void)dprintf(STDERR_FILENO, "%s\n", err.text);
-    _exit(rc == 0 ? COPIER_DONE : rc == ERR_CLOSED || rc == ERR_CORRUPT ? COPIER_CUT : COPIER_FAILED);
+    _exit(status_of(mode, rc, &err));
 }

@@ -27,10 +27,15 @@
 #define COPIER_CP_FOLLOW    "follow" /* option of the sender: follow SOURCE if it is a symbolic link */
 #define COPIER_CP_CHOWN     "chown"  /* option of the receiver: the container's user owns the files */
 
+#define COPIER_ROLE_VARIABLE "CONCLAVE_ROLE" /* for whom it requests disk space */
+
 enum copier_status {
     COPIER_DONE,
     COPIER_FAILED /* trying again would not help */,
-    COPIER_CUT /* the stream was truncated or damaged */
+    COPIER_CUT /* the stream was truncated or damaged */,
+    /* Only the modes of point_protocol.h use these. */
+    COPIER_DAMAGED,
+    COPIER_NO_SPACE
 };
 
 #endif

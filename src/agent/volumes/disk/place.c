@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "agent/common/crash_point.h"
+#include "agent/volumes/disk/directories.h"
 #include "base/rng.h"
 
 #define NOTE_PATH_BYTES (VOLUME_PATH_BYTES + 32)
@@ -30,32 +31,21 @@ static const char *note_path(const struct volume_place *p, const char *note, cha
     return ret;
 }
 
-static int directory_open(int dir_fd, const char *path) {
-    return openat(dir_fd, path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-}
-
 int volume_directory_open(const struct volume_place *p) {
-    return directory_open(p->work_fd, p->directory);
+    return dir_open(p->work_fd, p->directory);
 }
 
 int volume_notes_open(const struct volume_place *p) {
-    return directory_open(p->work_fd, p->notes);
+    return dir_open(p->work_fd, p->notes);
 }
 
 static bool is_dots(const char *name) {
     return strcmp(name, ".") == 0 || strcmp(name, "..") == 0;
 }
 
-static DIR *listing_open(int dir_fd) {
-    int fd = directory_open(dir_fd, ".");
-    DIR *dir = fd < 0 ? NULL : fdopendir(fd);
-    if (!dir && fd >= 0) (void)close(fd);
-    return dir;
-}
-
 /* One that cannot be read is not empty. */
 bool directory_is_empty(int dir_fd) {
-    DIR *dir = listing_open(dir_fd);
+    DIR *dir = dir_list(dir_fd, ".");
     const struct dirent *e;
     if (!dir) return false;
     errno = 0;
@@ -114,28 +104,9 @@ int volume_inspect(const struct volume_place *p, struct volume_state *ret, struc
 
 /* ---- marks ---- */
 
-static int directory_sync(int dir_fd, const char *path, struct err *err) {
-    int fd = openat(dir_fd, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int sys = fd >= 0 && CRASH_POINT("volume", fsync(fd)) == 0 ? 0 : errno;
-    if (fd >= 0) (void)close(fd);
-    return sys ? err_sys(err, sys, "syncing %s", path) : 0;
-}
-
-/* Other users of the host must not reach what containers leave here. */
-static int notes_make(const struct volume_place *p, struct err *err) {
-    const char *const paths[] = {".", VOLUMES_DIRECTORY, p->parent, p->notes};
-    int rc = 0;
-    for (size_t i = 1; rc == 0 && i < sizeof paths / sizeof *paths; i++) {
-        if (mkdirat(p->work_fd, paths[i], 0700) != 0 && errno != EEXIST)
-            return err_sys(err, errno, "making %s", paths[i]);
-        rc = directory_sync(p->work_fd, paths[i - 1], err);
-    }
-    return rc;
-}
-
 int volume_mark_write(const struct volume_place *p, const struct volume_mark *mark, struct err *err) {
     uint8_t file[MARK_BYTES_MAX];
-    int rc = notes_make(p, err);
+    int rc = dir_make_all(p->work_fd, p->notes, err);
     if (rc) return rc;
     int fd = volume_notes_open(p);
     if (fd < 0) return err_sys(err, errno, "opening %s", p->notes);
@@ -145,65 +116,72 @@ int volume_mark_write(const struct volume_place *p, const struct volume_mark *ma
 }
 
 /* A directory keeps the stamp that it has, so that its old mark holds until the new one is written. */
-static int mark_for(const struct volume_place *p, const char *path, struct volume_mark *mark, struct err *err) {
+int volume_mark_give_to(const struct volume_place *p, const char *path, struct volume_mark *mark, struct err *err) {
     uint8_t stamp[16];
-    int fd = directory_open(p->work_fd, path);
+    int fd = dir_open(p->work_fd, path);
     if (fd < 0) return err_sys(err, errno, "opening %s", path);
     random_bytes(stamp, sizeof stamp);
     (void)fsetxattr(fd, VOLUME_STAMP, stamp, sizeof stamp, XATTR_CREATE);
     identity_read(fd, &mark->directory);
     (void)close(fd);
-    int rc = directory_sync(p->work_fd, path, err);
+    int rc = dir_sync(p->work_fd, path, err);
     return rc ? rc : volume_mark_write(p, mark, err);
 }
 
 int volume_mark_give(const struct volume_place *p, struct volume_mark *mark, struct err *err) {
-    return mark_for(p, p->directory, mark, err);
+    return volume_mark_give_to(p, p->directory, mark, err);
 }
 
 void volume_note_drop(const struct volume_place *p, const char *note) {
     char path[NOTE_PATH_BYTES];
-    if (unlinkat(p->work_fd, note_path(p, note, path), 0) == 0) (void)directory_sync(p->work_fd, p->notes, NULL);
+    if (unlinkat(p->work_fd, note_path(p, note, path), 0) == 0) (void)dir_sync(p->work_fd, p->notes, NULL);
 }
 
-/* ---- the trash ---- */
+/* ---- deleting ---- */
 
-static int trash(const struct volume_place *p, const char *path) {
+static int discard(const struct volume_place *p, const char *path) {
     char name[NOTE_PATH_BYTES];
     uint64_t number;
     random_bytes(&number, sizeof number);
-    (void)snprintf(name, sizeof name, "%s/" VOLUME_TRASH "%016" PRIx64, p->parent, number);
+    (void)snprintf(name, sizeof name, "%s/" VOLUME_DISCARDED "%016" PRIx64, p->parent, number);
     return CRASH_POINT("volume trash", renameat(p->work_fd, path, p->work_fd, name)) == 0 || errno == ENOENT ? 0
                                                                                                              : errno;
 }
 
 void volume_unstage(const struct volume_place *p) {
     char path[NOTE_PATH_BYTES];
-    (void)trash(p, note_path(p, NOTE_NEW, path));
+    (void)discard(p, note_path(p, NOTE_NEW, path));
 }
 
 void volume_notes_discard(const struct volume_place *p) {
-    (void)trash(p, p->notes);
+    (void)discard(p, p->notes);
+}
+
+int volume_movable_check(const struct volume_place *p, struct err *err) {
+    struct statx st = {0};
+    (void)statx(p->work_fd, p->directory, AT_SYMLINK_NOFOLLOW, 0, &st);
+    if (!(st.stx_attributes & STATX_ATTR_MOUNT_ROOT)) return 0;
+    return err_set(err, ERR_BUSY, "a file system is mounted at %s; unmount it first", p->directory);
 }
 
 int volume_discard(const struct volume_place *p, struct err *err) {
-    int sys = trash(p, p->directory);
+    int sys = discard(p, p->directory);
     if (sys == EBUSY) return err_set(err, ERR_BUSY, "a file system is mounted at %s; unmount it first", p->directory);
     if (sys) return err_sys(err, sys, "removing %s", p->directory);
-    int rc = directory_sync(p->work_fd, p->parent, err); /* No crash may leave the directory without its mark. */
+    int rc = dir_sync(p->work_fd, p->parent, err); /* No crash may leave the directory without its mark. */
     if (rc) return rc;
-    sys = trash(p, p->notes);
-    return sys ? err_sys(err, sys, "removing %s", p->notes) : directory_sync(p->work_fd, p->parent, err);
+    sys = discard(p, p->notes);
+    return sys ? err_sys(err, sys, "removing %s", p->notes) : dir_sync(p->work_fd, p->parent, err);
 }
 
 /* ---- new directories ---- */
 
 int volume_stage(const struct volume_place *p, struct err *err) {
     char path[NOTE_PATH_BYTES];
-    int rc = notes_make(p, err);
+    int rc = dir_make_all(p->work_fd, p->notes, err);
     if (rc) return rc;
     volume_unstage(p);
-    int fd = mkdirat(p->work_fd, note_path(p, NOTE_NEW, path), 0755) == 0 ? directory_open(p->work_fd, path) : -1;
+    int fd = mkdirat(p->work_fd, note_path(p, NOTE_NEW, path), 0755) == 0 ? dir_open(p->work_fd, path) : -1;
     if (fd < 0) return err_sys(err, errno, "making %s", path);
     (void)fchmod(fd, 0755); /* whatever the umask is */
     return fd;
@@ -219,16 +197,16 @@ static int staged_rename(const struct volume_place *p, struct err *err) {
 
 static int staged_put(const struct volume_place *p, struct volume_mark *mark, struct err *err) {
     char path[NOTE_PATH_BYTES];
-    int rc = mark ? mark_for(p, note_path(p, NOTE_NEW, path), mark, err) : directory_sync(p->work_fd, p->notes, err);
+    int rc = mark ? volume_mark_give_to(p, note_path(p, NOTE_NEW, path), mark, err) : dir_sync(p->work_fd, p->notes, err);
     if (rc) return rc;
     rc = staged_rename(p, err);
     if (rc && mark) volume_note_drop(p, NOTE_MARK);
-    return rc ? rc : directory_sync(p->work_fd, p->parent, err);
+    return rc ? rc : dir_sync(p->work_fd, p->parent, err);
 }
 
-static void init_flags_drop(const struct volume_place *p) {
+void volume_content_notes_drop(const struct volume_place *p) {
     char path[NOTE_PATH_BYTES];
-    (void)trash(p, note_path(p, NOTE_SEED, path));
+    (void)discard(p, note_path(p, NOTE_SEED, path));
     volume_note_drop(p, NOTE_UNOWNED);
     volume_note_drop(p, NOTE_BLANK);
     volume_note_drop(p, NOTE_UNWRITTEN);
@@ -242,11 +220,11 @@ int volume_install(const struct volume_place *p, struct volume_mark *mark, struc
     int rc = volume_inspect(p, &s, err);
     if (rc) return rc;
     if (volume_is_placeholder(&s)) { /* It goes before its note does, or a crash would turn it into data. */
-        int sys = trash(p, p->directory);
-        rc = sys ? err_sys(err, sys, "removing %s", p->directory) : directory_sync(p->work_fd, p->parent, err);
+        int sys = discard(p, p->directory);
+        rc = sys ? err_sys(err, sys, "removing %s", p->directory) : dir_sync(p->work_fd, p->parent, err);
         if (rc) return rc;
     }
-    init_flags_drop(p);
+    volume_content_notes_drop(p);
     return staged_put(p, mark, err);
 }
 
@@ -256,7 +234,7 @@ int volume_make(const struct volume_place *p, struct volume_mark *mark, bool unw
     int fd = volume_stage(p, err);
     if (fd < 0) return fd;
     (void)close(fd);
-    init_flags_drop(p);
+    volume_content_notes_drop(p);
     for (const char *const *note = notes; *note; note++)
         if (mknodat(p->work_fd, note_path(p, *note, path), S_IFREG | 0600, 0) != 0)
             return err_sys(err, errno, "making %s", path);
@@ -266,7 +244,7 @@ int volume_make(const struct volume_place *p, struct volume_mark *mark, bool unw
 void volume_recover(const struct volume_place *p) {
     char path[NOTE_PATH_BYTES];
     struct volume_state s = {0};
-    int fd = directory_open(p->work_fd, note_path(p, NOTE_NEW, path));
+    int fd = dir_open(p->work_fd, note_path(p, NOTE_NEW, path));
     if (fd < 0) return;
     identity_read(fd, &s.directory);
     (void)close(fd);
@@ -274,13 +252,13 @@ void volume_recover(const struct volume_place *p) {
     if (!s.marked || !directory_is(&s.directory, &s.mark.directory))
         volume_unstage(p);
     else if (staged_rename(p, NULL) == 0)
-        (void)directory_sync(p->work_fd, p->parent, NULL);
+        (void)dir_sync(p->work_fd, p->parent, NULL);
 }
 
 /* ---- seeds ---- */
 
 static int entries_move(int from_fd, int to_fd, struct err *err) {
-    DIR *dir = listing_open(from_fd);
+    DIR *dir = dir_list(from_fd, ".");
     int rc = dir ? 0 : err_sys(err, errno, "reading the image's files");
     for (const struct dirent *e; rc == 0 && (e = readdir(dir)) != NULL;)
         if (!is_dots(e->d_name) && CRASH_POINT("volume seed", renameat(from_fd, e->d_name, to_fd, e->d_name)) != 0)
@@ -291,17 +269,17 @@ static int entries_move(int from_fd, int to_fd, struct err *err) {
 
 int volume_seed_finish(int notes_fd, int directory_fd, struct err *err) {
     struct stat st;
-    int seed = directory_open(notes_fd, NOTE_SEED);
+    int seed = dir_open(notes_fd, NOTE_SEED);
     if (seed < 0) return errno == ENOENT ? 0 : err_sys(err, errno, "opening the image's files");
     int rc = entries_move(seed, directory_fd, err);
     if (rc == 0 && (fstat(seed, &st) != 0 || fchown(directory_fd, st.st_uid, st.st_gid) != 0 ||
                     fchmod(directory_fd, st.st_mode & 07777) != 0))
         rc = err_sys(err, errno, "applying the owner and mode from the image");
     (void)close(seed);
-    if (rc == 0) rc = directory_sync(directory_fd, ".", err);
+    if (rc == 0) rc = dir_sync(directory_fd, ".", err);
     if (rc) return rc;
     (void)unlinkat(notes_fd, NOTE_UNOWNED, 0);
     if (!directory_is_empty(directory_fd)) (void)unlinkat(notes_fd, NOTE_BLANK, 0);
     if (unlinkat(notes_fd, NOTE_SEED, AT_REMOVEDIR) != 0) return err_sys(err, errno, "removing " NOTE_SEED);
-    return directory_sync(notes_fd, ".", err);
+    return dir_sync(notes_fd, ".", err);
 }

@@ -14,6 +14,8 @@
  *     shipped, and others     shipped.h
  *     subpaths                the paths that were mounted separately (agent/prepare/subpaths.h)
  *     seed.tmp/, seed/        the image's files while they are copied, and when they are whole
+ *     restoring, restored-*   restore_intent.h
+ *   volumes/ROLE/.@points/    point_place.h
  *   volumes/ROLE/..N/         what is being deleted
  *   volumes/.locks            locks.h
  *
@@ -27,7 +29,7 @@
 #define VOLUMES_DIRECTORY "volumes"
 #define VOLUME_PATH_BYTES 512
 #define VOLUME_STAMP      "trusted.conclave.volume"
-#define VOLUME_TRASH      ".." /* begins the name */
+#define VOLUME_DISCARDED      ".." /* begins the name */
 #define NOTE_MARK         "mark"
 #define NOTE_NEW          "new"
 #define NOTE_UNOWNED      "unowned"
@@ -36,6 +38,8 @@
 #define NOTE_WATCHED      "watched"
 #define NOTE_SHIPPED      "shipped"
 #define NOTE_SUBPATHS     "subpaths"
+#define NOTE_BROUGHT "brought-" /* and a hash of a service's name; a hash of the files that it shipped last */
+#define NOTE_RESTORING "restoring"
 #define NOTE_SEED         "seed"
 #define NOTE_SEED_TMP     "seed.tmp"
 
@@ -62,16 +66,20 @@ bool directory_is_empty(int dir_fd);
 int volume_make(const struct volume_place *p, struct volume_mark *mark, bool unwritten, struct err *err);
 /* Gives the directory this mark. */
 int volume_mark_give(const struct volume_place *p, struct volume_mark *mark, struct err *err);
+/* The same for the directory at `path`, which is about to be renamed into place. */
+int volume_mark_give_to(const struct volume_place *p, const char *path, struct volume_mark *mark, struct err *err);
 /* Writes the mark as it is, for whatever directory it names. */
 int volume_mark_write(const struct volume_place *p, const struct volume_mark *mark, struct err *err);
 void volume_note_drop(const struct volume_place *p, const char *note);
+/* Drops the notes that describe the files of the previous directory. */
+void volume_content_notes_drop(const struct volume_place *p);
 
 /* Makes the empty directory NOTE_NEW, and returns its descriptor or an error. */
 int volume_stage(const struct volume_place *p, struct err *err);
 /* Puts that directory, whose files are on the disk, in the place of none, of an empty one, or of a placeholder.
  * `mark` may be NULL. */
 int volume_install(const struct volume_place *p, struct volume_mark *mark, struct err *err);
-/* Moves the directory NOTE_NEW to the trash, if there is one. */
+/* Discards the directory NOTE_NEW, if there is one. */
 void volume_unstage(const struct volume_place *p);
 /* Finishes or undoes what a crash has interrupted. */
 void volume_recover(const struct volume_place *p);
@@ -79,7 +87,9 @@ void volume_recover(const struct volume_place *p);
  * nothing. The caller has locked the notes with flock. */
 int volume_seed_finish(int notes_fd, int directory_fd, struct err *err);
 
-/* Moves the directory and then its notes to the trash. */
+/* ERR_BUSY if the directory is a mount point, which cannot be renamed. */
+int volume_movable_check(const struct volume_place *p, struct err *err);
+/* Renames the directory and then its notes, so that the agent deletes them for good in the background. */
 int volume_discard(const struct volume_place *p, struct err *err);
 /* The same for the notes alone. */
 void volume_notes_discard(const struct volume_place *p);

@@ -45,6 +45,7 @@ int point_file_encode(const Conclave__Points__Point *point, struct point_file *r
 /* Returns NULL if the file is damaged. The result is allocated from the arena. */
 Conclave__Points__Point *point_file_decode(const uint8_t *file, size_t len, struct arena *arena);
 bool point_name_parse(const char *name, uint64_t *ret_id);
+uint64_t point_id_random(void);
 
 /* Returns `ret`, which is relative to the work directory. `prefix` is "" or POINT_NEW_PREFIX. */
 const char *point_path(const char *parent, const char *prefix, uint64_t id, char ret[VOLUME_PATH_BYTES]);
