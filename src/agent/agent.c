@@ -553,13 +553,14 @@ static int volumes_start(struct agent_process *a, struct err *err) {
                                             .net = a->net,
                                             .tls = a->tls,
                                             .store = &a->store,
+                                            .scope = &a->scope,
                                             .hostname = a->config.hostname,
                                             .advertised = host,
                                             .shares_kernel =
                                                 ipv4_is_loopback(host) || !strcmp(ip, "::1") ||
                                                 !strncmp(a->config.endpoint, "localhost:", strlen("localhost:")),
                                             .send = volumes_send,
-.send_points = points_send,
+                                            .send_points = points_send,
                                             .obeys = volumes_obey,
                                             .ctx = a};
     a->volumes = volumes_open(&options);

@@ -176,7 +176,9 @@ static void on_frame(void *ctx, struct link *link, uint16_t type, const uint8_t 
     struct arena arena;
     struct err err = {0};
     ProtobufCMessage *message = NULL;
-    if (type == FRAME(VOLUMES) || type == FRAME(POINTS) || type == FRAME(NETWORKS_HELD) || type == FRAME(STANDBY_REPORT)) return;
+    if (type == FRAME(VOLUMES) || type == FRAME(POINTS) || type == FRAME(NETWORKS_HELD) ||
+        type == FRAME(STANDBY_REPORT))
+        return;
     const ProtobufCMessageDescriptor *descriptor = type == FRAME(HELLO)       ? &conclave__link__hello__descriptor
                                                    : type == FRAME(REPORT)    ? &conclave__link__report__descriptor
                                                    : type == FRAME(TASK_LIST) ? &conclave__link__task_list__descriptor

@@ -28,7 +28,7 @@
  * bit down, an ID consists of the size in KiB, a tag that tells equal requests apart, and the enum disk_need. */
 #define REQUESTS   (UINT64_C(1) << 60)
 #define REJECTIONS (2 * REQUESTS)
-#define ROLES (4 * REQUESTS) /* A request also locks the byte here + a hash of its ID and its role. */
+#define ROLES      (4 * REQUESTS) /* A request also locks the byte here + a hash of its ID and its role. */
 #define SIZE_SHIFT 20
 #define KIB_MAX    ((REQUESTS >> SIZE_SHIFT) - 1)
 

@@ -14,7 +14,7 @@
 
 #include "base/err.h"
 
-#define DISK_NEARLY_FULL "the agent's disk is nearly full"
+#define DISK_NEARLY_FULL  "the agent's disk is nearly full"
 #define DISK_NOTICE_BYTES 144
 
 enum disk_signal {

@@ -10,6 +10,7 @@
 
 #include "agent/host/container_order.h"
 #include "agent/task/plan.h"
+#include "agent/common/freezer.h"
 #include "agent/common/preparer.h"
 #include "agent/task/status.h"
 #include "agent/task/tenancy.h"
@@ -82,6 +83,14 @@ static void cgroup_name(struct preparation *p, const char *controller, const cha
     p->cgroups[i] = p->cgroup_text[i];
 }
 
+static bool writes_named_volume(const Mesos__V1__TaskInfo *info) {
+    struct container_request request;
+    if (!info->container || container_request_read(info->container, &request, NULL) != 0) return false;
+    for (size_t i = 0; i < request.volume_n; i++)
+        if (request.volumes[i].kind == VOLUME_NAMED && !request.volumes[i].read_only) return true;
+    return false;
+}
+
 static void cgroups_name(struct preparation *p) {
     const struct cgroup_host *host = p->on->groups;
     p->host.cgroup_version = host->version;
@@ -89,7 +98,8 @@ static void cgroups_name(struct preparation *p) {
     p->host.cgroup_n = 0;
     p->host.pids = host->pids;
     for (size_t i = 0; i < host->n; i++)
-        cgroup_name(p, host->base[i].controller, host->base[i].dir);
+        if (strcmp(host->base[i].controller, FREEZER_CONTROLLER) != 0 || writes_named_volume(p->task->info))
+            cgroup_name(p, host->base[i].controller, host->base[i].dir);
     for (int i = 0; host->version == 2 && i < CGROUP_CONTROLLERS; i++)
         if (host->use[i] == CGROUP_USED) cgroup_name(p, cgroup_controller_names[i], host->base[0].dir);
 }

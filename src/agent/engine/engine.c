@@ -634,7 +634,8 @@ int engine_open(const struct engine_options *options, struct engine **ret, struc
                                                     .room = host_watch_room(e->host),
                                                     .tasks = e->tasks,
                                                     .retention = e->retention,
-                                                    .surplus = options->surplus_images, .points = options->points};
+                                                    .surplus = options->surplus_images,
+                                                    .points = options->points};
     const struct disk_eviction_options eviction = {.loop = options->loop,
                                                    .work_fd = e->store->work_fd,
                                                    .tasks = e->tasks,

@@ -262,7 +262,8 @@ static bool requests_serve(struct reclaim *r, const struct step *s) {
         if (disk_request_bytes(id) <= available) continue;
         const struct disk_request request = {r->cache_fd, id};
         const struct point_demand demand = {.is_of_role = request_is_of_role, .ctx = &request};
-        const struct shortfall lack = {.bytes = disk_request_bytes(id) - available, .only_caches = r->cache_separate, .points = &demand};
+        const struct shortfall lack = {
+            .bytes = disk_request_bytes(id) - available, .only_caches = r->cache_separate, .points = &demand};
         if (reclaimable_delete(r->data, &lack)) return true;
         if (disk_request_need(id) == DISK_REQUIRED) {
             if (!has_settled(r, s)) continue;
@@ -333,7 +334,8 @@ static bool pressure_serve(struct reclaim *r, const struct step *s) {
     /* Restore points give way before a task is killed, but only once the shortage is no longer a prediction. */
     const struct shortfall actual = {.bytes = MIN(target.bytes, s->room.reserve), .points = &emergency};
     if (free_up_to(r, s, actual)) return true;
-    bool points_suffice = s->room.inodes >= target.inodes && reclaimable_has_points(r->data, target.bytes - s->room.bytes);
+    bool points_suffice =
+        s->room.inodes >= target.inodes && reclaimable_has_points(r->data, target.bytes - s->room.bytes);
     if (!points_suffice && disk_eviction_step(r->eviction, &s->room, target.bytes, target.inodes)) {
         r->evicted_for = target;
         r->evicted_for.partial = r->evicted_for.spare_caches = true;

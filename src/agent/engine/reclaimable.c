@@ -267,7 +267,8 @@ bool reclaimable_delete(struct reclaimable *r, const struct shortfall *s) {
         r->options.surplus.release(r->options.surplus.ctx);
         return true;
     }
-    if (caches_delete(r, s->bytes, idle) || sandboxes_delete(r, s, true) || caches_delete(r, s->bytes, recent)) return true;
+    if (caches_delete(r, s->bytes, idle) || sandboxes_delete(r, s, true) || caches_delete(r, s->bytes, recent))
+        return true;
     if (covers(sandboxes, s) && sandboxes_delete(r, s, false)) return true;
     /* A user's data is not deleted for a gain that would make no difference. */
     bool helps = points + sandboxes.bytes >= s->bytes || points >= LARGE_BYTES;

@@ -38,10 +38,10 @@ struct reclaimable_options { /* all are borrowed */
 
 struct shortfall {
     uint64_t bytes, inodes;
-    bool partial;            /* freeing less than that still helps */
-    bool spare_caches;       /* keep cached images and files */
-    bool only_caches;        /* they are on a different file system than the rest */
-    uint64_t sandbox_age_ms; /* keep younger sandboxes */
+    bool partial;                      /* freeing less than that still helps */
+    bool spare_caches;                 /* keep cached images and files */
+    bool only_caches;                  /* they are on a different file system than the rest */
+    uint64_t sandbox_age_ms;           /* keep younger sandboxes */
     const struct point_demand *points; /* NULL: keep all restore points */
 };
 

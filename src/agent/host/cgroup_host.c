@@ -12,6 +12,7 @@
 #include "agent/common/cgroup.h"
 #include "agent/common/cgroup_base.h"
 #include "agent/common/cgroup_spares.h"
+#include "agent/common/freezer.h"
 #include "base/text_file.h"
 
 #define PIDS_MAX 32768ull /* of one task, however many the host can number */
@@ -114,10 +115,18 @@ static void v2_find(struct cgroup_host *h, const char *root, const char *self, c
         v2_enable(h, root, own, (enum cgroup_controller)i);
 }
 
+static bool v1_base_add(struct cgroup_host *h, const char *root, const char *self, const char *controller,
+                        const char *name) {
+    char path[256], dir[CGROUP_PATH_MAX + 64];
+    if (!cgroup_self_path(self, controller, path, sizeof path)) path[0] = '\0';
+    return snprintf(dir, sizeof dir, "%s/%s%s/%s", root, controller, path, name) < CGROUP_PATH_MAX &&
+           base_add(h, controller, dir);
+}
+
 static void v1_find(struct cgroup_host *h, const char *root, const char *self, const char *name) {
     for (int i = 0; i < CGROUP_CONTROLLERS; i++) {
         const char *controller = cgroup_controller_names[i];
-        char path[256], dir[CGROUP_PATH_MAX + 64];
+        char dir[CGROUP_PATH_MAX + 64];
         struct stat st;
         (void)snprintf(dir, sizeof dir, "%s/%s", root, controller);
         if (stat(dir, &st) != 0 || !S_ISDIR(st.st_mode)) {
@@ -125,14 +134,14 @@ static void v1_find(struct cgroup_host *h, const char *root, const char *self, c
             notice_add(h, "no %s controller", controller);
             continue;
         }
-        if (!cgroup_self_path(self, controller, path, sizeof path)) path[0] = '\0';
-        if (snprintf(dir, sizeof dir, "%s/%s%s/%s", root, controller, path, name) < CGROUP_PATH_MAX &&
-            base_add(h, controller, dir))
+        if (v1_base_add(h, root, self, controller, name))
             h->use[i] = CGROUP_USED;
         else
             notice_add(h, "%s controller: %s", controller, strerror(errno));
     }
-    if (h->n) h->version = 1;
+    if (!h->n) return;
+    h->version = 1;
+    (void)v1_base_add(h, root, self, FREEZER_CONTROLLER, name);
 }
 
 /* Reads a file that holds one number. Returns UINT64_MAX for "max" or a missing file. */

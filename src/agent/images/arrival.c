@@ -65,9 +65,10 @@ static int disk_check(const struct shelf *shelf, struct arrival *a, struct err *
     int cache_fd = openat(shelf->work_fd, CACHE_DIRECTORY, O_PATH | O_CLOEXEC);
     (void)disk_notice_get(cache_fd, notice);
     if (cache_fd >= 0) (void)close(cache_fd);
-    return err_with_cause(
-        err, ERR_CAUSE_DISK_FULL,
-        err_set(err, ERR_LIMIT, "the image requires another %" PRIu64 " MB, but " DISK_NEARLY_FULL "%s", MB_UP(a->lacking), notice));
+    return err_with_cause(err, ERR_CAUSE_DISK_FULL,
+                          err_set(err, ERR_LIMIT,
+                                  "the image requires another %" PRIu64 " MB, but " DISK_NEARLY_FULL "%s",
+                                  MB_UP(a->lacking), notice));
 }
 
 void arrival_find_missing(const struct shelf *shelf, struct arrival *a) {

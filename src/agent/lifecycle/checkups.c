@@ -13,6 +13,7 @@
 #include "agent/task/health.h"
 #include "agent/lifecycle/runner.h"
 #include "agent/task/check.h"
+#include "agent/volumes/writers.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -20,7 +21,8 @@
 #include "net/address.h"
 #include "net/probe.h"
 
-#define CHECKUP_MAGIC 0x43484b55u
+#define CHECKUP_MAGIC   0x43484b55u
+#define PAUSED_RETRY_MS 250
 
 struct checkups {
     struct checkups_options options;
@@ -92,12 +94,22 @@ static void on_due(uv_timer_t *timer) {
 
 /* ---- results ---- */
 
-/* `why` NULL: it passed. */
+/* Reschedules a check that could not be made. That does not count as a failure of the task. */
+static void check_void(struct checkup *u) {
+    young_leave(u);
+    (void)uv_timer_start(&u->timer, on_due, u->check->interval_ms, 0);
+}
+
+/* `why` NULL: it passed. A snapshot's pause neither fails a check nor uses up the grace period. */
 static void check_end(struct checkup *u, const char *why) {
     struct checkups *c = u->owner;
     struct instance *task = u->task;
     struct health *h = task->checking.health;
     uint64_t now = clock_mono_ms();
+    if (why && writer_was_paused(task, u->began_ms)) {
+        check_void(u);
+        return;
+    }
     young_leave(u);
     u->step = !why && u->step < h->also_count ? u->step + 1 : 0;
     u->check = u->step ? &h->also[u->step - 1] : &h->check;
@@ -107,22 +119,17 @@ static void check_end(struct checkup *u, const char *why) {
         return;
     }
     if (!why) step_check_healthy(task);
-    enum health_news news = health_take(h, task->workload.up_ms, now, why);
+    enum health_news news = health_take(h, task->workload.up_ms + writer_paused_ms(task), now, why);
     (void)uv_timer_start(&u->timer, on_due, health_pause_ms(h), 0);
     if (news != HEALTH_NO_NEWS) c->options.on_changed(c->options.ctx, task);
     if (news == HEALTH_OVER) c->options.on_over(c->options.ctx, task);
     line_move(c);
 }
 
-/* Reschedules a check that could not be made. That does not count as a failure of the task. */
-static void check_void(struct checkup *u) {
-    young_leave(u);
-    (void)uv_timer_start(&u->timer, on_due, u->check->interval_ms, 0);
-}
-
 static void info_end(struct checkup *u, int result) {
     struct checkups *c = u->owner;
     check_void(u);
+    if (writer_was_paused(u->task, u->began_ms)) return;
     task_check_take(u->task->checking.check, result);
     c->options.on_changed(c->options.ctx, u->task);
     line_move(c);
@@ -194,6 +201,11 @@ static void check_begin(struct checkup *u) {
     const struct checkups *c = u->owner;
     const struct health_check *check = u->check;
     struct err err = {.text = "out of memory"};
+    if (writer_was_paused(u->task, u->began_ms)) {
+        young_leave(u);
+        (void)uv_timer_start(&u->timer, on_due, PAUSED_RETRY_MS, 0);
+        return;
+    }
     if (check->kind == HEALTH_CHECK_COMMAND) {
         (void)command_check_start(net_loop(c->options.net), c->options.work_fd, u->task, u->info, on_command_done, u,
                                   &u->command, &err);

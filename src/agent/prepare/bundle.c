@@ -17,6 +17,7 @@
 #include "agent/prepare/paths.h"
 #include "agent/prepare/seccomp.h"
 #include "agent/common/cgroup.h"
+#include "agent/common/freezer.h"
 #include "agent/common/preparer.h"
 #include "base/text_file.h"
 
@@ -107,7 +108,7 @@ static void groups_add(const struct job *job, json_t *list) {
     for (size_t i = 0; i < job->order->n_cgroups; i++) {
         char *directory = text_of("%s", job->order->cgroups[i]);
         const char *controller = strsep(&directory, ":");
-        if (directory) group_add(list, directory, controller);
+        if (directory && strcmp(controller, FREEZER_CONTROLLER) != 0) group_add(list, directory, controller);
         if (strcmp(controller, "cpu") == 0) cpu_group = directory;
     }
     companion_add(list, "cpuacct", cpu_group);

@@ -13,6 +13,7 @@
 #include <sys/timerfd.h>
 #include <unistd.h>
 
+#include "agent/common/freezer.h"
 #include "agent/common/lease_file.h"
 #include "base/clock.h"
 
@@ -34,7 +35,7 @@ static bool renewed(struct shim_lease *lease) {
 }
 
 /* It goes on killing, because the shim may wake up and start something. It ends with the namespace. */
-static _Noreturn void watchdog_run(struct shim_lease lease, char *title) {
+static _Noreturn void watchdog_run(struct shim_lease lease, const char *freezer, char *title) {
     sigset_t all;
     (void)sigfillset(&all);
     (void)sigprocmask(SIG_SETMASK, &all, NULL);
@@ -47,11 +48,13 @@ static _Noreturn void watchdog_run(struct shim_lease lease, char *title) {
         const struct timespec at = time_of(lease.until_ms + WATCHDOG_MS);
         (void)clock_nanosleep(CLOCK_BOOTTIME, TIMER_ABSTIME, &at, NULL);
     }
-    for (;; (void)poll(NULL, 0, WATCHDOG_MS))
+    for (;; (void)poll(NULL, 0, WATCHDOG_MS)) {
         (void)kill(-1, SIGKILL);
+        if (freezer) (void)freezer_set(freezer, false);
+    }
 }
 
-int shim_lease_open(struct shim_lease *lease, char *title) {
+int shim_lease_open(struct shim_lease *lease, const char *freezer, char *title) {
     if (getpid() != 1) return errno = ENOTSUP, -1; /* kill(-1) would end the host */
     lease->file_fd = open(LEASE_FILE, O_RDONLY | O_NOATIME | O_CLOEXEC);
     if (lease->file_fd < 0) return -1;
@@ -60,7 +63,7 @@ int shim_lease_open(struct shim_lease *lease, char *title) {
     lease->memory_fd = lease_memory_create();
     lease->timer_fd = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
     long pid = lease->timer_fd < 0 ? -1 : syscall(SYS_clone, 0, 0, 0, 0, 0);
-    if (pid == 0) watchdog_run(*lease, title);
+    if (pid == 0) watchdog_run(*lease, freezer, title);
     return pid < 0 ? -1 : 0;
 }
 

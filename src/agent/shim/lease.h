@@ -19,8 +19,8 @@ struct shim_lease {
 };
 
 /* Opens the lease of the current directory, and starts the watchdog. The caller is the init of its PID namespace.
- * `title` is its argv[0]. Returns 0, or -1 with errno. */
-int shim_lease_open(struct shim_lease *lease, char *title);
+ * `freezer` is the task's freezer group or NULL, and `title` is its argv[0]. Returns 0, or -1 with errno. */
+int shim_lease_open(struct shim_lease *lease, const char *freezer, char *title);
 
 /* Whether the task may run. It is true without a lease, and stays false once it has been. */
 bool shim_lease_holds(struct shim_lease *lease);

@@ -24,6 +24,7 @@
 #include "agent/common/cgroup.h"
 #include "agent/common/crash_point.h"
 #include "agent/common/descendants.h"
+#include "agent/common/freezer.h"
 #include "agent/shim/output_trim.h"
 #include "agent/common/preparer.h"
 #include "agent/shim/check.h"
@@ -337,7 +338,7 @@ static int child_start(struct shim *s) {
         s->record.code = 0; /* no fault of the host */
         return record_write(s);
     }
-    if (spec.leased && shim_lease_open(&s->lease, s->check.title) != 0) {
+    if (spec.leased && shim_lease_open(&s->lease, freezer_group(&spec), s->check.title) != 0) {
         record_fail(s, "watching the task's lease", errno);
         return record_write(s);
     }
@@ -458,13 +459,21 @@ static void children_reap(struct shim *s) {
     s->others = pid == 0;
 }
 
+/* Returns the task's group if a snapshot has paused it. Ending a task takes priority, and the snapshot is retried. */
+static const char *frozen_group(void) {
+    const char *group = freezer_group(&spec);
+    return group && freezer_get(group) != FREEZER_THAWED ? group : NULL;
+}
+
 /* Signals every process of the task. kill(-1) misses none in a PID namespace; outside of one it would end the host. */
 static void task_signal(const struct shim *s, int sig) {
-    if (sig == SIGKILL) shim_init_end(&s->image_init);
+    const char *frozen = frozen_group();
+    if (sig == SIGKILL && !frozen) shim_init_end(&s->image_init);
     if (s->init && getpid() == 1)
         (void)kill(-1, sig);
     else
         descendants_signal(sig);
+    if (frozen) (void)freezer_set(frozen, false); /* last, so that a fenced task never runs again */
 }
 
 /* A sender outside our PID namespace shows as pid 0, so the task cannot forge an order. */
@@ -488,6 +497,8 @@ static void prompt_note(struct shim *s) {
 }
 
 static void task_stop(struct shim *s) {
+    const char *frozen = frozen_group();
+    if (frozen) (void)freezer_set(frozen, false);
     prompt_note(s);
     s->record.stopped |= !s->ended;
     s->stopping = true;

@@ -1,8 +1,11 @@
 add_subdirectory(disk)
 
 # The copier is a program of its own, carried inside the binary, so that the agent does not load libarchive.
-add_executable(conclave_copier copier/attributes.c copier/cp.c copier/main.c copier/pack.c copier/tree_writer.c copier/unpack.c)
-target_link_libraries(conclave_copier PRIVATE conclave_volume_disk conclave_wire PkgConfig::ARCHIVE)
+file(GLOB copier_sources CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" copier/*.c)
+list(REMOVE_ITEM copier_sources copier/main.c)
+conclave_library(conclave_copier_core SOURCES ${copier_sources} LIBS conclave_volume_disk conclave_wire PkgConfig::ARCHIVE)
+add_executable(conclave_copier copier/main.c)
+target_link_libraries(conclave_copier PRIVATE conclave_copier_core)
 target_link_options(conclave_copier PRIVATE -s -Wl,--as-needed)
 if(CONCLAVE_ASAN OR CONCLAVE_TSAN)
   target_compile_definitions(conclave_copier PRIVATE CONCLAVE_SANITIZED)

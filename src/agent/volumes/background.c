@@ -15,10 +15,10 @@
 #include "base/clock.h"
 #include "base/log.h"
 
-#define MEASURE_MS     3000 /* between two measurements of a volume, at least */
-#define SLICE_US       100000
-#define SLICE_MAX_US   1000000 /* A longer one was stopped, and must not put off the next for hours. */
-#define PAUSE_FACTOR   25      /* measuring pauses so many times as long as it has worked */
+#define MEASURE_MS      3000 /* between two measurements of a volume, at least */
+#define SLICE_US        100000
+#define SLICE_MAX_US    1000000 /* A longer one was stopped, and must not put off the next for hours. */
+#define PAUSE_FACTOR    25      /* measuring pauses so many times as long as it has worked */
 #define DELETE_AGAIN_MS 60000
 
 struct background {

@@ -13,6 +13,7 @@
 #include "agent/common/preparer.h"
 #include "agent/shim/shim.h"
 #include "agent/volumes/volumes_private.h"
+#include "agent/volumes/writers.h"
 #include "base/log.h"
 #include "wire/container_request.h"
 #include "wire/task_labels.h"
@@ -32,6 +33,7 @@ struct volume_claim {
     bool waits;          /* PREPARER_WAIT exists */
     bool fails;          /* and tells the preparer to fail */
     uint64_t waits_hash; /* of its text */
+    struct writer_pause pause;
     size_t n;
     struct claim_item items[];
 };
@@ -160,9 +162,19 @@ static bool writes_as(const struct volume_claim *other, const struct volume_clai
     return false;
 }
 
+static bool writes_paused_volume(const struct volume_claim *claim) {
+    for (size_t i = 0; i < claim->n; i++)
+        if (claim->items[i].writes && claim->items[i].volume->pausing) return true;
+    return false;
+}
+
 /* Returns false if nobody is in the claim's way. */
 static bool wait_reason(const struct volume_claim *claim, char *ret, size_t size) {
     const struct queue *all = &claim->owner->claims;
+    if (writes_paused_volume(claim)) {
+        (void)snprintf(ret, size, "Waiting for a volume snapshot to finish");
+        return true;
+    }
     for (const struct claim_item *mine = claim->items; mine < claim->items + claim->n; mine++) {
         for (const struct queue *at = all->next; mine->writer && at != all; at = at->next) {
             const struct volume_claim *other = QUEUE_ENTRY(at, struct volume_claim, in_all);
@@ -241,6 +253,7 @@ static void claim_free(struct volume_claim *claim) {
     }
     queue_remove(&claim->in_all);
     claim->task->claim = NULL;
+    free(claim->pause.group);
     free(claim);
 }
 
@@ -277,7 +290,12 @@ int volumes_claim(struct volumes *v, struct instance *task, const struct launch_
         item.volume->writers += item.writes;
         claim->items[claim->n++] = item;
     }
-    return 0;
+    writer_pause_init(&claim->pause, v->options.store->work_fd, task);
+    if (claim->waits || !writes_paused_volume(claim)) return 0;
+    claim->waits = true;
+    int rc = container_dir_text_write(v->options.store->work_fd, task->path, PREPARER_WAIT, "", NULL);
+    if (rc) claim_free(claim);
+    return rc;
 }
 
 void volumes_task_watched(struct instance *task) {
@@ -343,4 +361,18 @@ uint64_t volumes_service_bytes(const struct volumes *v, const char *service) {
             }
         }
     return bytes;
+}
+
+struct writer_pause *claim_pause(const struct instance *task) {
+    return task->claim ? &task->claim->pause : NULL;
+}
+
+const struct instance *claims_next_writer(const struct volume *volume, const struct instance *after) {
+    const struct queue *all = &volume->owner->claims;
+    for (const struct queue *at = after ? after->claim->in_all.next : all->next; at != all; at = at->next) {
+        const struct volume_claim *claim = QUEUE_ENTRY(at, struct volume_claim, in_all);
+        for (size_t i = 0; !claim->waits && i < claim->n; i++)
+            if (claim->items[i].volume == volume && claim->items[i].writes) return claim->task;
+    }
+    return NULL;
 }

@@ -60,7 +60,8 @@ static void end_report(struct copier *c) {
     else if (c->status)
         last_line_read(c->errors_fd, why, sizeof why);
     bool cut = c->signal == SIGKILL || c->signal == SIGTERM || c->status == COPIER_CUT;
-    enum copier_status status = c->signal || c->status > COPIER_NO_SPACE ? COPIER_FAILED : (enum copier_status)c->status;
+    enum copier_status status =
+        c->signal || c->status > COPIER_NO_SPACE ? COPIER_FAILED : (enum copier_status)c->status;
     events->ended(c->ctx, cut ? COPIER_CUT : status, why);
 }
 
@@ -152,6 +153,7 @@ static int child_spawn(uv_loop_t *loop, struct copier *c, const char *mode, int 
     stdio[packs ? STDOUT_FILENO : STDIN_FILENO] =
         (uv_stdio_container_t){.flags = UV_CREATE_PIPE | (packs ? UV_WRITABLE_PIPE : UV_READABLE_PIPE),
                                .data.stream = (uv_stream_t *)&c->stream};
+    if (packs && c->events->written) stdio[STDOUT_FILENO].flags |= UV_READABLE_PIPE;
     (void)snprintf(program, sizeof program, "/proc/self/fd/%d", program_fd);
     const uv_process_options_t options = {.exit_cb = on_exited,
                                           .file = program,
@@ -162,8 +164,8 @@ static int child_spawn(uv_loop_t *loop, struct copier *c, const char *mode, int 
     return CRASH_POINT(packs ? "volume send" : "volume receive", uv_spawn(loop, &c->process, &options));
 }
 
-int copier_start(uv_loop_t *loop, int work_fd, const char *role, const char *mode, int directory_fd, const struct copier_events *events,
-                 void *ctx, struct copier **ret, struct err *err) {
+int copier_start(uv_loop_t *loop, int work_fd, const char *role, const char *mode, int directory_fd,
+                 const struct copier_events *events, void *ctx, struct copier **ret, struct err *err) {
     struct copier *c = malloc(sizeof *c + (events->data ? READ_BYTES : 0));
     int errors_fd = memfd_create("stderr", MFD_CLOEXEC), program_fd = c && errors_fd >= 0 ? copier_program_open() : -1;
     if (program_fd < 0) {
@@ -175,7 +177,7 @@ int copier_start(uv_loop_t *loop, int work_fd, const char *role, const char *mod
     *c = (struct copier){.events = events, .ctx = ctx, .errors_fd = errors_fd, .handles = 2};
     (void)snprintf(c->role_variable, sizeof c->role_variable, COPIER_ROLE_VARIABLE "=%s", role ? role : "");
     (void)uv_pipe_init(loop, &c->stream, 0);
-    if (!events->data) (void)mkdirat(work_fd, CACHE_DIRECTORY, 0700);
+    if (!events->data || events->written) (void)mkdirat(work_fd, CACHE_DIRECTORY, 0700);
     int cache_fd = openat(work_fd, CACHE_DIRECTORY, O_PATH | O_DIRECTORY | O_CLOEXEC);
     int rc = child_spawn(loop, c, mode, directory_fd, cache_fd, program_fd), bytes = SOCKET_BYTES;
     if (cache_fd >= 0) (void)close(cache_fd);

@@ -15,7 +15,7 @@
 struct copier;
 struct uv_loop_s;
 
-struct copier_events {
+struct copier_events { /* With both `data` and `written`, the stream is bidirectional. */
     void (*data)(void *ctx, const uint8_t *data, size_t len); /* of a packer; NULL: it unpacks */
     void (*written)(void *ctx);                               /* copier_backlog has shrunk */
     /* It has ended, and a packer's data are all delivered. The handle is dead. `why` is "" for COPIER_DONE. */

@@ -116,7 +116,9 @@ static int load_begin(struct volumes *v, struct volume *volume, const struct loa
     if (!l) return err_set(err, ERR_BUSY, "too many volume transfers are in progress: try again later");
     const char *mode = piece->privileges ? COPIER_UNPACK : COPIER_UNPACK_UNPRIVILEGED;
     int fd = volume_stage(&volume->place, err);
-    rc = fd < 0 ? fd : copier_start(v->options.loop, v->options.store->work_fd, volume->role, mode, fd, &events, l, &l->copier, err);
+    rc = fd < 0 ? fd
+                : copier_start(v->options.loop, v->options.store->work_fd, volume->role, mode, fd, &events, l,
+                               &l->copier, err);
     if (fd >= 0) (void)close(fd);
     if (rc) {
         free(l);

@@ -20,7 +20,8 @@ const struct order *order_of_token(const struct volumes *v, const uint8_t token[
 bool order_grants_point(const struct volumes *v, const uint8_t token[16], uint64_t id) {
     const Conclave__PointLink__Orders *orders = v->points->orders;
     for (size_t i = 0; orders && i < orders->n_sources; i++)
-        if (orders->sources[i]->point == id && CRYPTO_memcmp(orders->sources[i]->token.data, token, 16) == 0) return true;
+        if (orders->sources[i]->point == id && CRYPTO_memcmp(orders->sources[i]->token.data, token, 16) == 0)
+            return true;
     return false;
 }
 
@@ -30,6 +31,6 @@ struct volume_precondition order_precondition(const struct order *o) {
 }
 
 bool volume_in_transfer(const struct volumes *v, const struct volume *volume, bool writes) {
-    return order_find(v, volume, ORDER(SERVE)) || volume_arrives(volume) || volume->load || volume->restore_unfinished ||
-           (writes && volume->write_blockers);
+    return order_find(v, volume, ORDER(SERVE)) || volume_arrives(volume) || volume->load ||
+           volume->restore_unfinished || (writes && volume->write_blockers);
 }

@@ -12,7 +12,7 @@
 struct volumes;
 
 struct point_demand {
-    bool emergency;                                   /* the disk is full, so no point is protected */
+    bool emergency;                                        /* the disk is full, so no point is protected */
     bool (*is_of_role)(const void *ctx, const char *role); /* NULL: the demand belongs to no role */
     const void *ctx;
 };

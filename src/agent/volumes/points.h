@@ -15,7 +15,7 @@ struct stored_point { /* valid until the event loop continues, or for as long as
     bool is_image;
     bool on_work_disk; /* it is on the work directory's file system */
     bool measured;     /* its sizes are up to date */
-    bool seen; /* by the current scan */
+    bool seen;         /* by the current scan */
     unsigned pins;     /* readers; a pinned point is neither deleted nor evicted */
     struct arena arena;
 };

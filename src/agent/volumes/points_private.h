@@ -17,7 +17,7 @@ struct points {
 
     struct arena *order_arena;
     const Conclave__PointLink__Orders *orders; /* the last ones, which outlast the link; NULL: none yet */
-    bool orders_current; /* they are from the current link */
+    bool orders_current;                       /* they are from the current link */
     struct hash128 reported;
     struct queue restores;
 

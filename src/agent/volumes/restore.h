@@ -29,13 +29,13 @@ struct restore {
     bool reserved; /* there is space for a download */
     bool verified; /* the point is on this machine, and is used without staging */
     bool fits;     /* RESTORE_FIT has succeeded */
-    bool begun; /* the intent of a local restore may be on disk */
+    bool begun;    /* the intent of a local restore may be on disk */
     bool probed;   /* RESTORE_PROBE has run */
 
     struct copier *copier;
     struct receiver *receiver;
-    enum restore_action action;       /* of `copier` */
-    uint64_t scratch;                 /* the ID of the entry that the work writes; 0: none */
+    enum restore_action action;         /* of `copier` */
+    uint64_t scratch;                   /* the ID of the entry that the work writes; 0: none */
     void (*on_idle)(struct volumes *v); /* called when the work has ended */
 };
 

@@ -32,7 +32,8 @@ void volumes_stream_handle(struct volumes *v, const struct http_request *request
     struct err err = {0};
     uint8_t token[16];
     uint64_t id;
-    bool valid = text && hex16_parse(text, token) && (!v->options.tls || request->secure) && strcmp(request->method, "GET") == 0;
+    bool valid =
+        text && hex16_parse(text, token) && (!v->options.tls || request->secure) && strcmp(request->method, "GET") == 0;
     if (valid && point_query(request, &id) && order_grants_point(v, token, id)) {
         point_serve(v, x, id, token);
         return;

@@ -32,12 +32,12 @@ static void sender_free(struct sender *s) {
     if (s->copier) copier_stop(s->copier);
     queue_remove(&s->in_all);
     if (s->point) {
- s->point->pins--;
-} else {
-    s->volume->refs--;
-    s->volume->senders--;
-    s->volume->write_blockers -= !s->live;
-}
+        s->point->pins--;
+    } else {
+        s->volume->refs--;
+        s->volume->senders--;
+        s->volume->write_blockers -= !s->live;
+    }
     if (s->ordered)
         s->owner->transfers--;
     else
@@ -91,15 +91,16 @@ static void on_ended(void *ctx, enum copier_status status, const char *why) {
     struct sender *s = ctx;
     s->copier = NULL;
     if (!s->begun) {
- point_reject(s, status, why);
- return;
-}
+        point_reject(s, status, why);
+        return;
+    }
     if (status == COPIER_DONE) {
         http_stream_end(s->x);
         sender_free(s);
         return;
     }
-    log_event(LOG_WARN, "volume_not_sent", "directory=%s %s", s->point ? s->point->path : s->volume->place.directory, why);
+    log_event(LOG_WARN, "volume_not_sent", "directory=%s %s", s->point ? s->point->path : s->volume->place.directory,
+              why);
     http_stream_on_drained(s->x, sender_cut, s);
 }
 
@@ -127,7 +128,8 @@ static struct sender *sender_new(struct volumes *v, struct http_exchange *x, con
     uint64_t tenant = tenancy_of_role(role);
     bool has_room = token ? v->transfers < TRANSFERS_MAX : slot_pool_admits(&v->archives, tenant);
     struct sender *s = has_room ? calloc(1, sizeof *s) : NULL;
-    int rc = s ? copier_start(v->options.loop, v->options.store->work_fd, role, mode, fd, &events, s, &s->copier, &err) : 0;
+    int rc =
+        s ? copier_start(v->options.loop, v->options.store->work_fd, role, mode, fd, &events, s, &s->copier, &err) : 0;
     (void)close(fd);
     if (!s) {
         http_reply_format(x, 503, "%s has too many volume transfers in progress: try again later", v->options.hostname);
@@ -179,7 +181,8 @@ void sender_start_point(struct volumes *v, struct stored_point *point, struct ht
         http_reply_format(x, STREAM_GONE, "%s cannot read the restore point: %s", v->options.hostname, err.text);
         return;
     }
-    struct sender *s = sender_new(v, x, point->metadata->role, token, token ? COPIER_POINT_SEND : COPIER_POINT_SAVE, fd);
+    struct sender *s =
+        sender_new(v, x, point->metadata->role, token, token ? COPIER_POINT_SEND : COPIER_POINT_SAVE, fd);
     if (!s) return;
     s->point = point;
     point->pins++;

@@ -4,6 +4,7 @@
 #include "agent/task/tenancy.h"
 #include "agent/volumes/disk/locks.h"
 #include "agent/volumes/restore.h"
+#include "agent/volumes/snapshots.h"
 #include "agent/volumes/volumes_private.h"
 #include "base/clock.h"
 
@@ -55,6 +56,7 @@ static void on_changed(void *ctx) {
     points_scan(v, false); /* A worker may have moved data to the trash. */
     point_orders_run(v);
     senders_reap(v);
+    snapshots_run(v);
     claims_grant(v);
     volumes_report(v);
 }
@@ -67,7 +69,7 @@ static struct replicas *replicated_open(struct volumes *v) {
                                                     .shares_kernel = o->shares_kernel,
                                                     .plain_look = plain_look,
                                                     .trash_describe = trash_describe_replica,
-.on_changed = on_changed,
+                                                    .on_changed = on_changed,
                                                     .ctx = v});
 }
 
@@ -99,6 +101,7 @@ static void on_tick(uv_timer_t *timer) {
     point_orders_run(v);
     point_eviction_run(v);
     loads_reap(v);
+    snapshots_run(v);
     background_run(v->background);
     volumes_report(v);
 }
@@ -128,6 +131,7 @@ struct volumes *volumes_open(const struct volumes_options *options) {
 
 void volumes_close(struct volumes *v) {
     v->closing = true;
+    snapshots_take(v, NULL, 0);
     background_close(v->background);
     (void)restores_take(v, NULL, 0, NULL);
     point_sizes_stop(v);

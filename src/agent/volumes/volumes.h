@@ -13,6 +13,7 @@
  *   points.h              restore points; point_orders.c and point_report.c talk to the leader about them
  *   trash.c               which removed data becomes a restore point
  *   restore.h             restoring one; point_eviction.h deletes them when the disk is needed
+ *   snapshots.h           snapshots, and writers.h for the tasks that they pause
  *   copier.h              the program that reads and writes the tar of each of these
  *   background.c          measuring and deleting, beside the loop */
 #ifndef CONCLAVE_AGENT_VOLUMES_VOLUMES_H
@@ -31,12 +32,14 @@
 
 struct volumes; /* opaque */
 struct container_options;
+struct tasks_scope;
 
 struct volumes_options { /* all pointers are borrowed */
     uv_loop_t *loop;
     struct net *net;
     struct tls *tls; /* NULL: none */
     const struct store *store;
+    const struct tasks_scope *scope;
     const char *hostname;
     uint32_t advertised; /* the agent's IPv4 address; 0: it has none */
     bool shares_kernel;  /* with all other agents, because it is reached by loopback */

@@ -39,10 +39,11 @@ struct volume {
     struct load *load;
     char *subpaths; /* owned; VolumeLayout.subpaths, or NULL */
     uint64_t bytes;
+    bool capturing, pausing; /* a snapshot is being taken; and its writers are held (writers.h) */
     bool measured;
-    bool uncounted;      /* only inside volumes_service_bytes */
-    uint64_t measure_ms; /* when it is due */
-    uint64_t trash_full_ms; /* since when a full disk has kept it out of the trash; or 0 */
+    bool uncounted;          /* only inside volumes_service_bytes */
+    uint64_t measure_ms;     /* when it is due */
+    uint64_t trash_full_ms;  /* since when a full disk has kept it out of the trash; or 0 */
     bool restore_unfinished; /* a recorded restore could not be completed; each scan retries */
 };
 
@@ -67,14 +68,15 @@ struct volumes {
     struct order *orders;
     size_t order_n;
     struct queue senders;
-    unsigned transfers;        /* moves that the leader has ordered */
-    struct slot_pool archives; /* saves and loads, which must not delay those */
+    struct snapshot_job *snapshots; /* a list, oldest first */
+    unsigned transfers;             /* moves that the leader has ordered */
+    struct slot_pool archives;      /* saves and loads, which must not delay those */
     struct background *background;
     struct replicas *replicas;
     struct points *points;
     unsigned unfinished_restores; /* volumes with `restore_unfinished` */
-    bool deletion_waits; /* a discarded directory may exist */
-    bool recovered;   /* all tasks of an earlier agent have their claims */
+    bool deletion_waits;          /* a discarded directory may exist */
+    bool recovered;               /* all tasks of an earlier agent have their claims */
     bool closing;
 };
 

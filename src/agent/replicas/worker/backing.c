@@ -22,8 +22,8 @@
 #include "agent/volumes/disk/loop_device.h"
 #include "base/text_file.h"
 
-#define BLANK      ".blank"
-#define MEBIBYTE   (UINT64_C(1) << 20)
+#define BLANK    ".blank"
+#define MEBIBYTE (UINT64_C(1) << 20)
 
 static int directory_open(const struct worker *w, struct err *err) {
     int fd = openat(w->work_fd, w->place.directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);

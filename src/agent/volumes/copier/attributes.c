@@ -12,7 +12,7 @@
 #include <string.h>
 #include <sys/xattr.h>
 
-#include "agent/volumes/disk/place.h"
+#include "agent/volumes/copier/file_metadata.h"
 
 #define ACCESS_ACL  "system.posix_acl_access"
 #define DEFAULT_ACL "system.posix_acl_default"
@@ -29,18 +29,13 @@ static bool is_acl(const char *name) {
     return !strcmp(name, ACCESS_ACL) || !strcmp(name, DEFAULT_ACL);
 }
 
-/* The stamp names one directory, and no copy of it. XFS shows an ACL under a second name. */
-static bool is_carried(const char *name) {
-    return strcmp(name, VOLUME_STAMP) != 0 && !begins(name, "trusted.SGI_ACL_");
-}
-
 int attributes_read(const char *path, struct archive_entry *entry) {
     static char names[XATTR_LIST_MAX], value[XATTR_SIZE_MAX];
     size_t total = 0;
     ssize_t len = listxattr(path, names, sizeof names);
     if (len < 0) return errno == ENOTSUP ? 0 : errno;
     for (const char *name = names; name < names + len; name += strlen(name) + 1) {
-        if (!is_carried(name)) continue;
+        if (!attribute_is_carried(name)) continue;
         ssize_t n = getxattr(path, name, value, sizeof value);
         if (n < 0 && errno == ENODATA) continue;
         if (n < 0) return errno;
@@ -72,7 +67,7 @@ int attributes_give(const char *path, struct archive_entry *entry, bool privileg
     size_t len;
     for (archive_entry_xattr_reset(entry); archive_entry_xattr_next(entry, &written, &value, &len) == 0;) {
         (void)name_decode(written, name);
-        if (is_acl(name) || !is_carried(name) || (!privileges && !begins(name, "user."))) continue;
+        if (is_acl(name) || !attribute_is_carried(name) || (!privileges && !begins(name, "user."))) continue;
         if (setxattr(path, name, value, len, 0) != 0) return errno;
     }
     return 0;

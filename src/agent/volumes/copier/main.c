@@ -14,6 +14,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "agent/volumes/copier/capture.h"
 #include "agent/volumes/copier/cp.h"
 #include "agent/common/disk_room.h"
 #include "agent/volumes/copier/point_modes.h"
@@ -96,6 +97,8 @@ int main(int argc, char **argv) {
     if (argc == COPIER_CP_ARGS) _exit(cp_main(argv));
     if (strcmp(mode, COPIER_PACK) == 0 || strcmp(mode, COPIER_PACK_LIVE) == 0)
         rc = tar_pack(COPIER_FD_DIRECTORY, strcmp(mode, COPIER_PACK_LIVE) == 0, &err);
+    else if (strcmp(mode, COPIER_CAPTURE) == 0)
+        rc = capture_run(COPIER_FD_DIRECTORY, STDOUT_FILENO, &err);
     else if (strcmp(mode, COPIER_PACK_SIDE) == 0 || strcmp(mode, COPIER_PACK_SIDE_LIVE) == 0)
         rc = side_pack(strcmp(mode, COPIER_PACK_SIDE_LIVE) == 0, &err);
     else if (strcmp(mode, COPIER_UNPACK) == 0 || strcmp(mode, COPIER_UNPACK_UNPRIVILEGED) == 0)

@@ -14,6 +14,7 @@
 
 #include "agent/volumes/copier/attributes.h"
 #include "agent/volumes/copier/tar.h"
+#include "agent/volumes/copier/tree_walk.h"
 #include "wire/volume_stream.h"
 
 #define BLOCK_BYTES    (256u << 10)
@@ -27,6 +28,9 @@ struct packer {
     bool in_sparse_header; /* that of a file with holes is being written */
     struct archive *tar, *disk;
     struct archive_entry_linkresolver *links;
+    /* libarchive keeps an entry until it has seen all of its links, and a snapshot's files have links elsewhere. */
+    bool surveyed, knows_links;
+    struct link_set inner_links;
     struct hash_stream *hash;
     uint64_t bytes;
     char path[PATH_BYTES_MAX];  /* of the entry at hand: "./a/b" */
@@ -133,10 +137,17 @@ static int entry_describe(struct packer *p, int handle, int fd, const struct sta
     return 0;
 }
 
+static bool may_have_inner_link(struct packer *p, const struct stat *st) {
+    if (!p->live && !p->surveyed) p->knows_links = link_set_read(dirfd(p->open[0]), &p->inner_links) == 0;
+    p->surveyed = true;
+    return !p->knows_links || link_set_has(&p->inner_links, st);
+}
+
 static int entry_write(struct packer *p, int handle, int fd, const struct stat *st, struct err *err) {
     struct archive_entry *entry = archive_entry_new(), *spare = NULL;
     int rc = entry ? entry_describe(p, handle, fd, st, entry, err) : err_set(err, ERR_NOMEM, "out of memory");
-    if (rc == 0) archive_entry_linkify(p->links, &entry, &spare);
+    if (rc == 0 && st->st_nlink > 1 && !S_ISDIR(st->st_mode) && may_have_inner_link(p, st))
+        archive_entry_linkify(p->links, &entry, &spare);
     p->in_sparse_header = rc == 0 && archive_entry_sparse_count(entry) > 0;
     /* A name that is no UTF-8 gives a warning, and is stored as it is. */
     if (rc == 0 && archive_write_header(p->tar, entry) < ARCHIVE_WARN) rc = fail(p, p->tar, err);

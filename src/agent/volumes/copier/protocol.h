@@ -11,6 +11,7 @@
 #define COPIER_FD_CACHE     4 /* to ask for room (agent/common/disk_room.h) */
 #define COPIER_PACK         "pack"
 #define COPIER_PACK_LIVE    "pack-live" /* files may vanish and shrink meanwhile */
+#define COPIER_CAPTURE      "capture"   /* takes a snapshot (capture_protocol.h) */
 /* With these two the directory is that of a replicated volume in /run (disk/replica_place.h). */
 #define COPIER_PACK_SIDE           "pack-side"
 #define COPIER_PACK_SIDE_LIVE      "pack-side-live"

@@ -5,6 +5,7 @@
 #define CONCLAVE_AGENT_VOLUMES_COPIER_TREE_COPY_H
 
 #include <stdint.h>
+#include <stdio.h>
 
 #include "base/err.h"
 
@@ -18,6 +19,8 @@ struct tree_size {
 int tree_copy(int from_fd, int to_fd, struct err *err);
 /* Writes the manifest of a restore point from its data. The caller syncs the file system. */
 int tree_seal(int point_fd, struct tree_size *ret, struct err *err);
+/* The same for data that a mirror has written. `draft` is the result of mirror_manifest. */
+int tree_seal_draft(int point_fd, FILE *draft, struct tree_size *ret, struct err *err);
 /* Compares a tree, which is the point's data or a copy of it, with the point's manifest.
  * ERR_CORRUPT: they differ, or the manifest is missing or damaged. */
 int tree_verify(int point_fd, int tree_fd, struct err *err);

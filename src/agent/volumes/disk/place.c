@@ -197,7 +197,8 @@ static int staged_rename(const struct volume_place *p, struct err *err) {
 
 static int staged_put(const struct volume_place *p, struct volume_mark *mark, struct err *err) {
     char path[NOTE_PATH_BYTES];
-    int rc = mark ? volume_mark_give_to(p, note_path(p, NOTE_NEW, path), mark, err) : dir_sync(p->work_fd, p->notes, err);
+    int rc =
+        mark ? volume_mark_give_to(p, note_path(p, NOTE_NEW, path), mark, err) : dir_sync(p->work_fd, p->notes, err);
     if (rc) return rc;
     rc = staged_rename(p, err);
     if (rc && mark) volume_note_drop(p, NOTE_MARK);

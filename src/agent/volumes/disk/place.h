@@ -29,7 +29,7 @@
 #define VOLUMES_DIRECTORY "volumes"
 #define VOLUME_PATH_BYTES 512
 #define VOLUME_STAMP      "trusted.conclave.volume"
-#define VOLUME_DISCARDED      ".." /* begins the name */
+#define VOLUME_DISCARDED  ".." /* begins the name */
 #define NOTE_MARK         "mark"
 #define NOTE_NEW          "new"
 #define NOTE_UNOWNED      "unowned"
@@ -38,8 +38,8 @@
 #define NOTE_WATCHED      "watched"
 #define NOTE_SHIPPED      "shipped"
 #define NOTE_SUBPATHS     "subpaths"
-#define NOTE_BROUGHT "brought-" /* and a hash of a service's name; a hash of the files that it shipped last */
-#define NOTE_RESTORING "restoring"
+#define NOTE_BROUGHT      "brought-" /* and a hash of a service's name; a hash of the files that it shipped last */
+#define NOTE_RESTORING    "restoring"
 #define NOTE_SEED         "seed"
 #define NOTE_SEED_TMP     "seed.tmp"
 
