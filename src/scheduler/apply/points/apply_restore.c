@@ -10,6 +10,7 @@
 #include "scheduler/apply/volumes/apply_written_files.h"
 #include "scheduler/state/points/point_origin.h"
 #include "scheduler/state/points/rollback_data.h"
+#include "scheduler/state/services/order.h"
 
 /* ---- the beginning ---- */
 
@@ -77,7 +78,8 @@ static bool mounts_restored_volume(const struct state *state, const struct volum
 /* A release that is being undone must not touch the restored data, even over the network: it might migrate it again. */
 static bool must_hold(const struct state *state, const struct volume_job *job, const struct restore_plan *plan,
                       const struct restore_item *item, const struct service *service) {
-    if (item->action == RESTORE_KEEP || service->held_by) return false;
+    if (service->held_by) return false;
+    if (item->action == RESTORE_KEEP) return item->stops;
     if (item->action == RESTORE_CREATE) return true;
     if (job->with_data && (item->action != RESTORE_UNCHANGED || service->phase != SERVICE_STEADY)) return true;
     return mounts_restored_volume(state, job, plan, state_version(state, service->version));
@@ -97,6 +99,8 @@ static void slot_resume(struct state *state, const struct slot *found, bool data
 
 static void service_switch(struct apply *a, const struct service *service) {
     if (service->job || service->stopped) return;
+    /* A target whose own migration had failed never replaced the running version, and cannot do so now. */
+    if (order_wait(a->state, state_version(a->state, service->version)).state > ORDER_PENDING) return;
     if (service->previous) service_phase_set(a, service_change(a->state, service->number), SERVICE_ROLLING_BACK);
     for (const struct slot *at = NULL; (at = service_slot_after(service, at));) {
         if (at->task || at->old_task || !at->replace_ms) continue;
@@ -107,12 +111,19 @@ static void service_switch(struct apply *a, const struct service *service) {
     idle_slots_retarget(a, service);
 }
 
+static void service_stop(struct apply *a, const struct service *service) {
+    Conclave__Log__ServiceStop stop = CONCLAVE__LOG__SERVICE_STOP__INIT;
+    stop.name = service->name;
+    if (!service->stopped) (void)apply_service_stop(a, &stop);
+}
+
 void rollback_services_hold(struct apply *a, const struct volume_job *job, const struct restore_plan *plan) {
     for (const struct restore_item *item = plan->items; item < plan->items + plan->count; item++) {
         const struct service *service = state_service_by_name(a->state, item->name);
         if (!service) continue;
         if (must_hold(a->state, job, plan, item, service))
             service_change(a->state, service->number)->held_by = job->number;
+        if (item->stops && job->revision) service_stop(a, service);
         if (service->held_by == job->number && job->revision) service_switch(a, service);
     }
 }
@@ -126,10 +137,7 @@ static void services_release(struct apply *a, const struct volume_job *job, bool
         service->released_index = a->index;
         for (const struct slot *slot = NULL; (slot = service_slot_after(s, slot));)
             slot_resume(a->state, slot, !failed);
-        if (!failed || !job->revision || s->stopped) continue;
-        Conclave__Log__ServiceStop stop = CONCLAVE__LOG__SERVICE_STOP__INIT;
-        stop.name = s->name;
-        (void)apply_service_stop(a, &stop);
+        if (failed && job->revision) service_stop(a, s);
     }
 }
 

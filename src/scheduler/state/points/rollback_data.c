@@ -63,6 +63,7 @@ static bool may_have_changed_data(const struct state *state, const struct revisi
                              *old = revision_find(state, target, version_service_name(state, v)).version;
         if (!member.changed) continue;
         if (spec_is_awaited(v->parsed) && !spec_is_off(v->parsed)) return true;
+        if (v->succeeded && !v->parsed->schedule) return true; /* a service that has run to completion */
         if (v->policy.writes && old && version_images_differ(old, v)) return true;
     }
     return false;

@@ -428,6 +428,9 @@ static void member_plan(struct draft *d, struct restore_item *item, struct revis
     later_count_keep(d, item);
     target_resolve(d, item);
     item->action = action_of(d, item);
+    item->stops =
+        d->with_data && item->action == RESTORE_KEEP && item->service && item->service->open && !item->service->stopped;
+    if (item->stops) note_add(d, "%s is stopped, so that it does not change the restored data", item->name);
     if (restore_item_puts(item)) requirements_check(d, item);
     if (item->action != RESTORE_KEEP) secrets_note(d, item);
     if (restore_item_puts(item) && !d->job && d->mode != RESTORE_AUTOMATIC && state_keeps_points(d->state))

@@ -23,6 +23,7 @@ struct restore_item {
     const char *name;
     enum restore_action action;
     bool lingers;                    /* it is removed only when the rollback is complete */
+    bool stops;                      /* it is kept, but has not finished, and must not run on the restored data */
     bool recreates;                  /* the service gets a new version, because it has none that matches `put` */
     const struct service *service;   /* NULL: there is none */
     const struct version *target;    /* NULL: the revision does not have the service */
