@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "batch_random.h"
 #include "network_random.h"
+#include "point_random.h"
 #include "role_random.h"
 #include "stack_random.h"
 #include "stock_random.h"
@@ -75,6 +76,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
             struct made made = (kind == 6 || kind == 7   ? stock_random
                                 : kind == 4 || kind == 5 ? batch_random
                                 : kind == 3              ? stack_file_random
+                                : kind == 2              ? point_random
                                 : kind < 8               ? command_random
                                 : kind == 14             ? network_random
                                 : kind % 2 == 0          ? service_random

@@ -162,6 +162,12 @@
     X(ROLLBACK_LEAVES_NEW, "rollback-leaves-new", "a stack rollback keeps a service that was added later")             \
     X(ATOMIC_FORGOTTEN, "atomic-forgotten", "a failed atomic deployment is not rolled back")                           \
     X(TICKET_IGNORED, "ticket-ignored", "an older deployment overwrites a later one")                                  \
+    X(RESTORE_EARLY, "restore-early", "a restore ends before its agents have installed the data")                      \
+    X(RESTORE_UNHELD, "restore-unheld", "tasks launch on a volume while its data is replaced")                         \
+    X(TRASH_BYPASSED, "trash-bypassed", "a removal without purge deletes the data")                                    \
+    X(EXPIRY_EARLY, "expiry-early", "restore points expire at once")                                                   \
+    X(TRASH_UNAWAITED, "trash-unawaited", "a rollback ignores volumes on their way to the trash")                      \
+    X(RELEASE_KEPT, "release-kept", "the undone release restarts on the restored data")                                \
     X(RESTART_HELD, "restart-held", "a copy that has ended waits again for what it depends on")                        \
     X(INDEX_UNAWAITED, "index-unawaited", "a task does not wait for its index in the earlier batch")                   \
     X(HOLD_IGNORED, "hold-ignored", "a batch that is held goes on launching")                                          \

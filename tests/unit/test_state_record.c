@@ -9,6 +9,7 @@
 #include "base/rng.h"
 #include "batch_random.h"
 #include "network_random.h"
+#include "point_random.h"
 #include "secret_random.h"
 #include "scheduler/state/services/stack_change.h"
 #include "stack_random.h"
@@ -24,7 +25,7 @@ static uint32_t below(void *ctx, uint32_t n) {
     return (uint32_t)rng_below(ctx, n);
 }
 
-#define FIELDS_MAX 64
+#define FIELDS_MAX 96
 
 static bool once(void *ctx, enum record_kind kind, uint64_t number, const uint8_t *data, size_t len) {
     unsigned(*met)[FIELDS_MAX] = ctx;
@@ -126,6 +127,7 @@ static void volume_fields_set(struct volume *volume) {
     volume->growth = volume->synced_percent = 1;
     volume->verify = volume->verified = volume->differing = volume->chosen = volume->restored = 1;
     volume->verified_ms = volume->previous_wall_ms = volume->repair = volume->repaired = volume->verify_mode = 1;
+    volume->incomplete = true;
     volume->previous[0] = volume->rolled_back[0] = 1;
     text_set(&volume->repair_error, "e2fsck failed");
     text_set(&volume->trouble, "The disk is full");
@@ -144,6 +146,13 @@ static void staging_fields_set(struct state *state) {
     struct secret *secret = secret_put(state, ++state->secret_last);
     image->ticket = secret->ticket = 1;
     image->untagged = true;
+}
+
+static void job_fields_set(struct state *state) {
+    struct volume_job *job = record_put(state, RECORD_VOLUME_JOB, ++state->volume_job_last);
+    struct revision *revision = record_put(state, RECORD_REVISION, ++state->revision_last);
+    job->stale = revision->data_restored = true;
+    job->copied_bytes = 1;
 }
 
 static void every_field_of_every_record_is_written_sometime(void **unused) {
@@ -220,9 +229,11 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     ((struct notice *)record_put(w.state, RECORD_NOTICE, ++w.state->message_last))->dropped = 1;
     request_fields_set(w.state);
     staging_fields_set(w.state);
+    job_fields_set(w.state);
     state_records(w.state, once, met);
     histories_meet(secret_random, met);
     histories_meet(stack_random, met);
+    histories_meet(point_random, met);
     assert_all_met(met);
     world_close(&w);
 }

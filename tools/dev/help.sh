@@ -46,7 +46,7 @@ Setup and packaging:
                                 --cache DIRECTORY               cache downloads and compiler output
 
 Fault injection and fuzzing:
-  ./dev sim [ARG...]          run the simulator: --seeds A..B or --seed N, --voters V, --mode a..l|all, --mutant M or
+  ./dev sim [ARG...]          run the simulator: --seeds A..B or --seed N, --voters V, --mode a..m|all, --mutant M or
                               --mutants; gate runs 20,000 seeds, and gate --off tests Raft without the guard
   ./dev jepsen [ARG...]       inject faults into real processes and check the resulting history: run,
                               campaign NAME, check RUN or mutants (see jepsen/README.md for the options)

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """./dev sim: the face of conclave_sim.
 
-  --seeds A..B --voters N --mode a..l|all    a range, in pieces, on --jobs processes; what the results file has already
+  --seeds A..B --voters N --mode a..m|all    a range, in pieces, on --jobs processes; what the results file has already
                                              for this build is not run again
   --seed N ...                               one seed; --trace, --keep LIST, --shrink go to conclave_sim
   --mutants                                  every planted bug at its known seed; if that is green, until its first red
@@ -23,7 +23,7 @@ import sys
 TOP = os.environ.get("CONCLAVE_TOP") or os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 SIM = os.environ.get("CONCLAVE_SIM") or os.path.join(TOP, "build/dev/conclave_sim")
 MODES = {"a": "islands", "b": "mix", "c": "hammer", "d": "tasks", "e": "services", "f": "volumes", "g": "batches",
-         "h": "leases", "i": "health", "j": "overload", "k": "revisions", "l": "failover"}
+         "h": "leases", "i": "health", "j": "overload", "k": "revisions", "l": "failover", "m": "undo"}
 SHARE_MIN, SHARE_SEEDS = 0.01, 200  # a kind of fault must strike so many, judged from so many seeds on
 INVALID_MAX = 0.05
 GATE_VALID = 10000
@@ -54,6 +54,8 @@ HEALTH = {"status-by-answer", "tolerance-by-count", "survival-by-contact", "chan
 HUNT_REVISIONS = [("k", 3, 2), ("k", 5, 1)]
 REVISIONS = {"rollback-partial", "rollback-migrates", "rollback-silent", "rollback-leaves-new", "atomic-forgotten",
              "ticket-ignored"}
+HUNT_UNDO = [("m", 3, 1)]
+UNDO = {"restore-early", "restore-unheld", "trash-bypassed", "expiry-early", "trash-unawaited", "release-kept"}
 HUNT_FAILOVER = [("l", 3, 1)]
 FAILOVER = {"room-assumed", "volume-assumed", "image-assumed", "first-sync-protects", "first-sync-pages",
             "risk-only-noted"}
@@ -289,7 +291,7 @@ def hunt(mutant, seeds):
     """The first red seed within so many, or None: (how many were run, mode, voters, verdict)."""
     special = ((TASKS, HUNT_TASKS), (SERVICES, HUNT_SERVICES), (VOLUMES, HUNT_VOLUMES), (BATCHES, HUNT_BATCHES),
                (LEASES, HUNT_LEASES), (HEALTH, HUNT_HEALTH), (OVERLOAD, HUNT_OVERLOAD), (REVISIONS, HUNT_REVISIONS),
-               (FAILOVER, HUNT_FAILOVER))
+               (FAILOVER, HUNT_FAILOVER), (UNDO, HUNT_UNDO))
     plan = next((plan for names, plan in special if mutant in names), HUNT)
     run, parts = 0, sum(share for _, _, share in plan)
     for mode, voters, share in plan:

@@ -9,6 +9,7 @@ add_library(conclave_cluster OBJECT agent.c cluster.c client.c copies.c exchange
   overload.c mutants_overload.c
   failover.c failover_images.c failover_volumes.c failover_workload.c mutants_failover.c
   revisions_judge.c revisions_owner.c mutants_revisions.c
+  undo_agent.c undo_judge.c undo_owner.c mutants_undo.c
   maintenance.c mutants_maintenance.c networks.c
   quotas.c ../../lib/quota_model.c
   stock.c stock_judge.c mutants_stock.c ../../lib/stock_draw.c
@@ -34,6 +35,10 @@ foreach(symbol store_append store_truncate store_set_vote store_bootstrap store_
                keys_load # health_webhook.c
                order_clears # mutants_order.c
                service_restore restore_plan_new revision_end deployment_put_check # mutants_revisions.c
+               restore_plan_of_command # likewise
+               volume_job_plan volume_job_tell removal_origin_keep point_expiry_ms # mutants_undo.c
+               rollback_trash_add rollback_continue # likewise
+               hello_make # undo_agent.c
                lease_until_ms lease_wait_ms lease_book_grant lease_book_ends agents_leases_take replica_read # mutants_leases.c
                slot_locked apply_agent_forget service_drop locks_begin_incarnation # likewise
                leaf_view conversion_decide agent_fits agent_free_resources sessions_operations_redeliver # mutants_stock.c
@@ -93,6 +98,10 @@ set_tests_properties(sim_k_3 PROPERTIES LABELS sim TIMEOUT 400)
 # The promise of x-failover.
 add_test(NAME sim_l_3 COMMAND conclave_sim --seeds 1..10 --mode l --voters 3)
 set_tests_properties(sim_l_3 PROPERTIES LABELS sim TIMEOUT 400)
+
+# Snapshots, restores, the trash and rollbacks with data.
+add_test(NAME sim_m_3 COMMAND conclave_sim --seeds 1..10 --mode m --voters 3)
+set_tests_properties(sim_m_3 PROPERTIES LABELS sim TIMEOUT 400)
 
 # Every mutant at its known seed (tests/mutants/seeds.tsv).
 add_test(NAME sim_mutants COMMAND python3 -B "${PROJECT_SOURCE_DIR}/tools/dev/sim.py" --mutants)

@@ -203,6 +203,11 @@ static int volumes_send(void *ctx, const Conclave__Link__Volumes *list) {
     return master_link_send(uplink_masters(a->uplink), LINK_BULK, CONCLAVE__LINK__FRAME_TYPE__VOLUMES, &list->base);
 }
 
+static int points_send(void *ctx, const Conclave__PointLink__Report *report) {
+    const struct sim_agent *a = ctx;
+    return master_link_send(uplink_masters(a->uplink), LINK_BULK, CONCLAVE__LINK__FRAME_TYPE__POINTS, &report->base);
+}
+
 /* An agent's capabilities reach the log with its list of volumes, which is empty if it has none. */
 static int holdings_send(void *ctx, const Conclave__Networks__Holdings *holdings) {
     const struct sim_agent *a = ctx;
@@ -323,8 +328,11 @@ static int parts_open(struct sim_agent *a, struct machine *m, struct err *err) {
                                           .ctx = a};
     a->uplink = uplink_open(&uplink);
     CHECK(a->uplink != NULL);
-    const struct volumes_options volumes = {
-        .hostname = a->config.hostname, .send = volumes_send, .obeys = volumes_obey, .ctx = a};
+    const struct volumes_options volumes = {.hostname = a->config.hostname,
+                                            .send = volumes_send,
+                                            .send_points = points_send,
+                                            .obeys = volumes_obey,
+                                            .ctx = a};
     if (m->h->c->world->kept != NULL || m->h->c->world->stock != NULL || m->h->c->cfg.mode == MODE_LEASES ||
         m->h->c->failover != NULL)
         a->volumes = volumes_open(&volumes);

@@ -75,7 +75,8 @@ enum mode {
     MODE_HEALTH,
     MODE_OVERLOAD,
     MODE_REVISIONS,
-    MODE_FAILOVER
+    MODE_FAILOVER,
+    MODE_UNDO
 };
 
 /* X(NAME, "name in figures", modes that have it): what a seed was struck by. */
@@ -90,6 +91,7 @@ enum mode {
 #define IN_J 512u
 #define IN_K 1024u
 #define IN_L 2048u
+#define IN_M 4096u
 #define IN_D (8u | IN_E | IN_F | IN_G | IN_H) /* modes e to h have all faults of mode d */
 #define STRIKES(X)                                                                                                     \
     X(ISLAND, "island", IN_A | IN_B | IN_C | IN_D)                                                                     \
@@ -154,7 +156,7 @@ enum mode {
     X(VOLUME_REMOVED, "volume-removed", IN_F)                                                                          \
     X(LEASE_LAPSED, "lease-lapsed", IN_H)                                                                              \
     X(LEASE_ENDED, "lease-ended", IN_H)                                                                                \
-    X(RESTORE, "restore", IN_F | IN_H)                                                                                 \
+    X(RESTORE, "restore", IN_F | IN_H | IN_M)                                                                          \
     X(LARGE_PACKETS, "large-packets", IN_I)                                                                            \
     X(LASTING_CUT, "lasting-cut", IN_I)                                                                                \
     X(FIREWALL, "firewall", IN_I)                                                                                      \
@@ -169,6 +171,17 @@ enum mode {
     X(MANUAL_ROLLBACK, "manual-rollback", IN_K)                                                                        \
     X(SERVICE_KEPT, "service-kept", IN_K)                                                                              \
     X(OVERTAKEN, "overtaken", IN_K)                                                                                    \
+    /* the next six are in the order of enum volume_job_phase */                                                       \
+    X(AT_CAPTURING, "fault-at-capturing", IN_M)                                                                        \
+    X(AT_WAITING, "fault-at-waiting", IN_M)                                                                            \
+    X(AT_PREPARING, "fault-at-preparing", IN_M)                                                                        \
+    X(AT_STOPPING, "fault-at-stopping", IN_M)                                                                          \
+    X(AT_SETTING_ASIDE, "fault-at-setting-aside", IN_M)                                                                \
+    X(AT_INSTALLING, "fault-at-installing", IN_M)                                                                      \
+    X(AT_REMOVAL, "fault-at-removal", IN_M)                                                                            \
+    X(RESTORE_FAILED, "restore-failed", IN_M)                                                                          \
+    X(JOB_ABANDONED, "job-abandoned", IN_M)                                                                            \
+    X(POINT_EXPIRED, "point-expired", IN_M)                                                                            \
     X(SHARED_UPLINK, "shared-uplink", IN_J)                                                                            \
     X(OTHER_CLIENT, "other-client", IN_J)                                                                              \
     X(ALARM_OFF, "alarm-off", IN_L)                                                                                    \

@@ -11,6 +11,7 @@
 #include "kept.h"
 #include "revisions.h"
 #include "stock.h"
+#include "undo.h"
 
 #define REST_MS       150000u
 #define OPENING_MS    10500u
@@ -37,7 +38,7 @@ static void power_back(void *ctx) {
     agent_restart(m, 1);
 }
 
-static void power_fails(struct machine *m, uint64_t ms) {
+void machine_power_cut(struct machine *m, uint64_t ms) {
     if (m->h->dark) return;
     m->h->dark = true;
     fates_doubt(m);
@@ -52,12 +53,12 @@ static void agent_reboots(struct cluster *c) {
     uint64_t who = nemesis_pick(c, 0, 1000), ms = nemesis_pick(c, 100, nemesis_one_in(c, 3) ? 9000 : 2000);
     struct machine *m = machine_at(c, who);
     if (!nemesis_may(c, "the host of agent %s loses power for %u ms", m->h->name, (unsigned)ms)) return;
-    power_fails(m, ms);
+    machine_power_cut(m, ms);
     c->struck[STRIKE_AGENT_REBOOT] = true;
 }
 
 static void power_goes(void *ctx) {
-    power_fails(ctx, 500);
+    machine_power_cut(ctx, 500);
 }
 
 static void halt_begins(const struct machine *m) {
@@ -199,7 +200,7 @@ static void ambush_strikes(void *ctx) {
     struct cluster *c = ctx;
     if (c->world->ambush_agent && !c->world->calm) {
         struct machine *m = &c->world->machines[c->world->ambush_place];
-        power_fails(m, 300);
+        machine_power_cut(m, 300);
         c->struck[STRIKE_AGENT_REBOOT] = true;
         return;
     }
@@ -267,7 +268,8 @@ void world_harm(struct cluster *c) {
     maintenance_round(c);
     quotas_round(c);
     if (c->world->copies != NULL) owner_round(c);
-    if (c->world->kept != NULL) kept_round(c);
+    if (c->cfg.mode == MODE_VOLUMES) kept_round(c);
+    if (c->cfg.mode == MODE_UNDO) undo_round(c);
     if (c->world->attempts != NULL) batches_round(c);
     if (c->world->exclusive != NULL) exclusive_round(c);
     if (c->world->revisions != NULL) revisions_round(c);
@@ -334,7 +336,8 @@ void world_heal(struct cluster *c) {
     if (w->attempts != NULL) batches_end(c);
     if (w->exclusive != NULL) exclusive_end(c);
     if (w->revisions != NULL) revisions_end(c);
-    if (w->kept != NULL) kept_end(c);
+    if (c->cfg.mode == MODE_VOLUMES) kept_end(c);
+    if (c->cfg.mode == MODE_UNDO) undo_end(c);
     if (w->kept != NULL || w->exclusive != NULL) {
         maintenance_clear(c); /* a restore may have brought windows and drains back */
         operator_undrains(c);

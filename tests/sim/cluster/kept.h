@@ -31,6 +31,10 @@ struct directory {
     struct volume_state state;
     struct rows rows;
     bool unmounted; /* the agent finds the mark, and no directory */
+    /* mode m (undo.h) */
+    uint32_t content;
+    uint64_t installed_by; /* the last job that began to restore it */
+    bool torn;             /* that job has not finished */
 };
 
 struct shelf { /* the volumes of one work directory; they outlive crashes and power cuts */
@@ -38,6 +42,7 @@ struct shelf { /* the volumes of one work directory; they outlive crashes and po
     const struct machine *machine;
     const struct work *work;
     struct directory directories[NAME_COUNT];
+    struct point_keeper *keeper; /* of its latest agent process; NULL except in mode m */
 };
 
 struct tenant { /* a launch of a copy or a run */
@@ -48,6 +53,7 @@ struct tenant { /* a launch of a copy or a run */
     unsigned slot;
     unsigned mounts, writes; /* one bit for each name */
     bool exits;              /* it is of a bad version */
+    uint64_t release;        /* the number that its command begins with, in mode m */
     struct shelf *shelf;
     bool runs;
 };
@@ -61,6 +67,7 @@ struct written {  /* what a slot must find in a volume */
 struct keeping {
     struct shelf *shelves; /* also those that were lost */
     struct tenant *tenants;
+    struct undo *undo; /* NULL except in mode m, which has its own judge and owner */
     /* kept_judge.c */
     struct position judged;
     struct command_batch *batch;
@@ -106,6 +113,7 @@ const struct shelf *shelf_of_volume(const struct keeping *kept, const struct vol
 
 void kept_new(struct cluster *c);
 void kept_round(struct cluster *c);
+void kept_agents_mend(struct cluster *c); /* ends drains, and gives up the agents whose work directory is lost */
 void kept_sees_arrival(struct cluster *c, const struct volume *source);
 /* After healing: every move must end, and every copy must run. Then all services and volumes are removed. */
 void kept_end(struct cluster *c);

@@ -8,7 +8,7 @@
 #include "agent/host/container_order.h"
 #include "base/check.h"
 #include "failover.h"
-#include "kept.h"
+#include "undo.h"
 #include "wire/container_request.h"
 #include "wire/protobuf.h"
 
@@ -28,6 +28,7 @@ struct fetch {
     uint8_t token[16];
     const struct volumes *source; /* the process that serves this attempt */
     struct rows rows;
+    uint32_t content;
     uint64_t end_us, bytes;
 };
 
@@ -157,7 +158,7 @@ static void tell(struct volumes *v) {
     Conclave__Link__Volumes list = CONCLAVE__LINK__VOLUMES__INIT;
     struct volume_rows replica_rows;
     uint8_t packed[8192];
-    if (!v->reporting) return;
+    if (!v->reporting || !point_keeper_report(v->shelf->keeper)) return;
     list.volumes = pointers;
     for (enum name name = 0; name < NAME_COUNT; name++)
         if (describe(v, name, &rows[name])) pointers[list.n_volumes++] = &rows[name];
@@ -197,6 +198,7 @@ static void fetch_begin(struct volumes *v, enum name name, const struct volumes 
     f->phase = volume_judge(&s, &expected) == VOLUME_USE ? FETCH_COPIES : FETCH_FAILED;
     f->source = source;
     f->rows = source->shelf->directories[name].rows;
+    f->content = source->shelf->directories[name].content;
     f->bytes = 0;
     f->end_us = c->now_us + rng_between(&c->rng, 10, cluster_chance(c, 250) ? 3000 : 400) * MS;
 }
@@ -226,6 +228,7 @@ static void fetch_step(struct volumes *v, enum name name, const Order *o) {
         directory_make(v, name);
         v->shelf->directories[name].state.entry = ENTRY_FILLED;
         v->shelf->directories[name].rows = f->rows;
+        v->shelf->directories[name].content = f->content;
         mark_give(v, name, MARK_ARRIVED, o->mark.data, o->move);
         f->phase = FETCH_DONE;
     }
@@ -245,11 +248,13 @@ static void discard(struct volumes *v, enum name name, const Order *o) {
     if (!volume_needs_removal(&d->state, o->mark.data, o->generation)) return;
     if (in_use(v, name) || in_transfer(v, name)) return;
     cluster_say(cluster_of(v), v->machine->h, "volume %s is deleted", kept_names[name]);
+    if (v->shelf->keeper != NULL) point_keeper_discard(v->shelf->keeper, name);
     kept_judge_removal(cluster_of(v), v->shelf, name);
     *d = (struct directory){0};
 }
 
 static void orders_run(struct volumes *v) {
+    point_keeper_run(v->shelf->keeper);
     for (size_t i = 0; v->orders != NULL && i < v->orders->n_orders; i++) {
         const Order *o = v->orders->orders[i];
         const struct volume_precondition expected = wish_of_order(o);
@@ -285,6 +290,14 @@ int volumes_orders_take(struct volumes *v, const uint8_t *payload, size_t len, s
     return 0;
 }
 
+int volumes_point_orders_take(struct volumes *v, const uint8_t *payload, size_t len, struct err *err) {
+    (void)err;
+    point_keeper_take(v->shelf->keeper, payload, len);
+    point_keeper_run(v->shelf->keeper);
+    tell(v);
+    return 0;
+}
+
 /* ---- the process and its link ---- */
 
 static void tick(void *ctx) {
@@ -300,6 +313,7 @@ struct volumes *volumes_open(const struct volumes_options *options) {
     v->options = *options;
     v->machine = world_machine(shim_host);
     v->shelf = cluster_of(v)->world->kept != NULL ? shelf_of(v->machine) : &bare;
+    if (cluster_of(v)->cfg.mode == MODE_UNDO) v->shelf->keeper = point_keeper_open(v->shelf, &v->options);
     arena_init(&v->arena, ARENA_BYTES);
     world_soon(shim_host, TICK_US, tick, v);
     return v;
@@ -307,12 +321,14 @@ struct volumes *volumes_open(const struct volumes_options *options) {
 
 void volumes_welcome(struct volumes *v, uint32_t level) {
     v->reporting = level >= VOLUMES_LEVEL;
+    point_keeper_link(v->shelf->keeper, level >= POINTS_LEVEL);
     v->reported = (struct hash128){.lo = 1}; /* of no list, not even the empty one */
     tell(v);
 }
 
 void volumes_leader_lost(struct volumes *v) {
     v->reporting = false;
+    point_keeper_link(v->shelf->keeper, false);
     orders_set(v, NULL);
 }
 
@@ -331,6 +347,7 @@ static struct tenant tenant_read(const struct launch_task *launched) {
     t.app = (enum app)place_in(app_names, APP_COUNT, t.id);
     t.slot = t.app == APP_JOB ? 0 : (unsigned)strtoul(strchr(t.id, '.') + 1, NULL, 10);
     t.exits = strstr(launched->info->command->value, "exit") != NULL;
+    t.release = strtoull(launched->info->command->value, NULL, 10);
     CHECK(t.slot < KEPT_SLOTS);
     return t;
 }

@@ -14,7 +14,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "kept.h"
+#include "undo.h"
 
 #define EACH_SLOT(app, slot)                                                                                           \
     for (enum app app = 0; app < APP_COUNT; app++)                                                                     \
@@ -84,6 +84,7 @@ uint64_t tenant_start(struct cluster *c, struct tenant *t) {
     cluster_say(c, t->shelf->machine->h, "copy %s of entry %" PRIu64 " runs", t->id, t->launch);
     cluster_note(c, t->shelf->machine->h->id << 8 | 'V', t->launch, t->mounts, kept->row);
     judge_writers(c, t);
+    if (kept->undo != NULL) return undo_tenant_start(c, t);
     for (enum name name = 0; name < NAME_COUNT; name++)
         if ((t->mounts >> name & 1) != 0 && !is_void(kept, t, name)) judge_directory(c, t, name);
     t->runs = true;
@@ -95,7 +96,10 @@ uint64_t tenant_start(struct cluster *c, struct tenant *t) {
 void tenant_end(struct cluster *c, struct tenant *t) {
     cluster_say(c, t->shelf->machine->h, "copy %s has ended", t->id);
     t->runs = false;
-    rows_write(c->world->kept, t);
+    if (c->world->kept->undo != NULL)
+        undo_tenant_write(c->world->kept->undo, t);
+    else
+        rows_write(c->world->kept, t);
 }
 
 void kept_judge_removal(struct cluster *c, const struct shelf *shelf, enum name name) {
@@ -175,6 +179,10 @@ void kept_judge(struct host *h, struct position at, const uint8_t *command, size
     const Conclave__Log__Command *m = decoded->message;
     for (size_t i = 0; m->service_step != NULL && i < m->service_step->n_steps; i++)
         cluster_say(c, h, "%s: %s", m->service_step->name, m->service_step->steps[i]->what);
+    if (kept->undo != NULL) {
+        undo_judge(h, m);
+        return;
+    }
     bool gives_up = m->volume_abandon != NULL || m->volume_remove != NULL || m->volume_choose != NULL;
     if (!gives_up && !m->agent_inventory && !m->volume_move && !m->volume_stay && !m->accept) return;
     for (uint64_t number = 1; gives_up && number < KEPT_RECORDS; number++) {
@@ -195,6 +203,7 @@ void kept_judge(struct host *h, struct position at, const uint8_t *command, size
 /* The masters cannot lead a slot back to a volume that it has taken after the back-up. They must for all others. */
 void kept_judge_restore(struct cluster *c, const struct state *state) {
     struct keeping *kept = c->world->kept;
+    if (kept->undo != NULL) kept->undo->abandoned_last = kept->undo->job_last;
     for (enum name name = 0; name < NAME_COUNT; name++)
         EACH_SLOT(app, slot) {
             struct written *w = &kept->written[name][app][slot];

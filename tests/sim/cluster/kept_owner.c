@@ -211,7 +211,7 @@ static void slot_mend(struct cluster *c, const struct service *service, const st
     if (agent != NULL) REQUEST(c, volume_move, .volume = home.other->number, .agent_id = agent->id);
 }
 
-static void agents_mend(struct cluster *c) {
+void kept_agents_mend(struct cluster *c) {
     const struct state *state = state_of(c);
     for (const struct agent *a = NULL; state != NULL && (a = state_agent_next(state, a == NULL ? 0 : a->number));) {
         if (a->drained) REQUEST(c, agent_undrain, .agent_id = a->id);
@@ -245,7 +245,7 @@ static void settle(struct cluster *c) {
         const char *unsettled = c->world->restore.due ? "the restore" : NULL;
         cluster_run(c, STEP_MS);
         nemesis_restart(c, true);
-        agents_mend(c);
+        kept_agents_mend(c);
         (void)maintenance_mend(c); /* a restore may have brought windows back */
         EACH_VOLUME(v, state_of(c)) {
             volume_mend(c, v, ms > STRAY_MS);

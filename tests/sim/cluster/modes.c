@@ -14,6 +14,7 @@
  *   j overload  limited bandwidth and a flooding client, under which the cluster must make progress (overload.h)
  *   k revisions mode d with a stack that is deployed, rolled back and removed (revisions.h)
  *   l failover  random stacks with x-failover, which must survive any machine while their alarm is off (failover.h)
+ *   m undo      mode d with a stack whose data is snapshotted, restored, removed and rolled back (undo.h)
  *
  * In modes a to h masters crash, disks fail, clocks drift, and the membership changes: in a and c rarely, so that what
  * they are made for stays what they mostly do. */
@@ -183,6 +184,7 @@ static void nemesis_run(struct cluster *c) {
         case MODE_BATCHES:
         case MODE_LEASES:
         case MODE_REVISIONS:
+        case MODE_UNDO:
             tasks_round(c);
             break;
         default:

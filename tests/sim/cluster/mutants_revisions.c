@@ -5,6 +5,7 @@
 
 __typeof__(service_restore) __real_service_restore, __wrap_service_restore;
 __typeof__(restore_plan_new) __real_restore_plan_new, __wrap_restore_plan_new;
+__typeof__(restore_plan_of_command) __real_restore_plan_of_command, __wrap_restore_plan_of_command;
 __typeof__(revision_end) __real_revision_end, __wrap_revision_end;
 __typeof__(deployment_put_check) __real_deployment_put_check, __wrap_deployment_put_check;
 
@@ -15,12 +16,21 @@ void __wrap_service_restore(struct apply *a, const struct restore_item *item) {
         job_run_now(a, state_service_by_name(a->state, item->name));
 }
 
-struct restore_plan *__wrap_restore_plan_new(const struct state *state, const struct revision *target,
-                                             enum restore_mode mode, bool keep_secrets) {
-    struct restore_plan *plan = __real_restore_plan_new(state, target, mode, keep_secrets);
+static struct restore_plan *plan_mutate(struct restore_plan *plan, const struct revision *target) {
     if (MUTANT(ROLLBACK_SILENT)) *plan->notes.data = 0;
     if (MUTANT(ROLLBACK_LEAVES_NEW)) plan->count = revision_size(target);
     return plan;
+}
+
+struct restore_plan *__wrap_restore_plan_new(const struct state *state, const struct revision *target,
+                                             enum restore_mode mode, bool keep_secrets) {
+    return plan_mutate(__real_restore_plan_new(state, target, mode, keep_secrets), target);
+}
+
+struct restore_plan *__wrap_restore_plan_of_command(const struct state *state, const struct revision *target,
+                                                    const Conclave__Log__StackRollback *c,
+                                                    const struct volume_job *job) {
+    return plan_mutate(__real_restore_plan_of_command(state, target, c, job), target);
 }
 
 void __wrap_revision_end(struct apply *a, const struct revision *revision, enum revision_status status) {

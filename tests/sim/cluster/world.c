@@ -9,6 +9,7 @@
 #include "kept.h"
 #include "overload.h"
 #include "stock.h"
+#include "undo.h"
 
 struct host *world_host(struct cluster *c, const char *address) {
     size_t len = strcspn(address, ":");
@@ -115,12 +116,13 @@ void world_new(struct cluster *c) {
     CHECK(w != NULL);
     c->world = w;
     w->c = c;
-    w->machine_count =
-        (unsigned)rng_between(&c->rng, c->cfg.mode == MODE_VOLUMES || c->cfg.mode == MODE_LEASES ? 2 : 1, 3);
+    bool needs_two = c->cfg.mode == MODE_VOLUMES || c->cfg.mode == MODE_LEASES || c->cfg.mode == MODE_UNDO;
+    w->machine_count = (unsigned)rng_between(&c->rng, needs_two ? 2 : 1, 3);
     w->framework_count = (unsigned)rng_between(&c->rng, 1, FRAMEWORKS_MAX);
     if (rng_below(&c->rng, 4) == 0) w->link_bytes = 600;
     if (rng_below(&c->rng, 4) == 0) w->stream_bytes = 1500;
     if (c->cfg.mode == MODE_VOLUMES) kept_new(c);
+    if (c->cfg.mode == MODE_UNDO) undo_new(c);
     if (c->health != NULL) health_world_init(c);
     stock_new(c);
     for (unsigned i = 0; i < w->machine_count; i++) {

@@ -74,7 +74,7 @@ struct world {
     struct client *frameworks[FRAMEWORKS_MAX];
     unsigned framework_count;
     struct copies *copies;       /* copies.h; NULL in mode d */
-    struct keeping *kept;        /* kept.h; NULL but in mode f */
+    struct keeping *kept;        /* kept.h; NULL except in modes f and m */
     struct stock *stock;         /* stock.h; NULL: this seed has no reservations */
     struct attempts *attempts;   /* batches.h; NULL but in mode g */
     struct exclusive *exclusive; /* exclusive.h; NULL but in mode h */
@@ -242,6 +242,7 @@ void maintenance_judge_launch(struct cluster *c, const struct state *state, cons
 
 /* ---- harm_agents.c ---- */
 
+void machine_power_cut(struct machine *m, uint64_t ms);
 void world_harm(struct cluster *c);
 /* Lets one leader last, and then cuts the power of an agent that has just started a task. */
 void world_opening(struct cluster *c);

@@ -1,0 +1,669 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Restore points at the masters: apply, the planner, the leader's decisions and its orders together. The simulator's
+ * mode m adds crashes, but has no replicated volumes. */
+#include "../lib/cmocka_all.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/rng.h"
+#include "planner_rig.h"
+#include "point_random.h"
+#include "scheduler/agents/point_orders.h"
+#include "scheduler/planner/point_policy.h"
+#include "scheduler/planner/stack_watch.h"
+#include "scheduler/state/points/protections.h"
+#include "scheduler/state/points/rollback_data.h"
+#include "scheduler/state/volumes/homes.h"
+#include "scheduler/state/volumes/replicas.h"
+#include "wire/json.h"
+
+#define AGENTS       2
+#define DAY_MS       UINT64_C(86400000)
+#define POINT_BYTES  (50u << 20)
+#define CAPABILITIES (CAPABILITY_KEEPS_VOLUMES | CAPABILITY_KEEPS_POINTS | CAPABILITY_REPLICATES)
+#define LOCAL        "'volumes':['data:/data']"
+
+#define DO(...) user_apply(COMMAND(__VA_ARGS__)->message)
+#define APPLY(...)                                                                                                     \
+    do {                                                                                                               \
+        if (DO(__VA_ARGS__) != OUTCOME_OK) fail_msg("not applied: %s", rig.w.outcome->reason);                         \
+    } while (0)
+#define REPLICA(step) .volume = data()->number, .epoch = data()->epoch, .what = REPLICA_STEP(step)
+
+static struct rig rig;
+static struct arena arena;
+static struct stack_watch watch;
+static struct volume_job_timer timers[32];                 /* by job number */
+static Conclave__PointLink__Progress progress[AGENTS + 1]; /* each agent works on one order */
+static const struct agent *dead;
+static uint64_t job_last;
+static bool failing, skips_snapshot;
+static char *role;
+
+static const struct state *state(void) {
+    return rig.w.state;
+}
+
+static enum outcome_code user_apply(Conclave__Log__Command *command) {
+    command->principal = (char *)"ada";
+    return rig_apply(&rig, make_packed(command));
+}
+
+static const struct volume *data(void) {
+    return family_after(state_family(state(), role, "data"), NULL);
+}
+
+static const struct agent *home(void) {
+    return volume_agent(state(), data());
+}
+
+static const struct agent *other(void) {
+    return state_agent(state(), AGENTS + 1 - home()->number);
+}
+
+static const struct stack_record *shop(void) {
+    return state_stack(state(), role, "shop");
+}
+
+static const struct service *service(const char *name) {
+    return state_service_by_name(state(), name);
+}
+
+static const struct task *copy_of(const char *name) {
+    const struct slot *slot = service_slot_last(service(name));
+    return slot ? state_task(state(), slot->task) : NULL;
+}
+
+static const char *release_of(const char *name) {
+    assert_non_null(copy_of(name));
+    return state_version(state(), service_slot_last(service(name))->version)->parsed->labels[0]->value;
+}
+
+/* ---- the leader ---- */
+
+static struct point_reporter reporter_of(void *ctx, const struct agent *agent) {
+    static Conclave__PointLink__Progress *list;
+    static Conclave__PointLink__Report report = {.n_jobs = 1, .jobs = &list};
+    (void)ctx;
+    list = &progress[agent->number];
+    return (struct point_reporter){agent != dead, &report};
+}
+
+static struct volume_job_scene scene_now(void) {
+    return (struct volume_job_scene){state(), rig.now_ms, reporter_of, NULL};
+}
+
+static void propose(void *ctx, const struct command *command) {
+    (void)ctx;
+    (void)rig_apply(&rig, make_packed(command->message));
+}
+
+static void lead(unsigned ms) {
+    for (unsigned passed = 0; passed < ms; passed += 250) {
+        struct volume_job_plan plan;
+        rig_run(&rig, 250);
+        const struct volume_job_scene scene = scene_now();
+        const struct volume_job *job = active_volume_job_after(state(), NULL);
+        if (job && volume_job_plan(&scene, job, &timers[job->number], &plan))
+            propose(NULL, COMMAND_OF(volume_job_step, &plan.step));
+        stack_watch_run(&watch, state(), rig.now_ms, RIG_WALL_S * UINT64_C(1000) + rig.now_ms);
+    }
+}
+
+static enum outcome_code advance(const struct volume_job *job, uint64_t epoch) {
+    return DO(volume_job_step, .job = job->id, .phase = job->phase, .what = VOLUME_JOB_STEP(ADVANCE), .epochs = &epoch,
+              .n_epochs = 1);
+}
+
+static uint64_t job_id(void *ctx) {
+    (void)ctx;
+    return ++job_last;
+}
+
+static bool is_connected(void *ctx, const struct agent *agent) {
+    return reporter_of(ctx, agent).connected;
+}
+
+static void policy_run(uint64_t later_ms) {
+    struct point_policy policy = {.propose = propose, .job_id = job_id, .is_connected = is_connected};
+    uint64_t now_ms = rig.now_ms + later_ms;
+    assert_false(point_policy_run(&policy, state(), now_ms, RIG_WALL_S * UINT64_C(1000) + now_ms));
+}
+
+static const Conclave__PointLink__Orders *orders_of(const struct agent *agent) {
+    static Conclave__PointLink__Orders orders;
+    const struct volume_job_scene scene = scene_now();
+    conclave__point_link__orders__init(&orders);
+    assert_true(point_orders_make(&scene, agent, &(Conclave__Link__VolumeOrders){0}, agent->uuid, &arena, &orders));
+    return &orders;
+}
+
+/* ---- agents ---- */
+
+/* A condition of 0 reports the volume as absent. */
+static void volume_report(const struct agent *agent, const struct volume *v, int condition, uint64_t generation) {
+    Conclave__Log__VolumeFound found = CONCLAVE__LOG__VOLUME_FOUND__INIT, *list = &found;
+    uint64_t number = v->number;
+    found.role = v->role;
+    found.name = v->name;
+    found.condition = (Conclave__Log__VolumeFound__Condition)condition;
+    found.has_mark = found.has_generation = true;
+    found.mark = (ProtobufCBinaryData){16, (uint8_t *)(uintptr_t)v->mark};
+    found.generation = generation;
+    (void)DO(agent_inventory, .agent = agent->number, .registered = agent->registered, .capabilities = CAPABILITIES,
+             .found = &list, .n_found = condition != 0, .absent = &number, .n_absent = condition == 0);
+}
+
+static void point_report(const struct agent *agent, Conclave__Points__Point p) {
+    Conclave__Points__Point *list = &p;
+    p.base = (ProtobufCMessage)PROTOBUF_C_MESSAGE_INIT(&conclave__points__point__descriptor);
+    p.role = role;
+    p.volume = data()->name;
+    p.mark = (ProtobufCBinaryData){16, (uint8_t *)(uintptr_t)data()->mark};
+    p.wall_ms = rig.now_ms;
+    p.bytes = POINT_BYTES;
+    p.has_mark = p.has_job = p.has_bytes = true;
+    (void)DO(point_inventory, .agent = agent->number, .registered = agent->registered, .found = &list, .n_found = 1);
+}
+
+static void obey(const struct agent *agent) {
+    const Conclave__PointLink__Orders *o = orders_of(agent);
+    Conclave__PointLink__Progress *p = &progress[agent->number];
+    *p = (Conclave__PointLink__Progress){.state = failing ? JOB_PROGRESS(FAILED) : JOB_PROGRESS(DONE)};
+    if (o->n_removals) {
+        if (o->trash && !o->removals[0]->purge)
+            point_report(agent, (Conclave__Points__Point){.id = rig.w.index,
+                                                          .kind = POINT_KIND(TRASH),
+                                                          .cause = POINT_CAUSE(REMOVAL),
+                                                          .origin = o->removals[0]->origin});
+        volume_report(agent, data(), 0, 0);
+    } else if (o->n_snapshots) {
+        const Conclave__PointLink__SnapshotOrder *s = o->snapshots[0];
+        p->job = s->job;
+        if (failing) return;
+        point_report(agent, (Conclave__Points__Point){.id = s->items[0]->point,
+                                                      .kind = POINT_KIND(SNAPSHOT),
+                                                      .cause = s->cause,
+                                                      .job = s->job,
+                                                      .origin = s->items[0]->origin});
+    } else if (o->n_restores) {
+        const Conclave__PointLink__RestoreOrder *r = o->restores[0];
+        p->job = r->job;
+        p->step = r->step;
+        p->epoch = r->volume->epoch;
+        if (r->step != RESTORE_STEP(INSTALL)) return;
+        if (!r->creates)
+            point_report(agent, (Conclave__Points__Point){.id = r->replaced,
+                                                          .kind = POINT_KIND(REPLACED),
+                                                          .cause = POINT_CAUSE(RESTORE),
+                                                          .job = r->job,
+                                                          .origin = r->origin});
+        volume_report(agent, data(), FOUND(KEPT), 0);
+    }
+}
+
+static void job_run_to(const struct volume_job *job, enum volume_job_phase phase) {
+    assert_non_null(job);
+    for (unsigned round = 0; job->phase < phase && round < 200; round++) {
+        for (uint32_t n = 1; n <= AGENTS; n++)
+            if (state_agent(state(), n) != dead) obey(state_agent(state(), n));
+        lead(250);
+    }
+    if (job->phase != phase) fail_msg("the job is %s: %s", volume_job_phase_name(job), job->detail);
+    if (!volume_job_is_active(job)) lead(3000);
+}
+
+static void fail_over(void) {
+    dead = home();
+    APPLY(replica_step, REPLICA(SWAP));
+}
+
+/* ---- the user ---- */
+
+static enum outcome_code snapshot_request(Conclave__Points__Cause cause) {
+    uint64_t number = data()->number, id = ++job_last;
+    return DO(volume_snapshot, .job = id, .volumes = &number, .n_volumes = 1, .cause = cause,
+              .has_ticket = cause == POINT_CAUSE(DEPLOYMENT), .ticket = state_last_ticket(state()));
+}
+
+static uint64_t snapshot(Conclave__Points__Cause cause) {
+    assert_int_equal(snapshot_request(cause), OUTCOME_OK);
+    const struct volume_job *job = state_volume_job_by_id(state(), job_last);
+    job_run_to(job, VOLUME_JOB_DONE);
+    return volume_job_item(state(), job, 0)->point;
+}
+
+static const struct volume_job *restore(uint64_t point) {
+    const uint64_t id = ++job_last;
+    APPLY(volume_restore, .job = id, .point = point);
+    return state_volume_job_by_id(state(), id);
+}
+
+static void protect(uint32_t keep) {
+    Conclave__Log__Protection p = CONCLAVE__LOG__PROTECTION__INIT, *list = &p;
+    p.volume = (char *)"";
+    p.enabled = p.has_keep = true;
+    p.keep = keep;
+    APPLY(protection_set, .role = role, .stack = (char *)"shop", .protections = &list, .n_protections = 1);
+}
+
+static void put(const char *name, const char *release, const char *keys) {
+    Conclave__Log__Deployment d = CONCLAVE__LOG__DEPLOYMENT__INIT;
+    ProtobufCMessage *spec = NULL;
+    char text[500];
+    int len = snprintf(text, sizeof text,
+                       "{'command':'%s','stack':'shop','stack_service':'%s','labels':[{'key':'r','value':'%s'}],%s}",
+                       strcmp(name, "migrate") ? "run" : "true", name, release, keys);
+    for (char *quote = text; (quote = strchr(quote, '\''));)
+        *quote = '"';
+    assert_int_equal(
+        json_parse_exact(&conclave__services__spec__descriptor, (uint8_t *)text, (size_t)len, &arena, &spec, NULL), 0);
+    d.ticket = state_last_ticket(state());
+    if (DO(service_put, .name = (char *)name, .role = role, .spec = (Conclave__Services__Spec *)spec,
+           .source = (char *)"shop", .deployment = &d) > OUTCOME_NO_CHANGE)
+        fail_msg("%s", rig.w.outcome->reason);
+}
+
+static void deploy(const char *volumes, const char *release) {
+    APPLY(deployment_begin, );
+    if (data() && !skips_snapshot) (void)snapshot(POINT_CAUSE(DEPLOYMENT));
+    put("db", "1", volumes);
+    put("migrate", release, "'schedule':{'awaited':true},'depends_on':[{'service':'db'}]");
+    put("web", release, "'depends_on':[{'service':'migrate','condition':'service_completed_successfully'}]");
+    lead(20000);
+    volume_report(home(), data(), FOUND(KEPT), 0);
+}
+
+static void deploy_replicated(void) {
+    deploy(LOCAL ",'replicated':['data:64M']", "1");
+    APPLY(replica_step, REPLICA(TURNED));
+    APPLY(replica_step, REPLICA(SECONDARY), .has_agent = true, .agent = other()->number);
+    APPLY(replica_step, REPLICA(CURRENT));
+}
+
+static void down(bool purge) {
+    for (const struct service *s = NULL; (s = state_service_next(state(), s ? s->number : 0));)
+        APPLY(service_remove, .name = s->name);
+    lead(5000);
+    APPLY(volume_remove, .volume = data()->number, .has_purge = true, .purge = purge);
+}
+
+static enum outcome_code rollback_request(uint64_t to, bool with_data) {
+    const uint64_t id = ++job_last;
+    return DO(stack_rollback, .stack = shop()->name, .role = role, .to = to, .latest = stack_latest(shop())->number,
+              .has_job = true, .job = id, .has_with_data = true, .with_data = with_data);
+}
+
+static const struct volume_job *roll_back(bool with_data) {
+    const struct revision *target = with_data ? stack_data_rollback_default(shop()) : stack_rollback_default(shop());
+    if (rollback_request(target->ordinal, with_data) != OUTCOME_OK) fail_msg("%s", rig.w.outcome->reason);
+    return state_volume_job_by_id(state(), job_last);
+}
+
+static int set_up(void **unused) {
+    (void)unused;
+    dead = NULL;
+    role = (char *)"*";
+    failing = skips_snapshot = false;
+    memset(timers, 0, sizeof timers);
+    arena_init(&arena, 16u << 20);
+    rig_open(&rig, AGENTS, (struct make_amount){.cpus = 4, .mem = 4000});
+    stack_watch_init(&watch, propose, NULL);
+    for (uint32_t n = 1; n <= AGENTS; n++)
+        APPLY(agent_inventory, .agent = n, .registered = state_agent(state(), n)->registered,
+              .capabilities = CAPABILITIES);
+    return 0;
+}
+
+static int tear_down(void **unused) {
+    (void)unused;
+    stack_watch_reset(&watch);
+    rig_close(&rig);
+    arena_done(&arena);
+    return 0;
+}
+
+/* ---- tests ---- */
+
+static void a_restore_stops_the_users_only_after_it_is_prepared(void **unused) {
+    (void)unused;
+    deploy(LOCAL, "1");
+    const struct task *first = copy_of("db");
+    const struct volume_job *job = restore(snapshot(POINT_CAUSE(MANUAL)));
+    lead(1000);
+    assert_true(job->phase == VOLUME_JOB_PREPARING && copy_of("db") == first && !first->kill_wanted);
+    rig.deaf = first->number;
+    obey(home());
+    lead(10000);
+    assert_true(job->phase == VOLUME_JOB_STOPPING && first->kill_wanted);
+    assert_int_equal(advance(job, 0), OUTCOME_NO_CHANGE);
+    rig_report(&rig, first, TASK_KILLED);
+    lead(1000);
+    assert_null(copy_of("db"));
+    assert_false(slot_may_start_at(state(), service_slot_last(service("db")), home()));
+    assert_int_equal(DO(volume_move, .volume = data()->number, .agent_id = other()->id), OUTCOME_REFUSED);
+    assert_int_equal(DO(volume_abandon, .volume = data()->number), OUTCOME_REFUSED);
+    job_run_to(job, VOLUME_JOB_DONE);
+    assert_non_null(copy_of("db"));
+    assert_non_null(state_point(state(), volume_job_item(state(), job, 0)->replaced));
+}
+
+static void a_restore_fails_on_a_dead_machine_without_stopping_anything(void **unused) {
+    (void)unused;
+    deploy(LOCAL, "1");
+    const struct volume_job *job = restore(snapshot(POINT_CAUSE(MANUAL)));
+    dead = home();
+    lead(VOLUME_JOB_ABSENCE_MS - 1000);
+    assert_int_equal(job->phase, VOLUME_JOB_PREPARING);
+    lead(2000);
+    assert_true(job->phase == VOLUME_JOB_FAILED && service_slot_last(service("db"))->attempt == 1);
+}
+
+static void a_failover_before_the_commit_leaves_the_data_unchanged(void **unused) {
+    (void)unused;
+    deploy_replicated();
+    const struct volume_job *job = restore(snapshot(POINT_CAUSE(MANUAL)));
+    job_run_to(job, VOLUME_JOB_SETTING_ASIDE);
+    fail_over();
+    job_run_to(job, VOLUME_JOB_FAILED);
+    assert_false(job->committed);
+    assert_int_equal(copy_of("db")->agent, home()->number);
+}
+
+static void the_new_primary_repeats_the_installation(void **unused) {
+    (void)unused;
+    deploy_replicated();
+    const struct volume_job *job = restore(snapshot(POINT_CAUSE(MANUAL)));
+    obey(home());
+    lead(1000);
+    assert_int_equal(job->phase, VOLUME_JOB_PREPARING); /* until the secondary has staged the data too */
+    assert_true(orders_of(other())->restores[0]->standby);
+    job_run_to(job, VOLUME_JOB_INSTALLING);
+    const uint64_t epoch = data()->epoch;
+    obey(home());
+    fail_over();
+    assert_int_equal(advance(job, epoch), OUTCOME_NO_CHANGE);
+    lead(2 * VOLUME_JOB_ABSENCE_MS);
+    assert_true(job->phase == VOLUME_JOB_INSTALLING && !copy_of("db"));
+    assert_int_equal(orders_of(home())->restores[0]->step, RESTORE_STEP(INSTALL));
+    job_run_to(job, VOLUME_JOB_DONE);
+    assert_int_equal(copy_of("db")->agent, home()->number);
+}
+
+static void a_partly_restored_volume_is_held_until_another_restore_succeeds(void **unused) {
+    (void)unused;
+    deploy_replicated();
+    uint64_t point = snapshot(POINT_CAUSE(MANUAL));
+    job_run_to(restore(point), VOLUME_JOB_INSTALLING);
+    assert_int_equal(DO(volume_job_cancel, .job = job_last), OUTCOME_REFUSED);
+    assert_int_equal(DO(point_remove, .points = &point, .n_points = 1, .reason = POINT_REMOVAL(PURGE)),
+                     OUTCOME_REFUSED);
+    APPLY(volume_job_cancel, .job = job_last, .has_force = true, .force = true);
+    const uint64_t second = restore(point)->id;
+    APPLY(volume_job_cancel, .job = second);
+    lead(2000);
+    assert_null(copy_of("db"));
+    job_run_to(restore(point), VOLUME_JOB_DONE);
+    assert_non_null(copy_of("db"));
+}
+
+static void restored_masters_do_not_repeat_an_installation(void **unused) {
+    (void)unused;
+    deploy(LOCAL, "1");
+    const struct volume_job *job = restore(snapshot(POINT_CAUSE(MANUAL)));
+    job_run_to(job, VOLUME_JOB_INSTALLING);
+    state_begin_incarnation(rig.w.state, 1, rig.w.index);
+    assert_int_equal(orders_of(home())->n_restores, 0);
+    assert_int_equal(advance(job, 0), OUTCOME_NO_CHANGE);
+    job_run_to(job, VOLUME_JOB_FAILED);
+}
+
+static void a_secondary_is_deleted_only_after_the_primary_is_in_the_trash(void **unused) {
+    (void)unused;
+    struct replica_view view;
+    deploy_replicated();
+    const struct agent *primary = home(), *secondary = other();
+    const struct volume_job_scene scene = scene_now();
+    volume_view(state(), data(), &view);
+    down(false);
+    assert_int_equal(replica_disposal(&scene, secondary, &view), REPLICA_AWAITS_PRIMARY);
+    dead = primary;
+    assert_int_equal(replica_disposal(&scene, secondary, &view), REPLICA_TO_TRASH);
+    obey(primary);
+    assert_null(data());
+    assert_int_equal(replica_disposal(&scene, secondary, &view), REPLICA_TO_DELETE);
+}
+
+static void the_secondary_of_a_lost_primary_goes_to_the_trash(void **unused) {
+    (void)unused;
+    struct replica_view view;
+    deploy_replicated();
+    const struct agent *secondary = other();
+    const struct volume_job_scene scene = scene_now();
+    volume_view(state(), data(), &view);
+    APPLY(agent_gone, .agent_id = home()->id);
+    down(false);
+    assert_null(data());
+    assert_int_equal(replica_disposal(&scene, secondary, &view), REPLICA_TO_TRASH);
+}
+
+static void a_purge_reaches_the_snapshots_and_an_offline_secondary(void **unused) {
+    (void)unused;
+    struct replica_view view;
+    deploy_replicated();
+    const struct agent *secondary = other();
+    const struct volume_job_scene scene = scene_now();
+    const uint64_t point = snapshot(POINT_CAUSE(MANUAL));
+    volume_view(state(), data(), &view);
+    down(true);
+    obey(home());
+    assert_true(state_point_count(state()) == 1 && state_point(state(), point)->removing);
+    assert_int_equal(replica_disposal(&scene, secondary, &view), REPLICA_TO_DELETE);
+}
+
+static void purging_what_a_move_left_behind_keeps_the_snapshots(void **unused) {
+    (void)unused;
+    deploy(LOCAL, "1");
+    const uint64_t point = snapshot(POINT_CAUSE(MANUAL));
+    APPLY(volume_move, .volume = data()->number, .agent_id = other()->id);
+    lead(10000);
+    volume_report(other(), data(), FOUND(ARRIVED), data()->move);
+    assert_int_equal(data()->phase, VOLUME_MOVED);
+    APPLY(volume_remove, .volume = data()->number, .has_purge = true, .purge = true);
+    assert_false(state_point(state(), point)->removing);
+}
+
+static void turning_the_trash_off_destroys_no_entry(void **unused) {
+    (void)unused;
+    Conclave__Log__Config config = CONCLAVE__LOG__CONFIG__INIT;
+    deploy(LOCAL, "1");
+    const uint64_t manual = snapshot(POINT_CAUSE(MANUAL)), daily = snapshot(POINT_CAUSE(SCHEDULE));
+    down(false);
+    config.has_trash_keep_ms = true;
+    APPLY(config_set, .config = &config);
+    obey(home());
+    const struct point *trashed = point_default(state(), "*", "data", NULL);
+    assert_int_equal(trashed->kind, POINT_KIND(TRASH));
+    policy_run(TRASH_KEEP_DEFAULT_MS - 60000);
+    assert_false(trashed->removing || state_point(state(), daily)->removing);
+    policy_run(TRASH_KEEP_DEFAULT_MS);
+    assert_true(trashed->removing && state_point(state(), daily)->removing && !state_point(state(), manual)->removing);
+}
+
+static void only_good_snapshots_push_out_older_ones(void **unused) {
+    (void)unused;
+    deploy(LOCAL, "1");
+    protect(2);
+    const struct point *oldest = state_point(state(), snapshot(POINT_CAUSE(SCHEDULE)));
+    const struct point *export = state_point(state(), snapshot(POINT_CAUSE(EXPORT)));
+    (void)snapshot(POINT_CAUSE(SCHEDULE));
+    protect(1);
+    failing = true;
+    for (uint64_t day = 1; day <= 3; day++) {
+        policy_run(day * DAY_MS);
+        job_run_to(active_volume_job_after(state(), NULL), VOLUME_JOB_FAILED);
+    }
+    assert_true(export->removing && !oldest->removing && volume_snapshot_error(state(), data()));
+    failing = false;
+    policy_run(4 * DAY_MS);
+    job_run_to(active_volume_job_after(state(), NULL), VOLUME_JOB_DONE);
+    policy_run(0);
+    assert_true(oldest->removing && !volume_snapshot_error(state(), data()) && !active_volume_job_after(state(), NULL));
+}
+
+static void a_full_disk_limit_rejects_snapshots_but_not_restarts_or_restores(void **unused) {
+    (void)unused;
+    Conclave__Log__RoleTerms terms = CONCLAVE__LOG__ROLE_TERMS__INIT, *list = &terms;
+    role = (char *)"team";
+    deploy_replicated();
+    terms.role = role;
+    terms.limit = (char *)"disk:100";
+    APPLY(role_set, .roles = &list, .n_roles = 1);
+    const uint64_t point = snapshot(POINT_CAUSE(MANUAL));
+    assert_int_equal(snapshot_request(POINT_CAUSE(MANUAL)), OUTCOME_REFUSED);
+    assert_non_null(strstr(rig.w.outcome->reason, "disk limit"));
+    job_run_to(restore(point), VOLUME_JOB_DONE);
+    assert_non_null(copy_of("db"));
+}
+
+static void a_rollback_with_data_can_be_undone_and_the_migration_deployed_again(void **unused) {
+    (void)unused;
+    deploy(LOCAL, "1");
+    deploy(LOCAL, "2");
+    const struct volume_job *job = roll_back(true);
+    job_run_to(job, VOLUME_JOB_SETTING_ASIDE);
+    assert_true(!copy_of("web") && stack_latest(shop())->ordinal == 2);
+    job_run_to(job, VOLUME_JOB_DONE);
+    assert_string_equal(release_of("web"), "1");
+    assert_true(copy_of("web")->launch.index > copy_of("db")->launch.index);
+    const struct volume_job *undo = roll_back(true);
+    assert_int_equal(volume_job_item(state(), undo, 0)->point, volume_job_item(state(), job, 0)->replaced);
+    job_run_to(undo, VOLUME_JOB_DONE);
+    assert_string_equal(release_of("web"), "2");
+    job_run_to(roll_back(true), VOLUME_JOB_DONE);
+    assert_int_equal(service("migrate")->slot_count, 2);
+    deploy(LOCAL, "2");
+    assert_int_equal(service("migrate")->slot_count, 3);
+}
+
+static void the_data_can_follow_an_earlier_rollback_of_the_release(void **unused) {
+    (void)unused;
+    deploy(LOCAL, "1");
+    deploy(LOCAL, "2");
+    assert_null(roll_back(false));
+    lead(20000);
+    const struct volume_job *job = roll_back(true);
+    assert_int_equal(state_point(state(), volume_job_item(state(), job, 0)->point)->cause, POINT_CAUSE(DEPLOYMENT));
+    job_run_to(job, VOLUME_JOB_DONE);
+    assert_string_equal(release_of("web"), "1");
+}
+
+static void a_snapshot_from_after_a_migration_is_not_used_to_undo_it(void **unused) {
+    (void)unused;
+    deploy(LOCAL, "1");
+    skips_snapshot = true;
+    deploy(LOCAL, "2");
+    skips_snapshot = false;
+    deploy(LOCAL, "3");
+    assert_int_equal(rollback_request(1, true), OUTCOME_REFUSED);
+    assert_int_equal(rollback_request(2, true), OUTCOME_OK);
+}
+
+static void a_deployment_ends_a_rollback_that_has_not_committed(void **unused) {
+    (void)unused;
+    deploy(LOCAL, "1");
+    deploy(LOCAL, "2");
+    const struct volume_job *job = roll_back(true);
+    job_run_to(job, VOLUME_JOB_SETTING_ASIDE);
+    skips_snapshot = true;
+    deploy(LOCAL, "3");
+    job_run_to(job, VOLUME_JOB_FAILED);
+    lead(20000);
+    assert_false(job->committed);
+    assert_string_equal(release_of("web"), "3");
+}
+
+static void a_removed_stack_never_starts_without_its_trashed_data(void **unused) {
+    (void)unused;
+    deploy(LOCAL, "1");
+    down(false);
+    const struct volume_job *job = roll_back(false);
+    lead(5000);
+    assert_true(job->phase == VOLUME_JOB_WAITING && !copy_of("db"));
+    failing = true;
+    job_run_to(job, VOLUME_JOB_FAILED);
+    assert_true(!data() && service("db")->stopped && stack_latest(shop())->status == REVISION_FAILED);
+    failing = false;
+    job = roll_back(false);
+    job_run_to(job, VOLUME_JOB_DONE);
+    assert_true(copy_of("db") && data()->number == volume_job_item(state(), job, 0)->volume);
+    assert_string_equal(release_of("web"), "1");
+}
+
+static uint32_t below(void *ctx, uint32_t n) {
+    return (uint32_t)rng_below(ctx, n);
+}
+
+/* A second replica is reloaded from snapshots, and must keep deciding the same. */
+static void random_histories_keep_the_invariants_across_snapshots(void **unused) {
+    (void)unused;
+    const char *more = getenv("CONCLAVE_SEEDS");
+    unsigned restores = 0, rollbacks = 0;
+    for (uint64_t seed = 1; seed <= (more ? strtoull(more, NULL, 10) : 8); seed++) {
+        struct rng rng;
+        struct world w, twin;
+        struct draw draw = {.below = below, .ctx = &rng, .cluster_ms = 1000};
+        struct buf bytes;
+        rng_seed(&rng, seed);
+        world_open(&w);
+        world_open(&twin);
+        w.checked = twin.checked = false;
+        for (int step = 0; step < 3000; step++) {
+            const struct made command = point_random(&draw, w.state);
+            assert_true(world_try(&w, command) == 0 && world_try(&twin, command) == 0);
+            if (step % 50) continue;
+            assert_true(hash128_equal(state_hash(twin.state), state_hash(w.state)));
+            buf_init(&bytes, 64u << 20);
+            assert_int_equal(state_snapshot(w.state, &bytes), 0);
+            if (state_check(w.state, &w.err) || state_restore(twin.state, bytes.data, bytes.len, &w.err))
+                fail_msg("seed %u, step %d: %s", (unsigned)seed, step, w.err.text);
+            buf_done(&bytes);
+        }
+        for (const struct volume_job *job = NULL; (job = state_volume_job_next(w.state, job ? job->number : 0));) {
+            restores += job->committed;
+            rollbacks += job->committed && job->with_data;
+        }
+        world_close(&w);
+        world_close(&twin);
+    }
+    assert_in_range(restores, 10, UINT32_MAX);
+    assert_in_range(rollbacks, 2, UINT32_MAX);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(a_restore_stops_the_users_only_after_it_is_prepared),
+        TEST(a_restore_fails_on_a_dead_machine_without_stopping_anything),
+        TEST(a_failover_before_the_commit_leaves_the_data_unchanged),
+        TEST(the_new_primary_repeats_the_installation),
+        TEST(a_partly_restored_volume_is_held_until_another_restore_succeeds),
+        TEST(restored_masters_do_not_repeat_an_installation),
+        TEST(a_secondary_is_deleted_only_after_the_primary_is_in_the_trash),
+        TEST(the_secondary_of_a_lost_primary_goes_to_the_trash),
+        TEST(a_purge_reaches_the_snapshots_and_an_offline_secondary),
+        TEST(purging_what_a_move_left_behind_keeps_the_snapshots),
+        TEST(turning_the_trash_off_destroys_no_entry),
+        TEST(only_good_snapshots_push_out_older_ones),
+        TEST(a_full_disk_limit_rejects_snapshots_but_not_restarts_or_restores),
+        TEST(a_rollback_with_data_can_be_undone_and_the_migration_deployed_again),
+        TEST(the_data_can_follow_an_earlier_rollback_of_the_release),
+        TEST(a_snapshot_from_after_a_migration_is_not_used_to_undo_it),
+        TEST(a_deployment_ends_a_rollback_that_has_not_committed),
+        TEST(a_removed_stack_never_starts_without_its_trashed_data),
+        cmocka_unit_test(random_histories_keep_the_invariants_across_snapshots),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
