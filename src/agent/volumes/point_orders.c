@@ -10,7 +10,7 @@
 #define ARENA_BYTES_MAX     (16u << 20)
 #define DELETIONS_PER_ROUND 16 /* each one syncs; the rest wait for the next tick */
 
-static bool id_valid(uint64_t id) {
+static bool point_id_valid(uint64_t id) {
     return id && id <= POINT_ID_MASK;
 }
 
@@ -26,11 +26,11 @@ static bool orders_valid(const Conclave__PointLink__Orders *orders) {
     for (size_t i = 0; i < orders->n_snapshots; i++) {
         const Conclave__PointLink__SnapshotOrder *o = orders->snapshots[i];
         for (size_t k = 0; k < o->n_items; k++)
-            if (!target_valid(o->items[k]->volume) || !id_valid(o->items[k]->point)) return false;
+            if (!target_valid(o->items[k]->volume) || !point_id_valid(o->items[k]->point)) return false;
     }
     for (size_t i = 0; i < orders->n_restores; i++) {
         const Conclave__PointLink__RestoreOrder *o = orders->restores[i];
-        if (!target_valid(o->volume) || !id_valid(o->point) || !id_valid(o->replaced)) return false;
+        if (!target_valid(o->volume) || !point_id_valid(o->point) || !point_id_valid(o->replaced)) return false;
         if (o->source && o->token.len != 16) return false;
     }
     return true;
