@@ -24,7 +24,8 @@ MARK_PHASE_AT, MARK_PHASES = 12, {1: "kept", 2: "arrived", 3: "moved"}        # 
 
 
 def in_volumes(host: Host, pattern: str) -> list:
-    return list(host.path(f"{AGENT_DISK}/work/volumes").glob(f"*/{pattern}"))
+    found = host.path(f"{AGENT_DISK}/work/volumes").glob(f"*/{pattern}")
+    return [path for path in found if ".@points" not in path.parts]
 
 
 def mark_on(host: Host) -> str:

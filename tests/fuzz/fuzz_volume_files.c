@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
- * A volume's mark, the name of its role's directory, and the end of its stream. The input is read as each of them. */
+ * A volume's mark, the name of its role's directory, the end of its stream, the metadata of a restore point, and the
+ * record of a restore. The input is read as each of them. */
 #include <string.h>
 
-#include "agent/volumes/disk/rules.h"
+#include "agent/volumes/disk/restore_intent.h"
 #include "base/check.h"
 #include "wire/volume_stream.h"
 
@@ -18,10 +19,37 @@ static void mark_try(const uint8_t *data, size_t size) {
     CHECK(volume_mark_encode(&mark, again) == SEALED_HEAD + size && memcmp(file, again, SEALED_HEAD + size) == 0);
 }
 
+static void intent_try(const uint8_t *data, size_t size) {
+    enum { MARK_AT = RESTORE_INTENT_BYTES_MAX - MARK_BYTES_MAX };
+    uint8_t file[2 * RESTORE_INTENT_BYTES_MAX], again[RESTORE_INTENT_BYTES_MAX];
+    struct restore_intent intent;
+    size_t len = SEALED_HEAD + size;
+    if (len > sizeof file) return;
+    memcpy(file + SEALED_HEAD, data, size);
+    if (len >= MARK_AT + SEALED_HEAD) sealed_close(file + MARK_AT, len - MARK_AT, MARK_MAGIC);
+    sealed_close(file, len, RESTORE_INTENT_MAGIC);
+    if (restore_intent_decode(file, len, &intent, NULL) != 0) return;
+    CHECK(restore_intent_encode(&intent, again) == len && memcmp(file, again, len) == 0);
+}
+
+static void point_try(const uint8_t *data, size_t size) {
+    struct point_file file, again;
+    struct arena arena;
+    if (size > sizeof file.bytes / 2) return;
+    memcpy(file.bytes + SEALED_HEAD, data, size);
+    sealed_close(file.bytes, SEALED_HEAD + size, POINT_FILE_MAGIC);
+    arena_init(&arena, 4u << 20);
+    const Conclave__Points__Point *point = point_file_decode(file.bytes, SEALED_HEAD + size, &arena);
+    if (point) CHECK(point_file_encode(point, &again, NULL) == 0 && point_file_decode(again.bytes, again.len, &arena));
+    arena_done(&arena);
+}
+
 static void role_try(const uint8_t *data, size_t size) {
     char directory[1024] = "", role[ID_BYTES_MAX + 1];
     memcpy(directory, data, size < sizeof directory ? size : sizeof directory - 1);
     if (role_of_directory(directory, role)) CHECK(role_valid(role));
+    uint64_t id;
+    if (point_name_parse(directory, &id)) CHECK(id <= POINT_ID_MASK);
 }
 
 static void stream_try(const uint8_t *data, size_t size) {
@@ -46,6 +74,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     if (size == 0) return 0;
     mark_try(data, size);
+    intent_try(data, size);
+    point_try(data, size);
     role_try(data, size);
     stream_try(data, size);
     return 0;

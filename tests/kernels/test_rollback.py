@@ -10,7 +10,7 @@ REPLICATED = "{x-replicated: true, x-size: 64M}"
 
 
 def has_image(machine) -> bool:
-    return bool(machine.run(f"find {WORK} -path '*/replicas/*' -name image 2>/dev/null || :"))
+    return bool(machine.run(f"find {WORK} -path '*/replicas/*' ! -path '*/.@points/*' -name image 2>/dev/null || :"))
 
 
 def alarms(site) -> str:

@@ -10,7 +10,7 @@ FILL = """head -c 3M /dev/urandom >random; mkdir -m 750 inner; echo first >inner
           chown 12:34 inner/text; sync -f ."""
 DESCRIBE = "find . -mindepth 1 -printf '%p %y %m %U:%G %l\\n' | sort; find . -type f | sort | xargs sha256sum"
 REMAINS = f"""grep ' cs:' /proc/drbd || :; ls /dev | grep '^drbd[0-9]' || :; losetup --list --noheadings
-              [ ! -d {WORK}/replicas ] || find {WORK}/replicas -type f"""
+              [ ! -d {WORK}/replicas ] || find {WORK}/replicas -type f ! -path '*/.@points/*' """
 
 
 def test_a_volume_keeps_its_files_through_every_change(tmp_path):

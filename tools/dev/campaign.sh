@@ -17,6 +17,11 @@ if [[ ${1:-} == product || ${1:-} == product-mutants ]]; then
     bash tools/dev/deps.sh build releases
     exec bash tools/dev/fixed_path.sh /usr/bin/python3 -B "tests/campaigns/product/$script" "${@:2}"
 fi
+if [[ ${1:-} == restore-points ]]; then
+    bash tools/dev/deps.sh containers
+    exec bash tools/dev/fixed_path.sh env PYTHONPATH=tests/lib /usr/bin/python3 -B \
+        tests/campaigns/restore_points.py "${@:2}"
+fi
 if [[ ${1:-} == resends ]]; then # its arguments are those of pytest
     bash tools/dev/deps.sh containers
     exec bash tools/dev/fixed_path.sh env PYTHONPATH=tests/lib /usr/bin/python3 -B \

@@ -53,6 +53,8 @@ Fault injection and fuzzing:
   ./dev campaign NAME         run a long fault injection test: services jobs batches updates volumes moves exclusive
                               replicated; --json prints JSON
   ./dev campaign product      run random commands of several users under faults (seeded and resumable; see --help)
+  ./dev campaign restore-points
+                              interrupt a snapshot, a restore and a removal at every step (resumable; see --help)
   ./dev campaign convert      convert clusters created by release 5b80e55 and compare every record
   ./dev fuzz [SECONDS]        build the fuzz targets and run each for SECONDS (default: 60)
   ./dev calls [ARG...]        send 1,000,000 generated calls to a cluster under ASan and UBSan (resumable)
@@ -68,6 +70,7 @@ Fault injection and fuzzing:
                                 rollback          masters that restart from earlier disks
                                 flushes           fsync after a reconnect and a resize on Linux 6.12
                                 reshape           growth without the secondary, its move, and a slow conversion
+                                undo              snapshots, restores and the trash, with failovers
                                 stuck_io          alarm and failover for I/O that is stuck in DRBD
                                 losses            10 losses of the secondary under load, on both kernels
                                 upgrade           upgrade from and downgrade to 0.3.0

@@ -27,6 +27,7 @@ class AgentHost(Host):
                  linux: str, disk_mb: int) -> None:
         super().__init__(lan, root, shared, name, address, disk_mb, linux=linux)
         self.log, self.agent_flags, self._agent = shared / f"{name}.log", list[str](), agent
+        self.agent_variables: dict[str, str] = {}
 
     def await_boot(self) -> None:
         super().await_boot()
@@ -37,7 +38,8 @@ class AgentHost(Host):
         self._agent[0] = program
 
     def start_agent(self) -> None:
-        words = shlex.join(["setsid", "sh", "-c", SUPERVISOR, "supervisor", *self._agent, *self.agent_flags])
+        prefix = ["env", *map("=".join, self.agent_variables.items()), "setsid"]
+        words = shlex.join([*prefix, "sh", "-c", SUPERVISOR, "supervisor", *self._agent, *self.agent_flags])
         self.run(f"{words} >>{self.log} 2>&1 & echo $! >/run/supervisor.pid")
 
     def kill_agent(self, signal: str = "KILL") -> None:

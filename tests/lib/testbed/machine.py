@@ -24,7 +24,7 @@ CRASH = re.compile(
     r"^.*(?:CHECK failed|Sanitizer|has ended with status (?:SEGV|ABRT|BUS|FPE|ILL|13[24569])\b).*$", re.MULTILINE
 )
 
-# Finished sandboxes, cached and pushed images, and `meta` are retained on purpose, so they are not listed.
+# Finished sandboxes, cached and pushed images, restore points and `meta` are retained on purpose, and not listed.
 INVENTORY = r"""
 set +e
 for process in /proc/[0-9]*; do
@@ -35,8 +35,9 @@ done 2>/dev/null
 while read -r _ point _; do echo "mount $point"; done </proc/mounts
 for link in /sys/class/net/*; do echo "link ${link##*/}"; done
 nft --stateless list ruleset | sed 's/^[[:space:]]*/rule /'
-find $work/volumes -mindepth 2 -maxdepth 2 -printf 'file %p\n' 2>/dev/null
-find $work/replicas $work/removing -mindepth 1 -maxdepth 1 ! -name 'blank-*' -printf 'file %p\n' 2>/dev/null
+find $work/volumes -mindepth 2 -maxdepth 2 ! -name .@points -printf 'file %p\n' 2>/dev/null
+find $work/replicas $work/removing -mindepth 1 -maxdepth 1 ! -name 'blank-*' ! -name .@points \
+    -printf 'file %p\n' 2>/dev/null
 """
 
 

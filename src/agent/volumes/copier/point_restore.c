@@ -77,6 +77,8 @@ static int fit(const struct restore_request *request, const struct volume_place 
     const struct tree_usage usage = tree_usage_of(source.data_fd);
     const struct tree_usage current = tree_usage_of(volume_directory_open(replica));
     if (fstatvfs(replica->work_fd, &st) != 0) return err_sys(err, errno, "querying the file system");
+    if (!st.f_favail) /* The intent needs one before anything is deleted. */
+        return err_set(err, ERR_LIMIT, "the volume has no free inodes; delete a file in it, or increase x-size");
     uint64_t capacity = (uint64_t)(st.f_blocks - (st.f_bfree - st.f_bavail)) * st.f_frsize;
     uint64_t needed = source_bytes(request, usage);
     needed += needed / 200 + SPARE_BYTES;

@@ -1,0 +1,165 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Snapshots, restores and the trash on real DRBD: through failovers, and for examples/shop."""
+
+import contextlib
+import functools
+import json
+import os
+import shlex
+import shutil
+import subprocess
+
+import crash_points
+import pytest
+from cluster import TOP
+from shop_undo import Shop, shop_file, undo_migration, undo_removal
+from stage import PATIENCE_S, say
+from testbed import Testbed
+from testbed.guests import Guests
+
+until = functools.partial(Testbed.until, seconds=PATIENCE_S, pause=1)
+VOLUME = "app_rows"
+SOCKET = "/run/crash-points"
+READ = "echo $(cat /mnt/a /mnt/b /mnt/sub/c)"
+
+
+@pytest.fixture
+def bed(tmp_path):
+    made = Testbed(tmp_path / "c", agents=2, hosts=functools.partial(Guests, master_faults=False))
+    for machine in made.machines:
+        machine.guest.agent_variables[crash_points.VARIABLE] = SOCKET
+    with made:
+        yield made
+
+
+def up(bed, replicated):
+    """Each start of the service reports the files that it finds."""
+    script = f"{READ.replace('$', '$$')} >>{bed.where}/starts; exec sleep infinity"
+    db = {"command": ["sh", "-c", script], "user": "root", "network_mode": "host", "restart": "always"}
+    db |= {"volumes": ["rows:/mnt"], "stop_signal": "SIGKILL"}
+    db |= {"deploy": {"update_config": {"x-deadline": f"{2 * PATIENCE_S}s", "monitor": "0s"}}}
+    keys = {"x-replicated": True, "x-size": "64M"} if replicated else {"x-replicated": False}
+    bed.up("app", {"services": {"db": db}, "volumes": {"rows": keys}}, timeout=4 * PATIENCE_S)
+
+
+def sides(bed, name=VOLUME):
+    def current():
+        rows = bed.json("volume", "show", name)["volumes"]
+        return next((row for row in rows if row.get("replication", {}).get("state") == "current"), None)
+
+    row = until(f"both replicas of {name} are current", current)
+    return bed.machine(row["machine"]), bed.machine(row["replication"]["secondary"])
+
+
+def write(bed, word):
+    bed.shell("app-db", f"cd /mnt; mkdir -p sub; echo {word} | tee a b sub/c; sync -f .")
+
+
+def expect(bed, word, machine):
+    until(f"a copy on {machine.name}", lambda: [one["host"] for one in bed.copies("app-db")] == [machine.name])
+    assert bed.shell("app-db", READ).stdout.split() == [word] * 3
+
+
+def job(bed, *words):
+    return json.loads(bed.must("volume", *words, "--json"))["volumes"][0]
+
+
+def points(bed, cause):
+    return [one["id"] for one in bed.json("volume", "history", VOLUME).get("points", []) if one["cause"] == cause]
+
+
+@contextlib.contextmanager
+def held(bed, machine, steps, *words):
+    """Runs the block while a `volume` command is held at a step. The command must succeed afterwards."""
+    holder = ["python3", "-S", shutil.copy(crash_points.__file__, bed.where), SOCKET, "/run/held", *steps]
+    machine.run(f"rm -f {SOCKET} /run/held; setsid {shlex.join(holder)} >/dev/null 2>&1 &")
+    until("the holder listens", lambda: machine.attempt(f"test -S {SOCKET}")[0] == 0)
+    with bed.spawn("volume", *words) as client:
+        try:
+            until(steps[-1], lambda: client.poll() is not None or machine.attempt("test -e /run/held")[0] == 0)
+            assert client.poll() is None, client.communicate()
+            yield
+            output = "".join(client.communicate(timeout=2 * PATIENCE_S))
+        finally:
+            client.kill()
+    assert client.returncode == 0, output
+    say(f"{words[0]}, interrupted {steps[-1]}: {output}")
+
+
+def test_failovers_and_conversions(bed):
+    up(bed, replicated=False)
+    write(bed, "local")
+    (bed.where / "starts").write_text("")
+    up(bed, replicated=True)
+    first, second = sides(bed)
+    [original] = points(bed, "conversion")
+
+    write(bed, "one")
+    with held(bed, first, ["before snapshot pause"], "snapshot", VOLUME):
+        first.power_cut()
+    expect(bed, "one", second)
+    [snapshot] = points(bed, "manual")
+    first.power_on()
+    assert sides(bed) == (second, first)
+
+    # The snapshot's own machine dies while the volume is empty, so only the secondary's staged data can finish.
+    write(bed, "two")
+    emptied = ["after restore clear", "after restore copy"]
+    with held(bed, second, emptied, "restore", VOLUME, "--from", snapshot):
+        second.power_cut()
+    expect(bed, "one", first)
+    second.power_on()
+    assert sides(bed) == (first, second)
+
+    [replaced] = points(bed, "restore")
+    with held(bed, first, emptied, "restore", VOLUME, "--from", replaced):
+        first.kill("agent")
+    expect(bed, "two", sides(bed)[0])
+
+    up(bed, replicated=False)
+    [image] = until("the image is in the trash", lambda: set(points(bed, "conversion")) - {original})
+    for point, word in (original, "local"), (image, "two"):
+        expect(bed, word, bed.machine(job(bed, "restore", VOLUME, "--from", point)["machine"]))
+    for start in (bed.where / "starts").read_text().splitlines():
+        assert start.split() == start.split()[:1] * 3 != [], f"a task has started on mixed data: {start}"
+
+    bed.down("app")
+    bed.cli("volume", "rm", "--purge", "--yes", VOLUME)
+    files = f"find {first.work_dir}/volumes {first.work_dir}/replicas -type f ! -name .locks"
+    until("the purge has deleted all files", lambda: not first.run(files) + second.run(files))
+
+
+@pytest.fixture
+def images():
+    variables = {**os.environ, "CONCLAVE_TOP": str(TOP)}
+    return subprocess.check_output(["bash", "tools/dev/shop.sh", "--images"], text=True, env=variables, cwd=TOP).strip()
+
+
+def shop_on_host_network(bed):
+    """The guests cannot run the networks of stacks. Only the database is replicated, and the rest stays on h1."""
+    file = shop_file(replicated=False)
+    services = file["services"]
+    del services["proxy"], services["backup"], file["networks"], file["volumes"]["backups"]
+    file["volumes"]["orders"] = {"x-replicated": True, "x-size": "256M"}
+    hosts = ",".join(machine.host for machine in bed.machines)
+    for name, service in services.items():
+        del service["networks"]
+        service |= {"network_mode": "host", "deploy": {"update_config": {"x-deadline": "900s", "order": "stop-first"}}}
+        if name != "db":
+            service["deploy"]["placement"] = {"constraints": ["node.hostname == h1"]}
+        if name in ("web", "worker", "migrate"):
+            service["environment"] = {"DATABASE": f"host={hosts} user=shop dbname=shop", "QUEUE": "redis://127.0.0.1"}
+        if "healthcheck" in service:
+            service["healthcheck"] |= {"interval": "60s", "timeout": "60s", "start_period": "15m"}
+            service["healthcheck"]["start_interval"] = "5s"
+    return file
+
+
+def test_the_shop_undoes_a_migration_and_a_removal(images, bed):
+    layout = shutil.copytree(images, bed.where / "images")
+    shop = Shop(bed, shop_on_host_network(bed), str(layout), entry="web", port=8000)
+    shop.run("up")
+    sides(bed, "shop_orders")
+    undo_migration(shop)
+    undo_removal(shop)
+    sides(bed, "shop_orders")
