@@ -74,7 +74,7 @@ int volumes_point_orders_take(struct volumes *v, const uint8_t *payload, size_t 
     v->points->order_arena = arena;
     v->points->orders = orders;
     v->points->orders_current = true;
-    snapshots_take(v, orders->snapshots, orders->n_snapshots);
+    snapshot_orders_take(v, orders->snapshots, orders->n_snapshots);
     senders_reap(v);
     point_orders_run(v);
     volumes_report(v);

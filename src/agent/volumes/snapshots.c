@@ -388,7 +388,7 @@ static const struct snapshot_job *job_find(const struct volumes *v, uint64_t id)
     return job;
 }
 
-void snapshots_take(struct volumes *v, Conclave__PointLink__SnapshotOrder *const *orders, size_t n) {
+void snapshot_orders_take(struct volumes *v, Conclave__PointLink__SnapshotOrder *const *orders, size_t n) {
     struct snapshot_job **link = &v->snapshots;
     while (*link) {
         struct snapshot_job *job = *link;

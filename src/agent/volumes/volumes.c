@@ -131,7 +131,7 @@ struct volumes *volumes_open(const struct volumes_options *options) {
 
 void volumes_close(struct volumes *v) {
     v->closing = true;
-    snapshots_take(v, NULL, 0);
+    snapshot_orders_take(v, NULL, 0);
     background_close(v->background);
     (void)restores_take(v, NULL, 0, NULL);
     point_sizes_stop(v);
