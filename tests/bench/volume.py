@@ -79,7 +79,7 @@ class Turns:
         self.values[metric].append(time.monotonic() - begun)
 
     def remove(self, name: str, agent) -> None:
-        self.must("volume", "rm", name, "--machine", agent.name)
+        self.must("volume", "rm", "--purge", name, "--machine", agent.name)
         wait_until("the trash is empty", 600, lambda: not list(agent.dir.glob("volumes/*/..?*")))
 
     def turn(self) -> None:

@@ -126,7 +126,7 @@ def check(bed: Testbed) -> None:
         print(f"ok {step.__name__} ({time.monotonic() - began:.0f} s)", flush=True)
     bed.down("site")
     for machine in bed.machines:
-        bed.cli("volume", "rm", "site_data", "--machine", machine.name)
+        bed.cli("volume", "rm", "--purge", "site_data", "--machine", machine.name)
     try:
         until("nothing is left", lambda: not leftovers(), 30, pause=2)
     finally:

@@ -126,7 +126,7 @@ def conclude(db: Database, home: Host = None) -> None:
     equal(homes_of(db), [db.home().name], "the homes")
     for volume in volumes_of(db):
         if not volume["current"]:
-            db.do("volume", "rm", "dbdata", "--machine", volume["machine"])
+            db.do("volume", "rm", "--purge", "dbdata", "--machine", volume["machine"])
             db.removals.append((volume["machine"], time.time()))
     until("one volume is listed", lambda: len(volumes_of(db)) == 1, PATIENCE_S)
     until("no other host has a file of it", lambda: [host for host in db.world.hosts if in_volumes(host, "**/PG_VERSION")] == [db.home()],

@@ -314,7 +314,7 @@ def test_whatever_save_writes_load_restores_and_a_move_brings(site, seed):
                 assert found[key] == facts
     finally:
         for volume, machine in (name, "a1"), (name, "a2"), (f"{name}-back", "a2"):
-            site.text("volume", "rm", volume, "--machine", machine, status=None)
+            site.text("volume", "rm", "--purge", volume, "--machine", machine, status=None)
 
 
 # ---- room ----
@@ -354,7 +354,7 @@ def test_a_load_a_fetch_and_a_move_get_the_room_of_old_sandboxes(site):
     sandbox(110)
     site.text("volume", "load", "loaded", WHERE / "large.tar", "--machine", "a3")
     site.text("volume", "move", "loaded", "a1")
-    site.text("volume", "rm", "loaded", "--machine", "a3")
+    site.text("volume", "rm", "--purge", "loaded", "--machine", "a3")
     sandbox(110)
     with served(WHERE) as address:
         fetch = f"x-fetch: [{{uri: {address}/large.tar, extract: false, cache: true}}]"
@@ -366,7 +366,7 @@ def test_a_load_a_fetch_and_a_move_get_the_room_of_old_sandboxes(site):
         site.text("down", "fetch")
     site.text("volume", "move", "loaded", "a3")
     assert (site.volume("loaded", "a3") / "large").read_bytes() == noise(60)
-    site.text("volume", "rm", "loaded", "--machine", "a3")
+    site.text("volume", "rm", "--purge", "loaded", "--machine", "a3")
     assert "AGENT_DISK_SHORT" not in site.alarms()
 
 

@@ -157,7 +157,7 @@ def test_a_rollback_reports_a_deleted_volume(site):
     site.up()
     site.typed("down")
     assert "empty volume" not in site.typed("stack", "rollback", "--plan")
-    site.typed("volume", "rm", f"{site.name}_rows")
+    site.typed("volume", "rm", "--purge", f"{site.name}_rows")
     for flags in ["--plan"], []:
         assert f"volume {site.name}_rows was deleted" in site.typed("stack", "rollback", *flags)
 

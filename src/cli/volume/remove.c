@@ -47,10 +47,10 @@ static int removal_run(struct service_client *c, const VolumeRow *v, bool purge,
     return rc;
 }
 
-/* Returns the ID of the newest trashed volume with this name on its machine, or "". */
+/* Returns the ID of the newest trashed volume with this name on its machine, "" if there is none, or NULL. */
 static const char *trash_newest(struct service_client *c, const VolumeRow *v) {
     PointList *list = NULL;
-    if (points_get(c, &(struct volume_query){.name = v->name, .role = v->role}, &c->arena, &list)) return "";
+    if (points_get(c, &(struct volume_query){.name = v->name, .role = v->role}, &c->arena, &list)) return NULL;
     for (size_t i = 0; i < list->n_points; i++) {
         const PointRow *point = list->points[i];
         if (!strcmp(point->cause, "removal") && !strcmp(point->machine, v->machine)) return point->id;
@@ -58,16 +58,25 @@ static const char *trash_newest(struct service_client *c, const VolumeRow *v) {
     return "";
 }
 
-static void trash_report(struct service_client *c, const VolumeRow *v, uint64_t keep_ms, const char *earlier) {
-    const char *id = trash_newest(c, v), *role = role_argument(c, v->role);
+/* Returns whether the data is in the trash, or may be on its way. `earlier` is trash_newest from before the removal. */
+static bool trash_report(struct service_client *c, const VolumeRow *v, uint64_t keep_ms, const char *earlier,
+                         bool is_removed) {
+    const char *id = earlier && is_removed ? trash_newest(c, v) : NULL, *role = role_argument(c, v->role);
     char time[32];
     (void)duration_text((int64_t)keep_ms, time);
-    if (*id && strcmp(id, earlier) != 0)
-        stack_report("%s stays in the trash for up to %s; to restore it, run: conclave volume restore %s%s --from %s%s",
-                     v->name, time, v->name, role, id, v->current ? "" : " --as NAME");
-    else
+    if (!id) {
         stack_report("%s goes to the trash for up to %s; to restore it, see: conclave volume history %s%s", v->name,
                      time, v->name, role);
+        return true;
+    }
+    if (!*id || !strcmp(id, earlier)) {
+        stack_report("note: %s is not in the trash, because it had no data or the disk of %s is full", v->name,
+                     v->machine);
+        return false;
+    }
+    stack_report("%s stays in the trash for up to %s; to restore it, run: conclave volume restore %s%s --from %s%s",
+                 v->name, time, v->name, role, id, v->current ? "" : " --as NAME");
+    return true;
 }
 
 int volume_remove(struct service_client *c, const VolumeRow *v, bool *ret_trashed) {
@@ -76,12 +85,11 @@ int volume_remove(struct service_client *c, const VolumeRow *v, bool *ret_trashe
     int rc = removal_run(c, v, false, &changed);
     if (rc < 0) return rc;
     if (!changed || *v->name == '/' || (rc == 0 && !v->reachable)) return 0;
-    if (changed->trash_ms && ret_trashed) *ret_trashed = true;
-    if (changed->trash_ms)
-        trash_report(c, v, changed->trash_ms, earlier);
-    else
+    if (!changed->trash_ms)
         stack_report("note: %s does not go to the trash, because %s", v->name,
                      changed->no_trash ? changed->no_trash : "the masters run an older release");
+    else if (trash_report(c, v, changed->trash_ms, earlier, rc == 0) && ret_trashed)
+        *ret_trashed = true;
     return 0;
 }
 
