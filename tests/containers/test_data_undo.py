@@ -11,7 +11,7 @@ from testbed import Namespaces, Testbed, isolate
 
 pytestmark = needs_root
 QUICK = {"image": "IMAGE", "stop_signal": "SIGKILL", "deploy": {"update_config": {"monitor": "0s"}}}
-SERVER = QUICK | {"command": "sleep 900", "restart": "always"}
+SERVER = QUICK | {"command": "sleep 900", "restart": "always", "x-drain": "0s"}
 
 
 @pytest.fixture(scope="module")
@@ -94,7 +94,7 @@ def test_a_migration_and_a_removal_are_undone(bed):
     assert state(bed, "shop") == ("orders\ndropped", "2")
 
     removal = bed.cli("compose", "down", "-v", "--yes", cwd=directory)
-    assert "shop_rows on a1: deleted\n" in removal.stdout and "shop_rows" not in bed.must("volume", "ls")
+    assert "shop_rows on a1: deleted\n" in removal.stderr and "shop_rows" not in bed.must("volume", "ls")
     bed.cli(*advice(removal.stderr, "to bring back the stack"), cwd=directory)
     assert state(bed, "shop") == ("orders\ndropped", "2")
 
@@ -160,8 +160,8 @@ def test_only_a_purge_or_a_disabled_trash_deletes_data(bed):
 
 
 def test_restore_points_need_the_permissions_of_their_volume(bed):
-    for name, *permissions in ("owner", "run", "team"), ("rival", "run", "other"), ("operator", "operate"):
-        bed.user(name, *permissions)
+    for name, permission in ("owner", "run team in images"), ("rival", "run other in images"), ("operator", "operate"):
+        bed.user(name, permission)
     load(bed, "ledger", "--role", "team")
     job = json.loads(bed.must("volume", "snapshot", "ledger", "--json", user="owner"))
     [point], [volume] = points(bed, "ledger", user="operator"), bed.get("volumes?name=ledger")["volumes"]
