@@ -81,6 +81,20 @@ def test_a_new_version_waits_for_the_port(bed, source):
     assert "db: running (no health check)" in output and "continuing anyway" not in output
 
 
+def test_a_migration_that_runs_again_waits_for_the_port(bed):
+    flags = write(bed, "again", {"expose": [8000], "command": GATED})
+    services = json.loads(flags[3].read_text())["services"]
+    services["migrate"] = services["web"] | {"command": "wget -q -O /dev/null http://db:8000/"}
+    services["web"]["depends_on"] = {"migrate": {"condition": "service_completed_successfully"}}
+    flags[3].write_text(json.dumps({"services": services}))
+    for command in ("up", "-d"), ("start",):
+        process = bed.spawn("compose", *flags, *command)
+        assert any("port 8000" in line for line in process.stdout)
+        bed.shell("again-db", "touch /tmp/go")
+        finish(process)
+        bed.cli("compose", *flags, "stop")
+
+
 def test_a_dependency_that_fails_during_the_wait_blocks_nothing(bed):
     bed.cli("up", "-d", *write(bed, "crash", {"expose": [8000], "command": GATED, "restart": "no"}))
     assert_waits(bed, "crash")

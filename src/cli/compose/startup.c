@@ -175,10 +175,20 @@ static bool has_health_check(const ServiceView *view) {
     return found;
 }
 
-/* The leader delays only new versions, so this command waits for the port on behalf of a one-off container. */
+static bool needs_healthy(const struct startup *s, const Conclave__Services__Spec *spec,
+                          const struct startup_member *on) {
+    const Dependency *need = need_of(s, spec, on);
+    return need && dependency_condition(need) == CONDITION_HEALTHY;
+}
+
+/* The leader delays only new versions. This command waits for the port on behalf of a one-off container, and of a job
+ * that it runs again, because neither gets a second attempt. */
 static bool port_holds(const struct startup *s, struct startup_member *m, const ServiceView *view) {
-    const Dependency *need = need_of(s, s->dependent, m);
-    for (size_t i = 0; need && dependency_condition(need) == CONDITION_HEALTHY && i < view->n_copies; i++) {
+    bool is_awaited = needs_healthy(s, s->dependent, m);
+    for (const struct startup_member *job = s->members; job < s->members + s->count; job++)
+        is_awaited |=
+            job->action && job->spec->schedule && !job->spec->schedule->cron && needs_healthy(s, job->spec, m);
+    for (size_t i = 0; is_awaited && i < view->n_copies; i++) {
         const CopyRow *copy = view->copies[i];
         if (!copy->unopened_port) continue;
         bool is_recent = !m->was_active || clock_wall_ms() < copy->started_wall_ms + PORT_WAIT_MS;
