@@ -31,6 +31,7 @@ FEATURES = {
     "route": 0.5,
     "exclusive": 0.2,
     "failover": 0.3,
+    "backup": 0.5,
 }
 
 # Definitions that can never start, and files that must be rejected.
@@ -164,6 +165,8 @@ def compose_file(app: Application, release: Release) -> Definition:
     if app.has("failover"):
         file["x-failover"] = True
         file["volumes"] = {name: {"x-replicated": False} for name in app.databases}  # The hosts have no DRBD.
+    if app.has("backup"):
+        file["x-backup"] = True
     if release.flaw:
         services[release.flawed_service] = with_flaw(services[release.flawed_service], release.flaw)
     for service in services.values():

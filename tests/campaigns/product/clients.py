@@ -31,6 +31,7 @@ class Client(threading.Thread):
         self.rows: dict[str, dict[str, float]] = {name: {} for name in stack.app.databases}  # with the time of each
         self.requests: list[tuple[float, bool]] = []
         self.guaranteed = 0
+        self.rewinds = 0  # restores that may undo the rows that are written now
         self.stopping = threading.Event()
 
     def run(self) -> None:
@@ -41,10 +42,11 @@ class Client(threading.Thread):
                 self.visit(addresses[row % len(addresses)], str(row))
 
     def visit(self, address: str, row: str) -> None:
+        is_lasting = not self.rewinds
         succeeded = self.send(address, "info", Guarantee.WEB)
         for database, rows in self.rows.items():
             succeeded = succeeded and self.send(address, f"{database} put {row}", Guarantee.ALL)
-            if succeeded:
+            if succeeded and is_lasting and not self.rewinds:
                 rows[row] = time.monotonic()
         self.requests.append((time.monotonic(), succeeded))
 

@@ -123,7 +123,13 @@ def restored_host(turn: Turn) -> Iterator[bool]:
 def restored_masters(turn: Turn) -> Iterator[bool]:
     trial, masters, saved_at = turn.trial, turn.trial.hosts.masters, time.monotonic()
     trial.note(f"# {turn.label} The disks of all masters are saved.")
+    # Disks from different instants can contradict each other, and the masters then stop by design:
+    # docs/RECOVERY.md#a-data-directory-was-rolled-back
+    for machine in masters:
+        machine.freeze("master")
     disks = [machine.save_disk(master_only=True) for machine in masters]
+    for machine in masters:
+        machine.thaw("master")
     yield False
     trial.lanes_done.wait()
     for machine, disk in zip(masters, disks, strict=True):

@@ -70,6 +70,8 @@ def check_at_rest(trial: Trial, stack: Stack) -> None:
             continue
         if one.get("reason_code") == "ROLLED_BACK" and one["phase"] == "steady" and stack.was_rolled_back:
             continue  # docs/ALERTS.md#alert-types: only `up` or a change clears it, and a rollback may change nothing.
+        if one["stack_service"] == "setup" and "The host was restarted" in one["reason"]:
+            continue  # A power cut has interrupted it, and it has restart: "no".
         if one["trouble"] or one["status"] not in AT_REST:
             summary = f"a working site stays {one['status']} with {one.get('reason_code')}"
             raise Violation("truth", summary, describe(trial, stack))

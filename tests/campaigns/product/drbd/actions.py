@@ -3,11 +3,13 @@
 
 import contextlib
 import dataclasses
+import json
 from collections.abc import Iterator
 from random import Random
 
 from product.drbd.project import STORAGE, Project
 from product.model import Violation
+from product.remedies import help_of
 
 DISK_MB = 2048
 LARGEST_MB = 256
@@ -162,6 +164,25 @@ def save(project: Project, rng: Random) -> bool:
     return True
 
 
+def snapshot(project: Project, rng: Random) -> bool:
+    if project.program or "--purge" not in help_of("volume rm"):
+        return False
+    with without_restart(project, "volume snapshot"):
+        project.run(f"volume snapshot --role {project.role} --stack {project.name}")
+    return True
+
+
+def restore_and_undo(project: Project, rng: Random) -> bool:
+    """The database is stopped meanwhile, so every acknowledged row must be back afterward."""
+    if not project.is_strict or not snapshot(project, rng):
+        return False
+    restore = f"volume restore --json --role {project.role} {rng.choice(project.databases).volume}"
+    project.down()
+    project.run(f"{restore} --from {json.loads(project.run(restore).stdout)['volumes'][0]['replaced']}")
+    project.deploy()
+    return True
+
+
 def back_up(project: Project, rng: Random) -> bool:
     machines = {project.volume(database).get("machine") for database in project.databases}
     if not project.wanted.has_backup or not project.is_strict or len(machines) > 1:
@@ -173,7 +194,7 @@ def back_up(project: Project, rng: Random) -> bool:
 
 WEIGHTS = {
     **dict.fromkeys((convert, grow, move), 3),
-    **dict.fromkeys((deploy, new_volumes, oversize, verify, back_up), 2),
+    **dict.fromkeys((deploy, new_volumes, oversize, verify, back_up, snapshot, restore_and_undo), 2),
     **dict.fromkeys((toggle_backup, mistype_user, restart, down_and_up, recreate, repair, choose_secondary, save), 1),
 }
 ACTIONS = {action.__name__.replace("_", "-"): action for action in WEIGHTS}
