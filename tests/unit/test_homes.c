@@ -8,6 +8,7 @@
 #include "scheduler/planner/copy_launch.h"
 #include "scheduler/planner/placement.h"
 #include "scheduler/state/services/service_steps.h"
+#include "scheduler/state/volumes/replicas.h"
 #include "volume_random.h"
 
 #define DB            (char *)"db"
@@ -567,6 +568,29 @@ static void a_restore_from_before_a_move_never_starts_the_old_directory(void **u
     }
 }
 
+static void a_replica_is_adopted_after_a_forgotten_move(void **unused) {
+    (void)unused;
+    uint32_t from = db_start(), to = other_than(from);
+    struct volume old = *data_on(from);
+    old.move = rig.w.index + 100;
+    report_as(from, "data", FOUND(MOVED), &old, 0);
+    struct replica_view view;
+    Conclave__Log__ReplicaView message, *adopted = &message;
+    volume_view(rig.w.state, data_on(from), &view);
+    memcpy(view.primary, agent(to)->uuid, sizeof view.primary);
+    view.generation = old.move;
+    view.epoch = 3;
+    view.size = 64u << 20;
+    view.stage = STAGE_READY;
+    replica_view_write(&view, &message);
+    assert_int_equal(RIG_DO(&rig, agent_inventory, .agent = to, .registered = agent(to)->registered,
+                            .capabilities = CAPABILITY_KEEPS_VOLUMES, .adopted = &adopted, .n_adopted = 1),
+                     OUTCOME_OK);
+    assert_true(volume_replicated(data_on(to)));
+    assert_int_equal(data_on(to)->claim_count, 1);
+    assert_int_equal(data_on(from)->phase, VOLUME_MOVED);
+}
+
 /* ---- an upgraded cluster ---- */
 
 static void at_level_1_the_planner_alone_keeps_a_copy_at_home(void **unused) {
@@ -732,6 +756,7 @@ int main(void) {
         TEST(a_move_to_a_machine_with_readers_stops_nothing),
         TEST(volumes_of_one_copy_move_together),
         TEST(a_restore_from_before_a_move_never_starts_the_old_directory),
+        TEST(a_replica_is_adopted_after_a_forgotten_move),
         TEST(only_an_ephemeral_agent_leaves_and_not_for_a_reboot),
         TEST(a_home_that_is_marked_later_keeps_its_copy_and_does_not_leave),
         TEST(a_directory_on_an_ephemeral_agent_is_not_claimed_and_ends_with_it),

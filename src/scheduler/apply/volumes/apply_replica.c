@@ -253,6 +253,7 @@ static void view_take(struct apply *a, const struct replica_view *view) {
     v->made = VOLUME_MARKED;
     v->found = 0;
     v->unconfirmed = true;
+    if (!found && state_config(a->state)->level >= REPLICA_ADOPT_LEVEL) lineage_settle(a, v);
     volume_tell(a, v);
 }
 

@@ -61,12 +61,19 @@ bool state_tunnels_replicas(const struct state *state) {
 
 /* ---- views ---- */
 
+/* Restored masters may know only the directory that a move left behind before the volume became replicated. */
+static bool is_predecessor(const struct state *state, const struct volume *v, const struct replica_view *view) {
+    return state_config(state)->level >= REPLICA_ADOPT_LEVEL && (v->phase == VOLUME_LEFT || v->phase == VOLUME_MOVED) &&
+           v->generation < view->generation;
+}
+
 const struct volume *volume_of_view(const struct state *state, const struct replica_view *view) {
     const struct volume_list *family = state_family(state, view->role, view->name);
     const struct volume *newest = NULL;
     for (const struct volume *v = NULL; (v = family_after(family, v));) {
         if (!uuid_same(v->mark, view->mark)) continue;
         if (volume_replicated(v)) return v;
+        if (is_predecessor(state, v, view)) continue;
         if (!newest || v->generation > newest->generation) newest = v;
     }
     return newest;
