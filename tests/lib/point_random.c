@@ -148,6 +148,10 @@ struct made point_random(struct draw *draw, const struct state *state) {
     const struct point *point = point_draw(draw, state);
     uint64_t id = point ? point->id : 0;
     uint32_t kind = below(draw, 64);
+    /* Almost any change to the stack ends a rollback, so most of them get time to finish. */
+    if (job && job->with_data && below(draw, 16))
+        return volume_job_awaited_task(state, job) && kind > 3 ? service_random(draw, state)
+                                                               : random_step(draw, state, job);
     if (kind == 0) return random_protection(draw);
     if (kind == 1) return MAKE(point_remove, .points = &id, .n_points = 1, .reason = 1 + below(draw, 3));
     if (kind == 2)

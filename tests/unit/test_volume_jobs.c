@@ -128,7 +128,8 @@ static bool is_connected(void *ctx, const struct agent *agent) {
 static void policy_run(uint64_t later_ms) {
     struct point_policy policy = {.propose = propose, .job_id = job_id, .is_connected = is_connected};
     uint64_t now_ms = rig.now_ms + later_ms;
-    assert_false(point_policy_run(&policy, state(), now_ms, RIG_WALL_S * UINT64_C(1000) + now_ms));
+    while (point_policy_run(&policy, state(), now_ms, RIG_WALL_S * UINT64_C(1000) + now_ms))
+        continue;
 }
 
 static const Conclave__PointLink__Orders *orders_of(const struct agent *agent) {

@@ -94,10 +94,11 @@ enum replica_disposal replica_disposal(const struct volume_job_scene *scene, con
         bool awaits = primary && primary != agent && scene->reporter_of(scene->ctx, primary).connected;
         return awaits ? REPLICA_AWAITS_PRIMARY : REPLICA_TO_TRASH;
     }
+    bool was_primary = uuid_same(view->primary, agent->uuid);
+    if (timeline_has_purge(state, view->mark)) return REPLICA_TO_DELETE;
     if (!v || was_removed(state, view))
-        return timeline_has_purge(state, view->mark) || is_in_trash(state, view) ? REPLICA_TO_DELETE : REPLICA_TO_TRASH;
-    bool is_converted_original = !volume_replicated(v) && uuid_same(view->primary, agent->uuid);
-    return is_converted_original ? REPLICA_TO_TRASH : REPLICA_TO_DELETE;
+        return !was_primary && is_in_trash(state, view) ? REPLICA_TO_DELETE : REPLICA_TO_TRASH;
+    return was_primary && !volume_replicated(v) ? REPLICA_TO_TRASH : REPLICA_TO_DELETE; /* a conversion, or a move */
 }
 
 static void volume_removal_add(const struct ordering *o, const struct volume *v) {
@@ -124,8 +125,9 @@ static void replica_removal_add(const struct ordering *o, const Conclave__Link__
     removal->name = message->view->name;
     removal->mark = message->view->mark;
     removal->has_purge = removal->purge = replica_disposal(o->scene, o->agent, &order.view) == REPLICA_TO_DELETE;
-    bool is_current = v ? v->was_current && v->secondary_current && uuid_same(v->secondary, o->agent->uuid)
-                        : order.view.current && was_removed(o->state, &order.view);
+    bool is_current =
+        v ? v->was_current && v->secondary_current && uuid_same(v->secondary, o->agent->uuid)
+          : order.view.current && was_removed(o->state, &order.view) && !is_in_trash(o->state, &order.view);
     if (is_current) removal->origin = origin_make(o, v, NULL);
     APPEND(o, o->orders, removals, removal);
 }

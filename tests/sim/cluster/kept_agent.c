@@ -247,6 +247,7 @@ static void discard(struct volumes *v, enum name name, const Order *o) {
     struct directory *d = &v->shelf->directories[name];
     if (!volume_needs_removal(&d->state, o->mark.data, o->generation)) return;
     if (in_use(v, name) || in_transfer(v, name)) return;
+    if (v->shelf->keeper != NULL && cluster_chance(cluster_of(v), 600)) return; /* so that rollbacks overtake it */
     cluster_say(cluster_of(v), v->machine->h, "volume %s is deleted", kept_names[name]);
     if (v->shelf->keeper != NULL) point_keeper_discard(v->shelf->keeper, name);
     kept_judge_removal(cluster_of(v), v->shelf, name);

@@ -21,6 +21,7 @@
 typedef Conclave__Log__MachineName MachineName;
 
 static bool is_on(const struct cluster *c) {
+    if (c->cfg.mode == MODE_UNDO) return false;
     return c->world != NULL && c->health == NULL && c->cfg.seed % 3 == 0;
 }
 

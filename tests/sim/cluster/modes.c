@@ -33,7 +33,8 @@
 #include "overload.h"
 #include "revisions.h"
 
-#define RUN_MS 31000u
+#define RUN_MS      31000u
+#define UNDO_RUN_MS 15000u /* mode m has its own faults afterward */
 
 static bool has_leader(struct cluster *c) {
     return nemesis_leader(c) != NULL;
@@ -168,7 +169,7 @@ static void nemesis_run(struct cluster *c) {
         host_start(&c->hosts[i]);
     if (nemesis_one_in(c, 3)) nemesis_clocks(c);
     if (c->cfg.mode == MODE_TASKS && c->cfg.seed % 4 == 0) world_opening(c);
-    uint64_t end_ms = cluster_ms(c) + RUN_MS;
+    uint64_t end_ms = cluster_ms(c) + (c->cfg.mode == MODE_UNDO ? UNDO_RUN_MS : RUN_MS);
     for (unsigned round = 0; !c->red && cluster_ms(c) < end_ms; round++) {
         switch (c->cfg.mode) {
         case MODE_ISLANDS:

@@ -89,7 +89,8 @@ static void restore_judge(struct cluster *c, const struct state *state, const st
         if (job->phase != VOLUME_JOB_DONE) continue;
         if (d->torn || d->content != stored_point_find(kept->undo, item->point)->content)
             cluster_red(c, "restores_are_whole", "a restore has succeeded, but %s has other data", item->name);
-        if (!item->creates && stored_point_find(kept->undo, item->replaced) == NULL)
+        const struct stored_point *previous = stored_point_find(kept->undo, volume_job_point_id(job, i, item->home));
+        if (previous != NULL && (previous->deleted || item->replaced != previous->message->id))
             cluster_red(c, "data_is_recoverable", "the restore of %s does not name the previous data", item->name);
     }
     if (job->phase == VOLUME_JOB_FAILED) c->struck[STRIKE_RESTORE_FAILED] = true;

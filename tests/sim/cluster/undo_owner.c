@@ -29,6 +29,7 @@ static struct undo *undo_of(const struct cluster *c) {
 void undo_new(struct cluster *c) {
     kept_new(c);
     c->world->no_launches = true;
+    c->world->framework_count = 1;
     c->world->kept->undo = calloc(1, sizeof(struct undo)); /* left to the end of the run */
     CHECK(undo_of(c) != NULL);
 }
@@ -256,7 +257,7 @@ static bool await(struct cluster *c, bool (*is_done)(struct cluster *c), const c
 
 static bool jobs_have_ended(struct cluster *c) {
     kept_agents_mend(c);
-    return maintenance_mend(c) && active_volume_job_after(state_of(c), NULL) == NULL;
+    return active_volume_job_after(state_of(c), NULL) == NULL;
 }
 
 static bool is_stable(struct cluster *c) {
