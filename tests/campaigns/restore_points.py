@@ -59,7 +59,7 @@ def main() -> None:
     parser.add_argument("--when", choices=("after", "before"), default="after", help="the side of each step (after)")
     parser.add_argument("--fresh", action="store_true", help="ignore earlier progress")
     options = parser.parse_args()
-    need_root()
+    need_root("restore_points", "it mounts file systems")
     parts = options.part or PARTS
     records = RUNS / f"restore-points-{hashlib.sha256(pathlib.Path(BINARY).read_bytes()).hexdigest()[:16]}"
     records.mkdir(parents=True, exist_ok=True)

@@ -19,7 +19,8 @@ DISK_MB = 200  # The agent keeps a tenth free.
 @pytest.fixture(scope="module")
 def bed():
     """The work directory of a1 is a small file system. On a2, only volumes/ is."""
-    made = Testbed(isolate("test_point_store") / "c", agents=2, images=True)
+    flags = "--agent-timeout-ms", "5000"
+    made = Testbed(isolate("test_point_store") / "c", agents=2, images=True, master_flags=flags)
     for disk in made.agents[0].dir, made.agents[1].dir / "volumes":
         disk.mkdir(parents=True)
         tool("mount", "-t", "tmpfs", "-o", f"size={DISK_MB}m", "small", disk)
@@ -53,12 +54,12 @@ def snapshot(bed, name, *flags):
 
 
 def trash(bed, name, *flags):
-    bed.cli("volume", "rm", name, "--yes", *flags)
+    bed.cli("volume", "rm", name, *flags)
     return until("its size", lambda: [one["id"] for one in points(bed, name) if one.get("bytes")])[0]
 
 
 def purge(bed, name, *flags):
-    bed.cli("volume", "rm", "--purge", "--yes", name, *flags)
+    bed.cli("volume", "rm", "--purge", name, *flags)
     until("the files are deleted", lambda: not list(bed.where.glob("a?/volumes/*/..?*")))
 
 
@@ -160,12 +161,8 @@ def test_a_point_is_fetched_from_another_machine_unless_it_is_damaged_or_down(be
     assert bed.shell("shop-db", "cat /data/word; stat -c %u:%g:%a /data").stdout.split() == ["good", "12:34:710"]
     assert (directory(bed, ".rows", 1) / "subpaths").read_text().startswith("mword:")
 
-    source, target = bed.agents
-    source.kill()
-    until("a1 is down", lambda: "unreachable" in [one["state"] for one in points(bed, "rows")])
+    load(bed, "stranded", 1)
+    snapshot(bed, "stranded")
+    bed.agents[0].kill()
     assert "a1" in rejection(bed, sound)
-    source.start()
-    target.kill()
-    until("only a2 is down", lambda: [one["state"] for one in points(bed, "rows")][:2] == ["unreachable", "available"])
-    assert "a2" in bed.text("volume", "restore", "rows", "--from", sound, status=1)
-    assert (directory(bed, "rows", 1) / "word").read_text() == "new\n"
+    assert "a1" in bed.text("volume", "restore", "stranded", status=1)

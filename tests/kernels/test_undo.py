@@ -69,8 +69,8 @@ def points(bed, cause):
 
 
 @contextlib.contextmanager
-def held(bed, machine, steps, *words):
-    """Runs the block while a `volume` command is held at a step. The command must succeed afterwards."""
+def held(bed, machine, steps, *words, status=0):
+    """Runs the block while a `volume` command is held at a step. The command must then exit with `status`."""
     holder = ["python3", "-S", shutil.copy(crash_points.__file__, bed.where), SOCKET, "/run/held", *steps]
     machine.run(f"rm -f {SOCKET} /run/held; setsid {shlex.join(holder)} >/dev/null 2>&1 &")
     until("the holder listens", lambda: machine.attempt(f"test -S {SOCKET}")[0] == 0)
@@ -82,7 +82,7 @@ def held(bed, machine, steps, *words):
             output = "".join(client.communicate(timeout=2 * PATIENCE_S))
         finally:
             client.kill()
-    assert client.returncode == 0, output
+    assert client.returncode == status, output
     say(f"{words[0]}, interrupted {steps[-1]}: {output}")
 
 
@@ -95,12 +95,13 @@ def test_failovers_and_conversions(bed):
     [original] = points(bed, "conversion")
 
     write(bed, "one")
-    with held(bed, first, ["before snapshot pause"], "snapshot", VOLUME):
+    with held(bed, first, ["before snapshot pause"], "snapshot", VOLUME, status=1):
         first.power_cut()
     expect(bed, "one", second)
-    [snapshot] = points(bed, "manual")
+    snapshot = job(bed, "snapshot", VOLUME)["point"]
     first.power_on()
     assert sides(bed) == (second, first)
+    assert points(bed, "manual") == [snapshot]
 
     # The snapshot's own machine dies while the volume is empty, so only the secondary's staged data can finish.
     write(bed, "two")
@@ -124,7 +125,7 @@ def test_failovers_and_conversions(bed):
         assert start.split() == start.split()[:1] * 3 != [], f"a task has started on mixed data: {start}"
 
     bed.down("app")
-    bed.cli("volume", "rm", "--purge", "--yes", VOLUME)
+    bed.cli("volume", "rm", "--purge", VOLUME)
     files = f"find {first.work_dir}/volumes {first.work_dir}/replicas -type f ! -name .locks"
     until("the purge has deleted all files", lambda: not first.run(files) + second.run(files))
 

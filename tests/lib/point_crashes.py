@@ -1,12 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Interrupts a snapshot, a restore or a removal at one step, and checks the data and the task afterwards."""
 
+import contextlib
 import pathlib
 import re
 import secrets
 import tarfile
 from collections.abc import Callable
 
+from cluster import Timeout
 from images import tool
 from testbed import ANY, PATIENCE, Testbed, until
 from testbed.machine import CRASH
@@ -74,7 +76,10 @@ class Trial:
 
     def _retry(self, *words: object) -> None:
         """The agent or the leader may not be back yet."""
-        until(f"{words} succeeds", lambda: self.bed.cli(*words, status=ANY).returncode == 0)
+        with contextlib.suppress(Timeout):
+            until("success", lambda: self.bed.cli(*words, status=ANY).returncode == 0, PATIENCE / 4)
+            return
+        self.bed.cli(*words)
 
     def _await_tick(self, seconds: float = PATIENCE) -> None:
         ticks = self._witness / "ticks"
@@ -122,7 +127,7 @@ class Trial:
         words = {
             "snapshot": ("snapshot", volume, "--max-pause", f"{MAX_PAUSE_S}s"),
             "restore": ("restore", volume, "--from", self._snapshot),
-            "removal": ("rm", volume, "--yes"),
+            "removal": ("rm", volume),
         }
         succeeded = self._interrupt(operation, fault, wanted, *words[operation])
         assert succeeded or fault == "client", self.output
@@ -138,7 +143,7 @@ class Trial:
         assert self._read(volume) == {self._original if operation == "restore" else word}
         for start in (self._witness / "starts").read_text().splitlines():
             assert start.split() == [start[:8]] * len(FILES), f"a task has started on mixed data: {start}"
-        self._retry("volume", "rm", "--purge", volume, "--point", point, "--yes")
+        self._retry("volume", "rm", "--purge", volume, "--point", point)
         return self.interrupted
 
     def check_cleanup(self) -> None:

@@ -87,6 +87,7 @@ void trash_describe_replica(void *ctx, const struct replica_view *view, bool ima
     if (removal && removal->origin) origin = *removal->origin;
     m.has_own_bytes = origin.has_replicated_bytes = image;
     m.own_bytes = origin.replicated_bytes = view->size;
-    m.origin = &origin;
+    /* An absent origin tells the masters that the data may be stale, so that no rollback selects it. */
+    if (converted || (removal && removal->origin)) m.origin = &origin;
     file_make(&m, ret);
 }
