@@ -21,7 +21,8 @@ def bed():
 
 
 def database(**top: object) -> dict:
-    return {"services": {"db": SERVER | {"volumes": ["rows:/data"]}}, "volumes": {"rows": {}}} | top
+    health = {"test": "true", "interval": "300ms"}  # A copy is not ready as soon as it starts.
+    return {"services": {"db": SERVER | {"volumes": ["rows:/data"], "healthcheck": health}}, "volumes": {"rows": {}}} | top
 
 
 def application(release: int, migration: str = "true", backup: object = True) -> dict:
@@ -105,7 +106,7 @@ def test_a_failed_deployment_names_the_rollback_with_data(bed):
     failure = bed.up("blog", application(2, "echo half >/data/rows; false"), "--atomic", status=1)
     assert state(bed, "blog") == ("half", "1")
     bed.cli(*advice(failure.stderr, "to also restore the data"))
-    assert state(bed, "blog") == ("posts", "1")
+    assert bed.copies("blog-db") and state(bed, "blog") == ("posts", "1")
 
     failure = bed.up("blog", application(3, "false"), "--no-snapshot", status=1)
     assert "--with-data" not in failure.stderr

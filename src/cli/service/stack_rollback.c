@@ -27,6 +27,7 @@ struct rollback {
     struct stack_ref stack;
     struct rollback_secrets secrets;
     uint64_t to;
+    const VolumeJob *restore; /* that has finished, or NULL */
     bool force, plan_only, from_files, with_data;
 };
 
@@ -179,6 +180,9 @@ static int verdict_follow(struct rollback *r, const Plan *plan) {
         if (!revision_is_pending(own) || r->waiting.ms || interrupted()) break;
     }
     if (own && !strcmp(own->status, "deployed")) {
+        /* The verdict does not depend on services whose version has not changed. */
+        int rc = r->restore ? restored_users_await(&r->client, r->restore, r->waiting.ms) : 0;
+        if (rc) return rc;
         service_say(&r->client, "stack %s: rolled back to revision %" PRIu64 " (recorded as revision %" PRIu64 ")",
                     plan->stack, plan->to, plan->revision);
         return 0;
@@ -199,6 +203,7 @@ static int data_follow(struct rollback *r, Plan *plan) {
     int rc = volume_job_await(c, plan->job, r->waiting.ms, &job);
     if (job && job->revision) plan->revision = job->revision;
     if (rc) return rc;
+    r->restore = job;
     restored_volumes_print(c, job);
     for (size_t i = 0; i < job->n_volumes; i++)
         has_replaced |= job->volumes[i]->replaced != NULL;

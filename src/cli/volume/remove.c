@@ -166,6 +166,9 @@ static int volume_purge(struct service_client *c, const struct volume_query *q) 
     rc = single_volume_find(c, q, &v);
     if (rc == ERR_NOT_FOUND && has_points) {
         rc = points_of_volume(c, q, &list);
+        if (rc == ERR_NOT_FOUND)
+            return err_set(&c->err, ERR_NOT_FOUND,
+                           "volume %.60s not found, and not in the trash; see conclave volume history", q->name);
         return rc ? rc : points_delete(c, list->points, list->n_points);
     }
     if (rc == 0) rc = removal_run(c, v, has_points, &changed);

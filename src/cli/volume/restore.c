@@ -62,26 +62,6 @@ static int source_find(struct restore *r, PointRow **ret_point, VolumeRow **ret_
     return r->from ? point_find(c, &q, r->from, ret_point) : default_find(c, &q, ret_point);
 }
 
-/* Lists the services that have a volume of the point's name open, and will therefore restart. */
-static int users_find(struct service_client *c, const PointRow *point, struct awaited *ret, size_t *ret_count) {
-    VolumeList *list = NULL;
-    int rc = volumes_get(c, &(struct volume_query){.name = point->volume, .role = point->role}, &c->arena, &list);
-    for (size_t i = 0; rc == 0 && i < list->n_volumes; i++) {
-        for (size_t k = 0; rc == 0 && k < list->volumes[i]->n_users && *ret_count < COMPOSE_FILE_SERVICES; k++) {
-            const Conclave__Catalog__VolumeUser *user = list->volumes[i]->users[k];
-            ServiceView *view = NULL;
-            bool is_new = user->task && user->slot;
-            for (size_t n = 0; is_new && n < *ret_count; n++)
-                is_new = strcmp(ret[n].name, user->service) != 0;
-            if (is_new) rc = service_look(c, user->service, &c->arena, &view);
-            if (rc || !view || view->services[0]->stopped || !view->services[0]->ready) continue;
-            ret[(*ret_count)++] = (struct awaited){user->service, view->services[0]->version,
-                                                   .count_only = !strcmp(view->services[0]->phase, "paused")};
-        }
-    }
-    return rc;
-}
-
 static void result_report(struct service_client *c, const VolumeJob *job) {
     restored_volumes_print(c, job);
     for (size_t i = 0; i < job->n_volumes; i++)
@@ -91,16 +71,13 @@ static void result_report(struct service_client *c, const VolumeJob *job) {
 }
 
 static int restore_run(struct restore *r) {
-    static struct awaited users[COMPOSE_FILE_SERVICES];
     struct service_client *c = &r->client;
     Conclave__PointApi__Restore body = CONCLAVE__POINT_API__RESTORE__INIT;
     const Conclave__PointApi__Changed *started = NULL;
     VolumeRow *volume = NULL;
     PointRow *point = NULL;
     VolumeJob *job = NULL;
-    size_t user_count = 0;
     int rc = source_find(r, &point, &volume);
-    if (rc == 0 && !r->new_name) rc = users_find(c, point, users, &user_count);
     if (rc) return rc;
     CHECK(point);
     if (volume && !r->from && strcmp(volume->role, point->role) != 0)
@@ -121,10 +98,7 @@ static int restore_run(struct restore *r) {
     if (job && c->o.output != OUTPUT_TABLE) print_row(&job->base);
     if (rc) return rc;
     result_report(c, job);
-    c->omits_rows = true;
-    rc = user_count ? service_wait(c, &r->waiting, users, user_count) : 0;
-    if (rc == 1) stack_report("the data was restored, but not all services that use it are ready; see conclave ps");
-    return rc;
+    return restored_users_await(c, job, r->waiting.ms);
 }
 
 static int restore_cancel(struct restore *r) {

@@ -8,6 +8,7 @@
 #include "base/err_cause.h"
 #include "cli/image/words.h"
 #include "cli/service/stack_client.h"
+#include "cli/service/wait.h"
 #include "cli/term/interrupt.h"
 
 #define POLL_MS     50
@@ -136,6 +137,50 @@ void restored_volumes_print(const struct service_client *c, const VolumeJob *job
         service_say(c, "%s on %s: restored to %.19sZ (restore point %s)", v->name, v->machine,
                     wall_text(v->data_wall_ms, time), v->point);
     }
+}
+
+static bool job_has_volume(const VolumeJob *job, const char *name) {
+    for (size_t i = 0; i < job->n_volumes; i++)
+        if (!strcmp(job->volumes[i]->name, name)) return true;
+    return false;
+}
+
+/* A volume lists its readers only while they run, and only a stack's services list their volumes. */
+static bool uses_restored_volume(const ServiceRow *service, const VolumeJob *job, const VolumeList *volumes) {
+    for (size_t i = 0; i < service->n_volumes; i++)
+        if (job_has_volume(job, service->volumes[i])) return true;
+    for (size_t i = 0; i < volumes->n_volumes; i++) {
+        const VolumeRow *v = volumes->volumes[i];
+        for (size_t k = 0; k < v->n_users; k++)
+            if (v->users[k]->exists && !strcmp(v->users[k]->service, service->name) && job_has_volume(job, v->name))
+                return true;
+    }
+    return false;
+}
+
+static bool should_run(const ServiceRow *service) {
+    bool has_ended = !strcmp(service->status, "finished") || !strcmp(service->status, "failed");
+    return service->count && !service->stopped && !has_ended && strcmp(service->status, "removing") != 0;
+}
+
+int restored_users_await(struct service_client *c, const VolumeJob *job, uint64_t wait_ms) {
+    ServiceView *all = NULL;
+    VolumeList *volumes = NULL;
+    size_t count = 0;
+    int rc = service_get(c, API(list_services, &all, .limit = SERVICE_ROWS_MAX, .role = job->role));
+    if (rc == 0) rc = volumes_get(c, &(struct volume_query){.role = job->role}, &c->arena, &volumes);
+    if (rc) return rc;
+    struct awaited *users = arena_alloc(&c->arena, (all->n_services + 1) * sizeof *users);
+    CHECK(users);
+    for (size_t i = 0; i < all->n_services; i++) {
+        const ServiceRow *s = all->services[i];
+        if (should_run(s) && s->ready < s->count && uses_restored_volume(s, job, volumes))
+            users[count++] = (struct awaited){s->name, s->version, .count_only = !strcmp(s->phase, "paused")};
+    }
+    c->omits_rows = true;
+    rc = count ? service_wait(c, &(struct waiting){.ms = wait_ms}, users, count) : 0;
+    if (rc == 1) stack_report("the data was restored, but not all services that use it are ready; see conclave ps");
+    return rc;
 }
 
 /* ---- snapshots ---- */

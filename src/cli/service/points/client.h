@@ -43,6 +43,8 @@ int snapshot_take(struct service_client *c, const struct snapshot_request *reque
 int volume_job_await(struct service_client *c, const char *id, uint64_t wait_ms, VolumeJob **ret);
 /* Prints a line for each volume of a finished restore. */
 void restored_volumes_print(const struct service_client *c, const VolumeJob *job);
+/* Waits for the services that a finished restore has restarted. Returns as service_wait does. */
+int restored_users_await(struct service_client *c, const VolumeJob *job, uint64_t wait_ms);
 
 /* Returns " --role ROLE" for a suggested command, or "" for the default role. */
 const char *role_argument(struct service_client *c, const char *role);
