@@ -194,6 +194,7 @@ def test_a_failed_snapshot_raises_an_alarm_and_stops_a_deployment(bed):
 
     bed.cli("role", "set", "small", "--limit", "disk:1")
     assert "disk limit" in bed.until("the alarm", lambda: alarms().get("VOLUME_SNAPSHOT_FAILED"))
+    assert re.search(rb'snapshot_failed{volume="mail_rows".*} 1\n', bed.api("GET", "/metrics/services").body)
     assert "--no-snapshot" in bed.up("mail", application(1), *role, status=1).stderr
     assert "mail-migrate" not in bed.must("ps")
     assert "x-backup: remove the snapshot settings" in bed.up("mail", database(), *role).stdout

@@ -251,43 +251,50 @@ static double snapshot_failed_of(const struct state *state, const struct volume 
     return volume_snapshot_error(state, v) != NULL;
 }
 
+enum gauge_scope { ALL_VOLUMES, REPLICATED_VOLUMES, PROTECTED_VOLUMES };
+
 struct gauge {
     const char *name, *help;
     double (*value)(const struct state *state, const struct volume *volume);
-    bool of_replicated;
+    enum gauge_scope scope;
 };
 
 /* Two agents may have one host name, so the number keeps the series apart. */
 static void gauge_write(struct json_writer *w, const struct view *view, const struct gauge *gauge) {
     const struct state *state = view->state;
     const struct volume *(*next)(const struct state *, uint64_t) =
-        gauge->of_replicated ? state_replicated_next : state_volume_next;
+        gauge->scope == REPLICATED_VOLUMES ? state_replicated_next : state_volume_next;
     const char *type = "gauge";
     struct buf series;
     buf_init(&series, (size_t)5 * STATE_TEXT_MAX);
     for (const struct volume *v = NULL; view_goes_on(view, w) && (v = next(state, v ? v->number : 0));) {
         const struct agent *secondary = volume_secondary(state, v);
         if (!caller_sees_role(view->caller, v->role)) continue;
+        if (gauge->scope == PROTECTED_VOLUMES && !volume_protection(state, v)) continue;
         volume_series_begin(&series, gauge->name, v->role, v->name);
         label_append(&series, ",machine", volume_machine(state, v));
-        if (gauge->of_replicated) label_append(&series, ",secondary", secondary ? secondary->hostname : "");
+        if (gauge->scope == REPLICATED_VOLUMES)
+            label_append(&series, ",secondary", secondary ? secondary->hostname : "");
         if (buf_printf(&series, ",number=\"%" PRIu64 "\"}%c", v->number, '\0')) continue;
         prometheus_put(w->out, (const char *)series.data, type, gauge->help, gauge->value(state, v));
         type = NULL;
     }
-    if (type && gauge->of_replicated) prometheus_put_head(w->out, gauge->name, type, gauge->help);
+    if (type && gauge->scope != ALL_VOLUMES) prometheus_put_head(w->out, gauge->name, type, gauge->help);
     buf_done(&series);
 }
 
 void volume_metrics_write(struct json_writer *w, const struct view *view) {
     static const struct gauge gauges[] = {
-        {"conclave_volume_bytes", "disk space used by the volume", bytes_of, false},
-        {"conclave_volume_trouble", "1 if the volume needs attention; see conclave volume show", trouble_of, false},
+        {"conclave_volume_bytes", "disk space used by the volume", bytes_of, ALL_VOLUMES},
+        {"conclave_volume_trouble", "1 if the volume needs attention; see conclave volume show", trouble_of,
+         ALL_VOLUMES},
         {"conclave_volume_snapshot_failed", "1 if the last snapshot of a volume with x-backup has failed",
-         snapshot_failed_of, false},
-        {"conclave_replicated_size_bytes", "configured size (x-size) of a replicated volume", size_of, true},
-        {"conclave_replicated_current", "1 if the secondary replica is up to date", current_of, true},
-        {"conclave_replicated_synced_ratio", "resync progress; 1 when the secondary is up to date", synced_of, true},
+         snapshot_failed_of, PROTECTED_VOLUMES},
+        {"conclave_replicated_size_bytes", "configured size (x-size) of a replicated volume", size_of,
+         REPLICATED_VOLUMES},
+        {"conclave_replicated_current", "1 if the secondary replica is up to date", current_of, REPLICATED_VOLUMES},
+        {"conclave_replicated_synced_ratio", "resync progress; 1 when the secondary is up to date", synced_of,
+         REPLICATED_VOLUMES},
     };
     for (size_t i = 0; i < sizeof gauges / sizeof *gauges; i++)
         gauge_write(w, view, &gauges[i]);
