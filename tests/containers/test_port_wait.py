@@ -84,15 +84,18 @@ def test_a_new_version_waits_for_the_port(bed, source):
 def test_a_migration_that_runs_again_waits_for_the_port(bed):
     flags = write(bed, "again", {"expose": [8000], "command": GATED})
     services = json.loads(flags[3].read_text())["services"]
-    services["migrate"] = services["web"] | {"command": "wget -q -O /dev/null http://db:8000/"}
+    services["migrate"] = services["web"] | {"command": "wget -q -O /dev/null http://db:8000/large"}
     services["web"]["depends_on"] = {"migrate": {"condition": "service_completed_successfully"}}
     flags[3].write_text(json.dumps({"services": services}))
-    for command in ("up", "-d"), ("start",):
-        process = bed.spawn("compose", *flags, *command)
-        assert any("port 8000" in line for line in process.stdout)
-        bed.shell("again-db", "touch /tmp/go")
-        finish(process)
-        bed.cli("compose", *flags, "stop")
+    bed.cli("up", "-d", *flags)
+    until("the database runs", lambda: bed.copies("again-db"))
+    bed.shell("again-db", "touch /tmp/go")
+    until("the site runs", lambda: bed.copies("again-web"))
+    bed.cli("compose", *flags, "stop")
+    start = bed.spawn("compose", *flags, "start")
+    assert any("port 8000" in line for line in start.stderr)
+    bed.shell("again-db", "touch /tmp/go")
+    finish(start)
 
 
 def test_a_dependency_that_fails_during_the_wait_blocks_nothing(bed):

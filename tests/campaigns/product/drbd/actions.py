@@ -113,6 +113,7 @@ def move(project: Project, rng: Random) -> bool:
     if not targets:
         return False
     target = rng.choice(targets)
+    project.remove_old_directories()
     outcome = project.run(f"volume move --role {project.role} {database.volume} {target}")
     if project.is_strict and project.volume(database).get("machine") != target:
         raise Violation("success", "a moved volume is not on its target", f"{outcome} {project.volume(database)}")

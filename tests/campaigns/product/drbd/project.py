@@ -138,6 +138,12 @@ class Project:
 
         self.trial.eventually(remove)
 
+    def remove_old_directories(self) -> None:
+        """docs/VOLUMES.md#move-a-volume: the directory that a move left behind keeps the volume off that machine."""
+        for row in self.trial.get(f"volumes?role={self.role}").get("volumes", []):
+            if row["state"] == "moved" and not row["current"]:
+                self.attempt(f"volume rm --role {self.role} --machine {row['machine']} {row['name']}")
+
     def volume(self, database: Database) -> Any:
         rows = self.trial.get(f"volumes?name={database.volume}").get("volumes", [])
         return next((row for row in rows if row["current"]), {})
@@ -165,6 +171,8 @@ class Project:
     def check_volumes(self) -> None:
         expected = None if self.wanted.storage == "local" else "current"
         for row in map(self.volume, self.databases):
+            if "conflicting directory" in row.get("reason", ""):
+                self.remove_old_directories()
             if row.get("state") != "kept" or row.get("replication", {}).get("state") != expected:
                 raise Violation("success", "a volume does not reach its declared state", f"{self.wanted} {row}")
         for service in self.services:
