@@ -302,11 +302,14 @@ static void deleted_volumes_note(struct draft *d, const struct restore_item *ite
 }
 
 static void kept_volumes_note(struct draft *d, const struct restore_item *item) {
-    const char *name;
-    for (size_t at = 0; d->with_data && (name = written_next(item->target, &at));)
-        if (!name_set_find(&d->reverted, name) && !data_plan_covers(d->state, &d->plan->data, d->stack->role, name))
-            note_add(d, "volume %s of %s has no usable snapshot from that time, so its data is not rolled back", name,
-                     item->name);
+    const char *name, *role = d->stack->role;
+    for (size_t at = 0; d->with_data && (name = written_next(item->target, &at));) {
+        bool is_storage = at > item->target->policy.mount_count;
+        if (!is_storage && !state_family(d->state, role, name)) continue; /* it has no data */
+        if (name_set_find(&d->reverted, name) || data_plan_covers(d->state, &d->plan->data, role, name)) continue;
+        note_add(d, "volume %s of %s has no usable snapshot from that time, so its data is not rolled back", name,
+                 item->name);
+    }
 }
 
 static void snapshots_plan(struct draft *d) {
