@@ -44,6 +44,8 @@ class Trial:
         self._await_tick()
         self._original = self._write(VOLUME)
         (self._witness / "starts").write_text("")
+        # The next start would drop this note, and so change the number of steps.
+        (self._directory(f".{VOLUME}") / "blank").unlink()
         bed.cli("volume", "snapshot", VOLUME)
         [self._snapshot] = self._points(VOLUME)
         bed.cli("volume", "restore", VOLUME, "--as", "spare")
@@ -123,6 +125,7 @@ class Trial:
     def run(self, operation: str, fault: str, wanted: Callable[[str], bool]) -> bool:
         """Injects the fault at the wanted step. Returns false if the operation ended without reaching it."""
         volume = "spare" if operation == "removal" else VOLUME
+        self._await_cleanup()
         word, known = self._write(volume), self._points(volume)
         words = {
             "snapshot": ("snapshot", volume, "--max-pause", f"{MAX_PAUSE_S}s"),
@@ -146,11 +149,14 @@ class Trial:
         self._retry("volume", "rm", "--purge", volume, "--point", point)
         return self.interrupted
 
-    def check_cleanup(self) -> None:
-        """Only the first snapshot remains, and no process has crashed."""
+    def _await_cleanup(self) -> None:
+        """Only the first snapshot remains, so every later step belongs to the next operation."""
         entries = self._directory(".@points")
         until("no other entry is left", lambda: [entry.name for entry in entries.iterdir()] == [self._snapshot])
         until("all is deleted", lambda: not list(entries.parent.glob("..?*")))
+
+    def check_cleanup(self) -> None:
+        self._await_cleanup()
         assert self._saved(VOLUME, self._snapshot)[0] == {self._original}
         for node in self.bed.masters + self.bed.agents:
             assert not CRASH.findall(node.log.read_text(errors="replace"))
