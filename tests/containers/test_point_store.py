@@ -101,6 +101,19 @@ def test_a_restore_without_space_or_from_a_damaged_snapshot_stops_nothing(bed):
     purge(bed, "rows", "--point", point)
 
 
+def test_nothing_reads_a_half_restored_volume_until_it_is_restored_again(bed):
+    point = snapshot(bed, "rows")
+    (directory(bed, ".rows") / "restoring").touch()
+    refusal = "a restore of the volume has not finished"
+    assert refusal in bed.text("volume", "save", "rows", bed.where / "out.tar", "--live", status=1)
+    bed.cli("task", "kill", bed.copies("shop-db")[0]["task"])
+    until("the next copy is refused", lambda: refusal in bed.agents[0].log.read_text())
+    bed.cli("volume", "restore", "rows", "--from", point)
+    bed.shell("shop-db", "test -s /data/word")
+    for one in points(bed, "rows"):
+        purge(bed, "rows", "--point", one["id"])
+
+
 def test_a_removed_volume_comes_back_without_space_for_a_copy(bed):
     load(bed, "large", 30)
     inode = directory(bed, "large").stat().st_ino

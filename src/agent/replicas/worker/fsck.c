@@ -20,7 +20,9 @@ static const char *device_path(const struct worker *w) {
 static bool trial_mount(const struct worker *w, bool *ret_has_data) {
     struct volume_place inner;
     if (replica_namespace_enter(NULL) || replica_mount(w->place.run, &inner, NULL)) return false;
-    *ret_has_data = faccessat(inner.work_fd, REPLICA_DATA, F_OK, 0) == 0;
+    /* An interrupted restore may have deleted the directory, and needs the device open to finish. */
+    *ret_has_data = faccessat(inner.work_fd, REPLICA_DATA, F_OK, 0) == 0 ||
+                    faccessat(inner.work_fd, REPLICA_NOTES "/" NOTE_RESTORING, F_OK, 0) == 0;
     (void)close(inner.work_fd);
     return umount(text_of("%s/" REPLICA_MOUNT, w->place.run)) == 0;
 }
