@@ -79,10 +79,11 @@ static void save(struct volumes *v, struct volume *volume, const struct http_req
     else if (!side.serves && !volume_has_directory(&volume->state))
         http_reply_format(x, 404, "%s does not store the volume %s: see `conclave volume show`", host, volume->name);
     else if (!live && (volume->writers || (!volume->users && volume_in_use(volume))))
-        http_reply_format(x, 409,
-                          "A task is writing to the volume %.40s on %.40s. Pass --snapshot, or run `conclave stop "
-                          "NAME` first, or pass --live to save anyway; a database may be unable to open files saved while in use",
-                          volume->name, host);
+        http_reply_format(
+            x, 409,
+            "A task is writing to the volume %.40s on %.40s. Pass --snapshot, or run `conclave stop "
+            "NAME` first, or pass --live to save anyway; a database may be unable to open files saved while in use",
+            volume->name, host);
     else
         sender_start(v, volume, x, live, NULL);
 }
