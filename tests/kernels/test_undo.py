@@ -32,14 +32,19 @@ def bed(tmp_path):
         yield made
 
 
-def up(bed, replicated):
+def up(bed, replicated, migration=""):
     """Each start of the service reports the files that it finds."""
     script = f"{READ.replace('$', '$$')} >>{bed.where}/starts; exec sleep infinity"
     db = {"command": ["sh", "-c", script], "user": "root", "network_mode": "host", "restart": "always"}
     db |= {"volumes": ["rows:/mnt"], "stop_signal": "SIGKILL"}
     db |= {"deploy": {"update_config": {"x-deadline": f"{2 * PATIENCE_S}s", "monitor": "0s"}}}
     keys = {"x-replicated": True, "x-size": "64M"} if replicated else {"x-replicated": False}
-    bed.up("app", {"services": {"db": db}, "volumes": {"rows": keys}}, timeout=4 * PATIENCE_S)
+    file = {"services": {"db": db}, "volumes": {"rows": keys}}
+    if migration:
+        file["x-backup"] = True
+        file["services"]["migrate"] = db | {"command": ["sh", "-c", migration], "restart": "no"}
+        db["depends_on"] = {"migrate": {"condition": "service_completed_successfully"}}
+    bed.up("app", file, timeout=4 * PATIENCE_S)
 
 
 def sides(bed, name=VOLUME):
@@ -128,6 +133,24 @@ def test_failovers_and_conversions(bed):
     bed.cli("volume", "rm", "--purge", VOLUME)
     files = f"find {first.work_dir}/volumes {first.work_dir}/replicas -type f ! -name .locks"
     until("the purge has deleted all files", lambda: not first.run(files) + second.run(files))
+
+
+def test_a_rollback_with_data_and_a_removal_are_undone(bed):
+    """A light version of the shop's test, with plain files for a database."""
+    up(bed, replicated=True, migration="true")
+    primary, secondary = sides(bed)
+    write(bed, "old")
+    up(bed, replicated=True, migration="cd /mnt; echo new | tee a b sub/c")
+    for word in "old", "new":
+        say(bed.text("stack", "rollback", "app", "--with-data"))
+        expect(bed, word, primary)
+
+    write(bed, "last")
+    say(bed.text("compose", "-p", "app", "-f", bed.stack_file("app"), "down", "-v", "--yes"))
+    until("only the primary keeps its image", lambda: not secondary.run(f"find {secondary.work_dir}/replicas -type f"))
+    say(bed.text("stack", "rollback", "app"))
+    expect(bed, "last", primary)
+    assert sides(bed) == (primary, secondary)
 
 
 @pytest.fixture

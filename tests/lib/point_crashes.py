@@ -147,6 +147,8 @@ class Trial:
         for start in (self._witness / "starts").read_text().splitlines():
             assert start.split() == [start[:8]] * len(FILES), f"a task has started on mixed data: {start}"
         self._retry("volume", "rm", "--purge", volume, "--point", point)
+        if fault == "power" and operation != "restore":
+            self.bed.cli("restart", "shop-db")  # Otherwise, each reboot would double the restart delay.
         return self.interrupted
 
     def _await_cleanup(self) -> None:
