@@ -22,7 +22,8 @@ def bed():
 
 def database(**top: object) -> dict:
     health = {"test": "true", "interval": "300ms"}  # A copy is not ready as soon as it starts.
-    return {"services": {"db": SERVER | {"volumes": ["rows:/data"], "healthcheck": health}}, "volumes": {"rows": {}}} | top
+    service = SERVER | {"volumes": ["rows:/data"], "healthcheck": health}
+    return {"services": {"db": service}, "volumes": {"rows": {}}} | top
 
 
 def application(release: int, migration: str = "true", backup: object = True) -> dict:

@@ -70,7 +70,9 @@ const COLUMNS = {
  */
 export function PointCard({ query }) {
   const [limit, setLimit] = useState(ROWS);
-  const { points = [], left_out: more = 0 } = useRead('restore-points', { ...query, limit }).data ?? {};
+  /** @type {{data?: {points: Point[], left_out: number}}} */
+  const { data } = useRead('restore-points', { ...query, limit });
+  const points = data?.points ?? [], more = data?.left_out ?? 0;
   return points.length > 0 && html`
     <${Card} title="Restore points">
       <${Table} rows=${points} columns=${COLUMNS} />
