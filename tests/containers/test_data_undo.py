@@ -97,6 +97,7 @@ def test_a_migration_and_a_removal_are_undone(bed):
 
     removal = bed.cli("compose", "down", "-v", "--yes", cwd=directory)
     assert "shop_rows on a1: deleted\n" in removal.stderr and "shop_rows" not in bed.must("volume", "ls")
+    assert "shop_rows starts without its earlier data" in bed.up("shop", bad, "--plan").stderr
     bed.cli(*advice(removal.stderr, "to bring back the stack"), cwd=directory)
     assert state(bed, "shop") == ("orders\ndropped", "2")
 
@@ -159,6 +160,25 @@ def test_only_a_purge_or_a_disabled_trash_deletes_data(bed):
     removal = bed.cli("volume", "rm", "notes")
     bed.cli("config", "set", "trash_keep_ms", 7 * 86_400_000)
     assert "does not go to the trash" in removal.stderr and points(bed, "notes") == []
+
+
+def test_an_outdated_directory_is_restored_only_by_its_id(bed):
+    load(bed, "draft")
+    bed.cli("volume", "abandon", "draft")
+    bed.cli("volume", "rm", "draft")
+    assert [point["cause"] for point in points(bed, "draft")] == ["leftover"]
+    assert "--from" in bed.cli("volume", "restore", "draft", status=1).stderr
+
+
+def test_run_warns_if_local_edits_reach_a_deployed_service(bed):
+    directory = bed.stack_file("tools").parent
+    (directory / "sql").mkdir()
+    (directory / "sql/script").write_text("deployed")
+    bed.up("tools", {"services": {"job": QUICK | {"volumes": ["./sql:/sql"], "deploy": {"replicas": 0}}}})
+    run = "compose", "--dry-run", "run", "job", "true"
+    assert "sees them too" not in bed.cli(*run, cwd=directory).stderr
+    (directory / "sql/script").write_text("draft")
+    assert "the deployed service job sees them too" in bed.cli(*run, cwd=directory).stderr
 
 
 def test_restore_points_need_the_permissions_of_their_volume(bed):

@@ -184,6 +184,12 @@ def import_volume(api, agent):
     api("importVolume", archive[:512], expect=202, name="partial", agent=agent["id"], load=2, offset=0)
     api("cancelVolumeImport", expect=204, name="partial", agent=agent["id"], load=2)
     [volume] = api.wait("listVolumes", lambda found: found["volumes"], name="restored")["volumes"]
+    job = api("createVolumeSnapshot", {"volumes": [volume["number"]]})["job"]
+    point = api.wait("getVolumeJob", lambda found: found["state"] == "done", job=job)["volumes"][0]["point"]
+    api.wait("getVolumeJob", lambda found: found["state"] == "done", job=api("restoreVolume", {}, point=point)["job"])
+    api("listRestorePoints")
+    api("deleteRestorePoint", point=point)
+    api("setVolumeProtections", {"protections": [{"volume": "restored", "enabled": True, "keep": 2}]})
     api("deleteVolume", number=volume["number"])
     api("deleteUnknownReplica", expect=404, replica="none")
 

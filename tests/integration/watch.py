@@ -31,6 +31,7 @@ SERIES = [
     ("conclave_election_duration_seconds_count", "1x20", "0+1x20", "ConclaveElections"),
     ("conclave_tls_expires_seconds", "9000000x20", "3600x20", "ConclaveCertificateEnds"),
     ('conclave_service_trouble{service="web"}', "0x20", "1x20", "ConclaveServiceInTrouble"),
+    ('conclave_volume_snapshot_failed{volume="rows"}', "0x20", "1x20", "ConclaveSnapshotFails"),
     ("conclave_disk_free_bytes", "900x20", "150x20", "ConclaveDiskFills"),
     ("conclave_disk_reserve_bytes", "100x20", None, None),
 ]
@@ -100,6 +101,7 @@ class Watch:
         services = metrics(self._leader.host, "/metrics/services")
         check('conclave_service_trouble{service="web"' in services, services)
         told = set(re.findall(r"^(conclave_\w+)", metrics(self._leader.host) + services + metrics(self._agent), re.MULTILINE))
+        told |= set(re.findall(r"^# TYPE (conclave_volume_\w+)", services, re.MULTILINE))  # This cluster has no volume.
         asked = {name for line in re.findall("expr: (.*)", ALERTS.read_text()) + QUERIES for name in re.findall(r"conclave_\w+", line)}
         without = {name for name in asked if name.endswith("tls_expires_seconds")} if not self._cluster.certificates else set()
         check(len(asked) > len(without) and asked - without <= told, f"alerts ask for {asked - without - told}, which nobody tells")

@@ -28,14 +28,15 @@ static size_t written_volume_find(const Spec *spec, const SecretUse *use) {
     return spec->n_volumes;
 }
 
-/* Returns the key of a running service that writes to the volume and has another version of its files, or NULL. */
-static const char *outdated_writer(struct deployed_services all, const SecretUse *use) {
+/* Returns the key of a service that writes to the volume and has another version of its files, or NULL. */
+static const char *outdated_writer(struct deployed_services all, const SecretUse *use, bool only_running) {
     for (size_t i = 0; i < all.count; i++) {
         const Spec *spec = service_wanted(all.items[i].view).spec;
         for (size_t k = 0; k < spec->n_configs; k++) {
             const SecretUse *other = spec->configs[k];
             if (strcmp(other->name, use->name) != 0 || other->version == use->version) continue;
-            if (written_volume_find(spec, other) < spec->n_volumes && service_is_active(all.items[i].view))
+            if (written_volume_find(spec, other) < spec->n_volumes &&
+                (!only_running || service_is_active(all.items[i].view)))
                 return all.items[i].key;
         }
     }
@@ -63,7 +64,7 @@ static bool has_mount_below(const Spec *spec, const char *directory) {
     return found;
 }
 
-int local_edits_mount(struct compose *c, const struct values_plan *plan, Spec *spec) {
+int local_edits_mount(struct compose *c, const struct values_plan *plan, bool write, Spec *spec) {
     struct deployed_services all = {0};
     for (size_t i = 0; i < spec->n_configs; i++) {
         SecretUse *use = spec->configs[i];
@@ -73,7 +74,12 @@ int local_edits_mount(struct compose *c, const struct values_plan *plan, Spec *s
         int rc =
             all.items ? 0 : compose_deployed(c, (struct stack_texts){0}, DEPLOYED_ORPHANS | DEPLOYED_DISABLED, &all);
         if (rc) return rc;
-        const char *writer = outdated_writer(all, use);
+        const char *writer = write ? NULL : outdated_writer(all, use, true);
+        const char *affected = writer ? NULL : outdated_writer(all, use, false);
+        if (affected)
+            service_warn("your changes to %s are copied into volume %s, so the deployed service %s sees them too, even "
+                         "after a rollback; to prevent that, mount it with :ro",
+                         value->source, value->name, affected);
         if (!writer) continue;
         if (value->nested || has_mount_below(spec, use->target)) {
             service_warn("the command does not see your changes to %s, because %s is using the deployed files; run "

@@ -207,7 +207,7 @@ static int service_prepare(struct compose_run *r, struct compose_service *servic
     if (rc == 0) rc = image_builds_run(client, &r->images, &service, 1);
     if (rc == 0) rc = values_plan(client, values, &project->stack, service, deployed);
     r->job.writable_mounts = stack_run_writable_mounts(service->spec);
-    if (rc == 0 && !r->job.write) rc = local_edits_mount(&r->c, values, service->spec);
+    if (rc == 0) rc = local_edits_mount(&r->c, values, r->job.write, service->spec);
     if (rc || r->c.dry_run) return rc;
     buf_init(&changes, COMPOSE_FILE_MAX);
     (void)service_compare(client, service, deployed, &changes);

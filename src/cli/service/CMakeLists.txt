@@ -1,3 +1,3 @@
 conclave_directory(conclave_cli_service LIBS conclave_wire_secrets conclave_cli_output conclave_cli_image conclave_compose conclave_marathon conclave_proxy
   conclave_core)
-target_sources(conclave_cli_service PRIVATE points/client.c points/protection.c)
+target_sources(conclave_cli_service PRIVATE points/client.c points/protection.c points/trash_notes.c)

@@ -53,7 +53,7 @@ static const char *trash_newest(struct service_client *c, const VolumeRow *v) {
     if (points_get(c, &(struct volume_query){.name = v->name, .role = v->role}, &c->arena, &list)) return NULL;
     for (size_t i = 0; i < list->n_points; i++) {
         const PointRow *point = list->points[i];
-        if (!strcmp(point->cause, "removal") && !strcmp(point->machine, v->machine)) return point->id;
+        if (!strcmp(point->kind, "trash") && !strcmp(point->machine, v->machine)) return point->id;
     }
     return "";
 }

@@ -14,21 +14,22 @@ struct restore {
     bool cancel, force;
 };
 
-/* The data that a restore has replaced is the default only if there is nothing else, so that repeating the command does
- * not undo it. A point that is damaged or unreachable is not skipped, because the user must choose older data. */
+/* The default is never the leftover of a move or conversion, whose data is outdated, or the data that a restore has
+ * replaced, so that repeating the command does not undo it. A point that is damaged or unreachable is not skipped,
+ * because only the user can decide to use older data. */
 static int default_find(struct service_client *c, const struct volume_query *q, PointRow **ret) {
     PointList *list = NULL;
     int rc = points_of_volume(c, q, &list);
-    *ret = NULL;
-    for (size_t i = 0; rc == 0 && i < list->n_points; i++) {
-        PointRow *point = list->points[i];
-        bool is_replaced = !strcmp(point->kind, "replaced");
-        if (!strcmp(point->state, "removing") || (is_replaced && *ret)) continue;
-        *ret = point;
-        if (!is_replaced) break;
+    if (rc) return rc;
+    for (size_t i = 0; i < list->n_points; i++) {
+        const PointRow *point = *ret = list->points[i];
+        if (!strcmp(point->state, "removing") || !strcmp(point->cause, "export")) continue;
+        if (!strcmp(point->kind, "snapshot") || !strcmp(point->cause, "removal")) return 0;
     }
-    if (rc || *ret) return rc;
-    return err_set(&c->err, ERR_NOT_FOUND, "the restore points of %.60s are being deleted", q->name);
+    return err_set(&c->err, ERR_NOT_FOUND,
+                   "%.60s has no snapshot, and its latest data is not in the trash; to restore other data, pass --from "
+                   "with an ID from conclave volume history",
+                   q->name);
 }
 
 /* Finds the restore point, and the volume that it replaces. *ret_volume is NULL if there is none, or if the masters

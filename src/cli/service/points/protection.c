@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "cli/service/note_filter.h"
 #include "cli/service/points/client.h"
+#include "cli/service/points/trash_notes.h"
 #include "cli/service/stack_client.h"
 #include "scheduler/state/points/protections.h"
 #include "services/spec/spec_order.h"
@@ -291,6 +292,7 @@ int protection_plan_make(struct project *p, struct planned_services services, bo
         ret->roles = plan;
         settings_plan(p, plan);
         rc = snapshot_plan(p, services, no_snapshot, plan);
+        if (rc == 0) rc = trash_notes_print(c, services, role);
         if (rc) return rc;
         ret->takes_snapshot |= plan->snapshot.count > 0;
     }

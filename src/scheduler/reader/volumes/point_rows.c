@@ -34,6 +34,8 @@ static const char *cause_word(const struct point *point) {
                                         [POINT_CAUSE(REMOVAL)] = "removal",
                                         [POINT_CAUSE(CONVERSION)] = "conversion",
                                         [POINT_CAUSE(RESTORE)] = "restore"};
+    /* Only current data has an origin. Other directories may be much older than the time of their removal. */
+    if (point->cause == POINT_CAUSE(REMOVAL) && !point->has_origin) return "leftover";
     return words[point->cause < ARRAY_SIZE(words) ? point->cause : 0];
 }
 
