@@ -22,6 +22,9 @@ if [[ ${1:-} == restore-points ]]; then
     exec bash tools/dev/fixed_path.sh env PYTHONPATH=tests/lib /usr/bin/python3 -B \
         tests/campaigns/restore_points.py "${@:2}"
 fi
+if [[ ${1:-} == snapshots ]]; then
+    exec bash tools/dev/fixed_path.sh /usr/bin/python3 -B tests/campaigns/snapshots/consistency.py "${@:2}"
+fi
 if [[ ${1:-} == resends ]]; then # its arguments are those of pytest
     bash tools/dev/deps.sh containers
     exec bash tools/dev/fixed_path.sh env PYTHONPATH=tests/lib /usr/bin/python3 -B \

@@ -8,10 +8,15 @@ case $1 in
 test) runner=(tools/suite/main.py) ;;
 costs) runner=(tools/suite/show_costs.py) ;;
 sim | flaky) runner=("tools/dev/$1.py") ;;
-bench | calls | differential | scale) runner=("tests/$1/$1.py") ;;
+bench)
+    runner=(tests/bench/bench.py)
+    [[ ${2:-} != pause ]] || runner=(tests/bench/pause.py)
+    ;;
+calls | differential | scale) runner=("tests/$1/$1.py") ;;
 campaign)
     runner=(tests/campaigns/campaign.py)
     [[ ${2:-} != product ]] || runner=(tests/campaigns/product/main.py)
+    [[ ${2:-} != snapshots ]] || runner=(tests/campaigns/snapshots/consistency.py)
     ;;
 frameworks) runner=(examples/run.py) ;;
 replay) exec bash tools/dev/replay.sh --help ;;

@@ -55,6 +55,7 @@ Fault injection and fuzzing:
   ./dev campaign product      run random commands of several users under faults (seeded and resumable; see --help)
   ./dev campaign restore-points
                               interrupt a snapshot, a restore and a removal at every step (resumable; see --help)
+  ./dev campaign snapshots    check snapshots of databases under writes, on ext4 and XFS (resumable; see --help)
   ./dev campaign convert      convert clusters created by release 5b80e55 and compare every record
   ./dev fuzz [SECONDS]        build the fuzz targets and run each for SECONDS (default: 60)
   ./dev calls [ARG...]        send 1,000,000 generated calls to a cluster under ASan and UBSan (resumable)
@@ -105,6 +106,7 @@ Applications and compatibility:
 
 Benchmarks:
   ./dev bench NAME [--json]   run a benchmark, such as commit, failover, snapshot, catchup, soak, page, volume or logs
+  ./dev bench pause           measure how long a volume snapshot pauses its writers
   ./dev bench nomad           compare startup time, memory usage and failover with Nomad
   ./dev bench swarm           compare startup time, memory usage, updates and power cuts with Docker Swarm
   ./dev bench headline        measure the five results in the README (about eight minutes)

@@ -1,0 +1,1 @@
+conclave_fuzzer(fuzz_point_manifest SOURCES fuzz_point_manifest.c LIBS conclave_copier_core)

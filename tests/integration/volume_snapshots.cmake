@@ -1,0 +1,1 @@
+conclave_pytest(test_volume_snapshots test_volume_snapshots.py 600)

@@ -1,0 +1,1 @@
+conclave_test(test_volume_mirror SOURCES test_volume_mirror.c LIBS conclave_copier_core)
