@@ -133,6 +133,7 @@ static void space_add(void *ctx, const struct stat *st) {
 
 /* Requests all the space at once, so that a snapshot that cannot fit does not evict older ones first. */
 static int space_request(const struct capture *c, struct err *err) {
+    char notice[DISK_NOTICE_BYTES];
     struct space_estimate needed = {0};
     int fd = c->sources->point_fd;
     for (const struct source *s = c->sources; s < c->sources_end; s++) {
@@ -147,8 +148,8 @@ static int space_request(const struct capture *c, struct err *err) {
     return err_with_cause(err, ERR_CAUSE_DISK_FULL,
                           err_set(err, ERR_LIMIT,
                                   "the snapshot needs %" PRIu64 " MB and a reserve of %" PRIu64 " MB, but only %" PRIu64
-                                  " MB are free",
-                                  needed.bytes >> 20, room.reserve >> 20, room.bytes >> 20));
+                                  " MB are free%s",
+                                  needed.bytes >> 20, room.reserve >> 20, room.bytes >> 20, disk_notice_get(COPIER_FD_CACHE, notice)));
 }
 
 /* ---- passes ---- */
