@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The tasks that write a volume, as a snapshot sees them: their freezer groups, and the time for which they were paused.
- */
+ * The tasks that write a volume, as a snapshot sees them: their freezer groups, and their pauses. */
 #ifndef CONCLAVE_AGENT_VOLUMES_WRITERS_H
 #define CONCLAVE_AGENT_VOLUMES_WRITERS_H
 

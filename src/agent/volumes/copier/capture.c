@@ -145,11 +145,11 @@ static int space_request(const struct capture *c, struct err *err) {
     }
     const struct disk_room room = disk_room_of(fd);
     if (disk_space_await(COPIER_FD_CACHE, fd, room.reserve + needed.bytes, DISK_REQUIRED)) return 0;
-    return err_with_cause(err, ERR_CAUSE_DISK_FULL,
-                          err_set(err, ERR_LIMIT,
-                                  "the snapshot needs %" PRIu64 " MB and a reserve of %" PRIu64 " MB, but only %" PRIu64
-                                  " MB are free%s",
-                                  needed.bytes >> 20, room.reserve >> 20, room.bytes >> 20, disk_notice_get(COPIER_FD_CACHE, notice)));
+    return err_with_cause(
+        err, ERR_CAUSE_DISK_FULL,
+        err_set(err, ERR_LIMIT,
+                "the snapshot needs %" PRIu64 " MB and a reserve of %" PRIu64 " MB, but only %" PRIu64 " MB are free%s",
+                needed.bytes >> 20, room.reserve >> 20, room.bytes >> 20, disk_notice_get(COPIER_FD_CACHE, notice)));
 }
 
 /* ---- passes ---- */

@@ -7,6 +7,8 @@
 #include <sched.h>
 #include <unistd.h>
 
+#include "agent/volumes/copier/wide_hash.h"
+
 #define BLOCK_BYTES  8192               /* part of the manifest format */
 #define PIECE_BYTES  (16 * BLOCK_BYTES) /* one read; it stays in the CPU cache until it has been hashed */
 #define RANGE_BLOCKS 256                /* the unit of work of a thread */
@@ -65,7 +67,7 @@ static bool block_take(const struct scan *s, struct range *r, const uint8_t *blo
     struct hash128 *known = &r->table[offset / BLOCK_BYTES % RANGE_BLOCKS];
     struct hash128 hash = {.lo = len}; /* stands for zeros that were written */
     if (memcmp(block, zeros, len) != 0) {
-        hash = hash128_of(block, len);
+        hash = wide_hash(block, len);
         const uint64_t placed[] = {htole64(hash.lo), htole64(hash.hi), htole64((uint64_t)offset)};
         r->content = hash128_add(r->content, hash128_of(placed, sizeof placed));
     } else if (s->sparse && !known->lo && !known->hi) {
@@ -134,9 +136,9 @@ static void *worker_run(void *ctx) {
 }
 
 static size_t threads_for(off_t size) {
-    cpu_set_t cpus;
-    if (size <= 2 * RANGE_BYTES || sched_getaffinity(0, sizeof cpus, &cpus) != 0) return 1;
-    return at_most(CPU_COUNT(&cpus), THREADS_MAX);
+    cpu_set_t allowed;
+    if (size <= 2 * RANGE_BYTES || sched_getaffinity(0, sizeof allowed, &allowed) != 0) return 1;
+    return at_most(CPU_COUNT(&allowed), THREADS_MAX);
 }
 
 static int file_scan(const struct open_file *from, int to_fd, int table_fd, struct hash128 *ret) {
