@@ -18,6 +18,7 @@
 
 #include "agent/common/cgroup_base.h"
 #include "agent/common/cgroup_spares.h"
+#include "agent/common/freezer.h"
 #include "base/text_file.h"
 
 #define REMOVE_ROUNDS    500
@@ -319,10 +320,11 @@ void cgroup_retire(struct cgroup *c, const struct spec *spec) {
     }
 }
 
-void cgroup_leave(const struct cgroup *c) {
-    for (size_t i = 0; i < c->n; i++) {
+void cgroup_leave(const struct spec *spec) {
+    for (size_t i = 0; i < spec->cgroup_n; i++) {
+        const char *colon = strchr(spec->cgroups[i], ':');
         char base[CGROUP_PATH_MAX];
-        (void)snprintf(base, sizeof base, "%s", c->part[i].dir);
+        (void)snprintf(base, sizeof base, "%s", colon ? colon + 1 : "");
         char *slash = strrchr(base, '/');
         if (!slash) continue;
         *slash = '\0';
@@ -396,6 +398,7 @@ static int v2_limit(const struct cgroup *c, const struct spec *spec, struct err 
 /* Takes one entry of the spec's list. On version 2 they all name one directory. */
 static void part_add(struct cgroup *c, const char *entry) {
     size_t len = strcspn(entry, ":");
+    if (strncmp(entry, FREEZER_UNUSED ":", len + 1) == 0) return;
     if (!entry[len] || len >= sizeof c->part[0].controller || strlen(entry + len + 1) >= sizeof c->part[0].dir) return;
     for (int i = 0; i < CGROUP_CONTROLLERS; i++)
         if (strlen(cgroup_controller_names[i]) == len && memcmp(entry, cgroup_controller_names[i], len) == 0)

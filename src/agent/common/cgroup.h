@@ -4,7 +4,7 @@
  * task (containment.h). Each controller is used by itself, and tasks run without the limits of one that is missing. A
  * limit that a controller refuses fails the launch.
  *
- *   v1: one directory each under memory, cpu and pids, where mounted and writable
+ *   v1: one directory each under memory, cpu and pids, where mounted and writable; see also freezer.h
  *   v2: one directory under the unified mount, with memory.events
  *
  * Memory has a hard limit for all tasks together, and usually one for each: its mem, but at least 32 MB. Swap counts
@@ -125,7 +125,7 @@ bool cgroup_forks_refused(const struct cgroup *c);
 void cgroup_retire(struct cgroup *c, const struct spec *spec);
 
 /* Removes the parent group if it is unused (cgroup_base.h). The shim calls it after removing the task's group. */
-void cgroup_leave(const struct cgroup *c);
+void cgroup_leave(const struct spec *spec);
 
 /* Removes one group with those below: a task may have made some, as a container runtime does. Waits a second at most
  * for processes that are dying. */

@@ -8,6 +8,8 @@
 #include "agent/common/spec.h"
 
 #define FREEZER_CONTROLLER "freezer"
+/* Replaces that name in the spec of other tasks. They get no group, but the last shim must still remove the parent. */
+#define FREEZER_UNUSED "freezer-unused"
 
 enum freezer_state { FREEZER_THAWED /* or the group does not exist */, FREEZER_FREEZING, FREEZER_FROZEN };
 

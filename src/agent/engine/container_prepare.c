@@ -97,9 +97,10 @@ static void cgroups_name(struct preparation *p) {
     p->host.cgroups = p->cgroups;
     p->host.cgroup_n = 0;
     p->host.pids = host->pids;
-    for (size_t i = 0; i < host->n; i++)
-        if (strcmp(host->base[i].controller, FREEZER_CONTROLLER) != 0 || writes_named_volume(p->task->info))
-            cgroup_name(p, host->base[i].controller, host->base[i].dir);
+    for (size_t i = 0; i < host->n; i++) {
+        bool unused = !strcmp(host->base[i].controller, FREEZER_CONTROLLER) && !writes_named_volume(p->task->info);
+        cgroup_name(p, unused ? FREEZER_UNUSED : host->base[i].controller, host->base[i].dir);
+    }
     for (int i = 0; host->version == 2 && i < CGROUP_CONTROLLERS; i++)
         if (host->use[i] == CGROUP_USED) cgroup_name(p, cgroup_controller_names[i], host->base[0].dir);
 }

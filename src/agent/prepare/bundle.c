@@ -108,7 +108,8 @@ static void groups_add(const struct job *job, json_t *list) {
     for (size_t i = 0; i < job->order->n_cgroups; i++) {
         char *directory = text_of("%s", job->order->cgroups[i]);
         const char *controller = strsep(&directory, ":");
-        if (directory && strcmp(controller, FREEZER_CONTROLLER) != 0) group_add(list, directory, controller);
+        if (!strcmp(controller, FREEZER_CONTROLLER) || !strcmp(controller, FREEZER_UNUSED)) continue;
+        if (directory) group_add(list, directory, controller);
         if (strcmp(controller, "cpu") == 0) cpu_group = directory;
     }
     companion_add(list, "cpuacct", cpu_group);

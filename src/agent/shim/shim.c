@@ -687,6 +687,6 @@ int shim_main(int argc, char **argv) {
     s.record.lapsed = s.lapsed && s.record.kind != EXIT_STATUS;    /* or it had exited by itself a moment before */
     if (!s.init || s.record.oom || *s.record.text) spec.spare = 0; /* The text names any limit that the task has met. */
     cgroup_retire(&s.group, &spec);
-    cgroup_leave(&s.group);
+    cgroup_leave(&spec);
     return record_write(&s);
 }
