@@ -85,7 +85,9 @@ def load(name: str, sockets: Path) -> Iterator[None]:
 def copier_peak_kb(agent: int) -> int:
     for child in Path(f"/proc/{agent}/task/{agent}/children").read_text().split():
         with contextlib.suppress(OSError):
-            if found := re.match(r"(?s)Name:\sconclave-copy.*VmHWM:\s*(\d+)", Path(f"/proc/{child}/status").read_text()):
+            if found := re.match(
+                r"(?s)Name:\sconclave-copy.*VmHWM:\s*(\d+)", Path(f"/proc/{child}/status").read_text()
+            ):
                 return int(found[1])
     return 0
 
@@ -153,7 +155,7 @@ def measure(name: str, bed: Testbed, disk: Path, sockets: Path, options: argpars
             shell(f"rm -r {disk}/work/prototype")
         with load(name, sockets):
             show("conclave", snapshot(bed))
-    bed.must("rm", "writer")
+    bed.must("down", "writer")
     until("the writer has stopped", lambda: not workloads.freezer_groups(bed))
     if options.unchanged:
         if name in DATABASES:
@@ -185,7 +187,7 @@ def main() -> None:
         stack.callback(shell, f"rm -rf {disk}/work")
         stack.enter_context(bed)
         bed.must("run", "--name", "creator", "-v", f"{VOLUME}:{MOUNT}", "--wait", "2m", "sleep 3600")
-        bed.must("rm", "creator")
+        bed.must("down", "creator")
         with lent(disk / options.data, workloads.volume_directory(bed, VOLUME)):
             measure(options.data, bed, disk, sockets, options)
 

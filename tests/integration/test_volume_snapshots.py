@@ -5,9 +5,8 @@ import contextlib
 import itertools
 import os
 import signal
-import socket
-import threading
 
+import crash_points
 import pytest
 from marks import needs_root
 from snapshot_workloads import Mmap, Sqlite, freezer_groups, restored, snapshot, volume_directory
@@ -18,35 +17,18 @@ pytestmark = needs_root
 NAMES = (f"writer{number}" for number in itertools.count())
 
 
-class PauseTrap(threading.Thread):
-    """Serves the agent's crash points, and holds a copier at the start of its frozen pass."""
-
-    def __init__(self, path):
-        super().__init__(daemon=True)
-        self.armed, self.peer = False, None
-        self.server = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-        self.server.bind(str(path))
-        self.server.listen()
-        os.environ["CONCLAVE_CRASH_POINTS"] = str(path)
-        self.start()
-
-    def run(self):
-        while True:
-            peer = self.server.accept()[0]
-            if self.armed and (peer.recv(99), peer.recv(99)) == (b"before", b"snapshot pause"):
-                self.armed, self.peer = False, peer
-            else:
-                peer.close()
-
-    @contextlib.contextmanager
-    def paused(self, workload, limit="10m"):
-        """Runs the block while the writers are frozen. Afterwards, the snapshot must succeed."""
-        self.peer, self.armed = None, True
-        client = workload.bed.spawn("volume", "snapshot", workload.name, "--max-pause", limit)
-        with until("the pause", lambda: self.peer, pause=0.02):
-            yield
-        output = client.communicate(timeout=PATIENCE)
-        assert client.returncode == 0, output
+@contextlib.contextmanager
+def paused(points, workload, limit="10m"):
+    """Runs the block while the copier is held in its frozen pass. Afterwards, the snapshot must succeed."""
+    points.hold_at(crash_points.sequence("before snapshot pause"))
+    client = workload.bed.spawn("volume", "snapshot", workload.name, "--max-pause", limit)
+    try:
+        assert points.reached.wait(PATIENCE)
+        yield
+    finally:
+        points.release()
+    output = client.communicate(timeout=PATIENCE)
+    assert client.returncode == 0, output
 
 
 @pytest.fixture(scope="module")
@@ -55,12 +37,13 @@ def where():
 
 
 @pytest.fixture(scope="module")
-def trap(where):
-    return PauseTrap(where / "points")
+def points(where):
+    os.environ[crash_points.VARIABLE] = str(where / "points")
+    return crash_points.CrashPoints(where / "points")
 
 
 @pytest.fixture(scope="module", params=["ext4", "xfs-v2"])
-def bed(request, where, trap):
+def bed(request, where, points):
     file_system, _, unified = request.param.partition("-")
     with bed_on(where / file_system, file_system, bool(unified), images=True) as started:
         yield started
@@ -89,7 +72,7 @@ def test_volumes_written_through_mmap_share_one_instant(bed):
             assert workload.check(one, other) >= acknowledged
 
 
-def test_the_pause_holds_all_writers(bed, trap):
+def test_the_pause_holds_all_writers(bed, points):
     with running(bed) as workload:
         directory, mount = volume_directory(bed, workload.name), f"{workload.name}:/mnt"
         task = until("a ready copy", lambda: bed.copies(workload.name))[0]["task"]
@@ -99,9 +82,9 @@ def test_the_pause_holds_all_writers(bed, trap):
             bed.spawn("run", "--image", bed.image, "-v", mount, loop.format("one-off")),
         ]
         until("both have written", lambda: (directory / "exec").exists() and (directory / "one-off").exists())
-        with trap.paused(workload):
+        with paused(points, workload):
             before = {file.name: file.read_bytes() for file in directory.iterdir()}
-            clients.append(bed.spawn("run", "-v", mount, "touch /mnt/late"))
+            clients.append(bed.spawn("run", "--image", bed.image, "-v", mount, "touch /mnt/late"))
             until("the new writer waits", lambda: "Waiting for a volume snapshot" in bed.agents[0].log.read_text())
             assert all(before.get(file.name) == file.read_bytes() for file in directory.iterdir())
         assert [client.wait(PATIENCE) for client in clients] == [0, 0, 0]
@@ -123,23 +106,23 @@ def test_a_health_check_that_overlaps_the_pause_does_not_count(bed):
         assert "health check failed" not in bed.agents[0].log.read_text()
 
 
-def test_a_task_resumes_when_the_agent_is_killed(bed, trap):
-    with running(bed) as workload, trap.paused(workload):
+def test_a_task_resumes_when_the_agent_is_killed(bed, points):
+    with running(bed) as workload, paused(points, workload):
         bed.agents[0].kill()
         bed.agents[0].reap()
         workload.await_writes()
         bed.agents[0].start()
 
 
-def test_a_task_resumes_at_the_limit_while_agent_and_copier_hang(bed, trap):
-    with running(bed) as workload, trap.paused(workload, "1s"):
+def test_a_task_resumes_at_the_limit_while_agent_and_copier_hang(bed, points):
+    with running(bed) as workload, paused(points, workload, "2s"):
         bed.agents[0].kill(signal.SIGSTOP)
         workload.await_writes()
         bed.agents[0].kill(signal.SIGCONT)
 
 
-def test_a_frozen_task_can_be_stopped(bed, trap):
-    with running(bed, "--set", "stop_grace_period=10m") as workload, trap.paused(workload):
+def test_a_frozen_task_can_be_stopped(bed, points):
+    with running(bed, "--set", "stop_grace_period=10m") as workload, paused(points, workload):
         workload.stop()
 
 

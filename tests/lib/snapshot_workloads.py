@@ -48,16 +48,15 @@ def mounted(target: Path, *words: object) -> Iterator[None]:
 
 @contextlib.contextmanager
 def testbed_on(where: Path, file_system: str, unified: bool = False, **options: Any) -> Iterator[Testbed]:
-    """One agent, whose work directory is a new file system. With `unified` it sees cgroups v2 on any host."""
+    """One agent, whose work directory is a new file system in memory. With `unified` it always sees cgroups v2."""
     bed = Testbed(where, **options)
     with contextlib.ExitStack() as stack:
-        if file_system == "tmpfs":
-            stack.enter_context(mounted(bed.agents[0].dir, "-t", "tmpfs", "-o", "size=4G", "tmpfs"))
-        else:
-            tool("truncate", "-s", "4G", where / "disk")
-            tool(f"mkfs.{file_system}", "-q", where / "disk")
-            stack.enter_context(mounted(bed.agents[0].dir, "-o", "loop", where / "disk"))
-            (where / "disk").unlink()
+        work = bed.agents[0].dir
+        stack.enter_context(mounted(work, "-t", "tmpfs", "-o", "size=4G", "tmpfs"))
+        if file_system != "tmpfs":
+            tool("truncate", "-s", "3G", work / "disk")
+            tool(f"mkfs.{file_system}", "-q", work / "disk")
+            stack.enter_context(mounted(work, "-o", "loop", work / "disk"))
         if unified and not (CGROUPS / "cgroup.controllers").exists():
             stack.enter_context(mounted(CGROUPS, "-t", "cgroup2", "cgroup2"))
         yield stack.enter_context(bed)
@@ -70,7 +69,9 @@ def volume_directory(bed: Testbed, name: str) -> Path:
 def freezer_groups(bed: Testbed) -> list[Path]:
     """The freezer groups of the agent's tasks."""
     bases = map(Path, (bed.agents[0].dir / "meta/groups").read_text().split())
-    return [file.parent for base in bases for name in ("freezer.state", "cgroup.freeze") for file in base.glob(f"*/{name}")]
+    return [
+        file.parent for base in bases for name in ("freezer.state", "cgroup.freeze") for file in base.glob(f"*/{name}")
+    ]
 
 
 def snapshot(bed: Testbed, *words: str) -> list[dict[str, Any]]:
@@ -96,7 +97,9 @@ def require(condition: object, message: str) -> None:
 
 
 def last_transaction(count: int, last: int, balance: int) -> int:
-    require(count == last and balance == last * (last + 1), f"{count} of {last} transactions, and balances of {balance}")
+    require(
+        count == last and balance == last * (last + 1), f"{count} of {last} transactions, and balances of {balance}"
+    )
     return last
 
 
@@ -118,10 +121,12 @@ class Workload:
         return f"exec /usr/bin/python3 {program} {self.kind} {self.acknowledgments} {MOUNT} $MORE_DIRECTORIES"
 
     def start(self, *flags: str) -> None:
-        self.bed.must("run", "-d", "--name", self.name, "-m", "1G", "-v", f"{self.name}:{MOUNT}", *flags, self.command())
+        self.bed.must(
+            "run", "-d", "--name", self.name, "-m", "1G", "-v", f"{self.name}:{MOUNT}", *flags, self.command()
+        )
 
     def stop(self) -> None:
-        self.bed.must("rm", self.name)
+        self.bed.must("down", self.name)
         until(f"{self.name} has stopped", lambda: not freezer_groups(self.bed))
 
     def acknowledged(self) -> int:

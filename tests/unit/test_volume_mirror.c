@@ -212,8 +212,14 @@ static void unchanged_files_are_shared_but_separate_files_never_become_links(voi
 static void damage_is_detected_and_not_inherited(void **state) {
     static const char *const damages[] = {
         "printf X | dd of=data/d/f bs=1 seek=9000 conv=notrunc status=none && touch -r ../source/d/f data/d/f",
-        "truncate -s +1 data/d/f", "chmod 600 data/d/f", "rm data/d/f", "rm data/link", "touch data/d/extra",
-        "ln -sfn elsewhere data/link", "truncate -s -1 manifest", "rm manifest",
+        "truncate -s +1 data/d/f",
+        "chmod 600 data/d/f",
+        "rm data/d/f",
+        "rm data/link",
+        "touch data/d/extra",
+        "ln -sfn elsewhere data/link",
+        "truncate -s -1 manifest",
+        "rm manifest",
         "printf XX | dd of=manifest bs=1 seek=100 conv=notrunc status=none"};
     (void)state;
     shell("cd source && mkdir d && seq 9000 >d/f && chmod 644 d/f && ln -s d link");

@@ -21,7 +21,7 @@ sys.path[:0] = [str(HERE.parent), str(HERE.parents[1] / "lib")]
 import enclosed
 import snapshot_workloads as workloads
 from database_servers import Mariadb, Postgres, Redis
-from results import RUNS, Row, run_parts, summarize
+from results import RUNS, Row, prefer_to_compilers, run_parts, summarize
 from run_cli import BINARY
 from testbed import Testbed, isolate
 
@@ -54,6 +54,7 @@ def take_snapshots(part: str, count: int) -> Row:
     kind, file_system, *variant = part.split("-")
     programs = workloads.database_programs()
     enclosed.enclose()
+    prefer_to_compilers()
     where = isolate(f"snapshots-{part}")
     workloads.mount_programs(programs)
     pauses, inconsistent, is_control = [], 0, "unfrozen" in variant
