@@ -602,6 +602,37 @@ static void a_removed_stack_never_starts_without_its_trashed_data(void **unused)
     assert_string_equal(release_of("web"), "1");
 }
 
+/* Returns the trash entry of the first deployment. */
+static uint64_t redeploy_empty(void) {
+    deploy(LOCAL, "1");
+    down(false);
+    obey(home());
+    deploy(LOCAL, "1");
+    return state_point_next(state(), 0)->id;
+}
+
+static void only_a_rollback_with_data_replaces_a_fresh_volume_with_the_trash(void **unused) {
+    (void)unused;
+    const uint64_t trashed = redeploy_empty();
+    assert_null(roll_back(false));
+    assert_non_null(strstr(stack_latest(shop())->notes, "stays in the trash"));
+    const struct volume_job *job = roll_back(true);
+    job_run_to(job, VOLUME_JOB_DONE);
+    assert_true(volume_job_item(state(), job, 0)->point == trashed && volume_job_item(state(), job, 0)->replaced);
+}
+
+static void a_rollback_with_data_takes_the_trash_of_its_target(void **unused) {
+    (void)unused;
+    const uint64_t trashed = redeploy_empty();
+    down(false);
+    obey(home());
+    assert_int_equal(rollback_request(1, true), OUTCOME_OK);
+    const struct volume_job *job = state_volume_job_by_id(state(), job_last);
+    job_run_to(job, VOLUME_JOB_DONE);
+    assert_true(job->item_count == 1 && volume_job_item(state(), job, 0)->point == trashed);
+    assert_string_equal(release_of("web"), "1");
+}
+
 static uint32_t below(void *ctx, uint32_t n) {
     return (uint32_t)rng_below(ctx, n);
 }
@@ -664,6 +695,8 @@ int main(void) {
         TEST(a_snapshot_from_after_a_migration_is_not_used_to_undo_it),
         TEST(a_deployment_ends_a_rollback_that_has_not_committed),
         TEST(a_removed_stack_never_starts_without_its_trashed_data),
+        TEST(only_a_rollback_with_data_replaces_a_fresh_volume_with_the_trash),
+        TEST(a_rollback_with_data_takes_the_trash_of_its_target),
         cmocka_unit_test(random_histories_keep_the_invariants_across_snapshots),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

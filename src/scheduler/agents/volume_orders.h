@@ -26,7 +26,7 @@ bool volume_orders_make(const struct state *state, const struct agent *agent, co
 
 /* Returns why the volume's move cannot be completed (static text), or NULL. */
 const char *volume_move_hopeless(const struct state *state, const struct volume *volume);
-/* Whether the masters were rolled back to before the volume's last move, at a feature level that cannot move it again. */
+/* Whether the masters were rolled back to before the volume's last move, at a level that cannot move it again. */
 bool move_lowers_generation(const struct state *state, const struct volume *volume);
 
 #endif

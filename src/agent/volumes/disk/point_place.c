@@ -53,6 +53,11 @@ static bool is_content_note(const char *name) {
     static const char *const names[] = {NOTE_UNOWNED, NOTE_BLANK, NOTE_SHIPPED, NOTE_SUBPATHS};
     for (size_t i = 0; i < ARRAY_SIZE(names); i++)
         if (strcmp(name, names[i]) == 0) return true;
+    return false;
+}
+
+/* A restore keeps these notes. With older ones, the next launch would apply its upload again and undo the restore. */
+static bool is_upload_note(const char *name) {
     return strncmp(name, NOTE_BROUGHT, strlen(NOTE_BROUGHT)) == 0 && !strchr(name, '.');
 }
 
@@ -75,7 +80,7 @@ int point_notes_copy(int from_fd, int to_fd, struct err *err) {
     if (!dir) return err_sys(err, errno, "listing the volume metadata");
     buf_init(&note, NOTE_BYTES_MAX);
     for (const struct dirent *e; rc == 0 && (e = readdir(dir)) != NULL;) {
-        if (!is_content_note(e->d_name)) continue;
+        if (is_upload_note(e->d_name) ? dir_has(to_fd, e->d_name) : !is_content_note(e->d_name)) continue;
         rc = file_load(from_fd, e->d_name, &note, err);
         if (rc == 0) rc = file_replace(to_fd, e->d_name, note.data, note.len, true, err);
     }

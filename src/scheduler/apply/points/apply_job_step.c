@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "scheduler/apply/points/apply_points.h"
+#include "scheduler/apply/volumes/apply_written_files.h"
 #include "scheduler/state/points/rollback_data.h"
 #include "scheduler/state/volumes/volume_change.h"
 
@@ -34,7 +35,9 @@ static void items_advance(struct apply *a, const struct volume_job *job) {
         const struct volume_job_item *item = volume_job_item(a->state, job, i);
         const struct volume *volume = state_volume(a->state, item->volume);
         if (!volume->held) volume_change(a->state, volume)->held = true;
-        if (job->committed && !item->creates)
+        /* Services that mount the volume as an unwritten file become its users, so that they are stopped too. */
+        if (item->creates && job->phase == VOLUME_JOB_STOPPING) written_files_follow(a, volume);
+        if (job->committed)
             volume_job_item_change(a->state, job, i)->replaced = volume_job_point_id(job, i, volume->home);
     }
     volume_job_tell(a, job);

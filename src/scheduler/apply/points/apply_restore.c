@@ -19,7 +19,7 @@ void restore_items_add(struct apply *a, struct volume_job *job, const struct dat
     for (const struct data_item *planned = plan->items; planned < plan->items + plan->count; planned++) {
         const struct point *point = planned->point;
         struct volume *volume = planned->volume ? volume_change(a->state, planned->volume)
-                                                : volume_add_at(a, point->role, planned->name, point->home);
+                                                : volume_add(a, point->role, planned->name, planned->home);
         CHECK(!volume->restore_job && volume->phase == VOLUME_KEPT);
         struct volume_job_item *item = volume_job_item_add(a->state, job, volume);
         item->point = point->id;
@@ -166,8 +166,9 @@ static void writers_resume(struct state *state, const struct volume *volume, boo
 static void volume_release(struct apply *a, const struct volume_job *job, const struct volume_job_item *item,
                            bool failed) {
     const struct volume *found = state_volume(a->state, item->volume);
-    bool unused = item->creates && !found->found && !volume_relied_on(found) && !volume_replicated(found);
+    bool unused = item->creates && !found->found && !volume_persistent(found) && !volume_replicated(found);
     if (failed && unused) {
+        claims_drop(a->state, found);
         volume_drop(a->state, found);
         return;
     }
@@ -179,7 +180,7 @@ static void volume_release(struct apply *a, const struct volume_job *job, const 
     volume->held = volume->incomplete;
     volume->restore_job = 0;
     if (!item->creates || !volume_current(volume) || volume_persistent(volume)) return;
-    volume->made = VOLUME_MARKED;
+    if (!failed) volume->made = VOLUME_MARKED;
     claims_restore(a->state, job, volume, item->writers);
     written_files_follow(a, volume);
 }

@@ -102,8 +102,8 @@ static void plan_apply(struct apply *a, const struct revision *target, const str
     /* A service whose update has failed may still be returning to the target by itself. */
     for (const struct restore_item *item = plan->items; item < plan->items + plan->count; item++)
         if (restore_item_puts(item) ||
-            (item->action == RESTORE_UNCHANGED &&
-             (item->service->phase != SERVICE_STEADY || revision_find(a->state, undone, item->name).changed)))
+            (item->action == RESTORE_UNCHANGED && (item->service->phase != SERVICE_STEADY || item->service->held_by ||
+                                                   revision_find(a->state, undone, item->name).changed)))
             (void)name_set_add(&awaited, item->name);
     revision_capture(a, revision, &awaited);
     map_done(&awaited);

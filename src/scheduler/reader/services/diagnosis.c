@@ -19,7 +19,6 @@
 #include "scheduler/reader/services/spread.h"
 #include "scheduler/reader/services/uptimes.h"
 #include "scheduler/reader/volumes/volume_reasons.h"
-#include "scheduler/state/bounds.h"
 #include "scheduler/state/holdings.h"
 #include "scheduler/state/points/volume_jobs.h"
 #include "scheduler/state/quota.h"
@@ -33,7 +32,6 @@
 
 #define REASON_BYTES  4096
 #define MESSAGE_BYTES 300
-#define LAUNCH_BYTES  1024
 #define STATUS_ARENA  (4u << 20)
 #define OVERDUE_S     30
 
@@ -84,20 +82,6 @@ static const struct task *halting_copy(const struct state *state, const struct s
 static bool is_crashing(const struct exam *e, const struct slot *slot) {
     if (!slot->ready_ms) return slot->failures > 0 && !slot->stop_ms;
     return slot->failures > 1 && e->view->soft->cluster_ms < slot->ready_ms + SERVICE_SETTLED_MS;
-}
-
-uint32_t copies_without_slot(const struct service *service, uint64_t version) {
-    bool grows = !service->stopped && service->count > service->slot_count;
-    return grows && version == (service->proven ? service->version : service->previous)
-               ? service->count - service->slot_count
-               : 0;
-}
-
-bool slot_fits_in_old_place(const struct state *state, const struct slot *slot) {
-    const struct task *old = state_task(state, slot->old_task);
-    return old && slot_may_stop_first(state, slot) &&
-           placement_judge(state, state_version(state, slot->version), state_agent(state, old->agent), true, old)
-                   .misfit == MISFIT_NONE;
 }
 
 /* A rollback has nothing to return to, so it does not fail at its deadline. It is only reported as stuck. */
@@ -399,12 +383,6 @@ static const char *clock_trouble(const struct exam *e) {
     say_seconds(e, now - since);
     SAY(e, ": run conclave status to check for a missing leader or clock skew between the masters (CLOCK alarm)");
     return "waiting";
-}
-
-/* A launch holds its specification up to twice. */
-const char *launch_growth_refusal(const struct state *state, const struct version *version) {
-    const struct framework *inner = state_framework(state, state_service(state, version->service)->framework);
-    return growth_refusal(state, inner, 2 * version->spec.len + LAUNCH_BYTES);
 }
 
 static const char *capacity_trouble(const struct exam *e) {

@@ -10,6 +10,7 @@
 #include "scheduler/state/services/stacks.h"
 #include "scheduler/state/volumes/homes.h"
 #include "scheduler/state/volumes/replicas.h"
+#include "scheduler/state/volumes/written_files.h"
 
 #define NO_VOLUME "volume not found: see conclave volume ls"
 
@@ -164,7 +165,8 @@ static bool source_check(const struct state *state, const struct point *p, struc
 static bool creation_check(const struct state *state, const struct data_plan *plan, struct data_item item,
                            struct data_obstacle *ret) {
     const char *role = item.point->role;
-    const struct agent *agent = point_agent(state, item.point);
+    const struct agent *agent = item.home;
+    if (!point_agent_check(agent, agent->hostname, ret)) return false;
     const struct volume_list *neighbours = state_volumes_of(state, agent);
     const struct volume *rival = state_volume_at(state, role, item.name, agent->uuid);
     uint32_t created = 1;
@@ -198,20 +200,23 @@ static bool target_check(const struct state *state, const struct volume *v, stru
 
 static bool have_one_target(struct data_item a, struct data_item b) {
     if (a.volume || b.volume) return a.volume == b.volume;
-    return !strcmp(a.name, b.name) && uuid_same(a.point->home, b.point->home);
+    return !strcmp(a.name, b.name) && a.home == b.home;
 }
 
 bool data_plan_add(const struct state *state, struct data_plan *plan, struct data_item item,
                    struct data_obstacle *ret) {
     if (plan->count == VOLUME_JOB_ITEMS_MAX)
         return data_obstacle_set(ret, "limit", "at most %d volumes can be restored together", VOLUME_JOB_ITEMS_MAX);
+    if (!source_check(state, item.point, ret)) return false;
+    /* A mounted file has no volume until it is written. It is restored where its service already runs. */
+    item.home = item.volume ? NULL : unwritten_file_agent(state, item.point->role, item.name);
+    if (!item.home) item.home = point_agent(state, item.point);
     for (uint32_t i = 0; i < plan->count; i++)
         if (have_one_target(plan->items[i], item))
             return data_obstacle_set(
                 ret, "name_taken",
                 "several restore points match volume %.100s: choose one with conclave volume restore --from",
                 item.name);
-    if (!source_check(state, item.point, ret)) return false;
     if (item.volume ? !target_check(state, item.volume, ret) : !creation_check(state, plan, item, ret)) return false;
     plan->items[plan->count++] = item;
     return true;

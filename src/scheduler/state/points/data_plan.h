@@ -16,8 +16,9 @@ struct data_obstacle {
 
 struct data_item {
     const struct point *point;
-    const struct volume *volume; /* NULL: a local volume is created on the point's machine */
+    const struct volume *volume; /* NULL: a local volume is created */
     const char *name;
+    const struct agent *home; /* of that new volume; data_plan_add chooses it */
 };
 
 struct data_plan { /* borrows from the state and the command */

@@ -22,7 +22,7 @@ static void obstacle_report(struct data_plan *plan, bool force, const struct dat
 
 static void item_add(const struct state *state, const struct point *point, bool force, struct data_plan *plan) {
     struct data_obstacle obstacle = {0};
-    const struct data_item item = {point, point_volume(state, point), point->name};
+    const struct data_item item = {.point = point, .volume = point_volume(state, point), .name = point->name};
     if (!data_plan_add(state, plan, item, &obstacle)) obstacle_report(plan, force, &obstacle);
 }
 
@@ -78,8 +78,8 @@ static const struct revision *undone_revision(const struct state *state, const s
     return r;
 }
 
-void rollback_snapshots_add(const struct state *state, const struct revision *target, bool force,
-                            struct data_plan *plan) {
+static void saved_points_add(const struct state *state, const struct revision *target, bool force,
+                             struct data_plan *plan) {
     const struct stack_record *stack = revision_stack(state, target);
     const struct revision *undone = undone_revision(state, target);
     struct data_obstacle obstacle = {0};
@@ -177,6 +177,46 @@ static void trashed_add(const struct wanted *w, bool force, struct data_plan *pl
         if (writers_are_wanted(w, p->writers) && fits_plan(plan, p) && !point_volume(w->state, p))
             item_add(w->state, p, force, plan);
 }
+
+/* ---- the data that `down -v` took from a revision ---- */
+
+static bool ended_with_removal(const struct stack_record *stack, const struct revision *revision) {
+    const struct revision *next = stack_revision(stack, revision->ordinal + 1);
+    return next ? next->creates : stack->removed_wall_ms != 0;
+}
+
+const struct point *revision_trash_before(const struct state *state, const struct revision *revision, const char *name,
+                                          const struct point *p) {
+    const struct stack_record *stack = revision_stack(state, revision);
+    const struct wanted w = {.state = state, .role = stack->role, .name = name};
+    if (!ended_with_removal(stack, revision)) return NULL;
+    for (unsigned n = 0; n <= VOLUME_JOB_ITEMS_MAX && (p = trashed_before(&w, p)); n++)
+        if (p->revision == revision->ordinal && !strcmp(p->stack, stack->name)) return p;
+    return NULL;
+}
+
+static void revision_trash_add(const struct state *state, const struct revision *target, const char *name, bool force,
+                               struct data_plan *plan) {
+    const struct point *p = NULL;
+    for (unsigned n = 0; n <= VOLUME_JOB_ITEMS_MAX && (p = revision_trash_before(state, target, name, p)); n++)
+        if (fits_plan(plan, p)) item_add(state, p, force, plan);
+}
+
+/* A snapshot from right after the target is newer than its trash. Any later one has the data of a fresh volume. */
+void rollback_snapshots_add(const struct state *state, const struct revision *target, bool force,
+                            struct data_plan *plan) {
+    const struct revision *next = stack_revision(revision_stack(state, target), target->ordinal + 1);
+    bool next_has_points = next && next->point_count;
+    if (next_has_points) saved_points_add(state, target, force, plan);
+    for (size_t i = 0; i < revision_size(target); i++) {
+        const struct policy *policy = &revision_member(state, target, i).version->policy;
+        for (uint32_t k = 0; k < policy->mount_count; k++)
+            revision_trash_add(state, target, policy->mounts[k].name, force, plan);
+    }
+    if (!next_has_points && plan->count == 0) saved_points_add(state, target, force, plan);
+}
+
+/* ---- volumes that would be empty ---- */
 
 void rollback_trash_add(const struct state *state, const struct version *version, uint32_t count, bool force,
                         struct data_plan *plan) {

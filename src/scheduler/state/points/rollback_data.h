@@ -11,10 +11,13 @@
 const struct revision *stack_data_rollback_default(const struct stack_record *stack);
 /* Returns how many of the stack's volumes have a point from right before the change with this ticket. */
 uint32_t ticket_point_count(const struct state *state, const struct stack_record *stack, uint64_t ticket);
+/* If the stack was removed at this revision, walks its trashed volumes of this name, newest first. NULL begins. */
+const struct point *revision_trash_before(const struct state *state, const struct revision *revision, const char *name,
+                                          const struct point *point);
 
 /* With `force`, these two skip the data that cannot be restored instead of setting the plan's obstacle. */
 
-/* Adds the points from before the first change after `target`. */
+/* Adds the points from before the first change after `target`, or what its removal moved to the trash. */
 void rollback_snapshots_add(const struct state *state, const struct revision *target, bool force,
                             struct data_plan *plan);
 /* Adds the trashed volumes that `count` copies of the version would otherwise find empty. */

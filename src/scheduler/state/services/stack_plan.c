@@ -312,6 +312,24 @@ static void kept_volumes_note(struct draft *d, const struct restore_item *item) 
     }
 }
 
+static void unused_trash_note(struct draft *d, const struct restore_item *item, const struct version *version) {
+    const struct data_plan *data = &d->plan->data;
+    const char *name;
+    for (size_t at = 0; !d->with_data && d->mode != RESTORE_AUTOMATIC && (name = written_next(version, &at));) {
+        const struct point *trashed = revision_trash_before(d->state, d->revision, name, NULL);
+        bool restored = data->waits && d->revision == stack_latest(d->stack) &&
+                        data_plan_covers(d->state, data, d->stack->role, name);
+        for (uint32_t i = 0; i < data->count; i++)
+            restored |= data->items[i].point == trashed;
+        if (!trashed || restored) continue;
+        note_add(d,
+                 "volume %s of %s keeps its newer data, and the data of revision %" PRIu64
+                 " stays in the trash; to restore that, run: conclave volume restore %s --from " POINT_ID_FORMAT "%s%s",
+                 name, item->name, d->revision->ordinal, name, trashed->id,
+                 strcmp(trashed->role, "*") ? " --role " : "", strcmp(trashed->role, "*") ? trashed->role : "");
+    }
+}
+
 static void snapshots_plan(struct draft *d) {
     struct data_plan *data = &d->plan->data;
     if (!d->job && d->with_data) rollback_snapshots_add(d->state, d->revision, d->mode == RESTORE_FORCED, data);
@@ -439,6 +457,7 @@ static void member_plan(struct draft *d, struct restore_item *item, struct revis
     if (restore_item_puts(item) && !d->job && d->mode != RESTORE_AUTOMATIC && state_keeps_points(d->state))
         rollback_trash_add(d->state, member.version, member.count, d->mode == RESTORE_FORCED, &d->plan->data);
     kept_volumes_note(d, item);
+    unused_trash_note(d, item, member.version);
     if (!restore_item_puts(item)) return;
     deleted_volumes_note(d, item);
     if (spec_is_awaited(item->put.spec) && !spec_is_off(item->put.spec))

@@ -67,6 +67,19 @@ bool version_lacks_written_file(const struct state *state, const struct version 
     return false;
 }
 
+const struct agent *unwritten_file_agent(const struct state *state, const char *role, const char *name) {
+    uint32_t framework = strstr(name, LOCAL_NAME_PART) ? state_services_framework(state, role) : 0;
+    for (const struct service *s = NULL; framework && (s = state_service_next(state, s ? s->number : 0));) {
+        const struct slot *slot = s->framework == framework && service_single(s) ? service_slot_last(s) : NULL;
+        const struct task *task = slot && !s->stopped ? state_task(state, slot->task) : NULL;
+        const struct version *version = task ? state_version(state, slot->version) : NULL;
+        if (version && version->keeps_files && spec_has_keepable_file(version->parsed, name) &&
+            !label_list_has(version->written_files, name))
+            return state_agent(state, task->agent);
+    }
+    return NULL;
+}
+
 /* ---- the limit on volumes ---- */
 
 const char *version_first_volume(const struct version *version) {

@@ -27,6 +27,8 @@ bool version_has_kept_files(const struct state *state, const struct version *ver
 const char *version_kept_files(const struct state *state, const struct version *version, struct arena *arena);
 /* Whether the version is to list this file as written, and does not yet. */
 bool version_lacks_written_file(const struct state *state, const struct version *version, const char *name);
+/* Returns the agent on which a single copy mounts this file without having written it yet, or NULL. */
+const struct agent *unwritten_file_agent(const struct state *state, const char *role, const char *name);
 /* Returns the name of its first volume, or else of its first file that may become one; or NULL. */
 const char *version_first_volume(const struct version *version);
 #define RESERVING_VERSIONS_MAX 3
