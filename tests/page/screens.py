@@ -339,7 +339,7 @@ class Screens:
         self.tab.sees("orders.1 (down)", "table")
 
     def a_restore_point_is_listed_and_restored(self) -> None:
-        self.tab.sees("trash (removal)")
+        self.tab.sees("trash (leftover)")
         self._accessible()
         [point] = get(self.cluster.leading(), "restore-points")["points"]
         self._submit(f"Restore rows from {point['id']}", New="rows")
