@@ -568,7 +568,7 @@ static void a_restore_from_before_a_move_never_starts_the_old_directory(void **u
     }
 }
 
-static void a_replica_is_adopted_after_a_forgotten_move(void **unused) {
+static void a_volume_is_followed_through_forgotten_moves_and_conversions(void **unused) {
     (void)unused;
     uint32_t from = db_start(), to = other_than(from);
     struct volume old = *data_on(from);
@@ -578,6 +578,7 @@ static void a_replica_is_adopted_after_a_forgotten_move(void **unused) {
     Conclave__Log__ReplicaView message, *adopted = &message;
     volume_view(rig.w.state, data_on(from), &view);
     memcpy(view.primary, agent(to)->uuid, sizeof view.primary);
+    memcpy(view.secondary, agent(other_than(to))->uuid, sizeof view.secondary);
     view.generation = old.move;
     view.epoch = 3;
     view.size = 64u << 20;
@@ -589,6 +590,11 @@ static void a_replica_is_adopted_after_a_forgotten_move(void **unused) {
     assert_true(volume_replicated(data_on(to)));
     assert_int_equal(data_on(to)->claim_count, 1);
     assert_int_equal(data_on(from)->phase, VOLUME_MOVED);
+
+    report_as(other_than(to), "data", FOUND(KEPT), &old, old.move + 1);
+    rig_run(&rig, 5000);
+    assert_false(volume_replicated(data_on(to)));
+    assert_int_equal(runs_on(DB, 1), other_than(to));
 }
 
 /* ---- an upgraded cluster ---- */
@@ -756,7 +762,7 @@ int main(void) {
         TEST(a_move_to_a_machine_with_readers_stops_nothing),
         TEST(volumes_of_one_copy_move_together),
         TEST(a_restore_from_before_a_move_never_starts_the_old_directory),
-        TEST(a_replica_is_adopted_after_a_forgotten_move),
+        TEST(a_volume_is_followed_through_forgotten_moves_and_conversions),
         TEST(only_an_ephemeral_agent_leaves_and_not_for_a_reboot),
         TEST(a_home_that_is_marked_later_keeps_its_copy_and_does_not_leave),
         TEST(a_directory_on_an_ephemeral_agent_is_not_claimed_and_ends_with_it),

@@ -209,6 +209,7 @@ void lineage_settle(struct apply *a, const struct volume *volume) {
     for (const struct volume *v = NULL; (v = family_after(volume->family, v));) {
         if (!has_mark(v, volume->mark) || v->generation >= newest->generation || !volume_current(v)) continue;
         if (v->phase == VOLUME_MOVING) move_end(a, v->move, "another machine has a newer copy of it");
+        replication_supersede(a, v, newest);
         if (v->phase != VOLUME_LEFT) volume_change(a->state, v)->move = newest->generation;
         if (volume_current(newest) && !volume_persistent(newest)) claims_transfer(a->state, v, newest);
         volume_phase_set(a->state, v, v->claim_count ? VOLUME_LEFT : VOLUME_MOVED);
@@ -246,9 +247,10 @@ static bool may_add_volume(const struct state *state, const struct agent *agent)
            !growth_refusal(state, NULL, bounds_count(RECORD_VOLUME, 1));
 }
 
-/* Its agent discards it when its side is next the primary. */
+/* Its agent discards it when its side is next the primary. One of a later generation is the volume itself. */
 static bool is_left_by_conversion(const struct state *state, const struct agent *agent, const Found *f) {
     const struct volume *volume = volume_standing_by(state, f->role, f->name, agent);
+    if (volume && f->generation > volume->generation && state_config(state)->level >= REPLICA_ADOPT_LEVEL) return false;
     return volume && !volume->unconfirmed && f->mark.len && has_mark(volume, f->mark.data);
 }
 

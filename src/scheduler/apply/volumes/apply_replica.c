@@ -53,6 +53,14 @@ static void plain_set(struct apply *a, struct volume *v) {
     previous_forget(v);
 }
 
+void replication_supersede(struct apply *a, const struct volume *old, const struct volume *successor) {
+    if (state_config(a->state)->level < REPLICA_ADOPT_LEVEL || !volume_replicated(old) || volume_replicated(successor))
+        return;
+    volume_tell(a, old);
+    plain_set(a, volume_change(a->state, old));
+    if (successor->epoch < old->epoch) volume_change(a->state, successor)->epoch = old->epoch;
+}
+
 static bool is_wanted_replicated(const struct state *state, const struct volume *volume) {
     for (const struct claim *claim = NULL; (claim = volume_claim_after(volume, claim));) {
         const struct slot *slot = state_slot(state, claim->slot);

@@ -26,6 +26,8 @@ enum outcome_code path_forget(struct apply *a, const struct volume *volume);
 /* The task, which is being launched, makes its volume replicated, larger or plain, if its mount asks for that. */
 void replication_follow(struct apply *a, const struct volume *volume, const struct spec_mount *mount,
                         const struct task *task);
+/* Restored masters have found a later, local directory of a replicated volume. Its old record loses both sides. */
+void replication_supersede(struct apply *a, const struct volume *old, const struct volume *successor);
 /* Applies any ReplicaStep but a failback, which is a move. */
 enum outcome_code replica_step_take(struct apply *a, const Conclave__Log__ReplicaStep *c);
 /* Each side takes the role of the other, and the volume's tasks are lost. That completes a move to the secondary. */
