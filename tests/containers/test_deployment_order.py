@@ -12,6 +12,7 @@ from apart import needs_root
 from buildah_store import builder_set_up
 from fake_registry import FakeRegistry
 from testbed import PATIENCE, Testbed, isolate, until
+from testbed.busybox import BUSYBOX
 
 pytestmark = needs_root
 IDLE = {"network_mode": "none", "deploy": {"replicas": 0}}
@@ -50,9 +51,9 @@ def wanted(bed: Testbed, service: str) -> dict:
 
 
 @contextlib.contextmanager
-def slow_build(bed: Testbed, here: pathlib.Path, status: int):
+def slow_build(bed: Testbed, here: pathlib.Path, status: int, command=(*UP, "--build")):
     """Runs a deployment whose build lasts until the end of the block."""
-    with bed.spawn(*UP, "--build", cwd=here, GATE=str(here / "gate")) as slow:
+    with bed.spawn(*command, cwd=here, GATE=str(here / "gate")) as slow:
         try:
             until("the build", (here / "gate.reached").exists)
             yield
@@ -60,6 +61,17 @@ def slow_build(bed: Testbed, here: pathlib.Path, status: int):
             (here / "gate").touch()
         errors = slow.communicate(timeout=PATIENCE)[1]
     assert slow.returncode == status and ("began later" in errors) == bool(status), errors
+
+
+def test_a_slow_one_off_build_does_not_move_the_tag(bed):
+    older, newer = checkout(bed, "run", "1"), checkout(bed, "run", "2")
+    shutil.copy(BUSYBOX, older / "true")
+    (older / "Dockerfile").write_text("FROM scratch\nCOPY true /\n")
+    with slow_build(bed, older, 0, ("compose", "run", "--build", "--rm", "web", "/true")):
+        bed.cli(*UP, "--build", cwd=newer)
+        image = wanted(bed, "run-web")["image"]
+    bed.cli(*UP, "--no-build", cwd=newer)
+    assert wanted(bed, "run-web")["image"] == image
 
 
 def test_a_rejected_build_does_not_move_the_tag(bed):

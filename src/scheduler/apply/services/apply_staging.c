@@ -99,11 +99,17 @@ static void secrets_commit(struct commit *c, const char *role, const Conclave__S
     if (spec->pull_secret) secret_commit(c, state_secret(c->a->state, role, spec->pull_secret, 0));
 }
 
+/* Such a one-off job still runs its own build, but the tag stays with the later deployment. */
+static bool is_overtaken_one_off(const struct commit *c, const Conclave__Services__Spec *spec) {
+    const struct service *service = spec->one_off ? state_service_by_name(c->a->state, spec->one_off->service) : NULL;
+    return service && service->ticket > c->ticket;
+}
+
 bool staging_commit(struct apply *a, Conclave__Log__ServicePut *const *puts, size_t count, uint64_t ticket) {
     struct commit c = {a, .ticket = ticket};
     for (size_t i = 0; i < count; i++) {
         const char *role = put_role(a->state, puts[i]), *image = puts[i]->spec->image;
-        (void)name_set_add(&c.roles, role);
+        if (!is_overtaken_one_off(&c, puts[i]->spec)) (void)name_set_add(&c.roles, role);
         if (image && !put_find(&c, role, image)) map_put(&c.puts, stack_key_hash(role, image), (uintptr_t)puts[i]);
         secrets_commit(&c, role, puts[i]->spec);
     }
