@@ -205,7 +205,7 @@ def test_a_failed_snapshot_raises_an_alarm_and_stops_a_deployment(bed):
     def alarms() -> dict[str, str]:
         return {alarm["code"]: alarm["next"] for alarm in bed.get("status").get("alarms", [])}
 
-    role, often = ("--role", "small"), {"schedule": "* * * * * *", "keep": 1000}
+    role, often = ("--role", "small"), {"schedule": "* * * * * *", "keep": 2}
     bed.up("mail", database(), *role)
     bed.shell("mail-db", "head -c 3000000 /dev/urandom >/data/rows")
     task = bed.copies("mail-db")[0]["task"]

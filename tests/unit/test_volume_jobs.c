@@ -484,8 +484,10 @@ static void turning_the_trash_off_destroys_no_entry(void **unused) {
     config.has_trash_keep_ms = true;
     APPLY(config_set, .config = &config);
     obey(home());
-    const struct point *trashed = point_default(state(), "*", "data", NULL);
-    assert_int_equal(trashed->kind, POINT_KIND(TRASH));
+    const struct point *trashed = point_of_name_after(state(), "*", "data", NULL);
+    while (trashed && trashed->kind != POINT_KIND(TRASH))
+        trashed = point_of_name_after(state(), "*", "data", trashed);
+    assert_non_null(trashed);
     policy_run(TRASH_KEEP_DEFAULT_MS - 60000);
     assert_false(trashed->removing || state_point(state(), daily)->removing);
     policy_run(TRASH_KEEP_DEFAULT_MS);

@@ -57,7 +57,7 @@ int point_directory_discard(int work_fd, const char *path, struct err *err);
 bool point_has_data(int entry_fd);
 
 /* Gives `to_fd` exactly those content notes that `from_fd` has, and syncs them. `from_fd` may be -1 for none. Finish an
- * interrupted seed first (volume_seed_finish). */
+ * interrupted seed first (volume_seed_finish). Existing notes of uploads stay, so that no task repeats its upload. */
 int point_notes_copy(int from_fd, int to_fd, struct err *err);
 
 /* Creates an entry that lacks only its data. Returns a descriptor, whose lock keeps the agent from cleaning up. */

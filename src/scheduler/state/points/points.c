@@ -121,18 +121,6 @@ static bool is_preferred(const struct point *point) {
     return point->kind == POINT_KIND(SNAPSHOT) || (point->cause == POINT_CAUSE(REMOVAL) && point->has_origin);
 }
 
-/* A damaged point is not skipped, so that nobody gets older data without asking for it. */
-const struct point *point_default(const struct state *state, const char *role, const char *name,
-                                  const struct volume *volume) {
-    const struct point *best = NULL;
-    for (const struct point *p = NULL; (p = point_of_name_after(state, role, name, p));) {
-        if (p->removing || p->cause == POINT_CAUSE(EXPORT)) continue;
-        if (best && (is_preferred(p) == is_preferred(best) ? point_is_newer(best, p) : is_preferred(best))) continue;
-        if (!volume || point_volume(state, p) == volume) best = p;
-    }
-    return best;
-}
-
 uint64_t point_expiry_ms(const struct state *state, const struct point *point) {
     uint64_t configured_ms = state->config.trash_keep_ms;
     if (point->cause == POINT_CAUSE(EXPORT)) return time_add(point->since_ms, EXPORT_KEEP_MS);
@@ -140,10 +128,17 @@ uint64_t point_expiry_ms(const struct state *state, const struct point *point) {
     return time_add(point->since_ms, point->keep_ms > configured_ms ? point->keep_ms : configured_ms);
 }
 
+/* A snapshot that is being deleted owns the files that it shares until its agent has reported the next one's size. */
+static bool takes_space(const struct state *state, const struct point *point) {
+    const struct agent *agent = point->removing ? point_agent(state, point) : NULL;
+    return !point->removing || (agent && agent->status == AGENT_ACTIVE);
+}
+
 uint64_t role_snapshot_bytes(const struct state *state, const char *role) {
     uint64_t bytes = 0;
     for (const struct point *p = NULL; (p = state_point_next(state, p ? p->number : 0));)
-        if (p->kind == POINT_KIND(SNAPSHOT) && !p->removing && role_within(p->role, role)) bytes += p->own_bytes;
+        if (p->kind == POINT_KIND(SNAPSHOT) && role_within(p->role, role) && takes_space(state, p))
+            bytes += p->own_bytes;
     return bytes;
 }
 

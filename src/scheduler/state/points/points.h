@@ -47,10 +47,6 @@ const struct agent *point_agent(const struct state *state, const struct point *p
 
 /* Returns the current volume that the point was taken from, or that has taken that volume's place; or NULL. */
 const struct volume *point_volume(const struct state *state, const struct point *point);
-/* Returns the point that a restore uses by default, or NULL: the newest snapshot or trashed volume, and otherwise the
- * newest of the other points. If `volume` is not NULL, only its points count. */
-const struct point *point_default(const struct state *state, const char *role, const char *name,
-                                  const struct volume *volume);
 bool point_is_newer(const struct point *a, const struct point *b);
 /* Returns the cluster time at which the point expires, or UINT64_MAX if its age does not matter. */
 uint64_t point_expiry_ms(const struct state *state, const struct point *point);
