@@ -116,11 +116,6 @@ bool point_is_newer(const struct point *a, const struct point *b) {
     return a->wall_ms != b->wall_ms ? a->wall_ms > b->wall_ms : a->number > b->number;
 }
 
-/* Trashed data without an origin, such as a directory left by a move, may be much older than its time. */
-static bool is_preferred(const struct point *point) {
-    return point->kind == POINT_KIND(SNAPSHOT) || (point->cause == POINT_CAUSE(REMOVAL) && point->has_origin);
-}
-
 uint64_t point_expiry_ms(const struct state *state, const struct point *point) {
     uint64_t configured_ms = state->config.trash_keep_ms;
     if (point->cause == POINT_CAUSE(EXPORT)) return time_add(point->since_ms, EXPORT_KEEP_MS);
