@@ -127,7 +127,7 @@ def test_a_missing_working_directory_and_mount_points_in_an_upload_are_created(b
     script_write(bed, stack)
     volumes = ["./dir:/www:ro", "data:/www/deep/data", "/etc/passwd:/www/users:ro"]
     up(bed, stack, db=DB | {"working_dir": "/dangling", "volumes": volumes})
-    bed.shell(f"{stack}-db", "test -d /var/absent/target -a -s /www/users && touch /www/deep/data/row && ! touch /www/x")
+    bed.shell(f"{stack}-db", "test -d /var/absent/target -a -s /www/users && touch /www/deep/data/a && ! touch /www/x")
 
 
 def test_anonymous_volumes_are_renewed_only_after_the_check(bed, stack):

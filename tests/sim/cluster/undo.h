@@ -2,7 +2,7 @@
  * Mode m: a stack whose data is snapshotted, restored, removed and rolled back. It uses the volumes of mode f (kept.h).
  *
  *   undo_agent.c     an agent's restore points in memory, and its orders
- *   undo_judge.c     the invariants
+ *   undo_judge.c     the checks
  *   undo_owner.c     the user's commands, the faults at each phase of a job, and the final scenes
  *   mutants_undo.c   the planted bugs
  *

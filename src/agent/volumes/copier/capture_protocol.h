@@ -2,8 +2,8 @@
  * The messages between the agent and a copier in the mode COPIER_CAPTURE. Both are part of one binary, so the messages
  * are plain structs. They travel in both directions on the copier's standard output, which is a socket.
  *
- * The agent sends a capture_request, its capture_volumes, and a group list with the cgroups for the pause guard.
- * A group list is a uint32_t count and that many capture_groups. COPIER_FD_DIRECTORY is the work directory. */
+ * The agent sends a capture_request, each capture_volume, and a group list with the cgroups for the pause guard.
+ * A group list is a uint32_t count and each capture_group. COPIER_FD_DIRECTORY is the work directory. */
 #ifndef CONCLAVE_AGENT_VOLUMES_COPIER_CAPTURE_PROTOCOL_H
 #define CONCLAVE_AGENT_VOLUMES_COPIER_CAPTURE_PROTOCOL_H
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * A manifest lists the entries of a tree depth first, with the names of each directory in strcmp order. It is read and
- * written as a stream, so memory use does not depend on the size of the tree. docs/internals/DESIGN-SNAPSHOTS.md has the layout.
- */
+ * written as a stream, so memory use does not depend on the size of the tree. docs/internals/DESIGN-SNAPSHOTS.md
+ * has the layout. */
 #ifndef CONCLAVE_AGENT_VOLUMES_COPIER_MANIFEST_H
 #define CONCLAVE_AGENT_VOLUMES_COPIER_MANIFEST_H
 
