@@ -162,6 +162,8 @@ static void a_launch_that_is_known_is_answered_and_not_started_again(void **stat
     assert_int_equal(lines(agent_ledger()), 1);
     master_launch(&master, "t0", 2, ledger_command("0")); /* another launch of the same task id is another life */
     AWAIT(lines(agent_ledger()), 2);
+    master_launch(&master, "t1", 1, ledger_command("0")); /* masters that were rolled back reuse launch IDs */
+    AWAIT(lines(agent_ledger()), 3);
 }
 
 static void a_kill_ends_the_tree_after_its_grace(void **state) {

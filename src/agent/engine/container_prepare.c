@@ -217,6 +217,8 @@ static int directory_get(const struct preparation *p, const struct launch *launc
     if (p->task->batch && retention_blank(p->on->retention, &blank) &&
         blank_take(fd, &blank, p->path, p->task->key.task_id))
         return container_dir_fill(fd, p->path, launch->message, launch->message_len, err);
+    int rc = container_dir_create(fd, p->path, launch->message, launch->message_len, err);
+    if (rc != ERR_EXISTS || !retention_vacate(p->on->retention, p->path, p->task->key.task_id)) return rc;
     return container_dir_create(fd, p->path, launch->message, launch->message_len, err);
 }
 

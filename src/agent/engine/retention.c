@@ -164,6 +164,16 @@ bool retention_evict(struct retention *r, struct kept *k) {
     return true;
 }
 
+bool retention_vacate(struct retention *r, const char *path, const char *task_id) {
+    for (struct kept *k = NULL; (k = kept_next(r->options.tasks, k));) {
+        if (strcmp(k->path, path) != 0) continue;
+        if (!strcmp(k->key.task_id, task_id)) return false;
+        kept_drop(r->options.tasks, k);
+        return container_dir_remove(r->options.work_fd, path, NULL) == 0;
+    }
+    return false;
+}
+
 bool retention_is_evicting(const struct retention *r) {
     return r->evicted_n || r->evicting;
 }

@@ -35,6 +35,9 @@ void retention_keep(struct retention *r, const struct launch_key *key, const cha
 void retention_sweep(struct retention *r, const struct room *room);
 /* Drops the entry, and has the next sweep remove its directory. Returns false if the batch is full. */
 bool retention_evict(struct retention *r, struct kept *k);
+/* Masters that were rolled back issue launch IDs again. If `path` is the kept directory of another task, this removes
+ * it and returns true. */
+bool retention_vacate(struct retention *r, const char *path, const char *task_id);
 /* Tells whether evicted directories are still on disk. */
 bool retention_is_evicting(const struct retention *r);
 /* Hands out a blank, if there is one. Spare directories become blanks as long as
