@@ -20,14 +20,16 @@ HERE = Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE.parent), str(HERE.parents[1] / "lib")]
 import enclosed
 import snapshot_workloads as workloads
-from database_servers import Mariadb, Postgres, Redis
+from database_servers import Mariadb, Postgres, Redis, SlowPostgres
 from results import RUNS, Row, prefer_to_compilers, run_parts, summarize
 from run_cli import BINARY
 from testbed import Testbed, isolate
 
 KINDS = {one.kind: one for one in (workloads.Mmap, workloads.Sqlite, Redis, Postgres, Mariadb, workloads.Aio)}
 PARTS = [f"{kind}-{file_system}" for kind in KINDS for file_system in ("ext4", "xfs")]
-PARTS += ["mmap-ext4-unfrozen", "postgres-ext4-unfrozen", "postgres-ext4-v2", "mmap-btrfs", "mmap-tmpfs"]
+KINDS[SlowPostgres.kind] = SlowPostgres
+PARTS += ["slowpostgres-ext4", "slowpostgres-ext4-unfrozen"]
+PARTS += ["mmap-ext4-unfrozen", "postgres-ext4-v2", "mmap-btrfs", "mmap-tmpfs"]
 SETTLE_SECONDS = 6  # After this, the copier trusts the times of a file that only dirty pages have changed.
 
 

@@ -3,6 +3,7 @@
 
 import contextlib
 import itertools
+import os
 import random
 import signal
 import subprocess
@@ -10,7 +11,17 @@ import threading
 from collections.abc import Iterator
 from pathlib import Path
 
-from snapshot_workloads import AS_NOBODY, MOUNT, POSTGRES, TOTALS, Workload, last_transaction, mounted, require
+from snapshot_workloads import (
+    AS_NOBODY,
+    MOUNT,
+    POSTGRES,
+    TOTALS,
+    Workload,
+    last_transaction,
+    mounted,
+    require,
+    volume_directory,
+)
 from snapshot_writer import ACCOUNTS, schema, transaction
 from testbed import until
 
@@ -108,6 +119,22 @@ class Postgres(Server):
             last = self.totals(run)
         passes(f"{POSTGRES}/pg_checksums --check -D {MOUNT}")
         return last
+
+
+class SlowPostgres(Postgres):
+    """WAL replay repairs an unfrozen copy, unless a whole checkpoint passes between the tables and pg_control. Here a
+    changing file sorts between those two, and delays the copier as a large table would."""
+
+    kind = "slowpostgres"
+
+    def statements(self, number: int) -> str:
+        filler = volume_directory(self.bed, self.name) / "filler"
+        if number == 1:
+            with filler.open("wb") as file:
+                for megabyte in range(256):
+                    os.pwrite(file.fileno(), b"x", megabyte << 20)
+        filler.touch()
+        return Server.statements(self, number) + "checkpoint;"
 
 
 class Mariadb(Server):
