@@ -155,6 +155,18 @@ static void job_fields_set(struct state *state) {
     job->copied_bytes = 1;
 }
 
+static void stocks_meet(unsigned met[][FIELDS_MAX], struct draw *draw) {
+    struct world w;
+    rng_seed(draw->ctx, 1);
+    world_open(&w);
+    w.checked = false;
+    for (int step = 0; step < 2000; step++) {
+        assert_int_equal(world_try(&w, stock_random(draw, w.state)), 0);
+        if (step % 4 == 0) state_records(w.state, once, met);
+    }
+    world_close(&w);
+}
+
 static void every_field_of_every_record_is_written_sometime(void **unused) {
     (void)unused;
     static unsigned met[RECORD_LAST + 1][FIELDS_MAX];
@@ -163,14 +175,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     struct draw draw = {.below = below, .ctx = &rng, .cluster_ms = 1000};
     networks_write(met);
     batches_meet(met);
-    rng_seed(&rng, 1);
-    world_open(&w);
-    w.checked = false;
-    for (int step = 0; step < 2000; step++) {
-        assert_int_equal(world_try(&w, stock_random(&draw, w.state)), 0);
-        if (step % 4 == 0) state_records(w.state, once, met);
-    }
-    world_close(&w);
+    stocks_meet(met, &draw);
     draw.cluster_ms = 1000;
     rng_seed(&rng, 7);
     world_open(&w);

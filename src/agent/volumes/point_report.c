@@ -6,7 +6,7 @@
 
 #include "agent/volumes/points_private.h"
 #include "agent/volumes/restore.h"
-#include "agent/volumes/snapshots.h"
+#include "agent/volumes/snapshot_job.h"
 #include "wire/protobuf.h"
 
 #define LISTED_MAX       CONCLAVE__POINT_LINK__REPORT__LIMIT__POINTS_MAX
@@ -37,6 +37,17 @@ static void job_add(Conclave__PointLink__Report *report, Conclave__PointLink__Pr
     for (char *at = job->error; at && *at; at++)
         if (*at < ' ' || *at > '~') *at = '?';
     report->jobs[report->n_jobs++] = arena_message(arena, sizeof *job, job);
+}
+
+static void snapshots_progress(const struct volumes *v, uint64_t job, Conclave__PointLink__Progress *ret) {
+    const struct snapshot_job *found = snapshot_job_find(v, job);
+    if (found && found->state == SNAPSHOT_DONE) ret->state = CONCLAVE__POINT_LINK__PROGRESS__STATE__DONE;
+    if (found && found->state != SNAPSHOT_FAILED) return;
+    ret->state = CONCLAVE__POINT_LINK__PROGRESS__STATE__FAILED;
+    ret->has_failure = true;
+    ret->failure = found && found->failure ? (Conclave__PointLink__Progress__Failure)found->failure
+                                           : CONCLAVE__POINT_LINK__PROGRESS__FAILURE__OTHER;
+    ret->error = (char *)(uintptr_t)(found ? found->error.text : "the agent is out of memory");
 }
 
 static void jobs_list(struct volumes *v, Conclave__PointLink__Report *report, struct arena *arena) {

@@ -8,6 +8,7 @@
 #include "agent/volumes/copier.h"
 #include "agent/volumes/copier/capture_protocol.h"
 #include "agent/volumes/points.h"
+#include "agent/volumes/snapshot_job.h"
 #include "agent/volumes/volumes_private.h"
 #include "agent/volumes/writers.h"
 #include "base/check.h"
@@ -22,34 +23,6 @@
 #define WRITERS_WAIT_MS  30000               /* for writers that are starting */
 #define HOLD_SLACK_MS    2000                /* beyond the pause limit, for a copier that hangs */
 #define DEPLOYMENT_BYTES (UINT64_C(1) << 30) /* a deployment waits for at most this much shared data to be checked */
-
-enum snapshot_state { SNAPSHOT_WAITING, SNAPSHOT_RUNNING, SNAPSHOT_DONE, SNAPSHOT_FAILED };
-
-struct snapshot_item {
-    const Conclave__PointLink__SnapshotOrder__Item *order;
-    struct volume *volume;         /* referenced while the job runs */
-    struct stored_point *previous; /* pinned while the job runs, or NULL */
-    struct directory_identity directory;
-    struct tree_size size;
-};
-
-struct snapshot_job {
-    struct snapshot_job *next;
-    struct volumes *owner;
-    struct arena arena;
-    const Conclave__PointLink__SnapshotOrder *order;
-    enum snapshot_state state;
-    int failure;
-    struct err error;
-    struct copier *copier;
-    struct capture_report incoming; /* stays in place while `asked_ms` is set, because the copier waits */
-    size_t incoming_len;
-    uint64_t asked_ms;             /* when the copier asked for the writers; 0: it has its response */
-    uint64_t held_ms, released_ms; /* `held_ms` is 0 unless new writers wait */
-    struct capture_report copied;
-    size_t sealed, count;
-    struct snapshot_item items[];
-};
 
 static int fail_as(struct snapshot_job *job, int failure, int rc) {
     job->failure = failure;
@@ -381,13 +354,6 @@ static struct snapshot_job *job_new(struct volumes *v, const Conclave__PointLink
     return job;
 }
 
-static const struct snapshot_job *job_find(const struct volumes *v, uint64_t id) {
-    const struct snapshot_job *job = v->snapshots;
-    while (job && job->order->job != id)
-        job = job->next;
-    return job;
-}
-
 void snapshot_orders_take(struct volumes *v, Conclave__PointLink__SnapshotOrder *const *orders, size_t n) {
     struct snapshot_job **link = &v->snapshots;
     while (*link) {
@@ -403,18 +369,8 @@ void snapshot_orders_take(struct volumes *v, Conclave__PointLink__SnapshotOrder 
         job_free(job);
     }
     for (size_t i = 0; i < n; i++) {
-        if (!job_find(v, orders[i]->job)) *link = job_new(v, orders[i]);
+        if (!snapshot_job_find(v, orders[i]->job)) *link = job_new(v, orders[i]);
         if (*link) link = &(*link)->next;
     }
     snapshots_run(v);
-}
-
-void snapshots_progress(const struct volumes *v, uint64_t job, Conclave__PointLink__Progress *ret) {
-    const struct snapshot_job *found = job_find(v, job);
-    if (found && found->state == SNAPSHOT_DONE) ret->state = CONCLAVE__POINT_LINK__PROGRESS__STATE__DONE;
-    if (found && found->state != SNAPSHOT_FAILED) return;
-    ret->state = CONCLAVE__POINT_LINK__PROGRESS__STATE__FAILED;
-    ret->has_failure = true;
-    ret->failure = found && found->failure ? (Conclave__PointLink__Progress__Failure)found->failure : FAILURE(OTHER);
-    ret->error = (char *)(uintptr_t)(found ? found->error.text : "the agent is out of memory");
 }

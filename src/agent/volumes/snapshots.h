@@ -10,8 +10,6 @@ struct volumes;
 
 /* Replaces the list of orders, and cancels the snapshots that it omits. The orders are copied. */
 void snapshot_orders_take(struct volumes *v, Conclave__PointLink__SnapshotOrder *const *orders, size_t n);
-/* Fills in the state of a job. `ret->error` is valid until the next snapshot_orders_take. */
-void snapshots_progress(const struct volumes *v, uint64_t job, Conclave__PointLink__Progress *ret);
 /* Starts waiting snapshots, and ends those whose volumes have moved or failed over. */
 void snapshots_run(struct volumes *v);
 

@@ -2,6 +2,7 @@
  * conclave stack rollback shows the masters' plan for restoring a revision, submits it and waits for their verdict. */
 #include <inttypes.h>
 
+#include "base/check.h"
 #include "base/clock.h"
 #include "cli/service/deployment.h"
 #include "cli/service/note_filter.h"
@@ -203,6 +204,7 @@ static int data_follow(struct rollback *r, Plan *plan) {
     int rc = volume_job_await(c, plan->job, r->waiting.ms, &job);
     if (job && job->revision) plan->revision = job->revision;
     if (rc) return rc;
+    CHECK(job);
     r->restore = job;
     restored_volumes_print(c, job);
     for (size_t i = 0; i < job->n_volumes; i++)

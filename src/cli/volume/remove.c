@@ -2,6 +2,7 @@
  * conclave volume rm. */
 #include "cli/volume/remove.h"
 
+#include "base/check.h"
 #include "base/clock.h"
 #include "base/err_cause.h"
 #include "cli/service/points/client.h"
@@ -196,7 +197,8 @@ static int operand_remove(struct removal *r) {
     if (r->purge && !r->point) return volume_purge(c, &r->query);
     int rc = r->point ? point_find(c, &r->query, r->point, &point) : single_volume_find(c, &r->query, &volume);
     if (rc) return rc;
-    return r->point ? points_delete(c, &point, 1) : volume_remove(c, volume, NULL);
+    CHECK(point || volume);
+    return point ? points_delete(c, &point, 1) : volume_remove(c, volume, NULL);
 }
 
 CLI_COMMAND("volume", "rm", volume_rm_main, "VOLUME [VOLUME...]", .help = "remove a volume that no service uses",

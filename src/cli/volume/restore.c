@@ -98,6 +98,7 @@ static int restore_run(struct restore *r) {
     rc = volume_job_await(c, started->job, r->waiting.ms, &job);
     if (job && c->o.output != OUTPUT_TABLE) print_row(&job->base);
     if (rc) return rc;
+    CHECK(job);
     result_report(c, job);
     return restored_users_await(c, job, r->waiting.ms);
 }
@@ -117,6 +118,7 @@ static int restore_cancel(struct restore *r) {
     if (rc) return rc;
     if (c->o.output != OUTPUT_TABLE) print_row(&job->base);
     if (!strcmp(job->state, "done")) {
+        CHECK(job);
         result_report(c, job);
         return err_set(&c->err, ERR_EXISTS, "the restore had already finished");
     }

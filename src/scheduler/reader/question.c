@@ -257,6 +257,20 @@ static bool survival_is_short(const struct state *state, uint64_t agents, uint64
            COMPARED * agents * state_slot_count(state) * (1 + services_weight(state, NULL)) <= SHORT_PASSED;
 }
 
+static bool shares_are_short(const struct state *state, uint64_t agents) {
+    uint64_t records = agents + state_service_count(state) + state_volume_count(state) + state_point_count(state);
+    return roles_count(state) + frameworks_count(state) <= SHORT_ROWS && COMPARED * records <= SHORT_PASSED;
+}
+
+static bool points_are_short(const struct question *q, const struct state *state) {
+    uint64_t points = state_point_count(state);
+    return (points <= SHORT_ROWS || q->limit <= SHORT_ROWS) && COMPARED * points <= SHORT_PASSED;
+}
+
+static bool shows_stocks(const struct question *q) {
+    return q->kind == QUESTION_STATE || q->kind == QUESTION_SUMMARY || q->kind == QUESTION_SLAVES;
+}
+
 bool question_is_short(const struct question *q, const struct state *state) {
     struct state_counts counts;
     state_counts(state, &counts);
@@ -281,10 +295,7 @@ bool question_is_short(const struct question *q, const struct state *state) {
         break;
     case QUESTION_ROLE_SHARES:
     case QUESTION_FRAMEWORK_WHY:
-        return !q->copies && roles_count(state) + frameworks_count(state) <= SHORT_ROWS &&
-               COMPARED *
-                       (agents + state_service_count(state) + state_volume_count(state) + state_point_count(state)) <=
-                   SHORT_PASSED;
+        return !q->copies && shares_are_short(state, agents);
     case QUESTION_AGENT_ROWS:
         written = agents;
         passed = 2 * agents;
@@ -313,9 +324,7 @@ bool question_is_short(const struct question *q, const struct state *state) {
         passed = written * (COMPARED + counts.tasks_live);
         break;
     case QUESTION_POINTS:
-        written = state_point_count(state);
-        passed = written * COMPARED;
-        break;
+        return points_are_short(q, state);
     case QUESTION_SURVIVAL:
         return survival_is_short(state, agents, tasks);
     case QUESTION_RESERVATIONS:
@@ -339,8 +348,7 @@ bool question_is_short(const struct question *q, const struct state *state) {
         if (*q->search || q->by_agent) passed *= COMPARED;
         break;
     }
-    bool has_stocks = q->kind == QUESTION_STATE || q->kind == QUESTION_SUMMARY || q->kind == QUESTION_SLAVES;
-    if (has_stocks && agents <= SHORT_ROWS) written += reserved_count(state) / 2;
+    if (shows_stocks(q) && agents <= SHORT_ROWS) written += reserved_count(state) / 2;
     if (q->kind >= QUESTION_TASKS && written > q->limit) written = q->limit;
     return written <= SHORT_ROWS && passed <= SHORT_PASSED;
 }

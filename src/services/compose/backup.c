@@ -83,7 +83,8 @@ struct stack_backup stack_backup_read(struct stack_reader *r, const struct tree_
         backup.enabled = stack_is_among(word, YES);
         if (!backup.enabled && !stack_is_among(word, NO)) fault = SHAPE_FAULT;
     }
-    return fault ? (struct stack_backup){.fault = fault} : backup;
+    if (fault) return (struct stack_backup){.fault = fault};
+    return backup;
 }
 
 static bool is_cache(const struct tree_item *volume) {

@@ -149,7 +149,7 @@ void link_set_done(struct link_set *set) {
 /* ---- messages ---- */
 
 const char *tree_path_text(const struct tree_path *path, char buffer[TREE_PATH_TEXT]) {
-    char *at = buffer + TREE_PATH_TEXT - 1;
+    char *at = &buffer[TREE_PATH_TEXT - 1];
     *at = '\0';
     for (; path && at > buffer; path = path->parent) {
         if (*at) *--at = '/';

@@ -152,7 +152,7 @@ static void result_evict(struct state *state) {
         if (!oldest || job->cause == POINT_CAUSE(SCHEDULE) || job->ended_wall_ms < oldest->ended_wall_ms) oldest = job;
         if (job->cause == POINT_CAUSE(SCHEDULE)) break;
     }
-    CHECK(oldest);
+    if (!oldest) return;
     for (uint32_t i = 0; i < oldest->item_count; i++)
         record_drop(state, RECORD_VOLUME_JOB_ITEM, oldest->first_item + i);
     record_drop(state, RECORD_VOLUME_JOB, oldest->number);

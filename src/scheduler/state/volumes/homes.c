@@ -25,10 +25,6 @@ struct search {
     struct home home;
 };
 
-uint64_t claim_index(const struct service *service, const struct slot *slot) {
-    return service->job ? 0 : slot->index;
-}
-
 const struct service *volume_foreign_writer(const struct state *state, const struct volume *volume,
                                             const char *source) {
     const struct service *oldest = NULL;

@@ -2,6 +2,7 @@
  * Everything that only reads the records of volumes. */
 #include <string.h>
 
+#include "scheduler/state/volumes/homes.h"
 #include "scheduler/state/volumes/volume_change.h"
 
 bool state_keeps_volumes(const struct state *state) {
@@ -147,6 +148,10 @@ const struct claim *volume_claim_after(const struct volume *volume, const struct
 
 bool volume_broken(const struct volume *volume) {
     return volume->found == FOUND(MISSING) || volume->found == FOUND(REPLACED);
+}
+
+uint64_t claim_index(const struct service *service, const struct slot *slot) {
+    return service->job ? 0 : slot->index;
 }
 
 bool volume_movable(const struct volume *volume) {
