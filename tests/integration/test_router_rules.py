@@ -60,7 +60,8 @@ class IdleTestbed(Testbed):
         """Sends the operation's arguments with any method, and checks that the state stays the same."""
         name = "yearly" if operation["operationId"] == "runJob" else "shop"
         number = self.volume["number"] if "/volumes/" in path else self.batch
-        target = f"{path.format(name=name, number=number, index=1, replica='none')}?{query}"
+        unknown = {"replica": "none", "point": "0123456789ab", "job": "0123456789abcdef"}
+        target = f"{path.format(name=name, number=number, index=1, **unknown)}?{query}"
         body = json.dumps(self.bodies.get(operation["operationId"], {}) | fields)
         before = self.get("hash")["hash"]
         status, headers, text = request(host, method, target, body, timeout=PATIENCE)
