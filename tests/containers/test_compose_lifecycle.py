@@ -79,7 +79,7 @@ def test_invalid_command_lines_change_nothing(site):
         "up -dw": "--watch: not supported",
         "pause": "use conclave compose stop",
         "up -d --exit-code-from web": "cannot be combined",
-        "up --atomic -V": "cannot restore deleted volumes",
+        "up --atomic -V": "does not restore volumes",
         "up --exit-code-from other": "no such service",
         "up -d --scale web": "SERVICE=COUNT",
         "down --rmi some": "local|all",
