@@ -66,6 +66,9 @@ SEEN = {
         "test_compose_build_passes_its_keys_to_docker": """build.{ssh,extra_hosts,shm_size,ulimits}
             build.{tags,cache_from,cache_to}""",
     },
+    "test_data_undo.py": {
+        "test_a_failed_snapshot_raises_an_alarm_and_stops_a_deployment": "/x-backup",
+    },
     "test_run_write.py": {
         "test_the_key_makes_write_the_default_and_replaces_no_copy": "x-run-write",
     },
