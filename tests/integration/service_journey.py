@@ -327,8 +327,11 @@ def the_file_of_the_manual_is_compose_and_runs() -> None:
     examples = [text for page in (TOP / "README.md", *TOP.glob("docs/**/*.md"))
                 for text in re.findall(r"```yaml\n(.*?)```", page.read_text(encoding="utf-8"), re.S) if re.search("^services:", text, re.M)]
     spec = subprocess.check_output(["bash", TOP / "tools/dev/compose_schema.sh"], text=True).strip()
+    keys = json.loads(pathlib.Path(spec).read_text(encoding="utf-8"))
+    keys["properties"]["name"] = {"type": "string"}  # The Compose Specification added this key after version 1.29.
+    (WHERE / "schema.json").write_text(json.dumps(keys))
     schema = ("/usr/bin/python3 -c 'import json, jsonschema, yaml; jsonschema.validate(yaml.safe_load(open(\"shop.yaml\")), "
-              f"json.load(open(\"{spec}\")))'")
+              "json.load(open(\"schema.json\")))'")
     (WHERE / "password.txt").write_text("of the example in SECRETS.md")
     (WHERE / "Dockerfile").write_text("FROM scratch\n")
     typed("conclave secret set blog-password password.txt")
