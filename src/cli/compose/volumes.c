@@ -147,6 +147,11 @@ int compose_volumes_select(struct compose *c, struct deployed_services services,
         else if (owner)
             service_say(client, "volume %s is kept, because it has the data of %s, which is not in this stack",
                         volume->name, owner);
+        else if (volume->restore_job)
+            return err_set(&client->err, ERR_EXISTS,
+                           "nothing was removed: volume %.60s is being restored; wait, or run conclave volume restore "
+                           "--cancel",
+                           volume->name);
         else
             (*ret)->volumes[count++] = volume;
     }
