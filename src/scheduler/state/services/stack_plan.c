@@ -332,6 +332,9 @@ static void unused_trash_note(struct draft *d, const struct restore_item *item, 
 
 static void snapshots_plan(struct draft *d) {
     struct data_plan *data = &d->plan->data;
+    const struct revision *latest = stack_latest(d->stack);
+    if (d->with_data && latest->data_restored && d->revision->ordinal == latest->ordinal - 1)
+        note_add(d, "this undoes the previous rollback with data; to go further back instead, pass --to REVISION");
     if (!d->job && d->with_data) rollback_snapshots_add(d->state, d->revision, d->mode == RESTORE_FORCED, data);
     for (uint32_t i = 0; i < data->count; i++)
         (void)name_set_add(&d->reverted, data->items[i].name);
