@@ -126,6 +126,17 @@ def test_a_frozen_task_can_be_stopped(bed, points):
         workload.stop()
 
 
+def test_a_frozen_task_is_fenced_when_its_lease_ends(bed, points):
+    with running(bed, "--set", "x-exclusive=true", "--set", "x-exclusive-lease=8s") as workload:
+        [group] = freezer_groups(bed)
+        with paused(points, workload):
+            assert (group / "cgroup.procs").read_text()
+            bed.agents[0].kill(signal.SIGSTOP)
+            until("the task has exited", lambda: not group.exists() or not (group / "cgroup.procs").read_text())
+            bed.agents[0].kill(signal.SIGCONT)
+        workload.await_writes()
+
+
 def test_a_pause_above_the_limit_publishes_nothing_and_names_the_remedy(where):
     with bed_on(where / "limit", "tmpfs") as bed, running(bed) as workload:
         (volume_directory(bed, workload.name) / "large").write_bytes(bytes(100 << 20))

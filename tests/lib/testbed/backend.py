@@ -3,6 +3,7 @@
 
 import abc
 import dataclasses
+import os
 import pathlib
 import ssl
 from collections.abc import Sequence
@@ -10,7 +11,8 @@ from typing import Protocol
 
 from cluster import Endpoint
 
-PATIENCE = 120  # Seconds. Only a failing test waits this long, so the limit allows for a very busy machine.
+# Seconds. Only a failing test waits this long, so the default allows for a very busy machine.
+PATIENCE = int(os.environ.get("TESTBED_PATIENCE", "120"))
 
 
 @dataclasses.dataclass(frozen=True)
