@@ -92,7 +92,8 @@ def test_a_migration_and_a_removal_are_undone(bed):
 
     first = bed.cli("stack", "rollback", "shop", "--with-data")
     assert state(bed, "shop") == ("orders", "1")
-    bed.cli(*advice(first.stderr, "to undo this"))
+    assert "undoes the previous rollback" not in first.stderr
+    assert "undoes the previous rollback" in bed.cli(*advice(first.stderr, "to undo this")).stderr
     assert state(bed, "shop") == ("orders\ndropped", "2")
 
     removal = bed.cli("compose", "down", "-v", "--yes", cwd=directory)
@@ -170,15 +171,20 @@ def test_an_outdated_directory_is_restored_only_by_its_id(bed):
     assert "--from" in bed.cli("volume", "restore", "draft", status=1).stderr
 
 
-def test_run_warns_if_local_edits_reach_a_deployed_service(bed):
+def test_a_deployed_service_does_not_start_on_the_local_edits_of_a_one_off_command(bed):
     directory = bed.stack_file("tools").parent
     (directory / "sql").mkdir()
     (directory / "sql/script").write_text("deployed")
-    bed.up("tools", {"services": {"job": QUICK | {"volumes": ["./sql:/sql"], "deploy": {"replicas": 0}}}})
-    run = "compose", "--dry-run", "run", "job", "true"
-    assert "sees them too" not in bed.cli(*run, cwd=directory).stderr
+    bed.up("tools", {"services": {"job": SERVER | {"volumes": ["./sql:/sql"]}}})
+    bed.cli("compose", "stop", cwd=directory)
     (directory / "sql/script").write_text("draft")
-    assert "the deployed service job sees them too" in bed.cli(*run, cwd=directory).stderr
+    run = bed.cli("compose", "run", "job", "cat", "/sql/script", cwd=directory)
+    assert run.stdout == "draft" and "until job starts again" in run.stderr
+    bed.cli("compose", "start", cwd=directory)
+    bed.until("the copy is ready", lambda: bed.copies("tools-job"))
+    assert bed.shell("tools-job", "cat /sql/script").stdout == "deployed"
+    bed.cli("compose", "up", "--wait", cwd=directory)
+    assert bed.shell("tools-job", "cat /sql/script").stdout == "draft"
 
 
 def test_restore_points_need_the_permissions_of_their_volume(bed):

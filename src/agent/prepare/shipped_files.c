@@ -32,7 +32,7 @@ struct shipment {
     uid_t uid;
     gid_t gid;
     Shipped before, wanted;
-    bool per_file;
+    bool per_file, one_off;
 };
 
 const Conclave__Secrets__Item *shipped_item(const struct job *job, const struct container_volume *v) {
@@ -210,12 +210,26 @@ static int top_give(const struct shipment *s, struct err *err) {
     return 0;
 }
 
-static const char *brought_note(const struct job *job) {
-    const char *service = "";
+/* Returns the last variable that starts with `prefix` as NAME=VALUE, or "". */
+static const char *variable_find(const struct job *job, const char *prefix) {
+    const char *found = "";
     for (size_t i = 0; i < job->order->n_env; i++)
-        if (!strncmp(job->order->env[i], "CONCLAVE_SERVICE=", strlen("CONCLAVE_SERVICE=")))
-            service = job->order->env[i];
+        if (!strncmp(job->order->env[i], prefix, strlen(prefix))) found = job->order->env[i];
+    return found;
+}
+
+static const char *brought_note(const struct job *job) {
+    const char *service = variable_find(job, "CONCLAVE_SERVICE=");
     return text_of(NOTE_BROUGHT "%016" PRIx64, hash64_of(service, strlen(service)));
+}
+
+static bool upload_differs(const struct shipment *s) {
+    if (s->before.n_entries != s->wanted.n_entries) return true;
+    for (size_t i = 0; i < s->wanted.n_entries; i++) {
+        const ShippedEntry *e = s->wanted.entries[i], *old = shipped_find(&s->before, e->path);
+        if (!old || !shipped_entries_equal(old, e) || old->mode != e->mode) return true;
+    }
+    return false;
 }
 
 static bool has_file_within(const Shipped *files, const char *directory) {
@@ -298,6 +312,7 @@ static int edit_put(struct shipment *s, bool noted, struct err *err) {
         emptied_mounts_release(s);
     else
         rc = noted ? shipped_compare(s->directory, &s->before, NULL, err) : 1;
+    if (rc == 0 && s->one_off && upload_differs(s)) rc = file_replace(s->notes, NOTE_DRAFT, "", 0, true, err);
     if (rc == 0) return (rc = files_change(s, err)) ? rc : 1;
     if (rc > 0) rc = shipped_compare(s->directory, &s->wanted, NULL, err);
     if (rc < 0 || (rc > 0 && noted)) return rc < 0 ? rc : 0;
@@ -313,6 +328,7 @@ int shipped_files_put(const struct job *job, const Conclave__Secrets__Item *item
     s = (struct shipment){.job = job, .item = item, .notes = notes, .directory = directory};
     s.uid = item->has_uid ? item->uid : job->user.uid;
     s.gid = item->has_gid ? item->gid : job->user.gid;
+    s.one_off = *variable_find(job, "CONCLAVE_ONE_OFF=") != '\0';
     conclave__secrets__shipped__init(&s.before);
     conclave__secrets__shipped__init(&s.wanted);
     int rc = shipped_load(notes, &note, err);
@@ -326,13 +342,17 @@ int shipped_files_put(const struct job *job, const Conclave__Secrets__Item *item
     hash128_hex(hash128_of(item->value.len ? item->value.data : (const uint8_t *)"", item->value.len), hash);
     const char *stamp = text_of("%s %o", hash, item->mode);
     (void)text_file_read(notes, brought_note(job), brought, sizeof brought);
-    if (rc || (note && !note->changing && !strcmp(brought, stamp))) return rc;
+    bool has_draft = faccessat(notes, NOTE_DRAFT, F_OK, 0) == 0;
+    if (rc || (note && !note->changing && !has_draft && !strcmp(brought, stamp))) return rc;
     if (s.per_file && faccessat(notes, NOTE_UNOWNED, F_OK, 0) == 0 && subpaths_begin(notes, err)) return err->code;
     rc = edit_put(&s, note || is_new, err);
     if (rc < 0) return rc;
     (void)unlinkat(notes, NOTE_UNOWNED, 0);
     (void)unlinkat(notes, NOTE_BLANK, 0);
-    return rc ? file_replace(notes, brought_note(job), stamp, strlen(stamp), true, err) : 0;
+    if (rc == 0 || s.one_off) return 0;
+    /* A task with a nested mount has replaced only its own part of the draft. */
+    if (!subpath_of(job, item->target)) (void)unlinkat(notes, NOTE_DRAFT, 0);
+    return file_replace(notes, brought_note(job), stamp, strlen(stamp), true, err);
 }
 
 int shipped_file_open(int directory, struct err *err) {

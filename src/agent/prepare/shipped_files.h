@@ -7,7 +7,8 @@
  * subdirectory would block all edits of the source code around it. New files there get the owner of their directory.
  *
  * A service brings files only if they differ from those that it brought before. So a rollback takes an edit back, and
- * the restart of a service that has not been updated does not. */
+ * the restart of a service that has not been updated does not. The files of a one-off command are only a draft, which
+ * the next task replaces with its own. */
 #ifndef CONCLAVE_AGENT_PREPARE_SHIPPED_FILES_H
 #define CONCLAVE_AGENT_PREPARE_SHIPPED_FILES_H
 

@@ -77,8 +77,8 @@ int local_edits_mount(struct compose *c, const struct values_plan *plan, bool wr
         const char *writer = write ? NULL : outdated_writer(all, use, true);
         const char *affected = writer ? NULL : outdated_writer(all, use, false);
         if (affected)
-            service_warn("your changes to %s are copied into volume %s, so the deployed service %s sees them too, even "
-                         "after a rollback; to prevent that, mount it with :ro",
+            service_warn("your changes to %s are copied into volume %s until %s starts again, and stay there if "
+                         "anything writes to that directory; to prevent that, mount it with :ro",
                          value->source, value->name, affected);
         if (!writer) continue;
         if (value->nested || has_mount_below(spec, use->target)) {

@@ -147,6 +147,7 @@ static Mesos__V1__Environment *environment_of(struct arena *arena, const struct 
         variable_add(arena, ret, "CONCLAVE_SERVICE_VERSION", number_text(arena, copy->version));
         variable_add(arena, ret, "CONCLAVE_SLOT", number_text(arena, copy->slot));
         if (spec->schedule) variable_add(arena, ret, "CONCLAVE_DUE", number_text(arena, copy->due));
+        if (spec->one_off) variable_add(arena, ret, "CONCLAVE_ONE_OFF", (char *)"1");
     }
     if (copy && spec->app)
         app_variables_make(&(struct app_launch){spec, recipe->policy, copy->host, copy->version_wall_ms, ports->host,

@@ -38,6 +38,7 @@
 #define NOTE_WATCHED      "watched"
 #define NOTE_SHIPPED      "shipped"
 #define NOTE_SUBPATHS     "subpaths"
+#define NOTE_DRAFT        "draft"    /* a one-off command has shipped files that were not deployed */
 #define NOTE_BROUGHT      "brought-" /* and a hash of a service's name; a hash of the files that it shipped last */
 #define NOTE_RESTORING    "restoring"
 #define NOTE_SEED         "seed"
