@@ -138,6 +138,7 @@ def restored_masters(runner: "Runner", rng: Random) -> None:
     for master, disk in saved.items():
         inject(runner, master, "restore_disk", disk)
     trial.tolerated_alarms.add("MASTERS_ROLLED_BACK")
+    trial.webhook.posts.clear()  # The masters cannot resolve the alerts that they have forgotten.
     for project in runner.projects:
         project.is_deployed = False
 
