@@ -79,6 +79,30 @@ def test_a_full_volume_grows_while_its_secondary_is_down(bed):
     assert bed.shell("shop-db", "md5sum /mnt/1*").stdout == sums
 
 
+@pytest.mark.parametrize("action", ["resize", "verify"])
+def test_a_secondary_that_has_just_died_does_not_block_the_primary(bed, action):
+    up(bed, "64M", db=writer("rows"))
+    primary, secondary = sides(bed, "rows")
+    # Long timeouts keep the connection up, and the last block of the empty file system is free to be rewritten.
+    addresses = "$(drbdsetup show | awk '/address/ {sub(\";\", \"\"); print $2 \":\" $3}' | tac)"
+    for machine in primary, secondary:
+        machine.run(f"drbdsetup net-options {addresses} --ping-int=15 --ping-timeout=150 --ko-count=0")
+    primary.run(f"ip route add blackhole {secondary.host}")
+    primary.run("setsid dd if=/dev/zero of=$(ls /dev/drbd3*) bs=4K seek=16383 count=1 oflag=direct >/dev/null 2>&1 &")
+    until("a write waits for the secondary", lambda: " pe:0 " not in primary.run("cat /proc/drbd"))
+    if action == "resize":  # The launch of a new service requests the growth at once.
+        up(bed, "128M", db=writer("rows"), reader=writer("rows") | {"volumes": ["rows:/mnt:ro"]})
+        until("the volume has grown", lambda: "of 128.0 MB" in bed.text("volume", "ls"))
+    else:
+        bed.cli("volume", "verify", "shop_rows", status=1)
+    sides(bed, "rows", "stale")
+    log = primary.logs()
+    assert log.index(f"action={action}") < log.index("writes=suspended"), "the connection was lost too early"
+    bed.shell("shop-db", "echo row >/mnt/data && sync -f /mnt")
+    primary.run(f"ip route del blackhole {secondary.host}")
+    assert sides(bed, "rows") == (primary, secondary)
+
+
 def test_a_job_reads_both_volumes_after_a_failover(bed):
     first, second, third = bed.machines
 

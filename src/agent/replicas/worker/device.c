@@ -114,8 +114,10 @@ int device_resize(struct worker *w, struct err *err) {
     int rc = backing_grow(w, err);
     if (rc == 0) rc = state_read(w, &state, err);
     if (rc || !state.primary || state.suspended) return rc;
-    if (state.link == LINK_CONNECTED && state.peer_disk == DISK_UP_TO_DATE && !state.resyncing && !state.verifying)
-        return drbd_resize(w, true, err);
+    if (state.link == LINK_CONNECTED && state.peer_disk == DISK_UP_TO_DATE && !state.resyncing && !state.verifying) {
+        rc = drbd_resize(w, true, err);
+        return rc == ERR_BUSY ? 0 : rc; /* The next attempt grows with or without the peer. */
+    }
     return side_may_force_resize(&w->job.metadata, &state) ? drbd_resize(w, false, err) : 0;
 }
 

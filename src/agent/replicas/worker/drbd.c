@@ -19,6 +19,9 @@
         "--c-fill-target=2M", "--c-min-rate=20M", FULL_RATE
 #define THROTTLED_RATE "--c-max-rate=10M"
 
+#define PEER_SAMPLES   2000
+#define PEER_SAMPLE_US 1000
+
 /* A silent peer is noticed within 4 s. The two timeouts are in tenths of a second. A peer that answers pings but
  * completes no write is given up after `ko-count` timeouts. The buffers bound the rate of a resync. */
 #define NET_OPTIONS                                                                                                    \
@@ -47,6 +50,24 @@ int state_read(const struct worker *w, struct side_facts *ret, struct err *err) 
     return err_set(err, ERR_PARSE, DRBD_STATUS_PATH " cannot be read");
 }
 
+/* Attach, resize and verify wait for all requests while they hold the kernel's generic netlink lock. If the peer has
+ * died, fencing freezes those requests, and resume-io needs the same lock, so only a reboot helps. These commands
+ * therefore start only at an instant when the peer owes no acknowledgment, or has just sent one. */
+static int peer_await(const struct worker *w, struct err *err) {
+    uint32_t owed = 0;
+    for (unsigned sample = 0; sample < PEER_SAMPLES; sample++) {
+        struct side_facts state;
+        int rc = state_read(w, &state, err);
+        if (rc) return rc;
+        if (sample == 0 && (!state.primary || state.link != LINK_CONNECTED)) return 0;
+        if (state.link != LINK_CONNECTED) break;
+        if (state.io.at_peer == 0 || state.io.at_peer < owed) return 0;
+        owed = state.io.at_peer;
+        (void)usleep(PEER_SAMPLE_US);
+    }
+    return err_set(err, ERR_BUSY, "the other replica is not responding");
+}
+
 static int drbdmeta_run(const struct worker *w, const char *loop, const char *command, struct err *err) {
     return program_run(ARGV("drbdmeta", "--force", w->minor, "v08", loop, "flex-external", command), 0, err);
 }
@@ -61,6 +82,8 @@ int drbd_apply_activity_log(const struct worker *w, const char *meta, struct err
 
 int drbd_attach(const struct worker *w, const struct backing_device *image, const struct backing_device *meta,
                 struct err *err) {
+    int rc = peer_await(w, err);
+    if (rc) return rc;
     return DRBDSETUP(err, "attach", w->minor, image->path, meta->path, "flexible", DISK_OPTIONS,
                      image->synchronous ? "--disk-flushes=no" : "--disk-flushes=yes",
                      meta->synchronous ? "--md-flushes=no" : "--md-flushes=yes");
@@ -92,11 +115,14 @@ int drbd_resume_io(const struct worker *w, struct err *err) {
 }
 
 int drbd_resize(const struct worker *w, bool connected, struct err *err) {
+    int rc = peer_await(w, err);
+    if (rc) return rc;
     return DRBDSETUP(err, "resize", w->minor, connected ? "--assume-clean" : "--assume-peer-has-space");
 }
 
 int drbd_verify(const struct worker *w, bool throttled, struct err *err) {
     int rc = DRBDSETUP(err, "disk-options", w->minor, throttled ? THROTTLED_RATE : FULL_RATE);
+    if (rc == 0) rc = peer_await(w, err);
     return rc ? rc : DRBDSETUP(err, "verify", w->minor, "--start=0");
 }
 
