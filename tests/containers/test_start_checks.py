@@ -4,6 +4,7 @@
 import itertools
 import json
 import resource
+import signal
 
 import pytest
 import releases
@@ -102,6 +103,22 @@ def test_a_mistake_fails_the_update_before_the_old_copy_stops(bed, database, mis
     output = up(bed, "typo", status=1, db=DB | change)
     assert serving(bed, database) == old
     assert "the new copy cannot start on" in output and message in output
+
+
+def test_a_copy_that_has_not_reported_its_start_is_kept_too(bed, stack):
+    service = f"{stack}-db"
+    up(bed, stack, db=DB)
+    bed.cli("scale", service, 0)
+    until("the copy has stopped", lambda: not bed.view(service).get("copies"))
+    bed.agents[0].kill(signal.SIGSTOP)
+    try:
+        bed.cli("scale", service, 1, "-d")
+        [old] = until("the launch", lambda: [one["task"] for one in bed.view(service).get("copies", []) if "task" in one])
+        bed.cli("update", service, "--set", "user=postgrse", "-d")
+    finally:
+        bed.agents[0].kill(signal.SIGCONT)
+    until("the update has failed", lambda: "postgrse' not found" in bed.text("ps", service))
+    assert serving(bed, service) == old
 
 
 @pytest.mark.parametrize("change", [{"user": "postgrse"}, {"working_dir": "/absent"}, {"command": ["slep"]}], ids=str)

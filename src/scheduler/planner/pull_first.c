@@ -138,6 +138,14 @@ static bool is_running(const struct state *state, const struct task *copy) {
            !state_agent(state, copy->agent)->shutdown_wall_ms;
 }
 
+/* A copy may be serving before its report arrives. That matters for a writer, which has no other copy to cover it. */
+static bool is_starting_writer(const struct state *state, const struct task *copy) {
+    if (!copy || copy->kill_wanted || task_state_terminal(copy->latest_state)) return false;
+    const struct agent *agent = state_agent(state, copy->agent);
+    return (copy->state == TASK_STAGING || copy->state == TASK_STARTING) && agent->status == AGENT_ACTIVE &&
+           !agent->shutdown_wall_ms && copy_version(state, copy)->policy.writes;
+}
+
 static bool needs_health_check(const Conclave__Services__Spec *spec) {
     return spec->health && spec->health->of_image;
 }
@@ -352,7 +360,7 @@ static bool replacement_holds(struct planner *p, struct service_note *note, cons
     struct pull_target *target = target_make(&note->pulls, slot, old);
     if (!target_choose(p, note, slot, target)) return true;
     if (!target->agent) return false;
-    if (!version->parsed->image || has_image(state, old, version, target->agent))
+    if (!version->parsed->image || (is_running(state, old) && has_image(state, old, version, target->agent)))
         return check_holds(p, note, slot, target);
     struct prepull *pull = pull_await(p, version, target->agent);
     if (!pull) return false;
@@ -386,7 +394,7 @@ bool pull_holds(struct planner *p, struct service_note *note, const struct slot 
     bool replaces = !slot->task && (step == STEP_withdraw || step == STEP_make_room || step == STEP_time_out);
     if (!p->view.prepulls || (!replaces && step != STEP_vacate)) return false;
     const struct task *copy = state_task(state, replaces ? slot->old_task : slot->task);
-    if (!is_running(state, copy)) return false;
+    if (!is_running(state, copy) && !(replaces && is_starting_writer(state, copy))) return false;
     if (step == STEP_time_out) return timeout_replaced(p, note, slot) || deployment_holds(p, note, slot, copy);
     uint64_t maintenance_ms = placement_flees(state, slot);
     if (maintenance_ms && p->now.wall_s * 1000 >= maintenance_ms) return false;
