@@ -519,6 +519,17 @@ static void a_conversion_restarts_the_other_users(void **unused) {
     assert_true(before && reader->task > before);
 }
 
+static void a_version_without_the_key_cancels_an_unfinished_conversion(void **unused) {
+    (void)unused;
+    serve(SPEC("'rows:/rows'", ""));
+    assert_int_equal(rig_put(&rig, DB, 1, ROWS("64M")), OUTCOME_OK);
+    rig_run(&rig, 20000);
+    assert_int_equal(volume("rows")->stage, STAGE_FILLING);
+    assert_int_equal(rig_put(&rig, DB, 1, SPEC("'rows:/rows'", "")), OUTCOME_OK);
+    rig_run(&rig, 20000);
+    assert_int_equal(volume("rows")->stage, STAGE_PLAIN);
+}
+
 static void the_limit_of_disk_counts_its_size(void **unused) {
     Conclave__Log__RoleTerms terms = CONCLAVE__LOG__ROLE_TERMS__INIT, *list = &terms;
     (void)unused;
@@ -681,6 +692,7 @@ int main(void) {
         RIGGED(the_copy_runs_on_until_a_third_machine_has_the_files),
         RIGGED(only_false_makes_it_plain_again_and_it_never_shrinks),
         RIGGED(a_conversion_restarts_the_other_users),
+        RIGGED(a_version_without_the_key_cancels_an_unfinished_conversion),
         RIGGED(it_grows_only_when_both_machines_have_room),
         RIGGED(the_secondary_goes_only_where_there_is_room),
         RIGGED(the_limit_of_disk_counts_its_size),

@@ -255,7 +255,7 @@ static void put(const char *name, const char *release, const char *keys) {
     char text[500];
     int len = snprintf(text, sizeof text,
                        "{'command':'%s','stack':'shop','stack_service':'%s','labels':[{'key':'r','value':'%s'}],%s}",
-                       strcmp(name, "migrate") ? "run" : "true", name, release, keys);
+                       strcmp(name, "migrate") || !strcmp(release, "slow") ? "run" : "true", name, release, keys);
     for (char *quote = text; (quote = strchr(quote, '\''));)
         *quote = '"';
     assert_int_equal(
@@ -447,6 +447,33 @@ static void the_secondary_of_a_lost_primary_goes_to_the_trash(void **unused) {
     down(false);
     assert_null(data());
     assert_int_equal(replica_disposal(&scene, secondary, &view), REPLICA_TO_TRASH);
+}
+
+#define MIGRATION(size) LOCAL ",'replicated':['data:" size "'],'schedule':{'awaited':true}"
+#define MIGRATED(size)                                                                                                 \
+    LOCAL ",'replicated':['data:" size                                                                                 \
+          "'],'depends_on':[{'service':'migrate','condition':'service_completed_successfully'}]"
+
+static void only_a_wanted_version_cancels_the_conversion_that_a_migration_awaits(void **unused) {
+    (void)unused;
+    APPLY(deployment_begin, );
+    put("migrate", "1", MIGRATION("64M"));
+    put("db", "1", MIGRATED("64M"));
+    lead(20000);
+    APPLY(replica_step, REPLICA(TURNED));
+    APPLY(deployment_begin, );
+    put("migrate", "slow", MIGRATION("false"));
+    put("db", "1", MIGRATED("false"));
+    lead(20000);
+    assert_int_equal(data()->stage, STAGE_EMPTYING);
+
+    const uint64_t run = service_slot_last(state_service_by_name(state(), "migrate"))->task;
+    assert_int_not_equal(run, 0);
+    APPLY(deployment_begin, );
+    put("db", "2", LOCAL ",'replicated':['data:64M']");
+    lead(20000);
+    assert_int_equal(data()->stage, STAGE_READY);
+    assert_int_not_equal(service_slot_last(state_service_by_name(state(), "migrate"))->task, run);
 }
 
 static void a_purge_reaches_the_snapshots_and_an_offline_secondary(void **unused) {
@@ -687,6 +714,7 @@ int main(void) {
         TEST(restored_masters_do_not_repeat_an_installation),
         TEST(a_secondary_is_deleted_only_after_the_primary_is_in_the_trash),
         TEST(the_secondary_of_a_lost_primary_goes_to_the_trash),
+        TEST(only_a_wanted_version_cancels_the_conversion_that_a_migration_awaits),
         TEST(a_purge_reaches_the_snapshots_and_an_offline_secondary),
         TEST(purging_what_a_move_left_behind_keeps_the_snapshots),
         TEST(turning_the_trash_off_destroys_no_entry),

@@ -7,6 +7,8 @@
 #include "scheduler/state/drain.h"
 #include "scheduler/state/services/service_change.h"
 
+#define REPLICA_WANTED_LEVEL 5
+
 /* Returns the record, touched, at its next epoch. */
 static struct volume *epoch_raise(struct apply *a, const struct volume *found) {
     struct volume *v = volume_change(a->state, found);
@@ -72,22 +74,49 @@ static bool is_wanted_replicated(const struct state *state, const struct volume 
     return false;
 }
 
-/* A conversion that is under way has changed nothing yet, so it can be called off. So can a growth before its GROW. */
+static void user_lose(struct apply *a, const struct task *found, const char *why) {
+    struct task *task = slab_get(&a->state->tasks, found->number);
+    if (task_state_terminal(task->state) || task_state_terminal(task->latest_state)) return;
+    task_set_generated(a->state, task, TASK_LOST, MESOS_REASON_AGENT_REMOVED, why, a->wall_ms);
+    task->kill_wanted = true;
+    effect_task(a, EFFECT_KILL, task);
+}
+
+/* Tasks that were launched during a conversion wait for its end. The planner replaces those of services, but it never
+ * interrupts a job. */
+static void waiting_runs_end(struct apply *a, const struct volume *v, const struct task *launched) {
+    for (const struct task *task = volume_task_after(a->state, v, NULL), *next; task; task = next) {
+        const struct slot *slot = state_slot_of_task(a->state, task->number);
+        next = volume_task_after(a->state, v, task);
+        if (task != launched && task->number >= v->turned && slot && state_service(a->state, slot->service)->job)
+            user_lose(a, task, "The conversion of its volume was canceled");
+    }
+}
+
+/* A conversion that is under way has changed nothing yet, so it can be called off. So can a growth before its GROW.
+ *
+ * From REPLICA_WANTED_LEVEL, only the wanted versions decide. Otherwise an old copy that a conversion restarts would
+ * cancel it, and a rollback would wait for the conversion that it is meant to undo. */
 void replication_follow(struct apply *a, const struct volume *found, const struct spec_mount *mount,
                         const struct task *task) {
     if (found->phase != VOLUME_KEPT || volume_broken(found) || found->unconfirmed) return;
     if (!uuid_is_set(found->home)) return; /* as a secondary, such an agent would stand for none */
     enum replica_stage stage = (enum replica_stage)found->stage;
     uint64_t size = found->size, growth = found->growth;
-    if (mount->replicated_bytes && agent_replicates(state_agent(a->state, task->agent))) {
+    bool follows_wanted = state_config(a->state)->level >= REPLICA_WANTED_LEVEL;
+    bool replicates = mount->replicated_bytes && (!follows_wanted || is_wanted_replicated(a->state, found));
+    bool ends = mount->unreplicated || (follows_wanted && stage == STAGE_FILLING);
+    if (replicates && agent_replicates(state_agent(a->state, task->agent))) {
         stage = volume_on_device(found) ? STAGE_READY : STAGE_FILLING;
         if (stage == STAGE_FILLING && mount->replicated_bytes > size) size = mount->replicated_bytes;
         growth = mount->replicated_bytes > size ? mount->replicated_bytes - size : 0;
-    } else if (mount->unreplicated && !is_wanted_replicated(a->state, found)) {
+    } else if (ends && !is_wanted_replicated(a->state, found)) {
         stage = volume_on_device(found) ? STAGE_EMPTYING : STAGE_PLAIN;
         growth = 0;
     }
     if (stage == found->stage && size == found->size && growth == found->growth) return;
+    bool converts = found->stage == STAGE_FILLING || found->stage == STAGE_EMPTYING;
+    if (follows_wanted && converts && stage != found->stage) waiting_runs_end(a, found, task);
     struct volume *v = epoch_raise(a, found);
     if (stage != v->stage) v->turned = task->number;
     if (stage == STAGE_PLAIN)
@@ -130,14 +159,9 @@ static void conversion_end(struct apply *a, struct volume *v, bool done, const c
 
 /* Their agent kills them when it hears of the change. Until then they can acknowledge no write. */
 static void users_lose(struct apply *a, const struct volume *v) {
-    for (const struct task *next = volume_task_after(a->state, v, NULL); next;) {
-        struct task *task = slab_get(&a->state->tasks, next->number);
+    for (const struct task *task = volume_task_after(a->state, v, NULL), *next; task; task = next) {
         next = volume_task_after(a->state, v, task);
-        if (task_state_terminal(task->state) || task_state_terminal(task->latest_state)) continue;
-        task_set_generated(a->state, task, TASK_LOST, MESOS_REASON_AGENT_REMOVED,
-                           "Its volume has failed over to another machine", a->wall_ms);
-        task->kill_wanted = true;
-        effect_task(a, EFFECT_KILL, task);
+        user_lose(a, task, "Its volume has failed over to another machine");
     }
 }
 
