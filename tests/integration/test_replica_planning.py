@@ -156,6 +156,16 @@ def test_volumes_that_do_not_fit_fail_the_plan(bed, agents):
     up("5G", "-d")
 
 
+def test_data_that_exceeds_the_size_fails_the_plan_until_it_is_deleted(bed, agents):
+    bed.up("shop", stack(db=service("rows")), "-d")
+    for megabytes, status in (72, 1), (50, 0):
+        agents.set(local_bytes=megabytes * MB)
+        until("the volume is measured", lambda size=megabytes * MB: volume(bed, "rows").get("bytes") == size)
+        assert "size" not in volume(bed, "rows")
+        told = text(bed.up("shop", stack("64M", db=service("rows")), "-d", status=status))
+        assert ("does not fit" in told) == bool(status)
+
+
 def test_only_a_conversion_without_progress_has_a_deadline(bed, agents):
     deadline_s = 3
     db = service("rows", **{"x-deadline": f"{deadline_s}s"})

@@ -123,11 +123,11 @@ def test_a_damaged_note_loses_nothing(site):
 
 def test_files_that_do_not_fit_stay_plain(site):
     up(site, "large", "{}")
-    inside(site, "large", "dd if=/dev/zero of=/data/zeros bs=1M count=70")
+    inside(site, "large", "dd if=/dev/zero of=/data/zeros bs=1M count=61")  # The plan cannot tell that it is too much.
     up(site, "large", REPLICATED, "--detach")
     [machine] = logged(site, "cannot copy the files to the device: the data exceeds the volume size of 64 MiB")
     up(site, "large", "{x-replicated: false}")
-    assert inside(site, "large", "wc -c </data/zeros") == str(70 << 20)
+    assert inside(site, "large", "wc -c </data/zeros") == str(61 << 20)
     until("its side is gone", lambda: "large" not in machine.run(f"ls {WORK}/replicas"))
     assert "replication" not in volume(site, "large")
 

@@ -20,13 +20,15 @@
 #define ROOM_STEP     (UINT64_C(16) << 20) /* Agents round their room down by less than this, or than one part in: */
 #define ROOM_PARTS    32
 
+#define INODE_TABLE_PARTS 64 /* ext4 has an inode of 256 bytes for every 16 KiB */
+
 struct demand { /* a primary that the request would create */
     const Conclave__Log__ServicePut *put;
     const char *role;
     char name[VOLUME_NAME_MAX + 1];
     const struct agent *home; /* NULL: it is not decided yet */
     uint64_t size;
-    uint64_t freed; /* by its local directory, after the conversion */
+    uint64_t data; /* in its local directory, which the conversion frees */
 };
 
 struct check {
@@ -148,7 +150,7 @@ static void mount_collect(struct check *c, struct demand demand, const struct sp
         if (volume_replicated(v) && !noted) growth_note(c, v, demand.size);
         noted |= volume_replicated(v);
         demand.home = volume_agent(c->state, v);
-        demand.freed = v->bytes < demand.size ? v->bytes : demand.size;
+        demand.data = v->bytes;
         if (!deployed && !volume_replicated(v) && v->phase == VOLUME_KEPT && demand.home)
             demand_add(c, demand, mount->name);
     }
@@ -192,11 +194,21 @@ static uint64_t bytes_needed(const struct check *c, const struct demand *demand,
     uint64_t sum = 0, least_freed = UINT64_MAX;
     for (const struct demand *d = c->demands; d < c->demands + c->count; d++) {
         if (!shares_machine(demand, d)) continue;
-        sum += d->size - d->freed;
-        if (d->freed < least_freed) least_freed = d->freed;
+        uint64_t freed = d->data < d->size ? d->data : d->size;
+        sum += d->size - freed;
+        if (freed < least_freed) least_freed = freed;
         ++*ret_count;
     }
     return sum + least_freed;
+}
+
+/* Only the least that ext4 takes for itself is counted, so a conversion that passes can still fail. */
+static int data_check(const struct demand *d, struct err *err) {
+    char data[REPLICA_SIZE_TEXT], size[REPLICA_SIZE_TEXT];
+    if (!d->home || !agent_replicates(d->home) || d->data + d->size / INODE_TABLE_PARTS <= d->size) return 0;
+    return err_set(err, ERR_EXISTS,
+                   "volume %.60s contains %s of data, which does not fit in its x-size of %s; increase x-size", d->name,
+                   replica_size_text(d->data, data), replica_size_text(d->size, size));
 }
 
 static int demand_check(struct check *c, const struct demand *d, struct err *err) {
@@ -227,6 +239,8 @@ int replica_space_check(struct replica_scene scene, Conclave__Log__ServicePut *c
     int rc = 0;
     for (size_t i = 0; i < count && c.budget >= 0; i++)
         put_collect(&c, puts[i]);
+    for (size_t i = 0; i < c.count && rc == 0; i++)
+        rc = data_check(&c.demands[i], err);
     for (size_t i = 0; i < c.count && rc == 0; i++)
         rc = demand_check(&c, &c.demands[i], err);
     return rc;
