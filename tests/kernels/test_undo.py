@@ -153,6 +153,35 @@ def test_a_rollback_with_data_and_a_removal_are_undone(bed):
     assert sides(bed) == (primary, secondary)
 
 
+def test_a_removal_without_the_primary_is_undone_on_one_machine(bed):
+    def deploy(machine, replicated):
+        db = {"command": "sleep infinity", "user": "root", "network_mode": "host", "restart": "always"}
+        db |= {"volumes": ["files:/srv", "rows:/mnt"], "stop_signal": "SIGKILL"}
+        db["deploy"] = {"placement": {"constraints": [f"node.hostname == {machine.name}"]}} if machine else {}
+        rows = {"x-replicated": True, "x-size": "64M"} if replicated else {}
+        bed.up("app", {"services": {"db": db}, "volumes": {"files": {}, "rows": rows}}, timeout=4 * PATIENCE_S)
+
+    deploy(None, replicated=True)
+    primary, _ = sides(bed)
+    write(bed, "kept")
+    bed.down("app")
+    primary.power_cut()
+    until("the volume is unreachable", lambda: not bed.json("volume", "show", "app_files")["volumes"][0]["reachable"])
+    assert "not in the trash" not in bed.text("volume", "rm", VOLUME, "app_files")
+    until("the secondary is in the trash", lambda: points(bed, "removal"))
+    primary.power_on()
+    until("both volumes are removed", lambda: not bed.json("volume", "ls").get("volumes"))
+    say(bed.text("stack", "rollback", "app", "--wait", f"{PATIENCE_S}s"))
+    primary, secondary = sides(bed)
+    expect(bed, "kept", primary)
+
+    # A new volume of the same name waits until the machine has removed its replica of the old one.
+    bed.down("app")
+    bed.cli("volume", "rm", "app_files", VOLUME)
+    deploy(secondary, replicated=False)
+    assert "launch_refused" not in secondary.logs()
+
+
 @pytest.fixture
 def images():
     variables = {**os.environ, "CONCLAVE_TOP": str(TOP)}

@@ -244,6 +244,7 @@ bool replicas_standing(const struct replicas *r, const char *role, const char *n
                                      .stage = view->stage,
                                      .primary = uuid_same(view->primary, r->options.store->uuid),
                                      .filled = s->side.wanted.filled || view->stage != STAGE_FILLING,
+                                     .removing = s->side.wanted.order.removes,
                                      .serves = serves(s),
                                      .conversion_failed = s->side.conversion_failed,
                                      .error = s->side.conversion_failed ? s->side.error : s->report.error,

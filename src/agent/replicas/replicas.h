@@ -74,6 +74,7 @@ struct replica_standing { /* what a side means for the users of its volume */
     enum replica_stage stage;
     bool primary;
     bool filled;            /* the data are in the device, so a plain directory with that mark does not count */
+    bool removing;          /* the leader has ordered its removal */
     bool serves;            /* tasks may mount it now */
     bool conversion_failed; /* the files could not be copied as `stage` asks */
     const char *error;      /* "": all is well. These two last until the loop goes on */

@@ -95,6 +95,11 @@ static int side_admit(const struct volume *volume, const struct replica_standing
     return ERR_FORBIDDEN;
 }
 
+/* Whether the side belongs to a removed volume of the same name, and the task will wait until it is gone. */
+static bool side_is_outwaited(const struct replica_standing *side, const Conclave__Link__VolumeUse *use) {
+    return side->removing && use && (use->writer || use->has_replicated) && !uuid_same(use->mark.data, side->mark);
+}
+
 static int provision(const struct volumes *v, struct volume *volume, const struct volume_precondition *expected,
                      bool writes, bool watched, struct err *err) {
     enum volume_verdict verdict;
@@ -119,7 +124,11 @@ static int admit(struct volumes *v, const struct launch_task *launched, const st
     struct replica_standing side = {0};
     int rc = volume ? volume_refresh(volume, &err) : err_set(&err, ERR_NOMEM, "the agent is out of memory");
     if (rc == 0 && volume_side(volume, &side)) {
-        rc = side_admit(volume, &side, use_of(launched, mount->source), ret_why);
+        const Conclave__Link__VolumeUse *use = use_of(launched, mount->source);
+        if (side_is_outwaited(&side, use))
+            side.filled = false;
+        else
+            rc = side_admit(volume, &side, use, ret_why);
         if (rc) return rc;
     }
     if (rc == 0) {

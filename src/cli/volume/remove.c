@@ -48,13 +48,15 @@ static int removal_run(struct service_client *c, const VolumeRow *v, bool purge,
     return rc;
 }
 
-/* Returns the ID of the newest trashed volume with this name on its machine, "" if there is none, or NULL. */
+/* Returns the ID of the newest trashed volume with this name on its machines, "" if there is none, or NULL. */
 static const char *trash_newest(struct service_client *c, const VolumeRow *v) {
     PointList *list = NULL;
     if (points_get(c, &(struct volume_query){.name = v->name, .role = v->role}, &c->arena, &list)) return NULL;
     for (size_t i = 0; i < list->n_points; i++) {
         const PointRow *point = list->points[i];
-        if (!strcmp(point->kind, "trash") && !strcmp(point->machine, v->machine)) return point->id;
+        const char *secondary = v->replication && v->replication->secondary ? v->replication->secondary : "";
+        bool is_local = !strcmp(point->machine, v->machine) || !strcmp(point->machine, secondary);
+        if (!strcmp(point->kind, "trash") && is_local) return point->id;
     }
     return "";
 }
@@ -65,7 +67,8 @@ static bool trash_report(struct service_client *c, const VolumeRow *v, uint64_t 
     const char *id = earlier && is_removed ? trash_newest(c, v) : NULL, *role = role_argument(c, v->role);
     char time[32];
     (void)duration_text((int64_t)keep_ms, time);
-    if (!id) {
+    /* If the primary is lost, the secondary reaches the trash only after the removal. */
+    if (!id || (v->replication && !strcmp(id, earlier))) {
         stack_report("%s goes to the trash for up to %s; to restore it, see: conclave volume history %s%s", v->name,
                      time, v->name, role);
         return true;

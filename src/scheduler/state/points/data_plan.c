@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "scheduler/state/points/point_origin.h"
 #include "scheduler/state/points/protections.h"
 #include "scheduler/state/quota.h"
 #include "scheduler/state/services/stacks.h"
@@ -203,6 +204,17 @@ static bool have_one_target(struct data_item a, struct data_item b) {
     return !strcmp(a.name, b.name) && a.home == b.home;
 }
 
+/* The restore point of a replicated volume may be on either of its machines, but a copy needs its volumes on one. */
+static const struct agent *companion_agent(const struct state *state, const struct data_plan *plan,
+                                           const struct point *point) {
+    for (const struct data_item *other = plan->items; other < plan->items + plan->count; other++) {
+        if (!strcmp(other->name, point->name) || !(point->replicated_bytes || other->point->replicated_bytes)) continue;
+        if (point_writers_compare(other->point->writers, point->writers) == WRITERS_OVERLAP)
+            return other->volume ? volume_agent(state, other->volume) : other->home;
+    }
+    return NULL;
+}
+
 bool data_plan_add(const struct state *state, struct data_plan *plan, struct data_item item,
                    struct data_obstacle *ret) {
     if (plan->count == VOLUME_JOB_ITEMS_MAX)
@@ -210,6 +222,7 @@ bool data_plan_add(const struct state *state, struct data_plan *plan, struct dat
     if (!source_check(state, item.point, ret)) return false;
     /* A mounted file has no volume until it is written. It is restored where its service already runs. */
     item.home = item.volume ? NULL : unwritten_file_agent(state, item.point->role, item.name);
+    if (!item.home && !item.volume) item.home = companion_agent(state, plan, item.point);
     if (!item.home) item.home = point_agent(state, item.point);
     for (uint32_t i = 0; i < plan->count; i++)
         if (have_one_target(plan->items[i], item))
