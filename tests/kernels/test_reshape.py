@@ -99,6 +99,8 @@ def test_a_secondary_that_has_just_died_does_not_block_the_primary(bed, action):
     log = primary.logs()
     assert log.index(f"action={action}") < log.index("writes=suspended"), "the connection was lost too early"
     bed.shell("shop-db", "echo row >/mnt/data && sync -f /mnt")
+    for machine in primary, secondary:  # The handshake fails if only one side has the long timeouts.
+        machine.attempt(f"drbdsetup net-options {addresses} --ping-int=2 --ping-timeout=15")
     primary.run(f"ip route del blackhole {secondary.host}")
     assert sides(bed, "rows") == (primary, secondary)
 
@@ -125,7 +127,8 @@ def test_a_job_reads_both_volumes_after_a_failover(bed):
     first.power_cut()
     await_copy(bed, "shop-db", third)
     await_copy(bed, "shop-web", third)
-    assert "row\nfile\n" in bed.text("job", "run", "shop-backup")
+    bed.cli("job", "run", "shop-backup")
+    until("the job has read both", lambda: {"row", "file"} <= set(bed.text("logs", "shop-backup", status=ANY).split()))
 
 
 def test_a_slow_conversion_outlasts_the_update_deadline(bed):
