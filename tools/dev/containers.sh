@@ -16,4 +16,4 @@ if [[ $1 =~ ^(applications|encrypted_tunnel|failover|first_pull|real_names|shop|
     bash tools/dev/deps.sh "${set/real_names/applications}"
     python=/usr/bin/python3 # Debian's pytest is for this one.
 fi
-exec bash tools/dev/fixed_path.sh "$python" -B "tests/containers/$1.py" "${@:2}"
+exec bash tools/dev/fixed_path.sh env PYTHONPATH=tests/lib "$python" -B "tests/containers/$1.py" "${@:2}"
