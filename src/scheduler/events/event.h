@@ -130,6 +130,13 @@
     X(restore_point_purged, false, "Restore point $d on $h is being deleted")                                          \
     X(restore_point_evicted, true, "Restore point $d on $h was deleted to free disk space")                            \
     X(restore_point_damaged, true, "Restore point $d on $h is damaged")                                                \
+    X(backup_configured, false, "Backups are stored at $d")                                                            \
+    X(backup_disabled, false, "Backups were turned off")                                                               \
+    X(backup_created, false, "Backup $d was created")                                                                  \
+    X(backup_failed, true, "A backup operation failed: $d")                                                            \
+    X(backup_resumed, false, "The cluster is restored, and backups have resumed")                                      \
+    X(backup_test_passed, false, "The restore test of stack $d passed")                                                \
+    X(backup_test_failed, true, "The restore test of stack $d")                                                        \
     X(secret_set, false, "$d was set")                                                                                 \
     X(secret_removed, false, "$d was removed")                                                                         \
     X(reservation_added, false, "$h keeps $d")                                                                         \

@@ -19,5 +19,8 @@ bool point_news_find(const struct state *state, const struct point *point, const
 bool job_item_news_find(const struct state *state, const struct volume_job *job, uint32_t i, struct point_news *ret);
 void eviction_news_make(const struct state *state, const Conclave__Log__PointInventory *c, size_t i,
                         struct point_news *ret);
+/* Sets the type and the detail, and returns true. */
+bool point_news_set(struct point_news *ret, enum cluster_event_type type, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
 
 #endif

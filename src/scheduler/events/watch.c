@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "scheduler/events/backup_news.h"
 #include "scheduler/events/point_news.h"
 #include "scheduler/events/replica_news.h"
 #include "scheduler/state/secrets.h"
@@ -398,6 +399,11 @@ static void point_events(struct event_watch *w, const struct state *state, const
     if (point_news_find(state, point, c, &news)) tell_point(w, &news);
 }
 
+static void backup_events(struct event_watch *w, const struct state *state, const Conclave__Log__Command *c) {
+    struct point_news news;
+    if (backup_news_find(state, c, &news)) tell_point(w, &news);
+}
+
 static void volume_job_events(struct event_watch *w, const struct state *state, const struct volume_job *job) {
     struct point_news news;
     for (uint32_t i = 0; i < job->item_count; i++)
@@ -657,6 +663,7 @@ static void command_events(struct event_watch *w, const struct state *state, con
     if (c->batch_change && w->removed_of) tell_batch_removed(w, state, c->batch_change->batch);
     agent_events(w, state, c, outcome);
     maintenance_events(w, state, c);
+    backup_events(w, state, c);
     framework_events(w, state, c, outcome);
     reservation_events(w, state, c, outcome);
 }

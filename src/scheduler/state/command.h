@@ -121,6 +121,15 @@
     X(volume_restore, VolumeRestore, 5)                                                                                \
     X(volume_job_step, VolumeJobStep, 5)                                                                               \
     X(volume_job_cancel, VolumeJobCancel, 5)                                                                           \
+    X(volume_recover, VolumeRecover, 5)                                                                                \
+    X(backup_target_set, BackupTargetSet, 5)                                                                           \
+    X(backup_target_remove, BackupTargetRemove, 5)                                                                     \
+    X(backup_run, BackupRun, 5)                                                                                        \
+    X(backup_resume, BackupResume, 5)                                                                                  \
+    X(backup_tested, BackupTested, 5)                                                                                  \
+    X(backup_begin, BackupBegin, 5)                                                                                    \
+    X(backup_end, BackupEnd, 5)                                                                                        \
+    X(backup_inventory, BackupInventory, 5)                                                                            \
     X(volume_remove, VolumeRemove, 2)
 
 /* X(field of Command, noun, verb, what it does): the commands that operators give. From a row follow the route

@@ -23,9 +23,12 @@
     X(5, bytes, U64)                                                                                                   \
     X(6, push, U64) /* orders the pushes */                                                                            \
     X(7, pushed_wall_ms, U64)                                                                                          \
-    X(8, unused_wall_ms, U64) /* since when nothing names it; 0: something does, or it has just been pushed */         \
-    X(920, ticket, U64)       /* of the deployment whose acceptance moves the tag to it, or 0 */                       \
-    X(921, untagged, FLAG)    /* only its digest selects it */
+    X(8, unused_wall_ms, U64)    /* since when nothing names it; 0: something does, or it has just been pushed */      \
+    X(920, ticket, U64)          /* of the deployment whose acceptance moves the tag to it, or 0 */                    \
+    X(921, untagged, FLAG)       /* only its digest selects it */                                                      \
+    X(960, backup_error, TEXT)   /* why its last upload to the backup target failed */                                 \
+    X(961, backup_retry_ms, U64) /* cluster time */                                                                    \
+    X(962, failed_run, U64)      /* the latest backup run when that upload began */
 
 struct image {
     IMAGE_RECORD(RECORD_FIELD_MEMBER)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "scheduler/state/backups/backup_change.h"
 #include "scheduler/state/batches/change.h"
 #include "scheduler/state/holdings.h"
 #include "scheduler/state/points/point_change.h"
@@ -142,6 +143,7 @@ void state_begin_incarnation(struct state *state, uint32_t incarnation, uint64_t
     join_tokens_expire(state, UINT64_MAX);
     volumes_begin_incarnation(state);
     volume_jobs_begin_incarnation(state);
+    backups_begin_incarnation(state);
     services_begin_incarnation(state);
     locks_begin_incarnation(state);
     batches_begin_incarnation(state);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Creates, loads, checks and frees all tables of tables.h, by calling the hooks of their modules. */
+#include "scheduler/state/backups/backup_change.h"
 #include "scheduler/state/batches/change.h"
 #include "scheduler/state/points/point_change.h"
 #include "scheduler/state/services/stack_change.h"

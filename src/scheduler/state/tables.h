@@ -102,7 +102,7 @@
           .link = points_link, .check = points_fault)                                                                  \
     INDEX(point_ids)                                                                                                   \
     INDEX(point_names) /* the first point of each volume name */                                                       \
-    INDEX(point_homes) /* the first point of each agent */                                                             \
+    INDEX(point_homes) /* the first point of each agent, and the first backup of each volume mark */                   \
     COUNTER(940, point_last, U64)                                                                                      \
     TABLE(38, protection, PROTECTION, struct protection, SMALL, "role name enabled schedule", protections,             \
           protection_last, .link = protections_link, .check = protections_fault)                                       \
@@ -114,7 +114,23 @@
           volume_job_item_last, NO_HOOKS)                                                                              \
     COUNTER(942, volume_job_last, U64)                                                                                 \
     COUNTER(943, volume_job_item_last, U64)                                                                            \
-    COUNTER(944, volume_jobs_active, U64)
+    COUNTER(944, volume_jobs_active, U64)                                                                              \
+    TABLE(41, backup_target, BACKUP_TARGET, struct backup_target, EXEMPT, "url schedule restore_pending",              \
+          backup_targets, backup_target_last, .link = backups_link, .check = backups_fault)                            \
+    TABLE(42, backup_repository, BACKUP_REPOSITORY, struct backup_repository, EXEMPT, "role work machine",             \
+          backup_repositories, backup_repository_last, NO_HOOKS)                                                       \
+    INDEX(backup_roles)                                                                                                \
+    TABLE(43, cluster_backup, CLUSTER_BACKUP, struct cluster_backup, EXEMPT, "wall_ms volumes images",                 \
+          cluster_backups, cluster_backup_last, NO_HOOKS)                                                              \
+    TABLE(44, image_backup, IMAGE_BACKUP, struct image_backup, SMALL, "role digest", image_backups, image_backup_last, \
+          NO_HOOKS)                                                                                                    \
+    INDEX(image_backup_keys)                                                                                           \
+    COUNTER(960, backup_target_last, U64)                                                                              \
+    COUNTER(961, backup_repository_last, U64)                                                                          \
+    COUNTER(962, cluster_backup_last, U64)                                                                             \
+    COUNTER(963, image_backup_last, U64)                                                                               \
+    COUNTER(964, backup_run_last, U64)                                                                                 \
+    COUNTER(965, rehearsal, FLAG) /* the cluster was restored as a rehearsal, and never acts as production */
 
 #define TABLES_SKIP(...)
 #define TABLES(X)         STATE_TABLES(X, TABLES_SKIP, TABLES_SKIP)
@@ -125,6 +141,7 @@
 
 /* The modules depend on the list above, so state_private.h includes this file a second time to get them. */
 #ifdef TABLES_WITH_MODULES
+#include "scheduler/state/backups/backup_records.h"
 #include "scheduler/state/batches/batches.h"
 #include "scheduler/state/images.h"
 #include "scheduler/state/join_tokens.h"

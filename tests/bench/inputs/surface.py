@@ -38,6 +38,10 @@ REASONS = {
     "It needs an agent that stores restore points. It names at most 256 volumes, or 250 points in each list.": """
         command:point_inventory command:point_remove command:volume_snapshot command:volume_restore
         command:volume_job_step command:volume_job_cancel""",
+    "It needs a backup target. Its lists have at most 1,000 entries, and it drops at most 50,000 records.": """
+        command:backup_target_set command:backup_target_remove command:backup_run command:backup_resume
+        command:backup_tested command:backup_begin command:backup_end command:backup_inventory
+        command:volume_recover""",
     "It has no fields, and stores one idempotency key.": "command:request_record",
 }
 

@@ -35,7 +35,7 @@ static bool is_automatic(const struct point *point) {
 void removal_points_follow(struct apply *a, const struct volume *volume, bool purge) {
     if (purge && volume_replicated(volume)) timeline_add_purge(a->state, volume->mark);
     for (const struct point *p = NULL; (p = point_of_name_after(a->state, volume->role, volume->name, p));) {
-        if (p->removing) continue;
+        if (p->removing || point_is_backup(p)) continue;
         if (purge && goes_with(a->state, p, volume) && !point_is_in_use(a->state, p)) {
             point_delete(a, p);
         } else if (is_automatic(p) && point_volume(a->state, p) == volume) {
@@ -61,7 +61,7 @@ void removal_origin_keep(struct apply *a, const struct volume *found, bool purge
 
 /* ---- reports ---- */
 
-static void origin_set(struct point *point, const Conclave__Points__Origin *origin) {
+void point_origin_set(struct point *point, const Conclave__Points__Origin *origin) {
     char writers[ORIGIN_WRITERS_BYTES] = "";
     for (size_t i = 0; i < origin->n_writers; i++)
         point_writer_append(writers, origin->writers[i]->service, origin->writers[i]->index);
@@ -88,7 +88,7 @@ static struct point *point_add(struct apply *a, const struct agent *agent, const
     text_set(&point->machine, agent->hostname);
     memcpy(point->home, agent->uuid, sizeof point->home);
     if (f->mark.len) memcpy(point->mark, f->mark.data, sizeof point->mark);
-    if (f->origin) origin_set(point, f->origin);
+    if (f->origin) point_origin_set(point, f->origin);
     if (is_automatic(point)) point->keep = snapshot_keep(a->state, point);
     expiry_start(a->state, point);
     point_join(a->state, point);
@@ -123,7 +123,7 @@ enum outcome_code apply_point_inventory(struct apply *a, const Conclave__Log__Po
     if (!agent || agent_given_up(agent) || agent->registered != c->registered) return OUTCOME_NO_CHANGE;
     for (size_t i = 0; i < c->n_absent; i++) {
         const struct point *point = state_point(a->state, c->absent[i]);
-        if (!point || !uuid_same(point->home, agent->uuid)) continue;
+        if (!point || point_agent(a->state, point) != agent) continue;
         point_drop(a->state, point);
         changed = true;
     }
@@ -156,13 +156,18 @@ enum outcome_code apply_point_remove(struct apply *a, const Conclave__Log__Point
         return apply_refuse(a, "Unknown reason for the deletion");
     for (size_t i = 0; c->reason == POINT_REMOVAL(PURGE) && i < c->n_points; i++) {
         const struct point *point = state_point(a->state, c->points[i]);
+        if (point && point_is_backup(point))
+            return apply_refuse(a,
+                                "Restore point " POINT_ID_FORMAT
+                                " is a backup, which only retention deletes: see conclave backup status",
+                                point->id);
         if (point && point_is_in_use(a->state, point))
             return apply_refuse(
                 a, "A restore is using restore point " POINT_ID_FORMAT ": try again when it has finished", point->id);
     }
     for (size_t i = 0; i < c->n_points; i++) {
         const struct point *point = state_point(a->state, c->points[i]);
-        if (point) changed |= point_remove(a, point, c->reason);
+        if (point && !point_is_backup(point)) changed |= point_remove(a, point, c->reason);
     }
     return changed ? OUTCOME_OK : OUTCOME_NO_CHANGE;
 }

@@ -15,6 +15,7 @@
 #include "scheduler/state/services/stack_plan.h"
 
 /* ---- apply_point.c ---- */
+void point_origin_set(struct point *point, const Conclave__Points__Origin *origin);
 /* Call both before the volume loses its claims. The first changes only points, so that the record can be dropped. */
 void removal_points_follow(struct apply *a, const struct volume *volume, bool purge);
 void removal_origin_keep(struct apply *a, const struct volume *volume, bool purge);

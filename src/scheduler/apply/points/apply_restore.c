@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "scheduler/apply/points/apply_points.h"
+#include "scheduler/apply/points/recovery_end.h"
 #include "scheduler/apply/services/apply_stacks.h"
 #include "scheduler/apply/volumes/apply_volumes.h"
 #include "scheduler/apply/volumes/apply_written_files.h"
@@ -27,6 +28,8 @@ void restore_items_add(struct apply *a, struct volume_job *job, const struct dat
         item->bytes = point->bytes;
         item->creates = !planned->volume;
         if (item->creates && !strcmp(planned->name, point->name)) text_set(&item->writers, point->writers);
+        if (item->creates && point_is_backup(point) && !strcmp(planned->name, point->name))
+            volume->restored_from = point->id;
         volume->restore_job = job->number;
         if (item->creates) volume->held = true;
     }
@@ -207,6 +210,7 @@ void restore_end(struct apply *a, struct volume_job *job, const char *error) {
     volume_job_tell(a, job);
     volume_job_phase_set(a, job, error ? VOLUME_JOB_FAILED : VOLUME_JOB_DONE);
     if (error) text_set(&job->detail, error);
+    recovery_end(a, job, error != NULL);
     for (uint32_t i = 0; i < job->item_count; i++) {
         const struct volume_job_item *item = volume_job_item(a->state, job, i);
         if (item->replaced && !state_point(a->state, item->replaced))

@@ -4,6 +4,7 @@
 
 #include "scheduler/apply/points/apply_points.h"
 #include "scheduler/apply/volumes/apply_volumes.h"
+#include "scheduler/state/backups/backups.h"
 
 enum outcome_code data_obstacle_refuse(struct apply *a, const struct data_obstacle *obstacle) {
     (void)apply_refuse(a, "%s", obstacle->text);
@@ -32,10 +33,23 @@ static void job_settle(struct apply *a, struct volume_job *job) {
     if (error) text_set(&job->detail, error);
 }
 
+/* A scheduled snapshot replaces any earlier one that still awaits its upload. */
+static void upload_queue(struct volume *volume, const struct volume_job_item *item) {
+    if (!item->done) {
+        volume->failed_run = volume->snapshot_run;
+        return;
+    }
+    volume->upload_point = item->point;
+    volume->upload_run = volume->snapshot_run;
+    volume->backup_retry_ms = 0;
+}
+
 /* Keeps the item's result with its volume, for the alarm and for retries. */
 static void result_record(struct state *state, const struct volume_job *job, const struct volume_job_item *item) {
     const struct volume *found = state_volume(state, item->volume);
     if (!found || job->cause == POINT_CAUSE(EXPORT)) return;
+    if (job->cause == POINT_CAUSE(SCHEDULE) && state_backup_target(state))
+        upload_queue(volume_change(state, found), item);
     if (item->done ? !*found->snapshot_error : !volume_protection(state, found)) return;
     struct volume *volume = volume_change(state, found);
     text_set(&volume->snapshot_error, item->error);
@@ -88,7 +102,9 @@ static void scheduled_items_check(struct apply *a, struct volume_job *job) {
     if (count) (void)snapshot_space_check(a->state, volumes, count, &space);
     for (uint32_t i = 0; i < count; i++) {
         struct data_obstacle obstacle = space;
-        volume_change(a->state, volumes[i])->scheduled_wall_ms = a->wall_ms;
+        struct volume *volume = volume_change(a->state, volumes[i]);
+        volume->scheduled_wall_ms = a->wall_ms;
+        volume->snapshot_run = a->state->backup_run_last;
         if (obstacle.code || !snapshot_volume_check(a->state, volumes[i], &obstacle))
             snapshot_item_fail(a, job, i, obstacle.text);
     }

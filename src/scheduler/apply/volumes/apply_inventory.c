@@ -69,6 +69,7 @@ static void home_change(struct apply *a, const struct volume *source, const stru
     copy->created_wall_ms = source->created_wall_ms;
     copy->predecessor = source->number;
     copy->epoch = source->epoch;
+    copy->restored_from = source->restored_from;
     claims_transfer(a->state, source, copy);
     volume_phase_set(a->state, source, VOLUME_MOVED);
     volume_tell(a, source);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "scheduler/state/drain.h"
 #include "scheduler/state/points/point_origin.h"
 #include "scheduler/state/points/protections.h"
 #include "scheduler/state/quota.h"
@@ -156,7 +157,7 @@ bool snapshot_check(const struct state *state, const Conclave__Log__VolumeSnapsh
 /* ---- restores ---- */
 
 static bool source_check(const struct state *state, const struct point *p, struct data_obstacle *ret) {
-    if (point_is_usable(p)) return point_agent_check(point_agent(state, p), p->machine, ret);
+    if (point_is_usable(p)) return point_is_backup(p) || point_agent_check(point_agent(state, p), p->machine, ret);
     return data_obstacle_set(ret, p->removing ? "not_found" : "damaged",
                              "restore point " POINT_ID_FORMAT
                              " of volume %.100s is %s: see conclave volume history for others",
@@ -215,15 +216,42 @@ static const struct agent *companion_agent(const struct state *state, const stru
     return NULL;
 }
 
+/* A backup returns to the machine that it was taken on, or else to the one with the fewest volumes. */
+static const struct agent *backup_home(const struct state *state, struct data_item item) {
+    const struct agent *best = NULL;
+    uint32_t fewest = UINT32_MAX;
+    for (const struct agent *a = NULL; (a = state_agent_next(state, a ? a->number : 0));) {
+        if (a->status != AGENT_ACTIVE || a->silent || a->ephemeral || agent_drains(a) || !agent_keeps_points(a))
+            continue;
+        if (!strcmp(a->hostname, item.point->machine)) return a;
+        const struct volume_list *volumes = state_volumes_of(state, a);
+        uint32_t count = volumes ? volumes->count : 0;
+        if (count >= fewest || state_volume_at(state, item.point->role, item.name, a->uuid)) continue;
+        best = a;
+        fewest = count;
+    }
+    return best;
+}
+
+static const struct agent *home_choose(const struct state *state, const struct data_plan *plan, struct data_item item) {
+    if (item.volume) return point_agent(state, item.point);
+    if (item.home && point_is_backup(item.point)) return item.home;
+    /* A mounted file has no volume until it is written. It is restored where its service already runs. */
+    const struct agent *home = unwritten_file_agent(state, item.point->role, item.name);
+    if (!home) home = companion_agent(state, plan, item.point);
+    if (home) return home;
+    return point_is_backup(item.point) ? backup_home(state, item) : point_agent(state, item.point);
+}
+
 bool data_plan_add(const struct state *state, struct data_plan *plan, struct data_item item,
                    struct data_obstacle *ret) {
     if (plan->count == VOLUME_JOB_ITEMS_MAX)
         return data_obstacle_set(ret, "limit", "at most %d volumes can be restored together", VOLUME_JOB_ITEMS_MAX);
     if (!source_check(state, item.point, ret)) return false;
-    /* A mounted file has no volume until it is written. It is restored where its service already runs. */
-    item.home = item.volume ? NULL : unwritten_file_agent(state, item.point->role, item.name);
-    if (!item.home && !item.volume) item.home = companion_agent(state, plan, item.point);
-    if (!item.home) item.home = point_agent(state, item.point);
+    item.home = home_choose(state, plan, item);
+    if (!item.volume && !item.home)
+        return data_obstacle_set(ret, "machine_down", "no machine can store volume %.100s: see conclave agent ls",
+                                 item.name);
     for (uint32_t i = 0; i < plan->count; i++)
         if (have_one_target(plan->items[i], item))
             return data_obstacle_set(
@@ -248,7 +276,9 @@ bool data_plan_of_restore(const struct state *state, const Conclave__Log__Volume
     struct data_obstacle *obstacle = &ret->obstacle;
     memset(ret, 0, sizeof *ret);
     if (!point) return data_obstacle_set(obstacle, "not_found", "restore point not found: see conclave volume history");
-    struct data_item item = {.point = point, .name = point->name};
+    struct data_item item = {.point = point, .name = point->name, .home = state_agent(state, c->agent)};
+    if (c->agent && !item.home)
+        return data_obstacle_set(obstacle, "not_found", "agent not found: see conclave agent ls");
     if (c->new_name) {
         if (!new_name_check(state, point->role, c->new_name, obstacle)) return false;
         item.name = c->new_name;

@@ -18,7 +18,7 @@ struct data_item {
     const struct point *point;
     const struct volume *volume; /* NULL: a local volume is created */
     const char *name;
-    const struct agent *home; /* of that new volume; data_plan_add chooses it */
+    const struct agent *home; /* of that new volume; data_plan_add chooses it, unless it is set for a backup */
 };
 
 struct data_plan { /* borrows from the state and the command */

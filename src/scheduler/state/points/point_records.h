@@ -32,7 +32,9 @@
     X(24, since_ms, U64)  /* cluster time at which it was recorded or orphaned */                                      \
     X(25, keep_ms, U64)   /* the trash setting at that time, so that a lower setting destroys nothing */               \
     X(26, keep, U32)      /* likewise, the retention count of a snapshot */                                            \
-    X(27, orphaned, FLAG) /* a snapshot whose volume was removed */
+    X(27, orphaned, FLAG) /* a snapshot whose volume was removed */                                                    \
+    X(28, snapshot, TEXT) /* the restic snapshot of a backup, which has no home */                                     \
+    X(29, upload, U64)    /* the ordinal of that upload; 0: the backup was learned from a manifest */
 
 struct point {
     POINT_RECORD(RECORD_FIELD_MEMBER)
@@ -106,7 +108,8 @@ struct volume_job {
     X(12, error, TEXT)   /* why the snapshot failed */                                                                 \
     X(13, creates, FLAG) /* the restore has created the volume */                                                      \
     X(14, writers, TEXT) /* the slots that get the created volume */                                                   \
-    X(15, replaced, U64) /* ID of the point with the previous data, from INSTALLING on; 0: none */
+    X(15, replaced, U64) /* ID of the point with the previous data, from INSTALLING on; 0: none */                     \
+    X(16, recovers, U64) /* number of the lost volume that the created one replaces, or 0 */
 
 struct volume_job_item {
     VOLUME_JOB_ITEM_RECORD(RECORD_FIELD_MEMBER)

@@ -8,13 +8,20 @@
 #include "scheduler/state/points/point_origin.h"
 #include "scheduler/state/volumes/volume_change.h"
 
-#define POINT_BYTES_MAX (UINT64_C(1) << 47) /* so that the sum over all points cannot overflow */
-
 /* ---- indexes ---- */
 
 struct name_key {
     const char *role, *name;
 };
+
+struct home_key { /* A backup has no home, so its volume's mark takes that place in the index. */
+    const uint8_t *uuid;
+    bool is_backup;
+};
+
+static struct home_key home_of(const struct point *point) {
+    return (struct home_key){point_is_backup(point) ? point->mark : point->home, point_is_backup(point)};
+}
 
 static struct point *point_get(const struct state *state, uint64_t number) {
     return slab_get(&state->points, number);
@@ -34,8 +41,9 @@ static bool has_name(const void *state, const void *wanted, uint64_t number) {
     return !strcmp(point->name, key->name) && !strcmp(point->role, key->role);
 }
 
-static bool has_home(const void *state, const void *home, uint64_t number) {
-    return uuid_same(point_get(state, number)->home, home);
+static bool has_home(const void *state, const void *wanted, uint64_t number) {
+    const struct home_key *key = wanted, own = home_of(point_get(state, number));
+    return own.is_backup == key->is_backup && uuid_same(own.uuid, key->uuid);
 }
 
 static struct point *first_of_name(const struct state *state, const char *role, const char *name) {
@@ -43,8 +51,8 @@ static struct point *first_of_name(const struct state *state, const char *role, 
     return point_get(state, map_get(&state->point_names, family_hash(role, name), has_name, state, &key));
 }
 
-static struct point *first_of_home(const struct state *state, const uint8_t home[16]) {
-    return point_get(state, map_get(&state->point_homes, home_hash(home), has_home, state, home));
+static struct point *first_of_home(const struct state *state, struct home_key key) {
+    return point_get(state, map_get(&state->point_homes, home_hash(key.uuid), has_home, state, &key));
 }
 
 static const struct point *next_of_name(const struct point *point) {
@@ -76,11 +84,15 @@ const struct point *point_of_name_after(const struct state *state, const char *r
 
 const struct point *point_of_agent_after(const struct state *state, const struct agent *agent,
                                          const struct point *point) {
-    return point ? next_of_home(point) : first_of_home(state, agent->uuid);
+    return point ? next_of_home(point) : first_of_home(state, (struct home_key){agent->uuid, false});
+}
+
+const struct point *backup_of_mark_after(const struct state *state, const uint8_t mark[16], const struct point *point) {
+    return point ? next_of_home(point) : first_of_home(state, (struct home_key){mark, true});
 }
 
 const struct agent *point_agent(const struct state *state, const struct point *point) {
-    return state_agent_by_uuid(state, point->home);
+    return point_is_backup(point) ? NULL : state_agent_by_uuid(state, point->home);
 }
 
 /* ---- queries ---- */
@@ -118,6 +130,7 @@ bool point_is_newer(const struct point *a, const struct point *b) {
 
 uint64_t point_expiry_ms(const struct state *state, const struct point *point) {
     uint64_t configured_ms = state->config.trash_keep_ms;
+    if (point_is_backup(point)) return UINT64_MAX;
     if (point->cause == POINT_CAUSE(EXPORT)) return time_add(point->since_ms, EXPORT_KEEP_MS);
     if (point->kind == POINT_KIND(SNAPSHOT) && (!point->orphaned || point_volume(state, point))) return UINT64_MAX;
     return time_add(point->since_ms, point->keep_ms > configured_ms ? point->keep_ms : configured_ms);
@@ -140,7 +153,7 @@ uint64_t role_snapshot_bytes(const struct state *state, const char *role) {
 /* ---- reports ---- */
 
 static bool identity_valid(uint64_t id, uint32_t kind, uint32_t cause, const char *role, const char *name) {
-    return id && id <= POINT_ID_MAX && kind >= POINT_KIND(SNAPSHOT) && kind <= POINT_KIND(REPLACED) &&
+    return id && id <= POINT_ID_MAX && kind >= POINT_KIND(SNAPSHOT) && kind <= POINT_KIND(BACKUP) &&
            cause >= POINT_CAUSE(MANUAL) && cause <= POINT_CAUSE(RESTORE) && role_valid(role) && volume_name_valid(name);
 }
 
@@ -151,16 +164,24 @@ static bool origin_valid(const Conclave__Points__Origin *origin) {
     return true;
 }
 
-bool point_report_valid(const Conclave__Points__Point *f) {
+static bool fields_valid(const Conclave__Points__Point *f) {
     return identity_valid(f->id, f->kind, f->cause, f->role, f->volume) && (f->mark.len == 0 || f->mark.len == 16) &&
            f->bytes <= POINT_BYTES_MAX && f->own_bytes <= POINT_BYTES_MAX && (!f->origin || origin_valid(f->origin));
+}
+
+bool point_report_valid(const Conclave__Points__Point *f) {
+    return f->kind != POINT_KIND(BACKUP) && fields_valid(f);
+}
+
+bool point_backup_valid(const Conclave__Points__Point *f) {
+    return f->kind == POINT_KIND(BACKUP) && fields_valid(f);
 }
 
 /* The limit on the size of the state does not apply, because a rollback must find the data in the trash. */
 bool point_report_is_news(const struct state *state, const struct agent *agent, const Conclave__Points__Point *f) {
     const struct point *known = state_point(state, f->id);
     if (!known) return state_point_count(state) < STATE_POINTS_MAX;
-    if (!uuid_same(known->home, agent->uuid)) return false;
+    if (point_agent(state, known) != agent) return false;
     if (known->damaged != (f->damaged != 0)) return true;
     return f->has_bytes &&
            (!known->measured || known->bytes != f->bytes || known->own_bytes != point_report_own_bytes(f));
@@ -182,11 +203,12 @@ static void ring_leave(struct queue *link, struct map *map, uint64_t hash, uint6
 }
 
 void point_join(struct state *state, struct point *p) {
-    struct point *namesake = first_of_name(state, p->role, p->name), *neighbor = first_of_home(state, p->home);
+    struct point *namesake = first_of_name(state, p->role, p->name), *neighbor = first_of_home(state, home_of(p));
     map_put(&state->point_ids, id_hash(p->id), p->number);
     ring_join(namesake ? &namesake->of_name : NULL, &p->of_name, &state->point_names, family_hash(p->role, p->name),
               p->number);
-    ring_join(neighbor ? &neighbor->of_home : NULL, &p->of_home, &state->point_homes, home_hash(p->home), p->number);
+    ring_join(neighbor ? &neighbor->of_home : NULL, &p->of_home, &state->point_homes, home_hash(home_of(p).uuid),
+              p->number);
 }
 
 struct point *point_change(struct state *state, const struct point *found) {
@@ -201,7 +223,7 @@ void point_drop(struct state *state, const struct point *found) {
     struct point *p = tally_forget(state, RECORD_POINT, found->number);
     CHECK(map_drop(&state->point_ids, id_hash(p->id), p->number));
     ring_leave(&p->of_name, &state->point_names, family_hash(p->role, p->name), p->number, next_of_name(p));
-    ring_leave(&p->of_home, &state->point_homes, home_hash(p->home), p->number, next_of_home(p));
+    ring_leave(&p->of_home, &state->point_homes, home_hash(home_of(p).uuid), p->number, next_of_home(p));
     record_free(state, RECORD_POINT, p);
 }
 
@@ -224,7 +246,7 @@ const char *points_fault(const struct state *state) {
         if (state_point(state, p->id) != p) return "a restore point is not indexed";
         for (const struct point *q = first_of_name(state, p->role, p->name) == p ? p : NULL; q; q = next_of_name(q))
             by_name++;
-        for (const struct point *q = first_of_home(state, p->home) == p ? p : NULL; q; q = next_of_home(q))
+        for (const struct point *q = first_of_home(state, home_of(p)) == p ? p : NULL; q; q = next_of_home(q))
             by_home++;
     }
     bool complete = by_name == count && by_home == count && map_count(&state->point_ids) == count;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Restore points: snapshots, trashed volumes, and data that a restore set aside. Pure.
+ * Restore points: snapshots, trashed volumes, data that a restore set aside, and backups (backups/backups.h). Pure.
  *
  * An agent's disk is the truth about which points exist, and this table follows its reports. A missing record deletes
  * nothing; only the `removing` flag does. docs/internals/DESIGN-RESTORE-POINTS.md has the design. */
@@ -15,6 +15,7 @@
 #define STATE_POINTS_MAX      100000 /* further points get no record */
 #define COMMAND_POINTS_MAX    250    /* in each list of one command */
 #define POINT_ID_MAX          ((UINT64_C(1) << 48) - 1)
+#define POINT_BYTES_MAX       (UINT64_C(1) << 47) /* so that the sum over all points cannot overflow */
 #define POINT_ID_FORMAT       "%012" PRIx64
 #define TRASH_KEEP_DEFAULT_MS (UINT64_C(7) * 24 * 3600 * 1000)
 #define EXPORT_KEEP_MS        (UINT64_C(3600) * 1000)
@@ -31,6 +32,9 @@ static inline bool state_keeps_points(const struct state *state) {
 static inline bool agent_keeps_points(const struct agent *agent) {
     return (agent->capabilities & CAPABILITY_KEEPS_POINTS) != 0;
 }
+static inline bool point_is_backup(const struct point *point) {
+    return point->kind == POINT_KIND(BACKUP);
+}
 static inline bool point_is_usable(const struct point *point) {
     return !point->removing && !point->damaged;
 }
@@ -43,7 +47,8 @@ const struct point *point_of_name_after(const struct state *state, const char *r
                                         const struct point *point);
 const struct point *point_of_agent_after(const struct state *state, const struct agent *agent,
                                          const struct point *point);
-const struct agent *point_agent(const struct state *state, const struct point *point);
+const struct point *backup_of_mark_after(const struct state *state, const uint8_t mark[16], const struct point *point);
+const struct agent *point_agent(const struct state *state, const struct point *point); /* NULL for a backup */
 
 /* Returns the current volume that the point was taken from, or that has taken that volume's place; or NULL. */
 const struct volume *point_volume(const struct state *state, const struct point *point);
@@ -57,6 +62,7 @@ static inline uint64_t point_report_own_bytes(const Conclave__Points__Point *fou
     return found->has_own_bytes ? found->own_bytes : found->bytes;
 }
 bool point_report_valid(const Conclave__Points__Point *found);
+bool point_backup_valid(const Conclave__Points__Point *found); /* the same for an entry of a manifest */
 /* Whether a PointInventory with this valid entry would change the state. */
 bool point_report_is_news(const struct state *state, const struct agent *agent, const Conclave__Points__Point *found);
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "scheduler/state/backups/backups.h"
 #include "scheduler/state/points/point_change.h"
 #include "scheduler/state/points/point_origin.h"
 #include "scheduler/state/volumes/volume_change.h"
@@ -49,21 +50,27 @@ const struct protection *state_protection_next(const struct state *state, uint64
     return slab_next(&state->protections, number + 1, &number);
 }
 
-static const struct protection *protection_in_effect(const struct state *state, struct key key) {
+static const struct protection *setting_find(const struct state *state, struct key key) {
     const struct protection *p = state_protection(state, key.role, key.name);
-    if (!p) p = stack_protection(state, key.role, key.stack);
-    return p && p->enabled ? p : NULL;
+    return p ? p : stack_protection(state, key.role, key.stack);
+}
+
+bool state_protects_volumes(const struct state *state) {
+    return slab_count(&state->protections) || state_backup_target(state);
 }
 
 const struct protection *volume_protection(const struct state *state, const struct volume *v) {
-    if (!slab_count(&state->protections) || !volume_current(v) || volume_is_path(v)) return NULL;
-    return protection_in_effect(state, (struct key){v->role, v->name, volume_stack_name(v)});
+    if (!state_protects_volumes(state) || !volume_current(v) || volume_is_path(v)) return NULL;
+    const struct protection *p = setting_find(state, (struct key){v->role, v->name, volume_stack_name(v)});
+    if (p) return p->enabled ? p : NULL;
+    /* Caches and temporary volumes have no lasting claim. */
+    const struct backup_target *target = state_backup_target(state);
+    return target && (volume_has_lasting_claim(v) || volume_persistent(v)) ? &target->protection : NULL;
 }
 
 uint32_t snapshot_keep(const struct state *state, const struct point *snapshot) {
-    const struct protection *p =
-        protection_in_effect(state, (struct key){snapshot->role, snapshot->name, snapshot->stack});
-    return p && p->keep ? p->keep : SNAPSHOT_KEEP_DEFAULT;
+    const struct protection *p = setting_find(state, (struct key){snapshot->role, snapshot->name, snapshot->stack});
+    return p && p->enabled && p->keep ? p->keep : SNAPSHOT_KEEP_DEFAULT;
 }
 
 const char *volume_snapshot_error(const struct state *state, const struct volume *volume) {
@@ -79,14 +86,29 @@ static uint64_t next_due_s(const struct protection *p, uint64_t after_s) {
     return due_s > after_s ? due_s : due_s + DAY_S;
 }
 
+uint64_t protection_next_ms(const struct state *state, const struct protection *p, uint64_t after_ms) {
+    const struct backup_target *target = state_backup_target(state);
+    uint64_t due_s = next_due_s(target && !*p->schedule ? &target->protection : p, after_ms / 1000);
+    return due_s == CRON_NEVER ? UINT64_MAX : due_s * 1000;
+}
+
+static bool upload_is_lost(const struct state *state, const struct volume *v) {
+    const struct point *point = volume_upload_point(state, v);
+    return v->upload_point && (!point || !uuid_same(point->home, v->home));
+}
+
 uint64_t volume_snapshot_due_ms(const struct state *state, const struct volume *v) {
     const struct protection *p = volume_protection(state, v);
     if (!p) return UINT64_MAX;
-    /* Snapshots of a volume that no service writes would only push out the older ones. */
-    if (!v->holders && v->scheduled_wall_ms && !*v->snapshot_error) return UINT64_MAX;
+    const struct backup_target *target = backups_suspension(state) ? NULL : state_backup_target(state);
+    if (target && backup_run_is_active(target) && v->snapshot_run < target->run) return 0;
+    /* Snapshots of a volume that no service writes would only push out the older ones. Backups need them, because a
+     * job or a framework may still change the data. */
+    if (!target && !v->holders && v->scheduled_wall_ms && !*v->snapshot_error) return UINT64_MAX;
     uint64_t after_ms = v->scheduled_wall_ms ? v->scheduled_wall_ms : v->created_wall_ms;
     if (p->since_wall_ms > after_ms) after_ms = p->since_wall_ms;
-    uint64_t due_s = next_due_s(p, after_ms / 1000), due_ms = due_s == CRON_NEVER ? UINT64_MAX : due_s * 1000;
+    uint64_t due_ms = protection_next_ms(state, p, after_ms);
+    if (target && upload_is_lost(state, v) && due_ms - after_ms > SLOW_RETRY_MS) due_ms = after_ms + SLOW_RETRY_MS;
     uint64_t retry_ms = time_add(after_ms, v->snapshot_failures <= QUICK_RETRIES ? QUICK_RETRY_MS : SLOW_RETRY_MS);
     return v->snapshot_failures && retry_ms < due_ms ? retry_ms : due_ms;
 }

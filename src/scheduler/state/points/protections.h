@@ -22,6 +22,10 @@ const struct protection *stack_protection(const struct state *state, const char 
 const struct protection *state_protection_next(const struct state *state, uint64_t number);         /* 0 begins */
 const struct protection *volume_protection(const struct state *state, const struct volume *volume); /* if enabled */
 
+/* Whether there is any x-backup setting, or a backup target, which protects volumes by default. */
+bool state_protects_volumes(const struct state *state);
+/* Returns the first scheduled wall time after this one, or UINT64_MAX. The default schedule is that of the backups. */
+uint64_t protection_next_ms(const struct state *state, const struct protection *protection, uint64_t after_ms);
 uint32_t snapshot_keep(const struct state *state, const struct point *snapshot);
 /* Returns why the last snapshot of a protected volume failed, or NULL. */
 const char *volume_snapshot_error(const struct state *state, const struct volume *volume);

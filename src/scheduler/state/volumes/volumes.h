@@ -126,7 +126,15 @@ struct volume_list { /* the volumes of a family, or those of a home; oldest firs
     X(947, incomplete, FLAG)       /* a restore ended while it was replacing the data, so the volume stays held */     \
     X(948, scheduled_wall_ms, U64) /* when its last scheduled snapshot was attempted */                                \
     X(949, snapshot_failures, U32) /* scheduled snapshots that have failed in a row */                                 \
-    X(950, snapshot_error, TEXT)
+    X(950, snapshot_error, TEXT)                                                                                       \
+    X(960, upload_point, U64)    /* ID of the snapshot that awaits its upload (backups/backups.h), or 0 */             \
+    X(961, snapshot_run, U64)    /* the latest backup run when its last scheduled snapshot began */                    \
+    X(962, upload_run, U64)      /* the same for `upload_point` */                                                     \
+    X(963, backup_run, U64)      /* the same for its last backup */                                                    \
+    X(964, failed_run, U64)      /* the same for the last snapshot or upload that failed */                            \
+    X(965, backup_error, TEXT)   /* why its last upload failed */                                                      \
+    X(966, backup_retry_ms, U64) /* cluster time */                                                                    \
+    X(967, restored_from, U64)   /* ID of the backup from which it was created under its own name, or 0 */
 
 struct volume {
     VOLUME_RECORD(RECORD_FIELD_MEMBER)

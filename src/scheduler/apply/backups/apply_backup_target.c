@@ -1,0 +1,101 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The backup commands that users give. None of them deletes anything at the target. */
+#include <string.h>
+
+#include "scheduler/apply/apply.h"
+#include "scheduler/state/backups/backup_change.h"
+#include "scheduler/state/backups/backup_status.h"
+
+#define SEALED_MAX (128u << 10)
+#define IN_USE     "A restore is reading from the backup target: try again when it has finished"
+
+static void settings_store(struct apply *a, struct backup_target *target, const Conclave__Log__BackupTargetSet *c) {
+    const Conclave__Backup__Retention defaults = CONCLAVE__BACKUP__RETENTION__INIT;
+    const Conclave__Backup__Retention *keep = c->retention ? c->retention : &defaults;
+    const char *schedule = c->schedule ? c->schedule : "";
+    if (!*target->url || strcmp(target->schedule, schedule) != 0) target->since_wall_ms = a->wall_ms;
+    text_set(&target->url, c->url);
+    text_set(&target->schedule, schedule);
+    memcpy(target->key_id, c->key_id.data, sizeof target->key_id);
+    bytes_set(&target->sealed, c->sealed.data, c->sealed.len);
+    target->keep_daily = keep->daily;
+    target->keep_weekly = keep->weekly;
+    target->keep_monthly = keep->monthly;
+    target->keep_last = keep->last;
+    target->append_only = c->append_only;
+    backup_target_derive(target);
+}
+
+/* An append-only RETAIN leaves manifests that the state does not cover, so its result must never permit a prune. */
+static void maintenance_revoke(struct state *state) {
+    for (const struct backup_repository *r = NULL; (r = backup_repository_after(state, r));)
+        if (r->lease && backup_work_is_maintenance(r->work)) backup_repository_change(state, r)->revoked = true;
+}
+
+enum outcome_code apply_backup_target_set(struct apply *a, const Conclave__Log__BackupTargetSet *c) {
+    struct state *state = a->state;
+    const struct backup_target *old = state_backup_target(state);
+    bool replaces = old && (c->created || strcmp(old->url, c->url) != 0);
+    struct err err;
+    if (backup_settings_check(c, &err)) return apply_refuse(a, "%.150s", err.text);
+    if (c->key_id.len != 16 || c->sealed.len < SECRET_SEAL_BYTES || c->sealed.len > SEALED_MAX)
+        return apply_refuse(a, "The sealed backup credentials are malformed");
+    if (state->rehearsal || (replaces && old->restore_pending)) return apply_refuse(a, "%s", backups_suspension(state));
+    if (replaces && backups_are_in_use(state, NULL)) return apply_refuse(a, IN_USE);
+
+    if (replaces)
+        backups_clear(state);
+    else if (old && old->append_only != (c->append_only != 0))
+        maintenance_revoke(state);
+    if (!state_backup_target(state)) (void)record_put(state, RECORD_BACKUP_TARGET, ++state->backup_target_last);
+    struct backup_target *target = backup_target_change(state);
+    struct backup_repository *cluster = backup_repository_use(a, CLUSTER_REPOSITORY);
+    settings_store(a, target, c);
+    target->superseded = false;
+    target->reconciled = false;
+    cluster->retry_ms = 0;
+    cluster->maintenance_retry_ms = 0;
+    return OUTCOME_OK;
+}
+
+enum outcome_code apply_backup_target_remove(struct apply *a, const Conclave__Log__BackupTargetRemove *c) {
+    (void)c;
+    if (!state_backup_target(a->state)) return OUTCOME_NO_CHANGE;
+    if (backups_are_in_use(a->state, NULL)) return apply_refuse(a, IN_USE);
+    backups_clear(a->state);
+    return OUTCOME_OK;
+}
+
+enum outcome_code apply_backup_run(struct apply *a, const Conclave__Log__BackupRun *c) {
+    const char *suspension = backups_suspension(a->state);
+    (void)c;
+    if (suspension) return apply_refuse(a, "%s", suspension);
+    backup_target_change(a->state)->run = ++a->state->backup_run_last;
+    backup_repository_use(a, CLUSTER_REPOSITORY)->retry_ms = 0;
+    return OUTCOME_OK;
+}
+
+enum outcome_code apply_backup_resume(struct apply *a, const Conclave__Log__BackupResume *c) {
+    const struct backup_target *found = state_backup_target(a->state);
+    (void)c;
+    if (!found || !found->restore_pending) return OUTCOME_NO_CHANGE;
+    struct backup_target *target = backup_target_change(a->state);
+    target->restore_pending = false;
+    target->since_wall_ms = a->wall_ms;
+    backup_target_derive(target);
+    return OUTCOME_OK;
+}
+
+enum outcome_code apply_backup_tested(struct apply *a, const Conclave__Log__BackupTested *c) {
+    if (!state_backup_target(a->state)) return apply_refuse(a, "%s", backups_suspension(a->state));
+    if (strlen(c->role) > STATE_ID_MAX || !role_valid(c->role) || strlen(c->stack) > STATE_ID_MAX ||
+        (c->error && (!*c->error || strlen(c->error) > BACKUP_ERROR_MAX)))
+        return apply_refuse(a, "The result of the restore test is malformed");
+    struct backup_target *target = backup_target_change(a->state);
+    target->tested_wall_ms = a->wall_ms;
+    target->test_duration_ms = c->duration_ms;
+    text_set(&target->tested_role, c->role);
+    text_set(&target->tested_stack, c->stack);
+    text_set(&target->test_error, c->error ? c->error : "");
+    return OUTCOME_OK;
+}

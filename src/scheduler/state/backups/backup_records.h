@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The records that backups.h explains. records.h describes the format. */
+#ifndef CONCLAVE_SCHEDULER_STATE_BACKUPS_BACKUP_RECORDS_H
+#define CONCLAVE_SCHEDULER_STATE_BACKUPS_BACKUP_RECORDS_H
+
+#include "scheduler/state/points/point_records.h"
+
+#define BACKUP_TARGET_RECORD(X)                                                                                        \
+    X(1, number, U64)                                                                                                  \
+    X(2, url, TEXT)                                                                                                    \
+    X(3, key_id, BYTES16)                                                                                              \
+    X(4, sealed, SEALED) /* conclave.log.BackupSecrets */                                                              \
+    X(5, schedule, TEXT) /* a cron expression in UTC; "": daily */                                                     \
+    X(6, keep_daily, U32)                                                                                              \
+    X(7, keep_weekly, U32)                                                                                             \
+    X(8, keep_monthly, U32)                                                                                            \
+    X(9, keep_last, U32)                                                                                               \
+    X(10, append_only, FLAG)                                                                                           \
+    X(11, since_wall_ms, U64)    /* when backups began or resumed, or the schedule changed */                          \
+    X(12, restore_pending, FLAG) /* the masters were restored, and write nothing until BackupResume */                 \
+    X(13, unclaimed, FLAG)       /* they have not written a manifest of their incarnation yet */                       \
+    X(14, superseded, FLAG)      /* the target has a manifest of a later incarnation, or of another cluster */         \
+    X(15, reconciled, FLAG)      /* the state has all backups that the kept manifests name */                          \
+    X(16, snapshots, U32)        /* volume and image backups in the state */                                           \
+    X(17, uploads, U64)          /* ever recorded */                                                                   \
+    X(18, published, U64)        /* uploads up to this ordinal precede the latest manifest */                          \
+    X(19, added_bytes, U64)      /* the sum over all uploads, after deduplication */                                   \
+    X(20, written_wall_ms, U64)  /* when the last successful WRITE ended; 0: never */                                  \
+    X(21, run, U64)              /* the ordinal of the latest BackupRun; 0: none */                                    \
+    X(22, finished_run, U64)     /* this run and all earlier ones have ended */                                        \
+    X(23, run_error, TEXT)       /* why it failed, or is incomplete; "": it backed up everything */                    \
+    X(24, run_snapshot, TEXT)    /* the cluster backup that it wrote; "": none */                                      \
+    X(25, tested_wall_ms, U64)   /* the rest describes the last restore test; 0: never */                              \
+    X(26, tested_role, TEXT)                                                                                           \
+    X(27, tested_stack, TEXT)                                                                                          \
+    X(28, test_duration_ms, U64)                                                                                       \
+    X(29, test_error, TEXT)
+
+struct backup_target {
+    BACKUP_TARGET_RECORD(RECORD_FIELD_MEMBER)
+    struct protection protection; /* derived: for volumes without an x-backup setting; its number is 0 */
+    struct record_tally tally;    /* private */
+};
+
+#define BACKUP_REPOSITORY_RECORD(X)                                                                                    \
+    X(1, number, U64)                                                                                                  \
+    X(2, role, TEXT)                 /* "": the cluster repository */                                                  \
+    X(3, snapshots, U32)             /* volume and image backups in the state */                                       \
+    X(4, unlock, FLAG)               /* a writer may have left a lock */                                               \
+    X(5, failures, U32)              /* uploads or writes that have failed in a row */                                 \
+    X(6, error, TEXT)                /* why the last WRITE failed; volumes and images have their own errors */         \
+    X(7, retry_ms, U64)              /* cluster time */                                                                \
+    X(8, maintained_wall_ms, U64)    /* of the last successful check, or else of the first use */                      \
+    X(9, checks, U64)                /* that have succeeded */                                                         \
+    X(10, has_garbage, FLAG)         /* backups have expired since it was last pruned */                               \
+    X(11, maintenance_failures, U32) /* these three are the same as above, for MAINTAIN and RETAIN */                  \
+    X(12, maintenance_error, TEXT)                                                                                     \
+    X(13, maintenance_retry_ms, U64)                                                                                   \
+    X(14, maintained_run, U64) /* the latest backup run when the last MAINTAIN began */                                \
+    X(20, lease, U64)          /* 0: it has no writer, and the rest describes the previous one */                      \
+    X(21, work, U32)           /* BACKUP_WORK */                                                                       \
+    X(22, agent, U32)          /* 0: a leader */                                                                       \
+    X(23, machine, TEXT)                                                                                               \
+    X(24, term, U64)     /* in which the lease was taken */                                                            \
+    X(25, revoked, FLAG) /* the target has changed, so the result is ignored */                                        \
+    X(26, subject, U64)  /* the number of the volume or image; for WRITE, the uploads so far */                        \
+    X(27, point, U64)    /* ID of the snapshot that is being uploaded */                                               \
+    X(28, run, U64)      /* the backup run for which the result counts */                                              \
+    X(29, run_error, TEXT)
+
+struct backup_repository {
+    BACKUP_REPOSITORY_RECORD(RECORD_FIELD_MEMBER)
+    struct record_tally tally; /* private */
+};
+
+#define CLUSTER_BACKUP_RECORD(X)                                                                                       \
+    X(1, number, U64)                                                                                                  \
+    X(2, snapshot, TEXT)                                                                                               \
+    X(3, incarnation, U64)                                                                                             \
+    X(4, index, U64)                                                                                                   \
+    X(5, wall_ms, U64)                                                                                                 \
+    X(6, volumes, U64)                                                                                                 \
+    X(7, images, U64)                                                                                                  \
+    X(8, bytes, U64)
+
+struct cluster_backup {
+    CLUSTER_BACKUP_RECORD(RECORD_FIELD_MEMBER)
+    struct record_tally tally; /* private */
+};
+
+#define IMAGE_BACKUP_RECORD(X)                                                                                         \
+    X(1, number, U64)                                                                                                  \
+    X(2, role, TEXT)                                                                                                   \
+    X(3, digest, TEXT)                                                                                                 \
+    X(4, snapshot, TEXT)                                                                                               \
+    X(5, bytes, U64)                                                                                                   \
+    X(6, upload, U64)   /* as in a point */                                                                            \
+    X(7, damaged, FLAG) /* the repository does not have the snapshot */
+
+struct image_backup {
+    IMAGE_BACKUP_RECORD(RECORD_FIELD_MEMBER)
+    struct record_tally tally; /* private */
+};
+
+#endif
