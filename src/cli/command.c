@@ -8,6 +8,8 @@
 #include "agent/agent.h"
 #include "agent/names/relay.h"
 #include "agent/network/ipv6/proxy.h"
+#include "backup/worker.h"
+#include "backup/worker_main.h"
 #include "base/exit_status.h"
 #include "base/nearest.h"
 #include "base/version.h"
@@ -21,6 +23,7 @@
 #include "cli/service/commands.h"
 #include "cli/slurm_commands/commands.h"
 #include "cli/term/usage.h"
+#include "scheduler/backups/state_worker.h"
 #include "scheduler/master_run.h"
 
 #define SUGGESTIONS_MAX 5
@@ -42,6 +45,8 @@ CLI_COMMAND("master", NULL, master_main, .help = "run a master",
 CLI_COMMAND("manual", NULL, manual_main, "DIR", .help = "write the man pages into a directory",
             .about = "To make the pages available to man, write them to /usr/local/share/man/man1.", .like = "man");
 CLI_COMMAND("complete", NULL, complete_main, .help = NULL); /* for the scripts of conclave completion */
+CLI_COMMAND(BACKUP_WORKER_COMMAND, NULL, backup_worker_main, .help = NULL);
+CLI_COMMAND(STATE_WORKER_COMMAND, NULL, state_worker_main, .help = NULL);
 CLI_COMMAND(IPV6_PROXY_COMMAND, NULL, ipv6_proxy_main, .help = NULL);
 CLI_COMMAND(RELAY_COMMAND, NULL, relay_main, .help = NULL); /* for agents only */
 CLI_COMMAND("shim", NULL, shim_main, .help = NULL);         /* for agents only, which start one for each task */
@@ -85,7 +90,7 @@ static const struct {
     {"Machines", "agent maintenance clone"},
     {"Resource sharing", "role reservation framework"},
     {"Access control", "user logout context audit cert"},
-    {"Backup and recovery", "snapshot recover"},
+    {"Backup and recovery", "backup snapshot recover"},
     {"Troubleshooting", "doctor events bundle log state hash"},
 };
 

@@ -8,7 +8,7 @@ file(GLOB CONCLAVE_SCHEDULER_SOURCES CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT
      "${CMAKE_CURRENT_SOURCE_DIR}/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/node/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/agents/*.c"
      "${CMAKE_CURRENT_SOURCE_DIR}/frameworks/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/offers/*.c"
      "${CMAKE_CURRENT_SOURCE_DIR}/events/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/reader/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/api/*.c"
-     "${CMAKE_CURRENT_SOURCE_DIR}/marathon/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/notify/*.c"
+     "${CMAKE_CURRENT_SOURCE_DIR}/marathon/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/notify/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/backups/*.c"
      "${CMAKE_CURRENT_SOURCE_DIR}/reader/*/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/api/*/*.c")
 
 # The pure core: no clock, randomness, I/O or writable global (tools/lint looks for them in its objects).
@@ -16,12 +16,12 @@ conclave_library(conclave_core SOURCES ${CONCLAVE_CORE_SOURCES} LIBS conclave_sp
 
 # The shells around it.
 conclave_library(conclave_scheduler SOURCES ${CONCLAVE_SCHEDULER_SOURCES}
-  LIBS conclave_core conclave_proxy conclave_marathon conclave_consensus conclave_wire_secrets conclave_operator conclave_net_api conclave_pattern conclave_wire conclave_net PkgConfig::UV PkgConfig::CURL)
+  LIBS conclave_core conclave_backup conclave_proxy conclave_marathon conclave_consensus conclave_wire_secrets conclave_operator conclave_net_api conclave_pattern conclave_wire conclave_net PkgConfig::UV PkgConfig::CURL)
 
 # The same objects over the replica with test switches: for the simulator only.
 if(CONCLAVE_TESTS)
   conclave_library(conclave_scheduler_test SOURCES $<TARGET_OBJECTS:conclave_scheduler>
-    LIBS conclave_core conclave_proxy conclave_marathon conclave_consensus_test conclave_wire_secrets conclave_operator conclave_net_api conclave_pattern conclave_wire conclave_net PkgConfig::UV PkgConfig::CURL)
+    LIBS conclave_core conclave_backup conclave_proxy conclave_marathon conclave_consensus_test conclave_wire_secrets conclave_operator conclave_net_api conclave_pattern conclave_wire conclave_net PkgConfig::UV PkgConfig::CURL)
 endif()
 
 # The web page. The script runs at every build, and touches only the files that have changed.

@@ -23,6 +23,7 @@
 #include "net/net_pace.h"
 #include "scheduler/api/access.h"
 #include "scheduler/api/api.h"
+#include "scheduler/backups/backups.h"
 #include "scheduler/events/watch.h"
 #include "scheduler/node/chosen_timeout.h"
 #include "scheduler/node/exposure.h"
@@ -82,6 +83,7 @@ static void master_first_command(void *ctx, uint64_t term, struct buf *ret) {
 static void master_term_ended(struct master *m) {
     api_term_ended(m->api);
     notifier_term_ended(m->parts.notifier);
+    backups_term_ended(m->parts.backups);
     sessions_reset(m->parts.sessions);
     inverse_offers_reset(m->parts.inverse_offers);
     planning_reset(m->parts.planning);
@@ -486,6 +488,7 @@ static bool tick_proposals(struct master *m, uint64_t now_ms) {
     chosen_timeout_tick(&m->chosen_timeout, &m->lead, now_ms);
     if (members_tick(m->parts.members, now_ms)) agents_members_changed(m->parts.agents);
     frameworks_tick(&m->frameworks);
+    backups_tick(m->parts.backups, now_ms);
     return false;
 }
 
@@ -562,6 +565,7 @@ static int open_parts(struct master *m, struct err *err) {
     m->lead.listener = offers_listener(p->offers);
     m->frameworks.lead = &m->lead;
     p->notifier = notifier_new(p, (struct alarm_sources){master_alarms, masters_poll, m});
+    p->backups = backups_new(p);
     return api_open(p, &m->api, err);
 }
 
@@ -665,6 +669,7 @@ void master_close(struct master *m, void (*closed)(void *ctx), void *ctx) {
 void master_free(struct master *m) {
     api_free(m->api);
     notifier_free(m->parts.notifier);
+    backups_free(m->parts.backups);
     inverse_offers_free(m->parts.inverse_offers);
     sessions_free(m->parts.sessions);
     planning_free(m->parts.planning);

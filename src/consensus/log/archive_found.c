@@ -46,7 +46,8 @@ static bool is_part(const char *name) {
 static bool is_neutral(const char *name) {
     return !strcmp(name, ".") || !strcmp(name, "..") || !strcmp(name, DISK_LOCK_FILE) ||
            !strcmp(name, IDENTITY_UNFINISHED) || !strcmp(name, DISK_TEMP_PREFIX IDENTITY_UNFINISHED) ||
-           !strcmp(name, DISK_KEY_FILE) || !strcmp(name, "lost+found") || !strncmp(name, ASIDE, strlen(ASIDE));
+           !strcmp(name, DISK_KEY_FILE) || !strcmp(name, DISK_BACKUP_DIRECTORY) || !strcmp(name, "lost+found") ||
+           !strncmp(name, ASIDE, strlen(ASIDE));
 }
 
 static int expect_free(const char *path, struct err *err) {

@@ -13,6 +13,7 @@
 #include "scheduler/agents/image_limits.h"
 #include "scheduler/agents/images.h"
 #include "scheduler/agents/private.h"
+#include "scheduler/state/backups/backups.h"
 #include "scheduler/state/drain.h"
 #include "wire/protobuf.h"
 
@@ -190,6 +191,7 @@ static void keepers_tell(struct agents *a, const struct image_soft *some, const 
 static unsigned tend(struct agents *a, const struct image *image) {
     struct image_soft *soft = agents_image_soft(a, image->number);
     const struct image_soft before = *soft;
+    soft->tended = true;
     soft->safe = is_safe(a, image, soft);
     a->images.surplus_changed |= soft->safe != before.safe;
     unsigned looks = soft->safe ? 0 : keepers_choose(a, image, soft);
@@ -253,6 +255,15 @@ struct image_copies agents_image_copies(struct agents *a, const struct image *im
     }
     if (copies.wanted > PUSHED_COPIES) copies.wanted = PUSHED_COPIES;
     return copies;
+}
+
+bool agents_image_is_lost(struct agents *a, const struct image *image) {
+    const struct image_soft *soft = agents_image_soft(a, image->number);
+    return soft->tended && !soft->count && a->listening.now_ms > a->soft_since_ms + GATHERING_MS;
+}
+
+void agents_image_restore_note(struct agents *a, const struct image *image, bool failed) {
+    agents_image_soft(a, image->number)->restore_failed = failed;
 }
 
 /* An agent that is full or will not stay is the last choice. It says itself whether it has room. */
@@ -345,6 +356,15 @@ static const struct image *image_asked(const struct state *state, const Conclave
     return i;
 }
 
+/* Returns NULL if the task should wait for the image's restore. */
+static const char *loss_text(struct agents *a, const struct image *image) {
+    if (!image_backup(a->lead->state, image))
+        return "the image is no longer stored on any machine: upload it again with conclave up or conclave image push";
+    if (!agents_image_soft(a, image->number)->restore_failed) return NULL;
+    return "the image is no longer stored on any machine, and its restore failed: run conclave backup restore "
+           "--missing";
+}
+
 void agents_image_find(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len,
                        struct arena *arena) {
     const Conclave__Images__Wanted *wanted = protobuf_load(&conclave__images__wanted__descriptor, payload, len, arena);
@@ -368,9 +388,8 @@ void agents_image_find(struct agents *a, struct agent_link *l, const uint8_t *pa
         (void)snprintf(refusal, sizeof refusal, "image not found in role %.60s: list images with conclave image ls",
                        wanted->role);
         found.refusal = refusal;
-    } else if (!agents_image_soft(a, image->number)->count && a->listening.now_ms > a->soft_since_ms + GATHERING_MS) {
-        found.refusal = (char *)"the image is no longer stored on any machine: upload it again with conclave up or "
-                                "conclave image push";
+    } else if (agents_image_is_lost(a, image)) {
+        found.refusal = (char *)loss_text(a, image);
     }
     (void)agents_send(a, l->link, LINK_BULK, FRAME(IMAGE_FOUND), &found.base);
 }

@@ -17,6 +17,10 @@ struct image_copies {
 };
 
 struct image_copies agents_image_copies(struct agents *a, const struct image *image);
+/* Whether no reachable agent stores the image, although all have had time to report. */
+bool agents_image_is_lost(struct agents *a, const struct image *image);
+/* Tasks wait for a lost image that has a backup, unless its last restore has failed. */
+void agents_image_restore_note(struct agents *a, const struct image *image, bool failed);
 /* Chooses the agents that keep the image now, and not only in the next round. */
 void agents_image_tend(struct agents *a, const struct image *image);
 /* Tells agents now, and not only in the next round, about removed images and changed limits. */

@@ -7,6 +7,7 @@
 #include "base/hex.h"
 #include "net/credential.h"
 #include "scheduler/planner/replica_verdict.h"
+#include "scheduler/state/backups/backup_status.h"
 #include "scheduler/state/points/point_origin.h"
 #include "scheduler/state/timeline.h"
 
@@ -202,6 +203,8 @@ static void restore_add(const struct ordering *o, const struct volume_job *job, 
     if (source && source == o->agent) source_add(o, point);
     bool is_home = v && uuid_same(v->home, o->agent->uuid);
     if (!v || !(is_home || volume_has_side_on(v, o->agent))) return;
+    bool is_backup = point && point_is_backup(point);
+    if (is_backup && backups_are_in_maintenance(o->state, point->role)) return;
     Conclave__PointLink__RestoreOrder *order = NEW(o, RestoreOrder, RESTORE_ORDER);
     if (!order) return;
     order->job = job->id;
@@ -209,6 +212,7 @@ static void restore_add(const struct ordering *o, const struct volume_job *job, 
     order->step = is_home ? restore_step_of(job) : RESTORE_STEP(PREPARE);
     order->volume = target_make(o, v);
     order->point = item->point;
+    order->snapshot = is_backup ? point->snapshot : NULL;
     order->bytes = point ? point->bytes : item->bytes;
     order->replaced = item->replaced ? item->replaced : volume_job_point_id(job, i, o->agent->uuid);
     order->origin = origin_make(o, v, job);

@@ -2,12 +2,15 @@
 #include "scheduler/agents/points.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/rng.h"
 #include "scheduler/agents/agent_condition.h"
 #include "scheduler/agents/points_report.h"
+#include "scheduler/node/backup_secrets.h"
+#include "scheduler/node/keyring.h"
 #include "scheduler/planner/point_policy.h"
 #include "wire/protobuf.h"
 
@@ -79,6 +82,25 @@ struct volume_job_scene agents_point_scene(struct agents *a) {
     return (struct volume_job_scene){a->lead->state, a->listening.now_ms, reporter_of, a};
 }
 
+static bool has_repository(const Conclave__PointLink__Orders *orders, const char *role) {
+    for (size_t i = 0; i < orders->n_repositories; i++)
+        if (!strcmp(orders->repositories[i]->role, role)) return true;
+    return false;
+}
+
+/* If the leader cannot decrypt the credentials, the agent fails the restore. Returns false if the arena is full. */
+static bool repositories_add(const struct leader *lead, struct arena *arena, Conclave__PointLink__Orders *orders) {
+    orders->repositories = arena_alloc(arena, orders->n_restores * sizeof(void *));
+    for (size_t i = 0; orders->repositories && i < orders->n_restores; i++) {
+        const char *role = orders->restores[i]->volume->role;
+        if (!orders->restores[i]->snapshot || has_repository(orders, role)) continue;
+        Conclave__Backup__Repository *repository =
+            backup_repository_open(keyring_keys(lead->keyring), state_backup_target(lead->state), role, arena, NULL);
+        if (repository) orders->repositories[orders->n_repositories++] = repository;
+    }
+    return !arena->error;
+}
+
 bool link_points_order(struct agents *a, struct agent_link *l, const Conclave__Link__VolumeOrders *volume_orders,
                        struct arena *arena) {
     if (!link_keeps_points(a, l)) return true;
@@ -89,7 +111,7 @@ bool link_points_order(struct agents *a, struct agent_link *l, const Conclave__L
     buf_clear(&a->out);
     if (!point_orders_make(&scene, state_agent(scene.state, l->agent), volume_orders, a->volume_secret, arena,
                            &orders) ||
-        protobuf_print(&orders.base, &a->out))
+        !repositories_add(a->lead, arena, &orders) || protobuf_print(&orders.base, &a->out))
         return false;
     uint64_t hash = hash64_of(a->out.data, a->out.len) | 1;
     if (hash != l->points.orders && agents_send(a, l->link, LINK_BULK, FRAME(POINT_ORDERS), &orders.base)) return false;

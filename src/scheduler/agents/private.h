@@ -13,6 +13,7 @@
  *   permit.c     whether an agent may answer an HTTP request
  *   volumes.c    what an agent reports of its volumes, and what it is told to do with them
  *   points.c     the same for restore points, and the steps of volume jobs
+ *   backup_frames.c  the frames of scheduler/backups
  *   replicas.c   the same for the sides of replicated volumes
  *   unknown_replicas.c   replicas that the log does not account for
  *   image_copies.c  which agents have a pushed image, and are to keep it
@@ -51,6 +52,7 @@
 #include "base/slab.h"
 #include "conclave/link.pb-c.h"
 #include "scheduler/agents/agents.h"
+#include "scheduler/agents/backup_frames.h"
 #include "scheduler/agents/images.h"
 #include "scheduler/agents/leader_report.h"
 #include "scheduler/agents/lease_book.h"
@@ -154,6 +156,8 @@ struct image_soft { /* what the leader of this term knows of an image besides th
     bool named;                /* by something, since image_expiry.c has last judged it */
     uint64_t task_until_round; /* a framework's task counts as a user until this many expiry rounds are complete */
     bool safe;                 /* three agents stored it at the last check */
+    bool tended;               /* there has been such a check */
+    bool restore_failed;
 };
 
 struct agents_images {      /* for one term */
@@ -359,6 +363,8 @@ struct agents {
     struct link_server *server;
     agents_message_take message_take;
     void *message_ctx;
+    agents_backup_report_take backup_report_take;
+    void *backup_ctx;
     unsigned links_max;
     struct queue links, due; /* struct agent_link: all but `unswept`, and those that are due something */
     struct queue unswept;    /* links that have still to get `sweep_due`, which is for all */

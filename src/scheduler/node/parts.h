@@ -58,6 +58,7 @@ struct master_parts {
     struct planning *planning;
     struct reader *reader;
     struct notifier *notifier;
+    struct backups *backups;
 };
 
 #endif

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "scheduler/state/backups/backups.h"
 #include "scheduler/state/command.h"
 #include "scheduler/state/points/data_plan.h"
 #include "scheduler/state/points/point_origin.h"
@@ -40,12 +41,17 @@ static bool is_superseded(const struct state *state, const struct point *point, 
     return successors >= keep;
 }
 
+static bool is_being_uploaded(const struct state *state, const struct point *point) {
+    const struct backup_repository *r = state_backup_repository(state, point->role);
+    return r && r->lease && r->point == point->id;
+}
+
 static bool has_expired(const struct state *state, const struct point *point, uint64_t cluster_ms, int *work) {
     const struct volume_list *family = point->orphaned ? state_family(state, point->role, point->name) : NULL;
     if (family) *work -= (int)family->count;
     bool expired = cluster_ms >= point_expiry_ms(state, point) || is_superseded(state, point, cluster_ms, work);
     if (expired) *work -= VOLUME_JOBS_ACTIVE_MAX;
-    return expired && !point_is_in_use(state, point);
+    return expired && !point_is_in_use(state, point) && !is_being_uploaded(state, point);
 }
 
 static void points_scan(struct point_policy *policy, const struct state *state, uint64_t cluster_ms) {
@@ -55,6 +61,7 @@ static void points_scan(struct point_policy *policy, const struct state *state, 
         const struct point *point = state_point_next(state, policy->last_point);
         policy->last_point = point ? point->number : 0;
         if (!point) break;
+        if (point_is_backup(point)) continue;
         const struct agent *agent = point_agent(state, point);
         if (!agent || agent_given_up(agent))
             gone[gone_count++] = point->id;
@@ -109,7 +116,7 @@ static void snapshot_propose(const struct point_policy *policy, const struct sta
 static void volumes_scan(struct point_policy *policy, const struct state *state, uint64_t wall_ms) {
     for (int work = VOLUME_WORK; work > 0; work--) {
         const struct volume *v =
-            state_protection_next(state, 0) ? state_volume_next(state, policy->last_scheduled) : NULL;
+            state_protects_volumes(state) ? state_volume_next(state, policy->last_scheduled) : NULL;
         policy->last_scheduled = v ? v->number : 0;
         if (!v) return;
         if (!is_due(policy, state, v, wall_ms)) continue;

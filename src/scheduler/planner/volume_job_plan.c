@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "scheduler/state/backups/backup_status.h"
 #include "scheduler/state/points/rollback_data.h"
 #include "scheduler/state/volumes/replicas.h"
 
@@ -115,7 +116,10 @@ static const uint8_t *snapshot_review(struct review *r) {
 static void source_review(struct review *r, const struct volume_job_item *item) {
     const struct point *point = state_point(r->state, item->point);
     if (point && point_is_usable(point)) {
-        (void)agent_require(r, point_agent(r->state, point), point->machine);
+        if (!point_is_backup(point))
+            (void)agent_require(r, point_agent(r->state, point), point->machine);
+        else if (backups_are_in_maintenance(r->state, point->role))
+            hinder(r, false, "waiting for the maintenance of the backup repository to stop");
         return;
     }
     hinder(r, true, "restore point " POINT_ID_FORMAT " %s: see conclave volume history for others", item->point,

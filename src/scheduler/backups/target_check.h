@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Checks a backup target from the leader and from every agent; backups_check in backups.h has the contract. */
+#ifndef CONCLAVE_SCHEDULER_BACKUPS_TARGET_CHECK_H
+#define CONCLAVE_SCHEDULER_BACKUPS_TARGET_CHECK_H
+
+#include "scheduler/backups/agent_orders.h"
+#include "scheduler/backups/backups.h"
+
+struct target_check {
+    struct backup_context *context;
+    /* private */
+    uint64_t id; /* 0: there is no check */
+    uint64_t polled_ms;
+    bool expects_backups; /* the state listed cluster backups when the check began */
+    struct arena arena;
+    Conclave__Backup__Repository *repository;
+    struct backup_worker *worker;
+    struct backup_check result;
+    uint64_t *probed_ms; /* for each host; 0: it has not been asked yet */
+};
+
+void target_check_init(struct target_check *check, struct backup_context *context);
+void target_check_clear(struct target_check *check);
+int target_check_poll(struct target_check *check, uint64_t id, const char *url,
+                      const Conclave__Log__BackupSecrets *secrets, const struct backup_check **ret, struct err *err);
+void target_check_assign(struct target_check *check, uint64_t now_ms, struct assignments *ret);
+void target_check_status(struct target_check *check, uint32_t agent, const Conclave__BackupLink__Status *status);
+
+#endif

@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The leader's policy for backups: which work begins next, and when a run or the restore of a cluster is complete. Pure.
+ *
+ * It decides from the state alone, so a new leader continues where the previous one stopped. */
+#ifndef CONCLAVE_SCHEDULER_PLANNER_BACKUP_POLICY_H
+#define CONCLAVE_SCHEDULER_PLANNER_BACKUP_POLICY_H
+
+#include "scheduler/state/backups/backup_status.h"
+
+#define BACKUP_WRITERS_MAX       16 /* agents that hold a lease at one time */
+#define BACKUP_CHECK_INTERVAL_MS UINT64_C(86400000)
+#define BACKUP_CHECK_PARTS       30 /* each check reads one part of the data */
+
+struct command;
+
+struct backup_pass { /* what one scan of all volumes and images has found */
+    enum { BACKUP_PASS_START, BACKUP_PASS_VOLUMES, BACKUP_PASS_IMAGES } phase;
+    uint64_t cursor;
+    uint64_t run;                         /* that was active at the start, or 0 */
+    uint32_t writers[BACKUP_WRITERS_MAX]; /* agents */
+    uint32_t writer_count;
+    uint64_t pending, failed; /* in the run */
+    char first_error[BACKUP_ERROR_MAX + 1];
+    bool has_uploads;     /* some are waiting or running */
+    bool has_lost_volume; /* a volume with a backup has no data on a live machine */
+    struct backup_candidate {
+        uint32_t work, agent;   /* 0: there is none */
+        uint64_t subject, rank; /* the lowest rank goes first */
+    } next;
+};
+
+struct backup_policy {
+    void (*propose)(void *ctx, const struct command *command);
+    uint64_t (*lease_id)(void *ctx); /* returns a random ID that is not 0 */
+    bool (*is_connected)(void *ctx, const struct agent *agent);
+    /* Returns a connected agent that stores the image, or NULL. Each attempt should get another one. */
+    const struct agent *(*image_holder)(void *ctx, const struct image *image, uint32_t attempt);
+    bool (*image_is_lost)(void *ctx, const struct image *image);
+    void *ctx;
+    bool restores_images;    /* the caller sets this to postpone pruning */
+    struct backup_pass pass; /* zeros at the start of a term */
+};
+
+/* Examines the next slice of the state, and proposes what is due at the end of a pass. Call it again only after those
+ * commands have been applied. Returns whether the pass is unfinished. */
+bool backup_policy_run(struct backup_policy *policy, const struct state *state, uint64_t cluster_ms, uint64_t wall_ms);
+/* Returns the first connected agent after this number, wrapping around; or NULL. */
+const struct agent *backup_agent_after(const struct backup_policy *policy, const struct state *state, uint32_t number);
+bool backup_check_is_due(const struct backup_repository *r, uint64_t wall_ms);
+
+#endif
