@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "backup_random.h"
 #include "base/check.h"
 #include "batch_random.h"
 #include "network_random.h"
@@ -77,6 +78,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
                                 : kind == 4 || kind == 5 ? batch_random
                                 : kind == 3              ? stack_file_random
                                 : kind == 2              ? point_random
+                                : kind == 1              ? backup_random
                                 : kind < 8               ? command_random
                                 : kind == 14             ? network_random
                                 : kind % 2 == 0          ? service_random

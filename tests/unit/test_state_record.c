@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "backup_random.h"
 #include "base/rng.h"
 #include "batch_random.h"
 #include "network_random.h"
@@ -155,6 +156,17 @@ static void job_fields_set(struct state *state) {
     job->copied_bytes = 1;
 }
 
+static void backup_fields_set(struct state *state) {
+    struct backup_target *target = record_put(state, RECORD_BACKUP_TARGET, ++state->backup_target_last);
+    struct backup_repository *r = record_put(state, RECORD_BACKUP_REPOSITORY, ++state->backup_repository_last);
+    struct image_backup *image = record_put(state, RECORD_IMAGE_BACKUP, ++state->image_backup_last);
+    struct volume_job_item *item = record_put(state, RECORD_VOLUME_JOB_ITEM, ++state->volume_job_item_last);
+    struct volume *volume = (struct volume *)(uintptr_t)state_volume_next(state, 0);
+    state->rehearsal = target->restore_pending = target->unclaimed = r->revoked = image->damaged = true;
+    item->recovers = volume->restored_from = volume->backup_retry_ms = r->point = 1;
+    text_set(&volume->backup_error, "The target is full");
+}
+
 static void stocks_meet(unsigned met[][FIELDS_MAX], struct draw *draw) {
     struct world w;
     rng_seed(draw->ctx, 1);
@@ -235,10 +247,12 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     request_fields_set(w.state);
     staging_fields_set(w.state);
     job_fields_set(w.state);
+    backup_fields_set(w.state);
     state_records(w.state, once, met);
     histories_meet(secret_random, met);
     histories_meet(stack_random, met);
     histories_meet(point_random, met);
+    histories_meet(backup_random, met);
     assert_all_met(met);
     world_close(&w);
 }

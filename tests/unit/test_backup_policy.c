@@ -1,0 +1,588 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Backups at the masters: apply and the leader's policy, leases and retention, against a model of agents and storage.
+ *
+ * After every simulated second, the model checks that no repository has two running writers (invariant
+ * one_backup_writer), and that the storage has all that its manifests name (invariant manifests_are_restorable). */
+#include "../lib/cmocka_all.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "backup_random.h"
+#include "base/rng.h"
+#include "planner_rig.h"
+#include "scheduler/planner/backup_leases.h"
+#include "scheduler/planner/backup_manifest.h"
+#include "scheduler/planner/backup_policy.h"
+#include "scheduler/planner/point_policy.h"
+#include "scheduler/state/points/protections.h"
+#include "scheduler/state/points/volume_jobs.h"
+
+#define AGENTS        2
+#define VOLUMES       3
+#define WORKERS_MAX   16
+#define MANIFESTS_MAX 256
+#define KEEP          2 /* manifests */
+#define DAY_MS        UINT64_C(86400000)
+#define ROLE          ((char *)"*")
+
+#define DO(...)    world_apply(&m.w, make_packed(COMMAND(__VA_ARGS__)->message))
+#define APPLY(...) assert_int_equal(DO(__VA_ARGS__), OUTCOME_OK)
+
+struct worker {
+    uint64_t lease; /* 0: unused */
+    uint32_t work, agent, failure;
+    uint64_t deadline_ms;
+    unsigned seconds_left; /* 0: it has exited */
+    bool prunes;
+    struct bits keep;
+    char *snapshot;
+    Conclave__Backup__Manifest *manifest;
+};
+
+static struct model {
+    struct world w;
+    struct arena arena;
+    struct rng rng;
+    uint64_t now_ms, last_id;
+    struct backup_policy policy;
+    struct point_policy points;
+    struct backup_leases leases;
+    struct worker workers[WORKERS_MAX];
+    bool cut[AGENTS + 1];
+    uint32_t failure;    /* of all work from now on */
+    unsigned slowness_s; /* the longest that work takes */
+    /* the storage */
+    Conclave__Backup__Manifest *manifests[MANIFESTS_MAX]; /* the oldest first */
+    size_t manifest_count;
+    struct bits stored;
+    uint64_t last_snapshot, pruned;
+} m;
+
+static const struct backup_target *target(void) {
+    return state_backup_target(m.w.state);
+}
+
+static const struct volume *data(void) {
+    return state_volume_next(m.w.state, 0);
+}
+
+static uint64_t wall_ms(void) {
+    return RIG_WALL_S * UINT64_C(1000) + m.now_ms;
+}
+
+static const Conclave__Backup__Manifest *latest(void) {
+    return m.manifests[m.manifest_count - 1];
+}
+
+static struct volume_backup_status status_after(uint64_t ms) {
+    struct volume_backup_status status;
+    volume_backup_status(m.w.state, data(), wall_ms() + ms, &status);
+    return status;
+}
+
+/* ---- the policy's callbacks ---- */
+
+static void propose(void *ctx, const struct command *command) {
+    (void)ctx;
+    if (world_apply(&m.w, make_packed(command->message)) > OUTCOME_NO_CHANGE) fail_msg("%s", m.w.outcome->reason);
+}
+
+static uint64_t id_next(void *ctx) {
+    (void)ctx;
+    return ++m.last_id;
+}
+
+static bool is_connected(void *ctx, const struct agent *agent) {
+    (void)ctx;
+    return !m.cut[agent->number];
+}
+
+static const struct agent *image_holder(void *ctx, const struct image *image, uint32_t attempt) {
+    (void)ctx;
+    (void)image;
+    return backup_agent_after(&m.policy, m.w.state, attempt % AGENTS);
+}
+
+static bool image_is_lost(void *ctx, const struct image *image) {
+    return !image_holder(ctx, image, 0);
+}
+
+/* ---- agents' disks ---- */
+
+static void volume_report(const struct volume *v) {
+    Conclave__Log__VolumeFound found = CONCLAVE__LOG__VOLUME_FOUND__INIT, *list = &found;
+    const struct agent *agent = volume_agent(m.w.state, v);
+    found.role = v->role;
+    found.name = v->name;
+    found.condition = FOUND(KEPT);
+    found.has_mark = found.has_generation = true;
+    found.mark = (ProtobufCBinaryData){16, (uint8_t *)(uintptr_t)v->mark};
+    (void)DO(agent_inventory, .agent = agent->number, .registered = agent->registered,
+             .capabilities = CAPABILITY_KEEPS_VOLUMES | CAPABILITY_KEEPS_POINTS, .found = &list, .n_found = 1);
+}
+
+static void agents_report(void) {
+    for (const struct agent *a = NULL; (a = state_agent_next(m.w.state, a ? a->number : 0));)
+        (void)DO(agent_inventory, .agent = a->number, .registered = a->registered,
+                 .capabilities = CAPABILITY_KEEPS_VOLUMES | CAPABILITY_KEEPS_POINTS);
+    for (const struct volume *v = NULL; (v = state_volume_next(m.w.state, v ? v->number : 0));)
+        if (volume_agent(m.w.state, v)) volume_report(v);
+}
+
+static void snapshot_report(const struct volume_job *job, const struct volume_job_item *item) {
+    Conclave__Points__Point p = CONCLAVE__POINTS__POINT__INIT, *list = &p;
+    const struct agent *agent = state_agent_by_uuid(m.w.state, item->home);
+    p.id = item->point;
+    p.cause = POINT_CAUSE(SCHEDULE);
+    p.role = job->role;
+    p.volume = item->name;
+    p.has_mark = p.has_job = true;
+    p.mark = (ProtobufCBinaryData){16, (uint8_t *)(uintptr_t)item->mark};
+    p.job = job->id;
+    p.wall_ms = wall_ms();
+    (void)DO(point_inventory, .agent = agent->number, .registered = agent->registered, .found = &list, .n_found = 1);
+}
+
+/* ---- workers ---- */
+
+static Conclave__Backup__Manifest *manifest_copy(void) {
+    static uint8_t packed[1 << 16];
+    size_t len = conclave__backup__manifest__pack(backup_manifest_make(m.w.state, wall_ms(), &m.arena), packed);
+    return conclave__backup__manifest__unpack(&m.arena.allocator, len, packed);
+}
+
+static struct worker *worker_find(uint64_t lease) {
+    for (struct worker *w = m.workers; w < m.workers + WORKERS_MAX; w++)
+        if (w->lease == lease) return w;
+    return NULL;
+}
+
+static void worker_forget(struct worker *w) {
+    bits_clear(&w->keep);
+    *w = (struct worker){0};
+}
+
+static struct worker *worker_start(const struct backup_repository *r) {
+    struct worker *w = worker_find(0);
+    assert_non_null(w);
+    *w = (struct worker){.lease = r->lease,
+                         .work = r->work,
+                         .agent = r->agent,
+                         .seconds_left = 1 + (unsigned)rng_below(&m.rng, m.slowness_s),
+                         .prunes = backup_target_is_claimed(target()) && !target()->append_only};
+    if (r->work == BACKUP_WORK(WRITE)) w->manifest = manifest_copy();
+    if (r->work != BACKUP_WORK(MAINTAIN)) return w;
+    char **keep = backup_keep_list(m.w.state, r, &m.arena);
+    for (size_t i = 0; i < r->snapshots; i++)
+        (void)bits_add(&w->keep, backup_point_id(keep[i]));
+    return w;
+}
+
+static void storage_change(struct worker *w) {
+    w->snapshot = arena_alloc(&m.arena, 65);
+    (void)snprintf(w->snapshot, 65, "%012x%052d", (unsigned)++m.last_snapshot, 0);
+    if (w->work == BACKUP_WORK(WRITE)) {
+        assert_true(m.manifest_count < MANIFESTS_MAX);
+        m.manifests[m.manifest_count++] = w->manifest;
+    } else if (w->work == BACKUP_WORK(RETAIN)) {
+        while (w->prunes && m.manifest_count > KEEP)
+            memmove(m.manifests, m.manifests + 1, --m.manifest_count * sizeof(void *));
+    } else if (w->work == BACKUP_WORK(MAINTAIN)) {
+        for (uint64_t id = 0; w->prunes && (id = bits_next_except(&m.stored, &w->keep, id));)
+            m.pruned += bits_drop(&m.stored, id);
+    } else {
+        (void)bits_add(&m.stored, m.last_snapshot);
+    }
+}
+
+/* A worker knows nothing of leaders or the log. Only its deadline stops it. */
+static void worker_step(struct worker *w) {
+    const struct backup_repository *r = state_backup_repository(m.w.state, w->agent ? ROLE : CLUSTER_REPOSITORY);
+    if (!w->seconds_left) {
+        if (!r || r->lease != w->lease) worker_forget(w);
+        return;
+    }
+    w->failure = m.now_ms >= w->deadline_ms ? BACKUP_WORK_FAILURE(EXPIRED) : m.failure;
+    w->seconds_left = w->failure ? 0 : w->seconds_left - 1;
+    if (!w->failure && !w->seconds_left) storage_change(w);
+}
+
+/* ---- the leader ---- */
+
+static void reconcile(void) {
+    Conclave__Backup__Volume *volumes[KEEP * (VOLUMES + 1)];
+    Conclave__Backup__Image *images[KEEP];
+    Conclave__Backup__Result kept = {.volumes = volumes, .images = images};
+    struct backup_reconciler reconciler = {0};
+    Conclave__Log__BackupInventory inventory;
+    for (size_t i = m.manifest_count > KEEP ? m.manifest_count - KEEP : 0; i < m.manifest_count; i++) {
+        for (size_t k = 0; k < m.manifests[i]->n_volumes; k++)
+            volumes[kept.n_volumes++] = m.manifests[i]->volumes[k];
+        if (m.manifests[i]->n_images) images[kept.n_images++] = m.manifests[i]->images[0];
+    }
+    while (!reconciler.done)
+        if (backup_reconciler_step(&reconciler, m.w.state, &kept, &m.arena, &inventory))
+            propose(NULL, COMMAND_OF(backup_inventory, &inventory));
+    assert_int_equal(reconciler.unrecorded, 0);
+    backup_reconciler_clear(&reconciler);
+}
+
+static void release(const struct backup_repository *r, uint32_t failure, char *snapshot) {
+    Conclave__Log__ClusterBackup backup = CONCLAVE__LOG__CLUSTER_BACKUP__INIT, *list = &backup;
+    struct backup_end end;
+    if (!failure && r->work == BACKUP_WORK(RETAIN) && !r->revoked) reconcile();
+    backup_end_make(m.w.state, r, failure, "the model failed it", &end);
+    end.command.snapshot = backup.snapshot = snapshot;
+    end.command.backups = &list;
+    end.command.n_backups = !failure && r->work == BACKUP_WORK(WRITE);
+    propose(NULL, COMMAND_OF(backup_end, &end.command));
+}
+
+static void lease_serve(const struct backup_repository *r) {
+    struct worker *w = worker_find(r->lease);
+    bool is_heard = r->agent ? !m.cut[r->agent] : r->term == state_leader(m.w.state)->term;
+    if (backup_lease_has_expired(&m.leases, r, m.now_ms)) {
+        release(r, BACKUP_WORK_FAILURE(EXPIRED), NULL);
+    } else if (is_heard && w && !w->seconds_left) {
+        release(r, w->failure, w->snapshot);
+    } else if (is_heard && backup_lease_renew(&m.leases, m.w.state, r, m.now_ms)) {
+        if (!w) w = worker_start(r);
+        w->deadline_ms = m.now_ms + BACKUP_LEASE_MS * 11 / 10; /* its clock is slow */
+    }
+}
+
+static void leader_change(void) {
+    assert_int_equal(world_apply(&m.w, make_leader(++m.last_id, WORLD_CLUSTER)), OUTCOME_OK);
+    backup_leases_clear(&m.leases);
+    m.policy.pass = (struct backup_pass){0};
+}
+
+static void invariants_check(void) {
+    unsigned writers[2] = {0};
+    for (const struct worker *w = m.workers; w < m.workers + WORKERS_MAX; w++)
+        if (w->seconds_left && writers[w->agent != 0]++) fail_msg("a repository has two writers");
+    for (size_t i = 0; i < m.manifest_count; i++) {
+        for (size_t k = 0; k < m.manifests[i]->n_volumes; k++)
+            assert_true(bits_has(&m.stored, m.manifests[i]->volumes[k]->point->id));
+        for (size_t k = 0; k < m.manifests[i]->n_images; k++)
+            assert_true(bits_has(&m.stored, backup_point_id(m.manifests[i]->images[k]->snapshot)));
+    }
+}
+
+static void pass_seconds(unsigned seconds) {
+    while (seconds-- > 0) {
+        m.now_ms += 1000;
+        make_time(m.now_ms, wall_ms());
+        for (struct worker *w = m.workers; w < m.workers + WORKERS_MAX; w++)
+            if (w->lease) worker_step(w);
+        for (const struct volume_job *job = NULL; (job = active_volume_job_after(m.w.state, job));)
+            for (uint32_t i = 0; i < job->item_count && !volume_job_restores(job); i++)
+                snapshot_report(job, volume_job_item(m.w.state, job, i));
+        (void)point_policy_run(&m.points, m.w.state, m.now_ms, wall_ms());
+        (void)backup_policy_run(&m.policy, m.w.state, m.now_ms, wall_ms());
+        for (const struct backup_repository *r = NULL; (r = backup_repository_after(m.w.state, r));)
+            if (r->lease) lease_serve(r);
+        invariants_check();
+    }
+}
+
+/* ---- the user ---- */
+
+static void target_set(bool append_only) {
+    static uint8_t bytes[32];
+    APPLY(backup_target_set, .url = (char *)"/backups", .key_id = {16, bytes}, .sealed = {sizeof bytes, bytes},
+          .has_append_only = true, .append_only = append_only);
+}
+
+/* Returns the run's error, after retention and pruning have had time to follow it. */
+static const char *run(void) {
+    APPLY(backup_run, );
+    for (unsigned s = 0; backup_run_is_active(target()); s++) {
+        assert_true(s < 300);
+        pass_seconds(1);
+    }
+    pass_seconds(15);
+    return target()->run_error;
+}
+
+static void runs_succeed(unsigned count) {
+    while (count-- > 0)
+        assert_string_equal(run(), "");
+}
+
+static struct buf state_save(const struct state *state) {
+    struct buf bytes;
+    buf_init(&bytes, 64u << 20);
+    assert_int_equal(state_snapshot(state, &bytes), 0);
+    return bytes;
+}
+
+static void state_load(struct world *w, struct buf bytes) {
+    if (state_restore(w->state, bytes.data, bytes.len, &w->err)) fail_msg("%s", w->err.text);
+    buf_done(&bytes);
+}
+
+static void machine_lose(const struct agent *agent) {
+    m.cut[agent->number] = true;
+    APPLY(agent_unreachable, .agent = agent->number, .since = agent->since);
+}
+
+static int set_up(void **unused) {
+    static struct rig rig;
+    (void)unused;
+    m = (struct model){.last_id = 1,
+                       .slowness_s = 1,
+                       .policy = {.propose = propose,
+                                  .lease_id = id_next,
+                                  .is_connected = is_connected,
+                                  .image_holder = image_holder,
+                                  .image_is_lost = image_is_lost},
+                       .points = {.propose = propose, .job_id = id_next, .is_connected = is_connected}};
+    rig_open(&rig, AGENTS, (struct make_amount){.cpus = 4, .mem = 4000});
+    for (uint32_t n = 1; n <= AGENTS; n++)
+        (void)RIG_DO(&rig, agent_inventory, .agent = n, .registered = state_agent(rig.w.state, n)->registered,
+                     .capabilities = CAPABILITY_KEEPS_VOLUMES);
+    assert_int_equal(rig_put(&rig, "db", 2, "{'command':'run','volumes':['data:/data']}"), OUTCOME_OK);
+    assert_int_equal(rig_put(&rig, "web", 1, "{'command':'run','volumes':['files:/files']}"), OUTCOME_OK);
+    rig_run(&rig, 2000);
+    world_open(&m.w);
+    state_load(&m.w, state_save(rig.w.state));
+    m.w.index = rig.w.index;
+    m.now_ms = rig.now_ms;
+    rig_close(&rig);
+    assert_int_equal(state_volume_count(m.w.state), VOLUMES);
+    make_time(m.now_ms, wall_ms());
+    arena_init(&m.arena, 256u << 20);
+    rng_seed(&m.rng, 1);
+    backup_leases_init(&m.leases);
+    agents_report();
+    APPLY(image_put, .role = ROLE, .name = (char *)"web:1",
+          .digest = (char *)"sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef");
+    assert_null(volume_protection(m.w.state, data()));
+    target_set(false);
+    return 0;
+}
+
+static int tear_down(void **unused) {
+    (void)unused;
+    for (size_t i = 0; i < WORKERS_MAX; i++)
+        worker_forget(&m.workers[i]);
+    bits_clear(&m.stored);
+    backup_leases_clear(&m.leases);
+    arena_done(&m.arena);
+    world_close(&m.w);
+    return 0;
+}
+
+/* ---- tests ---- */
+
+static void retention_deletes_only_what_no_kept_manifest_names(void **unused) {
+    (void)unused;
+    runs_succeed(KEEP + 2);
+    assert_int_equal(latest()->n_volumes, VOLUMES);
+    assert_int_equal(latest()->n_images, 1);
+    assert_int_equal(m.stored.count, KEEP * VOLUMES + 1);
+    assert_int_equal(target()->snapshots, m.stored.count);
+}
+
+static void the_schedule_backs_up_every_day_and_a_missed_day_is_late(void **unused) {
+    (void)unused;
+    assert_false(status_after(DAY_MS).is_late);
+    assert_true(status_after(2 * DAY_MS + 1000).is_late);
+    m.now_ms += DAY_MS;
+    pass_seconds(90);
+    assert_int_equal(latest()->n_volumes, VOLUMES);
+    assert_non_null(status_after(0).backup);
+    assert_false(cluster_backup_is_late(m.w.state, wall_ms() + CLUSTER_BACKUP_INTERVAL_MS));
+    assert_true(cluster_backup_is_late(m.w.state, wall_ms() + 3 * CLUSTER_BACKUP_INTERVAL_MS));
+}
+
+static void a_lost_machine_fails_the_run_and_keeps_its_last_backup(void **unused) {
+    (void)unused;
+    runs_succeed(1);
+    const uint64_t last = volume_backup(m.w.state, data())->id;
+    machine_lose(volume_agent(m.w.state, data()));
+    APPLY(agent_forget, .agent_id = volume_agent(m.w.state, data())->id);
+    for (unsigned i = 0; i <= KEEP; i++)
+        assert_non_null(strstr(run(), "is unreachable"));
+    assert_true(m.pruned > 0);
+    assert_int_equal(latest()->volumes[0]->point->id, last);
+}
+
+static void a_failing_target_ends_the_run_and_is_retried(void **unused) {
+    (void)unused;
+    m.failure = BACKUP_WORK_FAILURE(UNREACHABLE);
+    assert_non_null(strstr(run(), "the model failed it"));
+    assert_null(status_after(0).backup);
+    assert_non_null(strstr(status_after(0).error, "the model failed it"));
+    m.failure = 0;
+    pass_seconds(2000);
+    assert_non_null(status_after(0).backup);
+    assert_string_equal(status_after(0).error, "");
+}
+
+static void an_upload_continues_across_a_leader_change(void **unused) {
+    (void)unused;
+    APPLY(backup_run, );
+    for (unsigned s = 0; !status_after(0).is_uploading; s++) {
+        assert_true(s < 60);
+        pass_seconds(1);
+    }
+    worker_find(state_backup_repository(m.w.state, ROLE)->lease)->seconds_left = 100;
+    leader_change();
+    pass_seconds(90);
+    assert_true(status_after(0).is_uploading);
+    pass_seconds(30);
+    assert_false(backup_run_is_active(target()));
+    assert_string_equal(target()->run_error, "");
+}
+
+static void a_restore_keeps_its_backup_and_postpones_pruning(void **unused) {
+    (void)unused;
+    runs_succeed(1);
+    uint64_t point = volume_backup(m.w.state, data())->id;
+    assert_int_equal(DO(point_remove, .points = &point, .n_points = 1, .reason = POINT_REMOVAL(PURGE)),
+                     OUTCOME_REFUSED);
+    APPLY(volume_restore, .job = UINT64_MAX, .point = point, .new_name = (char *)"copy");
+    assert_int_equal(DO(backup_target_remove, ), OUTCOME_REFUSED);
+    runs_succeed(KEEP + 1);
+    assert_non_null(state_point(m.w.state, point));
+    assert_int_equal(m.pruned, 0);
+    APPLY(volume_job_cancel, .job = UINT64_MAX);
+    runs_succeed(1);
+    assert_false(bits_has(&m.stored, point));
+}
+
+static void restored_masters_wait_and_then_learn_the_later_backups(void **unused) {
+    (void)unused;
+    runs_succeed(1);
+    const struct buf earlier = state_save(m.w.state);
+    runs_succeed(1);
+    const uint64_t later = volume_backup(m.w.state, data())->id, writes = m.last_snapshot;
+    state_load(&m.w, earlier);
+    state_begin_incarnation(m.w.state, 7, m.w.index);
+    leader_change();
+    m.now_ms += 2 * CLUSTER_BACKUP_INTERVAL_MS;
+    pass_seconds(60);
+    assert_int_equal(DO(backup_run, ), OUTCOME_REFUSED);
+    assert_int_equal(m.last_snapshot, writes);
+    agents_report();
+    pass_seconds(30);
+    assert_int_equal(latest()->incarnation, 7);
+    assert_non_null(state_point(m.w.state, later));
+}
+
+static void rolled_back_masters_do_not_prune_what_they_have_forgotten(void **unused) {
+    (void)unused;
+    runs_succeed(1);
+    const struct buf earlier = state_save(m.w.state);
+    runs_succeed(1);
+    state_load(&m.w, earlier);
+    leader_change();
+    assert_int_equal(
+        DO(backup_begin, .lease = 1, .work = BACKUP_WORK(MAINTAIN), .role = ROLE, .has_agent = true, .agent = 1),
+        OUTCOME_NO_CHANGE);
+    m.now_ms += DAY_MS;
+    pass_seconds(90);
+    assert_int_equal(state_backup_repository(m.w.state, ROLE)->checks, 1);
+}
+
+static void a_superseded_cluster_stops_writing(void **unused) {
+    (void)unused;
+    m.failure = BACKUP_WORK_FAILURE(SUPERSEDED);
+    assert_string_not_equal(run(), "");
+    m.failure = 0;
+    m.now_ms += DAY_MS;
+    pass_seconds(60);
+    assert_int_equal(m.last_snapshot, 0);
+    assert_non_null(strstr(backups_suspension(m.w.state), "taken over"));
+}
+
+static void fault_inject(void) {
+    const uint64_t kind = rng_below(&m.rng, 24);
+    m.failure = kind == 0 ? BACKUP_WORK_FAILURE(FULL) : 0;
+    m.slowness_s = kind % 4 ? 4 : 90;
+    if (kind < 8) memset(m.cut, 0, sizeof m.cut);
+    if (kind == 8 || kind == 9) m.cut[kind - 7] = true;
+    if (kind == 10 || kind == 11) leader_change();
+    if (kind == 12) m.now_ms += DAY_MS;
+    if (kind == 13) state_load(&m.w, state_save(m.w.state));
+    if (kind == 14) APPLY(backup_target_remove, );
+    if (kind == 14 || kind == 15) target_set(rng_below(&m.rng, 3) == 0);
+    if (kind > 19 && !backup_run_is_active(target())) APPLY(backup_run, );
+}
+
+static uint64_t seed_count(uint64_t usual) {
+    const char *given = getenv("CONCLAVE_SEEDS");
+    return given ? strtoull(given, NULL, 10) : usual;
+}
+
+static void faults_harm_no_backup_and_the_next_run_succeeds(void **unused) {
+    uint64_t pruned = 0;
+    for (uint64_t seed = 1; seed <= seed_count(20); seed++) {
+        (void)set_up(unused);
+        m.w.checked = false;
+        rng_seed(&m.rng, seed);
+        for (unsigned round = 0; round < 150; round++) {
+            fault_inject();
+            pass_seconds(1 + (unsigned)rng_below(&m.rng, 25));
+        }
+        pruned += m.pruned;
+        memset(m.cut, 0, sizeof m.cut);
+        m.failure = 0;
+        m.slowness_s = 1;
+        pass_seconds(120);
+        if (*run()) fail_msg("seed %u: %s", (unsigned)seed, target()->run_error);
+        assert_int_equal(latest()->n_volumes, VOLUMES);
+        (void)tear_down(unused);
+    }
+    assert_true(pruned > 0);
+}
+
+static uint32_t below(void *rng, uint32_t n) {
+    return (uint32_t)rng_below(rng, n);
+}
+
+/* A second replica is reloaded from snapshots, and must keep deciding the same. */
+static void random_commands_keep_the_invariants_across_snapshots(void **unused) {
+    (void)unused;
+    for (uint64_t seed = 1; seed <= seed_count(6); seed++) {
+        struct rng rng;
+        struct world w, twin;
+        struct draw draw = {.below = below, .ctx = &rng, .cluster_ms = 1000};
+        rng_seed(&rng, seed);
+        world_open(&w);
+        world_open(&twin);
+        w.checked = twin.checked = false;
+        for (int step = 0; step < 3000; step++) {
+            const struct made command = backup_random(&draw, w.state);
+            assert_true(world_try(&w, command) == 0 && world_try(&twin, command) == 0);
+            if (step % 50) continue;
+            assert_true(hash128_equal(state_hash(twin.state), state_hash(w.state)));
+            if (state_check(w.state, &w.err)) fail_msg("seed %u, step %d: %s", (unsigned)seed, step, w.err.text);
+            state_load(&twin, state_save(w.state));
+        }
+        world_close(&w);
+        world_close(&twin);
+    }
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(retention_deletes_only_what_no_kept_manifest_names),
+        TEST(the_schedule_backs_up_every_day_and_a_missed_day_is_late),
+        TEST(a_lost_machine_fails_the_run_and_keeps_its_last_backup),
+        TEST(a_failing_target_ends_the_run_and_is_retried),
+        TEST(an_upload_continues_across_a_leader_change),
+        TEST(a_restore_keeps_its_backup_and_postpones_pruning),
+        TEST(restored_masters_wait_and_then_learn_the_later_backups),
+        TEST(rolled_back_masters_do_not_prune_what_they_have_forgotten),
+        TEST(a_superseded_cluster_stops_writing),
+        cmocka_unit_test(faults_harm_no_backup_and_the_next_run_succeeds),
+        cmocka_unit_test(random_commands_keep_the_invariants_across_snapshots),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
