@@ -1,6 +1,7 @@
 add_subdirectory(base)
 add_subdirectory(wire)
 add_subdirectory(net)
+add_subdirectory(backup)
 add_subdirectory(consensus)
 add_subdirectory(services)
 add_subdirectory(scheduler)
