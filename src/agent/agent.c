@@ -3,7 +3,6 @@
 #include "agent/agent.h"
 
 #include <fcntl.h>
-#include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -12,7 +11,9 @@
 #include "agent/address_watch.h"
 #include "agent/api/api.h"
 #include "agent/api/nested_frames.h"
+#include "agent/backups/backups.h"
 #include "agent/config.h"
+#include "agent/descriptor_budget.h"
 #include "agent/engine/engine.h"
 #include "agent/halt/watch.h"
 #include "agent/host/strays.h"
@@ -26,7 +27,6 @@
 #include "agent/tls_setup.h"
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/descriptors.h"
 #include "base/exit_status.h"
 #include "base/flag_values.h"
 #include "base/ipv4.h"
@@ -44,10 +44,6 @@
 
 #define LISTEN_TRIES    50 /* of 100 ms: the address of an agent that is just being replaced */
 #define LISTEN_PAUSE_MS 100
-#define FILES_OWN       64 /* of the agent itself: its directory, links, measuring and removing */
-#define FILES_A_TASK    2  /* while it starts, and while its health is checked */
-#define FILES_LEAST     128
-#define FILES_DNS_MAX   1024
 #define UPKEEP_MS       1000
 #define STRAYS_MS       3000 /* between looks at strays, while there are any */
 
@@ -70,10 +66,7 @@ struct agent_process {
     struct strays strays;     /* what runs here and is no longer ours to order */
     struct resources offered; /* what the configuration says, less what they take */
 
-    /* How the descriptors are shared out. */
-    struct http_limits http_limits;
-    unsigned lines_max, dns_sockets;
-    bool few_files; /* they permit fewer tasks than --tasks-max */
+    struct descriptor_budget budget;
 
     /* The parts, in the order in which they open. */
     struct tls *tls; /* NULL: none */
@@ -90,6 +83,7 @@ struct agent_process {
     struct engine *engine;
     struct agent_api *api;
     struct halt_watch *halt;
+    struct agent_backups backups;
     uv_signal_t term_signal, int_signal, hup_signal;
     uv_timer_t upkeep_timer; /* looks after the certificate, among others */
     uv_timer_t strays_timer; /* looks whether they have ended */
@@ -131,6 +125,7 @@ static void agent_stop(struct agent_process *a, int status) {
     uv_close((uv_handle_t *)&a->upkeep_timer, NULL);
     uv_close((uv_handle_t *)&a->strays_timer, NULL);
     relay_watch_close(&a->relay, !a->gone && engine_live(a->engine) > 0);
+    agent_backups_close(&a->backups);
     halt_watch_close(a->halt);
     agent_api_close(a->api);
     engine_close(a->engine);
@@ -290,6 +285,7 @@ static void on_upkeep_timer(uv_timer_t *timer) {
     uplink_tick(a->uplink, clock_mono_ms());
     network_start_if_allowed(a);
     images_tick(a->images);
+    agent_backups_tick(&a->backups);
     witness_save(a->store.meta_fd, &a->store.witness);
     if (engine_live(a->engine) > 0) relay_watch_tick(&a->relay);
     halt_watch_tick(a->halt);
@@ -363,36 +359,11 @@ static void containment_choose(struct agent_process *a) {
               containment_name(&a->containment), a->containment.tmp ? "own" : "shared", a->containment.notice);
 }
 
-/* HTTP and DNS get a quarter of the descriptors at most, and tasks what is left: more could not be started. */
-static int files_share_out(struct agent_process *a, struct err *err) {
-    uint64_t descriptors = descriptors_raise();
-    if (descriptors < FILES_LEAST)
-        return err_set(err, ERR_LIMIT,
-                       "the open file limit is %" PRIu64
-                       ", but the agent requires %d: raise the limit with `ulimit -n`",
-                       descriptors, FILES_LEAST);
-    http_limits_default(&a->http_limits);
-    a->dns_sockets = descriptors / 16 < FILES_DNS_MAX ? (unsigned)(descriptors / 16) : FILES_DNS_MAX;
-    uint64_t http = descriptors / 4 - a->dns_sockets;
-    if (http < a->http_limits.connections_max) a->http_limits.connections_max = (unsigned)http;
-    uint64_t places = (descriptors - a->http_limits.connections_max - a->dns_sockets - FILES_OWN) / FILES_A_TASK;
-    a->lines_max = a->http_limits.connections_max / 8; /* Such a call needs a second descriptor. */
-    a->http_limits.connections_max -= a->lines_max;
-    a->few_files = places < a->config.tasks_max;
-    if (!a->few_files) return 0;
-    log_event(LOG_INFO, "few_files",
-              "limit=%" PRIu64 ": the open file limit allows %" PRIu64 " concurrent tasks instead of %" PRIu64
-              "; raise `ulimit -n` (LimitNOFILE)",
-              descriptors, places, a->config.tasks_max);
-    a->config.tasks_max = places;
-    return 0;
-}
-
 /* The connections of an agent that was just killed may hold its port for some seconds. */
 static int http_open(struct agent_process *a, struct err *err) {
     int rc = 0;
     for (int i = 0; i < LISTEN_TRIES; i++) {
-        rc = http_server_open(a->net, &a->config.listen, &a->http_limits, on_request, a, &a->http, err);
+        rc = http_server_open(a->net, &a->config.listen, &a->budget.http_limits, on_request, a, &a->http, err);
         if (rc == 0) http_server_use_tls(a->http, a->tls);
         if (rc == 0) http_server_take_uploads(a->http, "application/recordio", nested_input_begun);
         if (rc != ERR_IO) break;
@@ -499,6 +470,11 @@ static void images_start(struct agent_process *a) {
     CHECK(a->images); /* a few kilobytes, at the start of the process */
 }
 
+static int on_backup_frame(void *ctx, uint16_t type, const uint8_t *payload, size_t len, struct err *err) {
+    struct agent_process *a = ctx;
+    return agent_backups_frame_take(&a->backups, type, payload, len, err);
+}
+
 static int uplink_start(struct agent_process *a, struct err *err) {
     const struct uplink_options options = {
         .net = a->link_net,
@@ -513,13 +489,14 @@ static int uplink_start(struct agent_process *a, struct err *err) {
         .tls = a->tls,
         .renewed = a->config.tls_renew ? &a->config.tls : NULL,
         .dns_listen = a->config.dns_listen,
-        .dns_sockets = a->dns_sockets,
+        .dns_sockets = a->budget.dns_sockets,
         .dns_for_tasks = a->config.dns,
         .containment = &a->containment,
         .fabric = a->fabric,
         .images = a->images,
         .containers = &a->config.containers,
         .on_permit = on_request,
+        .on_backup_frame = on_backup_frame,
         .measure = host_use_measure,
         .on_http_masters = on_http_masters,
         .on_accepted = on_accepted,
@@ -580,7 +557,7 @@ static int engine_start(struct agent_process *a, struct err *err) {
         .endpoint = a->config.endpoint,
         .ip = a->config.ip[0] ? a->config.ip : NULL,
         .tasks_max = (size_t)a->config.tasks_max,
-        .few_files = a->few_files,
+        .few_files = a->budget.few_files,
         .kept_max = (size_t)a->config.kept_max,
         .surplus_images = {images_surplus_bytes, images_surplus_release, a->images},
         .points = point_evictor_of(a->volumes),
@@ -612,8 +589,8 @@ static int api_start(struct agent_process *a, struct err *err) {
         .started_wall_ms = a->started_wall_ms,
         .kept_age_s = a->config.kept_age_s,
         .fetch_cache_bytes = a->config.containers.fetch_cache_mb << 20,
-        .connections_max = a->http_limits.connections_max,
-        .lines_max = a->lines_max,
+        .connections_max = a->budget.http_limits.connections_max,
+        .lines_max = a->budget.lines_max,
     };
     a->api = agent_api_open(&options);
     return a->api ? 0 : err_set(err, ERR_NOMEM, "out of memory");
@@ -630,6 +607,11 @@ static void halt_start(struct agent_process *a) {
                                                .ctx = a};
     a->halt = halt_watch_open(&options);
     CHECK(a->halt); /* a few hundred bytes, at the start of the process */
+}
+
+static void backups_start(struct agent_process *a) {
+    const struct backup_host host = {.loop = &a->loop, .store = &a->store, .volumes = a->volumes, .images = a->images};
+    agent_backups_open(&a->backups, &host, uplink_masters(a->uplink));
 }
 
 static void signals_open(struct agent_process *a) {
@@ -683,6 +665,7 @@ static int parts_open(struct agent_process *a, struct err *err) {
     if (rc) goto close_links;
     if (*a->containment.resolv_conf) relay_watch_open(&a->relay, &a->store, &a->scope.shims);
     halt_start(a);
+    backups_start(a);
     signals_open(a);
     return 0;
 close_links:
@@ -787,7 +770,7 @@ int agent_main(int argc, char **argv) {
     if (a->config.instance_fault.code)
         log_event(LOG_WARN, "instance_data_ignored", "why=\"%s\"", a->config.instance_fault.text);
     notify_init(&a->notify);
-    rc = files_share_out(a, &err);
+    rc = descriptor_budget_plan(&a->budget, &a->config.tasks_max, &err);
     if (rc == 0) rc = agent_run(a, &err);
     notify_done(&a->notify);
     agent_config_done(&a->config);

@@ -4,8 +4,10 @@
  *   images.c   opens and closes, takes the leader's frames, and plans surveys
  *   routes.c   uploads, and blobs for other agents
  *   fetch.c    gets one image from another agent
+ *   export.c   verifies an image before it is backed up
+ *   import.c   stores an image that was downloaded from a backup
  *   asks.c     the questions of preparers
- *   intake.c   one image that is arriving, by either way
+ *   intake.c   one image that is arriving, by any of these ways
  *   held.c     the list of whole images, and its report
  *   limits.c   how much each role may store
  *   jobs.c     runs the work of shelf.h outside the loop */

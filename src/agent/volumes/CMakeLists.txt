@@ -17,5 +17,5 @@ set_source_files_properties(copier.c PROPERTIES
   COMPILE_DEFINITIONS "COPIER_PATH=\"${CMAKE_CURRENT_BINARY_DIR}/conclave_copier\""
   OBJECT_DEPENDS "${CMAKE_CURRENT_BINARY_DIR}/conclave_copier")
 
-conclave_directory(conclave_agent_volumes LIBS conclave_agent_replicas conclave_agent_host conclave_volume_disk conclave_agent_store conclave_net PkgConfig::UV)
+conclave_directory(conclave_agent_volumes LIBS conclave_agent_replicas conclave_agent_host conclave_volume_disk conclave_agent_store conclave_backup conclave_net PkgConfig::UV)
 add_dependencies(conclave_agent_volumes conclave_copier)

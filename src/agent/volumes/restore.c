@@ -87,7 +87,7 @@ static bool must_rename(const struct restore *r, const struct stored_point *poin
 static int source_obtain(struct restore *r, struct err *err) {
     const struct volumes *v = r->volume->owner;
     const struct stored_point *point = points_find(v, r->order->point);
-    if (!point && r->order->source)
+    if (!point && (r->order->source || r->order->snapshot))
         return r->reserved ? restore_download_start(r, err) : restore_copier_start(r, RESTORE_RESERVE, err);
     if (!point || strcmp(point->metadata->role, r->volume->role) != 0)
         return err_set(err, ERR_NOT_FOUND,
@@ -208,7 +208,7 @@ static void restore_advance(struct restore *r) {
 }
 
 static bool is_working(const struct restore *r) {
-    return r->copier || r->receiver;
+    return r->copier || r->receiver || r->backup;
 }
 
 /* Work that is running continues without a leader, but new work starts only on the current leader's orders. */

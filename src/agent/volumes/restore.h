@@ -34,6 +34,7 @@ struct restore {
 
     struct copier *copier;
     struct receiver *receiver;
+    struct backup_download *backup;
     enum restore_action action;         /* of `copier` */
     uint64_t scratch;                   /* the ID of the entry that the work writes; 0: none */
     void (*on_idle)(struct volumes *v); /* called when the work has ended */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent/common/disk_room.h"
+#include "agent/volumes/backup_download.h"
 #include "agent/volumes/copier.h"
 #include "agent/volumes/disk/directories.h"
 #include "agent/volumes/receiver.h"
@@ -85,8 +86,10 @@ static int scratch_publish(const struct restore *r, struct err *err) {
 void restore_work_stop(struct restore *r) {
     if (r->copier) copier_stop(r->copier);
     if (r->receiver) receiver_stop(r->receiver);
+    if (r->backup) backup_download_stop(r->backup);
     r->copier = NULL;
     r->receiver = NULL;
+    r->backup = NULL;
     scratch_discard(r);
 }
 
@@ -107,6 +110,7 @@ static void action_succeeded(struct restore *r, struct err *err) {
         r->verified = true;
         break;
     case RESTORE_STAGE:
+    case RESTORE_ADMIT:
         (void)scratch_commit(r, err);
         break;
     case RESTORE_FIT:
@@ -152,7 +156,9 @@ int restore_copier_start(struct restore *r, enum restore_action action, struct e
     memcpy(request.source, point && !dir_has(work_fd, r->staged) ? point->path : r->staged, sizeof request.source);
     request.reflinks = point && !point->is_image && v->points->reflinks;
     if (volume_side(r->volume, &side)) (void)snprintf(request.run, sizeof request.run, "%s", side.run);
-    if (action != RESTORE_VERIFY && action != RESTORE_PROBE && action != RESTORE_INSTALL) {
+    if (action == RESTORE_ADMIT) {
+        scratch_path(r, request.target);
+    } else if (action != RESTORE_VERIFY && action != RESTORE_PROBE && action != RESTORE_INSTALL) {
         r->scratch = action == RESTORE_SET_ASIDE ? r->order->replaced : point_id_random();
         int fd = points_stage(r->volume, r->scratch, err);
         if (fd < 0) return fd;
@@ -195,7 +201,7 @@ static void on_download_ended(void *ctx, enum copier_status status, const char *
     work_end(r, &err);
 }
 
-int restore_download_start(struct restore *r, struct err *err) {
+static int peer_download_start(struct restore *r, struct err *err) {
     static const struct receiver_events events = {
         .stage = download_stage, .unstage = scratch_discard, .progress = on_progress, .ended = on_download_ended};
     const struct receiver_source source = {.address = r->order->source,
@@ -206,4 +212,27 @@ int restore_download_start(struct restore *r, struct err *err) {
                                            .give_up_ms = SOURCE_SILENCE_MS};
     r->receiver = receiver_start(r->volume, &source, &events, r);
     return r->receiver ? 0 : err_set(err, ERR_NOMEM, "the agent is out of memory");
+}
+
+static void on_backup_downloaded(void *ctx, uint64_t entry) {
+    struct restore *r = ctx;
+    struct err err = {0};
+    r->backup = NULL;
+    r->scratch = entry;
+    if (restore_copier_start(r, RESTORE_ADMIT, &err) != 0) work_end(r, &err);
+}
+
+static void on_backup_failed(void *ctx, enum copier_status status, const char *why) {
+    struct restore *r = ctx;
+    r->backup = NULL;
+    r->reserved = false;
+    restore_step_fail(r, status, why);
+    r->on_idle(r->volume->owner);
+}
+
+int restore_download_start(struct restore *r, struct err *err) {
+    static const struct backup_download_events events = {
+        .progress = on_progress, .downloaded = on_backup_downloaded, .failed = on_backup_failed};
+    if (!r->order->snapshot) return peer_download_start(r, err);
+    return backup_download_start(r->volume, r->order->snapshot, &events, r, &r->backup, err);
 }

@@ -13,6 +13,7 @@
  *   points.h              restore points; point_orders.c and point_report.c talk to the leader about them
  *   trash.c               which removed data becomes a restore point
  *   restore.h             restoring one; point_eviction.h deletes them when the disk is needed
+ *   point_export.h        holds a snapshot while it is backed up; backup_download.h fetches a backup
  *   snapshots.h           snapshots, and writers.h for the tasks that they pause
  *   copier.h              the program that reads and writes the tar of each of these
  *   background.c          measuring and deleting, beside the loop */

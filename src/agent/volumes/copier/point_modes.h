@@ -19,6 +19,8 @@ struct tree_usage {
 int point_source_open(int dir_fd, const char *path, struct point_source *ret, struct err *err);
 /* Only a point that was copied has a manifest to compare with. */
 int point_source_verify(const struct point_source *source, struct err *err);
+/* Checks that a downloaded entry contains only what a snapshot can contain. */
+int point_download_check(int entry_fd, struct err *err);
 struct tree_usage tree_usage_of(int directory_fd);
 
 int point_pack(bool with_notes, struct err *err);

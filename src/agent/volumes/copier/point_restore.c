@@ -67,6 +67,13 @@ static int stage(const struct restore_request *request, struct err *err) {
     return rc ? rc : file_system_sync(target, err);
 }
 
+static int admit(const struct restore_request *request, struct err *err) {
+    int target = dir_open(COPIER_FD_DIRECTORY, request->target);
+    if (target < 0) return err_sys(err, errno, "opening %s", request->target);
+    int rc = point_download_check(target, err);
+    return rc ? rc : file_system_sync(target, err);
+}
+
 /* ---- replicated volumes ---- */
 
 static int fit(const struct restore_request *request, const struct volume_place *replica, struct err *err) {
@@ -141,5 +148,6 @@ int point_restore(struct err *err) {
     if (fread(&request, sizeof request, 1, stdin) != 1) return err_set(err, ERR_CLOSED, "the agent disconnected");
     if (request.action == RESTORE_RESERVE) return target_reserve(&request, request.bytes, err);
     if (request.action == RESTORE_VERIFY || request.action == RESTORE_STAGE) return stage(&request, err);
+    if (request.action == RESTORE_ADMIT) return admit(&request, err);
     return replica_act(&request, err);
 }

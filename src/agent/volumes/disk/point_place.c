@@ -14,8 +14,6 @@
 #include "base/check.h"
 #include "base/rng.h"
 
-#define NOTE_BYTES_MAX (64u << 20)
-
 uint64_t point_id_random(void) {
     uint64_t id;
     random_bytes(&id, sizeof id);
@@ -78,7 +76,7 @@ int point_notes_copy(int from_fd, int to_fd, struct err *err) {
     if (rc || from_fd < 0) return rc;
     DIR *dir = dir_list(from_fd, ".");
     if (!dir) return err_sys(err, errno, "listing the volume metadata");
-    buf_init(&note, NOTE_BYTES_MAX);
+    buf_init(&note, POINT_NOTE_BYTES_MAX);
     for (const struct dirent *e; rc == 0 && (e = readdir(dir)) != NULL;) {
         if (is_upload_note(e->d_name) ? dir_has(to_fd, e->d_name) : !is_content_note(e->d_name)) continue;
         rc = file_load(from_fd, e->d_name, &note, err);

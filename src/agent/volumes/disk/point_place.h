@@ -33,6 +33,7 @@
 #define POINT_ID_MASK        ((UINT64_C(1) << 48) - 1)
 #define POINT_FILE_MAGIC     0x50524e43u /* "CNRP" */
 #define POINT_FILE_BYTES_MAX 8192
+#define POINT_NOTE_BYTES_MAX (64u << 20)
 
 struct point_file { /* the content of POINT_METADATA */
     uint64_t id;

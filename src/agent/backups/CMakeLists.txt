@@ -1,0 +1,1 @@
+conclave_directory(conclave_agent_backups LIBS conclave_agent_link conclave_agent_volumes conclave_agent_images conclave_backup)
